@@ -40,8 +40,8 @@ type enrichExports struct {
 	Receiver Receiver `alloy:"receiver,attr"`
 }
 
-// enrichedStreams is how many streams are remembered, about.
-const enrichedStreams = 10_000
+// enrichCacheSize is how many streams are remembered, about.
+const enrichCacheSize = 10_000
 
 // lokiEnrich is one loki.enrich.
 type lokiEnrich struct {
@@ -52,17 +52,17 @@ type lokiEnrich struct {
 // newEnrich exports a receiver that stays the same.
 func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichArguments], error) {
 	c := &lokiEnrich{env: env}
-	c.rules = relabel.New(c.config(a))
+	c.rules = relabel.New(c.buildConfig(a))
 	env.Export(enrichExports{Receiver: Receiver{Sink: c.rules}})
 	return c, nil
 }
 
-// config returns what the engine is to do.
-func (c *lokiEnrich) config(a enrichArguments) relabel.Config {
+// buildConfig returns what the engine is to do.
+func (c *lokiEnrich) buildConfig(a enrichArguments) relabel.Config {
 	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.LogsLabel) // was validated
 	index := enrich.New(enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy})
 	return relabel.Config{
-		Change: index.Labels, Next: logs.Fanout(Sinks(a.ForwardTo)), CacheSize: enrichedStreams, Live: c.env.Live, Flow: c.env.Flow,
+		Change: index.Labels, Next: logs.Fanout(Sinks(a.ForwardTo)), CacheSize: enrichCacheSize, Live: c.env.Live, Flow: c.env.Flow,
 	}
 }
 
@@ -74,6 +74,6 @@ func (c *lokiEnrich) Run(ctx context.Context) error {
 
 // Update replaces targets and receivers.
 func (c *lokiEnrich) Update(a enrichArguments) error {
-	c.rules.Update(c.config(a))
+	c.rules.Update(c.buildConfig(a))
 	return nil
 }

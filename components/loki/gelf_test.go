@@ -14,15 +14,15 @@ import (
 // A message arrives as the JSON that was sent, also in parts, and from a new address after an
 // update.
 func TestGELFArrives(t *testing.T) {
-	netLeaks(t)
+	checkGoroutineLeaks(t)
 	rules := args.RuleSet{{
 		SourceLabels: []string{"__gelf_message_host", "__gelf_message_level"}, Separator: " ", TargetLabel: "from",
 		Regex: "(.*)", Replacement: "$1", Action: args.Action(relabel.Replace),
 	}}
-	sink, port := &netLines{}, testport.Reserve(t)
+	sink, port := &textSink{}, testport.Reserve(t)
 	body := "forward_to = [out]\nrelabel_rules = rules\nlisten_address = \"127.0.0.1:%d\""
 	vars := map[string]any{"out": Receiver{Sink: sink}, "rules": rules}
-	p := startNet(t, SourceGELF(), fmt.Sprintf(body, port), vars).healthy()
+	c := startComponent(t, SourceGELF(), fmt.Sprintf(body, port), vars).awaitHealthy()
 	send := func(port int, datagrams ...string) {
 		t.Helper()
 		conn, err := net.Dial("udp", fmt.Sprintf("127.0.0.1:%d", port))
@@ -38,19 +38,19 @@ func TestGELFArrives(t *testing.T) {
 	}
 	await := func(line string) {
 		t.Helper()
-		awaitNet(t, line, func() bool { got := sink.lines(); return len(got) > 0 && got[len(got)-1] == line })
+		waitFor(t, line, func() bool { got := sink.lines(); return len(got) > 0 && got[len(got)-1] == line })
 	}
 	send(port, "no message", `{"host":"shop","level":3}`)
 	await(`{from="shop error", job="loki.source.gelf.test"} {"host":"shop","level":3}`)
 	send(port, "\x1e\x0fabcdefgh\x01\x02"+`:"far"}`, "\x1e\x0fabcdefgh\x00\x02"+`{"host"`)
 	await(`{from="far ", job="loki.source.gelf.test"} {"host":"far"}`)
-	if !p.has("gelf_target_entries_total 2") || !p.has("gelf_target_parsing_errors_total 1") {
+	if !c.hasMetric("gelf_target_entries_total 2") || !c.hasMetric("gelf_target_parsing_errors_total 1") {
 		t.Error("the metrics do not count what came")
 	}
 	port = testport.Reserve(t)
-	p.update(fmt.Sprintf(body, port), vars)
-	awaitNet(t, "the new address", func() bool {
-		h, _ := p.Health()
+	c.update(fmt.Sprintf(body, port), vars)
+	waitFor(t, "the new address", func() bool {
+		h, _ := c.Health()
 		return h.Message == fmt.Sprintf("listening on udp 127.0.0.1:%d", port)
 	})
 	send(port, `{"host":"new"}`)

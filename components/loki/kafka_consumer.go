@@ -60,27 +60,27 @@ func (s subscription) loadOptions(context.Context) ([]kgo.Opt, error) {
 // A kafkaSource runs a consumer, and replaces it when its subscription changes.
 type kafkaSource struct {
 	component.Condition
-	env    component.Env
-	source *logbatch.Source
-	wanted *cell.Cell[subscription]
+	env     component.Env
+	source  *logbatch.Source
+	desired *cell.Cell[subscription]
 }
 
 func newKafkaSource(env component.Env) *kafkaSource {
-	return &kafkaSource{env: env, source: logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}), wanted: cell.New(subscription{})}
+	return &kafkaSource{env: env, source: logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}), desired: cell.New(subscription{})}
 }
 
 // applyArguments sets the route, and completes and sets the subscription.
 func (k *kafkaSource) applyArguments(a consumerArguments, s subscription) {
 	k.source.SetRoute(logbatch.Route{Next: logs.Fanout(Sinks(a.ForwardTo)), Labels: a.Labels, Rules: args.Rules(a.RelabelRules), IncomingTime: a.IncomingTime})
 	// A converted configuration of Promtail may have empty values.
-	if s.group, s.assignor = cmp.Or(a.Group, "promtail"), cmp.Or(a.Assignor, "range"); !reflect.DeepEqual(s, k.wanted.Load()) {
-		k.wanted.Set(s)
+	if s.group, s.assignor = cmp.Or(a.Group, "promtail"), cmp.Or(a.Assignor, "range"); !reflect.DeepEqual(s, k.desired.Load()) {
+		k.desired.Set(s)
 	}
 }
 
 // Run implements component.Instance.
 func (k *kafkaSource) Run(ctx context.Context) error {
-	supervise.RunLatest(ctx, k.wanted.Get, func(ctx context.Context, s subscription) {
+	supervise.RunLatest(ctx, k.desired.Get, func(ctx context.Context, s subscription) {
 		decode := kafka.DecodeLine
 		if s.eventHubs != nil {
 			decode = s.eventHubs.Decode
@@ -107,7 +107,7 @@ func (k *kafkaSource) setHealth(err error) {
 // Sources implements component.Reader.
 func (k *kafkaSource) Sources() []status.Source {
 	h := k.Health()
-	s := status.Source{Name: "kafka " + strings.Join(k.wanted.Load().topics, ", "), Lines: k.source.Lines(), Open: h.State == component.Healthy}
+	s := status.Source{Name: "kafka " + strings.Join(k.desired.Load().topics, ", "), Lines: k.source.Lines(), Open: h.State == component.Healthy}
 	if h.State == component.Unhealthy {
 		s.Err = h.Message
 	}

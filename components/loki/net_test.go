@@ -27,11 +27,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// netPatience bounds how long something may take; a test that passes never waits it.
-const netPatience = 20 * time.Second
+// waitTimeout bounds how long something may take; a test that passes never waits it.
+const waitTimeout = 20 * time.Second
 
-// netArguments decodes the body of a block of a kind, which may refer to vars.
-func netArguments(t *testing.T, kind component.Kind, body string, vars map[string]any) (any, error) {
+// decodeArguments decodes the body of a block of a kind, which may refer to vars.
+func decodeArguments(t *testing.T, kind component.Kind, body string, vars map[string]any) (any, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
 	if err != nil {
@@ -42,14 +42,14 @@ func netArguments(t *testing.T, kind component.Kind, body string, vars map[strin
 	return v.Elem().Interface(), err
 }
 
-// netLeaks fails a test that leaves goroutines behind. It is called first.
-func netLeaks(t *testing.T) {
+// checkGoroutineLeaks fails a test that leaves goroutines behind. It is called first.
+func checkGoroutineLeaks(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
 }
 
-// A netPart is a component under test.
-type netPart struct {
+// A testComponent is a component under test.
+type testComponent struct {
 	component.Running
 	t        *testing.T
 	kind     component.Kind
@@ -58,87 +58,87 @@ type netPart struct {
 	stop     func()
 }
 
-// startNet builds a component and runs it until the test ends, or stop is called.
-func startNet(t *testing.T, kind component.Kind, body string, vars map[string]any) *netPart {
+// startComponent builds a component and runs it until the test ends, or stop is called.
+func startComponent(t *testing.T, kind component.Kind, body string, vars map[string]any) *testComponent {
 	t.Helper()
-	a, err := netArguments(t, kind, body, vars)
+	a, err := decodeArguments(t, kind, body, vars)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &netPart{t: t, kind: kind, registry: prometheus.NewRegistry()}
-	p.Running, err = kind.Build(component.Env{
-		ID: kind.Name + ".test", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: p.registry,
-		Export: func(v any) { p.exports = v }, Self: "node", Drain: time.Second,
+	c := &testComponent{t: t, kind: kind, registry: prometheus.NewRegistry()}
+	c.Running, err = kind.Build(component.Env{
+		ID: kind.Name + ".test", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: c.registry,
+		Export: func(v any) { c.exports = v }, Self: "node", Drain: time.Second,
 	}, a)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- p.Run(ctx) }()
-	p.stop = sync.OnceFunc(func() {
+	go func() { done <- c.Run(ctx) }()
+	c.stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
-	t.Cleanup(p.stop)
-	return p
+	t.Cleanup(c.stop)
+	return c
 }
 
 // update changes the arguments.
-func (p *netPart) update(body string, vars map[string]any) {
-	p.t.Helper()
-	a, err := netArguments(p.t, p.kind, body, vars)
+func (c *testComponent) update(body string, vars map[string]any) {
+	c.t.Helper()
+	a, err := decodeArguments(c.t, c.kind, body, vars)
 	if err == nil {
-		err = p.Update(a)
+		err = c.Update(a)
 	}
 	if err != nil {
-		p.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 }
 
-// awaitNet waits for ok; each look costs a millisecond.
-func awaitNet(t *testing.T, what string, ok func() bool) {
+// waitFor waits for ok; each look costs a millisecond.
+func waitFor(t *testing.T, description string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(netPatience); !ok(); <-tick.C {
+	for end := time.Now().Add(waitTimeout); !ok(); <-tick.C {
 		if time.Now().After(end) {
-			t.Fatalf("%s: not within %s", what, netPatience)
+			t.Fatalf("%s: not within %s", description, waitTimeout)
 		}
 	}
 }
 
-// healthy waits until the component is.
-func (p *netPart) healthy() *netPart {
-	p.t.Helper()
-	awaitNet(p.t, "the server listens", func() bool { h, _ := p.Health(); return h.State == component.Healthy })
-	return p
+// awaitHealthy waits until the component is.
+func (c *testComponent) awaitHealthy() *testComponent {
+	c.t.Helper()
+	waitFor(c.t, "the server listens", func() bool { h, _ := c.Health(); return h.State == component.Healthy })
+	return c
 }
 
-// has reports whether the component exposes a line of metrics.
-func (p *netPart) has(line string) bool {
-	all, err := p.registry.Gather()
+// hasMetric reports whether the component exposes a line of metrics.
+func (c *testComponent) hasMetric(line string) bool {
+	all, err := c.registry.Gather()
 	if err != nil {
-		p.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	var b strings.Builder
 	for _, f := range all {
 		if _, err := expfmt.MetricFamilyToText(&b, f); err != nil {
-			p.t.Fatal(err)
+			c.t.Fatal(err)
 		}
 	}
 	return strings.Contains(b.String(), line+"\n")
 }
 
-// netLines is a sink that remembers lines as text.
-type netLines struct {
+// textSink is a sink that remembers lines as text.
+type textSink struct {
 	mu  sync.Mutex
 	got []string
 }
 
-func (l *netLines) Append(_ context.Context, list []logs.Entry) error {
+func (l *textSink) Append(_ context.Context, list []logs.Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range list {
@@ -147,7 +147,7 @@ func (l *netLines) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-func (l *netLines) lines() []string {
+func (l *textSink) lines() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]string(nil), l.got...)
@@ -156,10 +156,10 @@ func (l *netLines) lines() []string {
 // What is pushed to loki.source.api goes through the rules of loki.relabel, which also
 // lends its rules, and both count it. loki.echo takes it, too.
 func TestLinesPassFromAPIThroughRules(t *testing.T) {
-	netLeaks(t)
-	sink := &netLines{}
-	echo := startNet(t, Echo(), ``, nil)
-	rules := startNet(t, Relabel(), `forward_to = [out, echo]
+	checkGoroutineLeaks(t)
+	sink := &textSink{}
+	echo := startComponent(t, Echo(), ``, nil)
+	rules := startComponent(t, Relabel(), `forward_to = [out, echo]
 rule {
 	source_labels = ["app"]
 	regex = "test"
@@ -172,7 +172,7 @@ rule {
 	port, exported := testport.Reserve(t), rules.exports.(relabelExports)
 	body := fmt.Sprintf("forward_to = [rules]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}\n", port)
 	vars := map[string]any{"rules": exported.Receiver, "lent": exported.Rules}
-	in := startNet(t, SourceAPI(), body, vars).healthy()
+	in := startComponent(t, SourceAPI(), body, vars).awaitHealthy()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	push := func(app string) {
 		t.Helper()
@@ -197,31 +197,31 @@ rule {
 	if r, _ := component.Power[component.Reader](in.Running); !reflect.DeepEqual(r.Sources(), []status.Source{{Name: fmt.Sprintf("http 127.0.0.1:%d", port), Open: true, Lines: 2}}) {
 		t.Errorf("read is %+v", r.Sources())
 	}
-	if !rules.has("loki_relabel_entries_dropped 1") || !in.has("loki_source_api_entries_written 2") ||
-		!in.has(`loki_source_api_request_duration_seconds_count{method="POST",route="loki_api_v1_push",status_code="204",ws="false"} 2`) {
+	if !rules.hasMetric("loki_relabel_entries_dropped 1") || !in.hasMetric("loki_source_api_entries_written 2") ||
+		!in.hasMetric(`loki_source_api_request_duration_seconds_count{method="POST",route="loki_api_v1_push",status_code="204",ws="false"} 2`) {
 		t.Error("lines are not counted")
 	}
 	in.update(body+"max_send_message_size = 1000\nrelabel_rules = lent\nlabels = {b = \"c\"}", vars)
 	push("test")
 	push("shop")
-	if got := sink.lines(); len(got) != 2 || got[1] != `{app="shop", b="c", via="divvy"} x` || !in.has(`loki_source_api_entries_dropped_total{reason="rules"} 1`) {
+	if got := sink.lines(); len(got) != 2 || got[1] != `{app="shop", b="c", via="divvy"} x` || !in.hasMetric(`loki_source_api_entries_dropped_total{reason="rules"} 1`) {
 		t.Errorf("got %q", got)
 	}
 }
 
 // Lines get the labels of the target that they come from, also of one that is found later.
 func TestLinesAreEnriched(t *testing.T) {
-	netLeaks(t)
-	sink := &netLines{}
+	checkGoroutineLeaks(t)
+	sink := &textSink{}
 	vars := map[string]any{"out": Receiver{Sink: sink}}
 	body := func(more string) string {
 		return "forward_to = [out]\ntarget_match_label = \"ip\"\nlogs_match_label = \"host\"\ntargets = [" + more + "]"
 	}
-	p := startNet(t, Enrich(), body(""), vars)
-	receiver := p.exports.(enrichExports).Receiver.Sink
+	c := startComponent(t, Enrich(), body(""), vars)
+	receiver := c.exports.(enrichExports).Receiver.Sink
 	line := logs.Entry{Stream: &logs.Stream{Labels: labels.FromStrings("host", "a")}, Line: []byte("x")}
 	for _, targets := range []string{"", `{"ip" = "a", "rack" = "r1"}`} {
-		p.update(body(targets), vars)
+		c.update(body(targets), vars)
 		if err := receiver.Append(t.Context(), []logs.Entry{line}); err != nil {
 			t.Fatal(err)
 		}
@@ -232,10 +232,10 @@ func TestLinesAreEnriched(t *testing.T) {
 }
 
 // A configuration that cannot work is refused with the reason.
-func TestWrongServersAreRefused(t *testing.T) {
+func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f := func(kind component.Kind, body, want string) {
 		t.Helper()
-		if _, err := netArguments(t, kind, body, nil); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := decodeArguments(t, kind, body, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %q gives %v; want %q", kind.Name, body, err, want)
 		}
 	}
@@ -264,16 +264,16 @@ func TestWrongServersAreRefused(t *testing.T) {
 
 // A client that sends without end gets an answer, and one that hangs in the middle harms
 // nobody.
-func TestBadClientsHarmNobody(t *testing.T) {
-	netLeaks(t)
-	sink, port := &netLines{}, testport.Reserve(t)
-	startNet(t, SourceAPI(), fmt.Sprintf(`forward_to = [out]
+func TestBadClientsDoNotAffectOthers(t *testing.T) {
+	checkGoroutineLeaks(t)
+	sink, port := &textSink{}, testport.Reserve(t)
+	startComponent(t, SourceAPI(), fmt.Sprintf(`forward_to = [out]
 graceful_shutdown_timeout = "10ms"
 max_send_message_size = "1MiB"
 http {
 	listen_address = "127.0.0.1"
 	listen_port = %d
-}`, port), map[string]any{"out": Receiver{Sink: sink}}).healthy()
+}`, port), map[string]any{"out": Receiver{Sink: sink}}).awaitHealthy()
 	hanging, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {
 		t.Fatal(err)
@@ -284,7 +284,7 @@ http {
 	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	url := fmt.Sprintf("http://127.0.0.1:%d/api/v1/raw", port)
-	if resp, err := client.Post(url, "text/plain", endless{}); err == nil { // or the connection is gone first
+	if resp, err := client.Post(url, "text/plain", endlessReader{}); err == nil { // or the connection is gone first
 		_ = resp.Body.Close()
 		if resp.StatusCode != http.StatusRequestEntityTooLarge {
 			t.Errorf("status %d for a body without end", resp.StatusCode)
@@ -300,29 +300,29 @@ http {
 	}
 }
 
-// endless is a body that never ends.
-type endless struct{}
+// endlessReader is a body that never ends.
+type endlessReader struct{}
 
-func (endless) Read(b []byte) (int, error) { return len(b), nil }
+func (endlessReader) Read(b []byte) (int, error) { return len(b), nil }
 
-// A gate is a sink that holds lines until it is opened.
-type gate struct {
-	netLines
-	came, open chan struct{}
+// A blockingSink is a sink that holds lines until it is opened.
+type blockingSink struct {
+	textSink
+	entered, release chan struct{}
 }
 
-func (g *gate) Append(ctx context.Context, list []logs.Entry) error {
-	close(g.came)
-	<-g.open
-	return g.netLines.Append(ctx, list)
+func (g *blockingSink) Append(ctx context.Context, list []logs.Entry) error {
+	close(g.entered)
+	<-g.release
+	return g.textSink.Append(ctx, list)
 }
 
 // A stop waits for requests under way: their senders learn that the lines were taken.
-func TestStopAnswersRequestsUnderWay(t *testing.T) {
-	netLeaks(t)
-	sink, port := &gate{came: make(chan struct{}), open: make(chan struct{})}, testport.Reserve(t)
-	p := startNet(t, SourceAPI(), fmt.Sprintf("forward_to = [out]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}", port),
-		map[string]any{"out": Receiver{Sink: sink}}).healthy()
+func TestStopFinishesRequestsInProgress(t *testing.T) {
+	checkGoroutineLeaks(t)
+	sink, port := &blockingSink{entered: make(chan struct{}), release: make(chan struct{})}, testport.Reserve(t)
+	c := startComponent(t, SourceAPI(), fmt.Sprintf("forward_to = [out]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}", port),
+		map[string]any{"out": Receiver{Sink: sink}}).awaitHealthy()
 	status := make(chan int, 1)
 	go func() {
 		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -334,21 +334,21 @@ func TestStopAnswersRequestsUnderWay(t *testing.T) {
 		_ = resp.Body.Close()
 		status <- resp.StatusCode
 	}()
-	<-sink.came
-	reader, _ := component.Power[component.Reader](p.Running)
+	<-sink.entered
+	reader, _ := component.Power[component.Reader](c.Running)
 	if s := reader.Sources(); len(s) != 1 || s[0].Lag == 0 || s[0].Lines != 0 || !s[0].Open {
 		t.Errorf("while a request waits, the source is %+v", s)
 	}
 	stopped := make(chan struct{})
-	go func() { p.stop(); close(stopped) }()
-	awaitNet(t, "nobody listens any more", func() bool {
+	go func() { c.stop(); close(stopped) }()
+	waitFor(t, "nobody listens any more", func() bool {
 		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 		if err == nil {
 			_ = conn.Close()
 		}
 		return err != nil
 	})
-	close(sink.open)
+	close(sink.release)
 	if got := <-status; got != http.StatusNoContent || len(sink.lines()) != 1 {
 		t.Errorf("status %d, got %q", got, sink.lines())
 	}
@@ -358,12 +358,12 @@ func TestStopAnswersRequestsUnderWay(t *testing.T) {
 // Zeros that "alloy convert" writes into what it makes of Promtail's configurations are
 // defaults.
 func TestConvertedZerosAreDefaults(t *testing.T) {
-	a, err := netArguments(t, SourceAPI(), "forward_to = []\nmax_send_message_size = \"0B\"\ngraceful_shutdown_timeout = \"0s\"", nil)
-	if err != nil || a.(apiArguments).MaxMessage != usualBody {
+	a, err := decodeArguments(t, SourceAPI(), "forward_to = []\nmax_send_message_size = \"0B\"\ngraceful_shutdown_timeout = \"0s\"", nil)
+	if err != nil || a.(apiArguments).MaxMessage != defaultMaxBodyBytes {
 		t.Errorf("%v, %v", a, err)
 	}
-	s, err := netArguments(t, SourceSyslog(), "forward_to = []\nlistener {\naddress = \":514\"\nmax_message_length = 0\nudp_queue_size = 0\nudp_host_cache_size = 0\n}", nil)
-	if err != nil || s.(syslogArguments).Listeners[0].MaxMessage != usualMessage {
+	s, err := decodeArguments(t, SourceSyslog(), "forward_to = []\nlistener {\naddress = \":514\"\nmax_message_length = 0\nudp_queue_size = 0\nudp_host_cache_size = 0\n}", nil)
+	if err != nil || s.(syslogArguments).Listeners[0].MaxMessage != defaultMessageLength {
 		t.Errorf("%v, %v", s, err)
 	}
 }
@@ -371,5 +371,5 @@ func TestConvertedZerosAreDefaults(t *testing.T) {
 // awaitForwarded waits until the balance of a source has n forwarded lines and nothing else.
 func awaitForwarded(t *testing.T, flow *live.Flow, n int) {
 	t.Helper()
-	awaitNet(t, "the balance is right", func() bool { return flow.Ledger().CountAdded(accounting.Lines) == accounting.Counts{Out: int64(n)} })
+	waitFor(t, "the balance is right", func() bool { return flow.Ledger().CountAdded(accounting.Lines) == accounting.Counts{Out: int64(n)} })
 }

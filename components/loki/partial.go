@@ -1,4 +1,4 @@
 package loki
 
 // SharesTargets implements component.TargetSharer.
-func (a podsArguments) SharesTargets() bool { return a.Clustering.enabled() }
+func (a podsArguments) SharesTargets() bool { return a.Clustering.isEnabled() }

@@ -13,7 +13,7 @@ import (
 func Process() component.Kind {
 	kind := component.Of[processArguments, processExports]("loki.process", newProcess).Shows(live.Logs)
 	kind.Lint = func(args any) (found []component.Mistake) {
-		for _, text := range process.Lint(stages(args.(processArguments).Stages)) {
+		for _, text := range process.Lint(convertStages(args.(processArguments).Stages)) {
 			found = append(found, component.Mistake{Text: text})
 		}
 		return found
@@ -33,27 +33,27 @@ type processExports struct {
 }
 
 // lokiProcess is one loki.process.
-type lokiProcess struct{ lines *process.Pipeline }
+type lokiProcess struct{ pipeline *process.Pipeline }
 
 func newProcess(env component.Env, a processArguments) (component.Instance[processArguments], error) {
-	cfg := a.config()
+	cfg := a.buildConfig()
 	cfg.Registry, cfg.Log, cfg.Live, cfg.Flow, cfg.Drain = env.Registry, env.Log, env.Live, env.Flow, env.Drain
 	cfg.Memory = env.Memory
-	lines, err := process.New(cfg)
+	pipeline, err := process.New(cfg)
 	if err != nil {
 		return nil, err
 	}
-	env.Export(processExports{Receiver{Sink: lines}})
-	return &lokiProcess{lines}, nil
+	env.Export(processExports{Receiver{Sink: pipeline}})
+	return &lokiProcess{pipeline}, nil
 }
 
-// config returns what the engine is to do.
-func (a processArguments) config() process.Config {
-	return process.Config{Stages: stages(a.Stages), Next: logs.Fanout(Sinks(a.ForwardTo))}
+// buildConfig returns what the engine is to do.
+func (a processArguments) buildConfig() process.Config {
+	return process.Config{Stages: convertStages(a.Stages), Next: logs.Fanout(Sinks(a.ForwardTo))}
 }
 
 // Run passes on what stages keep for a while.
-func (c *lokiProcess) Run(ctx context.Context) error { return c.lines.Run(ctx) }
+func (c *lokiProcess) Run(ctx context.Context) error { return c.pipeline.Run(ctx) }
 
 // Update replaces stages and receivers.
-func (c *lokiProcess) Update(a processArguments) error { return c.lines.Update(a.config()) }
+func (c *lokiProcess) Update(a processArguments) error { return c.pipeline.Update(a.buildConfig()) }

@@ -44,9 +44,9 @@ func (r *recorder) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// decode returns the arguments that a body says, and what is wrong with it as
+// decodeBlock returns the arguments that a body says, and what is wrong with it as
 // "line: message".
-func decode(t *testing.T, kind component.Kind, body string, vars map[string]any) (any, []string) {
+func decodeBlock(t *testing.T, kind component.Kind, body string, vars map[string]any) (any, []string) {
 	t.Helper()
 	file, err := parser.ParseFile("x", []byte("x \"y\" {\n"+body+"\n}\n"))
 	if err != nil {
@@ -60,7 +60,7 @@ func decode(t *testing.T, kind component.Kind, body string, vars map[string]any)
 	return v, out
 }
 
-const everything = `
+const stagesConfig = `
 forward_to = [out]
 stage.cri {}
 stage.docker {}
@@ -94,13 +94,13 @@ stage.output { source = "msg" }
 `
 
 // A configuration as people have it is loaded, and does what it says.
-func TestStagesOfAConfiguration(t *testing.T) {
+func TestConfiguredStagesProcessLines(t *testing.T) {
 	out, feed, registry := &recorder{}, &live.Feed{}, prometheus.NewRegistry()
 	watcher := feed.Watch(1)
 	defer watcher.Close()
 	vars := map[string]any{"out": Receiver{Sink: out}}
 	kind := Process()
-	a, ds := decode(t, kind, everything, vars)
+	a, ds := decodeBlock(t, kind, stagesConfig, vars)
 	if len(ds) > 0 {
 		t.Fatal(ds)
 	}
@@ -129,9 +129,9 @@ func TestStagesOfAConfiguration(t *testing.T) {
 		if err := inst.Update(a); err != nil {
 			t.Fatal(err)
 		}
-		metrics(t, registry)
+		gatherMetrics(t, registry)
 	}
-	b, _ := decode(t, kind, everything+"\nstage.static_labels { values = {new = \"1\"} }", vars)
+	b, _ := decodeBlock(t, kind, stagesConfig+"\nstage.static_labels { values = {new = \"1\"} }", vars)
 	if err := inst.Update(b); err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +139,7 @@ func TestStagesOfAConfiguration(t *testing.T) {
 	if want := []string{`{env="dev", job="shop", level="info"} x`, `{env="dev", job="shop", new="1"} x2`}; !slices.Equal(out.lines, want) {
 		t.Errorf("arrived: %q; want %q", out.lines, want)
 	}
-	text := metrics(t, registry)
+	text := gatherMetrics(t, registry)
 	for _, want := range []string{
 		`loki_process_custom_lines{env="dev",job="shop"} 2`, `loki_process_custom_n_sum{env="dev",job="shop"} 5`,
 		`loki_process_dropped_lines_total{reason="long"} 1`,
@@ -152,9 +152,9 @@ func TestStagesOfAConfiguration(t *testing.T) {
 	if want := []status.Loss{{Reason: "stage long", Count: 1, Wanted: true}}; !slices.Equal(loser.Losses(), want) {
 		t.Errorf("lost are %+v; want %+v", loser.Losses(), want)
 	}
-	said, _ := watcher.Take()
-	if want := "\n  5 stage.labels: +{level=\"info\"}\n"; len(said) != 3 || !strings.Contains(said[0], want) {
-		t.Errorf("watchers see %q; want %q", said[0], want)
+	events, _ := watcher.Take()
+	if want := "\n  5 stage.labels: +{level=\"info\"}\n"; len(events) != 3 || !strings.Contains(events[0], want) {
+		t.Errorf("watchers see %q; want %q", events[0], want)
 	}
 	cancel()
 	if err := <-done; err != nil {
@@ -162,7 +162,7 @@ func TestStagesOfAConfiguration(t *testing.T) {
 	}
 }
 
-func metrics(t *testing.T, registry *prometheus.Registry) string {
+func gatherMetrics(t *testing.T, registry *prometheus.Registry) string {
 	t.Helper()
 	all, err := registry.Gather()
 	if err != nil {
@@ -178,10 +178,10 @@ func metrics(t *testing.T, registry *prometheus.Registry) string {
 }
 
 // What cannot work is refused where it stands, with the remedy.
-func TestMistakesHaveAPlaceAndARemedy(t *testing.T) {
+func TestStageErrorsHavePositionAndRemedy(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
-		_, ds := decode(t, Process(), "forward_to = []\n"+body, nil)
+		_, ds := decodeBlock(t, Process(), "forward_to = []\n"+body, nil)
 		if len(ds) == 0 || !strings.Contains(ds[0], want) {
 			t.Errorf("%s gives %q; want %q", body, ds, want)
 		}
@@ -213,8 +213,8 @@ func TestMistakesHaveAPlaceAndARemedy(t *testing.T) {
 }
 
 // People who watch lines find the names of stages in their configuration.
-func TestStagesAreCalledAsTheirBlocks(t *testing.T) {
-	for _, group := range []any{findingStages{}, changingStages{}, choosingStages{}} {
+func TestStageNamesMatchBlockNames(t *testing.T) {
+	for _, group := range []any{parsingStages{}, transformStages{}, filterStages{}} {
 		for f := range reflect.TypeOf(group).Fields() {
 			block, _, _ := strings.Cut(f.Tag.Get("alloy"), ",")
 			if name := process.Name(reflect.New(f.Type.Elem()).Interface().(stageBlock).stage()); name != block {
@@ -225,7 +225,7 @@ func TestStagesAreCalledAsTheirBlocks(t *testing.T) {
 }
 
 func TestEmptyAndDottedLabelStagesAreAccepted(t *testing.T) {
-	_, ds := decode(t, Process(), `forward_to = []
+	_, ds := decodeBlock(t, Process(), `forward_to = []
 		stage.labels { values = {} }
 		stage.static_labels { values = {} }
 		stage.structured_metadata { }

@@ -32,14 +32,14 @@ func (c *sourceFile) Sources() []status.Source {
 }
 
 // Losses returns what was not read of deleted files.
-func (c *sourceFile) Losses() []status.Loss { return losses(c.tailer.Losses()) }
+func (c *sourceFile) Losses() []status.Loss { return collectLosses(c.tailer.Losses()) }
 
 // Sources returns the containers.
 func (c *sourceDocker) Sources() []status.Source {
 	all := c.source.Statuses()
 	list := make([]status.Source, len(all))
 	for i, s := range all {
-		list[i] = status.Source{Name: s.Name, Open: s.Running, Lines: s.Lines, Lag: since(s.Waiting), Err: s.Problem}
+		list[i] = status.Source{Name: s.Name, Open: s.Running, Lines: s.Lines, Lag: computeLag(s.Waiting), Err: s.Problem}
 		if s.Name == "" {
 			list[i].Name = s.ID
 		}
@@ -51,7 +51,7 @@ func (c *sourceDocker) Sources() []status.Source {
 }
 
 // Losses returns which lines were cut or damaged.
-func (c *sourceDocker) Losses() []status.Loss { return losses(c.source.Losses()) }
+func (c *sourceDocker) Losses() []status.Loss { return collectLosses(c.source.Losses()) }
 
 // Sources returns the logs of containers that this node reads.
 func (c *podLogs) Sources() []status.Source {
@@ -66,49 +66,49 @@ func (c *podLogs) Sources() []status.Source {
 }
 
 // Losses returns what may be missing of the logs of containers.
-func (c *podLogs) Losses() []status.Loss { return losses(c.source.Losses()) }
+func (c *podLogs) Losses() []status.Loss { return collectLosses(c.source.Losses()) }
 
 // Sources returns the journal.
 func (c *sourceJournal) Sources() []status.Source {
 	s := c.journal.Status()
-	one := status.Source{Name: "journal", Open: s.Files > 0, Lines: s.Lines, Lag: since(s.Waiting), Bytes: s.Unread}
+	source := status.Source{Name: "journal", Open: s.Files > 0, Lines: s.Lines, Lag: computeLag(s.Waiting), Bytes: s.Unread}
 	if s.Err != nil {
-		one.Err = s.Err.Error()
+		source.Err = s.Err.Error()
 	}
-	return []status.Source{one}
+	return []status.Source{source}
 }
 
 // Losses returns which entries made no line, or one that is not whole.
-func (c *sourceJournal) Losses() []status.Loss { return losses(c.journal.Losses()) }
+func (c *sourceJournal) Losses() []status.Loss { return collectLosses(c.journal.Losses()) }
 
 // Sources returns the listeners.
 func (s *sourceSyslog) Sources() (list []status.Source) {
-	for _, l := range s.want.Load() {
+	for _, l := range s.listeners.Load() {
 		st := l.Status()
 		list = append(list, status.Source{
-			Name: l.args.Protocol + " " + st.Address, Open: st.Ready, Lines: st.Lines, Lag: since(st.Waiting), Err: st.Problem,
+			Name: l.args.Protocol + " " + st.Address, Open: st.Ready, Lines: st.Lines, Lag: computeLag(st.Waiting), Err: st.Problem,
 		})
 	}
 	return list
 }
 
 // Losses returns which messages were dropped or cut.
-func (s *sourceSyslog) Losses() []status.Loss { return losses(s.metrics.Losses()) }
+func (s *sourceSyslog) Losses() []status.Loss { return collectLosses(s.metrics.Losses()) }
 
 // Sources returns the server.
 func (s *sourceAPI) Sources() []status.Source {
 	lines, waiting := s.receiver.Status()
-	one := s.server.DescribeSource(lines)
-	one.Lag = since(waiting)
-	return []status.Source{one}
+	source := s.server.DescribeSource(lines)
+	source.Lag = computeLag(waiting)
+	return []status.Source{source}
 }
 
 // Losses returns which lines were refused or dropped.
-func (s *sourceAPI) Losses() []status.Loss { return losses(s.receiver.Losses()) }
+func (s *sourceAPI) Losses() []status.Loss { return collectLosses(s.receiver.Losses()) }
 
 // Losses returns which lines stages have dropped.
 func (c *lokiProcess) Losses() []status.Loss {
-	list := losses(map[string]prometheus.Collector{"": c.lines.Dropped()})
+	list := collectLosses(map[string]prometheus.Collector{"": c.pipeline.Dropped()})
 	for i := range list {
 		list[i] = status.Loss{Reason: "stage " + list[i].Reason, Count: list[i].Count, Wanted: true}
 	}
@@ -117,20 +117,20 @@ func (c *lokiProcess) Losses() []status.Loss {
 
 // Losses returns which lines the rules have dropped.
 func (c *lokiRelabel) Losses() []status.Loss {
-	return losses(map[string]prometheus.Collector{"rules": c.rules.Dropped()})
+	return collectLosses(map[string]prometheus.Collector{"rules": c.rules.Dropped()})
 }
 
-// since returns how long ago t was; 0 for the zero time.
-func since(t time.Time) time.Duration {
+// computeLag returns how long ago t was; 0 for the zero time.
+func computeLag(t time.Time) time.Duration {
 	if t.IsZero() {
 		return 0
 	}
 	return max(0, time.Since(t))
 }
 
-// losses returns what counters have counted, by reason: that under which a counter is
+// collectLosses returns what counters have counted, by reason: that under which a counter is
 // given, or the value of its only label. What never happened is left out.
-func losses(counters map[string]prometheus.Collector) (list []status.Loss) {
+func collectLosses(counters map[string]prometheus.Collector) (list []status.Loss) {
 	for _, reason := range slices.Sorted(maps.Keys(counters)) {
 		for c := range supervise.Iterate(counters[reason].Collect) {
 			var m dto.Metric

@@ -31,12 +31,12 @@ type secretFilterArguments struct {
 	LabelTimedOut     bool          `alloy:"label_timed_out,attr,optional"`
 }
 
-// usualPercent is how much of a secret is hidden unless something else is wanted.
-const usualPercent = 80
+// defaultRedactPercent is how much of a secret is hidden unless something else is wanted.
+const defaultRedactPercent = 80
 
 // SetToDefault sets the documented defaults.
 func (a *secretFilterArguments) SetToDefault() {
-	*a = secretFilterArguments{Rate: 1, RedactPercent: usualPercent}
+	*a = secretFilterArguments{Rate: 1, RedactPercent: defaultRedactPercent}
 }
 
 // Validate reports values out of range.
@@ -59,13 +59,13 @@ type secretFilterExports struct {
 
 // lokiSecretFilter is one loki.secretfilter.
 type lokiSecretFilter struct {
-	filter *secrets.Filter
-	usual  *rules.Set // gitleaks' own rules; nil: they were not needed yet
+	filter       *secrets.Filter
+	defaultRules *rules.Set // gitleaks' own rules; nil: they were not needed yet
 }
 
 func newSecretFilter(env component.Env, a secretFilterArguments) (component.Instance[secretFilterArguments], error) {
 	c := &lokiSecretFilter{}
-	cfg, err := c.config(a)
+	cfg, err := c.buildConfig(a)
 	if err != nil {
 		return nil, err
 	}
@@ -75,15 +75,15 @@ func newSecretFilter(env component.Env, a secretFilterArguments) (component.Inst
 	return c, nil
 }
 
-// config returns what the engine is to do.
-func (c *lokiSecretFilter) config(a secretFilterArguments) (secrets.Config, error) {
-	set, err := c.rules(a.GitleaksConfig)
+// buildConfig returns what the engine is to do.
+func (c *lokiSecretFilter) buildConfig(a secretFilterArguments) (secrets.Config, error) {
+	set, err := c.loadRules(a.GitleaksConfig)
 	if err != nil {
 		return secrets.Config{}, fmt.Errorf("gitleaks_config: %w", err)
 	}
 	percent := int(a.RedactPercent)
 	if percent == 0 {
-		percent = usualPercent
+		percent = defaultRedactPercent
 	}
 	return secrets.Config{
 		Rules: set, With: a.RedactWith, Percent: percent, Rate: a.Rate, OriginLabel: a.OriginLabel,
@@ -91,15 +91,15 @@ func (c *lokiSecretFilter) config(a secretFilterArguments) (secrets.Config, erro
 	}, nil
 }
 
-// rules returns those of a file, which is read each time, or gitleaks' own.
-func (c *lokiSecretFilter) rules(name string) (set *rules.Set, err error) {
+// loadRules returns those of a file, which is read each time, or gitleaks' own.
+func (c *lokiSecretFilter) loadRules(name string) (set *rules.Set, err error) {
 	if name != "" {
 		return rules.Read(name)
 	}
-	if c.usual == nil {
-		c.usual, err = rules.Default()
+	if c.defaultRules == nil {
+		c.defaultRules, err = rules.Default()
 	}
-	return c.usual, err
+	return c.defaultRules, err
 }
 
 // Run waits for ctx: lines are passed on by those who append them.
@@ -110,7 +110,7 @@ func (c *lokiSecretFilter) Run(ctx context.Context) error {
 
 // Update replaces everything, and reads the rules again.
 func (c *lokiSecretFilter) Update(a secretFilterArguments) error {
-	cfg, err := c.config(a)
+	cfg, err := c.buildConfig(a)
 	if err == nil {
 		c.filter.Update(cfg)
 	}

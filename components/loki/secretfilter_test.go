@@ -21,7 +21,7 @@ func TestSecretFilter(t *testing.T) {
 	out := &recorder{}
 	build := func(body string) (component.Running, Receiver, error) {
 		t.Helper()
-		a, ds := decode(t, SecretFilter(), "forward_to = [out]\n"+body, map[string]any{"out": Receiver{Sink: out}, "file": file})
+		a, ds := decodeBlock(t, SecretFilter(), "forward_to = [out]\n"+body, map[string]any{"out": Receiver{Sink: out}, "file": file})
 		if len(ds) > 0 {
 			t.Fatal(ds)
 		}
@@ -50,7 +50,7 @@ func TestSecretFilter(t *testing.T) {
 	if err := os.WriteFile(file, []byte("[[rules]]\nid = \"own\"\nregex = \"own_[0-9]{8}\"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a, _ := decode(t, SecretFilter(), "forward_to = [out]\ngitleaks_config = file\nredact_with = \"<$SECRET_NAME>\"", map[string]any{"out": Receiver{Sink: out}, "file": file})
+	a, _ := decodeBlock(t, SecretFilter(), "forward_to = [out]\ngitleaks_config = file\nredact_with = \"<$SECRET_NAME>\"", map[string]any{"out": Receiver{Sink: out}, "file": file})
 	if err := c.Update(a); err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestSecretFilter(t *testing.T) {
 		t.Errorf("got %q; want %q", out.lines, want)
 	}
 	for body, want := range map[string]string{"rate = 2": "from 0 to 1", "redact_percent = 101": "from 1 to 100", `processing_timeout = "-1s"`: "negative"} {
-		if _, ds := decode(t, SecretFilter(), "forward_to = []\n"+body, nil); len(ds) != 1 || !strings.Contains(ds[0], want) {
+		if _, ds := decodeBlock(t, SecretFilter(), "forward_to = []\n"+body, nil); len(ds) != 1 || !strings.Contains(ds[0], want) {
 			t.Errorf("%s gives %q; want %q", body, ds, want)
 		}
 	}

@@ -42,12 +42,12 @@ type apiArguments struct {
 
 // SetToDefault sets the documented defaults.
 func (a *apiArguments) SetToDefault() {
-	*a = apiArguments{GracefulShutdown: 30 * time.Second, MaxMessage: usualBody}
+	*a = apiArguments{GracefulShutdown: 30 * time.Second, MaxMessage: defaultMaxBodyBytes}
 	a.HTTP.SetToDefault()
 }
 
-// usualBody is how large a body may be unless something else is wanted.
-const usualBody = 100 << 20
+// defaultMaxBodyBytes is how large a body may be unless something else is wanted.
+const defaultMaxBodyBytes = 100 << 20
 
 // Validate reports everything that is wrong, joined.
 func (a *apiArguments) Validate() error {
@@ -56,7 +56,7 @@ func (a *apiArguments) Validate() error {
 		errs = append(errs, errors.New("graceful_shutdown_timeout must not be negative"))
 	}
 	if a.MaxMessage == 0 { // as in what "alloy convert" makes of Promtail's configurations
-		a.MaxMessage = usualBody
+		a.MaxMessage = defaultMaxBodyBytes
 	}
 	return errors.Join(errs...)
 }
@@ -91,26 +91,26 @@ type sourceAPI struct {
 // newSourceAPI listens to nothing yet: Run does.
 func newSourceAPI(env component.Env, a apiArguments) (component.Instance[apiArguments], error) {
 	s := &sourceAPI{env: env}
-	s.receiver = receive.New(s.config(a))
+	s.receiver = receive.New(s.buildConfig(a))
 	m, err := listen.NewMetrics(env.Registry, "loki_source_api", receive.Routes())
 	if err != nil {
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
-	if s.server, err = listen.New(env.Log, a.server(), m, s.receiver); err != nil {
+	if s.server, err = listen.New(env.Log, a.buildServerSettings(), m, s.receiver); err != nil {
 		return nil, err
 	}
 	s.server.Memory = env.Memory
-	s.warn(a)
+	s.warnIgnoredGRPC(a)
 	return s, nil
 }
 
-// server returns what concerns the server.
-func (a *apiArguments) server() listen.Settings {
+// buildServerSettings returns what concerns the server.
+func (a *apiArguments) buildServerSettings() listen.Settings {
 	return listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 }
 
-// config returns what concerns the receiver.
-func (s *sourceAPI) config(a apiArguments) receive.Config {
+// buildConfig returns what concerns the receiver.
+func (s *sourceAPI) buildConfig(a apiArguments) receive.Config {
 	return receive.Config{
 		Next: logs.Fanout(Sinks(a.ForwardTo)), Labels: a.Labels, Rules: args.Rules(a.RelabelRules),
 		MaxBytes: int(a.MaxMessage), IncomingTime: a.IncomingTime,
@@ -118,8 +118,8 @@ func (s *sourceAPI) config(a apiArguments) receive.Config {
 	}
 }
 
-// warn says what of the arguments has no effect.
-func (s *sourceAPI) warn(a apiArguments) {
+// warnIgnoredGRPC says what of the arguments has no effect.
+func (s *sourceAPI) warnIgnoredGRPC(a apiArguments) {
 	if a.GRPC != nil {
 		s.env.Log.Warn("the block grpc has no effect: lines are taken over HTTP only")
 	}
@@ -128,11 +128,11 @@ func (s *sourceAPI) warn(a apiArguments) {
 // Update listens anew only if the server's arguments changed; requests under way end as
 // they began.
 func (s *sourceAPI) Update(a apiArguments) error {
-	if err := s.server.Update(a.server()); err != nil {
+	if err := s.server.Update(a.buildServerSettings()); err != nil {
 		return err
 	}
-	s.warn(a)
-	s.receiver.Update(s.config(a))
+	s.warnIgnoredGRPC(a)
+	s.receiver.Update(s.buildConfig(a))
 	return nil
 }
 

@@ -77,10 +77,10 @@ type sourceDocker struct {
 	source *docker.Source
 
 	// Update's own.
-	args   dockerArguments
-	client *client.Client
-	bare   bool // some lines have no labels
-	stray  bool // no target names a container
+	args          dockerArguments
+	client        *client.Client
+	hasUnlabelled bool // some lines have no labels
+	noContainers  bool // no target names a container
 
 	mu     sync.Mutex
 	health component.Health // as told last
@@ -89,18 +89,18 @@ type sourceDocker struct {
 // newSourceDocker asks nothing yet: Run does.
 func newSourceDocker(env component.Env, a dockerArguments) (component.Instance[dockerArguments], error) {
 	c := &sourceDocker{env: env}
-	set, err := c.settings(a)
+	settings, err := c.buildSettings(a)
 	if err != nil {
 		return nil, err
 	}
 	c.source = docker.New(docker.Config{
-		Settings: set, Disk: vfs.OS(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Live: env.Live, Flow: env.Flow,
+		Settings: settings, Disk: vfs.OS(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Live: env.Live, Flow: env.Flow,
 	})
 	return c, nil
 }
 
-// settings returns what the engine is to do. What has not changed is the same as before.
-func (c *sourceDocker) settings(a dockerArguments) (docker.Settings, error) {
+// buildSettings returns what the engine is to do. What has not changed is the same as before.
+func (c *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error) {
 	if c.client == nil || a.Host != c.args.Host || !reflect.DeepEqual(a.HTTP, c.args.HTTP) {
 		fresh, err := dockerd.New(a.Host, a.HTTP.Client.Prometheus())
 		if err != nil {
@@ -113,26 +113,26 @@ func (c *sourceDocker) settings(a dockerArguments) (docker.Settings, error) {
 	if len(a.RelabelRules) > 0 {
 		rules = args.Rules(a.RelabelRules)
 	}
-	set := docker.Settings{
+	settings := docker.Settings{
 		Client: c.client, Targets: docker.Targets(args.Targets(a.Targets), a.Labels, rules),
 		Next: logs.Fanout(Sinks(a.ForwardTo)), Every: a.RefreshInterval,
 	}
-	c.warn(set.Targets)
-	if stray := len(a.Targets) > 0 && len(set.Targets) == 0; stray != c.stray {
-		if c.stray = stray; stray {
+	c.warnUnlabelled(settings.Targets)
+	if noContainers := len(a.Targets) > 0 && len(settings.Targets) == 0; noContainers != c.noContainers {
+		if c.noContainers = noContainers; noContainers {
 			c.env.Log.Warn("no target names a container, so no log is read: use targets of discovery.docker", "targets", len(a.Targets))
 		}
 	}
-	return set, nil
+	return settings, nil
 }
 
-// warn says once that lines have no labels.
-func (c *sourceDocker) warn(list []docker.Target) {
-	bare := slices.ContainsFunc(list, docker.Target.IsBare)
-	if bare && !c.bare {
+// warnUnlabelled says once that lines have no labels.
+func (c *sourceDocker) warnUnlabelled(list []docker.Target) {
+	hasUnlabelled := slices.ContainsFunc(list, docker.Target.IsBare)
+	if hasUnlabelled && !c.hasUnlabelled {
 		c.env.Log.Warn("lines have no labels, and receivers refuse such lines: set labels, or relabel_rules that make some of those of the targets")
 	}
-	c.bare = bare
+	c.hasUnlabelled = hasUnlabelled
 }
 
 // Run reads logs until ctx is done.
@@ -140,20 +140,20 @@ func (c *sourceDocker) Run(ctx context.Context) error { return c.source.Run(ctx)
 
 // Update replaces the arguments. Containers that stay targets are followed on.
 func (c *sourceDocker) Update(a dockerArguments) error {
-	set, err := c.settings(a)
+	settings, err := c.buildSettings(a)
 	if err != nil {
 		return err
 	}
-	c.source.Update(set)
+	c.source.Update(settings)
 	return nil
 }
 
 // Health names why lines are not read.
 func (c *sourceDocker) Health() component.Health {
 	h := component.Health{State: component.Healthy}
-	if why := c.source.Trouble(); why != "" {
-		h.State, h.Message = component.Unhealthy, "cannot read logs: "+why
-	} else if h.Message = summary(c.source.Statuses()); strings.HasPrefix(h.Message, "cannot") {
+	if problem := c.source.Trouble(); problem != "" {
+		h.State, h.Message = component.Unhealthy, "cannot read logs: "+problem
+	} else if h.Message = summariseContainers(c.source.Statuses()); strings.HasPrefix(h.Message, "cannot") {
 		h.State = component.Unhealthy
 	}
 	c.mu.Lock()
@@ -165,9 +165,9 @@ func (c *sourceDocker) Health() component.Health {
 	return c.health
 }
 
-// summary says how containers are doing. It begins with "cannot" if some are not read that
+// summariseContainers says how containers are doing. It begins with "cannot" if some are not read that
 // could be.
-func summary(list []docker.Status) string {
+func summariseContainers(list []docker.Status) string {
 	var running, unreadable, failing int
 	first := ""
 	for _, s := range list {

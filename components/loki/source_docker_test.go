@@ -21,10 +21,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// dockerLines is a sink that passes each line on as text.
-type dockerLines chan string
+// channelSink is a sink that passes each line on as text.
+type channelSink chan string
 
-func (c dockerLines) Append(_ context.Context, list []logs.Entry) error {
+func (c channelSink) Append(_ context.Context, list []logs.Entry) error {
 	for _, e := range list {
 		c <- e.Stream.Labels.String() + " " + string(e.Line)
 	}
@@ -50,7 +50,7 @@ relabel_rules = rules`
 
 // A component reads containers with the labels that rules make, and says how it is doing.
 func TestSourceDocker(t *testing.T) {
-	d, lines, registry := dockerfake.Start(t), make(dockerLines, 100), prometheus.NewRegistry()
+	d, lines, registry := dockerfake.Start(t), make(channelSink, 100), prometheus.NewRegistry()
 	d.Create("abc", false, nil)
 	d.Run("abc")
 	d.Write("abc", dockerfake.Stderr, 1, "hello\n")
@@ -82,7 +82,7 @@ func TestSourceDocker(t *testing.T) {
 	awaitForwarded(t, flow, 1)
 	s := c.(*sourceDocker)
 	awaitDocker(t, s, component.Healthy, "following 1 of 1 containers")
-	awaitNet(t, "the page says how far it is read", func() bool {
+	waitFor(t, "the page says how far it is read", func() bool {
 		info := s.DebugInfo().(dockerDebug).Targets[0]
 		return info.ID == "abc" && info.IsRunning && info.ReadOffset == "1970-01-01T00:00:00.000000001Z"
 	})

@@ -22,9 +22,9 @@ import (
 
 // SourceFile is the kind loki.source.file.
 func SourceFile() component.Kind {
-	circle := &tail.Circle{} // of all instances
+	tailers := &tail.Circle{} // of all instances
 	build := func(env component.Env, a fileArguments) (component.Instance[fileArguments], error) {
-		return newSourceFile(env, a, circle)
+		return newSourceFile(env, a, tailers)
 	}
 	kind := component.Of[fileArguments, component.None]("loki.source.file", build).Shows(live.Logs)
 	kind.Lint = func(args any) []component.Mistake { return lintPatterns(args.(fileArguments)) }
@@ -100,7 +100,7 @@ func (a *fileArguments) SetToDefault() {
 
 // Validate reports everything that is wrong, joined.
 func (a *fileArguments) Validate() error {
-	errs := []error{a.settings().Validate()}
+	errs := []error{a.buildSettings().Validate()}
 	if a.Watch.MinPoll <= 0 || a.Watch.MaxPoll <= 0 {
 		errs = append(errs, errors.New(`min_poll_frequency and max_poll_frequency must be greater than 0, for instance "250ms"`))
 	}
@@ -108,13 +108,13 @@ func (a *fileArguments) Validate() error {
 		errs = append(errs, errors.New(`sync_period must be greater than 0, for instance "10s"`))
 	}
 	if a.Match.Enabled {
-		errs = append(errs, a.patterns().Validate())
+		errs = append(errs, a.buildMatchConfig().Validate())
 	}
 	return errors.Join(errs...)
 }
 
-// settings translates the arguments for the engine.
-func (a *fileArguments) settings() tail.Settings {
+// buildSettings translates the arguments for the engine.
+func (a *fileArguments) buildSettings() tail.Settings {
 	s := tail.Settings{
 		Encoding: a.Encoding, FromEnd: a.TailFromEnd, MinPoll: a.Watch.MinPoll, MaxPoll: max(a.Watch.MinPoll, a.Watch.MaxPoll),
 		Legacy: a.LegacyPositions, BadPosition: a.OnPositionError,
@@ -125,8 +125,8 @@ func (a *fileArguments) settings() tail.Settings {
 	return s
 }
 
-// patterns returns what file_match looks for: nothing if it is not enabled.
-func (a *fileArguments) patterns() match.Config {
+// buildMatchConfig returns what file_match looks for: nothing if it is not enabled.
+func (a *fileArguments) buildMatchConfig() match.Config {
 	c := match.Config{Every: a.Match.SyncPeriod, OlderThan: a.Match.IgnoreOlderThan}
 	if a.Match.Enabled {
 		c.Targets = args.Targets(a.Targets)
@@ -140,32 +140,32 @@ type sourceFile struct {
 	tailer *tail.Tailer
 	finder *match.Finder
 
-	mu        sync.Mutex
-	forwardTo []logs.Sink
-	matches   bool // the finder sets the targets
-	lacking   match.Note
+	mu           sync.Mutex
+	forwardTo    []logs.Sink
+	matchEnabled bool // the finder sets the targets
+	missingPath  match.Note
 }
 
 // newSourceFile builds a loki.source.file.
-func newSourceFile(env component.Env, a fileArguments, circle *tail.Circle) (component.Instance[fileArguments], error) {
+func newSourceFile(env component.Env, a fileArguments, tailers *tail.Circle) (component.Instance[fileArguments], error) {
 	tailer, err := tail.New(tail.Config{
 		Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
-		Circle: circle,
-	}, a.settings())
+		Circle: tailers,
+	}, a.buildSettings())
 	if err != nil {
 		return nil, err
 	}
 	c := &sourceFile{log: env.Log, tailer: tailer}
-	c.finder = match.NewFinder(env.Log, a.patterns(), c.found)
-	c.apply(a)
+	c.finder = match.NewFinder(env.Log, a.buildMatchConfig(), c.setMatchedFiles)
+	c.applyArguments(a)
 	return c, nil
 }
 
-// found takes the files that match.
-func (c *sourceFile) found(list []telemetry.Target) {
+// setMatchedFiles takes the files that match.
+func (c *sourceFile) setMatchedFiles(list []telemetry.Target) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.matches {
+	if c.matchEnabled {
 		c.tailer.SetTargets(list)
 	}
 }
@@ -180,53 +180,53 @@ func (c *sourceFile) Run(ctx context.Context) error {
 
 // Update replaces the arguments. Files that stay are read on.
 func (c *sourceFile) Update(a fileArguments) error {
-	if err := c.tailer.Update(a.settings()); err != nil {
+	if err := c.tailer.Update(a.buildSettings()); err != nil {
 		return err
 	}
-	c.apply(a)
+	c.applyArguments(a)
 	return nil
 }
 
-// apply hands receivers and targets to the engine.
-func (c *sourceFile) apply(a fileArguments) {
+// applyArguments hands receivers and targets to the engine.
+func (c *sourceFile) applyArguments(a fileArguments) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if sinks := Sinks(a.ForwardTo); c.forwardTo == nil || !slices.Equal(sinks, c.forwardTo) {
 		c.forwardTo = append([]logs.Sink{}, sinks...)
 		c.tailer.SetSink(logs.Fanout(c.forwardTo))
 	}
-	if c.lacking.Set(args.Targets(a.Targets)) {
-		c.log.Warn(c.lacking.Text)
+	if c.missingPath.Set(args.Targets(a.Targets)) {
+		c.log.Warn(c.missingPath.Text)
 	}
-	c.matches = a.Match.Enabled
-	c.finder.Update(a.patterns())
-	if !c.matches {
+	c.matchEnabled = a.Match.Enabled
+	c.finder.Update(a.buildMatchConfig())
+	if !c.matchEnabled {
 		c.tailer.SetTargets(args.Targets(a.Targets))
 	}
 }
 
 // Health names the files that cannot be read, and why.
 func (c *sourceFile) Health() component.Health {
-	if trouble := c.tailer.Trouble(); trouble != "" {
-		return component.Health{State: component.Unhealthy, Message: trouble}
+	if problem := c.tailer.Trouble(); problem != "" {
+		return component.Health{State: component.Unhealthy, Message: problem}
 	}
 	c.mu.Lock()
-	lacking := c.lacking
+	missingPath := c.missingPath
 	c.mu.Unlock()
-	if lacking.All {
-		return component.Health{State: component.Unhealthy, Message: lacking.Text}
+	if missingPath.All {
+		return component.Health{State: component.Unhealthy, Message: missingPath.Text}
 	}
-	const most = 5 // of those that are named
+	const maxListed = 5 // of those that are named
 	problems, files := c.tailer.ListProblems()
 	if len(problems) == 0 {
 		text := fmt.Sprintf("logs: %d", files)
-		if lacking.Text != "" {
-			text += "; " + lacking.Text
+		if missingPath.Text != "" {
+			text += "; " + missingPath.Text
 		}
 		return component.Health{State: component.Healthy, Message: text}
 	}
-	text := fmt.Sprintf("cannot read %d of %d files: %s", len(problems), files, strings.Join(problems[:min(most, len(problems))], "; "))
-	if len(problems) > most {
+	text := fmt.Sprintf("cannot read %d of %d files: %s", len(problems), files, strings.Join(problems[:min(maxListed, len(problems))], "; "))
+	if len(problems) > maxListed {
 		text += "; …"
 	}
 	return component.Health{State: component.Unhealthy, Message: text}

@@ -90,7 +90,7 @@ func awaitLines(t *testing.T, r *lineRecorder, ok func() bool) {
 	}
 }
 
-func TestSourceFileReadsWhatPatternsMatch(t *testing.T) {
+func TestSourceFileReadsMatchingFiles(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) {
 		t.Helper()
@@ -129,7 +129,7 @@ func TestSourceFileReadsWhatPatternsMatch(t *testing.T) {
 
 // What cannot be read is named, with the reason; packed files that nobody asked for do not
 // make the component unhealthy.
-func TestSourceFileSaysWhatItCannotRead(t *testing.T) {
+func TestSourceFileReportsUnreadableFiles(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "old.gz"), []byte("\x1f\x8b\x08\x00 and so on"), 0o600); err != nil {
 		t.Fatal(err)

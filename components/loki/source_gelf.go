@@ -41,26 +41,26 @@ func (a *gelfArguments) Validate() error {
 
 // A sourceGELF is a listener, and another one after its address has changed.
 type sourceGELF struct {
-	env     component.Env
-	metrics *gelf.Metrics
-	want    *cell.Cell[[]*gelf.Listener] // always one
-	sockets listener.Sockets
+	env       component.Env
+	metrics   *gelf.Metrics
+	listeners *cell.Cell[[]*gelf.Listener] // always one
+	sockets   listener.Sockets
 }
 
 // newSourceGELF listens to nothing yet: Run does.
 func newSourceGELF(env component.Env, a gelfArguments) (component.Instance[gelfArguments], error) {
-	s := &sourceGELF{env: env, metrics: gelf.NewMetrics(env.Registry), want: cell.New[[]*gelf.Listener](nil)}
+	s := &sourceGELF{env: env, metrics: gelf.NewMetrics(env.Registry), listeners: cell.New[[]*gelf.Listener](nil)}
 	return s, s.Update(a)
 }
 
 // Update replaces where lines go, and the listener if its address has changed.
 func (s *sourceGELF) Update(a gelfArguments) error {
 	route := gelf.Route{Rules: args.Rules(a.RelabelRules), Next: logs.Fanout(Sinks(a.ForwardTo)), IncomingTime: a.IncomingTime}
-	if l := s.want.Load(); l != nil && l[0].Address().Address == a.Address {
+	if l := s.listeners.Load(); l != nil && l[0].Address().Address == a.Address {
 		l[0].Update(route)
 		return nil
 	}
-	s.want.Set([]*gelf.Listener{gelf.New(gelf.Config{
+	s.listeners.Set([]*gelf.Listener{gelf.New(gelf.Config{
 		Address: a.Address, Job: s.env.ID, Grace: s.env.Drain, Metrics: s.metrics, Sockets: &s.sockets, Memory: s.env.Memory,
 		Log: s.env.Log, Live: s.env.Live, Flow: s.env.Flow,
 	}, route)})
@@ -72,13 +72,13 @@ func (s *sourceGELF) HasStarted() bool { return s.sockets.HasStarted() }
 
 // Run runs the listener that is wanted until ctx is done.
 func (s *sourceGELF) Run(ctx context.Context) error {
-	listener.Follow(ctx, &s.sockets, s.want)
+	listener.Follow(ctx, &s.sockets, s.listeners)
 	return nil
 }
 
 // Health is unhealthy while the listener has a problem.
 func (s *sourceGELF) Health() component.Health {
-	address, problem, _ := s.want.Load()[0].Status()
+	address, problem, _ := s.listeners.Load()[0].Status()
 	if problem != "" {
 		return component.Health{State: component.Unhealthy, Message: problem}
 	}
@@ -87,9 +87,9 @@ func (s *sourceGELF) Health() component.Health {
 
 // Sources returns the listener.
 func (s *sourceGELF) Sources() []status.Source {
-	address, problem, lines := s.want.Load()[0].Status()
+	address, problem, lines := s.listeners.Load()[0].Status()
 	return []status.Source{{Name: "udp " + address, Open: address != "", Lines: lines, Err: problem}}
 }
 
 // Losses returns which messages were dropped.
-func (s *sourceGELF) Losses() []status.Loss { return losses(s.metrics.Losses()) }
+func (s *sourceGELF) Losses() []status.Loss { return collectLosses(s.metrics.Losses()) }

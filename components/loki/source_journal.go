@@ -54,8 +54,8 @@ func (a *journalArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// labels returns the labels of every line. The label job defaults to the component ID.
-func (a *journalArguments) labels(id string) telemetry.Labels {
+// buildLabels returns the labels of every line. The label job defaults to the component ID.
+func (a *journalArguments) buildLabels(id string) telemetry.Labels {
 	all := map[string]string{"job": id}
 	for name, value := range a.Labels {
 		all[name] = telemetry.Text(value)
@@ -71,19 +71,19 @@ type sourceJournal struct {
 
 func newSourceJournal(env component.Env, a journalArguments) (component.Instance[journalArguments], error) {
 	c := &sourceJournal{env: env}
-	c.journal = journal.New(c.config(a))
+	c.journal = journal.New(c.buildConfig(a))
 	return c, nil
 }
 
-// config returns what the engine is to do.
-func (c *sourceJournal) config(a journalArguments) journal.Config {
+// buildConfig returns what the engine is to do.
+func (c *sourceJournal) buildConfig(a journalArguments) journal.Config {
 	rules := args.Rules(a.RelabelRules)
 	for _, r := range rules {
 		r.NameValidationScheme = model.LegacyValidation // that of Loki
 	}
 	cfg := journal.Config{
 		Path: a.Path, Matches: a.Matches, MaxAge: a.MaxAge, JSON: a.FormatAsJSON,
-		Labels: a.labels(c.env.ID), Rules: rules, Next: Sinks(a.ForwardTo),
+		Labels: a.buildLabels(c.env.ID), Rules: rules, Next: Sinks(a.ForwardTo),
 		ID: c.env.ID, Dir: c.env.Dir, Log: c.env.Log, Registry: c.env.Registry, Live: c.env.Live, Flow: c.env.Flow,
 	}
 	if l := a.LegacyPosition; l != nil {
@@ -97,7 +97,7 @@ func (c *sourceJournal) Run(ctx context.Context) error { return c.journal.Run(ct
 
 // Update goes on with other arguments behind the last entry that was taken.
 func (c *sourceJournal) Update(a journalArguments) error {
-	c.journal.Update(c.config(a))
+	c.journal.Update(c.buildConfig(a))
 	return nil
 }
 

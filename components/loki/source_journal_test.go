@@ -25,8 +25,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// journalArgumentsOf decodes the body of a block, which may refer to vars.
-func journalArgumentsOf(t *testing.T, body string, vars map[string]any) (journalArguments, error) {
+// decodeJournalArguments decodes the body of a block, which may refer to vars.
+func decodeJournalArguments(t *testing.T, body string, vars map[string]any) (journalArguments, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
 	if err != nil {
@@ -37,21 +37,21 @@ func journalArgumentsOf(t *testing.T, body string, vars map[string]any) (journal
 	return a, err
 }
 
-// journalLines is a sink that keeps labels and texts.
-type journalLines struct {
-	mu   sync.Mutex
-	got  []string
-	more chan struct{}
+// notifyingSink is a sink that keeps labels and texts.
+type notifyingSink struct {
+	mu       sync.Mutex
+	got      []string
+	appended chan struct{}
 }
 
-func (s *journalLines) Append(_ context.Context, list []logs.Entry) error {
+func (s *notifyingSink) Append(_ context.Context, list []logs.Entry) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range list {
 		s.got = append(s.got, e.Stream.Labels.String()+" "+string(e.Line))
 	}
 	select {
-	case s.more <- struct{}{}:
+	case s.appended <- struct{}{}:
 	default:
 	}
 	return nil
@@ -59,18 +59,18 @@ func (s *journalLines) Append(_ context.Context, list []logs.Entry) error {
 
 // A journal goes through the rules of another component, with the labels that people's
 // configurations use, and is counted where dashboards look.
-func TestJournalIsReadByTheRules(t *testing.T) {
+func TestJournalEntriesAreRelabelled(t *testing.T) {
 	dir := t.TempDir()
-	packed, err := os.Open("../../logs/journal/testdata/compact.journal.gz")
+	compressed, err := os.Open("../../logs/journal/testdata/compact.journal.gz")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer packed.Close()
-	unpacked, err := gzip.NewReader(packed)
+	defer compressed.Close()
+	decompressed, err := gzip.NewReader(compressed)
 	if err != nil {
 		t.Fatal(err)
 	}
-	content, err := io.ReadAll(unpacked)
+	content, err := io.ReadAll(decompressed)
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, "system.journal"), content, 0o600)
 	}
@@ -83,8 +83,8 @@ func TestJournalIsReadByTheRules(t *testing.T) {
 		r.SourceLabels, r.TargetLabel = []string{source}, target
 		return r
 	}
-	sink := &journalLines{more: make(chan struct{}, 1)}
-	a, err := journalArgumentsOf(t, `
+	sink := &notifyingSink{appended: make(chan struct{}, 1)}
+	a, err := decodeJournalArguments(t, `
 		path          = dir
 		max_age       = "0s"
 		matches       = "_SYSTEMD_UNIT=unit3.service"
@@ -109,7 +109,7 @@ func TestJournalIsReadByTheRules(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- running.Run(ctx) }()
 	select {
-	case <-sink.more:
+	case <-sink.appended:
 	case <-time.After(time.Minute):
 		t.Fatal("there are no lines")
 	}
@@ -139,7 +139,7 @@ loki_source_journal_target_lines_total `+string(rune('0'+len(sink.got)/10))+stri
 func TestJournalArgumentsAreChecked(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
-		_, err := journalArgumentsOf(t, "forward_to = []\n"+body, nil)
+		_, err := decodeJournalArguments(t, "forward_to = []\n"+body, nil)
 		got := ""
 		if err != nil {
 			got = err.Error()
@@ -154,7 +154,7 @@ func TestJournalArgumentsAreChecked(t *testing.T) {
 	f(`max_age = "-1s"`, "max_age must not be negative")
 	f(`labels = {"a.b" = "c"}`, "a.b is not the name of a label")
 	f("legacy_position {\n file = \"/a\"\n}", "name")
-	if a, err := journalArgumentsOf(t, "forward_to = []", nil); err != nil || cmp.Diff(7*time.Hour, a.MaxAge) != "" {
+	if a, err := decodeJournalArguments(t, "forward_to = []", nil); err != nil || cmp.Diff(7*time.Hour, a.MaxAge) != "" {
 		t.Errorf("got %v, %v", a.MaxAge, err)
 	}
 }
@@ -163,7 +163,7 @@ func TestJournalJobDefaultsToComponentID(t *testing.T) {
 	f := func(configured map[string]string, want string) {
 		t.Helper()
 		a := journalArguments{Labels: configured}
-		if got := a.labels("loki.source.journal.a").String(); got != want {
+		if got := a.buildLabels("loki.source.journal.a").String(); got != want {
 			t.Errorf("got %s; want %s", got, want)
 		}
 	}

@@ -35,14 +35,14 @@ func TestKafkaLogsInOverTLSAfterThePasswordIsCorrected(t *testing.T) {
 						tls_config { ca_pem = ca }
 					}
 				}`
-			sink := &netLines{}
+			sink := &textSink{}
 			vars := map[string]any{"broker": b.Address, "sink": Receiver{sink}, "mechanism": mechanism, "password": "wrong", "ca": string(cert.CertPEM)}
-			source := startNet(t, SourceKafka(), body, vars)
-			awaitNet(t, "unhealthy", func() bool { h, _ := source.Health(); return h.State == component.Unhealthy })
+			source := startComponent(t, SourceKafka(), body, vars)
+			waitFor(t, "unhealthy", func() bool { h, _ := source.Health(); return h.State == component.Unhealthy })
 			vars["password"] = "right"
 			source.update(body, vars)
-			awaitNet(t, "the line", func() bool { return slices.Equal(sink.lines(), []string{`{job="k"} a line`}) })
-			source.healthy()
+			waitFor(t, "the line", func() bool { return slices.Equal(sink.lines(), []string{`{job="k"} a line`}) })
+			source.awaitHealthy()
 		})
 	}
 }

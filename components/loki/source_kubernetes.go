@@ -43,8 +43,8 @@ type podsClustering struct {
 	Enabled bool `alloy:"enabled,attr"`
 }
 
-// enabled reports whether the logs are shared among the nodes of a cluster.
-func (c *podsClustering) enabled() bool { return c != nil && c.Enabled }
+// isEnabled reports whether the logs are shared among the nodes of a cluster.
+func (c *podsClustering) isEnabled() bool { return c != nil && c.Enabled }
 
 // SetToDefault sets the documented defaults.
 func (a *podsArguments) SetToDefault() {
@@ -55,7 +55,7 @@ func (a *podsArguments) SetToDefault() {
 // A sourceKubernetes is one loki.source.kubernetes.
 type sourceKubernetes struct {
 	*podLogs
-	leftOut int // targets that name no container, when they were told last
+	ignored int // targets that name no container, when they were told last
 }
 
 // newSourceKubernetes asks nothing yet: Run does.
@@ -69,35 +69,35 @@ func newSourceKubernetes(env component.Env, a podsArguments) (component.Instance
 
 // Update replaces the arguments. Containers that stay targets are followed on.
 func (c *sourceKubernetes) Update(a podsArguments) error {
-	list, leftOut := c.lister.List(args.ViewTargets(a.Targets), c.env.ID, false)
-	if leftOut > 0 && c.leftOut == 0 {
-		c.env.Log.Warn("targets are left out that name no container: use those of discovery.kubernetes with role = \"pod\"", "targets", leftOut)
+	list, ignored := c.lister.List(args.ViewTargets(a.Targets), c.env.ID, false)
+	if ignored > 0 && c.ignored == 0 {
+		c.env.Log.Warn("targets are left out that name no container: use those of discovery.kubernetes with role = \"pod\"", "targets", ignored)
 	}
-	c.leftOut = leftOut
-	return c.configure(a.Client, a.Clustering.enabled(), kube.Settings{List: list, Next: logs.Fanout(Sinks(a.ForwardTo))})
+	c.ignored = ignored
+	return c.applySettings(a.Client, a.Clustering.isEnabled(), kube.Settings{List: list, Next: logs.Fanout(Sinks(a.ForwardTo))})
 }
 
 // podLogs is what the kinds have in common that read logs over the API of Kubernetes.
 type podLogs struct {
-	env    component.Env
-	source *kube.Source
-	primed atomic.Bool // has had targets, or needs none because it shares them with nobody
-	shared atomic.Bool // among the nodes of a cluster
+	env       component.Env
+	source    *kube.Source
+	primed    atomic.Bool // has had targets, or needs none because it shares them with nobody
+	clustered atomic.Bool // among the nodes of a cluster
 
 	// Update's own.
-	lister kube.Lister
-	client kubernetes.Client
-	api    *rest.Config
-	alone  *cell.Cell[owner.View] // the View without clustering
+	lister         kube.Lister
+	client         kubernetes.Client
+	api            *rest.Config
+	standaloneView *cell.Cell[owner.View] // the View without clustering
 
 	mu     sync.Mutex
 	health component.Health // as told last
 	census status.Census
 }
 
-// configure has the engine do what set says, which lacks how to ask and who shares. What has
+// applySettings has the engine do what set says, which lacks how to ask and who shares. What has
 // not changed is the same as before.
-func (c *podLogs) configure(client kubernetes.Client, clustered bool, set kube.Settings) error {
+func (c *podLogs) applySettings(client kubernetes.Client, clustered bool, settings kube.Settings) error {
 	if c.api == nil || !reflect.DeepEqual(client, c.client) {
 		api, err := client.Kube().REST()
 		if err != nil {
@@ -105,24 +105,24 @@ func (c *podLogs) configure(client kubernetes.Client, clustered bool, set kube.S
 		}
 		c.client, c.api = client, api
 	}
-	if c.alone == nil {
-		c.alone = cell.New(owner.Alone(c.env.Self))
+	if c.standaloneView == nil {
+		c.standaloneView = cell.New(owner.Alone(c.env.Self))
 	}
-	c.shared.Store(clustered)
-	c.updateCensus(set.List)
-	set.API, set.View = c.api, c.alone
+	c.clustered.Store(clustered)
+	c.updateCensus(settings.List)
+	settings.API, settings.View = c.api, c.standaloneView
 	if clustered {
-		set.View, set.Lease = c.env.View, c.env.Lease
+		settings.View, settings.Lease = c.env.View, c.env.Lease
 	}
-	if set.List.Len() > 0 || !clustered {
+	if settings.List.Len() > 0 || !clustered {
 		c.primed.Store(true)
 	}
 	if c.source != nil {
-		return c.source.Update(set)
+		return c.source.Update(settings)
 	}
 	var err error
 	c.source, err = kube.New(kube.Config{
-		Settings: set, Self: c.env.Self, Disk: vfs.OS(), Dir: c.env.Dir, Log: c.env.Log, Registry: c.env.Registry,
+		Settings: settings, Self: c.env.Self, Disk: vfs.OS(), Dir: c.env.Dir, Log: c.env.Log, Registry: c.env.Registry,
 		SendMessage: c.env.SendMessage, Reaches: c.env.Reaches, Live: c.env.Live, Flow: c.env.Flow,
 	})
 	return err
@@ -142,7 +142,7 @@ func (c *podLogs) Census() status.Census {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	census := c.census
-	census.Clustered = c.shared.Load()
+	census.Clustered = c.clustered.Load()
 	return census
 }
 
@@ -155,7 +155,7 @@ func (c *podLogs) Primed() bool { return c.primed.Load() }
 // Costs returns what the logs cost that are read here: see component.Weigher.
 func (c *podLogs) Costs() (costs []status.Cost) {
 	for _, l := range c.source.Costs() {
-		costs = append(costs, status.Cost{Key: l.Key, Fetch: l.Fetch, Place: l.Place, Shared: c.shared.Load(), Memory: l.Memory, CPU: l.CPU})
+		costs = append(costs, status.Cost{Key: l.Key, Fetch: l.Fetch, Place: l.Place, Shared: c.clustered.Load(), Memory: l.Memory, CPU: l.CPU})
 	}
 	return costs
 }
@@ -164,12 +164,12 @@ func (c *podLogs) Costs() (costs []status.Cost) {
 func (c *podLogs) NameOf(key owner.Key) string { return c.source.NameOf(key) }
 
 // ReceiveMessage takes what another node hands over with its logs.
-func (c *podLogs) ReceiveMessage(from string, note []byte) { c.source.ReceiveMessage(from, note) }
+func (c *podLogs) ReceiveMessage(from string, message []byte) { c.source.ReceiveMessage(from, message) }
 
 // Health names why lines are not read.
 func (c *podLogs) Health() component.Health {
 	var h component.Health
-	h.Message, h.State = podsSummary(c.source.Statuses())
+	h.Message, h.State = summarisePodLogs(c.source.Statuses())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if h.State != c.health.State || h.Message != c.health.Message {
@@ -179,8 +179,8 @@ func (c *podLogs) Health() component.Health {
 	return c.health
 }
 
-// podsSummary says how the logs of this node are doing. A problem comes first, as it was told.
-func podsSummary(list []kube.Status) (string, component.HealthState) {
+// summarisePodLogs says how the logs of this node are doing. A problem comes first, as it was told.
+func summarisePodLogs(list []kube.Status) (string, component.HealthState) {
 	failing, first := 0, ""
 	for _, s := range list {
 		if s.Problem == "" {

@@ -64,8 +64,8 @@ func (a *eventsArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// settings translates the arguments for the engine.
-func (a *eventsArguments) settings(env component.Env) (kubeevents.Settings, error) {
+// buildSettings translates the arguments for the engine.
+func (a *eventsArguments) buildSettings(env component.Env) (kubeevents.Settings, error) {
 	client, err := kube.New(a.Client.Kube())
 	if err != nil {
 		return kubeevents.Settings{}, err
@@ -88,12 +88,12 @@ type sourceEvents struct {
 
 // newSourceEvents asks nothing yet: Run does.
 func newSourceEvents(env component.Env, a eventsArguments) (component.Instance[eventsArguments], error) {
-	set, err := a.settings(env)
+	settings, err := a.buildSettings(env)
 	if err != nil {
 		return nil, err
 	}
 	return &sourceEvents{env: env, source: kubeevents.New(kubeevents.Config{
-		Settings: set, ID: env.ID, Disk: vfs.OS(), Dir: env.Dir, Log: env.Log, Live: env.Live, Flow: env.Flow,
+		Settings: settings, ID: env.ID, Disk: vfs.OS(), Dir: env.Dir, Log: env.Log, Live: env.Live, Flow: env.Flow,
 	})}, nil
 }
 
@@ -102,20 +102,22 @@ func (c *sourceEvents) Run(ctx context.Context) error { return c.source.Run(ctx)
 
 // Update replaces the arguments. Reading goes on behind the last event.
 func (c *sourceEvents) Update(a eventsArguments) error {
-	set, err := a.settings(c.env)
+	settings, err := a.buildSettings(c.env)
 	if err != nil {
 		return err
 	}
-	c.source.Update(set)
+	c.source.Update(settings)
 	return nil
 }
 
 // ReceiveMessage takes what another node says about the namespaces that it has read.
-func (c *sourceEvents) ReceiveMessage(from string, note []byte) { c.source.ReceiveMessage(from, note) }
+func (c *sourceEvents) ReceiveMessage(from string, message []byte) {
+	c.source.ReceiveMessage(from, message)
+}
 
 // Health names what the API server refuses, or who reads.
 func (c *sourceEvents) Health() component.Health {
-	h := component.Health{State: component.Healthy, Message: readers(c.source.Status(), c.env.Self)}
+	h := component.Health{State: component.Healthy, Message: describeReaders(c.source.Status(), c.env.Self)}
 	since, err := c.source.Err()
 	if err != nil {
 		h.State, h.Message = component.Unhealthy, err.Error()
@@ -131,13 +133,13 @@ func (c *sourceEvents) Health() component.Health {
 	return c.health
 }
 
-// readers says which nodes read the events.
-func readers(list []kubeevents.Status, self string) string {
-	var here int
+// describeReaders says which nodes read the events.
+func describeReaders(list []kubeevents.Status, self string) string {
+	var local int
 	var others []string
 	for _, s := range list {
 		if s.Reader == self {
-			here++
+			local++
 		} else if s.Reader != "" {
 			others = append(others, s.Reader)
 		}
@@ -145,10 +147,10 @@ func readers(list []kubeevents.Status, self string) string {
 	switch others = slices.Compact(slices.Sorted(slices.Values(others))); {
 	case len(others) == 0:
 		return "reading events"
-	case here == 0:
+	case local == 0:
 		return "events are read by " + strings.Join(others, ", ")
 	}
-	return fmt.Sprintf("reading events of %d of %d namespaces; %s the others", here, len(list), strings.Join(others, ", "))
+	return fmt.Sprintf("reading events of %d of %d namespaces; %s the others", local, len(list), strings.Join(others, ", "))
 }
 
 // Sources returns the namespaces that this node reads.
@@ -157,14 +159,14 @@ func (c *sourceEvents) Sources() (list []status.Source) {
 		if !s.Here {
 			continue
 		}
-		one := status.Source{Name: "events", Open: s.Err == nil, Lines: s.Lines, Lag: since(s.Waiting)}
+		source := status.Source{Name: "events", Open: s.Err == nil, Lines: s.Lines, Lag: computeLag(s.Waiting)}
 		if s.Namespace != "" {
-			one.Name += " of " + s.Namespace
+			source.Name += " of " + s.Namespace
 		}
 		if s.Err != nil {
-			one.Err = s.Err.Error()
+			source.Err = s.Err.Error()
 		}
-		list = append(list, one)
+		list = append(list, source)
 	}
 	return list
 }

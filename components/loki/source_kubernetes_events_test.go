@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-func eventsArgumentsOf(t *testing.T, body string, vars map[string]any) (eventsArguments, error) {
+func decodeEventsArguments(t *testing.T, body string, vars map[string]any) (eventsArguments, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
 	if err != nil {
@@ -30,7 +30,7 @@ func eventsArgumentsOf(t *testing.T, body string, vars map[string]any) (eventsAr
 
 // Events are sent with the labels and in the format of the arguments, also of new ones, and a
 // missing right makes the component unhealthy.
-func TestEventsAreSentAsArgumentsSay(t *testing.T) {
+func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 	api := kubefake.Start(t)
 	event := func(name string) {
 		api.Set("events", &corev1.Event{
@@ -38,9 +38,9 @@ func TestEventsAreSentAsArgumentsSay(t *testing.T) {
 			InvolvedObject: corev1.ObjectReference{Namespace: "shop", Name: name}, Message: "m",
 		})
 	}
-	sink := &journalLines{more: make(chan struct{}, 1)}
-	with := func(body string) eventsArguments {
-		a, err := eventsArgumentsOf(t, "forward_to = [out]\nclient {\n api_server = url\n}\n"+body, map[string]any{
+	sink := &notifyingSink{appended: make(chan struct{}, 1)}
+	decode := func(body string) eventsArguments {
+		a, err := decodeEventsArguments(t, "forward_to = [out]\nclient {\n api_server = url\n}\n"+body, map[string]any{
 			"out": Receiver{Sink: sink}, "url": api.Config().Host,
 		})
 		if err != nil {
@@ -51,7 +51,7 @@ func TestEventsAreSentAsArgumentsSay(t *testing.T) {
 	flow := live.NewFlow()
 	running, err := SourceKubernetesEvents().Build(component.Env{
 		Flow: flow, ID: "loki.source.kubernetes_events.a", Self: "me", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(),
-	}, with(""))
+	}, decode(""))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestEventsAreSentAsArgumentsSay(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		select {
-		case <-sink.more:
+		case <-sink.appended:
 		case <-time.After(time.Minute):
 			t.Fatal("there are no lines")
 		}
@@ -73,7 +73,7 @@ func TestEventsAreSentAsArgumentsSay(t *testing.T) {
 	}
 	event("one")
 	expect(`{instance="loki.source.kubernetes_events.a", job="loki.source.kubernetes_events", namespace="shop"} name=one eventRV=2 msg="m" `)
-	if err := running.Update(with(`log_format = "json"
+	if err := running.Update(decode(`log_format = "json"
 		job_name   = "events"
 		namespaces = ["shop"]`)); err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func TestEventsAreSentAsArgumentsSay(t *testing.T) {
 func TestEventsArgumentsAreChecked(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
-		_, err := eventsArgumentsOf(t, "forward_to = []\n"+body, nil)
+		_, err := decodeEventsArguments(t, "forward_to = []\n"+body, nil)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v; want %q", body, err, want)
 		}

@@ -38,7 +38,7 @@ clustering {
 
 // A component reads containers with the labels of its targets, and names rights that it lacks.
 func TestSourceKubernetes(t *testing.T) {
-	api, lines := kubeletfake.New(), make(dockerLines, 100)
+	api, lines := kubeletfake.New(), make(channelSink, 100)
 	web := httptest.NewServer(api)
 	defer web.Close()
 	c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -74,7 +74,7 @@ func TestSourceKubernetes(t *testing.T) {
 	awaitForwarded(t, flow, 1)
 	pods := s.(*sourceKubernetes)
 	awaitHealth(t, pods, component.Healthy, "reading the logs of 1 containers")
-	awaitNet(t, "the page says when the last line came", func() bool {
+	waitFor(t, "the page says when the last line came", func() bool {
 		info := pods.DebugInfo().(podsDebug).Targets
 		return len(info) == 1 && info[0].Labels["app"] == "web" && !info[0].LastLineTime.IsZero()
 	})

@@ -47,8 +47,8 @@ type nodeFilter struct {
 	Name    string `alloy:"node_name,attr,optional"` // empty: $NODE_NAME
 }
 
-// node returns the name of the node; "": all count.
-func (f nodeFilter) node() string {
+// nodeName returns the name of the node; "": all count.
+func (f nodeFilter) nodeName() string {
 	if !f.Enabled {
 		return ""
 	}
@@ -63,21 +63,21 @@ func (a *podLogsArguments) SetToDefault() {
 
 // Validate reports selectors that are none.
 func (a *podLogsArguments) Validate() error {
-	_, objects := a.Objects.Labels()
-	_, namespaces := a.Namespaces.Labels()
-	return errors.Join(a.Client.Validate(), objects, namespaces)
+	_, objectsErr := a.Objects.Labels()
+	_, namespacesErr := a.Namespaces.Labels()
+	return errors.Join(a.Client.Validate(), objectsErr, namespacesErr)
 }
 
 // A sourcePodLogs is one loki.source.podlogs.
 type sourcePodLogs struct {
 	*podLogs
-	finder podlogs.Finder
-	found  atomic.Bool // the containers are known
+	finder     podlogs.Finder
+	discovered atomic.Bool // the containers are known
 
-	change  sync.Mutex // held while the engine gets other targets or arguments
-	args    podLogsArguments
-	list    []telemetry.Labels // of the containers
-	restart context.CancelFunc // has the finder begin anew; nil: it has not begun
+	updateMu sync.Mutex // held while the engine gets other targets or arguments
+	args     podLogsArguments
+	targets  []telemetry.Labels // of the containers
+	restart  context.CancelFunc // has the finder begin anew; nil: it has not begun
 }
 
 // newSourcePodLogs asks nothing yet: Run does.
@@ -91,8 +91,8 @@ func newSourcePodLogs(env component.Env, a podLogsArguments) (component.Instance
 
 // Update replaces the arguments. Containers are followed on until others are found.
 func (c *sourcePodLogs) Update(a podLogsArguments) error {
-	c.change.Lock()
-	defer c.change.Unlock()
+	c.updateMu.Lock()
+	defer c.updateMu.Unlock()
 	before := c.args
 	c.args = a
 	if err := c.applyLocked(); err != nil {
@@ -107,47 +107,47 @@ func (c *sourcePodLogs) Update(a podLogsArguments) error {
 
 // applyLocked has the engine read what was found, as the arguments say.
 func (c *sourcePodLogs) applyLocked() error {
-	list, _ := c.lister.List(c.list, c.env.ID, c.args.KeepMeta)
-	return c.configure(c.args.Client, c.args.Clustering.enabled(), kube.Settings{
+	list, _ := c.lister.List(c.targets, c.env.ID, c.args.KeepMeta)
+	return c.applySettings(c.args.Client, c.args.Clustering.isEnabled(), kube.Settings{
 		List: list, Next: logs.Fanout(Sinks(c.args.ForwardTo)), FromEnd: c.args.FromEnd,
 	})
 }
 
 // Run finds containers and reads their logs until ctx is done.
 func (c *sourcePodLogs) Run(ctx context.Context) error {
-	finding := supervise.NewGroup(ctx)
-	defer finding.Wait()
-	finding.Go(func() {
+	group := supervise.NewGroup(ctx)
+	defer group.Wait()
+	group.Go(func() {
 		for ctx.Err() == nil {
-			c.find(ctx)
+			c.discoverContainers(ctx)
 		}
 	})
 	return c.podLogs.Run(ctx)
 }
 
-// find follows objects and pods until ctx is done or the arguments change.
-func (c *sourcePodLogs) find(ctx context.Context) {
-	c.change.Lock()
+// discoverContainers follows objects and pods until ctx is done or the arguments change.
+func (c *sourcePodLogs) discoverContainers(ctx context.Context) {
+	c.updateMu.Lock()
 	ctx, c.restart = context.WithCancel(ctx)
 	defer c.restart()
 	objects, _ := c.args.Objects.Labels() // both were validated
 	namespaces, _ := c.args.Namespaces.Labels()
 	cfg := podlogs.Config{
-		API: c.api, Objects: objects.String(), Namespaces: namespaces, Node: c.args.Node.node(), Log: c.env.Log,
+		API: c.api, Objects: objects.String(), Namespaces: namespaces, Node: c.args.Node.nodeName(), Log: c.env.Log,
 		Publish: func(list []telemetry.Labels) {
-			c.change.Lock()
-			defer c.change.Unlock()
+			c.updateMu.Lock()
+			defer c.updateMu.Unlock()
 			if ctx.Err() != nil {
 				return // the arguments have changed
 			}
-			c.list = list
+			c.targets = list
 			if err := c.applyLocked(); err != nil {
 				c.env.Log.Error("cannot follow containers", "err", err)
 			}
-			c.found.Store(true)
+			c.discovered.Store(true)
 		},
 	}
-	c.change.Unlock()
+	c.updateMu.Unlock()
 	if err := c.finder.Run(ctx, cfg); err != nil {
 		c.env.Log.Error("cannot look for containers", "err", err)
 		<-ctx.Done()
@@ -156,20 +156,20 @@ func (c *sourcePodLogs) find(ctx context.Context) {
 
 // Primed reports whether all that there is to share is known.
 func (c *sourcePodLogs) Primed() bool {
-	c.change.Lock()
-	defer c.change.Unlock()
-	return c.found.Load() || !c.args.Clustering.enabled()
+	c.updateMu.Lock()
+	defer c.updateMu.Unlock()
+	return c.discovered.Load() || !c.args.Clustering.isEnabled()
 }
 
 // Health names what keeps containers from being found, then why their logs are not read.
 // Objects that are wrong harm themselves alone.
 func (c *sourcePodLogs) Health() component.Health {
 	h := c.podLogs.Health()
-	missing, wrong := c.finder.Problem()
+	missing, invalid := c.finder.Problem()
 	if missing != "" {
 		h.State, h.Message = component.Unhealthy, missing
-	} else if len(wrong) > 0 {
-		h.Message += "; wrong PodLogs: " + strings.Join(wrong[:min(len(wrong), 3)], "; ")
+	} else if len(invalid) > 0 {
+		h.Message += "; wrong PodLogs: " + strings.Join(invalid[:min(len(invalid), 3)], "; ")
 	}
 	return h
 }

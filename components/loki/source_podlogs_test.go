@@ -27,11 +27,11 @@ func TestPodLogsArguments(t *testing.T) {
 	a.SetToDefault()
 	a.Node.Enabled = true
 	t.Setenv("NODE_NAME", "n1")
-	if got := a.Node.node(); got != "n1" {
+	if got := a.Node.nodeName(); got != "n1" {
 		t.Errorf("node %q", got)
 	}
 	a.Node.Name = "n2"
-	if got := a.Node.node(); got != "n2" {
+	if got := a.Node.nodeName(); got != "n2" {
 		t.Errorf("node %q", got)
 	}
 	if err := a.Validate(); err != nil {
@@ -48,7 +48,7 @@ func TestPodLogsArguments(t *testing.T) {
 
 // The logs of the containers that an object chooses are read, with the labels that it gives.
 func TestSourcePodLogs(t *testing.T) {
-	kubelet, api, lines := kubeletfake.New(), kubefake.Start(t), make(dockerLines, 100)
+	kubelet, api, lines := kubeletfake.New(), kubefake.Start(t), make(channelSink, 100)
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/pods/web") {
 			kubelet.ServeHTTP(w, r)
@@ -64,12 +64,12 @@ func TestSourcePodLogs(t *testing.T) {
 	pod.APIVersion, pod.Kind, pod.Spec.NodeName = "v1", "Pod", "n1"
 	api.Set("pods", pod)
 	api.Set("namespaces", &corev1.Namespace{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Namespace"}, ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
-	one := &watch.PodLogs{
+	source := &watch.PodLogs{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "monitoring.grafana.com/v1alpha2", Kind: "PodLogs"},
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "all"},
 	}
-	one.Spec.Relabelings = []monitoringv1.RelabelConfig{{SourceLabels: []monitoringv1.LabelName{"__meta_kubernetes_pod_container_name"}, TargetLabel: "container"}}
-	api.Set("podlogs", one)
+	source.Spec.Relabelings = []monitoringv1.RelabelConfig{{SourceLabels: []monitoringv1.LabelName{"__meta_kubernetes_pod_container_name"}, TargetLabel: "container"}}
+	api.Set("podlogs", source)
 
 	var a podLogsArguments
 	a.SetToDefault()

@@ -30,8 +30,8 @@ type syslogArguments struct {
 	RelabelRules args.RuleSet     `alloy:"relabel_rules,attr,optional"`
 }
 
-// A listening is a listener with the arguments it was made of.
-type listening struct {
+// A configuredListener is a listener with the arguments it was made of.
+type configuredListener struct {
 	args syslogListener
 	*syslog.Listener
 }
@@ -39,10 +39,10 @@ type listening struct {
 // A sourceSyslog is some listeners. One whose arguments stay the same goes on, with its
 // connections, whatever becomes of the others.
 type sourceSyslog struct {
-	env     component.Env
-	metrics *syslog.Metrics
-	want    *cell.Cell[[]*listening]
-	sockets listener.Sockets
+	env       component.Env
+	metrics   *syslog.Metrics
+	listeners *cell.Cell[[]*configuredListener]
+	sockets   listener.Sockets
 
 	mu     sync.Mutex
 	health component.Health
@@ -50,9 +50,9 @@ type sourceSyslog struct {
 
 // newSourceSyslog listens to nothing yet: Run does.
 func newSourceSyslog(env component.Env, a syslogArguments) (component.Instance[syslogArguments], error) {
-	s := &sourceSyslog{env: env, want: cell.New[[]*listening](nil)}
+	s := &sourceSyslog{env: env, listeners: cell.New[[]*configuredListener](nil)}
 	s.metrics = syslog.NewMetrics(env.Registry, func() (n float64) {
-		for _, l := range s.want.Load() {
+		for _, l := range s.listeners.Load() {
 			n += l.Dropped()
 		}
 		return n
@@ -68,28 +68,28 @@ func (s *sourceSyslog) Update(a syslogArguments) error {
 		}
 	}
 	route := syslog.Route{Rules: args.Rules(a.RelabelRules), Next: logs.Fanout(Sinks(a.ForwardTo))}
-	old := s.want.Load()
-	next := make([]*listening, 0, len(a.Listeners))
+	old := s.listeners.Load()
+	next := make([]*configuredListener, 0, len(a.Listeners))
 	uses := map[string]int{} // of each socket
 	for _, l := range a.Listeners {
 		next = append(next, s.findOrCreate(l, uses[l.Protocol+l.Address], route, old))
 		uses[l.Protocol+l.Address]++
 	}
-	s.want.Set(next)
+	s.listeners.Set(next)
 	return nil
 }
 
 // findOrCreate returns the listener of old that has these arguments, or a new one.
-func (s *sourceSyslog) findOrCreate(a syslogListener, index int, route syslog.Route, old []*listening) *listening {
+func (s *sourceSyslog) findOrCreate(a syslogListener, index int, route syslog.Route, old []*configuredListener) *configuredListener {
 	for _, l := range old {
 		if reflect.DeepEqual(l.args, a) {
 			l.Update(route)
 			return l
 		}
 	}
-	cfg := a.config(s.env, s.metrics)
+	cfg := a.buildConfig(s.env, s.metrics)
 	cfg.Sockets, cfg.Index, cfg.Memory = &s.sockets, index, s.env.Memory
-	return &listening{args: a, Listener: syslog.New(cfg, route)}
+	return &configuredListener{args: a, Listener: syslog.New(cfg, route)}
 }
 
 // HasStarted implements component.Listener.
@@ -97,15 +97,15 @@ func (s *sourceSyslog) HasStarted() bool { return s.sockets.HasStarted() }
 
 // Run runs the wanted listeners until ctx is done.
 func (s *sourceSyslog) Run(ctx context.Context) error {
-	listener.Follow(ctx, &s.sockets, s.want)
+	listener.Follow(ctx, &s.sockets, s.listeners)
 	return nil
 }
 
 // Health is unhealthy while a listener has a problem, and says which.
 func (s *sourceSyslog) Health() component.Health {
-	now := component.Health{State: component.Healthy}
+	health := component.Health{State: component.Healthy}
 	var problems, addresses []string
-	for _, l := range s.want.Load() {
+	for _, l := range s.listeners.Load() {
 		st := l.Status()
 		address := l.args.Protocol + " " + st.Address
 		addresses = append(addresses, address)
@@ -113,18 +113,18 @@ func (s *sourceSyslog) Health() component.Health {
 			problems = append(problems, address+": "+st.Problem)
 		}
 	}
-	now.Message = "listening on " + strings.Join(addresses, ", ")
+	health.Message = "listening on " + strings.Join(addresses, ", ")
 	if len(addresses) == 0 {
-		now.Message = "there is no block listener"
+		health.Message = "there is no block listener"
 	}
 	if len(problems) > 0 {
-		now.State, now.Message = component.Unhealthy, strings.Join(problems, "; ")
+		health.State, health.Message = component.Unhealthy, strings.Join(problems, "; ")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.health.State != now.State || s.health.Message != now.Message {
-		now.Since = time.Now()
-		s.health = now
+	if s.health.State != health.State || s.health.Message != health.Message {
+		health.Since = time.Now()
+		s.health = health
 	}
 	return s.health
 }
@@ -145,7 +145,7 @@ type listenerDebug struct {
 // DebugInfo lists the listeners.
 func (s *sourceSyslog) DebugInfo() any {
 	var out syslogDebug
-	for _, l := range s.want.Load() {
+	for _, l := range s.listeners.Load() {
 		st := l.Status()
 		out.Listeners = append(out.Listeners, listenerDebug{
 			Type: "syslog", Ready: st.Ready, Address: st.Address, Labels: labels.FromMap(l.args.Labels).String(), Problem: st.Problem,

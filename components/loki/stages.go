@@ -8,13 +8,13 @@ import (
 
 // A stage is one block stage.NAME: exactly one field of all groups is set.
 type stage struct {
-	Finding  findingStages  `alloy:",squash"`
-	Changing changingStages `alloy:",squash"`
-	Choosing choosingStages `alloy:",squash"`
+	Finding  parsingStages   `alloy:",squash"`
+	Changing transformStages `alloy:",squash"`
+	Choosing filterStages    `alloy:",squash"`
 }
 
-// findingStages find values in lines.
-type findingStages struct {
+// parsingStages find values in lines.
+type parsingStages struct {
 	CRI             *criStage             `alloy:"cri,block,optional"`
 	Docker          *dockerStage          `alloy:"docker,block,optional"`
 	EventLogMessage *eventLogMessageStage `alloy:"eventlogmessage,block,optional"`
@@ -27,8 +27,8 @@ type findingStages struct {
 	WindowsEvent    *windowsEventStage    `alloy:"windowsevent,block,optional"`
 }
 
-// changingStages change lines, labels, metadata and times.
-type changingStages struct {
+// transformStages change lines, labels, metadata and times.
+type transformStages struct {
 	Decolorize             *decolorizeStage             `alloy:"decolorize,block,optional"`
 	LabelDrop              *labelDropStage              `alloy:"label_drop,block,optional"`
 	LabelKeep              *labelKeepStage              `alloy:"label_keep,block,optional"`
@@ -45,8 +45,8 @@ type changingStages struct {
 	Truncate               *truncateStage               `alloy:"truncate,block,optional"`
 }
 
-// choosingStages decide which lines pass, and count, join and split them.
-type choosingStages struct {
+// filterStages decide which lines pass, and count, join and split them.
+type filterStages struct {
 	Drop      *dropStage      `alloy:"drop,block,optional"`
 	Limit     *limitStage     `alloy:"limit,block,optional"`
 	Match     *matchStage     `alloy:"match,block,optional"`
@@ -57,10 +57,10 @@ type choosingStages struct {
 }
 
 // A stageBlock is the arguments of a stage.
-type stageBlock interface{ stage() process.Stage }
+type stageBlock interface{ toStage() process.Stage }
 
-// given returns the field that is set, or nil.
-func (s *stage) given() stageBlock {
+// findBlock returns the field that is set, or nil.
+func (s *stage) findBlock() stageBlock {
 	for _, group := range []any{s.Finding, s.Changing, s.Choosing} {
 		v := reflect.ValueOf(group)
 		for i := range v.NumField() {
@@ -72,19 +72,19 @@ func (s *stage) given() stageBlock {
 	return nil
 }
 
-// stages returns what the engine knows of list.
-func stages(list []stage) []process.Stage {
+// convertStages returns what the engine knows of list.
+func convertStages(list []stage) []process.Stage {
 	var out []process.Stage
 	for i := range list {
-		if b := list[i].given(); b != nil {
-			out = append(out, b.stage())
+		if b := list[i].findBlock(); b != nil {
+			out = append(out, b.toStage())
 		}
 	}
 	return out
 }
 
-// plain returns m with "" for null.
-func plain(m map[string]*string) map[string]string {
+// dereferenceValues returns m with "" for null.
+func dereferenceValues(m map[string]*string) map[string]string {
 	out := make(map[string]string, len(m))
 	for name, v := range m {
 		out[name] = ""

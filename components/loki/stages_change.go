@@ -9,21 +9,21 @@ import (
 
 type decolorizeStage struct{}
 
-func (s *decolorizeStage) stage() process.Stage { return process.Decolorize(*s) }
+func (s *decolorizeStage) toStage() process.Stage { return process.Decolorize(*s) }
 
 type labelDropStage struct {
 	Values []string `alloy:"values,attr"`
 }
 
-func (s *labelDropStage) Validate() error      { return process.Check(s.stage()) }
-func (s *labelDropStage) stage() process.Stage { return process.LabelDrop(*s) }
+func (s *labelDropStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *labelDropStage) toStage() process.Stage { return process.LabelDrop(*s) }
 
 type labelKeepStage struct {
 	Values []string `alloy:"values,attr"`
 }
 
-func (s *labelKeepStage) Validate() error      { return process.Check(s.stage()) }
-func (s *labelKeepStage) stage() process.Stage { return process.LabelKeep(*s) }
+func (s *labelKeepStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *labelKeepStage) toStage() process.Stage { return process.LabelKeep(*s) }
 
 type labelsStage struct {
 	Values     map[string]*string `alloy:"values,attr"`
@@ -31,9 +31,9 @@ type labelsStage struct {
 }
 
 func (s *labelsStage) SetToDefault()   { *s = labelsStage{SourceType: "extracted"} }
-func (s *labelsStage) Validate() error { return process.Check(s.stage()) }
-func (s *labelsStage) stage() process.Stage {
-	return process.Labels{Values: plain(s.Values), SourceType: s.SourceType}
+func (s *labelsStage) Validate() error { return process.Check(s.toStage()) }
+func (s *labelsStage) toStage() process.Stage {
+	return process.Labels{Values: dereferenceValues(s.Values), SourceType: s.SourceType}
 }
 
 type luhnStage struct {
@@ -44,24 +44,24 @@ type luhnStage struct {
 	SkipRegex   string `alloy:"skip_regex,attr,optional"`
 }
 
-func (s *luhnStage) SetToDefault()        { *s = luhnStage{Replacement: "**REDACTED**", MinLength: 13} }
-func (s *luhnStage) Validate() error      { return process.Check(s.stage()) }
-func (s *luhnStage) stage() process.Stage { return process.Luhn(*s) }
+func (s *luhnStage) SetToDefault()          { *s = luhnStage{Replacement: "**REDACTED**", MinLength: 13} }
+func (s *luhnStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *luhnStage) toStage() process.Stage { return process.Luhn(*s) }
 
 type outputStage struct {
 	Source string `alloy:"source,attr"`
 }
 
-func (s *outputStage) Validate() error      { return process.Check(s.stage()) }
-func (s *outputStage) stage() process.Stage { return process.Output(*s) }
+func (s *outputStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *outputStage) toStage() process.Stage { return process.Output(*s) }
 
 type packStage struct {
 	Labels          []string `alloy:"labels,attr"`
 	IngestTimestamp bool     `alloy:"ingest_timestamp,attr,optional"`
 }
 
-func (s *packStage) SetToDefault()        { *s = packStage{IngestTimestamp: true} }
-func (s *packStage) stage() process.Stage { return process.Pack(*s) }
+func (s *packStage) SetToDefault()          { *s = packStage{IngestTimestamp: true} }
+func (s *packStage) toStage() process.Stage { return process.Pack(*s) }
 
 type replaceStage struct {
 	Expression string `alloy:"expression,attr"`
@@ -69,16 +69,16 @@ type replaceStage struct {
 	Replace    string `alloy:"replace,attr,optional"`
 }
 
-func (s *replaceStage) Validate() error      { return process.Check(s.stage()) }
-func (s *replaceStage) stage() process.Stage { return process.Replace(*s) }
+func (s *replaceStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *replaceStage) toStage() process.Stage { return process.Replace(*s) }
 
 type staticLabelsStage struct {
 	Values map[string]*string `alloy:"values,attr"`
 }
 
-func (s *staticLabelsStage) Validate() error { return process.Check(s.stage()) }
-func (s *staticLabelsStage) stage() process.Stage {
-	return process.StaticLabels{Values: plain(s.Values)}
+func (s *staticLabelsStage) Validate() error { return process.Check(s.toStage()) }
+func (s *staticLabelsStage) toStage() process.Stage {
+	return process.StaticLabels{Values: dereferenceValues(s.Values)}
 }
 
 type structuredMetadataStage struct {
@@ -86,17 +86,17 @@ type structuredMetadataStage struct {
 	Regex  string             `alloy:"regex,attr,optional"`
 }
 
-func (s *structuredMetadataStage) Validate() error { return process.Check(s.stage()) }
-func (s *structuredMetadataStage) stage() process.Stage {
-	return process.StructuredMetadata{Values: plain(s.Values), Regex: s.Regex}
+func (s *structuredMetadataStage) Validate() error { return process.Check(s.toStage()) }
+func (s *structuredMetadataStage) toStage() process.Stage {
+	return process.StructuredMetadata{Values: dereferenceValues(s.Values), Regex: s.Regex}
 }
 
 type structuredMetadataDropStage struct {
 	Values []string `alloy:"values,attr"`
 }
 
-func (s *structuredMetadataDropStage) Validate() error { return process.Check(s.stage()) }
-func (s *structuredMetadataDropStage) stage() process.Stage {
+func (s *structuredMetadataDropStage) Validate() error { return process.Check(s.toStage()) }
+func (s *structuredMetadataDropStage) toStage() process.Stage {
 	return process.StructuredMetadataDrop(*s)
 }
 
@@ -106,8 +106,8 @@ type tenantStage struct {
 	Value  string `alloy:"value,attr,optional"`
 }
 
-func (s *tenantStage) Validate() error      { return process.Check(s.stage()) }
-func (s *tenantStage) stage() process.Stage { return process.Tenant(*s) }
+func (s *tenantStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *tenantStage) toStage() process.Stage { return process.Tenant(*s) }
 
 type timestampStage struct {
 	Source      string   `alloy:"source,attr"`
@@ -121,8 +121,8 @@ type timestampStage struct {
 func (s *timestampStage) SetToDefault() {
 	*s = timestampStage{OnFailure: "fudge", OnDuplicate: "fudge"}
 }
-func (s *timestampStage) Validate() error      { return process.Check(s.stage()) }
-func (s *timestampStage) stage() process.Stage { return process.Timestamp(*s) }
+func (s *timestampStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *timestampStage) toStage() process.Stage { return process.Timestamp(*s) }
 
 type truncateStage struct {
 	Rules []*truncateRule `alloy:"rule,block"`
@@ -137,10 +137,10 @@ type truncateRule struct {
 
 func (r *truncateRule) SetToDefault() { *r = truncateRule{SourceType: "line"} }
 func (r *truncateRule) Validate() error {
-	return process.Check((&truncateStage{Rules: []*truncateRule{r}}).stage())
+	return process.Check((&truncateStage{Rules: []*truncateRule{r}}).toStage())
 }
 
-func (s *truncateStage) stage() process.Stage {
+func (s *truncateStage) toStage() process.Stage {
 	var out process.Truncate
 	for _, r := range s.Rules {
 		out.Rules = append(out.Rules, process.TruncateRule{Limit: int64(r.Limit), Suffix: r.Suffix, Sources: r.Sources, SourceType: r.SourceType})

@@ -20,8 +20,8 @@ type dropStage struct {
 }
 
 func (s *dropStage) SetToDefault()   { *s = dropStage{Reason: "drop_stage", Separator: ";"} }
-func (s *dropStage) Validate() error { return process.Check(s.stage()) }
-func (s *dropStage) stage() process.Stage {
+func (s *dropStage) Validate() error { return process.Check(s.toStage()) }
+func (s *dropStage) toStage() process.Stage {
 	return process.Drop{
 		Reason: s.Reason, Source: s.Source, Value: s.Value, Separator: s.Separator, Expression: s.Expression,
 		OlderThan: s.OlderThan, LongerThan: int64(s.LongerThan),
@@ -36,9 +36,9 @@ type limitStage struct {
 	MaxDistinctLabels int     `alloy:"max_distinct_labels,attr,optional"`
 }
 
-func (s *limitStage) SetToDefault()        { *s = limitStage{MaxDistinctLabels: 10_000} }
-func (s *limitStage) Validate() error      { return process.Check(s.stage()) }
-func (s *limitStage) stage() process.Stage { return process.Limit(*s) }
+func (s *limitStage) SetToDefault()          { *s = limitStage{MaxDistinctLabels: 10_000} }
+func (s *limitStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *limitStage) toStage() process.Stage { return process.Limit(*s) }
 
 type matchStage struct {
 	Selector string  `alloy:"selector,attr"`
@@ -52,9 +52,9 @@ type matchStage struct {
 }
 
 func (s *matchStage) SetToDefault()   { *s = matchStage{Action: "keep", Reason: "match_stage"} }
-func (s *matchStage) Validate() error { return process.Check(s.stage()) }
-func (s *matchStage) stage() process.Stage {
-	return process.Match{Selector: s.Selector, Action: s.Action, Reason: s.Reason, Stages: stages(s.Stages)}
+func (s *matchStage) Validate() error { return process.Check(s.toStage()) }
+func (s *matchStage) toStage() process.Stage {
+	return process.Match{Selector: s.Selector, Action: s.Action, Reason: s.Reason, Stages: convertStages(s.Stages)}
 }
 
 type multilineStage struct {
@@ -67,23 +67,23 @@ type multilineStage struct {
 func (s *multilineStage) SetToDefault() {
 	*s = multilineStage{MaxLines: 128, MaxWaitTime: 3 * time.Second, TrimNewlines: true}
 }
-func (s *multilineStage) Validate() error      { return process.Check(s.stage()) }
-func (s *multilineStage) stage() process.Stage { return process.Multiline(*s) }
+func (s *multilineStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *multilineStage) toStage() process.Stage { return process.Multiline(*s) }
 
 type samplingStage struct {
 	Rate   float64 `alloy:"rate,attr"`
 	Reason string  `alloy:"drop_counter_reason,attr,optional"`
 }
 
-func (s *samplingStage) SetToDefault()        { *s = samplingStage{Reason: "sampling_stage"} }
-func (s *samplingStage) Validate() error      { return process.Check(s.stage()) }
-func (s *samplingStage) stage() process.Stage { return process.Sampling(*s) }
+func (s *samplingStage) SetToDefault()          { *s = samplingStage{Reason: "sampling_stage"} }
+func (s *samplingStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *samplingStage) toStage() process.Stage { return process.Sampling(*s) }
 
 type splitJSONStage struct {
 	Source string `alloy:"source,attr,optional"`
 }
 
-func (s *splitJSONStage) stage() process.Stage { return process.SplitJSON(*s) }
+func (s *splitJSONStage) toStage() process.Stage { return process.SplitJSON(*s) }
 
 type metricsStage struct {
 	Counters   []*counterMetric   `alloy:"metric.counter,block,optional"`
@@ -105,7 +105,7 @@ func defaultMetric() metricBlock {
 	return metricBlock{Prefix: "loki_process_custom_", MaxIdleDuration: 5 * time.Minute}
 }
 
-func (m *metricBlock) metric(kind string) process.Metric {
+func (m *metricBlock) toMetric(kind string) process.Metric {
 	return process.Metric{
 		Kind: kind, Name: m.Name, Description: m.Description, Source: m.Source, Prefix: m.Prefix,
 		MaxIdleDuration: m.MaxIdleDuration, Value: m.Value,
@@ -120,9 +120,9 @@ type counterMetric struct {
 }
 
 func (m *counterMetric) SetToDefault()   { *m = counterMetric{Common: defaultMetric()} }
-func (m *counterMetric) Validate() error { return check(m.metric()) }
-func (m *counterMetric) metric() process.Metric {
-	out := m.Common.metric(process.Counter)
+func (m *counterMetric) Validate() error { return checkMetric(m.toMetric()) }
+func (m *counterMetric) toMetric() process.Metric {
+	out := m.Common.toMetric(process.Counter)
 	out.Action, out.MatchAll, out.CountEntryBytes = m.Action, m.MatchAll, m.CountEntryBytes
 	return out
 }
@@ -133,9 +133,9 @@ type gaugeMetric struct {
 }
 
 func (m *gaugeMetric) SetToDefault()   { *m = gaugeMetric{Common: defaultMetric()} }
-func (m *gaugeMetric) Validate() error { return check(m.metric()) }
-func (m *gaugeMetric) metric() process.Metric {
-	out := m.Common.metric(process.Gauge)
+func (m *gaugeMetric) Validate() error { return checkMetric(m.toMetric()) }
+func (m *gaugeMetric) toMetric() process.Metric {
+	out := m.Common.toMetric(process.Gauge)
 	out.Action = m.Action
 	return out
 }
@@ -146,30 +146,30 @@ type histogramMetric struct {
 }
 
 func (m *histogramMetric) SetToDefault()   { *m = histogramMetric{Common: defaultMetric()} }
-func (m *histogramMetric) Validate() error { return check(m.metric()) }
-func (m *histogramMetric) metric() process.Metric {
-	out := m.Common.metric(process.Histogram)
+func (m *histogramMetric) Validate() error { return checkMetric(m.toMetric()) }
+func (m *histogramMetric) toMetric() process.Metric {
+	out := m.Common.toMetric(process.Histogram)
 	out.Buckets = m.Buckets
 	return out
 }
 
-// check reports what is wrong with a metric.
-func check(m process.Metric) error {
+// checkMetric reports what is wrong with a metric.
+func checkMetric(m process.Metric) error {
 	return process.Check(process.Metrics{List: []process.Metric{m}})
 }
 
-func (s *metricsStage) Validate() error { return process.Check(s.stage()) }
+func (s *metricsStage) Validate() error { return process.Check(s.toStage()) }
 
-func (s *metricsStage) stage() process.Stage {
+func (s *metricsStage) toStage() process.Stage {
 	var out process.Metrics
 	for _, m := range s.Counters {
-		out.List = append(out.List, m.metric())
+		out.List = append(out.List, m.toMetric())
 	}
 	for _, m := range s.Gauges {
-		out.List = append(out.List, m.metric())
+		out.List = append(out.List, m.toMetric())
 	}
 	for _, m := range s.Histograms {
-		out.List = append(out.List, m.metric())
+		out.List = append(out.List, m.toMetric())
 	}
 	return out
 }

@@ -10,13 +10,13 @@ type criStage struct {
 	MaxPartialLineSizeTruncate bool   `alloy:"max_partial_line_size_truncate,attr,optional"`
 }
 
-func (s *criStage) SetToDefault()        { *s = criStage{MaxPartialLines: 100} }
-func (s *criStage) Validate() error      { return process.Check(s.stage()) }
-func (s *criStage) stage() process.Stage { return process.CRI(*s) }
+func (s *criStage) SetToDefault()          { *s = criStage{MaxPartialLines: 100} }
+func (s *criStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *criStage) toStage() process.Stage { return process.CRI(*s) }
 
 type dockerStage struct{}
 
-func (s *dockerStage) stage() process.Stage { return process.Docker(*s) }
+func (s *dockerStage) toStage() process.Stage { return process.Docker(*s) }
 
 type eventLogMessageStage struct {
 	Source            string `alloy:"source,attr,optional"`
@@ -24,9 +24,9 @@ type eventLogMessageStage struct {
 	OverwriteExisting bool   `alloy:"overwrite_existing,attr,optional"`
 }
 
-func (s *eventLogMessageStage) SetToDefault()        { *s = eventLogMessageStage{Source: "message"} }
-func (s *eventLogMessageStage) Validate() error      { return process.Check(s.stage()) }
-func (s *eventLogMessageStage) stage() process.Stage { return process.EventLogMessage(*s) }
+func (s *eventLogMessageStage) SetToDefault()          { *s = eventLogMessageStage{Source: "message"} }
+func (s *eventLogMessageStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *eventLogMessageStage) toStage() process.Stage { return process.EventLogMessage(*s) }
 
 type windowsEventStage struct {
 	Source            string `alloy:"source,attr,optional"`
@@ -34,9 +34,9 @@ type windowsEventStage struct {
 	OverwriteExisting bool   `alloy:"overwrite_existing,attr,optional"`
 }
 
-func (s *windowsEventStage) SetToDefault()        { *s = windowsEventStage{Source: "message"} }
-func (s *windowsEventStage) Validate() error      { return process.Check(s.stage()) }
-func (s *windowsEventStage) stage() process.Stage { return process.WindowsEvent(*s) }
+func (s *windowsEventStage) SetToDefault()          { *s = windowsEventStage{Source: "message"} }
+func (s *windowsEventStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *windowsEventStage) toStage() process.Stage { return process.WindowsEvent(*s) }
 
 type geoIPStage struct {
 	DB            string            `alloy:"db,attr"`
@@ -45,8 +45,8 @@ type geoIPStage struct {
 	CustomLookups map[string]string `alloy:"custom_lookups,attr,optional"`
 }
 
-func (s *geoIPStage) Validate() error      { return process.Check(s.stage()) }
-func (s *geoIPStage) stage() process.Stage { return process.GeoIP(*s) }
+func (s *geoIPStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *geoIPStage) toStage() process.Stage { return process.GeoIP(*s) }
 
 type jsonStage struct {
 	Expressions   map[string]string `alloy:"expressions,attr,optional"`
@@ -55,8 +55,8 @@ type jsonStage struct {
 	DropMalformed bool              `alloy:"drop_malformed,attr,optional"`
 }
 
-func (s *jsonStage) Validate() error      { return process.Check(s.stage()) }
-func (s *jsonStage) stage() process.Stage { return process.JSON(*s) }
+func (s *jsonStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *jsonStage) toStage() process.Stage { return process.JSON(*s) }
 
 type logfmtStage struct {
 	Mapping map[string]string `alloy:"mapping,attr,optional"`
@@ -64,8 +64,8 @@ type logfmtStage struct {
 	Source  string            `alloy:"source,attr,optional"`
 }
 
-func (s *logfmtStage) Validate() error      { return process.Check(s.stage()) }
-func (s *logfmtStage) stage() process.Stage { return process.Logfmt(*s) }
+func (s *logfmtStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *logfmtStage) toStage() process.Stage { return process.Logfmt(*s) }
 
 type patternStage struct {
 	Pattern string `alloy:"pattern,attr"`
@@ -73,8 +73,8 @@ type patternStage struct {
 	Labels  bool   `alloy:"labels_from_groups,attr,optional"`
 }
 
-func (s *patternStage) Validate() error      { return process.Check(s.stage()) }
-func (s *patternStage) stage() process.Stage { return process.Pattern(*s) }
+func (s *patternStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *patternStage) toStage() process.Stage { return process.Pattern(*s) }
 
 type regexStage struct {
 	Expression string `alloy:"expression,attr"`
@@ -82,13 +82,13 @@ type regexStage struct {
 	Labels     bool   `alloy:"labels_from_groups,attr,optional"`
 }
 
-func (s *regexStage) Validate() error      { return process.Check(s.stage()) }
-func (s *regexStage) stage() process.Stage { return process.Regex(*s) }
+func (s *regexStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *regexStage) toStage() process.Stage { return process.Regex(*s) }
 
 type templateStage struct {
 	Source   string `alloy:"source,attr"`
 	Template string `alloy:"template,attr"`
 }
 
-func (s *templateStage) Validate() error      { return process.Check(s.stage()) }
-func (s *templateStage) stage() process.Stage { return process.Template(*s) }
+func (s *templateStage) Validate() error        { return process.Check(s.toStage()) }
+func (s *templateStage) toStage() process.Stage { return process.Template(*s) }

@@ -22,7 +22,7 @@ type syslogListener struct {
 	Address  string            `alloy:"address,attr"`               // host:port
 	Protocol string            `alloy:"protocol,attr,optional"`     // tcp or udp
 	Idle     time.Duration     `alloy:"idle_timeout,attr,optional"` // of TCP; 0: none
-	TLS      *args.TLS         `alloy:"tls_config,block,optional"`  // see serverTLS
+	TLS      *args.TLS         `alloy:"tls_config,block,optional"`  // see loadServerTLS
 	Labels   map[string]string `alloy:"labels,attr,optional"`       // of every line
 
 	Format     string       `alloy:"syslog_format,attr,optional"`
@@ -60,65 +60,65 @@ type syslogCisco struct {
 
 // SetToDefault sets the documented defaults.
 func (l *syslogListener) SetToDefault() {
-	*l = syslogListener{Protocol: "tcp", Idle: 2 * time.Minute, Format: string(syslog.RFC5424), MaxMessage: usualMessage, UDPQueue: 10, UDPHostCache: 128}
+	*l = syslogListener{Protocol: "tcp", Idle: 2 * time.Minute, Format: string(syslog.RFC5424), MaxMessage: defaultMessageLength, UDPQueue: 10, UDPHostCache: 128}
 }
 
 // How long messages may be, in bytes, and may be allowed to be.
 const (
-	usualMessage = 8192
-	maxMessage   = 64 << 20
+	defaultMessageLength = 8192
+	maxMessageLength     = 64 << 20
 )
 
 // Validate reports everything that is wrong, joined.
 func (l *syslogListener) Validate() error {
 	if l.MaxMessage == 0 { // as in what "alloy convert" makes of Promtail's configurations
-		l.MaxMessage = usualMessage
+		l.MaxMessage = defaultMessageLength
 	}
 	errs := []error{checkLabels(l.Labels)}
-	wrong := func(is bool, format string, a ...any) {
-		if is {
+	failIf := func(failed bool, format string, a ...any) {
+		if failed {
 			errs = append(errs, fmt.Errorf(format, a...))
 		}
 	}
 	_, _, err := net.SplitHostPort(l.Address)
-	wrong(err != nil, `address %q must be host:port, as in "0.0.0.0:514"`, l.Address)
-	wrong(l.Protocol != "tcp" && l.Protocol != "udp", "unknown protocol %q: use tcp or udp", l.Protocol)
-	wrong(l.Idle < 0, `idle_timeout must not be negative; "0s" is no timeout`)
-	wrong(l.MaxMessage < 1 || l.MaxMessage > maxMessage, "max_message_length must be from 1 to %d", maxMessage)
-	wrong(l.UDPQueue < 0 || l.UDPHostCache < 0, "udp_queue_size and udp_host_cache_size must not be negative")
+	failIf(err != nil, `address %q must be host:port, as in "0.0.0.0:514"`, l.Address)
+	failIf(l.Protocol != "tcp" && l.Protocol != "udp", "unknown protocol %q: use tcp or udp", l.Protocol)
+	failIf(l.Idle < 0, `idle_timeout must not be negative; "0s" is no timeout`)
+	failIf(l.MaxMessage < 1 || l.MaxMessage > maxMessageLength, "max_message_length must be from 1 to %d", maxMessageLength)
+	failIf(l.UDPQueue < 0 || l.UDPHostCache < 0, "udp_queue_size and udp_host_cache_size must not be negative")
 	switch syslog.Kind(l.Format) {
 	case syslog.Raw:
-		wrong(l.Whole || l.CurrentYear || l.IncomingTime, "use_rfc5424_message, rfc3164_default_to_current_year and use_incoming_timestamp have no effect with syslog_format raw: remove them")
+		failIf(l.Whole || l.CurrentYear || l.IncomingTime, "use_rfc5424_message, rfc3164_default_to_current_year and use_incoming_timestamp have no effect with syslog_format raw: remove them")
 	case syslog.RFC3164, syslog.RFC5424:
-		wrong(l.Raw != nil, "raw_format_options has no effect with syslog_format %s: remove it", l.Format)
+		failIf(l.Raw != nil, "raw_format_options has no effect with syslog_format %s: remove it", l.Format)
 	default:
-		wrong(true, "unknown syslog_format %q: use rfc5424, rfc3164 or raw", l.Format)
+		failIf(true, "unknown syslog_format %q: use rfc5424, rfc3164 or raw", l.Format)
 	}
 	if c := l.Cisco; c != nil {
-		wrong(syslog.Kind(l.Format) != syslog.RFC3164, "rfc3164_cisco_components has no effect with syslog_format %s: remove it", l.Format)
-		wrong(*c == syslogCisco{}, "at least one option in rfc3164_cisco_components must be true")
+		failIf(syslog.Kind(l.Format) != syslog.RFC3164, "rfc3164_cisco_components has no effect with syslog_format %s: remove it", l.Format)
+		failIf(*c == syslogCisco{}, "at least one option in rfc3164_cisco_components must be true")
 	}
-	if l.secure() {
-		wrong(l.Protocol == "udp", "tls_config has no effect with protocol udp: remove it")
-		wrong(l.TLS.Cert == "" && l.TLS.CertFile == "", "tls_config needs a certificate and its key: set cert_pem or cert_file, and key_pem or key_file")
+	if l.usesTLS() {
+		failIf(l.Protocol == "udp", "tls_config has no effect with protocol udp: remove it")
+		failIf(l.TLS.Cert == "" && l.TLS.CertFile == "", "tls_config needs a certificate and its key: set cert_pem or cert_file, and key_pem or key_file")
 	}
 	return errors.Join(errs...)
 }
 
-// secure reports whether there is TLS; an empty block is none.
-func (l *syslogListener) secure() bool { return l.TLS != nil && *l.TLS != (args.TLS{}) }
+// usesTLS reports whether there is TLS; an empty block is none.
+func (l *syslogListener) usesTLS() bool { return l.TLS != nil && *l.TLS != (args.TLS{}) }
 
 // checkFiles reports a certificate or a key that cannot be used.
 func (l *syslogListener) checkFiles() error {
-	if !l.secure() {
+	if !l.usesTLS() {
 		return nil
 	}
-	_, err := serverTLS(l.TLS)
+	_, err := loadServerTLS(l.TLS)
 	return err
 }
 
-// config returns what the engine is to do.
-func (l *syslogListener) config(env component.Env, m *syslog.Metrics) syslog.Config {
+// buildConfig returns what the engine is to do.
+func (l *syslogListener) buildConfig(env component.Env, m *syslog.Metrics) syslog.Config {
 	cfg := syslog.Config{
 		Address: l.Address, UDP: l.Protocol == "udp", Idle: l.Idle,
 		Format: syslog.Format{Kind: syslog.Kind(l.Format), Null: l.Raw != nil && l.Raw.Null}, MaxMessage: l.MaxMessage, Labels: l.Labels,
@@ -128,21 +128,21 @@ func (l *syslogListener) config(env component.Env, m *syslog.Metrics) syslog.Con
 	if c := l.Cisco; c != nil {
 		cfg.Format.Cisco = syslog.Cisco{Counter: c.All || c.Counter, Host: c.All || c.Host, Sequence: c.All || c.Sequence, Fraction: c.All || c.Fraction}
 	}
-	if l.secure() {
-		cfg.TLS = func() (*tls.Config, error) { return serverTLS(l.TLS) }
+	if l.usesTLS() {
+		cfg.TLS = func() (*tls.Config, error) { return loadServerTLS(l.TLS) }
 	}
 	return cfg
 }
 
-// serverTLS reads the files of a block tls_config, and returns the configuration of a
+// loadServerTLS reads the files of a block tls_config, and returns the configuration of a
 // server. With a CA, clients must have a certificate of it. server_name and
 // insecure_skip_verify are for clients, and have no effect.
-func serverTLS(t *args.TLS) (*tls.Config, error) {
-	cert, err := pemText(t.Cert, t.CertFile)
+func loadServerTLS(t *args.TLS) (*tls.Config, error) {
+	cert, err := loadPEM(t.Cert, t.CertFile)
 	if err != nil {
 		return nil, fmt.Errorf("read certificate: %w", err)
 	}
-	key, err := pemText(string(t.Key), t.KeyFile)
+	key, err := loadPEM(string(t.Key), t.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read key: %w", err)
 	}
@@ -154,7 +154,7 @@ func serverTLS(t *args.TLS) (*tls.Config, error) {
 	if t.CA == "" && t.CAFile == "" {
 		return out, nil
 	}
-	ca, err := pemText(t.CA, t.CAFile)
+	ca, err := loadPEM(t.CA, t.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("read CA: %w", err)
 	}
@@ -165,9 +165,9 @@ func serverTLS(t *args.TLS) (*tls.Config, error) {
 	return out, nil
 }
 
-// pemText returns the text, or that of the file if there is a path, in the form that the
+// loadPEM returns the text, or that of the file if there is a path, in the form that the
 // library reads whole.
-func pemText(pem, path string) ([]byte, error) {
+func loadPEM(pem, path string) ([]byte, error) {
 	content := []byte(pem)
 	if path != "" {
 		var err error

@@ -37,27 +37,27 @@ func syslogBody(port int, more string) string {
 }
 
 // startSyslog runs a component with such a listener.
-func startSyslog(t *testing.T, sink *netLines, port int, more string) *netPart {
+func startSyslog(t *testing.T, sink *textSink, port int, more string) *testComponent {
 	t.Helper()
-	return startNet(t, SourceSyslog(), syslogBody(port, more), map[string]any{"out": Receiver{Sink: sink}, "rules": syslogRules}).healthy()
+	return startComponent(t, SourceSyslog(), syslogBody(port, more), map[string]any{"out": Receiver{Sink: sink}, "rules": syslogRules}).awaitHealthy()
 }
 
 // What logger of util-linux sends is parsed, in each way that it knows.
-func TestLoggerIsUnderstood(t *testing.T) {
+func TestLoggerMessagesAreParsed(t *testing.T) {
 	logger, err := exec.LookPath("logger")
 	if err != nil {
 		t.Skip("there is no logger")
 	}
-	netLeaks(t)
+	checkGoroutineLeaks(t)
 	f := func(protocol, format string, arguments ...string) {
 		t.Helper()
-		sink, port := &netLines{}, testport.Reserve(t)
+		sink, port := &textSink{}, testport.Reserve(t)
 		startSyslog(t, sink, port, fmt.Sprintf("protocol = %q\nsyslog_format = %q", protocol, format))
 		all := append([]string{"-n", "127.0.0.1", "-P", fmt.Sprint(port), "--" + protocol, "--" + format, "-t", "shop", "-p", "local0.warning"}, arguments...)
 		if out, err := exec.Command(logger, append(all, "two words")...).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		awaitNet(t, "the line arrives", func() bool { return len(sink.lines()) == 1 })
+		waitFor(t, "the line arrives", func() bool { return len(sink.lines()) == 1 })
 		if got := sink.lines()[0]; got != `{app="shop", level="warning"} two words` {
 			t.Errorf("%s, %s: got %s", protocol, format, got)
 		}
@@ -75,9 +75,9 @@ func testRelay(t *testing.T, program, config string, arguments ...string) {
 	if err != nil {
 		t.Skip("needs " + program)
 	}
-	netLeaks(t)
-	sink, port, dir := &netLines{}, testport.Reserve(t), t.TempDir()
-	p := startSyslog(t, sink, port, ``)
+	checkGoroutineLeaks(t)
+	sink, port, dir := &textSink{}, testport.Reserve(t), t.TempDir()
+	c := startSyslog(t, sink, port, ``)
 	write := func(name, text string) {
 		t.Helper()
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -106,12 +106,12 @@ func testRelay(t *testing.T, program, config string, arguments ...string) {
 			t.Log(out.String())
 		}
 	}()
-	awaitNet(t, "lines arrive", func() bool { return len(sink.lines()) >= len(want) })
+	waitFor(t, "lines arrive", func() bool { return len(sink.lines()) >= len(want) })
 	got := sink.lines()
 	if len(got) != len(want) || !strings.HasSuffix(got[42], `level="notice"} `+want[42]) || !strings.Contains(got[42], `app="shop"`) {
 		t.Errorf("got %d lines, one is %s", len(got), got[42])
 	}
-	if !p.has("loki_source_syslog_parsing_errors_total 0") {
+	if !c.hasMetric("loki_source_syslog_parsing_errors_total 0") {
 		t.Error("some are not parsed")
 	}
 }
@@ -137,8 +137,8 @@ log { source(s); destination(d); };
 `, "-F", "--no-caps", "-f", "DIR/conf", "-R", "DIR/persist", "-p", "DIR/pid", "-c", "DIR/control")
 }
 
-// certificate returns a new one for the loopback, and its key.
-func certificate(t *testing.T) (cert, key string) {
+// generateCertificate returns a new one for the loopback, and its key.
+func generateCertificate(t *testing.T) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -161,31 +161,31 @@ func certificate(t *testing.T) (cert, key string) {
 
 // Over TLS lines arrive, with a CA only those of clients that have a certificate of it.
 func TestSyslogOverTLS(t *testing.T) {
-	netLeaks(t)
-	cert, key := certificate(t)
+	checkGoroutineLeaks(t)
+	cert, key := generateCertificate(t)
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM([]byte(cert))
 	pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
 	if err != nil {
 		t.Fatal(err)
 	}
-	sink, port := &netLines{}, testport.Reserve(t)
+	sink, port := &textSink{}, testport.Reserve(t)
 	startSyslog(t, sink, port, fmt.Sprintf("tls_config {\n cert_pem = %q\n key_pem = %q\n ca_pem = %q\n}", cert, key, cert))
-	send := func(line string, mine ...tls.Certificate) {
+	send := func(line string, clientCerts ...tls.Certificate) {
 		t.Helper()
-		conn, err := tls.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port), &tls.Config{RootCAs: pool, Certificates: mine})
+		conn, err := tls.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port), &tls.Config{RootCAs: pool, Certificates: clientCerts})
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, _ = fmt.Fprintf(conn, "<9>1 - - a - - - %s\n", line)
-		if len(mine) == 0 {
+		if len(clientCerts) == 0 {
 			_, _ = conn.Read(make([]byte, 1)) // the server's refusal
 		}
 		_ = conn.Close()
 	}
 	send("nobody")
 	send("known", pair)
-	awaitNet(t, "the line arrives", func() bool { return len(sink.lines()) > 0 })
+	waitFor(t, "the line arrives", func() bool { return len(sink.lines()) > 0 })
 	if got := sink.lines(); len(got) != 1 || !strings.HasSuffix(got[0], " known") {
 		t.Errorf("got %q", got)
 	}
@@ -194,38 +194,38 @@ func TestSyslogOverTLS(t *testing.T) {
 // A reload keeps the connections of listeners that stay the same, and frees the address of
 // those that do not.
 func TestReloadKeepsSyslogConnections(t *testing.T) {
-	netLeaks(t)
-	sink, stays, changes := &netLines{}, testport.Reserve(t), testport.Reserve(t)
+	checkGoroutineLeaks(t)
+	sink, unchangedPort, changedPort := &textSink{}, testport.Reserve(t), testport.Reserve(t)
 	vars := map[string]any{"out": Receiver{Sink: sink}, "rules": syslogRules}
 	second := func(more string) string {
-		return syslogBody(stays, "") + fmt.Sprintf("listener {\n address = \"127.0.0.1:%d\"\n protocol = \"udp\"\n %s\n}", changes, more)
+		return syslogBody(unchangedPort, "") + fmt.Sprintf("listener {\n address = \"127.0.0.1:%d\"\n protocol = \"udp\"\n %s\n}", changedPort, more)
 	}
-	p := startNet(t, SourceSyslog(), second(""), vars).healthy()
-	conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", stays))
+	c := startComponent(t, SourceSyslog(), second(""), vars).awaitHealthy()
+	conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", unchangedPort))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	_, _ = conn.Write([]byte("<9>1 - - a - - - before\n"))
-	awaitNet(t, "a line arrives", func() bool { return len(sink.lines()) == 1 })
-	other := &netLines{}
+	waitFor(t, "a line arrives", func() bool { return len(sink.lines()) == 1 })
+	other := &textSink{}
 	vars["out"] = Receiver{Sink: other}
-	p.update(second(`syslog_format = "raw"`), vars)
+	c.update(second(`syslog_format = "raw"`), vars)
 	_, _ = conn.Write([]byte("<9>1 - - a - - - after\n"))
-	awaitNet(t, "a line arrives elsewhere", func() bool { return len(other.lines()) == 1 })
-	p.healthy()
-	d := p.DebugInfo().(syslogDebug)
+	waitFor(t, "a line arrives elsewhere", func() bool { return len(other.lines()) == 1 })
+	c.awaitHealthy()
+	d := c.DebugInfo().(syslogDebug)
 	if len(d.Listeners) != 2 || !d.Listeners[0].Ready || !d.Listeners[1].Ready {
 		t.Errorf("debug information is %+v", d)
 	}
-	datagram, err := net.Dial("udp", fmt.Sprintf("127.0.0.1:%d", changes))
+	datagram, err := net.Dial("udp", fmt.Sprintf("127.0.0.1:%d", changedPort))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer datagram.Close()
 	_, _ = datagram.Write([]byte("anything"))
-	awaitNet(t, "a datagram arrives", func() bool { return slices.Contains(other.lines(), "{} anything") })
-	if h, _ := p.Health(); h.State != component.Healthy || !strings.HasPrefix(h.Message, "listening on tcp 127.0.0.1:") {
+	waitFor(t, "a datagram arrives", func() bool { return slices.Contains(other.lines(), "{} anything") })
+	if h, _ := c.Health(); h.State != component.Healthy || !strings.HasPrefix(h.Message, "listening on tcp 127.0.0.1:") {
 		t.Errorf("health is %v", h)
 	}
 }

@@ -105,11 +105,11 @@ func (e *writeEndpoint) Validate() error {
 	if e.MaxRetries < 0 {
 		errs = append(errs, errors.New("max_backoff_retries must not be negative"))
 	}
-	return errors.Join(append(errs, push.Config{Endpoints: []push.Endpoint{rest.endpoint(0)}}.Validate())...)
+	return errors.Join(append(errs, push.Config{Endpoints: []push.Endpoint{rest.toEndpoint(0)}}.Validate())...)
 }
 
-// endpoint returns e for the engine.
-func (e *writeEndpoint) endpoint(maxBytes int64) push.Endpoint {
+// toEndpoint returns e for the engine.
+func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	return push.Endpoint{
 		Name: e.Name, URL: e.URL, Tenant: e.TenantID, Headers: e.Headers, Timeout: e.Timeout,
 		BatchBytes: int(e.BatchSize), BatchWait: e.BatchWait,
@@ -169,11 +169,11 @@ func (a *writeArguments) Validate() error {
 	if a.MaxStreams < 0 {
 		errs = append(errs, errors.New("max_streams must not be negative"))
 	}
-	return errors.Join(append(errs, a.config(component.Env{}).Validate())...)
+	return errors.Join(append(errs, a.buildConfig(component.Env{}).Validate())...)
 }
 
-// config returns what the engine is to do.
-func (a *writeArguments) config(env component.Env) push.Config {
+// buildConfig returns what the engine is to do.
+func (a *writeArguments) buildConfig(env component.Env) push.Config {
 	c := push.Config{
 		ExternalLabels: a.ExternalLabels,
 		Dir:            env.Dir,
@@ -187,35 +187,35 @@ func (a *writeArguments) config(env component.Env) push.Config {
 	}
 	var list []args.Endpoint
 	for _, e := range a.Endpoints {
-		more := fmt.Sprintf("%q %q %q", e.Headers, e.HTTP.Identity(), e.TenantID)
-		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more})
+		identity := fmt.Sprintf("%q %q %q", e.Headers, e.HTTP.Identity(), e.TenantID)
+		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: identity})
 	}
 	for i, name := range delivery.NameEndpoints(list) {
-		e := a.Endpoints[i].endpoint(a.WAL.MaxBytes)
+		e := a.Endpoints[i].toEndpoint(a.WAL.MaxBytes)
 		e.Name = name
 		c.Endpoints = append(c.Endpoints, e)
 	}
 	return c
 }
 
-// write is one loki.write.
-type write struct {
+// lokiWrite is one loki.write.
+type lokiWrite struct {
 	delivery.Component
 	env    component.Env
 	writer *push.Writer
 }
 
 func newWrite(env component.Env, a writeArguments) (component.Instance[writeArguments], error) {
-	w, err := push.New(a.config(env))
+	w, err := push.New(a.buildConfig(env))
 	if err != nil {
 		return nil, err
 	}
 	env.Export(writeExports{Receiver: Receiver{Sink: w}})
-	return &write{Component: delivery.Component{Engine: w, ID: env.ID, Items: "lines"}, env: env, writer: w}, nil
+	return &lokiWrite{Component: delivery.Component{Engine: w, ID: env.ID, Items: "lines"}, env: env, writer: w}, nil
 }
 
 // Update replaces the endpoints; those that did not change keep running.
-func (c *write) Update(a writeArguments) error { return c.writer.Update(a.config(c.env)) }
+func (c *lokiWrite) Update(a writeArguments) error { return c.writer.Update(a.buildConfig(c.env)) }
 
 // writeDebug is what the component page shows.
 type writeDebug struct {
@@ -235,7 +235,7 @@ type writeStatus struct {
 }
 
 // DebugInfo shows the backlog of each endpoint.
-func (c *write) DebugInfo() any {
+func (c *lokiWrite) DebugInfo() any {
 	var out writeDebug
 	for _, s := range c.writer.Status() {
 		out.Endpoints = append(out.Endpoints, writeStatus{

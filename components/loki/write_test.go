@@ -22,8 +22,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// writeOf decodes the body of a block loki.write.
-func writeOf(t *testing.T, body string) (any, error) {
+// decodeWriteArguments decodes the body of a block loki.write.
+func decodeWriteArguments(t *testing.T, body string) (any, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
 	if err != nil {
@@ -43,7 +43,7 @@ func TestWriteDelivers(t *testing.T) {
 		model.ServeHTTP(w, r)
 	}))
 	defer server.Close()
-	a, err := writeOf(t, `
+	a, err := decodeWriteArguments(t, `
 		external_labels = { cluster = "eu" }
 		endpoint {
 			url        = "`+server.URL+`/loki/api/v1/push"
@@ -84,7 +84,7 @@ func TestWriteDelivers(t *testing.T) {
 	if got := model.Lines(); len(got) != 1 || got[0].Labels != `{app="shop", cluster="eu"}` {
 		t.Errorf("got %v", got)
 	}
-	page := metricsOf(t, registry)
+	page := scrapeRegistry(t, registry)
 	for _, want := range []string{
 		`loki_write_sent_entries_total{host="HOST",tenant="team"} 1`,
 		`loki_write_dropped_entries_total{host="HOST",reason="line_too_long",tenant="team"} 0`,
@@ -100,8 +100,8 @@ func TestWriteDelivers(t *testing.T) {
 	}
 }
 
-// metricsOf returns what a scrape of registry says.
-func metricsOf(t *testing.T, registry *prometheus.Registry) string {
+// scrapeRegistry returns what a scrape of registry says.
+func scrapeRegistry(t *testing.T, registry *prometheus.Registry) string {
 	t.Helper()
 	families, err := registry.Gather()
 	if err != nil {
@@ -117,10 +117,10 @@ func metricsOf(t *testing.T, registry *prometheus.Registry) string {
 }
 
 // What cannot work is refused with what to do about it.
-func TestWriteIsChecked(t *testing.T) {
+func TestWriteArgumentsAreValidated(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
-		if _, err := writeOf(t, body); err == nil && want != "" || err != nil && (want == "" || !strings.Contains(err.Error(), want)) {
+		if _, err := decodeWriteArguments(t, body); err == nil && want != "" || err != nil && (want == "" || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v; want %q", body, err, want)
 		}
 	}
@@ -137,8 +137,8 @@ func TestWriteIsChecked(t *testing.T) {
 }
 
 // What the page of the component shows tells of each endpoint.
-func TestWriteTellsOfItsEndpoints(t *testing.T) {
-	a, err := writeOf(t, `endpoint { url = "http://a/"`+"\n"+`name = "b" }`)
+func TestWriteReportsEndpoints(t *testing.T) {
+	a, err := decodeWriteArguments(t, `endpoint { url = "http://a/"`+"\n"+`name = "b" }`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func TestWriteTellsOfItsEndpoints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := c.(*write)
+	w := c.(*lokiWrite)
 	got := w.Endpoints()
 	if want := (status.Endpoint{Component: "loki.write.test", Name: "b", URL: "http://a/", Unit: "lines"}); len(got) != 1 || got[0].Component != want.Component || got[0].Name != want.Name || got[0].Unit != want.Unit {
 		t.Errorf("got %+v; want %+v", got, want)
