@@ -68,7 +68,7 @@ func (d drain) applyArguments(a drainArguments, route logbatch.Route) error {
 	return nil
 }
 
-// Run serves until ctx is done and the requests in progress have their responses.
+// Run serves until ctx is done and the requests in progress have finished.
 func (d drain) Run(ctx context.Context) error {
 	d.Server.Run(ctx)
 	return nil

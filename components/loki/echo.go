@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Echo is the kind loki.echo.
+// Echo returns the component type loki.echo.
 func Echo() component.Kind {
 	return component.Of[echoArguments, echoExports]("loki.echo", newEcho)
 }
@@ -22,22 +22,22 @@ type echoExports struct {
 	Receiver Receiver `alloy:"receiver,attr"`
 }
 
-// A lokiEcho writes lines into the log of its component.
+// A lokiEcho writes lines to the component's own log.
 type lokiEcho struct{}
 
-// newEcho exports a receiver that stays the same.
+// newEcho exports a receiver that never changes.
 func newEcho(env component.Env, _ echoArguments) (component.Instance[echoArguments], error) {
 	env.Export(echoExports{Receiver: Receiver{Sink: countedEcho{echo.New(env.Log, env.ID), env.Flow.Ledger()}}})
 	return lokiEcho{}, nil
 }
 
-// Run has nothing to do: the sink writes when it is given something.
+// Run only waits for ctx: the sink writes lines during Append.
 func (lokiEcho) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
-// Update has nothing to change.
+// Update is a no-op: there are no arguments.
 func (lokiEcho) Update(echoArguments) error { return nil }
 
 // A countedEcho counts the lines that it prints.

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Enrich is the kind loki.enrich.
+// Enrich returns the component type loki.enrich.
 func Enrich() component.Kind {
 	return component.Of[enrichArguments, enrichExports]("loki.enrich", newEnrich).At(component.Experimental).Shows(live.Logs)
 }
@@ -22,14 +22,14 @@ type enrichArguments struct {
 	ForwardTo []Receiver    `alloy:"forward_to,attr"`
 	Copy      []string      `alloy:"labels_to_copy,attr,optional"` // empty: all
 
-	// Match has the label of lines for each label of targets that must be equal to it. The
-	// older arguments are one such pair, and have no effect beside it.
+	// Match maps a target label to the log label that must have the same value. The two older
+	// arguments form one such pair, and are ignored if Match is set.
 	Match       map[string]string `alloy:"target_to_log_match,attr,optional"`
 	TargetLabel string            `alloy:"target_match_label,attr,optional"`
 	LogsLabel   string            `alloy:"logs_match_label,attr,optional"` // default: TargetLabel
 }
 
-// Validate reports labels without a name, and when there are none.
+// Validate reports missing match labels and empty label names.
 func (a *enrichArguments) Validate() error {
 	_, err := args.MatchLabels(a.Match, a.TargetLabel, a.LogsLabel)
 	return err
@@ -40,16 +40,16 @@ type enrichExports struct {
 	Receiver Receiver `alloy:"receiver,attr"`
 }
 
-// enrichCacheSize is how many streams are remembered, about.
+// enrichCacheSize is the approximate number of cached streams.
 const enrichCacheSize = 10_000
 
-// lokiEnrich is one loki.enrich.
+// lokiEnrich implements loki.enrich.
 type lokiEnrich struct {
 	env   component.Env
 	rules *relabel.Rules
 }
 
-// newEnrich exports a receiver that stays the same.
+// newEnrich exports a receiver that never changes.
 func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichArguments], error) {
 	c := &lokiEnrich{env: env}
 	c.rules = relabel.New(c.buildConfig(a))
@@ -57,16 +57,15 @@ func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichA
 	return c, nil
 }
 
-// buildConfig returns what the engine is to do.
 func (c *lokiEnrich) buildConfig(a enrichArguments) relabel.Config {
-	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.LogsLabel) // was validated
+	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.LogsLabel) // already validated
 	index := enrich.New(enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy})
 	return relabel.Config{
 		Change: index.Labels, Next: logs.Fanout(Sinks(a.ForwardTo)), CacheSize: enrichCacheSize, Live: c.env.Live, Flow: c.env.Flow,
 	}
 }
 
-// Run waits for ctx: lines are passed on by those who append them.
+// Run only waits for ctx: lines are forwarded during Append.
 func (c *lokiEnrich) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil

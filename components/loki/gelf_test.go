@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testport"
 )
 
-// A message arrives as the JSON that was sent, also in parts, and from a new address after an
-// update.
+// A message is forwarded as the original JSON, also if it is chunked or the listen address has
+// changed.
 func TestGELFArrives(t *testing.T) {
 	checkGoroutineLeaks(t)
 	rules := args.RuleSet{{
@@ -45,7 +45,7 @@ func TestGELFArrives(t *testing.T) {
 	send(port, "\x1e\x0fabcdefgh\x01\x02"+`:"far"}`, "\x1e\x0fabcdefgh\x00\x02"+`{"host"`)
 	await(`{from="far ", job="loki.source.gelf.test"} {"host":"far"}`)
 	if !c.hasMetric("gelf_target_entries_total 2") || !c.hasMetric("gelf_target_parsing_errors_total 1") {
-		t.Error("the metrics do not count what came")
+		t.Error("the metrics do not count the received messages")
 	}
 	port = testport.Reserve(t)
 	c.update(fmt.Sprintf(body, port), vars)

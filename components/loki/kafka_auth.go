@@ -20,7 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// kafkaAuthentication is the block authentication of loki.source.kafka.
+// kafkaAuthentication is the authentication block of loki.source.kafka.
 type kafkaAuthentication struct {
 	Type string    `alloy:"type,attr,optional"`
 	TLS  args.TLS  `alloy:"tls_config,block,optional"`

@@ -52,7 +52,7 @@ func (s subscription) loadOptions(context.Context) ([]kgo.Opt, error) {
 	if err := kafka.CheckBrokers(s.brokers...); err != nil {
 		return nil, err
 	}
-	balancer, _ := kafka.FindBalancer(s.assignor) // it was validated
+	balancer, _ := kafka.FindBalancer(s.assignor) // already validated
 	options, err := s.authentication.loadOptions()
 	return append(options, kgo.SeedBrokers(s.brokers...), kgo.Balancers(balancer), kgo.ClientID("divvy"), kgo.SessionTimeout(10*time.Second)), err
 }
@@ -72,7 +72,7 @@ func newKafkaSource(env component.Env) *kafkaSource {
 // applyArguments sets the route, and completes and sets the subscription.
 func (k *kafkaSource) applyArguments(a consumerArguments, s subscription) {
 	k.source.SetRoute(logbatch.Route{Next: logs.Fanout(Sinks(a.ForwardTo)), Labels: a.Labels, Rules: args.Rules(a.RelabelRules), IncomingTime: a.IncomingTime})
-	// A converted configuration of Promtail may have empty values.
+	// A converted Promtail configuration may have empty values.
 	if s.group, s.assignor = cmp.Or(a.Group, "promtail"), cmp.Or(a.Assignor, "range"); !reflect.DeepEqual(s, k.desired.Load()) {
 		k.desired.Set(s)
 	}

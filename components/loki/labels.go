@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// checkLabels reports labels for which receivers would refuse the lines that have them.
+// checkLabels reports labels that would make receivers reject a line.
 func checkLabels(set map[string]string) error {
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(set)) {

@@ -27,10 +27,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// waitTimeout bounds how long something may take; a test that passes never waits it.
+// waitTimeout bounds each wait. A passing test never reaches it.
 const waitTimeout = 20 * time.Second
 
-// decodeArguments decodes the body of a block of a kind, which may refer to vars.
+// decodeArguments decodes the body of a component block, which may refer to vars.
 func decodeArguments(t *testing.T, kind component.Kind, body string, vars map[string]any) (any, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
@@ -42,7 +42,7 @@ func decodeArguments(t *testing.T, kind component.Kind, body string, vars map[st
 	return v.Elem().Interface(), err
 }
 
-// checkGoroutineLeaks fails a test that leaves goroutines behind. It is called first.
+// checkGoroutineLeaks fails a test that leaks goroutines. Call it first.
 func checkGoroutineLeaks(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
@@ -54,7 +54,7 @@ type testComponent struct {
 	t        *testing.T
 	kind     component.Kind
 	registry *prometheus.Registry
-	exports  any // the last
+	exports  any // the latest value
 	stop     func()
 }
 
@@ -98,7 +98,7 @@ func (c *testComponent) update(body string, vars map[string]any) {
 	}
 }
 
-// waitFor waits for ok; each look costs a millisecond.
+// waitFor polls ok every millisecond until it returns true.
 func waitFor(t *testing.T, description string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -110,14 +110,13 @@ func waitFor(t *testing.T, description string, ok func() bool) {
 	}
 }
 
-// awaitHealthy waits until the component is.
 func (c *testComponent) awaitHealthy() *testComponent {
 	c.t.Helper()
 	waitFor(c.t, "the server listens", func() bool { h, _ := c.Health(); return h.State == component.Healthy })
 	return c
 }
 
-// hasMetric reports whether the component exposes a line of metrics.
+// hasMetric reports whether the component's metrics contain the line.
 func (c *testComponent) hasMetric(line string) bool {
 	all, err := c.registry.Gather()
 	if err != nil {
@@ -132,7 +131,7 @@ func (c *testComponent) hasMetric(line string) bool {
 	return strings.Contains(b.String(), line+"\n")
 }
 
-// textSink is a sink that remembers lines as text.
+// A textSink records lines as text.
 type textSink struct {
 	mu  sync.Mutex
 	got []string
@@ -153,8 +152,8 @@ func (l *textSink) lines() []string {
 	return append([]string(nil), l.got...)
 }
 
-// What is pushed to loki.source.api goes through the rules of loki.relabel, which also
-// lends its rules, and both count it. loki.echo takes it, too.
+// Lines pushed to loki.source.api pass through loki.relabel to a sink and loki.echo, and are
+// counted. The source can also use the rules that loki.relabel exports.
 func TestLinesPassFromAPIThroughRules(t *testing.T) {
 	checkGoroutineLeaks(t)
 	sink := &textSink{}
@@ -192,10 +191,10 @@ rule {
 		t.Errorf("got %q", got)
 	}
 	if l, _ := component.Power[component.Loser](rules.Running); !reflect.DeepEqual(l.Losses(), []status.Loss{{Reason: "rules", Count: 1, Wanted: true}}) {
-		t.Errorf("lost are %+v", l.Losses())
+		t.Errorf("losses are %+v", l.Losses())
 	}
 	if r, _ := component.Power[component.Reader](in.Running); !reflect.DeepEqual(r.Sources(), []status.Source{{Name: fmt.Sprintf("http 127.0.0.1:%d", port), Open: true, Lines: 2}}) {
-		t.Errorf("read is %+v", r.Sources())
+		t.Errorf("sources are %+v", r.Sources())
 	}
 	if !rules.hasMetric("loki_relabel_entries_dropped 1") || !in.hasMetric("loki_source_api_entries_written 2") ||
 		!in.hasMetric(`loki_source_api_request_duration_seconds_count{method="POST",route="loki_api_v1_push",status_code="204",ws="false"} 2`) {
@@ -209,7 +208,7 @@ rule {
 	}
 }
 
-// Lines get the labels of the target that they come from, also of one that is found later.
+// Lines get the labels of the matching target, even if it is discovered later.
 func TestLinesAreEnriched(t *testing.T) {
 	checkGoroutineLeaks(t)
 	sink := &textSink{}
@@ -231,7 +230,7 @@ func TestLinesAreEnriched(t *testing.T) {
 	}
 }
 
-// A configuration that cannot work is refused with the reason.
+// The error for an invalid configuration states the reason.
 func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f := func(kind component.Kind, body, want string) {
 		t.Helper()
@@ -262,8 +261,7 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 	syslog("address = \":514\"\ntls_config {\n ca_pem = \"x\"\n}", "needs a certificate and its key")
 }
 
-// A client that sends without end gets an answer, and one that hangs in the middle harms
-// nobody.
+// An endless request is rejected, and a stalled request does not block other clients.
 func TestBadClientsDoNotAffectOthers(t *testing.T) {
 	checkGoroutineLeaks(t)
 	sink, port := &textSink{}, testport.Reserve(t)
@@ -284,10 +282,10 @@ http {
 	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	url := fmt.Sprintf("http://127.0.0.1:%d/api/v1/raw", port)
-	if resp, err := client.Post(url, "text/plain", endlessReader{}); err == nil { // or the connection is gone first
+	if resp, err := client.Post(url, "text/plain", endlessReader{}); err == nil { // the connection may be closed first
 		_ = resp.Body.Close()
 		if resp.StatusCode != http.StatusRequestEntityTooLarge {
-			t.Errorf("status %d for a body without end", resp.StatusCode)
+			t.Errorf("status %d for an endless body", resp.StatusCode)
 		}
 	}
 	resp, err := client.Post(url, "text/plain", strings.NewReader("x"))
@@ -300,12 +298,11 @@ http {
 	}
 }
 
-// endlessReader is a body that never ends.
 type endlessReader struct{}
 
 func (endlessReader) Read(b []byte) (int, error) { return len(b), nil }
 
-// A blockingSink is a sink that holds lines until it is opened.
+// A blockingSink blocks Append until release is closed.
 type blockingSink struct {
 	textSink
 	entered, release chan struct{}
@@ -317,7 +314,7 @@ func (g *blockingSink) Append(ctx context.Context, list []logs.Entry) error {
 	return g.textSink.Append(ctx, list)
 }
 
-// A stop waits for requests under way: their senders learn that the lines were taken.
+// Stopping waits for requests in progress, so that their lines are acknowledged.
 func TestStopFinishesRequestsInProgress(t *testing.T) {
 	checkGoroutineLeaks(t)
 	sink, port := &blockingSink{entered: make(chan struct{}), release: make(chan struct{})}, testport.Reserve(t)
@@ -341,7 +338,7 @@ func TestStopFinishesRequestsInProgress(t *testing.T) {
 	}
 	stopped := make(chan struct{})
 	go func() { c.stop(); close(stopped) }()
-	waitFor(t, "nobody listens any more", func() bool {
+	waitFor(t, "the listener is closed", func() bool {
 		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 		if err == nil {
 			_ = conn.Close()
@@ -355,8 +352,7 @@ func TestStopFinishesRequestsInProgress(t *testing.T) {
 	<-stopped
 }
 
-// Zeros that "alloy convert" writes into what it makes of Promtail's configurations are
-// defaults.
+// The zeros that "alloy convert" writes for Promtail configurations select the defaults.
 func TestConvertedZerosAreDefaults(t *testing.T) {
 	a, err := decodeArguments(t, SourceAPI(), "forward_to = []\nmax_send_message_size = \"0B\"\ngraceful_shutdown_timeout = \"0s\"", nil)
 	if err != nil || a.(apiArguments).MaxMessage != defaultMaxBodyBytes {
@@ -368,7 +364,7 @@ func TestConvertedZerosAreDefaults(t *testing.T) {
 	}
 }
 
-// awaitForwarded waits until the balance of a source has n forwarded lines and nothing else.
+// awaitForwarded waits until the ledger has n forwarded lines and no other counts.
 func awaitForwarded(t *testing.T, flow *live.Flow, n int) {
 	t.Helper()
 	waitFor(t, "the balance is right", func() bool { return flow.Ledger().CountAdded(accounting.Lines) == accounting.Counts{Out: int64(n)} })

@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Process is the kind loki.process.
+// Process returns the component type loki.process.
 func Process() component.Kind {
 	kind := component.Of[processArguments, processExports]("loki.process", newProcess).Shows(live.Logs)
 	kind.Lint = func(args any) (found []component.Mistake) {
@@ -32,7 +32,7 @@ type processExports struct {
 	Receiver Receiver `alloy:"receiver,attr"`
 }
 
-// lokiProcess is one loki.process.
+// lokiProcess implements loki.process.
 type lokiProcess struct{ pipeline *process.Pipeline }
 
 func newProcess(env component.Env, a processArguments) (component.Instance[processArguments], error) {
@@ -47,12 +47,11 @@ func newProcess(env component.Env, a processArguments) (component.Instance[proce
 	return &lokiProcess{pipeline}, nil
 }
 
-// buildConfig returns what the engine is to do.
 func (a processArguments) buildConfig() process.Config {
 	return process.Config{Stages: convertStages(a.Stages), Next: logs.Fanout(Sinks(a.ForwardTo))}
 }
 
-// Run passes on what stages keep for a while.
+// Run flushes the lines that stages have buffered.
 func (c *lokiProcess) Run(ctx context.Context) error { return c.pipeline.Run(ctx) }
 
 // Update replaces stages and receivers.

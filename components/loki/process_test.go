@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A recorder is a sink that remembers lines.
+// A recorder is a sink that records lines.
 type recorder struct {
 	mu    sync.Mutex
 	lines []string
@@ -44,8 +44,7 @@ func (r *recorder) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// decodeBlock returns the arguments that a body says, and what is wrong with it as
-// "line: message".
+// decodeBlock returns the arguments in body, and the diagnostics as "line: message".
 func decodeBlock(t *testing.T, kind component.Kind, body string, vars map[string]any) (any, []string) {
 	t.Helper()
 	file, err := parser.ParseFile("x", []byte("x \"y\" {\n"+body+"\n}\n"))
@@ -93,7 +92,7 @@ stage.truncate {
 stage.output { source = "msg" }
 `
 
-// A configuration as people have it is loaded, and does what it says.
+// A typical configuration loads, and its stages take effect.
 func TestConfiguredStagesProcessLines(t *testing.T) {
 	out, feed, registry := &recorder{}, &live.Feed{}, prometheus.NewRegistry()
 	watcher := feed.Watch(1)
@@ -125,7 +124,7 @@ func TestConfiguredStagesProcessLines(t *testing.T) {
 		}
 	}
 	send(`{"level":"info","message":"x","a":{"b":5}}`, strings.Repeat("y", 9000))
-	for range 100 { // metrics go on, and are there once
+	for range 100 { // metrics keep their values and are not duplicated
 		if err := inst.Update(a); err != nil {
 			t.Fatal(err)
 		}
@@ -150,7 +149,7 @@ func TestConfiguredStagesProcessLines(t *testing.T) {
 	}
 	loser, _ := component.Power[component.Loser](inst)
 	if want := []status.Loss{{Reason: "stage long", Count: 1, Wanted: true}}; !slices.Equal(loser.Losses(), want) {
-		t.Errorf("lost are %+v; want %+v", loser.Losses(), want)
+		t.Errorf("losses are %+v; want %+v", loser.Losses(), want)
 	}
 	events, _ := watcher.Take()
 	if want := "\n  5 stage.labels: +{level=\"info\"}\n"; len(events) != 3 || !strings.Contains(events[0], want) {
@@ -177,7 +176,6 @@ func gatherMetrics(t *testing.T, registry *prometheus.Registry) string {
 	return b.String()
 }
 
-// What cannot work is refused where it stands, with the remedy.
 func TestStageErrorsHavePositionAndRemedy(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
@@ -212,7 +210,7 @@ func TestStageErrorsHavePositionAndRemedy(t *testing.T) {
 	f(`stage.jsn {}`, "stage.jsn")
 }
 
-// People who watch lines find the names of stages in their configuration.
+// Live debugging shows stages under the names that they have in the configuration.
 func TestStageNamesMatchBlockNames(t *testing.T) {
 	for _, group := range []any{parsingStages{}, transformStages{}, filterStages{}} {
 		for f := range reflect.TypeOf(group).Fields() {

@@ -13,8 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// What the kinds of this package tell of reading: see component.Reader and
-// component.Loser.
+// This file implements component.Reader and component.Loser for the components of this package.
 
 // Sources returns the files.
 func (c *sourceFile) Sources() []status.Source {
@@ -31,7 +30,7 @@ func (c *sourceFile) Sources() []status.Source {
 	return list
 }
 
-// Losses returns what was not read of deleted files.
+// Losses counts the unread bytes of deleted files.
 func (c *sourceFile) Losses() []status.Loss { return collectLosses(c.tailer.Losses()) }
 
 // Sources returns the containers.
@@ -44,16 +43,16 @@ func (c *sourceDocker) Sources() []status.Source {
 			list[i].Name = s.ID
 		}
 		if s.Unreadable {
-			list[i].Err, list[i].Skipped = "", "its logging driver keeps nothing that can be read"
+			list[i].Err, list[i].Skipped = "", "its logging driver does not support reading"
 		}
 	}
 	return list
 }
 
-// Losses returns which lines were cut or damaged.
+// Losses counts truncated and damaged lines.
 func (c *sourceDocker) Losses() []status.Loss { return collectLosses(c.source.Losses()) }
 
-// Sources returns the logs of containers that this node reads.
+// Sources returns the container logs that this node reads.
 func (c *podLogs) Sources() []status.Source {
 	all := c.source.Statuses()
 	list := make([]status.Source, len(all))
@@ -65,7 +64,7 @@ func (c *podLogs) Sources() []status.Source {
 	return list
 }
 
-// Losses returns what may be missing of the logs of containers.
+// Losses counts possible gaps in container logs.
 func (c *podLogs) Losses() []status.Loss { return collectLosses(c.source.Losses()) }
 
 // Sources returns the journal.
@@ -78,7 +77,7 @@ func (c *sourceJournal) Sources() []status.Source {
 	return []status.Source{source}
 }
 
-// Losses returns which entries made no line, or one that is not whole.
+// Losses counts the entries that produced no line or an incomplete one.
 func (c *sourceJournal) Losses() []status.Loss { return collectLosses(c.journal.Losses()) }
 
 // Sources returns the listeners.
@@ -92,7 +91,7 @@ func (s *sourceSyslog) Sources() (list []status.Source) {
 	return list
 }
 
-// Losses returns which messages were dropped or cut.
+// Losses counts dropped and truncated messages.
 func (s *sourceSyslog) Losses() []status.Loss { return collectLosses(s.metrics.Losses()) }
 
 // Sources returns the server.
@@ -103,10 +102,10 @@ func (s *sourceAPI) Sources() []status.Source {
 	return []status.Source{source}
 }
 
-// Losses returns which lines were refused or dropped.
+// Losses counts rejected and dropped lines.
 func (s *sourceAPI) Losses() []status.Loss { return collectLosses(s.receiver.Losses()) }
 
-// Losses returns which lines stages have dropped.
+// Losses counts the lines that stages have dropped.
 func (c *lokiProcess) Losses() []status.Loss {
 	list := collectLosses(map[string]prometheus.Collector{"": c.pipeline.Dropped()})
 	for i := range list {
@@ -115,12 +114,12 @@ func (c *lokiProcess) Losses() []status.Loss {
 	return list
 }
 
-// Losses returns which lines the rules have dropped.
+// Losses counts the lines that the rules have dropped.
 func (c *lokiRelabel) Losses() []status.Loss {
 	return collectLosses(map[string]prometheus.Collector{"rules": c.rules.Dropped()})
 }
 
-// computeLag returns how long ago t was; 0 for the zero time.
+// computeLag returns the time since t, or 0 for the zero time.
 func computeLag(t time.Time) time.Duration {
 	if t.IsZero() {
 		return 0
@@ -128,8 +127,8 @@ func computeLag(t time.Time) time.Duration {
 	return max(0, time.Since(t))
 }
 
-// collectLosses returns what counters have counted, by reason: that under which a counter is
-// given, or the value of its only label. What never happened is left out.
+// collectLosses returns the non-zero values of counters. The reason of a loss is the value of the
+// counter's only label or, without a label, the counter's key in the map.
 func collectLosses(counters map[string]prometheus.Collector) (list []status.Loss) {
 	for _, reason := range slices.Sorted(maps.Keys(counters)) {
 		for c := range supervise.Iterate(counters[reason].Collect) {

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SecretFilter is the kind loki.secretfilter.
+// SecretFilter returns the component type loki.secretfilter.
 func SecretFilter() component.Kind {
 	return component.Of[secretFilterArguments, secretFilterExports]("loki.secretfilter", newSecretFilter).At(component.PublicPreview).Shows(live.Logs)
 }
@@ -21,17 +21,16 @@ func SecretFilter() component.Kind {
 // secretFilterArguments are the arguments of loki.secretfilter.
 type secretFilterArguments struct {
 	ForwardTo         []Receiver    `alloy:"forward_to,attr"`
-	GitleaksConfig    string        `alloy:"gitleaks_config,attr,optional"`    // a file; "": gitleaks' own rules
-	OriginLabel       string        `alloy:"origin_label,attr,optional"`       // whose value is a label of a metric
-	RedactWith        string        `alloy:"redact_with,attr,optional"`        // has $SECRET_NAME and $SECRET_HASH
+	GitleaksConfig    string        `alloy:"gitleaks_config,attr,optional"`    // a file; "": the default rules
+	OriginLabel       string        `alloy:"origin_label,attr,optional"`       // its value becomes a metric label
+	RedactWith        string        `alloy:"redact_with,attr,optional"`        // may contain $SECRET_NAME and $SECRET_HASH
 	RedactPercent     uint          `alloy:"redact_percent,attr,optional"`     // if there is no redact_with; 0: 80
-	Rate              float64       `alloy:"rate,attr,optional"`               // the share of lines that are searched
-	ProcessingTimeout time.Duration `alloy:"processing_timeout,attr,optional"` // for a line; 0: any time
+	Rate              float64       `alloy:"rate,attr,optional"`               // the fraction of lines that are scanned
+	ProcessingTimeout time.Duration `alloy:"processing_timeout,attr,optional"` // per line; 0: no limit
 	DropOnTimeout     bool          `alloy:"drop_on_timeout,attr,optional"`
 	LabelTimedOut     bool          `alloy:"label_timed_out,attr,optional"`
 }
 
-// defaultRedactPercent is how much of a secret is hidden unless something else is wanted.
 const defaultRedactPercent = 80
 
 // SetToDefault sets the documented defaults.
@@ -57,10 +56,10 @@ type secretFilterExports struct {
 	Receiver Receiver `alloy:"receiver,attr"`
 }
 
-// lokiSecretFilter is one loki.secretfilter.
+// lokiSecretFilter implements loki.secretfilter.
 type lokiSecretFilter struct {
 	filter       *secrets.Filter
-	defaultRules *rules.Set // gitleaks' own rules; nil: they were not needed yet
+	defaultRules *rules.Set // the built-in gitleaks rules; nil until first needed
 }
 
 func newSecretFilter(env component.Env, a secretFilterArguments) (component.Instance[secretFilterArguments], error) {
@@ -75,7 +74,6 @@ func newSecretFilter(env component.Env, a secretFilterArguments) (component.Inst
 	return c, nil
 }
 
-// buildConfig returns what the engine is to do.
 func (c *lokiSecretFilter) buildConfig(a secretFilterArguments) (secrets.Config, error) {
 	set, err := c.loadRules(a.GitleaksConfig)
 	if err != nil {
@@ -91,7 +89,7 @@ func (c *lokiSecretFilter) buildConfig(a secretFilterArguments) (secrets.Config,
 	}, nil
 }
 
-// loadRules returns those of a file, which is read each time, or gitleaks' own.
+// loadRules reads the named file on every call. If name is empty, it returns the default rules.
 func (c *lokiSecretFilter) loadRules(name string) (set *rules.Set, err error) {
 	if name != "" {
 		return rules.Read(name)
@@ -102,13 +100,13 @@ func (c *lokiSecretFilter) loadRules(name string) (set *rules.Set, err error) {
 	return c.defaultRules, err
 }
 
-// Run waits for ctx: lines are passed on by those who append them.
+// Run only waits for ctx: lines are forwarded during Append.
 func (c *lokiSecretFilter) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
-// Update replaces everything, and reads the rules again.
+// Update applies new arguments and reloads the rules.
 func (c *lokiSecretFilter) Update(a secretFilterArguments) error {
 	cfg, err := c.buildConfig(a)
 	if err == nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Secrets do not get past the component; a changed file counts after a reload.
+// Secrets are redacted, and a changed rule file takes effect after a reload.
 func TestSecretFilter(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gitleaks.toml")
 	out := &recorder{}

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourceAPI is the kind loki.source.api.
+// SourceAPI returns the component type loki.source.api.
 func SourceAPI() component.Kind {
 	return component.Of[apiArguments, component.None]("loki.source.api", newSourceAPI).Shows(live.Logs)
 }
@@ -25,18 +25,19 @@ type apiArguments struct {
 	HTTP listen.HTTP  `alloy:"http,block,optional"`
 	GRPC *listen.GRPC `alloy:"grpc,block,optional"` // no effect: see listen.GRPC
 
-	// GracefulShutdown is how long requests under way may take when the component stops or
-	// listens anew.
+	// GracefulShutdown is the grace period for requests in progress when the server stops or
+	// restarts.
 	GracefulShutdown time.Duration `alloy:"graceful_shutdown_timeout,attr,optional"`
 
-	// ForwardTo gets everything; a request is answered when all of them have taken it.
+	// ForwardTo receives all lines. The response is sent once every receiver has accepted them.
 	ForwardTo []Receiver `alloy:"forward_to,attr"`
 
-	Labels       map[string]string `alloy:"labels,attr,optional"`                 // of every line
+	Labels       map[string]string `alloy:"labels,attr,optional"`                 // added to every line
 	RelabelRules args.RuleSet      `alloy:"relabel_rules,attr,optional"`          // not for raw lines
 	IncomingTime bool              `alloy:"use_incoming_timestamp,attr,optional"` // not for raw lines
 
-	// MaxMessage is how large a body may be, packed and unpacked. 0: the default.
+	// MaxMessage limits the size of a body, both compressed and decompressed. 0 selects the
+	// default.
 	MaxMessage messageSize `alloy:"max_send_message_size,attr,optional"`
 }
 
@@ -46,16 +47,15 @@ func (a *apiArguments) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// defaultMaxBodyBytes is how large a body may be unless something else is wanted.
 const defaultMaxBodyBytes = 100 << 20
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *apiArguments) Validate() error {
 	errs := []error{a.HTTP.Validate(), checkLabels(a.Labels)}
 	if a.GracefulShutdown < 0 {
 		errs = append(errs, errors.New("graceful_shutdown_timeout must not be negative"))
 	}
-	if a.MaxMessage == 0 { // as in what "alloy convert" makes of Promtail's configurations
+	if a.MaxMessage == 0 { // "alloy convert" writes 0 for Promtail configurations
 		a.MaxMessage = defaultMaxBodyBytes
 	}
 	return errors.Join(errs...)
@@ -73,7 +73,7 @@ func (m *messageSize) UnmarshalText(text []byte) error {
 // MarshalText writes the size as String does.
 func (m messageSize) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
 
-// String returns the size in MiB if it is a whole number of them.
+// String formats the size in MiB if it is a multiple of 1 MiB, and in bytes otherwise.
 func (m messageSize) String() string {
 	if m > 0 && m%(1<<20) == 0 {
 		return fmt.Sprintf("%dMiB", m>>20)
@@ -81,14 +81,14 @@ func (m messageSize) String() string {
 	return strconv.FormatInt(int64(m), 10)
 }
 
-// A sourceAPI is a server of its own around a receiver.
+// A sourceAPI implements loki.source.api with its own HTTP server.
 type sourceAPI struct {
 	env      component.Env
 	receiver *receive.Receiver
 	server   *listen.Server
 }
 
-// newSourceAPI listens to nothing yet: Run does.
+// newSourceAPI builds the component. The server does not listen until Run.
 func newSourceAPI(env component.Env, a apiArguments) (component.Instance[apiArguments], error) {
 	s := &sourceAPI{env: env}
 	s.receiver = receive.New(s.buildConfig(a))
@@ -104,12 +104,10 @@ func newSourceAPI(env component.Env, a apiArguments) (component.Instance[apiArgu
 	return s, nil
 }
 
-// buildServerSettings returns what concerns the server.
 func (a *apiArguments) buildServerSettings() listen.Settings {
 	return listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 }
 
-// buildConfig returns what concerns the receiver.
 func (s *sourceAPI) buildConfig(a apiArguments) receive.Config {
 	return receive.Config{
 		Next: logs.Fanout(Sinks(a.ForwardTo)), Labels: a.Labels, Rules: args.Rules(a.RelabelRules),
@@ -118,15 +116,14 @@ func (s *sourceAPI) buildConfig(a apiArguments) receive.Config {
 	}
 }
 
-// warnIgnoredGRPC says what of the arguments has no effect.
 func (s *sourceAPI) warnIgnoredGRPC(a apiArguments) {
 	if a.GRPC != nil {
-		s.env.Log.Warn("the block grpc has no effect: lines are taken over HTTP only")
+		s.env.Log.Warn("the grpc block has no effect: lines are accepted over HTTP only")
 	}
 }
 
-// Update listens anew only if the server's arguments changed; requests under way end as
-// they began.
+// Update restarts the server only if its arguments have changed. Requests in progress finish with
+// the old arguments.
 func (s *sourceAPI) Update(a apiArguments) error {
 	if err := s.server.Update(a.buildServerSettings()); err != nil {
 		return err
@@ -139,11 +136,11 @@ func (s *sourceAPI) Update(a apiArguments) error {
 // HasStarted implements component.Listener.
 func (s *sourceAPI) HasStarted() bool { return s.server.HasStarted() }
 
-// Run serves until ctx is done and requests under way are answered.
+// Run serves until ctx is done and the requests in progress have finished.
 func (s *sourceAPI) Run(ctx context.Context) error {
 	s.server.Run(ctx)
 	return nil
 }
 
-// Health is that of the server: unhealthy while it cannot listen.
+// Health is unhealthy while the server cannot listen.
 func (s *sourceAPI) Health() component.Health { return s.server.Health() }

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourceFirehose is the kind loki.source.awsfirehose.
+// SourceFirehose returns the component type loki.source.awsfirehose.
 func SourceFirehose() component.Kind {
 	return component.Of[firehoseArguments, component.None]("loki.source.awsfirehose", newSourceFirehose).Shows(live.Logs)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourceEventHubs is the kind loki.source.azure_event_hubs.
+// SourceEventHubs returns the component type loki.source.azure_event_hubs.
 func SourceEventHubs() component.Kind {
 	return component.Of[eventHubsArguments, component.None]("loki.source.azure_event_hubs", newSourceEventHubs).Shows(live.Logs)
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// SourceDocker is the kind loki.source.docker.
+// SourceDocker returns the component type loki.source.docker.
 func SourceDocker() component.Kind {
 	return component.Of[dockerArguments, component.None]("loki.source.docker", newSourceDocker).Shows(live.Logs)
 }
@@ -31,29 +31,29 @@ func SourceDocker() component.Kind {
 type dockerArguments struct {
 	Host string `alloy:"host,attr"` // unix:///var/run/docker.sock, or a URL
 
-	// Targets are containers, by __meta_docker_container_id. Others are left out.
+	// Targets identify containers by __meta_docker_container_id. Targets without it are ignored.
 	Targets   []args.Target `alloy:"targets,attr"`
 	ForwardTo []Receiver    `alloy:"forward_to,attr"`
 
-	Labels       map[string]string `alloy:"labels,attr,optional"`        // of all lines
-	RelabelRules args.RuleSet      `alloy:"relabel_rules,attr,optional"` // make the labels of lines from those of targets
+	Labels       map[string]string `alloy:"labels,attr,optional"`        // added to every line
+	RelabelRules args.RuleSet      `alloy:"relabel_rules,attr,optional"` // derive log labels from target labels
 
-	// RefreshInterval is how often containers that have stopped are looked at, where the
-	// daemon does not tell when they start.
+	// RefreshInterval is the interval for polling stopped containers if the daemon sends no start
+	// events.
 	RefreshInterval time.Duration `alloy:"refresh_interval,attr,optional"`
 
 	HTTP dockerHTTP `alloy:"http_client_config,block,optional"` // for http:// and https:// only
 }
 
-// dockerHTTP is the block http_client_config.
+// dockerHTTP is the http_client_config block.
 type dockerHTTP struct {
 	Client args.HTTPClient `alloy:",squash"`
 }
 
-// SetToDefault sets the defaults of every client.
+// SetToDefault sets the HTTP client defaults.
 func (c *dockerHTTP) SetToDefault() { c.Client.SetToDefault() }
 
-// Validate has the rules of every client.
+// Validate checks the HTTP client settings.
 func (c *dockerHTTP) Validate() error { return c.Client.Validate() }
 
 // SetToDefault sets the documented defaults.
@@ -62,7 +62,7 @@ func (a *dockerArguments) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *dockerArguments) Validate() error {
 	errs := []error{dockerd.CheckHost(a.Host)}
 	if a.RefreshInterval <= 0 {
@@ -71,22 +71,22 @@ func (a *dockerArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// A sourceDocker is one loki.source.docker.
+// A sourceDocker implements loki.source.docker.
 type sourceDocker struct {
 	env    component.Env
 	source *docker.Source
 
-	// Update's own.
+	// Used only by the constructor and Update.
 	args          dockerArguments
 	client        *client.Client
 	hasUnlabelled bool // some lines have no labels
 	noContainers  bool // no target names a container
 
 	mu     sync.Mutex
-	health component.Health // as told last
+	health component.Health // as last reported
 }
 
-// newSourceDocker asks nothing yet: Run does.
+// newSourceDocker builds the component. It sends no requests until Run.
 func newSourceDocker(env component.Env, a dockerArguments) (component.Instance[dockerArguments], error) {
 	c := &sourceDocker{env: env}
 	settings, err := c.buildSettings(a)
@@ -99,7 +99,8 @@ func newSourceDocker(env component.Env, a dockerArguments) (component.Instance[d
 	return c, nil
 }
 
-// buildSettings returns what the engine is to do. What has not changed is the same as before.
+// buildSettings returns the engine's settings. It reuses the client if the host and the HTTP
+// settings are unchanged.
 func (c *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error) {
 	if c.client == nil || a.Host != c.args.Host || !reflect.DeepEqual(a.HTTP, c.args.HTTP) {
 		fresh, err := dockerd.New(a.Host, a.HTTP.Client.Prometheus())
@@ -126,11 +127,11 @@ func (c *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error)
 	return settings, nil
 }
 
-// warnUnlabelled says once that lines have no labels.
+// warnUnlabelled logs a warning when targets start to produce lines without labels.
 func (c *sourceDocker) warnUnlabelled(list []docker.Target) {
 	hasUnlabelled := slices.ContainsFunc(list, docker.Target.IsBare)
 	if hasUnlabelled && !c.hasUnlabelled {
-		c.env.Log.Warn("lines have no labels, and receivers refuse such lines: set labels, or relabel_rules that make some of those of the targets")
+		c.env.Log.Warn("lines have no labels, so receivers will reject them: set labels, or use relabel_rules to derive labels from the targets")
 	}
 	c.hasUnlabelled = hasUnlabelled
 }
@@ -138,7 +139,7 @@ func (c *sourceDocker) warnUnlabelled(list []docker.Target) {
 // Run reads logs until ctx is done.
 func (c *sourceDocker) Run(ctx context.Context) error { return c.source.Run(ctx) }
 
-// Update replaces the arguments. Containers that stay targets are followed on.
+// Update applies new arguments without interrupting containers that remain targets.
 func (c *sourceDocker) Update(a dockerArguments) error {
 	settings, err := c.buildSettings(a)
 	if err != nil {
@@ -148,7 +149,7 @@ func (c *sourceDocker) Update(a dockerArguments) error {
 	return nil
 }
 
-// Health names why lines are not read.
+// Health reports why logs cannot be read.
 func (c *sourceDocker) Health() component.Health {
 	h := component.Health{State: component.Healthy}
 	if problem := c.source.Trouble(); problem != "" {
@@ -165,8 +166,8 @@ func (c *sourceDocker) Health() component.Health {
 	return c.health
 }
 
-// summariseContainers says how containers are doing. It begins with "cannot" if some are not read that
-// could be.
+// summariseContainers returns the health message. It starts with "cannot" if reading fails for a
+// container whose logging driver supports it.
 func summariseContainers(list []docker.Status) string {
 	var running, unreadable, failing int
 	first := ""
@@ -187,17 +188,17 @@ func summariseContainers(list []docker.Status) string {
 	}
 	text := fmt.Sprintf("following %d of %d containers", running, len(list))
 	if unreadable > 0 {
-		text += fmt.Sprintf("; the logging driver of %d keeps nothing that can be read", unreadable)
+		text += fmt.Sprintf("; the logging driver of %d does not support reading", unreadable)
 	}
 	return text
 }
 
-// dockerDebug is what the component's page shows.
+// dockerDebug is the debug information on the component's page.
 type dockerDebug struct {
 	Targets []dockerTarget `alloy:"targets_info,block,optional"`
 }
 
-// dockerTarget is how one container is doing.
+// dockerTarget is the status of one container.
 type dockerTarget struct {
 	ID         string `alloy:"id,attr"`
 	LastError  string `alloy:"last_error,attr"`

@@ -21,7 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// channelSink is a sink that passes each line on as text.
+// A channelSink sends each line on the channel as text.
 type channelSink chan string
 
 func (c channelSink) Append(_ context.Context, list []logs.Entry) error {
@@ -48,7 +48,7 @@ forward_to    = [sink]
 labels        = {job = "docker"}
 relabel_rules = rules`
 
-// A component reads containers with the labels that rules make, and says how it is doing.
+// The component reads container logs, applies the relabel rules and reports its health.
 func TestSourceDocker(t *testing.T) {
 	d, lines, registry := dockerfake.Start(t), make(channelSink, 100), prometheus.NewRegistry()
 	d.Create("abc", false, nil)
@@ -82,7 +82,7 @@ func TestSourceDocker(t *testing.T) {
 	awaitForwarded(t, flow, 1)
 	s := c.(*sourceDocker)
 	awaitDocker(t, s, component.Healthy, "following 1 of 1 containers")
-	waitFor(t, "the page says how far it is read", func() bool {
+	waitFor(t, "the page shows the read offset", func() bool {
 		info := s.DebugInfo().(dockerDebug).Targets[0]
 		return info.ID == "abc" && info.IsRunning && info.ReadOffset == "1970-01-01T00:00:00.000000001Z"
 	})
@@ -102,7 +102,7 @@ func TestSourceDocker(t *testing.T) {
 	awaitDocker(t, s, component.Unhealthy, "check if the path is correct and if the daemon is running")
 }
 
-// awaitDocker waits for a state of the component.
+// awaitDocker waits until the component has the given health.
 func awaitDocker(t *testing.T, s *sourceDocker, state component.HealthState, message string) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)

@@ -20,9 +20,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourceFile is the kind loki.source.file.
+// SourceFile returns the component type loki.source.file.
 func SourceFile() component.Kind {
-	tailers := &tail.Circle{} // of all instances
+	tailers := &tail.Circle{} // shared by all instances
 	build := func(env component.Env, a fileArguments) (component.Instance[fileArguments], error) {
 		return newSourceFile(env, a, tailers)
 	}
@@ -31,7 +31,7 @@ func SourceFile() component.Kind {
 	return kind
 }
 
-// lintPatterns finds a pattern that would be taken for the name of a file.
+// lintPatterns reports a glob pattern that would be treated as a file name.
 func lintPatterns(a fileArguments) []component.Mistake {
 	for _, t := range a.Targets {
 		if path := t.Target.Get("__path__"); !a.Match.Enabled && strings.Contains(path, "*") {
@@ -43,7 +43,7 @@ func lintPatterns(a fileArguments) []component.Mistake {
 
 // fileArguments are the arguments of loki.source.file.
 type fileArguments struct {
-	// Targets name a file each in __path__; with file_match, a pattern.
+	// Targets each have a file name in __path__, or a pattern if file_match is enabled.
 	Targets   []args.Target `alloy:"targets,attr"`
 	ForwardTo []Receiver    `alloy:"forward_to,attr"`
 
@@ -52,25 +52,24 @@ type fileArguments struct {
 	Watch         fileWatch         `alloy:"file_watch,block,optional"`
 	Match         fileMatch         `alloy:"file_match,block,optional"`
 
-	// TailFromEnd begins at the end of files that were there before.
+	// TailFromEnd starts reading at the end of files that already exist.
 	TailFromEnd bool `alloy:"tail_from_end,attr,optional"`
 
-	// LegacyPositions is a file of Promtail, or one of Alloy elsewhere. That of Alloy in
-	// the component's own folder is taken over in any case.
+	// LegacyPositions is the path of a Promtail or Alloy positions file. An Alloy positions file in
+	// the component's own directory is always imported.
 	LegacyPositions string `alloy:"legacy_positions_file,attr,optional"`
 	OnPositionError string `alloy:"on_positions_file_error,attr,optional"`
 }
 
-// fileDecompression is the block decompression. Files that are not packed are read as
-// they are.
+// fileDecompression is the decompression block. Uncompressed files are read as they are.
 type fileDecompression struct {
 	Enabled      bool          `alloy:"enabled,attr"`
 	InitialDelay time.Duration `alloy:"initial_delay,attr,optional"`
 	Format       string        `alloy:"format,attr"`
 }
 
-// fileWatch is the block file_watch: how often files are looked at where the system does
-// not tell of changes.
+// fileWatch is the file_watch block. It sets the poll interval for files without change
+// notifications.
 type fileWatch struct {
 	MinPoll time.Duration `alloy:"min_poll_frequency,attr,optional"`
 	MaxPoll time.Duration `alloy:"max_poll_frequency,attr,optional"`
@@ -81,7 +80,7 @@ func (w *fileWatch) SetToDefault() {
 	*w = fileWatch{MinPoll: 250 * time.Millisecond, MaxPoll: 250 * time.Millisecond}
 }
 
-// fileMatch is the block file_match: whether targets are patterns.
+// fileMatch is the file_match block, which treats targets as glob patterns.
 type fileMatch struct {
 	Enabled         bool          `alloy:"enabled,attr,optional"`
 	SyncPeriod      time.Duration `alloy:"sync_period,attr,optional"`
@@ -98,7 +97,7 @@ func (a *fileArguments) SetToDefault() {
 	a.Match.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *fileArguments) Validate() error {
 	errs := []error{a.buildSettings().Validate()}
 	if a.Watch.MinPoll <= 0 || a.Watch.MaxPoll <= 0 {
@@ -113,7 +112,6 @@ func (a *fileArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// buildSettings translates the arguments for the engine.
 func (a *fileArguments) buildSettings() tail.Settings {
 	s := tail.Settings{
 		Encoding: a.Encoding, FromEnd: a.TailFromEnd, MinPoll: a.Watch.MinPoll, MaxPoll: max(a.Watch.MinPoll, a.Watch.MaxPoll),
@@ -125,7 +123,8 @@ func (a *fileArguments) buildSettings() tail.Settings {
 	return s
 }
 
-// buildMatchConfig returns what file_match looks for: nothing if it is not enabled.
+// buildMatchConfig returns the finder's configuration, which has no targets unless file_match is
+// enabled.
 func (a *fileArguments) buildMatchConfig() match.Config {
 	c := match.Config{Every: a.Match.SyncPeriod, OlderThan: a.Match.IgnoreOlderThan}
 	if a.Match.Enabled {
@@ -134,7 +133,7 @@ func (a *fileArguments) buildMatchConfig() match.Config {
 	return c
 }
 
-// A sourceFile is one loki.source.file.
+// A sourceFile implements loki.source.file.
 type sourceFile struct {
 	log    *slog.Logger
 	tailer *tail.Tailer
@@ -146,7 +145,6 @@ type sourceFile struct {
 	missingPath  match.Note
 }
 
-// newSourceFile builds a loki.source.file.
 func newSourceFile(env component.Env, a fileArguments, tailers *tail.Circle) (component.Instance[fileArguments], error) {
 	tailer, err := tail.New(tail.Config{
 		Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
@@ -161,7 +159,7 @@ func newSourceFile(env component.Env, a fileArguments, tailers *tail.Circle) (co
 	return c, nil
 }
 
-// setMatchedFiles takes the files that match.
+// setMatchedFiles passes the finder's result to the tailer.
 func (c *sourceFile) setMatchedFiles(list []telemetry.Target) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -178,7 +176,7 @@ func (c *sourceFile) Run(ctx context.Context) error {
 	return c.tailer.Run(ctx)
 }
 
-// Update replaces the arguments. Files that stay are read on.
+// Update applies new arguments without interrupting files that remain targets.
 func (c *sourceFile) Update(a fileArguments) error {
 	if err := c.tailer.Update(a.buildSettings()); err != nil {
 		return err
@@ -187,7 +185,7 @@ func (c *sourceFile) Update(a fileArguments) error {
 	return nil
 }
 
-// applyArguments hands receivers and targets to the engine.
+// applyArguments passes receivers and targets to the engine.
 func (c *sourceFile) applyArguments(a fileArguments) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -205,7 +203,7 @@ func (c *sourceFile) applyArguments(a fileArguments) {
 	}
 }
 
-// Health names the files that cannot be read, and why.
+// Health lists the files that cannot be read, with the reasons.
 func (c *sourceFile) Health() component.Health {
 	if problem := c.tailer.Trouble(); problem != "" {
 		return component.Health{State: component.Unhealthy, Message: problem}
@@ -216,7 +214,7 @@ func (c *sourceFile) Health() component.Health {
 	if missingPath.All {
 		return component.Health{State: component.Unhealthy, Message: missingPath.Text}
 	}
-	const maxListed = 5 // of those that are named
+	const maxListed = 5 // files in the message
 	problems, files := c.tailer.ListProblems()
 	if len(problems) == 0 {
 		text := fmt.Sprintf("logs: %d", files)
@@ -232,7 +230,7 @@ func (c *sourceFile) Health() component.Health {
 	return component.Health{State: component.Unhealthy, Message: text}
 }
 
-// fileDebug is what the component's page shows.
+// fileDebug is the debug information on the component's page.
 type fileDebug struct {
 	Targets []fileTarget `alloy:"targets_info,block,optional"`
 }
@@ -248,7 +246,7 @@ type fileTarget struct {
 	LastError  string        `alloy:"last_error,attr,optional"`
 }
 
-// DebugInfo shows each file, and how far behind reading is.
+// DebugInfo shows each file and its read lag.
 func (c *sourceFile) DebugInfo() any {
 	var d fileDebug
 	for _, s := range c.tailer.Status() {

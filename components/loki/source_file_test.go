@@ -20,7 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A lineRecorder remembers lines with their labels.
+// A lineRecorder records lines with their labels.
 type lineRecorder struct {
 	mu    sync.Mutex
 	lines []string
@@ -78,14 +78,14 @@ func decodeSourceFile(t *testing.T, body string, recorder logs.Sink) any {
 	return v.Elem().Interface()
 }
 
-// awaitLines waits until ok; each look costs a millisecond.
+// awaitLines polls ok every millisecond until it returns true.
 func awaitLines(t *testing.T, r *lineRecorder, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(20 * time.Second); !ok(); <-tick.C {
 		if time.Now().After(end) {
-			t.Fatalf("it never happens; lines:\n%s", r.text())
+			t.Fatalf("timed out; lines:\n%s", r.text())
 		}
 	}
 }
@@ -127,8 +127,8 @@ func TestSourceFileReadsMatchingFiles(t *testing.T) {
 	}
 }
 
-// What cannot be read is named, with the reason; packed files that nobody asked for do not
-// make the component unhealthy.
+// The health lists unreadable files with the reason. A compressed file does not count as unreadable
+// if decompression is off.
 func TestSourceFileReportsUnreadableFiles(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "old.gz"), []byte("\x1f\x8b\x08\x00 and so on"), 0o600); err != nil {
@@ -143,7 +143,7 @@ func TestSourceFileReportsUnreadableFiles(t *testing.T) {
 	})
 }
 
-// A target that says path instead of __path__ shows on the component's page.
+// A target with path instead of __path__ is reported on the component's page.
 func TestTargetWithoutAPathShowsInHealth(t *testing.T) {
 	_, running := startSourceFile(t, `
 		targets    = [{path = "/var/log/x.log"}]

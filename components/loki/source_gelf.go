@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// SourceGELF is the kind loki.source.gelf.
+// SourceGELF returns the component type loki.source.gelf.
 func SourceGELF() component.Kind {
 	return component.Of[gelfArguments, component.None]("loki.source.gelf", newSourceGELF).Shows(live.Logs)
 }
@@ -31,7 +31,7 @@ type gelfArguments struct {
 // SetToDefault sets the documented defaults.
 func (a *gelfArguments) SetToDefault() { *a = gelfArguments{Address: "0.0.0.0:12201"} }
 
-// Validate reports what cannot work.
+// Validate reports an invalid listen address.
 func (a *gelfArguments) Validate() error {
 	if _, _, err := net.SplitHostPort(a.Address); err != nil {
 		return fmt.Errorf(`listen_address %q must be an address and a port, such as "0.0.0.0:12201"`, a.Address)
@@ -39,7 +39,7 @@ func (a *gelfArguments) Validate() error {
 	return nil
 }
 
-// A sourceGELF is a listener, and another one after its address has changed.
+// A sourceGELF runs one listener, and replaces it when the address changes.
 type sourceGELF struct {
 	env       component.Env
 	metrics   *gelf.Metrics
@@ -47,13 +47,13 @@ type sourceGELF struct {
 	sockets   listener.Sockets
 }
 
-// newSourceGELF listens to nothing yet: Run does.
+// newSourceGELF builds the component. It does not listen until Run.
 func newSourceGELF(env component.Env, a gelfArguments) (component.Instance[gelfArguments], error) {
 	s := &sourceGELF{env: env, metrics: gelf.NewMetrics(env.Registry), listeners: cell.New[[]*gelf.Listener](nil)}
 	return s, s.Update(a)
 }
 
-// Update replaces where lines go, and the listener if its address has changed.
+// Update replaces the route, and also the listener if its address has changed.
 func (s *sourceGELF) Update(a gelfArguments) error {
 	route := gelf.Route{Rules: args.Rules(a.RelabelRules), Next: logs.Fanout(Sinks(a.ForwardTo)), IncomingTime: a.IncomingTime}
 	if l := s.listeners.Load(); l != nil && l[0].Address().Address == a.Address {
@@ -70,7 +70,7 @@ func (s *sourceGELF) Update(a gelfArguments) error {
 // HasStarted implements component.Listener.
 func (s *sourceGELF) HasStarted() bool { return s.sockets.HasStarted() }
 
-// Run runs the listener that is wanted until ctx is done.
+// Run runs the configured listener until ctx is done.
 func (s *sourceGELF) Run(ctx context.Context) error {
 	listener.Follow(ctx, &s.sockets, s.listeners)
 	return nil
@@ -91,5 +91,5 @@ func (s *sourceGELF) Sources() []status.Source {
 	return []status.Source{{Name: "udp " + address, Open: address != "", Lines: lines, Err: problem}}
 }
 
-// Losses returns which messages were dropped.
+// Losses counts dropped messages.
 func (s *sourceGELF) Losses() []status.Loss { return collectLosses(s.metrics.Losses()) }

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourceHeroku is the kind loki.source.heroku.
+// SourceHeroku returns the component type loki.source.heroku.
 func SourceHeroku() component.Kind {
 	return component.Of[herokuArguments, component.None]("loki.source.heroku", newSourceHeroku).Shows(live.Logs)
 }

@@ -15,40 +15,40 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourceJournal is the kind loki.source.journal.
+// SourceJournal returns the component type loki.source.journal.
 func SourceJournal() component.Kind {
 	return component.Of[journalArguments, component.None]("loki.source.journal", newSourceJournal).Shows(live.Logs)
 }
 
 // journalArguments are the arguments of loki.source.journal.
 type journalArguments struct {
-	FormatAsJSON bool              `alloy:"format_as_json,attr,optional"` // lines are all fields, not the message alone
-	MaxAge       time.Duration     `alloy:"max_age,attr,optional"`        // of the first entry; 0: any age
-	Path         string            `alloy:"path,attr,optional"`           // "": where systemd keeps the journal
+	FormatAsJSON bool              `alloy:"format_as_json,attr,optional"` // lines contain all fields, not only the message
+	MaxAge       time.Duration     `alloy:"max_age,attr,optional"`        // of the first entry; 0: no limit
+	Path         string            `alloy:"path,attr,optional"`           // "": systemd's default directories
 	Matches      string            `alloy:"matches,attr,optional"`        // FIELD=value …
 	ForwardTo    []Receiver        `alloy:"forward_to,attr"`
 	RelabelRules args.RuleSet      `alloy:"relabel_rules,attr,optional"`
-	Labels       map[string]string `alloy:"labels,attr,optional"` // of every line; job defaults to the component ID
+	Labels       map[string]string `alloy:"labels,attr,optional"` // added to every line; job defaults to the component ID
 
 	LegacyPosition *legacyPosition `alloy:"legacy_position,block,optional"`
 }
 
-// legacyPosition is the block legacy_position: where Promtail or Grafana Agent have saved
-// how far they had read.
+// legacyPosition is the legacy_position block. It locates the read position that Promtail or
+// Grafana Agent saved.
 type legacyPosition struct {
 	File string `alloy:"file,attr"`
-	Name string `alloy:"name,attr"` // of the job
+	Name string `alloy:"name,attr"` // the job name
 }
 
 // SetToDefault sets the documented defaults.
 func (a *journalArguments) SetToDefault() { *a = journalArguments{MaxAge: 7 * time.Hour} }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *journalArguments) Validate() error {
 	errs := []error{journal.Config{Matches: a.Matches, MaxAge: a.MaxAge}.Validate()}
 	for name := range a.Labels {
 		if !model.LegacyValidation.IsValidLabelName(name) {
-			errs = append(errs, errors.New("labels: "+name+" is not the name of a label: use letters, digits and _"))
+			errs = append(errs, errors.New("labels: "+name+" is not a valid label name: use letters, digits and _"))
 		}
 	}
 	return errors.Join(errs...)
@@ -63,7 +63,7 @@ func (a *journalArguments) buildLabels(id string) telemetry.Labels {
 	return labels.FromMap(all)
 }
 
-// A sourceJournal is one loki.source.journal.
+// A sourceJournal implements loki.source.journal.
 type sourceJournal struct {
 	env     component.Env
 	journal *journal.Journal
@@ -75,11 +75,10 @@ func newSourceJournal(env component.Env, a journalArguments) (component.Instance
 	return c, nil
 }
 
-// buildConfig returns what the engine is to do.
 func (c *sourceJournal) buildConfig(a journalArguments) journal.Config {
 	rules := args.Rules(a.RelabelRules)
 	for _, r := range rules {
-		r.NameValidationScheme = model.LegacyValidation // that of Loki
+		r.NameValidationScheme = model.LegacyValidation // as in Loki
 	}
 	cfg := journal.Config{
 		Path: a.Path, Matches: a.Matches, MaxAge: a.MaxAge, JSON: a.FormatAsJSON,
@@ -95,29 +94,29 @@ func (c *sourceJournal) buildConfig(a journalArguments) journal.Config {
 // Run reads the journal until ctx is done.
 func (c *sourceJournal) Run(ctx context.Context) error { return c.journal.Run(ctx) }
 
-// Update goes on with other arguments behind the last entry that was taken.
+// Update applies new arguments. Reading resumes after the last accepted entry.
 func (c *sourceJournal) Update(a journalArguments) error {
 	c.journal.Update(c.buildConfig(a))
 	return nil
 }
 
-// Health says what cannot be read.
+// Health reports read errors.
 func (c *sourceJournal) Health() component.Health {
 	s := c.journal.Status()
 	if s.Err != nil {
 		return component.Health{State: component.Unhealthy, Message: s.Err.Error(), Since: s.Since}
 	}
-	return component.Health{State: component.Healthy, Message: "the journal is read", Since: s.Since}
+	return component.Health{State: component.Healthy, Message: "reading the journal", Since: s.Since}
 }
 
-// journalDebug is what the component page shows.
+// journalDebug is the debug information on the component's page.
 type journalDebug struct {
-	Cursor    string    `alloy:"cursor,attr,optional"`     // of the last entry that was taken; journalctl knows it
+	Cursor    string    `alloy:"cursor,attr,optional"`     // of the last accepted entry; usable with journalctl
 	LastEntry time.Time `alloy:"last_entry,attr,optional"` // its time
 	OpenFiles int       `alloy:"open_files,attr"`
 }
 
-// DebugInfo shows how far the journal was read.
+// DebugInfo shows the read position.
 func (c *sourceJournal) DebugInfo() any {
 	s := c.journal.Status()
 	return journalDebug{Cursor: s.Cursor, LastEntry: s.Time, OpenFiles: s.Files}

@@ -37,7 +37,7 @@ func decodeJournalArguments(t *testing.T, body string, vars map[string]any) (jou
 	return a, err
 }
 
-// notifyingSink is a sink that keeps labels and texts.
+// A notifyingSink records lines with their labels and signals each Append.
 type notifyingSink struct {
 	mu       sync.Mutex
 	got      []string
@@ -57,8 +57,8 @@ func (s *notifyingSink) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// A journal goes through the rules of another component, with the labels that people's
-// configurations use, and is counted where dashboards look.
+// Journal entries are relabelled with typical rules from another component, and are counted in the
+// metric that dashboards use.
 func TestJournalEntriesAreRelabelled(t *testing.T) {
 	dir := t.TempDir()
 	compressed, err := os.Open("../../logs/journal/testdata/compact.journal.gz")
@@ -152,7 +152,7 @@ func TestJournalArgumentsAreChecked(t *testing.T) {
 	f(`matches = "_SYSTEMD_UNIT=a.service PRIORITY=3"`, "")
 	f(`matches = "ssh.service"`, "write FIELD=value")
 	f(`max_age = "-1s"`, "max_age must not be negative")
-	f(`labels = {"a.b" = "c"}`, "a.b is not the name of a label")
+	f(`labels = {"a.b" = "c"}`, "a.b is not a valid label name")
 	f("legacy_position {\n file = \"/a\"\n}", "name")
 	if a, err := decodeJournalArguments(t, "forward_to = []", nil); err != nil || cmp.Diff(7*time.Hour, a.MaxAge) != "" {
 		t.Errorf("got %v, %v", a.MaxAge, err)

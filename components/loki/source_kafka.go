@@ -8,7 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourceKafka is the kind loki.source.kafka.
+// SourceKafka returns the component type loki.source.kafka.
 func SourceKafka() component.Kind {
 	return component.Of[kafkaArguments, component.None]("loki.source.kafka", newSourceKafka).Shows(live.Logs)
 }

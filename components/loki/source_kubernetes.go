@@ -22,15 +22,15 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// SourceKubernetes is the kind loki.source.kubernetes.
+// SourceKubernetes returns the component type loki.source.kubernetes.
 func SourceKubernetes() component.Kind {
 	return component.Of[podsArguments, component.None]("loki.source.kubernetes", newSourceKubernetes).Shows(live.Logs)
 }
 
 // podsArguments are the arguments of loki.source.kubernetes.
 type podsArguments struct {
-	// Targets are containers, as discovery.kubernetes finds them with the role pod. Others
-	// are left out.
+	// Targets are containers from discovery.kubernetes with the pod role. Other targets are
+	// ignored.
 	Targets   []args.Target `alloy:"targets,attr"`
 	ForwardTo []Receiver    `alloy:"forward_to,attr"`
 
@@ -38,7 +38,7 @@ type podsArguments struct {
 	Clustering *podsClustering   `alloy:"clustering,block,optional"`
 }
 
-// podsClustering is the block clustering of sources that read logs over the API.
+// podsClustering is the clustering block of the sources that read logs through the Kubernetes API.
 type podsClustering struct {
 	Enabled bool `alloy:"enabled,attr"`
 }
@@ -52,13 +52,13 @@ func (a *podsArguments) SetToDefault() {
 	a.Client.SetToDefault()
 }
 
-// A sourceKubernetes is one loki.source.kubernetes.
+// A sourceKubernetes implements loki.source.kubernetes.
 type sourceKubernetes struct {
 	*podLogs
-	ignored int // targets that name no container, when they were told last
+	ignored int // number of targets without a container in the last Update
 }
 
-// newSourceKubernetes asks nothing yet: Run does.
+// newSourceKubernetes builds the component. It sends no requests until Run.
 func newSourceKubernetes(env component.Env, a podsArguments) (component.Instance[podsArguments], error) {
 	c := &sourceKubernetes{podLogs: &podLogs{env: env}}
 	if err := c.Update(a); err != nil {
@@ -67,36 +67,36 @@ func newSourceKubernetes(env component.Env, a podsArguments) (component.Instance
 	return c, nil
 }
 
-// Update replaces the arguments. Containers that stay targets are followed on.
+// Update applies new arguments without interrupting containers that remain targets.
 func (c *sourceKubernetes) Update(a podsArguments) error {
 	list, ignored := c.lister.List(args.ViewTargets(a.Targets), c.env.ID, false)
 	if ignored > 0 && c.ignored == 0 {
-		c.env.Log.Warn("targets are left out that name no container: use those of discovery.kubernetes with role = \"pod\"", "targets", ignored)
+		c.env.Log.Warn("ignoring targets that name no container: use targets from discovery.kubernetes with role = \"pod\"", "targets", ignored)
 	}
 	c.ignored = ignored
 	return c.applySettings(a.Client, a.Clustering.isEnabled(), kube.Settings{List: list, Next: logs.Fanout(Sinks(a.ForwardTo))})
 }
 
-// podLogs is what the kinds have in common that read logs over the API of Kubernetes.
+// podLogs is the common part of the components that read logs through the Kubernetes API.
 type podLogs struct {
 	env       component.Env
 	source    *kube.Source
-	primed    atomic.Bool // has had targets, or needs none because it shares them with nobody
-	clustered atomic.Bool // among the nodes of a cluster
+	primed    atomic.Bool // has had targets, or needs none because clustering is off
+	clustered atomic.Bool // logs are distributed among the nodes
 
-	// Update's own.
+	// Used only while arguments or targets are applied.
 	lister         kube.Lister
 	client         kubernetes.Client
 	api            *rest.Config
 	standaloneView *cell.Cell[owner.View] // the View without clustering
 
 	mu     sync.Mutex
-	health component.Health // as told last
+	health component.Health // as last reported
 	census status.Census
 }
 
-// applySettings has the engine do what set says, which lacks how to ask and who shares. What has
-// not changed is the same as before.
+// applySettings adds the API configuration, View and lease to settings, then creates or updates the
+// engine. It reuses the API configuration if client is unchanged.
 func (c *podLogs) applySettings(client kubernetes.Client, clustered bool, settings kube.Settings) error {
 	if c.api == nil || !reflect.DeepEqual(client, c.client) {
 		api, err := client.Kube().REST()
@@ -149,10 +149,10 @@ func (c *podLogs) Census() status.Census {
 // Run reads logs until ctx is done.
 func (c *podLogs) Run(ctx context.Context) error { return c.source.Run(ctx) }
 
-// Primed reports whether there have been logs to share.
+// Primed reports whether the component has had targets, or needs none.
 func (c *podLogs) Primed() bool { return c.primed.Load() }
 
-// Costs returns what the logs cost that are read here: see component.Weigher.
+// Costs returns the cost of each log that this node reads: see component.Weigher.
 func (c *podLogs) Costs() (costs []status.Cost) {
 	for _, l := range c.source.Costs() {
 		costs = append(costs, status.Cost{Key: l.Key, Fetch: l.Fetch, Place: l.Place, Shared: c.clustered.Load(), Memory: l.Memory, CPU: l.CPU})
@@ -160,13 +160,13 @@ func (c *podLogs) Costs() (costs []status.Cost) {
 	return costs
 }
 
-// NameOf returns the container whose log has a key: see component.Namer.
+// NameOf returns the name of the container whose log has the key: see component.Namer.
 func (c *podLogs) NameOf(key owner.Key) string { return c.source.NameOf(key) }
 
-// ReceiveMessage takes what another node hands over with its logs.
+// ReceiveMessage receives a peer's handover message.
 func (c *podLogs) ReceiveMessage(from string, message []byte) { c.source.ReceiveMessage(from, message) }
 
-// Health names why lines are not read.
+// Health reports why logs cannot be read.
 func (c *podLogs) Health() component.Health {
 	var h component.Health
 	h.Message, h.State = summarisePodLogs(c.source.Statuses())
@@ -179,7 +179,8 @@ func (c *podLogs) Health() component.Health {
 	return c.health
 }
 
-// summarisePodLogs says how the logs of this node are doing. A problem comes first, as it was told.
+// summarisePodLogs returns the health of this node's logs. If any log fails, the message starts
+// with the first problem, verbatim.
 func summarisePodLogs(list []kube.Status) (string, component.HealthState) {
 	failing, first := 0, ""
 	for _, s := range list {
@@ -196,18 +197,18 @@ func summarisePodLogs(list []kube.Status) (string, component.HealthState) {
 	return fmt.Sprintf("reading the logs of %d containers", len(list)), component.Healthy
 }
 
-// podsDebug is what the component's page shows.
+// podsDebug is the debug information on the component's page.
 type podsDebug struct {
 	Targets []podsTarget `alloy:"target,block,optional"`
 }
 
-// podsTarget is how one log is doing.
+// podsTarget is the status of one container log.
 type podsTarget struct {
 	Labels          map[string]string `alloy:"labels,attr,optional"`
 	DiscoveryLabels map[string]string `alloy:"discovery_labels,attr,optional"`
 	LastError       string            `alloy:"last_error,attr,optional"`
 	UpdateTime      time.Time         `alloy:"update_time,attr,optional"`    // of last_error, or of the last line
-	ReadSince       time.Time         `alloy:"read_since,attr,optional"`     // when this node began to read it
+	ReadSince       time.Time         `alloy:"read_since,attr,optional"`     // when this node started reading it
 	LastLineTime    time.Time         `alloy:"last_line_time,attr,optional"` // zero: no line was read
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// SourceKubernetesEvents is the kind loki.source.kubernetes_events.
+// SourceKubernetesEvents returns the component type loki.source.kubernetes_events.
 func SourceKubernetesEvents() component.Kind {
 	return component.Of[eventsArguments, component.None]("loki.source.kubernetes_events", newSourceEvents).Shows(live.Logs)
 }
@@ -28,19 +28,19 @@ func SourceKubernetesEvents() component.Kind {
 type eventsArguments struct {
 	ForwardTo  []Receiver        `alloy:"forward_to,attr"`
 	JobName    string            `alloy:"job_name,attr,optional"`
-	Namespaces []string          `alloy:"namespaces,attr,optional"` // none: all
+	Namespaces []string          `alloy:"namespaces,attr,optional"` // empty: all
 	LogFormat  string            `alloy:"log_format,attr,optional"`
 	Client     kubernetes.Client `alloy:"client,block,optional"`
 	Clustering *eventsClustering `alloy:"clustering,block,optional"`
 }
 
-// eventsClustering is the block clustering: whether each namespace is read by one node of the
-// cluster.
+// eventsClustering is the clustering block. If it is enabled, only one node of the cluster reads
+// each namespace.
 type eventsClustering struct {
 	Enabled bool `alloy:"enabled,attr"`
 }
 
-// Formats of lines.
+// Values of log_format.
 const (
 	formatLogfmt = "logfmt"
 	formatJSON   = "json"
@@ -52,7 +52,7 @@ func (a *eventsArguments) SetToDefault() {
 	a.Client.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *eventsArguments) Validate() error {
 	errs := []error{a.Client.Validate()}
 	if a.JobName == "" {
@@ -64,7 +64,6 @@ func (a *eventsArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// buildSettings translates the arguments for the engine.
 func (a *eventsArguments) buildSettings(env component.Env) (kubeevents.Settings, error) {
 	client, err := kube.New(a.Client.Kube())
 	if err != nil {
@@ -77,16 +76,16 @@ func (a *eventsArguments) buildSettings(env component.Env) (kubeevents.Settings,
 	}, nil
 }
 
-// A sourceEvents is one loki.source.kubernetes_events.
+// A sourceEvents implements loki.source.kubernetes_events.
 type sourceEvents struct {
 	env    component.Env
 	source *kubeevents.Source
 
 	mu     sync.Mutex
-	health component.Health // as told last
+	health component.Health // as last reported
 }
 
-// newSourceEvents asks nothing yet: Run does.
+// newSourceEvents builds the component. It sends no requests until Run.
 func newSourceEvents(env component.Env, a eventsArguments) (component.Instance[eventsArguments], error) {
 	settings, err := a.buildSettings(env)
 	if err != nil {
@@ -100,7 +99,7 @@ func newSourceEvents(env component.Env, a eventsArguments) (component.Instance[e
 // Run reads events until ctx is done.
 func (c *sourceEvents) Run(ctx context.Context) error { return c.source.Run(ctx) }
 
-// Update replaces the arguments. Reading goes on behind the last event.
+// Update applies new arguments. Reading resumes after the last event.
 func (c *sourceEvents) Update(a eventsArguments) error {
 	settings, err := a.buildSettings(c.env)
 	if err != nil {
@@ -110,12 +109,12 @@ func (c *sourceEvents) Update(a eventsArguments) error {
 	return nil
 }
 
-// ReceiveMessage takes what another node says about the namespaces that it has read.
+// ReceiveMessage receives a peer's progress in the namespaces that it has read.
 func (c *sourceEvents) ReceiveMessage(from string, message []byte) {
 	c.source.ReceiveMessage(from, message)
 }
 
-// Health names what the API server refuses, or who reads.
+// Health reports errors from the API server, or else the nodes that read the events.
 func (c *sourceEvents) Health() component.Health {
 	h := component.Health{State: component.Healthy, Message: describeReaders(c.source.Status(), c.env.Self)}
 	since, err := c.source.Err()
@@ -133,7 +132,7 @@ func (c *sourceEvents) Health() component.Health {
 	return c.health
 }
 
-// describeReaders says which nodes read the events.
+// describeReaders returns a health message that lists the nodes that read the events.
 func describeReaders(list []kubeevents.Status, self string) string {
 	var local int
 	var others []string
@@ -150,7 +149,7 @@ func describeReaders(list []kubeevents.Status, self string) string {
 	case local == 0:
 		return "events are read by " + strings.Join(others, ", ")
 	}
-	return fmt.Sprintf("reading events of %d of %d namespaces; %s the others", local, len(list), strings.Join(others, ", "))
+	return fmt.Sprintf("reading events of %d of %d namespaces; the others are read by %s", local, len(list), strings.Join(others, ", "))
 }
 
 // Sources returns the namespaces that this node reads.
@@ -171,12 +170,12 @@ func (c *sourceEvents) Sources() (list []status.Source) {
 	return list
 }
 
-// eventsDebug is what the component's page shows.
+// eventsDebug is the debug information on the component's page.
 type eventsDebug struct {
 	Controllers []eventsController `alloy:"event_controller,block,optional"`
 }
 
-// eventsController is how one namespace does.
+// eventsController is the status of one namespace.
 type eventsController struct {
 	Namespace string    `alloy:"namespace,attr"` // "": all
 	Last      time.Time `alloy:"last_event_timestamp,attr,optional"`

@@ -28,8 +28,8 @@ func decodeEventsArguments(t *testing.T, body string, vars map[string]any) (even
 	return a, err
 }
 
-// Events are sent with the labels and in the format of the arguments, also of new ones, and a
-// missing right makes the component unhealthy.
+// Events have the configured labels and format, also after an update. A missing permission makes
+// the component unhealthy.
 func TestEventsUseConfiguredLabelsAndFormat(t *testing.T) {
 	api := kubefake.Start(t)
 	event := func(name string) {

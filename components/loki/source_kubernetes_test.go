@@ -36,7 +36,8 @@ clustering {
 	enabled = false
 }`
 
-// A component reads containers with the labels of its targets, and names rights that it lacks.
+// The component reads container logs with the labels of its targets, and reports missing
+// permissions.
 func TestSourceKubernetes(t *testing.T) {
 	api, lines := kubeletfake.New(), make(channelSink, 100)
 	web := httptest.NewServer(api)
@@ -74,7 +75,7 @@ func TestSourceKubernetes(t *testing.T) {
 	awaitForwarded(t, flow, 1)
 	pods := s.(*sourceKubernetes)
 	awaitHealth(t, pods, component.Healthy, "reading the logs of 1 containers")
-	waitFor(t, "the page says when the last line came", func() bool {
+	waitFor(t, "the page shows the time of the last line", func() bool {
 		info := pods.DebugInfo().(podsDebug).Targets
 		return len(info) == 1 && info[0].Labels["app"] == "web" && !info[0].LastLineTime.IsZero()
 	})
@@ -89,7 +90,7 @@ func TestSourceKubernetes(t *testing.T) {
 	awaitHealth(t, pods, component.Healthy, "reading the logs of 1 containers")
 }
 
-// awaitHealth waits for a state of the component.
+// awaitHealth waits until the component has the given health.
 func awaitHealth(t *testing.T, s component.Healther, state component.HealthState, message string) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)

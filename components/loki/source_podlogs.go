@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourcePodLogs is the kind loki.source.podlogs.
+// SourcePodLogs returns the component type loki.source.podlogs.
 func SourcePodLogs() component.Kind {
 	return component.Of[podLogsArguments, component.None]("loki.source.podlogs", newSourcePodLogs).Shows(live.Logs)
 }
@@ -30,24 +30,24 @@ type podLogsArguments struct {
 
 	Client     kubernetes.Client   `alloy:"client,block,optional"`
 	Objects    kubernetes.Selector `alloy:"selector,block,optional"`
-	Namespaces kubernetes.Selector `alloy:"namespace_selector,block,optional"` // whose objects count
+	Namespaces kubernetes.Selector `alloy:"namespace_selector,block,optional"` // namespaces to search for PodLogs
 	Node       nodeFilter          `alloy:"node_filter,block,optional"`
 	Clustering *podsClustering     `alloy:"clustering,block,optional"`
 
-	// FromEnd leaves out what containers had written before they were found first.
+	// FromEnd skips the lines that a container wrote before it was first discovered.
 	FromEnd bool `alloy:"tail_from_end,attr,optional"`
 
-	// KeepMeta leaves labels that begin with __ to the stages that follow.
+	// KeepMeta keeps labels that start with __ for later stages.
 	KeepMeta bool `alloy:"preserve_discovered_labels,attr,optional"`
 }
 
-// nodeFilter is the block node_filter: only pods of one node count.
+// nodeFilter is the node_filter block, which selects only the pods of one node.
 type nodeFilter struct {
 	Enabled bool   `alloy:"enabled,attr,optional"`
 	Name    string `alloy:"node_name,attr,optional"` // empty: $NODE_NAME
 }
 
-// nodeName returns the name of the node; "": all count.
+// nodeName returns the name of the selected node, or "" for all nodes.
 func (f nodeFilter) nodeName() string {
 	if !f.Enabled {
 		return ""
@@ -61,26 +61,26 @@ func (a *podLogsArguments) SetToDefault() {
 	a.Client.SetToDefault()
 }
 
-// Validate reports selectors that are none.
+// Validate reports invalid selectors and client settings.
 func (a *podLogsArguments) Validate() error {
 	_, objectsErr := a.Objects.Labels()
 	_, namespacesErr := a.Namespaces.Labels()
 	return errors.Join(a.Client.Validate(), objectsErr, namespacesErr)
 }
 
-// A sourcePodLogs is one loki.source.podlogs.
+// A sourcePodLogs implements loki.source.podlogs.
 type sourcePodLogs struct {
 	*podLogs
 	finder     podlogs.Finder
-	discovered atomic.Bool // the containers are known
+	discovered atomic.Bool // the finder has published targets
 
-	updateMu sync.Mutex // held while the engine gets other targets or arguments
+	updateMu sync.Mutex // held while the engine's targets or arguments are updated
 	args     podLogsArguments
-	targets  []telemetry.Labels // of the containers
-	restart  context.CancelFunc // has the finder begin anew; nil: it has not begun
+	targets  []telemetry.Labels // one per container
+	restart  context.CancelFunc // restarts the finder; nil until it has started
 }
 
-// newSourcePodLogs asks nothing yet: Run does.
+// newSourcePodLogs builds the component. It sends no requests until Run.
 func newSourcePodLogs(env component.Env, a podLogsArguments) (component.Instance[podLogsArguments], error) {
 	c := &sourcePodLogs{podLogs: &podLogs{env: env}}
 	if err := c.Update(a); err != nil {
@@ -89,7 +89,8 @@ func newSourcePodLogs(env component.Env, a podLogsArguments) (component.Instance
 	return c, nil
 }
 
-// Update replaces the arguments. Containers are followed on until others are found.
+// Update applies new arguments. The current containers are read until the finder publishes a new
+// list.
 func (c *sourcePodLogs) Update(a podLogsArguments) error {
 	c.updateMu.Lock()
 	defer c.updateMu.Unlock()
@@ -105,7 +106,8 @@ func (c *sourcePodLogs) Update(a podLogsArguments) error {
 	return nil
 }
 
-// applyLocked has the engine read what was found, as the arguments say.
+// applyLocked passes the discovered targets and the arguments to the engine. The caller must hold
+// updateMu.
 func (c *sourcePodLogs) applyLocked() error {
 	list, _ := c.lister.List(c.targets, c.env.ID, c.args.KeepMeta)
 	return c.applySettings(c.args.Client, c.args.Clustering.isEnabled(), kube.Settings{
@@ -125,7 +127,7 @@ func (c *sourcePodLogs) Run(ctx context.Context) error {
 	return c.podLogs.Run(ctx)
 }
 
-// discoverContainers follows objects and pods until ctx is done or the arguments change.
+// discoverContainers watches PodLogs objects and pods until ctx is done or the arguments change.
 func (c *sourcePodLogs) discoverContainers(ctx context.Context) {
 	c.updateMu.Lock()
 	ctx, c.restart = context.WithCancel(ctx)
@@ -149,20 +151,20 @@ func (c *sourcePodLogs) discoverContainers(ctx context.Context) {
 	}
 	c.updateMu.Unlock()
 	if err := c.finder.Run(ctx, cfg); err != nil {
-		c.env.Log.Error("cannot look for containers", "err", err)
+		c.env.Log.Error("cannot discover containers", "err", err)
 		<-ctx.Done()
 	}
 }
 
-// Primed reports whether all that there is to share is known.
+// Primed reports whether the first discovery is complete, or clustering is off.
 func (c *sourcePodLogs) Primed() bool {
 	c.updateMu.Lock()
 	defer c.updateMu.Unlock()
 	return c.discovered.Load() || !c.args.Clustering.isEnabled()
 }
 
-// Health names what keeps containers from being found, then why their logs are not read.
-// Objects that are wrong harm themselves alone.
+// Health reports discovery errors, or else read errors. Invalid PodLogs objects are listed, but do
+// not make the component unhealthy.
 func (c *sourcePodLogs) Health() component.Health {
 	h := c.podLogs.Health()
 	missing, invalid := c.finder.Problem()

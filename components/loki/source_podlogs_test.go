@@ -21,7 +21,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// What is refused says what to do; without an API server the component can be loaded.
+// The default arguments are valid without an API server, and conflicting client settings are
+// rejected.
 func TestPodLogsArguments(t *testing.T) {
 	var a podLogsArguments
 	a.SetToDefault()
@@ -46,7 +47,8 @@ func TestPodLogsArguments(t *testing.T) {
 	}
 }
 
-// The logs of the containers that an object chooses are read, with the labels that it gives.
+// The component reads the containers that a PodLogs object selects, and applies the object's
+// relabel rules.
 func TestSourcePodLogs(t *testing.T) {
 	kubelet, api, lines := kubeletfake.New(), kubefake.Start(t), make(channelSink, 100)
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

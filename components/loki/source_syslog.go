@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// SourceSyslog is the kind loki.source.syslog.
+// SourceSyslog returns the component type loki.source.syslog.
 func SourceSyslog() component.Kind {
 	return component.Of[syslogArguments, component.None]("loki.source.syslog", newSourceSyslog).Shows(live.Logs)
 }
@@ -30,14 +30,14 @@ type syslogArguments struct {
 	RelabelRules args.RuleSet     `alloy:"relabel_rules,attr,optional"`
 }
 
-// A configuredListener is a listener with the arguments it was made of.
+// A configuredListener is a listener with the arguments that it was built from.
 type configuredListener struct {
 	args syslogListener
 	*syslog.Listener
 }
 
-// A sourceSyslog is some listeners. One whose arguments stay the same goes on, with its
-// connections, whatever becomes of the others.
+// A sourceSyslog runs a set of listeners. A listener with unchanged arguments keeps running with
+// its connections, even if other listeners change.
 type sourceSyslog struct {
 	env       component.Env
 	metrics   *syslog.Metrics
@@ -48,7 +48,7 @@ type sourceSyslog struct {
 	health component.Health
 }
 
-// newSourceSyslog listens to nothing yet: Run does.
+// newSourceSyslog builds the component. It does not listen until Run.
 func newSourceSyslog(env component.Env, a syslogArguments) (component.Instance[syslogArguments], error) {
 	s := &sourceSyslog{env: env, listeners: cell.New[[]*configuredListener](nil)}
 	s.metrics = syslog.NewMetrics(env.Registry, func() (n float64) {
@@ -60,7 +60,7 @@ func newSourceSyslog(env component.Env, a syslogArguments) (component.Instance[s
 	return s, s.Update(a)
 }
 
-// Update replaces listeners whose arguments changed, and where lines go.
+// Update replaces the route and the listeners whose arguments have changed.
 func (s *sourceSyslog) Update(a syslogArguments) error {
 	for _, l := range a.Listeners {
 		if err := l.checkFiles(); err != nil {
@@ -70,7 +70,7 @@ func (s *sourceSyslog) Update(a syslogArguments) error {
 	route := syslog.Route{Rules: args.Rules(a.RelabelRules), Next: logs.Fanout(Sinks(a.ForwardTo))}
 	old := s.listeners.Load()
 	next := make([]*configuredListener, 0, len(a.Listeners))
-	uses := map[string]int{} // of each socket
+	uses := map[string]int{} // listeners per socket
 	for _, l := range a.Listeners {
 		next = append(next, s.findOrCreate(l, uses[l.Protocol+l.Address], route, old))
 		uses[l.Protocol+l.Address]++
@@ -95,13 +95,13 @@ func (s *sourceSyslog) findOrCreate(a syslogListener, index int, route syslog.Ro
 // HasStarted implements component.Listener.
 func (s *sourceSyslog) HasStarted() bool { return s.sockets.HasStarted() }
 
-// Run runs the wanted listeners until ctx is done.
+// Run runs the configured listeners until ctx is done.
 func (s *sourceSyslog) Run(ctx context.Context) error {
 	listener.Follow(ctx, &s.sockets, s.listeners)
 	return nil
 }
 
-// Health is unhealthy while a listener has a problem, and says which.
+// Health is unhealthy while a listener has a problem. The message names the listener.
 func (s *sourceSyslog) Health() component.Health {
 	health := component.Health{State: component.Healthy}
 	var problems, addresses []string
@@ -115,7 +115,7 @@ func (s *sourceSyslog) Health() component.Health {
 	}
 	health.Message = "listening on " + strings.Join(addresses, ", ")
 	if len(addresses) == 0 {
-		health.Message = "there is no block listener"
+		health.Message = "there is no listener block"
 	}
 	if len(problems) > 0 {
 		health.State, health.Message = component.Unhealthy, strings.Join(problems, "; ")
@@ -129,7 +129,7 @@ func (s *sourceSyslog) Health() component.Health {
 	return s.health
 }
 
-// syslogDebug is what the component's page shows.
+// syslogDebug is the debug information on the component's page.
 type syslogDebug struct {
 	Listeners []listenerDebug `alloy:"listeners_info,attr"`
 }

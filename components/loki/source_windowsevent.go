@@ -6,8 +6,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// SourceWindowsEvent is the kind loki.source.windowsevent. It does nothing, and exists so that one
-// file can serve divvy on Linux and Alloy on Windows.
+// SourceWindowsEvent returns the component type loki.source.windowsevent. The component is
+// inactive. It exists so that one file can serve divvy on Linux and Alloy on Windows.
 func SourceWindowsEvent() component.Kind {
 	return component.Of[windowsEventArguments, component.None]("loki.source.windowsevent",
 		func(component.Env, windowsEventArguments) (component.Instance[windowsEventArguments], error) {

@@ -6,14 +6,14 @@ import (
 	"github.com/divvy-collector/divvy/logs/process"
 )
 
-// A stage is one block stage.NAME: exactly one field of all groups is set.
+// A stage is one stage.NAME block. Exactly one field is set across all groups.
 type stage struct {
 	Finding  parsingStages   `alloy:",squash"`
 	Changing transformStages `alloy:",squash"`
 	Choosing filterStages    `alloy:",squash"`
 }
 
-// parsingStages find values in lines.
+// parsingStages extract values from lines.
 type parsingStages struct {
 	CRI             *criStage             `alloy:"cri,block,optional"`
 	Docker          *dockerStage          `alloy:"docker,block,optional"`
@@ -27,7 +27,7 @@ type parsingStages struct {
 	WindowsEvent    *windowsEventStage    `alloy:"windowsevent,block,optional"`
 }
 
-// transformStages change lines, labels, metadata and times.
+// transformStages change lines, labels, metadata and timestamps.
 type transformStages struct {
 	Decolorize             *decolorizeStage             `alloy:"decolorize,block,optional"`
 	LabelDrop              *labelDropStage              `alloy:"label_drop,block,optional"`
@@ -45,7 +45,7 @@ type transformStages struct {
 	Truncate               *truncateStage               `alloy:"truncate,block,optional"`
 }
 
-// filterStages decide which lines pass, and count, join and split them.
+// filterStages filter, count, join and split lines.
 type filterStages struct {
 	Drop      *dropStage      `alloy:"drop,block,optional"`
 	Limit     *limitStage     `alloy:"limit,block,optional"`
@@ -56,7 +56,7 @@ type filterStages struct {
 	SplitJSON *splitJSONStage `alloy:"split_json,block,optional"`
 }
 
-// A stageBlock is the arguments of a stage.
+// A stageBlock holds the arguments of a stage.
 type stageBlock interface{ toStage() process.Stage }
 
 // findBlock returns the field that is set, or nil.
@@ -72,7 +72,7 @@ func (s *stage) findBlock() stageBlock {
 	return nil
 }
 
-// convertStages returns what the engine knows of list.
+// convertStages converts stage blocks to the engine's stages.
 func convertStages(list []stage) []process.Stage {
 	var out []process.Stage
 	for i := range list {
@@ -83,7 +83,7 @@ func convertStages(list []stage) []process.Stage {
 	return out
 }
 
-// dereferenceValues returns m with "" for null.
+// dereferenceValues returns a copy of m in which null becomes "".
 func dereferenceValues(m map[string]*string) map[string]string {
 	out := make(map[string]string, len(m))
 	for name, v := range m {

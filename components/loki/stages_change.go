@@ -5,7 +5,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/process"
 )
 
-// The blocks of stages that change lines, labels, metadata and times.
+// This file defines the stages that change lines, labels, metadata and timestamps.
 
 type decolorizeStage struct{}
 

@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/process"
 )
 
-// The blocks of stages that decide which lines pass, and count, join and split them.
+// This file defines the stages that filter, count, join and split lines.
 
 type dropStage struct {
 	Reason     string        `alloy:"drop_counter_reason,attr,optional"`
@@ -45,7 +45,7 @@ type matchStage struct {
 	Stages   []stage `alloy:"stage,enum,optional"`
 	Action   string  `alloy:"action,attr,optional"`
 
-	// PipelineName has no effect, as in Alloy: stages have no name anywhere.
+	// PipelineName has no effect, as in Alloy: the name is not used anywhere.
 	PipelineName string `alloy:"pipeline_name,attr,optional"`
 
 	Reason string `alloy:"drop_counter_reason,attr,optional"`
@@ -59,7 +59,7 @@ func (s *matchStage) toStage() process.Stage {
 
 type multilineStage struct {
 	Firstline    string        `alloy:"firstline,attr"`
-	MaxLines     uint64        `alloy:"max_lines,attr,optional"` // 0: any number
+	MaxLines     uint64        `alloy:"max_lines,attr,optional"` // 0: no limit
 	MaxWaitTime  time.Duration `alloy:"max_wait_time,attr,optional"`
 	TrimNewlines bool          `alloy:"trim_newlines,attr,optional"`
 }
@@ -91,7 +91,7 @@ type metricsStage struct {
 	Histograms []*histogramMetric `alloy:"metric.histogram,block,optional"`
 }
 
-// A metricBlock is what all metrics have.
+// A metricBlock holds the arguments that all metric types share.
 type metricBlock struct {
 	Name            string        `alloy:"name,attr"`
 	Description     string        `alloy:"description,attr,optional"`
@@ -153,7 +153,6 @@ func (m *histogramMetric) toMetric() process.Metric {
 	return out
 }
 
-// checkMetric reports what is wrong with a metric.
 func checkMetric(m process.Metric) error {
 	return process.Check(process.Metrics{List: []process.Metric{m}})
 }

@@ -2,11 +2,11 @@ package loki
 
 import "github.com/divvy-collector/divvy/logs/process"
 
-// The blocks of stages that find values. Validate reports what the engine cannot do.
+// This file defines the stages that extract values. Validation is delegated to the engine.
 
 type criStage struct {
 	MaxPartialLines            int    `alloy:"max_partial_lines,attr,optional"`
-	MaxPartialLineSize         uint64 `alloy:"max_partial_line_size,attr,optional"` // 0: any
+	MaxPartialLineSize         uint64 `alloy:"max_partial_line_size,attr,optional"` // 0: no limit
 	MaxPartialLineSizeTruncate bool   `alloy:"max_partial_line_size_truncate,attr,optional"`
 }
 

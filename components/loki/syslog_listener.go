@@ -17,39 +17,39 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// syslogListener is the block listener.
+// syslogListener is the listener block.
 type syslogListener struct {
 	Address  string            `alloy:"address,attr"`               // host:port
 	Protocol string            `alloy:"protocol,attr,optional"`     // tcp or udp
-	Idle     time.Duration     `alloy:"idle_timeout,attr,optional"` // of TCP; 0: none
+	Idle     time.Duration     `alloy:"idle_timeout,attr,optional"` // TCP only; 0: no timeout
 	TLS      *args.TLS         `alloy:"tls_config,block,optional"`  // see loadServerTLS
-	Labels   map[string]string `alloy:"labels,attr,optional"`       // of every line
+	Labels   map[string]string `alloy:"labels,attr,optional"`       // added to every line
 
 	Format     string       `alloy:"syslog_format,attr,optional"`
 	Raw        *syslogRaw   `alloy:"raw_format_options,block,optional"`
 	Cisco      *syslogCisco `alloy:"rfc3164_cisco_components,block,optional"`
-	MaxMessage int          `alloy:"max_message_length,attr,optional"` // bytes; what is longer is cut. 0: the default
+	MaxMessage int          `alloy:"max_message_length,attr,optional"` // bytes; longer messages are truncated. 0: the default
 
 	LabelData    bool `alloy:"label_structured_data,attr,optional"`
 	IncomingTime bool `alloy:"use_incoming_timestamp,attr,optional"`
-	Whole        bool `alloy:"use_rfc5424_message,attr,optional"` // the line is the message as it came
+	Whole        bool `alloy:"use_rfc5424_message,attr,optional"` // the line is the whole message as received
 	AllowEmpty   bool `alloy:"rfc5424_allow_empty_msg,attr,optional"`
 
 	// CurrentYear has no effect: a time without a year is always placed in the past twelve
 	// months.
 	CurrentYear bool `alloy:"rfc3164_default_to_current_year,attr,optional"`
 
-	// UDPQueue has no effect: what waits is bounded in bytes, not in datagrams.
+	// UDPQueue has no effect: the buffer is bounded in bytes, not in datagrams.
 	UDPQueue     int `alloy:"udp_queue_size,attr,optional"`
-	UDPHostCache int `alloy:"udp_host_cache_size,attr,optional"` // names of senders; TCP too
+	UDPHostCache int `alloy:"udp_host_cache_size,attr,optional"` // host names of senders; also used for TCP
 }
 
-// syslogRaw is the block raw_format_options.
+// syslogRaw is the raw_format_options block.
 type syslogRaw struct {
 	Null bool `alloy:"use_null_terminator_delimiter,attr,optional"`
 }
 
-// syslogCisco is the block rfc3164_cisco_components.
+// syslogCisco is the rfc3164_cisco_components block.
 type syslogCisco struct {
 	All      bool `alloy:"enable_all,attr,optional"`
 	Counter  bool `alloy:"message_counter,attr,optional"`
@@ -63,15 +63,15 @@ func (l *syslogListener) SetToDefault() {
 	*l = syslogListener{Protocol: "tcp", Idle: 2 * time.Minute, Format: string(syslog.RFC5424), MaxMessage: defaultMessageLength, UDPQueue: 10, UDPHostCache: 128}
 }
 
-// How long messages may be, in bytes, and may be allowed to be.
+// The default and the upper limit of max_message_length, in bytes.
 const (
 	defaultMessageLength = 8192
 	maxMessageLength     = 64 << 20
 )
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (l *syslogListener) Validate() error {
-	if l.MaxMessage == 0 { // as in what "alloy convert" makes of Promtail's configurations
+	if l.MaxMessage == 0 { // "alloy convert" writes 0 for Promtail configurations
 		l.MaxMessage = defaultMessageLength
 	}
 	errs := []error{checkLabels(l.Labels)}
@@ -105,7 +105,7 @@ func (l *syslogListener) Validate() error {
 	return errors.Join(errs...)
 }
 
-// usesTLS reports whether there is TLS; an empty block is none.
+// usesTLS reports whether the listener has a non-empty tls_config block.
 func (l *syslogListener) usesTLS() bool { return l.TLS != nil && *l.TLS != (args.TLS{}) }
 
 // checkFiles reports a certificate or a key that cannot be used.
@@ -117,7 +117,6 @@ func (l *syslogListener) checkFiles() error {
 	return err
 }
 
-// buildConfig returns what the engine is to do.
 func (l *syslogListener) buildConfig(env component.Env, m *syslog.Metrics) syslog.Config {
 	cfg := syslog.Config{
 		Address: l.Address, UDP: l.Protocol == "udp", Idle: l.Idle,
@@ -134,9 +133,9 @@ func (l *syslogListener) buildConfig(env component.Env, m *syslog.Metrics) syslo
 	return cfg
 }
 
-// loadServerTLS reads the files of a block tls_config, and returns the configuration of a
-// server. With a CA, clients must have a certificate of it. server_name and
-// insecure_skip_verify are for clients, and have no effect.
+// loadServerTLS reads the files of a tls_config block and returns a server configuration. If a CA
+// is set, clients must present a certificate that it signed. server_name and insecure_skip_verify
+// are client settings and have no effect.
 func loadServerTLS(t *args.TLS) (*tls.Config, error) {
 	cert, err := loadPEM(t.Cert, t.CertFile)
 	if err != nil {
@@ -165,8 +164,8 @@ func loadServerTLS(t *args.TLS) (*tls.Config, error) {
 	return out, nil
 }
 
-// loadPEM returns the text, or that of the file if there is a path, in the form that the
-// library reads whole.
+// loadPEM returns the contents of the file at path, or pem if path is empty, normalised so that
+// encoding/pem reads every block.
 func loadPEM(pem, path string) ([]byte, error) {
 	content := []byte(pem)
 	if path != "" {

@@ -25,24 +25,25 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// syslogRules keep program and severity of messages.
+// syslogRules copy the application name and the severity to labels.
 var syslogRules = args.RuleSet{
 	{SourceLabels: []string{"__syslog_message_app_name"}, TargetLabel: "app", Regex: "(.*)", Replacement: "$1", Action: args.Action(relabel.Replace)},
 	{SourceLabels: []string{"__syslog_message_severity"}, TargetLabel: "level", Regex: "(.*)", Replacement: "$1", Action: args.Action(relabel.Replace)},
 }
 
-// syslogBody returns arguments with a listener on the port, and more in its block.
+// syslogBody returns arguments with one listener on port. The text more is added to the listener
+// block.
 func syslogBody(port int, more string) string {
 	return fmt.Sprintf("forward_to = [out]\nrelabel_rules = rules\nlistener {\n address = \"127.0.0.1:%d\"\n %s\n}\n", port, more)
 }
 
-// startSyslog runs a component with such a listener.
+// startSyslog runs a component with the arguments from syslogBody.
 func startSyslog(t *testing.T, sink *textSink, port int, more string) *testComponent {
 	t.Helper()
 	return startComponent(t, SourceSyslog(), syslogBody(port, more), map[string]any{"out": Receiver{Sink: sink}, "rules": syslogRules}).awaitHealthy()
 }
 
-// What logger of util-linux sends is parsed, in each way that it knows.
+// Messages from util-linux logger are parsed in each of its formats.
 func TestLoggerMessagesAreParsed(t *testing.T) {
 	logger, err := exec.LookPath("logger")
 	if err != nil {
@@ -69,7 +70,8 @@ func TestLoggerMessagesAreParsed(t *testing.T) {
 	f("udp", "rfc3164", "--id=7")
 }
 
-// What a syslog server relays is parsed. config has a verb each for its folder and the port.
+// testRelay checks that messages relayed by a syslog server are parsed. DIR and PORT in config are
+// replaced with a directory and the listener's port.
 func testRelay(t *testing.T, program, config string, arguments ...string) {
 	path, err := exec.LookPath(program)
 	if err != nil {
@@ -112,7 +114,7 @@ func testRelay(t *testing.T, program, config string, arguments ...string) {
 		t.Errorf("got %d lines, one is %s", len(got), got[42])
 	}
 	if !c.hasMetric("loki_source_syslog_parsing_errors_total 0") {
-		t.Error("some are not parsed")
+		t.Error("some messages were not parsed")
 	}
 }
 
@@ -137,7 +139,7 @@ log { source(s); destination(d); };
 `, "-F", "--no-caps", "-f", "DIR/conf", "-R", "DIR/persist", "-p", "DIR/pid", "-c", "DIR/control")
 }
 
-// generateCertificate returns a new one for the loopback, and its key.
+// generateCertificate returns a new certificate for the loopback address, and its key.
 func generateCertificate(t *testing.T) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -159,7 +161,7 @@ func generateCertificate(t *testing.T) (cert, key string) {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}))
 }
 
-// Over TLS lines arrive, with a CA only those of clients that have a certificate of it.
+// Lines arrive over TLS. With a CA, clients need a certificate that it signed.
 func TestSyslogOverTLS(t *testing.T) {
 	checkGoroutineLeaks(t)
 	cert, key := generateCertificate(t)
@@ -179,7 +181,7 @@ func TestSyslogOverTLS(t *testing.T) {
 		}
 		_, _ = fmt.Fprintf(conn, "<9>1 - - a - - - %s\n", line)
 		if len(clientCerts) == 0 {
-			_, _ = conn.Read(make([]byte, 1)) // the server's refusal
+			_, _ = conn.Read(make([]byte, 1)) // wait for the server's rejection
 		}
 		_ = conn.Close()
 	}
@@ -191,8 +193,8 @@ func TestSyslogOverTLS(t *testing.T) {
 	}
 }
 
-// A reload keeps the connections of listeners that stay the same, and frees the address of
-// those that do not.
+// A reload keeps the connections of unchanged listeners, and releases the addresses of changed
+// ones.
 func TestReloadKeepsSyslogConnections(t *testing.T) {
 	checkGoroutineLeaks(t)
 	sink, unchangedPort, changedPort := &textSink{}, testport.Reserve(t), testport.Reserve(t)

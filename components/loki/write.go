@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Write is the kind loki.write.
+// Write returns the component type loki.write.
 func Write() component.Kind {
 	return component.Of[writeArguments, writeExports]("loki.write", newWrite).Shows(live.Logs)
 }
@@ -24,9 +24,8 @@ type writeArguments struct {
 	Endpoints      []*writeEndpoint  `alloy:"endpoint,block,optional"`
 	ExternalLabels map[string]string `alloy:"external_labels,attr,optional"`
 
-	// MaxStreams is from how many streams in one batch on others drop lines. It has no
-	// effect: memory is bounded without it, and how many streams there may be is for the
-	// receiver to say.
+	// MaxStreams is the number of streams in a batch above which Alloy drops lines. It has no
+	// effect: memory is bounded without it, and the receiver enforces its own stream limit.
 	MaxStreams int `alloy:"max_streams,attr,optional"`
 
 	WAL writeWAL `alloy:"wal,block,optional"`
@@ -35,7 +34,7 @@ type writeArguments struct {
 // Stamps returns the labels that are added to each stream: see component.Stamper.
 func (a writeArguments) Stamps() map[string]string { return a.ExternalLabels }
 
-// writeEndpoint is the block endpoint: one receiver.
+// writeEndpoint is the endpoint block, which describes one receiver.
 type writeEndpoint struct {
 	Name      string            `alloy:"name,attr,optional"`
 	URL       string            `alloy:"url,attr" check:"url"`
@@ -45,16 +44,16 @@ type writeEndpoint struct {
 	Headers   map[string]string `alloy:"headers,attr,optional"`
 	TenantID  string            `alloy:"tenant_id,attr,optional"`
 
-	// Window is how much older than the newest line of its stream a line may be for the
-	// receiver: half of Loki's max_chunk_age. Only divvy has it. With 0 nodes do not wait for
-	// each other's older lines.
+	// Window is the receiver's out-of-order window: how much older a line may be than the newest
+	// line of its stream. For Loki it is half of max_chunk_age. The argument is a divvy extension.
+	// If it is 0, nodes do not wait for each other's older lines.
 	Window time.Duration `alloy:"order_window,attr,optional"`
 
 	MinBackoff time.Duration `alloy:"min_backoff_period,attr,optional"`
 	MaxBackoff time.Duration `alloy:"max_backoff_period,attr,optional"`
 
-	// MaxRetries is after how many attempts others drop a batch. It has no effect: lines
-	// wait on disk until the receiver takes them, or says what is wrong with them.
+	// MaxRetries is the number of attempts after which Alloy drops a batch. It has no effect: lines
+	// stay in the queue until the receiver accepts them or rejects them as invalid.
 	MaxRetries int  `alloy:"max_backoff_retries,attr,optional"`
 	Retry429   bool `alloy:"retry_on_http_429,attr,optional"`
 
@@ -63,8 +62,8 @@ type writeEndpoint struct {
 	HTTP args.HTTPClient `alloy:",squash"`
 }
 
-// writeQueue is the block queue_config. It has no effect: the queue is on disk, where it is
-// bounded by wal.max_bytes, and what is left at the end stays there.
+// writeQueue is the queue_config block. It has no effect: the queue is on disk, is bounded by
+// wal.max_bytes, and keeps undelivered lines at shutdown.
 type writeQueue struct {
 	Capacity        units.Base2Bytes `alloy:"capacity,attr,optional"`
 	MinShards       int              `alloy:"min_shards,attr,optional"`
@@ -77,7 +76,7 @@ func (q *writeQueue) SetToDefault() {
 	*q = writeQueue{Capacity: 10 * units.MiB, MinShards: 1, DrainTimeout: time.Minute, BlockOnOverflow: true}
 }
 
-// Validate reports what could have no effect anywhere.
+// Validate reports negative values.
 func (q *writeQueue) Validate() error {
 	if q.Capacity < 0 || q.MinShards < 0 || q.DrainTimeout < 0 {
 		return errors.New("capacity, min_shards and drain_timeout must not be negative")
@@ -95,12 +94,12 @@ func (e *writeEndpoint) SetToDefault() {
 	e.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong with the endpoint, all at once.
+// Validate reports all invalid arguments of the endpoint.
 func (e *writeEndpoint) Validate() error {
 	rest := *e
 	errs := []error{e.HTTP.Validate()}
 	if errs[0] != nil {
-		rest.HTTP = args.HTTPClient{} // what is wrong cannot be converted
+		rest.HTTP = args.HTTPClient{} // invalid settings cannot be converted
 	}
 	if e.MaxRetries < 0 {
 		errs = append(errs, errors.New("max_backoff_retries must not be negative"))
@@ -108,7 +107,7 @@ func (e *writeEndpoint) Validate() error {
 	return errors.Join(append(errs, push.Config{Endpoints: []push.Endpoint{rest.toEndpoint(0)}}.Validate())...)
 }
 
-// toEndpoint returns e for the engine.
+// toEndpoint converts e to the engine's type.
 func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	return push.Endpoint{
 		Name: e.Name, URL: e.URL, Tenant: e.TenantID, Headers: e.Headers, Timeout: e.Timeout,
@@ -118,8 +117,8 @@ func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	}
 }
 
-// writeWAL is the block wal. What is not delivered is always on disk, so of its arguments
-// only the one that divvy adds has an effect.
+// writeWAL is the wal block. Undelivered lines are always on disk, so only max_bytes, a divvy
+// extension, has an effect.
 type writeWAL struct {
 	Enabled          bool          `alloy:"enabled,attr,optional"`
 	MaxSegmentAge    time.Duration `alloy:"max_segment_age,attr,optional"`
@@ -127,8 +126,8 @@ type writeWAL struct {
 	MaxReadFrequency time.Duration `alloy:"max_read_frequency,attr,optional"`
 	DrainTimeout     time.Duration `alloy:"drain_timeout,attr,optional"`
 
-	// MaxBytes caps the log of each endpoint on disk; 0 is 10 GiB. Beyond it the oldest
-	// lines are dropped and counted. The queues of tenants and the backlogs of other nodes count too.
+	// MaxBytes limits the size of each endpoint's queue; 0 means 10 GiB. Beyond it the oldest lines
+	// are dropped and counted. The queues of tenants and the backlogs of other nodes count too.
 	MaxBytes int64 `alloy:"max_bytes,attr,optional"`
 }
 
@@ -137,7 +136,7 @@ func (w *writeWAL) SetToDefault() {
 	*w = writeWAL{MaxSegmentAge: time.Hour, MinReadFrequency: 250 * time.Millisecond, MaxReadFrequency: time.Second, DrainTimeout: 30 * time.Second}
 }
 
-// Validate reports what could have no effect anywhere, and a cap below zero.
+// Validate reports values that are out of range.
 func (w *writeWAL) Validate() error {
 	var errs []error
 	if w.MaxSegmentAge < 0 || w.DrainTimeout < 0 || w.MinReadFrequency < 0 || w.MaxReadFrequency < w.MinReadFrequency {
@@ -160,7 +159,7 @@ func (a *writeArguments) SetToDefault() {
 	a.WAL.SetToDefault()
 }
 
-// Validate reports that there is no endpoint, or some that cannot be told apart.
+// Validate reports missing or duplicate endpoints and other invalid arguments.
 func (a *writeArguments) Validate() error {
 	var errs []error
 	if len(a.Endpoints) == 0 {
@@ -172,7 +171,6 @@ func (a *writeArguments) Validate() error {
 	return errors.Join(append(errs, a.buildConfig(component.Env{}).Validate())...)
 }
 
-// buildConfig returns what the engine is to do.
 func (a *writeArguments) buildConfig(env component.Env) push.Config {
 	c := push.Config{
 		ExternalLabels: a.ExternalLabels,
@@ -198,7 +196,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 	return c
 }
 
-// lokiWrite is one loki.write.
+// lokiWrite implements loki.write.
 type lokiWrite struct {
 	delivery.Component
 	env    component.Env
@@ -214,10 +212,10 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 	return &lokiWrite{Component: delivery.Component{Engine: w, ID: env.ID, Items: "lines"}, env: env, writer: w}, nil
 }
 
-// Update replaces the endpoints; those that did not change keep running.
+// Update replaces the endpoints. Unchanged endpoints keep running.
 func (c *lokiWrite) Update(a writeArguments) error { return c.writer.Update(a.buildConfig(c.env)) }
 
-// writeDebug is what the component page shows.
+// writeDebug is the debug information on the component's page.
 type writeDebug struct {
 	Endpoints []writeStatus `alloy:"endpoint,block,optional"`
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// decodeWriteArguments decodes the body of a block loki.write.
+// decodeWriteArguments decodes the body of a loki.write block.
 func decodeWriteArguments(t *testing.T, body string) (any, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
@@ -34,8 +34,8 @@ func decodeWriteArguments(t *testing.T, body string) (any, error) {
 	return v.Elem().Interface(), err
 }
 
-// A line that loki.write is given arrives with the headers that the configuration names, and
-// is in the metrics that dashboards ask for.
+// An appended line arrives with the configured headers, and is counted in the metrics that
+// dashboards use.
 func TestWriteDelivers(t *testing.T) {
 	model, header := loki.New(loki.Config{}), make(chan http.Header, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -77,7 +77,7 @@ func TestWriteDelivers(t *testing.T) {
 	if h.Get("X-Scope-OrgID") != "team" || h.Get("X-Team") != "shop" || h.Get("Content-Type") != "application/x-protobuf" || !strings.HasPrefix(h.Get("Authorization"), "Basic ") {
 		t.Errorf("headers %v", h)
 	}
-	cancel() // what is on its way is delivered first
+	cancel() // the request in flight finishes first
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
@@ -100,7 +100,7 @@ func TestWriteDelivers(t *testing.T) {
 	}
 }
 
-// scrapeRegistry returns what a scrape of registry says.
+// scrapeRegistry returns the metrics of registry in the text format.
 func scrapeRegistry(t *testing.T, registry *prometheus.Registry) string {
 	t.Helper()
 	families, err := registry.Gather()
@@ -116,7 +116,7 @@ func scrapeRegistry(t *testing.T, registry *prometheus.Registry) string {
 	return page.String()
 }
 
-// What cannot work is refused with what to do about it.
+// Invalid arguments are rejected with a remedy.
 func TestWriteArgumentsAreValidated(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
@@ -136,7 +136,6 @@ func TestWriteArgumentsAreValidated(t *testing.T) {
 	f(`endpoint { url = "http://a/" }`+"\n"+`max_streams = -1`, "max_streams")
 }
 
-// What the page of the component shows tells of each endpoint.
 func TestWriteReportsEndpoints(t *testing.T) {
 	a, err := decodeWriteArguments(t, `endpoint { url = "http://a/"`+"\n"+`name = "b" }`)
 	if err != nil {
