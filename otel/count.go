@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -73,12 +74,12 @@ func (t *deliveryCounters) addSent(r wire.Request, reply Reply) {
 	if reply.Rejected > 0 {
 		t.addDropped(r.Signal, reply.Rejected, cmp.Or(reply.DropReason, "partial_success"))
 	}
-	t.counter.AddSent(string(units[r.Signal]), r.Items-reply.Rejected, len(r.Body))
+	t.counter.AddSent(string(connect.FindUnit(r.Signal)), r.Items-reply.Rejected, len(r.Body))
 }
 
 func (t *deliveryCounters) addDropped(signal wire.Signal, items int, reason string) {
 	if c := t.failed[signal]; c != nil {
 		c.WithLabelValues(reason).Add(float64(items))
 	}
-	t.counter.AddDropped(string(units[signal]), reason, items, 0)
+	t.counter.AddDropped(string(connect.FindUnit(signal)), reason, items, 0)
 }

@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/collector/processor"
 	"go.opentelemetry.io/collector/receiver"
 
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -62,7 +63,7 @@ func createInstance(f component.Factory, id component.ID, t component.TelemetryS
 			m.in = replaceRequests(m.in) // its errors are temporary, unlike those of other processors
 		} else {
 			m.createProcessor(f, s, cfg, next)
-			m.in = Input{Metrics: makeErrorsPermanent(m.in.Metrics), Logs: makeErrorsPermanent(m.in.Logs), Traces: makeErrorsPermanent(m.in.Traces), Validated: makeErrorsPermanent(m.in.Validated)}
+			m.in = Input{Metrics: connect.MakeErrorsPermanent(m.in.Metrics), Logs: connect.MakeErrorsPermanent(m.in.Logs), Traces: connect.MakeErrorsPermanent(m.in.Traces), Validated: connect.MakeErrorsPermanent(m.in.Validated)}
 		}
 	case connector.Factory:
 		m.createConnector(f, connector.Settings{ID: id, TelemetrySettings: t}, cfg, next)
@@ -82,7 +83,7 @@ func createInstance(f component.Factory, id component.ID, t component.TelemetryS
 
 func (m *instance) createReceiver(f receiver.Factory, s receiver.Settings, cfg component.Config, next Input) {
 	ctx := context.Background()
-	metrics, logs, traces := next.splitBySignal()
+	metrics, logs, traces := next.toConsumers().SplitBySignal()
 	if metrics != nil {
 		m.addPart(f.CreateMetrics(ctx, s, cfg, metrics))
 	}
@@ -96,7 +97,7 @@ func (m *instance) createReceiver(f receiver.Factory, s receiver.Settings, cfg c
 
 func (m *instance) createProcessor(f processor.Factory, s processor.Settings, cfg component.Config, next Input) {
 	ctx, parts := context.Background(), map[wire.Signal]any{}
-	metrics, logs, traces := next.splitBySignal()
+	metrics, logs, traces := next.toConsumers().SplitBySignal()
 	if metrics != nil {
 		if p, err := f.CreateMetrics(ctx, s, cfg, metrics); m.addPart(p, err) {
 			m.in.Metrics, parts[wire.Metrics] = p.ConsumeMetrics, p
@@ -129,7 +130,7 @@ func (m *instance) createConnector(f connector.Factory, s connector.Settings, cf
 	if next.Logs == nil {
 		next.Logs = func(context.Context, plog.Logs) error { return nil }
 	}
-	metrics, logs, _ := next.splitBySignal()
+	metrics, logs, _ := next.toConsumers().SplitBySignal()
 	if c, err := f.CreateTracesToLogs(ctx, s, cfg, logs); m.addPart(c, err) {
 		m.in.Traces = c.ConsumeTraces
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/otelserver"
 	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -44,7 +45,8 @@ func (r encodedRequest) decode(to unmarshaler, message *decodesize.Message, rese
 	return nil
 }
 
-// validate returns r for a Forwarder, with an estimator of its decoded size. That is nil if r must be decoded.
+// validate returns r for a Forwarder, with an estimator of its decoded size. That is nil if r must
+// be decoded.
 func (r encodedRequest) validate() (request wire.Request, estimate func([]byte) (int, error)) {
 	if r.isJSON {
 		return request, nil
@@ -54,7 +56,7 @@ func (r encodedRequest) validate() (request wire.Request, estimate func([]byte) 
 	case !ok:
 		return request, nil
 	case bytes > maxRoughBytes:
-		return request, selectBySignal(r.signal, decodesize.OTLPMetrics, decodesize.OTLPLogs, decodesize.OTLPTraces).Estimate
+		return request, connect.SelectBySignal(r.signal, decodesize.OTLPMetrics, decodesize.OTLPLogs, decodesize.OTLPTraces).Estimate
 	}
 	return request, func([]byte) (int, error) { return bytes, nil }
 }
@@ -69,13 +71,13 @@ const formatLabel = "protobuf"
 // is a status.
 func (in *otlpReceiver) consumeRequest(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (err error) {
 	ctx = writer.WithRetryingSender(ctx)
-	if next, ok := selectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(Forwarder); ok {
+	if next, ok := connect.SelectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(Forwarder); ok {
 		if request, estimate := r.validate(); estimate != nil {
 			if err := otelserver.ReserveDecoded(reserved, r.body, estimate); err != nil { // a later component may decode it
 				return err
 			}
-			start := selectBySignal(r.signal, r.report.StartMetricsOp, r.report.StartLogsOp, r.report.StartTracesOp)
-			end := selectBySignal(r.signal, r.report.EndMetricsOp, r.report.EndLogsOp, r.report.EndTracesOp)
+			start := connect.SelectBySignal(r.signal, r.report.StartMetricsOp, r.report.StartLogsOp, r.report.StartTracesOp)
+			end := connect.SelectBySignal(r.signal, r.report.EndMetricsOp, r.report.EndLogsOp, r.report.EndTracesOp)
 			return otelserver.ConvertConsumerError(forwardAndCount(reserved.AllowCopies(ctx), request, request.Items, next.Forward, start, end))
 		}
 	}

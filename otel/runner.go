@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/otelserver"
 	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 )
 
 // Config holds the settings that are fixed while a Runner runs.
@@ -216,13 +217,13 @@ func (e *Extension) Run(ctx context.Context) error {
 
 // waitUntilStarted waits until the extension can be used.
 func (e *Extension) waitUntilStarted(ctx context.Context) error {
-	timeout := time.NewTimer(startTimeout)
+	timeout := time.NewTimer(connect.StartTimeout)
 	defer timeout.Stop()
 	select {
 	case <-e.started:
 		return nil
 	case <-timeout.C:
-		return fmt.Errorf("%s %w", e.ID.Name(), errNotStarted)
+		return fmt.Errorf("%s %w", e.ID.Name(), connect.ErrNotStarted)
 	case <-ctx.Done():
 		return ctx.Err()
 	}

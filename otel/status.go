@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -43,7 +44,7 @@ func (s *Store) countSignals() (list []status.SignalCounts) {
 		byUnit[unit] = c
 	}
 	for _, b := range s.listBacklogs() {
-		unit, stats := string(units[b.signal]), b.endpoint.Stats()
+		unit, stats := string(connect.FindUnit(b.signal)), b.endpoint.Stats()
 		if b.isQuarantine() {
 			unit = ""
 		}

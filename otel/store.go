@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
@@ -226,7 +227,7 @@ func encodeFor[D any](s *Store, signal wire.Signal, marshal func(D) ([]byte, err
 		}
 		r, _, ok := wire.Validate(signal, body) // faster than RepairUTF8 on valid data
 		if !ok {
-			r = wire.Request{Signal: signal, Items: measureItems(data).items, Body: body}.RepairUTF8()
+			r = wire.Request{Signal: signal, Items: connect.MeasureItems(data).Items, Body: body}.RepairUTF8()
 		}
 		return s.appendRequest(ctx, r)
 	}
@@ -234,7 +235,7 @@ func encodeFor[D any](s *Store, signal wire.Signal, marshal func(D) ([]byte, err
 
 // appendRequest writes a request to its queue.
 func (s *Store) appendRequest(ctx context.Context, r wire.Request) error {
-	if reportLive(s.cfg.Live, s.cfg.Flow, r); r.Items == 0 {
+	if connect.ReportLive(s.cfg.Live, s.cfg.Flow, r); r.Items == 0 {
 		return nil
 	}
 	o := s.settings.Load().Needs.extractOrigin(ctx)

@@ -3,13 +3,10 @@ package otel
 import (
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
-
-// units are the names of the items of each signal.
-var units = map[wire.Signal]accounting.Unit{wire.Metrics: accounting.DataPoints, wire.Logs: accounting.LogRecords, wire.Traces: accounting.Spans}
 
 // countTraffic counts a request by service.
 func (s *Store) countTraffic(r wire.Request) {
@@ -23,6 +20,6 @@ const maxServiceBytes = 1 << 10
 // AddVolume adds the items of the last hour to b.
 func (s *Store) AddVolume(b *volume.Builder) {
 	for signal, traffic := range s.traffic {
-		b.AddTraffic(string(units[signal]), traffic)
+		b.AddTraffic(string(connect.FindUnit(signal)), traffic)
 	}
 }

@@ -6,9 +6,9 @@ type Accumulator interface {
 	SetDelegate(bool)
 }
 
-// SetAccumulators sets the function that returns the Accumulators behind d. Its result is nil
-// unless all metrics reach only Accumulators, unchanged. It must be called before d is used.
-func (d *Gate) SetAccumulators(find func() []Accumulator) { d.findAccumulators = &find }
+// SetAccumulators sets the function that returns the Accumulators behind g. Its result is nil
+// unless all metrics reach only Accumulators, unchanged. It must be called before g is used.
+func (g *Gate) SetAccumulators(find func() []Accumulator) { g.findAccumulators = &find }
 
 // FindAccumulators returns the Accumulators of all targets, or nil if a target has none.
 func (o *Outlet) FindAccumulators() (all []Accumulator) {

@@ -1,4 +1,4 @@
-package otel
+package connect
 
 import (
 	"context"
@@ -16,9 +16,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// reportLive counts data in the flow and shows it in the feed.
-func reportLive(feed *live.Feed, flow *live.Flow, data any) {
-	if flow.Add(measureItems(data).items); feed.Watched() {
+// ReportLive counts data in the flow and shows it in the feed.
+func ReportLive(feed *live.Feed, flow *live.Flow, data any) {
+	if flow.Add(MeasureItems(data).Items); feed.Watched() {
 		describeItems(data, feed.Say)
 	}
 }
@@ -27,7 +27,7 @@ func reportLive(feed *live.Feed, flow *live.Flow, data any) {
 func describeItems(data any, emit func(text func() string)) {
 	switch d := data.(type) {
 	case wire.Request:
-		_ = Input{ // the request is valid
+		_ = Consumers{ // the request is valid
 			Metrics: func(_ context.Context, d pmetric.Metrics) error { describeMetrics(d, emit); return nil },
 			Logs:    func(_ context.Context, d plog.Logs) error { describeLogs(d, emit); return nil },
 			Traces:  func(_ context.Context, d ptrace.Traces) error { describeTraces(d, emit); return nil },

@@ -9,6 +9,8 @@ import (
 
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 )
 
 // newSpan returns traces with one span.
@@ -26,13 +28,13 @@ func TestCallWaitsUntilGateOpens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, got := NewGate("next"), make(chan string, 1)
 		go func() {
-			time.Sleep(startTimeout / 2)
+			time.Sleep(connect.StartTimeout / 2)
 			d.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error { got <- firstSpanName(d); return nil }})
 		}()
 		if err := d.Traces(t.Context(), newSpan("early")); err != nil || <-got != "early" {
 			t.Error(err)
 		}
-		if err := NewGate("never").Traces(t.Context(), newSpan("a")); !errors.Is(err, errNotStarted) || consumererror.IsPermanent(err) {
+		if err := NewGate("never").Traces(t.Context(), newSpan("a")); !errors.Is(err, connect.ErrNotStarted) || consumererror.IsPermanent(err) {
 			t.Errorf("got %v", err)
 		}
 	})
