@@ -1,4 +1,4 @@
-package otel
+package intake
 
 import (
 	"context"
@@ -71,7 +71,7 @@ const formatLabel = "protobuf"
 // is a status.
 func (in *otlpReceiver) consumeRequest(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (err error) {
 	ctx = writer.WithRetryingSender(ctx)
-	if next, ok := connect.SelectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(Forwarder); ok {
+	if next, ok := connect.SelectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(connect.Forwarder); ok {
 		if request, estimate := r.validate(); estimate != nil {
 			if err := otelserver.ReserveDecoded(reserved, r.body, estimate); err != nil { // a later component may decode it
 				return err
