@@ -31,9 +31,9 @@ func (o *Outlet) Set(t Targets) { o.to.Store(&t) }
 
 func (o *Outlet) targets() Targets { return *o.to.Load() }
 
-// asInput returns the functions that a component sends to. They are nil for signals without a
+// toConsumers returns the functions that a component sends to. They are nil for signals without a
 // target, so that the component is not created for these signals.
-func (o *Outlet) asInput() (in Input) {
+func (o *Outlet) toConsumers() (in connect.Consumers) {
 	t := o.targets()
 	in.Validated = o.Forward
 	if len(t.Metrics) > 0 {

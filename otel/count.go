@@ -9,14 +9,10 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/internal/connect"
+	"github.com/divvy-collector/divvy/otel/internal/instrument"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
-
-// failedPrefix is the prefix of the metrics that count undelivered items. The collector's exporters
-// count each failed attempt, which would fire alerts while the data is safe on disk. A Store counts
-// only dropped items.
-const failedPrefix = "otelcol_exporter_send_failed_"
 
 // deliveryCounters count the sent and dropped items of a Store.
 type deliveryCounters struct {
@@ -30,7 +26,7 @@ func newDeliveryCounters(reg prometheus.Registerer, backlogs func() []*backlog) 
 	metrics := promauto.With(reg)
 	for _, signal := range wire.Signals {
 		t.failed[signal] = metrics.NewCounterVec(prometheus.CounterOpts{
-			Name: failedPrefix + signal.Items() + "_total", Help: "Items that were dropped, by reason: the receiver's response, or unreadable.",
+			Name: instrument.FailedPrefix + signal.Items() + "_total", Help: "Items that were dropped, by reason: the receiver's response, or unreadable.",
 		}, []string{"reason"})
 	}
 	sum := func(of func(queue.Stats) int64) func() float64 {

@@ -1,4 +1,4 @@
-package otel
+package lifecycle
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -33,8 +34,8 @@ var placeholders = sync.Pool{New: func() any {
 	return p
 }}
 
-// replaceRequests returns the Input of a limiter, which then gets placeholders for encoded requests.
-func replaceRequests(in Input) Input {
+// replaceRequests returns the input of a limiter, which then gets placeholders for encoded requests.
+func replaceRequests(in connect.Consumers) connect.Consumers {
 	in.Validated = func(ctx context.Context, r wire.Request) error {
 		p := placeholders.Get().(*placeholder)
 		defer placeholders.Put(p)
@@ -66,11 +67,11 @@ func resizeItems[T any](items itemSlice[T], n int) {
 }
 
 // restoreRequests returns the output of a limiter, which forwards requests in place of placeholders.
-func restoreRequests(next Input) Input {
-	return Input{Metrics: restoreRequest(next, next.Metrics), Logs: restoreRequest(next, next.Logs), Traces: restoreRequest(next, next.Traces)}
+func restoreRequests(next connect.Consumers) connect.Consumers {
+	return connect.Consumers{Metrics: restoreRequest(next, next.Metrics), Logs: restoreRequest(next, next.Logs), Traces: restoreRequest(next, next.Traces)}
 }
 
-func restoreRequest[D any](next Forwarder, consume func(context.Context, D) error) func(context.Context, D) error {
+func restoreRequest[D any](next connect.Forwarder, consume func(context.Context, D) error) func(context.Context, D) error {
 	if consume == nil {
 		return nil
 	}

@@ -7,6 +7,8 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/processor"
 
+	"github.com/divvy-collector/divvy/otel/internal/instrument"
+	"github.com/divvy-collector/divvy/otel/internal/lifecycle"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -36,12 +38,14 @@ func tryCreate(f component.Factory, cfg component.Config, signals ...wire.Signal
 		to[signal] = []*Gate{NewGate("unused")}
 	}
 	outlet.Set(Targets{to[wire.Metrics], to[wire.Logs], to[wire.Traces]})
-	m, err := createInstance(f, component.NewID(f.Type()), newNopTelemetry(), cfg, outlet.asInput())
+	inst, err := lifecycle.Create(convertFactory(f), lifecycle.Settings{
+		ID: component.NewID(f.Type()), Telemetry: instrument.NewNopTelemetry(), Config: cfg, Next: outlet.toConsumers(),
+	})
 	if _, isProcessor := f.(processor.Factory); isProcessor && err == nil {
-		if err := m.start(context.Background(), host{report: func(error) {}}); err != nil {
+		if err := inst.Start(context.Background(), lifecycle.Host{OnStatus: func(error) {}}); err != nil {
 			return false, err
 		}
 	}
-	_ = m.stop(context.Background()) // it has no data to lose
-	return err == nil && len(m.parts) > 0, err
+	_ = inst.Stop(context.Background()) // it has no data to lose
+	return err == nil && len(inst.Parts()) > 0, err
 }

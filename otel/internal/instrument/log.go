@@ -1,4 +1,4 @@
-package otel
+package instrument
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// newZapLogger returns a logger for the collector's components that writes to log.
-func newZapLogger(log *slog.Logger) *zap.Logger {
+// NewZapLogger returns a logger for the collector's components that writes to log.
+func NewZapLogger(log *slog.Logger) *zap.Logger {
 	return zap.New(slogCore{log.Handler(), rate.NewLimiter(1, 100)})
 }
 

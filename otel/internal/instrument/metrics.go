@@ -1,7 +1,10 @@
-package otel
+// Package instrument connects the logs and metrics of the collector's components, which use zap and
+// the OpenTelemetry SDK, to divvy's slog.Logger and Prometheus registry.
+package instrument
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 
@@ -16,10 +19,26 @@ import (
 	notraces "go.opentelemetry.io/otel/trace/noop"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// newNopTelemetry returns settings that discard a component's logs, metrics and traces.
-func newNopTelemetry() component.TelemetrySettings {
+// Config selects where a component logs, and which metrics it has.
+type Config struct {
+	Log      *slog.Logger
+	Registry prometheus.Registerer
+	Ledger   *accounting.Ledger // counts ignored OTTL errors; may be nil
+	Detail   bool               // request metrics have a series for each peer
+	Stored   bool               // the metrics with FailedPrefix are omitted
+}
+
+// FailedPrefix is the prefix of the metrics that count undelivered items. The collector's exporters
+// count each failed attempt, which would fire alerts while the data is safe on disk. A Store counts
+// only dropped items.
+const FailedPrefix = "otelcol_exporter_send_failed_"
+
+// NewNopTelemetry returns settings that discard a component's logs, metrics and traces.
+func NewNopTelemetry() component.TelemetrySettings {
 	return component.TelemetrySettings{
 		Logger: zap.NewNop(), TracerProvider: notraces.NewTracerProvider(),
 		MeterProvider: nometrics.NewMeterProvider(), Resource: pcommon.NewResource(),
@@ -31,7 +50,7 @@ var dropPeerAttributes = attribute.NewDenyKeysFilter("net.sock.peer.addr", "net.
 	"client.address", "client.port", "http.client_ip", "server.address", "server.port", "net.host.name", "net.host.port", "http.host")
 
 // Metrics that divvy's exporters share with the collector's. A registry requires a single
-// description for each name, so the Runner sets it.
+// description for each name, so newMetricView sets it.
 const (
 	SentPrefix = "otelcol_exporter_sent_"
 	InFlight   = "otelcol_exporter_in_flight_requests"
@@ -44,7 +63,7 @@ func newMetricView(c Config) metric.View {
 		if !c.Detail {
 			s.AttributeFilter = dropPeerAttributes
 		}
-		if c.Stored && strings.HasPrefix(i.Name, failedPrefix) {
+		if c.Stored && strings.HasPrefix(i.Name, FailedPrefix) {
 			s.Aggregation = metric.AggregationDrop{}
 		}
 		if strings.HasPrefix(i.Name, SentPrefix) {
@@ -56,14 +75,11 @@ func newMetricView(c Config) metric.View {
 	}
 }
 
-// newTelemetry returns the logger and the meter provider of a component. unregister removes its
+// NewTelemetry returns the logger and the meter provider of a component. unregister removes its
 // metrics from the registry.
-func newTelemetry(c Config) (t component.TelemetrySettings, unregister func(), err error) {
-	t = newNopTelemetry()
-	t.Logger = newZapLogger(c.Log)
-	if c.Next != nil {
-		t.Logger = zap.New(zapcore.NewTee(t.Logger.Core(), statementCounter{c.Next.Flow.Ledger()}))
-	}
+func NewTelemetry(c Config) (t component.TelemetrySettings, unregister func(), err error) {
+	t = NewNopTelemetry()
+	t.Logger = zap.New(zapcore.NewTee(NewZapLogger(c.Log).Core(), statementCounter{c.Ledger}))
 	p := &collectorProxy{Registerer: c.Registry}
 	reader, err := bridge.New(bridge.WithRegisterer(p), bridge.WithoutScopeInfo(), bridge.WithoutTargetInfo())
 	if err != nil {

@@ -1,0 +1,132 @@
+package otel
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/collector/component"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/otel/internal/instrument"
+	"github.com/divvy-collector/divvy/otel/internal/lifecycle"
+)
+
+// Config holds the settings that are fixed while a Runner runs.
+type Config struct {
+	Name     string                   // of the component
+	Factory  func() component.Factory // called for each instance, since factories cache their components
+	Log      *slog.Logger
+	Registry prometheus.Registerer
+	Detail   bool            // request metrics have a series for each peer
+	Stored   bool            // a Store counts dropped items, so failed attempts are not counted
+	Next     *Outlet         // the output of the component
+	Report   func(error)     // receives the component's error, or nil when it is healthy
+	Memory   *memory.Account // the component gets it from its host
+}
+
+// A Blueprint is the replaceable configuration of a component.
+type Blueprint struct {
+	Config     component.Config
+	Extensions []*Extension // referenced by Config
+}
+
+// A Runner runs one component, and replaces it when its Blueprint changes.
+type Runner struct {
+	cfg     Config
+	desired *cell.Cell[Blueprint]
+	gate    *Gate
+
+	telemetry  component.TelemetrySettings // set by Run
+	sockets    listener.Sockets
+	hasStarted atomic.Bool
+}
+
+// NewRunner returns a Runner that does not run yet.
+func NewRunner(cfg Config, b Blueprint) *Runner {
+	return &Runner{cfg: cfg, desired: cell.New(b), gate: NewGate(cfg.Name)}
+}
+
+// Gate returns the Gate of the component. It stays the same when the component is replaced.
+func (r *Runner) Gate() *Gate { return r.gate }
+
+// HasStarted reports whether Run has tried to start the component.
+func (r *Runner) HasStarted() bool { return r.hasStarted.Load() }
+
+// Replace sets a new Blueprint. It does not wait for the new component to start.
+func (r *Runner) Replace(b Blueprint) { r.desired.Set(b) }
+
+// Run runs the component of the latest Blueprint until ctx is done.
+func (r *Runner) Run(ctx context.Context) error {
+	cfg := instrument.Config{Log: r.cfg.Log, Registry: r.cfg.Registry, Detail: r.cfg.Detail, Stored: r.cfg.Stored}
+	if r.cfg.Next != nil {
+		cfg.Ledger = r.cfg.Next.Flow.Ledger()
+	}
+	t, unregister, err := instrument.NewTelemetry(cfg)
+	defer unregister()
+	if err != nil {
+		return err
+	}
+	r.telemetry = t
+	replacer := lifecycle.NewReplacer(ctx, r.cfg.Factory(), &r.sockets, r.cfg.Log)
+	defer replacer.Close()
+	defer r.gate.Close()
+	lastLogged := ""
+	for retry := (backoff.Backoff{Min: listener.MinBackoff, Max: listener.MaxBackoff}); ctx.Err() == nil; {
+		b, changed := r.desired.Get()
+		next, err := replacer.StartNext(func() (lifecycle.Instance, error) { return r.startInstance(ctx, b) })
+		r.hasStarted.Store(true)
+		r.cfg.Report(err)
+		var retryTimer <-chan time.Time
+		if err == nil {
+			r.gate.Open(newInstanceInput(next))
+			replacer.Commit(next)
+			lastLogged = ""
+			retry.Reset()
+		} else {
+			if err.Error() != lastLogged && ctx.Err() == nil {
+				lastLogged = err.Error()
+				r.cfg.Log.Error("cannot start, trying again", "err", err)
+			}
+			retryTimer = time.After(retry.Next())
+		}
+		select {
+		case <-retryTimer:
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// startInstance waits for the extensions of b, and then creates and starts its component.
+func (r *Runner) startInstance(ctx context.Context, b Blueprint) (lifecycle.Instance, error) {
+	h := lifecycle.Host{Extensions: map[component.ID]component.Component{}, OnStatus: r.cfg.Report, Listeners: &r.sockets, Memory: r.cfg.Memory}
+	for _, e := range b.Extensions {
+		if err := e.waitUntilStarted(ctx); err != nil {
+			return lifecycle.Instance{}, err
+		}
+		h.Extensions[e.ID] = e.instance.Parts()[0]
+	}
+	f := r.cfg.Factory()
+	inst, err := lifecycle.Create(convertFactory(f), lifecycle.Settings{
+		ID: component.NewIDWithName(f.Type(), r.cfg.Name), Telemetry: r.telemetry, Config: b.Config, Next: r.cfg.Next.toConsumers(),
+	})
+	if err != nil {
+		return lifecycle.Instance{}, err
+	}
+	return inst, inst.Start(context.WithoutCancel(ctx), h)
+}
+
+// newInstanceInput returns the Input that passes data to a started component.
+func newInstanceInput(inst lifecycle.Instance) Input {
+	if p, ok := inst.Encoded.(Poster); ok {
+		return Input{Encoded: p.Post}
+	}
+	return Input{Metrics: inst.In.Metrics, Logs: inst.In.Logs, Traces: inst.In.Traces, Validated: inst.In.Validated}
+}
