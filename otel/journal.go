@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/otel/internal/record"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
@@ -123,12 +124,12 @@ func (j *Journal) appendAndForward(ctx context.Context, log *queue.Log, d ptrace
 	if err != nil {
 		return consumererror.NewPermanent(err)
 	}
-	now, e := time.Now().UnixMilli(), entry{Request: wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}}
+	now, e := time.Now().UnixMilli(), record.Entry{Request: wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}}
 	write := log.Append
 	if writer.HasRetryingSender(ctx) {
 		write = log.AppendToDisk
 	}
-	if err := write(e.encodeRecords(queue.Record{MinTime: now, MaxTime: now + time.Duration(j.hold.Load()).Milliseconds()}, e.Items)...); err != nil {
+	if err := write(e.EncodeParts(queue.Record{MinTime: now, MaxTime: now + time.Duration(j.hold.Load()).Milliseconds()}, e.Items)...); err != nil {
 		return err
 	}
 	return j.next.Traces(ctx, d)
@@ -162,8 +163,8 @@ func (j *Journal) replaySpans(ctx context.Context, log *queue.Log, in Input, can
 // arrivalDelay is the time that spans may take from the queue to the sampler.
 const arrivalDelay = 500 * time.Millisecond
 
-// expireRecords acknowledges each record after its hold, once the sampler has no undecided span that old.
-// When ctx is done it returns the record that it has read and not acknowledged, if any.
+// expireRecords acknowledges each record after its hold, once the sampler has no undecided span
+// that old. When ctx is done it returns the record that it has read and not acknowledged, if any.
 func (j *Journal) expireRecords(ctx context.Context, log *queue.Log) (pending []uint64) {
 	var oldest time.Time
 	for {
@@ -172,7 +173,7 @@ func (j *Journal) expireRecords(ctx context.Context, log *queue.Log) (pending []
 			return nil
 		}
 		arrival := time.UnixMilli(e.MinTime).Add(arrivalDelay)
-		for wait := remainingWait(e.Record); ; wait = arrivalDelay {
+		for wait := record.RemainingWait(e.Record); ; wait = arrivalDelay {
 			if !backoff.Sleep(ctx, wait) {
 				return []uint64{e.Seq}
 			}

@@ -1,4 +1,4 @@
-package otel
+package backlog
 
 import (
 	"cmp"
@@ -14,14 +14,14 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// deliveryCounters count the sent and dropped items of a Store.
+// deliveryCounters count the sent and dropped items of a Set.
 type deliveryCounters struct {
 	failed  map[wire.Signal]*prometheus.CounterVec
 	counter writer.Counter // by unit
 }
 
-// newDeliveryCounters registers the metrics of a Store that has these backlogs.
-func newDeliveryCounters(reg prometheus.Registerer, backlogs func() []*backlog) *deliveryCounters {
+// newDeliveryCounters registers the metrics of a Set that has these queues.
+func newDeliveryCounters(reg prometheus.Registerer, queues func() []*signalQueue) *deliveryCounters {
 	t := &deliveryCounters{failed: map[wire.Signal]*prometheus.CounterVec{}}
 	metrics := promauto.With(reg)
 	for _, signal := range wire.Signals {
@@ -31,8 +31,8 @@ func newDeliveryCounters(reg prometheus.Registerer, backlogs func() []*backlog) 
 	}
 	sum := func(of func(queue.Stats) int64) func() float64 {
 		return func() (n float64) {
-			for _, b := range backlogs() {
-				n += float64(of(b.endpoint.Stats()))
+			for _, q := range queues() {
+				n += float64(of(q.endpoint.Stats()))
 			}
 			return n
 		}
@@ -43,8 +43,8 @@ func newDeliveryCounters(reg prometheus.Registerer, backlogs func() []*backlog) 
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "divvy_otel_backlog_seconds", Help: "Age of the oldest undelivered request.",
 	}, func() (seconds float64) {
-		for _, b := range backlogs() {
-			seconds = max(seconds, b.endpoint.Status(time.Now()).Lag.Seconds())
+		for _, q := range queues() {
+			seconds = max(seconds, q.endpoint.Status(time.Now()).Lag.Seconds())
 		}
 		return seconds
 	})

@@ -1,4 +1,4 @@
-package otel
+package backlog
 
 import (
 	"cmp"
@@ -13,16 +13,14 @@ import (
 )
 
 // Status returns the state of all queues, combined into one endpoint.
-func (s *Store) Status() []deliver.Status { return []deliver.Status{s.sumStatus(time.Now())} }
-
-func (s *Store) sumStatus(now time.Time) deliver.Status {
+func (s *Set) Status(now time.Time) deliver.Status {
 	sum, totals := s.primary.endpoint.Status(now), s.counters.counter.Totals()
-	for _, b := range s.listBacklogs() {
-		if b == s.primary {
+	for _, q := range s.listQueues() {
+		if q == s.primary {
 			continue
 		}
-		other := b.endpoint.Status(now)
-		if b.isQuarantine() {
+		other := q.endpoint.Status(now)
+		if q.isQuarantine() {
 			other.Apart, other.Backlog, other.Bytes, other.Behind = other.Apart+other.Backlog, 0, 0, 0
 			other.Err, other.FailingSince = "", time.Time{}
 		}
@@ -34,7 +32,7 @@ func (s *Store) sumStatus(now time.Time) deliver.Status {
 
 // countSignals returns the counts of the signals that have any. The quarantine mixes signals, so
 // its unit is "items".
-func (s *Store) countSignals() (list []status.SignalCounts) {
+func (s *Set) countSignals() (list []status.SignalCounts) {
 	byUnit := map[string]status.SignalCounts{}
 	for unit, counts := range s.counters.counter.ByTenant() {
 		c := status.SignalCounts{Sent: counts.Sent.Items}
@@ -43,9 +41,9 @@ func (s *Store) countSignals() (list []status.SignalCounts) {
 		}
 		byUnit[unit] = c
 	}
-	for _, b := range s.listBacklogs() {
-		unit, stats := string(connect.FindUnit(b.signal)), b.endpoint.Stats()
-		if b.isQuarantine() {
+	for _, q := range s.listQueues() {
+		unit, stats := string(connect.FindUnit(q.signal)), q.endpoint.Stats()
+		if q.isQuarantine() {
 			unit = ""
 		}
 		c := byUnit[unit]
@@ -62,31 +60,31 @@ func (s *Store) countSignals() (list []status.SignalCounts) {
 }
 
 // History returns the delivery history of the last hour.
-func (s *Store) History(name string) []status.Point {
+func (s *Set) History(name string) []status.Point {
 	return deliver.Endpoints{s.primary.endpoint.Main()}.History(name)
 }
 
 // Opened reports whether all queues are open, so that accepted data survives a crash and Status is
 // complete.
-func (s *Store) Opened() bool {
-	return s.primary.endpoint.IsOpen() && !slices.ContainsFunc(s.listBacklogs(), func(b *backlog) bool { return !b.endpoint.IsOpen() })
+func (s *Set) Opened() bool {
+	return s.primary.endpoint.IsOpen() && !slices.ContainsFunc(s.listQueues(), func(q *signalQueue) bool { return !q.endpoint.IsOpen() })
 }
 
 // Health returns the error that blocks delivery, or nil, and the time since which that state holds.
-func (s *Store) Health() (since time.Time, err error) {
-	for _, b := range s.listBacklogs() {
-		reason, at, side := b.endpoint.Trouble()
+func (s *Set) Health() (since time.Time, err error) {
+	for _, q := range s.listQueues() {
+		reason, at, side := q.endpoint.Trouble()
 		switch {
 		case reason == "" && at.After(since):
 			since = at
 		case reason == "":
-		case b.dir == selectDir(b.signal, ""):
-			return at, fmt.Errorf("%s: %s", b.signal, reason)
-		case !side && b.endpoint.IsOpen() && b.endpoint.Stats().Records == 0: // an empty queue may never get a request that clears its error
-		case b.isQuarantine():
+		case q.dir == selectDir(q.signal, ""):
+			return at, fmt.Errorf("%s: %s", q.signal, reason)
+		case !side && q.endpoint.IsOpen() && q.endpoint.Stats().Records == 0: // an empty queue may never get a request that clears its error
+		case q.isQuarantine():
 			return at, fmt.Errorf("quarantined requests: %s", reason)
 		default:
-			return at, fmt.Errorf("%s of a tenant: %s", b.signal, reason)
+			return at, fmt.Errorf("%s of a tenant: %s", q.signal, reason)
 		}
 	}
 	return since, nil

@@ -18,7 +18,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/otel/internal/backlog"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -82,8 +82,8 @@ func hasBadName(_ string, names []string) bool { return strings.Contains(fmt.Spr
 
 func TestRejectedMetricsDoNotBlockTraces(t *testing.T) {
 	runWithReceiver(t, deliver.Answer{Outcome: deliver.Barred}, func(_ string, names []string) bool { return names[0][0] == 'm' }, func(g *storeFixture) {
-		g.sendAll(numberNames("", 3*maxItems))
-		g.checkDelivered(time.Second, numberNames("span ", 3*maxItems))
+		g.sendAll(numberNames("", 3*backlog.DefaultMaxItems))
+		g.checkDelivered(time.Second, numberNames("span ", 3*backlog.DefaultMaxItems))
 	})
 }
 
@@ -187,7 +187,7 @@ func TestFailingRequestsAreQuarantinedAndDroppedAfterADay(t *testing.T) {
 			g.sendAll([]string{"bad", name})
 		}
 		g.checkDelivered(2*time.Minute, numberNames("span ", 30), numberNames("metric ", 30))
-		time.Sleep(quarantineRetention + time.Hour)
+		time.Sleep(backlog.QuarantineRetention + time.Hour)
 		g.sendSpanAndMetric("good")
 		time.Sleep(time.Second)
 		if _, err := g.Health(); err != nil || g.Status()[0].Dropped[deliver.TooOldReason] != 60 {
@@ -214,9 +214,6 @@ func TestTenantOfDataSurvivesKill(t *testing.T) {
 		g = startStore(t, disk, nil)
 		defer g.stop()
 		g.checkDelivered(time.Second, numberNames("a", 30), numberNames("b", 30), numberNames("", 30))
-		if o := g.settings.Load().Needs.extractOrigin(withTenant(t.Context(), "a")); strings.Contains(string(o), "secret") {
-			t.Errorf("an unneeded header is stored: %s", o)
-		}
 	})
 }
 
@@ -248,7 +245,7 @@ func TestExpiredTokensDoNotBlockNewOnes(t *testing.T) {
 		for _, token := range append(numberNames("old", long.Pick(150, 1000)), numberNames("new", 100)...) {
 			g.sendSpans(withTenant(g.t.Context(), token), "")
 		}
-		g.checkDelivered(maxBarredAge+2*time.Minute, numberNames("new", 100))
+		g.checkDelivered(backlog.MaxBarredAge+2*time.Minute, numberNames("new", 100))
 	})
 }
 
@@ -297,20 +294,5 @@ func TestQueueOfOlderVersionIsDelivered(t *testing.T) {
 		g := startStore(t, disk, nil)
 		defer g.stop()
 		g.checkDelivered(time.Second, numberNames("span ", 12), numberNames("metric ", 12))
-	})
-}
-
-func FuzzEntry(f *testing.F) {
-	f.Add(uint8('t'), []byte("\n\x00"))
-	f.Add(uint8('M'), []byte("\x02{}\n\x00"))
-	f.Fuzz(func(t *testing.T, kind uint8, payload []byte) {
-		e, err := decodeEntry(queue.Record{Kind: kind, Payload: payload})
-		if err != nil {
-			return
-		}
-		e.origin.restoreContext(t.Context())
-		if again, err := decodeEntry(e.encodeRecord(queue.Record{})); err != nil || fmt.Sprint(again) != fmt.Sprint(e) {
-			t.Errorf("%v is read as %v: %v", e, again, err)
-		}
 	})
 }

@@ -13,11 +13,10 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/collector/client"
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
-
-	"go.opentelemetry.io/collector/client"
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/otel/wire"
@@ -68,6 +67,9 @@ func startStore(t *testing.T, disk *vfs.Mem, fail error) *storeFixture {
 // post implements the exporter. It prefixes the names of items with their tenant.
 func (g *storeFixture) post(ctx context.Context, r wire.Request) Reply {
 	tenant := strings.Join(client.FromContext(ctx).Metadata.Get("tenant"), "")
+	if cookie := client.FromContext(ctx).Metadata.Get("cookie"); len(cookie) > 0 {
+		g.t.Errorf("an unneeded header is stored: %q", cookie)
+	}
 	var names []string
 	err := Input{
 		Traces: func(_ context.Context, d ptrace.Traces) error {
@@ -278,6 +280,26 @@ func TestOnlyDroppedItemsCountAsFailed(t *testing.T) {
 			if n := g.sumMetric("otelcol_exporter_send_failed_" + name + "_total"); n != 1 {
 				t.Errorf("%g %s count as failed; want 1", n, name)
 			}
+		}
+	})
+}
+
+func TestStoreSendsValidUTF8(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startStore(t, vfs.NewMem(), nil)
+		defer g.stop()
+		synctest.Wait()
+		d := ptrace.NewTraces()
+		list := d.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans()
+		for _, name := range []string{"a", "b\xfc", "c"} {
+			list.AppendEmpty().SetName(name)
+		}
+		if err := g.newInput().Traces(t.Context(), d); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if got, want := g.delivered(), []string{"a", "b\uFFFD", "c"}; !slices.Equal(got, want) {
+			t.Errorf("got %q; want %q", got, want)
 		}
 	})
 }

@@ -1,9 +1,12 @@
-package otel
+package backlog
 
 import (
 	"fmt"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/divvy-collector/divvy/otel/internal/record"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -14,10 +17,10 @@ const (
 )
 
 // selectDir returns the directory of the queue for a signal and an origin.
-func selectDir(signal wire.Signal, o origin) string {
+func selectDir(signal wire.Signal, o record.Origin) string {
 	switch {
 	case o != "":
-		return fmt.Sprintf("%s-%d", signal, o.bucket())
+		return fmt.Sprintf("%s-%d", signal, xxhash.Sum64String(string(o))%buckets)
 	case signal == wire.Metrics:
 		return metricsDir
 	}
@@ -34,7 +37,7 @@ func parseDirSignal(dir string) wire.Signal {
 	return 0
 }
 
-// listDirs returns all directories that a Store may have.
+// listDirs returns all directories that a Set may have.
 func listDirs() []string {
 	list := []string{quarantineDir}
 	for _, signal := range wire.Signals {
@@ -45,3 +48,7 @@ func listDirs() []string {
 	}
 	return list
 }
+
+// buckets is how many queues the origins of one signal share. Senders choose their origins,
+// so there cannot be one for each.
+const buckets = 64

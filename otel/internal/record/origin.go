@@ -1,0 +1,59 @@
+package record
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"go.opentelemetry.io/collector/client"
+)
+
+// An Origin holds the stored metadata of a request's sender: a senderInfo in JSON, or "" if there is
+// none.
+type Origin string
+
+// A senderInfo is a decoded Origin.
+type senderInfo struct {
+	Headers    map[string][]string `json:"headers,omitempty"`
+	Attributes map[string]any      `json:"attributes,omitempty"`
+}
+
+// ExtractOrigin returns the named headers and authentication attributes of the request that ctx
+// belongs to.
+func ExtractOrigin(ctx context.Context, headers, attributes []string) Origin {
+	if len(headers)+len(attributes) == 0 {
+		return ""
+	}
+	info, s := client.FromContext(ctx), senderInfo{map[string][]string{}, map[string]any{}}
+	for _, name := range headers {
+		if values := info.Metadata.Get(name); len(values) > 0 {
+			s.Headers[name] = values
+		}
+	}
+	for _, name := range attributes {
+		if info.Auth != nil {
+			s.Attributes[name] = info.Auth.GetAttribute(name)
+		}
+	}
+	if len(s.Headers)+len(s.Attributes) == 0 {
+		return ""
+	}
+	text, _ := json.Marshal(s) // divvy's authenticators set only strings
+	return Origin(text)
+}
+
+// RestoreContext returns ctx with the sender's metadata from o.
+func (o Origin) RestoreContext(ctx context.Context) context.Context {
+	var s senderInfo
+	if o == "" || json.Unmarshal([]byte(o), &s) != nil {
+		return ctx
+	}
+	return client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(s.Headers), Auth: s})
+}
+
+// GetAttribute implements client.AuthData.
+func (s senderInfo) GetAttribute(name string) any { return s.Attributes[name] }
+
+// GetAttributeNames implements client.AuthData.
+func (s senderInfo) GetAttributeNames() []string { return slices.Sorted(maps.Keys(s.Attributes)) }

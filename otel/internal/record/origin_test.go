@@ -1,0 +1,19 @@
+package record
+
+import (
+	"slices"
+	"testing"
+
+	"go.opentelemetry.io/collector/client"
+)
+
+func TestOriginKeepsOnlyNamedHeaders(t *testing.T) {
+	ctx := client.NewContext(t.Context(), client.Info{Metadata: client.NewMetadata(map[string][]string{"Tenant": {"a"}, "Cookie": {"secret"}})})
+	o := ExtractOrigin(ctx, []string{"tenant"}, nil)
+	if want := Origin(`{"headers":{"tenant":["a"]}}`); o != want {
+		t.Errorf("got %s; want %s", o, want)
+	}
+	if got := client.FromContext(o.RestoreContext(t.Context())).Metadata.Get("tenant"); !slices.Equal(got, []string{"a"}) {
+		t.Errorf("the restored tenant is %q", got)
+	}
+}

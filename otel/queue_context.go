@@ -1,0 +1,36 @@
+package otel
+
+import (
+	"context"
+	"time"
+
+	"github.com/divvy-collector/divvy/otel/internal/backlog"
+)
+
+// A Batch identifies data that a Store sends together. It is passed in the context, so that the
+// batch fills on disk and not in a processor.
+type Batch struct {
+	Number   uint64        // the same for all parts of a batch
+	Wait     time.Duration // for the remaining parts; 0: this is the last
+	MaxItems int           // of a request; 0: no limit
+}
+
+// WithBatch returns a context for data that is part of b.
+func WithBatch(ctx context.Context, b Batch) context.Context {
+	return backlog.WithBatch(ctx, backlog.Batch(b))
+}
+
+// Needs lists the metadata of a sender that an exporter requires, such as the tenant header. A
+// Store keeps only this metadata with the data.
+type Needs struct {
+	Headers    []string // of the sender's request
+	Attributes []string // set by the authenticator
+}
+
+// NeedsOf returns the combined Needs of extensions.
+func NeedsOf(list []*Extension) (all Needs) {
+	for _, e := range list {
+		all.Headers, all.Attributes = append(all.Headers, e.Needs.Headers...), append(all.Attributes, e.Needs.Attributes...)
+	}
+	return all
+}
