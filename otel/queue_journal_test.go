@@ -155,11 +155,3 @@ func TestJournalDoesNotReplayCancelledSpans(t *testing.T) {
 	f("a -a wait wait a", "a")
 	f("a wait b -a a wait", "b", "a")
 }
-
-// Versions without tombstones decode every record as a request.
-func TestTombstoneIsRequestWithoutSpans(t *testing.T) {
-	d, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(encodeTombstone([]ptrace.Traces{newSpan("a")}, 1))
-	if err != nil || d.ResourceSpans().Len() > 0 {
-		t.Errorf("it has %d spans, and the error %v", d.SpanCount(), err)
-	}
-}

@@ -1,4 +1,4 @@
-package otel
+package journal
 
 import (
 	"encoding/binary"
@@ -12,7 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A tombstone is a record of a Journal that cancels spans of the records before the sequence number end.
+// A tombstone is a record of a Journal that cancels spans of the records before the sequence number
+// end.
 //
 //	kind x | tag of field 1000 | length uvarint | end uint64 | hash of a span uint64 | ... |
 //
