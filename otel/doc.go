@@ -1,24 +1,38 @@
-// Package otel runs components of the OpenTelemetry Collector: it connects them,
-// replaces them while data come, and keeps on disk what their exporters are to send.
+// Package otel runs components of the OpenTelemetry Collector. It is independent of the
+// configuration language.
 //
-//	receiver ─► Outlet ─► Door ─► processor ─► Outlet ─► Door ─► exporter
-//	                                                      │
-//	                            Store: on disk ◄──────────┘ answer "taken"
-//	                                 └► deliver ─► Door ─► exporter
+//	receiver ─► Outlet ─► Gate ─► processor ─► Outlet ─► Gate ─► Store: write, then acknowledge
+//	                                                               └► deliver ─► Gate ─► exporter
 //
-// A Runner has one component. Its configuration is a Blueprint, which may be replaced:
-// a component that others send to goes on until the new one has started. So does a receiver
-// whose factory is otelserver.Overlapping; other receivers stop first. The Runner keeps the
-// sockets open in between. Where data go may change without any of that: an Outlet is told
-// of its new targets.
+// The package has three jobs. The files of each have a common prefix, and build on packages below
+// otel/internal:
 //
-// No component holds data that are not on disk, where that can be helped: batches wait in the
-// Store (see Batch), and a Journal has a copy of what a sampler holds.
+//	job                          files         types                 internal packages
+//	connect components           connect_*.go  Input, Gate, Outlet   connect
+//	run and replace components   run_*.go      Runner, Extension     lifecycle, instrument
+//	queue their data on disk     queue_*.go    Store, Journal        backlog, journal, record
 //
-// Invariant: what a Store has taken survives kill -9, until the receiver has it or has
-// refused it.
-// Invariant: nobody sends to a component that has not started, or that is told to stop.
-// Who comes too early waits at the Door.
+// The receivers [OTLP] and [FluentForward] are implemented in otel/internal/intake.
 //
-// The package knows nothing of the configuration language.
+// # Connecting
+//
+// A component receives data through its [Gate], and sends data through its [Outlet]. The targets of
+// an Outlet can change without a restart of the component.
+//
+// Invariant: a component receives no data before it has started, or once it is stopping. Early
+// calls wait at the Gate.
+//
+// # Running
+//
+// A [Runner] runs one component, and replaces it when its [Blueprint] changes. A component that
+// others send to keeps running until the new one has started. So does a receiver whose factory is
+// otelserver.Overlapping; other receivers stop first. The Runner keeps the sockets open in between.
+//
+// # Queueing
+//
+// Where possible, components hold no data only in memory: a [Batch] fills in the [Store] of an
+// exporter, and a [Journal] has a copy of the spans in a sampler.
+//
+// Invariant: data that a Store has accepted survives kill -9, until the receiver has accepted or
+// rejected it.
 package otel
