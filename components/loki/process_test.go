@@ -215,7 +215,7 @@ func TestStageNamesMatchBlockNames(t *testing.T) {
 	for _, group := range []any{parsingStages{}, transformStages{}, filterStages{}} {
 		for f := range reflect.TypeOf(group).Fields() {
 			block, _, _ := strings.Cut(f.Tag.Get("alloy"), ",")
-			if name := process.Name(reflect.New(f.Type.Elem()).Interface().(stageBlock).stage()); name != block {
+			if name := process.Name(reflect.New(f.Type.Elem()).Interface().(stageBlock).toStage()); name != block {
 				t.Errorf("stage.%s is shown as stage.%s", block, name)
 			}
 		}
