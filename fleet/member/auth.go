@@ -22,8 +22,8 @@ import (
 //	Divvy-Seal: HMAC-SHA256(key, "reply", cluster, path, nonce, body)
 //
 // The nonce binds a response to its request. The pulses of a lifeline are not signed individually.
-// A recorded request can be replayed for as long as the secret is in use. That is harmless, since
-// outdated entries are ignored and queries have no effect.
+// A recorded request can be replayed for as long as the secret is in use. Outdated entries are
+// ignored and queries have no effect, but a component receives a replayed message again.
 const (
 	gossipKey = "divvy cluster gossip 1"
 	routesKey = "divvy cluster routes 1"

@@ -150,7 +150,7 @@ func (m *collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(m.disagreed, s.roster.Disagreed(now).Seconds())
 	counter(m.fenced, c.Fenced.Seconds())
 	for peer, skew := range s.roster.Skews(now) {
-		gauge(m.skew, skew.Seconds(), peer)
+		gauge(m.skew, skew.Seconds(), sanitizeLabel(peer))
 	}
 	gauge(m.expected, boolToFloat(s.joinError != ""))
 }
