@@ -15,7 +15,7 @@ var outsideComponents = []string{
 // plainWaitGroups lists the files that may have a sync.WaitGroup, with the reason.
 var plainWaitGroups = map[string]string{
 	"components/exporter/exporter.go": "it counts requests, and starts no goroutine",
-	"otel/door.go":                    "it counts calls, and starts no goroutine",
+	"otel/internal/connect/switch.go":                    "it counts calls, and starts no goroutine",
 	"fleet/schedule/alarm_linux.go":   "its goroutine only passes on the signal of a timer",
 }
 
