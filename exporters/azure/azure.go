@@ -45,11 +45,11 @@ type Settings struct {
 
 // A Client asks Azure. It is safe for concurrent use.
 type Client struct {
-	settings Settings
-	endpoint string
-	pipeline runtime.Pipeline
-	log      *slog.Logger
-	names    sync.Map // of subscriptions, by ID
+	settings          Settings
+	endpoint          string
+	pipeline          runtime.Pipeline
+	log               *slog.Logger
+	subscriptionNames sync.Map // of subscriptions, by ID
 }
 
 // Login returns the credentials that the environment has: those of an application, of a
@@ -60,17 +60,17 @@ func Login(c cloud.Configuration) (azcore.TokenCredential, error) {
 }
 
 // New returns a client. It asks nobody.
-func New(s Settings, login azcore.TokenCredential, o azcore.ClientOptions, log *slog.Logger) (*Client, error) {
+func New(s Settings, credential azcore.TokenCredential, o azcore.ClientOptions, log *slog.Logger) (*Client, error) {
 	o.Cloud = s.Cloud
-	p, err := armruntime.NewPipeline("divvy", "v1", login, runtime.PipelineOptions{}, &arm.ClientOptions{ClientOptions: o, DisableRPRegistration: true})
+	p, err := armruntime.NewPipeline("divvy", "v1", credential, runtime.PipelineOptions{}, &arm.ClientOptions{ClientOptions: o, DisableRPRegistration: true})
 	if err != nil {
 		return nil, err
 	}
 	return &Client{settings: s, endpoint: s.Cloud.Services[cloud.ResourceManager].Endpoint, pipeline: p, log: log}, nil
 }
 
-// call sends a request and reads its answer, which is JSON. A busy Azure is asked again.
-func (c *Client) call(ctx context.Context, method, url string, body, answer any) error {
+// doRequest sends a request and reads its answer, which is JSON. A busy Azure is asked again.
+func (c *Client) doRequest(ctx context.Context, method, url string, body, result any) error {
 	request, err := runtime.NewRequest(ctx, method, url)
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (c *Client) call(ctx context.Context, method, url string, body, answer any)
 		}
 		return err
 	}
-	return runtime.UnmarshalAsJSON(response, answer)
+	return runtime.UnmarshalAsJSON(response, result)
 }
 
 // A resource is what the resource graph says about one.
@@ -100,8 +100,8 @@ type resource struct {
 	Tags map[string]string `json:"tags"`
 }
 
-// resources returns all resources of the type.
-func (c *Client) resources(ctx context.Context) ([]resource, error) {
+// listResources returns all resources of the type.
+func (c *Client) listResources(ctx context.Context) ([]resource, error) {
 	query := fmt.Sprintf(`Resources | where type =~ "%s"`, strings.ReplaceAll(c.settings.Type, `"`, `\"`))
 	if c.settings.Filter != "" {
 		query += " | " + c.settings.Filter
@@ -113,7 +113,7 @@ func (c *Client) resources(ctx context.Context) ([]resource, error) {
 			Data []resource `json:"data"`
 			Next string     `json:"$skipToken"`
 		}
-		err := c.call(ctx, http.MethodPost, c.endpoint+"/providers/Microsoft.ResourceGraph/resources?api-version=2021-03-01",
+		err := c.doRequest(ctx, http.MethodPost, c.endpoint+"/providers/Microsoft.ResourceGraph/resources?api-version=2021-03-01",
 			map[string]any{"query": query + " | project id, tags", "subscriptions": c.settings.Subscriptions, "options": options}, &page)
 		if err != nil {
 			return nil, fmt.Errorf("find resources: %w", err)
@@ -126,119 +126,119 @@ func (c *Client) resources(ctx context.Context) ([]resource, error) {
 	}
 }
 
-// subscription returns the name of a subscription; empty if that cannot be read.
-func (c *Client) subscription(ctx context.Context, id string) string {
-	if name, ok := c.names.Load(id); ok {
+// getSubscriptionName returns the name of a subscription; empty if that cannot be read.
+func (c *Client) getSubscriptionName(ctx context.Context, id string) string {
+	if name, ok := c.subscriptionNames.Load(id); ok {
 		return name.(string)
 	}
-	var answer struct {
+	var result struct {
 		Name string `json:"displayName"`
 	}
-	if err := c.call(ctx, http.MethodGet, c.endpoint+"/subscriptions/"+id+"?api-version=2022-12-01", nil, &answer); err != nil {
+	if err := c.doRequest(ctx, http.MethodGet, c.endpoint+"/subscriptions/"+id+"?api-version=2022-12-01", nil, &result); err != nil {
 		c.log.Warn("cannot read the name of a subscription", "subscription", id, "err", err)
 		return ""
 	}
-	c.names.Store(id, answer.Name)
-	return answer.Name
+	c.subscriptionNames.Store(id, result.Name)
+	return result.Name
 }
 
-// mostRequests is how many requests for metrics are under way at a time.
-const mostRequests = 10
+// maxConcurrentRequests is how many requests for metrics are under way at a time.
+const maxConcurrentRequests = 10
 
 // Ask returns what Azure says now. Places without an answer are logged and left out.
 func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
-	places, about, err := c.places(ctx)
+	scopes, metadata, err := c.listScopes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	found := figures{}
+	families := familySet{}
 	var mu sync.Mutex
-	var all supervise.Parallel
-	free := make(chan struct{}, mostRequests)
-	for _, p := range places {
+	var requests supervise.Parallel
+	semaphore := make(chan struct{}, maxConcurrentRequests)
+	for _, sc := range scopes {
 		for names := range slices.Chunk(c.settings.Metrics, 20) { // more are refused
-			free <- struct{}{}
-			all.Go(func() {
-				defer func() { <-free }()
-				answer, err := c.metrics(ctx, p, names)
+			semaphore <- struct{}{}
+			requests.Go(func() {
+				defer func() { <-semaphore }()
+				result, err := c.fetchMetrics(ctx, sc, names)
 				if err != nil {
-					c.log.Warn("Azure has no metrics", "of", p.path, "region", p.region, "err", err)
+					c.log.Warn("Azure has no metrics", "of", sc.path, "region", sc.region, "err", err)
 					return
 				}
 				mu.Lock()
 				defer mu.Unlock()
-				c.add(found, p, answer, about)
+				c.addLatestValues(families, sc, result, metadata)
 			})
 		}
 	}
-	all.Wait()
+	requests.Wait()
 	r := prometheus.NewRegistry()
-	return r, r.Register(found)
+	return r, r.Register(families)
 }
 
-// known is what is known before metrics are asked for. All IDs are in small letters.
-type known struct {
+// resourceMetadata is what is known before metrics are asked for. All IDs are in small letters.
+type resourceMetadata struct {
 	tags          map[string]map[string]string // of resources
 	subscriptions map[string]string            // names
 }
 
-// places returns what metrics are asked for.
-func (c *Client) places(ctx context.Context) ([]place, known, error) {
-	about := known{tags: map[string]map[string]string{}, subscriptions: map[string]string{}}
+// listScopes returns what metrics are asked for.
+func (c *Client) listScopes(ctx context.Context) ([]scope, resourceMetadata, error) {
+	metadata := resourceMetadata{tags: map[string]map[string]string{}, subscriptions: map[string]string{}}
 	for _, id := range c.settings.Subscriptions {
-		about.subscriptions[strings.ToLower(id)] = c.subscription(ctx, id)
+		metadata.subscriptions[strings.ToLower(id)] = c.getSubscriptionName(ctx, id)
 	}
-	var list []place
+	var list []scope
 	for _, id := range c.settings.Subscriptions {
 		for _, region := range c.settings.Regions {
-			list = append(list, place{path: "/subscriptions/" + id, region: region})
+			list = append(list, scope{path: "/subscriptions/" + id, region: region})
 		}
 	}
 	if len(list) > 0 && len(c.settings.Tags) == 0 {
-		return list, about, nil
+		return list, metadata, nil
 	}
-	resources, err := c.resources(ctx)
+	resources, err := c.listResources(ctx)
 	if err != nil && len(list) == 0 {
-		return nil, about, err
+		return nil, metadata, err
 	}
 	if err != nil {
 		c.log.Warn("labels of tags are empty", "err", err)
 	}
 	for _, r := range resources {
-		about.tags[strings.ToLower(r.ID)] = r.Tags
+		metadata.tags[strings.ToLower(r.ID)] = r.Tags
 		if len(c.settings.Regions) == 0 {
-			list = append(list, place{path: r.ID, resource: r.ID})
+			list = append(list, scope{path: r.ID, resource: r.ID})
 		}
 	}
-	return list, about, nil
+	return list, metadata, nil
 }
 
-// tagsOf returns the labels that tags of a resource become.
-func (c *Client) tagsOf(tags map[string]string) map[string]string {
+// buildTagLabels returns the labels that tags of a resource become.
+func (c *Client) buildTagLabels(tags map[string]string) map[string]string {
 	labels := map[string]string{}
 	for _, name := range c.settings.Tags {
-		labels["tag_"+notInLabels.ReplaceAllString(strings.ToLower(name), "_")] = strings.TrimSpace(tags[name])
+		labels["tag_"+invalidLabelChars.ReplaceAllString(strings.ToLower(name), "_")] = strings.TrimSpace(tags[name])
 	}
 	return labels
 }
 
-// add adds the last values of an answer.
-func (c *Client) add(found figures, p place, answer []metric, about known) {
-	for _, m := range answer {
+// addLatestValues adds the last values of an answer.
+func (c *Client) addLatestValues(families familySet, sc scope, result []metric, metadata resourceMetadata) {
+	for _, m := range result {
 		for _, s := range m.Series {
-			id, dimensions := s.labels(p.resource)
-			subscription, group, name := split(id)
+			id, dimensions := s.parseDimensions(sc.resource)
+			subscription, group, name := parseResourceID(id)
 			labels := map[string]string{
-				"resourceID": strings.ToLower(id), "subscriptionID": subscription, "subscriptionName": about.subscriptions[subscription],
+				"resourceID": strings.ToLower(id), "subscriptionID": subscription, "subscriptionName": metadata.subscriptions[subscription],
 				"resourceGroup": group, "resourceName": name,
 				"metric": m.Name.Value, "unit": m.Unit, "interval": c.settings.Interval, "timespan": c.settings.Timespan,
 			}
-			maps.Copy(labels, c.tagsOf(about.tags[strings.ToLower(id)]))
+			maps.Copy(labels, c.buildTagLabels(metadata.tags[strings.ToLower(id)]))
 			maps.Copy(labels, dimensions)
-			for aggregation, value := range s.last() {
-				one := maps.Clone(labels)
-				one["aggregation"] = aggregation
-				found.add(c.settings, one, value)
+			for aggregation, value := range s.latestValues() {
+				sampleLabels := maps.Clone(labels)
+				sampleLabels["aggregation"] = aggregation
+				families.addSample(c.settings, sampleLabels, value)
 			}
 		}
 	}

@@ -18,20 +18,20 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-type login struct{}
+type fakeCredential struct{}
 
-func (login) GetToken(context.Context, policy.TokenRequestOptions) (azcore.AccessToken, error) {
+func (fakeCredential) GetToken(context.Context, policy.TokenRequestOptions) (azcore.AccessToken, error) {
 	return azcore.AccessToken{Token: "t", ExpiresOn: time.Now().Add(time.Hour)}, nil
 }
 
-// ask asks a fake Azure that answers like the documentation of its API.
-func ask(t *testing.T, s Settings, answer func(path string, r *http.Request, body string) (int, string)) (string, error) {
+// scrapeFakeAzure asks a fake Azure that answers like the documentation of its API.
+func scrapeFakeAzure(t *testing.T, s Settings, respond func(path string, r *http.Request, body string) (int, string)) (string, error) {
 	t.Helper()
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Retry-After-Ms", "1")
-		status, text := answer(r.URL.Path, r, string(body))
+		status, text := respond(r.URL.Path, r, string(body))
 		w.WriteHeader(status)
 		io.WriteString(w, text)
 	}))
@@ -40,7 +40,7 @@ func ask(t *testing.T, s Settings, answer func(path string, r *http.Request, bod
 		cloud.ResourceManager: {Audience: server.URL, Endpoint: server.URL},
 	}}
 	s.Name, s.Help, s.Timespan, s.Interval = "azure_{type}_{metric}_{aggregation}_{unit}", "{metric} of {type}", "PT5M", "PT1M"
-	c, err := New(s, login{}, azcore.ClientOptions{Transport: server.Client()}, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	c, err := New(s, fakeCredential{}, azcore.ClientOptions{Transport: server.Client()}, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,24 +62,24 @@ func ask(t *testing.T, s Settings, answer func(path string, r *http.Request, bod
 	return page.String(), nil
 }
 
-const subscription = `{"subscriptionId": "Sub1", "displayName": "Shop"}`
+const subscriptionResponse = `{"subscriptionId": "Sub1", "displayName": "Shop"}`
 
-func id(name string) string {
+func formatResourceID(name string) string {
 	return "/subscriptions/Sub1/resourceGroups/Web/providers/Microsoft.Storage/storageAccounts/" + name
 }
 
-// figuresOf is an answer with two points, of which the second has no value yet.
-func figuresOf(metadata string) string {
+// formatMetricsResponse is an answer with two points, of which the second has no value yet.
+func formatMetricsResponse(metadata string) string {
 	return `{"value": [{"name": {"value": "Egress"}, "unit": "Bytes", "timeseries": [{"metadatavalues": [` + metadata + `],
 		"data": [{"timeStamp": "2026-12-22T08:00:00Z", "total": 7}, {"timeStamp": "2026-12-22T08:01:00Z"}]}]}]}`
 }
 
 // Resources on a second page are asked too, also if Azure first wants to be asked later.
-func TestAllResourcesAreAsked(t *testing.T) {
+func TestAllResourcesAreQueried(t *testing.T) {
 	var mu sync.Mutex
 	seen := map[string]bool{}
 	s := Settings{Subscriptions: []string{"Sub1"}, Type: "Microsoft.Storage/storageAccounts", Metrics: []string{"Egress"}, Tags: []string{"owner"}}
-	page, err := ask(t, s, func(path string, _ *http.Request, body string) (int, string) {
+	page, err := scrapeFakeAzure(t, s, func(path string, _ *http.Request, body string) (int, string) {
 		mu.Lock()
 		defer mu.Unlock()
 		if !seen[path] {
@@ -88,20 +88,20 @@ func TestAllResourcesAreAsked(t *testing.T) {
 		}
 		switch {
 		case path == "/subscriptions/Sub1":
-			return 200, subscription
+			return 200, subscriptionResponse
 		case strings.HasSuffix(path, "/Microsoft.ResourceGraph/resources") && !strings.Contains(body, "$skipToken"):
-			return 200, `{"data": [{"id": "` + id("A") + `", "tags": {"owner": "me"}}], "$skipToken": "more"}`
+			return 200, `{"data": [{"id": "` + formatResourceID("A") + `", "tags": {"owner": "me"}}], "$skipToken": "more"}`
 		case strings.HasSuffix(path, "/Microsoft.ResourceGraph/resources"):
-			return 200, `{"data": [{"id": "` + id("B") + `", "tags": null}]}`
+			return 200, `{"data": [{"id": "` + formatResourceID("B") + `", "tags": null}]}`
 		}
-		return 200, figuresOf("")
+		return 200, formatMetricsResponse("")
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, account := range []struct{ name, owner string }{{"a", "me"}, {"b", ""}} {
 		want := fmt.Sprintf(`azure_microsoft_storage_storageaccounts_egress_total_bytes{interval="PT1M",resourceGroup="web",resourceID=%q,resourceName=%q,`+
-			`subscriptionID="sub1",subscriptionName="Shop",tag_owner=%q,timespan="PT5M"} 7`, strings.ToLower(id(account.name)), account.name, account.owner)
+			`subscriptionID="sub1",subscriptionName="Shop",tag_owner=%q,timespan="PT5M"} 7`, strings.ToLower(formatResourceID(account.name)), account.name, account.owner)
 		if !strings.Contains(page, want) {
 			t.Errorf("no %s in\n%s", want, page)
 		}
@@ -109,26 +109,26 @@ func TestAllResourcesAreAsked(t *testing.T) {
 }
 
 // With regions, one request asks for all resources of one.
-func TestRegionsAreAskedAtOnce(t *testing.T) {
+func TestRegionIsQueriedInOneRequest(t *testing.T) {
 	s := Settings{Subscriptions: []string{"Sub1"}, Regions: []string{"westeurope"}, Type: "Microsoft.Storage/storageAccounts", Metrics: []string{"Egress"}, Dimensions: []string{"ApiName"}}
-	page, err := ask(t, s, func(path string, r *http.Request, _ string) (int, string) {
+	page, err := scrapeFakeAzure(t, s, func(path string, r *http.Request, _ string) (int, string) {
 		if path == "/subscriptions/Sub1" {
-			return 200, subscription
+			return 200, subscriptionResponse
 		}
 		q := r.URL.Query()
 		if q.Get("region") != "westeurope" || q.Get("$filter") != "Microsoft.ResourceId eq '*' and ApiName eq '*'" || q.Get("metricnamespace") != s.Type {
 			t.Errorf("asked for %v", q)
 		}
-		return 200, figuresOf(`{"name": {"value": "Microsoft.ResourceId"}, "value": "` + id("A") + `"}, {"name": {"value": "apiname"}, "value": "GetBlob"}`)
+		return 200, formatMetricsResponse(`{"name": {"value": "Microsoft.ResourceId"}, "value": "` + formatResourceID("A") + `"}, {"name": {"value": "apiname"}, "value": "GetBlob"}`)
 	})
 	if err != nil || !strings.Contains(page, `dimension="GetBlob"`) || !strings.Contains(page, `resourceName="a"`) {
 		t.Errorf("%v, got\n%s", err, page)
 	}
 }
 
-func TestRefusalIsAnError(t *testing.T) {
+func TestRejectedRequestIsAnError(t *testing.T) {
 	s := Settings{Subscriptions: []string{"Sub1"}, Type: "t", Metrics: []string{"m"}}
-	_, err := ask(t, s, func(string, *http.Request, string) (int, string) {
+	_, err := scrapeFakeAzure(t, s, func(string, *http.Request, string) (int, string) {
 		return http.StatusUnauthorized, `{"error": {"code": "ExpiredAuthenticationToken", "message": "The access token expiry UTC time is earlier than current UTC time"}}`
 	})
 	if err == nil || !strings.Contains(err.Error(), "ExpiredAuthenticationToken") {
@@ -136,9 +136,9 @@ func TestRefusalIsAnError(t *testing.T) {
 	}
 }
 
-func TestNoResourcesAreNoMetrics(t *testing.T) {
+func TestNoResourcesYieldNoMetrics(t *testing.T) {
 	s := Settings{Subscriptions: []string{"Sub1"}, Type: "t", Metrics: []string{"m"}}
-	page, err := ask(t, s, func(string, *http.Request, string) (int, string) { return 200, `{"data": []}` })
+	page, err := scrapeFakeAzure(t, s, func(string, *http.Request, string) (int, string) { return 200, `{"data": []}` })
 	if page != "" || err != nil {
 		t.Errorf("%v, got\n%s", err, page)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// A place is what metrics are asked for: a resource, or a region of a subscription.
-type place struct {
+// A scope is what metrics are asked for: a resource, or a region of a subscription.
+type scope struct {
 	path     string
 	resource string // ID; empty: the answer has that of each series
 	region   string
@@ -40,8 +40,8 @@ type series struct {
 	Data []map[string]any `json:"data"` // aggregations, and timeStamp
 }
 
-// metrics asks for metrics of a place.
-func (c *Client) metrics(ctx context.Context, p place, names []string) ([]metric, error) {
+// fetchMetrics asks for metrics of a place.
+func (c *Client) fetchMetrics(ctx context.Context, sc scope, names []string) ([]metric, error) {
 	s := c.settings
 	query := url.Values{
 		"api-version": {"2021-05-01"}, "resultType": {"Data"}, "AutoAdjustTimegrain": {"true"},
@@ -56,12 +56,12 @@ func (c *Client) metrics(ctx context.Context, p place, names []string) ([]metric
 	set("aggregation", strings.Join(s.Aggregations, ","))
 	set("metricnamespace", s.Namespace)
 	var filter []string
-	path := p.path
-	if p.region != "" {
+	path := sc.path
+	if sc.region != "" {
 		filter = append(filter, "Microsoft.ResourceId eq '*'")
-		query.Set("region", p.region)
+		query.Set("region", sc.region)
 		query.Set("metricnamespace", cmp.Or(s.Namespace, s.Type))
-	} else if kind, ok := cutFold(s.Namespace, "microsoft.storage/storageaccounts/"); ok {
+	} else if kind, ok := cutPrefixFold(s.Namespace, "microsoft.storage/storageaccounts/"); ok {
 		path += "/" + kind + "/default" // such as blobServices
 	}
 	for _, name := range s.Dimensions {
@@ -71,23 +71,23 @@ func (c *Client) metrics(ctx context.Context, p place, names []string) ([]metric
 		query.Set("$filter", strings.Join(filter, " and "))
 		query.Set("top", "100000000") // series; 10 without
 	}
-	var answer struct {
+	var result struct {
 		Value []metric `json:"value"`
 	}
-	err := c.call(ctx, http.MethodGet, c.endpoint+path+"/providers/Microsoft.Insights/metrics?"+query.Encode(), nil, &answer)
-	return answer.Value, err
+	err := c.doRequest(ctx, http.MethodGet, c.endpoint+path+"/providers/Microsoft.Insights/metrics?"+query.Encode(), nil, &result)
+	return result.Value, err
 }
 
-// cutFold cuts a prefix in any case.
-func cutFold(s, prefix string) (string, bool) {
+// cutPrefixFold cuts a prefix in any case.
+func cutPrefixFold(s, prefix string) (string, bool) {
 	if len(s) < len(prefix) || !strings.EqualFold(s[:len(prefix)], prefix) {
 		return "", false
 	}
 	return s[len(prefix):], true
 }
 
-// labels returns the resource of a series, and its dimensions. One alone is called dimension.
-func (s *series) labels(resource string) (id string, labels map[string]string) {
+// parseDimensions returns the resource of a series, and its dimensions. One alone is called dimension.
+func (s *series) parseDimensions(resource string) (id string, labels map[string]string) {
 	id, labels = resource, map[string]string{}
 	for _, d := range s.Metadata {
 		if strings.EqualFold(d.Name.Value, "microsoft.resourceid") {
@@ -95,7 +95,7 @@ func (s *series) labels(resource string) (id string, labels map[string]string) {
 			continue
 		}
 		if name := d.Name.Value; name != "" {
-			labels["dimension"+notInLabels.ReplaceAllString(strings.ToUpper(name[:1])+name[1:], "")] = d.Value
+			labels["dimension"+invalidLabelChars.ReplaceAllString(strings.ToUpper(name[:1])+name[1:], "")] = d.Value
 		}
 	}
 	if len(labels) == 1 {
@@ -106,8 +106,8 @@ func (s *series) labels(resource string) (id string, labels map[string]string) {
 	return id, labels
 }
 
-// last returns the newest value of each aggregation.
-func (s *series) last() map[string]float64 {
+// latestValues returns the newest value of each aggregation.
+func (s *series) latestValues() map[string]float64 {
 	out := map[string]float64{}
 	for _, point := range s.Data {
 		for _, name := range []string{"total", "minimum", "maximum", "average", "count"} {
@@ -119,10 +119,10 @@ func (s *series) last() map[string]float64 {
 	return out
 }
 
-// split returns what is in a resource's ID, in small letters:
+// parseResourceID returns what is in a resource's ID, in small letters:
 //
 //	/subscriptions/ID/resourceGroups/GROUP/providers/PROVIDER/TYPE/NAME…
-func split(id string) (subscription, group, name string) {
+func parseResourceID(id string) (subscription, group, name string) {
 	parts := strings.Split(strings.ToLower(strings.Trim(id, "/")), "/")
 	parts = append(parts, make([]string, 8)...)
 	if parts[0] == "subscriptions" {
@@ -138,30 +138,30 @@ func split(id string) (subscription, group, name string) {
 }
 
 var (
-	inBraces    = regexp.MustCompile(`\{[^}]+\}`)
-	notInNames  = regexp.MustCompile(`[^a-z0-9_:]`)
-	notInLabels = regexp.MustCompile(`[^a-zA-Z0-9_]`)
-	toUnderline = strings.NewReplacer("-", "_", " ", "_", "/", "_", ".", "_")
+	placeholderPattern = regexp.MustCompile(`\{[^}]+\}`)
+	invalidNameChars   = regexp.MustCompile(`[^a-z0-9_:]`)
+	invalidLabelChars  = regexp.MustCompile(`[^a-zA-Z0-9_]`)
+	toUnderscore       = strings.NewReplacer("-", "_", " ", "_", "/", "_", ".", "_")
 )
 
-// figures are values by the names of their metrics.
-type figures map[string]*family
+// familySet are values by the names of their metrics.
+type familySet map[string]*family
 
 type family struct {
-	help string
-	rows []row
+	help    string
+	samples []sample
 }
 
-type row struct {
+type sample struct {
 	labels map[string]string
 	value  float64
 }
 
-// add adds a value. Labels in the template of the name are no labels then.
-func (f figures) add(s Settings, labels map[string]string, value float64) {
+// addSample adds a value. Labels in the template of the name are no labels then.
+func (f familySet) addSample(s Settings, labels map[string]string, value float64) {
 	used := map[string]bool{}
-	fill := func(template string) string {
-		return inBraces.ReplaceAllStringFunc(template, func(name string) string {
+	expand := func(template string) string {
+		return placeholderPattern.ReplaceAllStringFunc(template, func(name string) string {
 			name = strings.Trim(name, "{}")
 			if name == "type" {
 				return cmp.Or(s.Namespace, s.Type)
@@ -170,34 +170,34 @@ func (f figures) add(s Settings, labels map[string]string, value float64) {
 			return labels[name]
 		})
 	}
-	help := fill(s.Help)
+	help := expand(s.Help)
 	clear(used)
-	name := notInNames.ReplaceAllString(strings.ToLower(toUnderline.Replace(fill(s.Name))), "")
+	name := invalidNameChars.ReplaceAllString(strings.ToLower(toUnderscore.Replace(expand(s.Name))), "")
 	maps.DeleteFunc(labels, func(label, _ string) bool { return used[label] })
 	if f[name] == nil {
 		f[name] = &family{help: help}
 	}
-	f[name].rows = append(f[name].rows, row{labels, value})
+	f[name].samples = append(f[name].samples, sample{labels, value})
 }
 
 // Describe describes nothing: the names depend on the answers.
-func (f figures) Describe(chan<- *prometheus.Desc) {}
+func (f familySet) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends all values. Series of one metric have the same labels, maybe empty ones.
-func (f figures) Collect(out chan<- prometheus.Metric) {
+func (f familySet) Collect(out chan<- prometheus.Metric) {
 	for name, family := range f {
 		all := map[string]string{}
-		for _, r := range family.rows {
-			maps.Copy(all, r.labels)
+		for _, s := range family.samples {
+			maps.Copy(all, s.labels)
 		}
 		labels := slices.Sorted(maps.Keys(all))
 		desc := prometheus.NewDesc(name, family.help, labels, nil)
-		for _, r := range family.rows {
+		for _, s := range family.samples {
 			values := make([]string, len(labels))
 			for i, label := range labels {
-				values[i] = r.labels[label]
+				values[i] = s.labels[label]
 			}
-			m, err := prometheus.NewConstMetric(desc, prometheus.GaugeValue, r.value, values...)
+			m, err := prometheus.NewConstMetric(desc, prometheus.GaugeValue, s.value, values...)
 			if err != nil {
 				m = prometheus.NewInvalidMetric(desc, err)
 			}

@@ -53,17 +53,17 @@ type Kinds struct{ set container.MetricSet }
 
 // ParseKinds returns the kinds that are enabled, or, if there are none, all but the disabled.
 func ParseKinds(enabled, disabled []string) (Kinds, error) {
-	on, err := parse(enabled)
-	off, wrong := parse(disabled)
+	on, err := parseMetricSet(enabled)
+	off, disabledErr := parseMetricSet(disabled)
 	if len(on) == 0 {
 		on = container.AllMetrics.Difference(off)
 	}
 	// The manager dereferences nil for resctrl unless a plugin is linked. Alloy links none either.
 	delete(on, container.ResctrlMetrics)
-	return Kinds{on}, errors.Join(err, wrong)
+	return Kinds{on}, errors.Join(err, disabledErr)
 }
 
-func parse(names []string) (container.MetricSet, error) {
+func parseMetricSet(names []string) (container.MetricSet, error) {
 	out := container.MetricSet{}
 	for _, name := range names {
 		kind := container.MetricKind(name)
@@ -75,24 +75,24 @@ func parse(names []string) (container.MetricSet, error) {
 	return out, nil
 }
 
-// never is an age that no figures reach, since a container is looked at every two minutes at
+// maxStatsAge is an age that no figures reach, since a container is looked at every two minutes at
 // least. So a scrape waits for the first figures of a new container, and for no others.
-var never = time.Hour
+var maxStatsAge = time.Hour
 
-// one is held by who collects.
-var one = make(chan struct{}, 1)
+// runLock is held by who collects.
+var runLock = make(chan struct{}, 1)
 
 // Run collects until ctx is done. It calls ready once, with the collectors, when the containers
 // are known. A manager uses only the runtimes that are available at its start, so Run replaces it
 // when another runtime becomes available.
 func Run(ctx context.Context, s Settings, ready func(...prometheus.Collector)) error {
 	select {
-	case one <- struct{}{}:
-		defer func() { <-one }()
+	case runLock <- struct{}{}:
+		defer func() { <-runLock }()
 	case <-ctx.Done():
 		return nil
 	}
-	if err := errors.Join(register(), s.setFlags()); err != nil {
+	if err := errors.Join(registerPlugins(), s.setFlags()); err != nil {
 		return err
 	}
 	conn, err := routeContainerd(s.ContainerdHost, s.ContainerdNamespace)
@@ -111,7 +111,7 @@ func Run(ctx context.Context, s Settings, ready func(...prometheus.Collector)) e
 			ready(s.newCollectors(&p)...)
 		}
 		missing = waitForRuntime(ctx, missing)
-		if err := stop(m); err != nil {
+		if err := stopManager(m); err != nil {
 			return err
 		}
 	}
@@ -130,7 +130,7 @@ func (s Settings) startManager() (manager.Manager, error) {
 		return nil, fmt.Errorf("inspect the machine: %w", err)
 	}
 	if err := m.Start(); err != nil {
-		return nil, errors.Join(fmt.Errorf("find containers: %w", err), stop(m))
+		return nil, errors.Join(fmt.Errorf("find containers: %w", err), stopManager(m))
 	}
 	return m, nil
 }
@@ -140,7 +140,7 @@ func (s Settings) newCollectors(p *provider) []prometheus.Collector {
 	if !s.AllLabels {
 		labels = metrics.BaseContainerLabels(s.Labels)
 	}
-	options := v2.RequestOptions{IdType: v2.TypeName, Count: 1, Recursive: true, MaxAge: &never}
+	options := v2.RequestOptions{IdType: v2.TypeName, Count: 1, Recursive: true, MaxAge: &maxStatsAge}
 	return []prometheus.Collector{
 		metrics.NewPrometheusMachineCollector(p, s.Kinds.set),
 		metrics.NewPrometheusCollector(p, labels, s.Kinds.set, clock.RealClock{}, options),
@@ -160,9 +160,9 @@ func (s Settings) setFlags() error {
 	return errors.Join(errs...)
 }
 
-// stop ends a manager, and what it leaves running: each container is looked at by a
+// stopManager ends a manager, and what it leaves running: each container is looked at by a
 // goroutine that only the removal of that container would end.
-func stop(m manager.Manager) error {
+func stopManager(m manager.Manager) error {
 	defer container.ClearContainerHandlerFactories()
 	err := m.Stop()
 	containers := exposeField(m, "containers")

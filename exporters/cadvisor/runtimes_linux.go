@@ -32,8 +32,8 @@ var plugins = map[string]container.Plugin{
 	"systemd":    systemd.NewPlugin(),
 }
 
-// register registers the plugins once.
-var register = sync.OnceValue(func() (err error) {
+// registerPlugins registers the plugins once.
+var registerPlugins = sync.OnceValue(func() (err error) {
 	for name, p := range plugins {
 		err = errors.Join(err, container.RegisterPlugin(name, p))
 	}

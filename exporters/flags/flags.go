@@ -21,10 +21,10 @@ import (
 
 // A Set is the flags of one exporter. Any number of goroutines may use it.
 type Set struct {
-	mu    sync.Mutex
-	idle  *sync.Cond
-	now   map[string][]string // in force
-	users int
+	mu      sync.Mutex
+	idle    *sync.Cond
+	current map[string][]string // in force
+	users   int
 }
 
 // New returns a Set.
@@ -37,8 +37,8 @@ func New() *Set {
 // A flag is one setting, which is changed in place.
 type flag struct {
 	kingpin.Value
-	list   *[]string // that may be given several times; nil: it may not
-	normal []string  // its default
+	list     *[]string // that may be given several times; nil: it may not
+	defaults []string  // its default
 }
 
 // Use puts settings into force and returns what ends that. Those who want the same ones
@@ -46,10 +46,10 @@ type flag struct {
 func (s *Set) Use(want map[string][]string) (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.users > 0 && !reflect.DeepEqual(s.now, want) {
+	for s.users > 0 && !reflect.DeepEqual(s.current, want) {
 		s.idle.Wait()
 	}
-	s.putLocked(want)
+	s.applyLocked(want)
 	s.users++
 	return func() {
 		s.mu.Lock()
@@ -60,35 +60,35 @@ func (s *Set) Use(want map[string][]string) (done func()) {
 	}
 }
 
-// putLocked sets the flags that differ from those in force. A flag that want does not
+// applyLocked sets the flags that differ from those in force. A flag that want does not
 // name gets its default.
-func (s *Set) putLocked(want map[string][]string) {
-	for name, x := range known() {
+func (s *Set) applyLocked(want map[string][]string) {
+	for name, x := range loadFlags() {
 		values, wanted := want[name]
-		before, changed := s.now[name]
+		before, changed := s.current[name]
 		if !wanted && !changed || wanted && changed && reflect.DeepEqual(values, before) {
 			continue
 		}
 		if !wanted {
-			values = x.normal
+			values = x.defaults
 		}
-		x.assign(name, values)
+		x.setValues(name, values)
 	}
-	s.now = want
+	s.current = want
 }
 
-// known gives all flags of the process their defaults, once: before the first parsing
+// loadFlags gives all flags of the process their defaults, once: before the first parsing
 // they are empty. It reads nothing of this program's command line.
-var known = sync.OnceValue(func() map[string]flag {
+var loadFlags = sync.OnceValue(func() map[string]flag {
 	if _, err := kingpin.CommandLine.Parse(nil); err != nil {
 		panic(fmt.Sprintf("the exporters do not take an empty command line: %v", err))
 	}
 	out := map[string]flag{}
 	for _, m := range kingpin.CommandLine.Model().Flags {
-		x := flag{Value: m.Value, normal: []string{m.Value.String()}}
+		x := flag{Value: m.Value, defaults: []string{m.Value.String()}}
 		if getter, ok := m.Value.(kingpin.Getter); ok {
 			if list, ok := getter.Get().(*[]string); ok {
-				x.list, x.normal = list, slices.Clone(*list)
+				x.list, x.defaults = list, slices.Clone(*list)
 			}
 		}
 		out[m.Name] = x
@@ -96,9 +96,9 @@ var known = sync.OnceValue(func() map[string]flag {
 	return out
 })
 
-// assign gives a flag its values. One that may be repeated only grows, so it is emptied
+// setValues gives a flag its values. One that may be repeated only grows, so it is emptied
 // first.
-func (x flag) assign(name string, values []string) {
+func (x flag) setValues(name string, values []string) {
 	if x.list != nil {
 		*x.list = nil
 	}

@@ -8,18 +8,18 @@ import (
 )
 
 var (
-	word = kingpin.Flag("test.word", "").Default("normal").String()
-	list = kingpin.Flag("test.list", "").Strings()
+	stringFlag = kingpin.Flag("test.word", "").Default("normal").String()
+	listFlag   = kingpin.Flag("test.list", "").Strings()
 )
 
 // Whoever uses the flags has the settings that it asked for, and the defaults otherwise.
-func TestUseWaitsForOthersWithOtherSettings(t *testing.T) {
+func TestUseWaitsForCallersWithDifferentSettings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New()
 		mine := map[string][]string{"test.word": {"a"}, "test.list": {"x", "y"}}
 		first, second := s.Use(mine), s.Use(mine)
-		if *word != "a" || len(*list) != 2 {
-			t.Errorf("word %s, list %s", *word, *list)
+		if *stringFlag != "a" || len(*listFlag) != 2 {
+			t.Errorf("word %s, list %s", *stringFlag, *listFlag)
 		}
 		other := make(chan func(), 1)
 		go func() { other <- s.Use(nil) }()
@@ -30,8 +30,8 @@ func TestUseWaitsForOthersWithOtherSettings(t *testing.T) {
 		}
 		second()
 		done := <-other
-		if *word != "normal" || len(*list) != 0 {
-			t.Errorf("word %s, list %s", *word, *list)
+		if *stringFlag != "normal" || len(*listFlag) != 0 {
+			t.Errorf("word %s, list %s", *stringFlag, *listFlag)
 		}
 		done()
 	})

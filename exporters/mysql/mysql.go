@@ -25,8 +25,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// global are the flags of all collectors in this process.
-var global = flags.New()
+// globalFlags are the flags of all collectors in this process.
+var globalFlags = flags.New()
 
 // scrapers are the collectors by name.
 var scrapers = func() map[string]collector.Scraper {
@@ -99,46 +99,46 @@ func New(s Settings, log *slog.Logger) (*Exporter, error) {
 }
 
 // Within returns the collector for a scrape that takes no longer than patience.
-func (e *Exporter) Within(ctx context.Context, patience time.Duration) prometheus.Collector {
+func (e *Exporter) Within(ctx context.Context, timeout time.Duration) prometheus.Collector {
 	source := e.source.Clone()
 	for _, limit := range []*time.Duration{&source.Timeout, &source.ReadTimeout, &source.WriteTimeout} {
-		if *limit == 0 || *limit > patience {
-			*limit = patience
+		if *limit == 0 || *limit > timeout {
+			*limit = timeout
 		}
 	}
-	return turn{e.settings, collector.New(ctx, source.FormatDSN(), e.scrapers, e.log,
+	return flagScopedCollector{e.settings, collector.New(ctx, source.FormatDSN(), e.scrapers, e.log,
 		collector.EnableLockWaitTimeout(e.settings.LockWait > 0),
 		collector.SetLockWaitTimeout(int(e.settings.LockWait/time.Second)),
 		collector.SetSlowLogFilter(e.settings.SlowLogFilter))}
 }
 
-// A turn is a collector that wants the flags of its settings to be in force meanwhile.
-type turn struct {
+// A flagScopedCollector is a collector that wants the flags of its settings to be in force meanwhile.
+type flagScopedCollector struct {
 	Settings
 	prometheus.Collector
 }
 
 // Collect waits until nobody collects with other flags.
-func (t turn) Collect(ch chan<- prometheus.Metric) {
-	defer global.Use(t.Flags)()
+func (t flagScopedCollector) Collect(ch chan<- prometheus.Metric) {
+	defer globalFlags.Use(t.Flags)()
 	if len(t.WithoutSchemas) == 0 {
 		t.Collector.Collect(ch)
 		return
 	}
 	for m := range supervise.Iterate(t.Collector.Collect) {
-		if !t.leavesOut(m) {
+		if !t.isExcluded(m) {
 			ch <- m
 		}
 	}
 }
 
-// leavesOut reports whether a metric is about a statement in a schema that is left out.
-func (s Settings) leavesOut(m prometheus.Metric) bool {
-	var told dto.Metric
-	if !strings.Contains(m.Desc().String(), `"mysql_perf_schema_events_statements_`) || m.Write(&told) != nil {
+// isExcluded reports whether a metric is about a statement in a schema that is left out.
+func (s Settings) isExcluded(m prometheus.Metric) bool {
+	var sample dto.Metric
+	if !strings.Contains(m.Desc().String(), `"mysql_perf_schema_events_statements_`) || m.Write(&sample) != nil {
 		return false
 	}
-	return slices.ContainsFunc(told.GetLabel(), func(l *dto.LabelPair) bool {
+	return slices.ContainsFunc(sample.GetLabel(), func(l *dto.LabelPair) bool {
 		return l.GetName() == "schema" && slices.Contains(s.WithoutSchemas, l.GetValue())
 	})
 }

@@ -9,8 +9,8 @@ import (
 // A Collector tells about one part of the machine.
 type Collector = collector.Collector
 
-// foundNothing reports whether a collector failed because the machine lacks what it reads.
-func foundNothing(err error) bool { return collector.IsNoDataError(err) }
+// isNoDataError reports whether a collector failed because the machine lacks what it reads.
+func isNoDataError(err error) bool { return collector.IsNoDataError(err) }
 
 // constructors make the collectors for Linux. That of DRBD is not exported.
 var constructors = map[string]func(*slog.Logger) (collector.Collector, error){
@@ -44,7 +44,7 @@ var constructors = map[string]func(*slog.Logger) (collector.Collector, error){
 	"loadavg":             collector.NewLoadavgCollector,
 	"logind":              collector.NewLogindCollector,
 	"mdadm":               collector.NewMdadmCollector,
-	"meminfo":             newMeminfo,
+	"meminfo":             newMeminfoCollector,
 	"meminfo_numa":        collector.NewMeminfoNumaCollector,
 	"mountstats":          collector.NewMountStatsCollector,
 	"netclass":            collector.NewNetClassCollector,

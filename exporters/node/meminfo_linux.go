@@ -13,16 +13,16 @@ import (
 	"github.com/prometheus/node_exporter/collector"
 )
 
-// A meminfo tells all that the kernel says about memory. That of node_exporter leaves out
+// A meminfoCollector tells all that the kernel says about memory. That of node_exporter leaves out
 // what its library does not know, such as KReclaimable; older versions did not.
-type meminfo string // path of the file
+type meminfoCollector string // path of the file
 
-func newMeminfo(*slog.Logger) (collector.Collector, error) {
-	return meminfo(filepath.Join(kingpin.CommandLine.GetFlag("path.procfs").Model().Value.String(), "meminfo")), nil
+func newMeminfoCollector(*slog.Logger) (collector.Collector, error) {
+	return meminfoCollector(filepath.Join(kingpin.CommandLine.GetFlag("path.procfs").Model().Value.String(), "meminfo")), nil
 }
 
 // Update reads lines such as "Active(anon):  123 kB".
-func (m meminfo) Update(ch chan<- prometheus.Metric) error {
+func (m meminfoCollector) Update(ch chan<- prometheus.Metric) error {
 	text, err := os.ReadFile(string(m))
 	if err != nil {
 		return err

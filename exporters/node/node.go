@@ -26,8 +26,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// global are the flags of all collectors in this process.
-var global = flags.New()
+// globalFlags are the flags of all collectors in this process.
+var globalFlags = flags.New()
 
 // Settings say what a Node tells.
 type Settings struct {
@@ -37,26 +37,26 @@ type Settings struct {
 
 // A Node collects. Any number of goroutines may use it.
 type Node struct {
-	flags map[string][]string
-	parts []*part
-	log   *slog.Logger
+	flags      map[string][]string
+	collectors []*namedCollector
+	log        *slog.Logger
 }
 
-// A part is one collector of a Node.
-type part struct {
+// A namedCollector is one collector of a Node.
+type namedCollector struct {
 	name string
 	Collector
 	running atomic.Int32 // collections that have not come back
 }
 
-// mostHanging is how many collections of a part may hang until no more are begun. There
+// maxInFlightCollections is how many collections of a part may hang until no more are begun. There
 // is a second one because the collector of file systems leaves out what made it hang.
-const mostHanging = 3
+const maxInFlightCollections = 3
 
 // New returns a Node. The error names the collector whose settings are wrong.
 func New(s Settings, log *slog.Logger) (*Node, error) {
 	n := &Node{flags: s.Flags, log: log}
-	defer global.Use(s.Flags)()
+	defer globalFlags.Use(s.Flags)()
 	for _, name := range s.Collectors {
 		build := constructors[name]
 		if build == nil {
@@ -66,7 +66,7 @@ func New(s Settings, log *slog.Logger) (*Node, error) {
 		if err != nil {
 			return nil, fmt.Errorf("collector %s: %w", name, err)
 		}
-		n.parts = append(n.parts, &part{name: name, Collector: c})
+		n.collectors = append(n.collectors, &namedCollector{name: name, Collector: c})
 	}
 	return n, nil
 }
@@ -84,12 +84,12 @@ func Names() (names []string) {
 }
 
 // Within returns n as a collector that leaves out what takes longer than patience.
-func (n *Node) Within(patience time.Duration) prometheus.Collector { return scrape{n, patience} }
+func (n *Node) Within(timeout time.Duration) prometheus.Collector { return scrapeCollector{n, timeout} }
 
-// A scrape collects once.
-type scrape struct {
+// A scrapeCollector collects once.
+type scrapeCollector struct {
 	*Node
-	patience time.Duration
+	timeout time.Duration
 }
 
 var (
@@ -100,46 +100,46 @@ var (
 )
 
 // Describe tells what there is whatever the settings.
-func (s scrape) Describe(ch chan<- *prometheus.Desc) { Took{}.Describe(ch) }
+func (s scrapeCollector) Describe(ch chan<- *prometheus.Desc) { Took{}.Describe(ch) }
 
 // An outcome is what one collector had to say.
 type outcome struct {
-	*part
-	metrics []prometheus.Metric
-	took    time.Duration
-	err     error
+	*namedCollector
+	metrics  []prometheus.Metric
+	duration time.Duration
+	err      error
 }
 
-var errHangs = errors.New("has not answered in time")
+var errTimeout = errors.New("has not answered in time")
 
 // Collect runs all collectors at once. What one says counts when it is complete.
-func (s scrape) Collect(ch chan<- prometheus.Metric) {
-	defer global.Use(s.flags)()
-	done := make(chan outcome, len(s.parts)) // so that one that is late can end
-	waiting := map[*part]bool{}
+func (s scrapeCollector) Collect(ch chan<- prometheus.Metric) {
+	defer globalFlags.Use(s.flags)()
+	done := make(chan outcome, len(s.collectors)) // so that one that is late can end
+	waiting := map[*namedCollector]bool{}
 	var collectors supervise.Parallel // not waited for, since one may hang
-	for _, p := range s.parts {
+	for _, p := range s.collectors {
 		waiting[p] = true
-		if p.running.Add(1) > mostHanging {
+		if p.running.Add(1) > maxInFlightCollections {
 			p.running.Add(-1)
-			done <- outcome{part: p, err: errHangs}
+			done <- outcome{namedCollector: p, err: errTimeout}
 			continue
 		}
 		collectors.Go(func() { done <- p.collect() })
 	}
-	late := time.NewTimer(s.patience)
-	defer late.Stop()
+	timer := time.NewTimer(s.timeout)
+	defer timer.Stop()
 	for len(waiting) > 0 {
 		select {
 		case o := <-done:
-			delete(waiting, o.part)
-			s.tell(o, ch)
+			delete(waiting, o.namedCollector)
+			s.sendOutcome(o, ch)
 			if p, ok := errors.AsType[*supervise.Panic](o.err); ok {
 				defer panic(p) // the caller reports it, after the other collectors
 			}
-		case <-late.C:
+		case <-timer.C:
 			for p := range waiting {
-				s.tell(outcome{part: p, took: s.patience, err: errHangs}, ch)
+				s.sendOutcome(outcome{namedCollector: p, duration: s.timeout, err: errTimeout}, ch)
 			}
 			return
 		}
@@ -147,30 +147,30 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 }
 
 // collect returns what the part says.
-func (p *part) collect() outcome {
+func (p *namedCollector) collect() outcome {
 	defer p.running.Add(-1)
-	o, began := outcome{part: p}, time.Now()
+	o, started := outcome{namedCollector: p}, time.Now()
 	o.err = supervise.Catch(func() (err error) {
 		o.metrics = slices.Collect(supervise.Iterate(func(ch chan<- prometheus.Metric) { err = p.Update(ch) }))
 		return err
 	})
-	o.took = time.Since(began)
+	o.duration = time.Since(started)
 	return o
 }
 
-// tell passes on what a collector said, and how it went.
-func (s scrape) tell(o outcome, ch chan<- prometheus.Metric) {
+// sendOutcome passes on what a collector said, and how it went.
+func (s scrapeCollector) sendOutcome(o outcome, ch chan<- prometheus.Metric) {
 	for _, m := range o.metrics {
 		ch <- m
 	}
 	switch {
 	case o.err == nil:
-	case foundNothing(o.err):
+	case isNoDataError(o.err):
 		s.log.Debug("collector found nothing", "collector", o.name)
 	default:
 		s.log.Error("collector failed", "collector", o.name, "err", o.err)
 	}
-	Took{Name: o.name, Duration: o.took, Failed: o.err != nil}.Collect(ch)
+	Took{Name: o.name, Duration: o.duration, Failed: o.err != nil}.Collect(ch)
 }
 
 // Took tells how one collector did, as a collector itself.

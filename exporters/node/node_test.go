@@ -15,13 +15,13 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
+var discardLog = slog.New(slog.NewTextHandler(io.Discard, nil))
 
-// gather returns what n says, by the name of the metric.
-func gather(t *testing.T, n *Node, patience time.Duration) map[string]*dto.MetricFamily {
+// gatherFamilies returns what n says, by the name of the metric.
+func gatherFamilies(t *testing.T, n *Node, timeout time.Duration) map[string]*dto.MetricFamily {
 	t.Helper()
 	r := prometheus.NewRegistry()
-	r.MustRegister(n.Within(patience))
+	r.MustRegister(n.Within(timeout))
 	families, err := r.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -33,9 +33,9 @@ func gather(t *testing.T, n *Node, patience time.Duration) map[string]*dto.Metri
 	return out
 }
 
-func create(t *testing.T, s Settings) *Node {
+func newTestNode(t *testing.T, s Settings) *Node {
 	t.Helper()
-	n, err := New(s, quiet)
+	n, err := New(s, discardLog)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,15 +45,15 @@ func create(t *testing.T, s Settings) *Node {
 // Two nodes with other settings for one collector each have their own, whatever the
 // order in which they were made and are asked.
 func TestEachNodeHasItsOwnSettings(t *testing.T) {
-	of := func(exclude, guest string) *Node {
-		return create(t, Settings{Collectors: []string{"netdev", "cpu"}, Flags: map[string][]string{
+	newNode := func(exclude, guest string) *Node {
+		return newTestNode(t, Settings{Collectors: []string{"netdev", "cpu"}, Flags: map[string][]string{
 			"collector.netdev.device-exclude": {exclude}, "collector.netdev.netlink": {"false"}, "collector.cpu.guest": {guest},
 		}})
 	}
-	all, noLoopback := of("", "true"), of("^lo$", "false")
+	all, noLoopback := newNode("", "true"), newNode("^lo$", "false")
 	f := func(n *Node, loopback, guest bool) {
 		t.Helper()
-		got := gather(t, n, time.Minute)
+		got := gatherFamilies(t, n, time.Minute)
 		hasLoopback := slices.ContainsFunc(got["node_network_receive_bytes_total"].GetMetric(), func(m *dto.Metric) bool {
 			return m.GetLabel()[0].GetValue() == "lo"
 		})
@@ -68,12 +68,12 @@ func TestEachNodeHasItsOwnSettings(t *testing.T) {
 }
 
 // A flag that may be repeated does not keep what another node gave it.
-func TestRepeatedFlagsDoNotAddUp(t *testing.T) {
-	of := func(names ...string) *Node {
-		return create(t, Settings{Collectors: []string{"sysctl"}, Flags: map[string][]string{"collector.sysctl.include": names}})
+func TestRepeatedFlagsDoNotAccumulate(t *testing.T) {
+	newNode := func(names ...string) *Node {
+		return newTestNode(t, Settings{Collectors: []string{"sysctl"}, Flags: map[string][]string{"collector.sysctl.include": names}})
 	}
-	of("kernel.threads-max")
-	if got := gather(t, of("kernel.pid_max"), time.Minute); got["node_sysctl_kernel_threads_max"] != nil || got["node_sysctl_kernel_pid_max"] == nil {
+	newNode("kernel.threads-max")
+	if got := gatherFamilies(t, newNode("kernel.pid_max"), time.Minute); got["node_sysctl_kernel_threads_max"] != nil || got["node_sysctl_kernel_pid_max"] == nil {
 		t.Errorf("got %v", got)
 	}
 }
@@ -81,44 +81,44 @@ func TestRepeatedFlagsDoNotAddUp(t *testing.T) {
 func TestWrongSettingNamesItsCollector(t *testing.T) {
 	_, err := New(Settings{Collectors: []string{"netdev"}, Flags: map[string][]string{
 		"collector.netdev.device-exclude": {"a"}, "collector.netdev.device-include": {"b"},
-	}}, quiet)
+	}}, discardLog)
 	if err == nil || !strings.Contains(err.Error(), "collector netdev") {
 		t.Errorf("got %v", err)
 	}
 }
 
-type updater func(chan<- prometheus.Metric) error
+type collectorFunc func(chan<- prometheus.Metric) error
 
-func (f updater) Update(ch chan<- prometheus.Metric) error { return f(ch) }
+func (f collectorFunc) Update(ch chan<- prometheus.Metric) error { return f(ch) }
 
 // A collector that hangs is missing when time is up, and the others are there. What it
 // says later goes nowhere, and it is not asked without end.
-func TestHangingCollectorCostsOnlyItself(t *testing.T) {
+func TestHungCollectorDoesNotAffectOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		release, begun := make(chan struct{}), atomic.Int32{}
+		release, calls := make(chan struct{}), atomic.Int32{}
 		metric := prometheus.MustNewConstMetric(prometheus.NewDesc("x", "x", nil, nil), prometheus.GaugeValue, 1)
-		n := &Node{log: quiet, parts: []*part{
-			{name: "good", Collector: updater(func(ch chan<- prometheus.Metric) error { ch <- metric; return nil })},
-			{name: "hung", Collector: updater(func(ch chan<- prometheus.Metric) error { begun.Add(1); <-release; ch <- metric; return nil })},
-			{name: "fails", Collector: updater(func(chan<- prometheus.Metric) error { return errors.New("no") })},
+		n := &Node{log: discardLog, collectors: []*namedCollector{
+			{name: "good", Collector: collectorFunc(func(ch chan<- prometheus.Metric) error { ch <- metric; return nil })},
+			{name: "hung", Collector: collectorFunc(func(ch chan<- prometheus.Metric) error { calls.Add(1); <-release; ch <- metric; return nil })},
+			{name: "fails", Collector: collectorFunc(func(chan<- prometheus.Metric) error { return errors.New("no") })},
 		}}
 		for range 5 {
-			began := time.Now()
-			got := gather(t, n, 8*time.Second)
+			started := time.Now()
+			got := gatherFamilies(t, n, 8*time.Second)
 			success := map[string]float64{}
 			for _, m := range got["node_scrape_collector_success"].GetMetric() {
 				success[m.GetLabel()[0].GetValue()] = m.GetGauge().GetValue()
 			}
-			if got["x"] == nil || len(success) != 3 || success["good"] != 1 || success["hung"]+success["fails"] != 0 || time.Since(began) > 8*time.Second {
-				t.Errorf("after %s: %v", time.Since(began), got)
+			if got["x"] == nil || len(success) != 3 || success["good"] != 1 || success["hung"]+success["fails"] != 0 || time.Since(started) > 8*time.Second {
+				t.Errorf("after %s: %v", time.Since(started), got)
 			}
 		}
-		if n := begun.Load(); n != mostHanging {
-			t.Errorf("begun %d times; want %d", n, mostHanging)
+		if n := calls.Load(); n != maxInFlightCollections {
+			t.Errorf("begun %d times; want %d", n, maxInFlightCollections)
 		}
 		close(release)
 		synctest.Wait()
-		if n.parts[1].running.Load() != 0 {
+		if n.collectors[1].running.Load() != 0 {
 			t.Error("still counted as running")
 		}
 	})

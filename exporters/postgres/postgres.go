@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/exporters/flags"
 )
 
-// global are the flags of postgres_exporter. Collectors read them when they are made.
-var global = flags.New()
+// globalFlags are the flags of postgres_exporter. Collectors read them when they are made.
+var globalFlags = flags.New()
 
 // Settings say what is told about which servers.
 type Settings struct {
@@ -56,29 +56,29 @@ func New(s Settings, log *slog.Logger) (*Exporter, error) {
 	sources := make([]string, len(s.Sources))
 	for i, source := range s.Sources {
 		var err error
-		if sources[i], err = complete(source); err != nil {
+		if sources[i], err = normaliseSource(source); err != nil {
 			return nil, fmt.Errorf("data source %d: %w", i+1, err)
 		}
 	}
-	var without []string
+	var excluded []string
 	if s.Discover {
-		without = s.Without
+		excluded = s.Without
 	}
 	e := &Exporter{older: exporter.NewExporter(sources, log,
 		exporter.DisableDefaultMetrics(s.WithoutDefaults),
 		exporter.DisableSettingsMetrics(s.WithoutSettings),
 		exporter.AutoDiscoverDatabases(s.Discover),
 		exporter.WithUserQueriesPath(s.Queries),
-		exporter.ExcludeDatabases(without),
+		exporter.ExcludeDatabases(excluded),
 		exporter.IncludeDatabases(strings.Join(s.Only, ",")),
 		exporter.WithMetricPrefix("pg"),
 	)}
 	if s.WithoutDefaults {
 		return e, nil
 	}
-	defer global.Use(s.Statements.flags())()
+	defer globalFlags.Use(s.Statements.buildFlags())()
 	var err error
-	if e.newer, err = collector.NewPostgresCollector(log, without, sources[0], nil); err != nil {
+	if e.newer, err = collector.NewPostgresCollector(log, excluded, sources[0], nil); err != nil {
 		return nil, err
 	}
 	e.newer.Collectors = map[string]collector.Collector{}
@@ -91,7 +91,7 @@ func New(s Settings, log *slog.Logger) (*Exporter, error) {
 		if build == nil {
 			return nil, fmt.Errorf("there is no collector %q: use some of %s", name, strings.Join(Names(), ", "))
 		}
-		c, err := build(log.With("collector", name), without)
+		c, err := build(log.With("collector", name), excluded)
 		if err != nil {
 			return nil, fmt.Errorf("collector %s: %w", name, err)
 		}
@@ -100,7 +100,7 @@ func New(s Settings, log *slog.Logger) (*Exporter, error) {
 	return e, nil
 }
 
-func (s Statements) flags() map[string][]string {
+func (s Statements) buildFlags() map[string][]string {
 	const prefix = "collector.stat_statements."
 	return map[string][]string{
 		prefix + "include_query":     {strconv.FormatBool(s.WithText)},
@@ -112,12 +112,12 @@ func (s Statements) flags() map[string][]string {
 }
 
 // Within returns the collectors for a scrape that takes no longer than patience.
-func (e *Exporter) Within(patience time.Duration) []prometheus.Collector {
+func (e *Exporter) Within(timeout time.Duration) []prometheus.Collector {
 	if e.newer == nil {
 		return []prometheus.Collector{e.older}
 	}
 	newer := *e.newer
-	newer.CollectionTimeout = patience
+	newer.CollectionTimeout = timeout
 	return []prometheus.Collector{e.older, newer}
 }
 

@@ -10,13 +10,13 @@ import (
 	"github.com/lib/pq"
 )
 
-// timeout is how many seconds connecting may take unless the source says it. The driver
+// defaultConnectTimeout is how many seconds connecting may take unless the source says it. The driver
 // would wait for ever.
-const timeout = "5"
+const defaultConnectTimeout = "5"
 
 // Instance returns a source without what is secret: postgresql://HOST:PORT/DATABASE.
 func Instance(source string) (string, error) {
-	u, err := parse(source)
+	u, err := parseSource(source)
 	if err != nil {
 		return "", err
 	}
@@ -25,20 +25,20 @@ func Instance(source string) (string, error) {
 
 // ValidateSource returns the error that New would return for a source.
 func ValidateSource(source string) error {
-	_, err := complete(source)
+	_, err := normaliseSource(source)
 	return err
 }
 
-// complete returns a source as a URL with a timeout. Of a URL, postgres_exporter does not
+// normaliseSource returns a source as a URL with a timeout. Of a URL, postgres_exporter does not
 // log the password, unless a value has a space: it cuts "key=value …" there.
-func complete(source string) (string, error) {
-	u, err := parse(source)
+func normaliseSource(source string) (string, error) {
+	u, err := parseSource(source)
 	if err != nil {
 		return "", err
 	}
 	q := u.Query()
 	if !q.Has("connect_timeout") {
-		q.Set("connect_timeout", timeout)
+		q.Set("connect_timeout", defaultConnectTimeout)
 	}
 	u.RawQuery = q.Encode()
 	password, _ := u.User.Password()
@@ -56,13 +56,13 @@ func complete(source string) (string, error) {
 	return u.String(), nil
 }
 
-// pair is one of "key=value …"; the value may be in quotes.
-var pair = regexp.MustCompile(`(?s)^\s*([a-zA-Z_]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|([^\s'][^\s]*)?)(?:\s+|$)`)
+// keyValuePattern is one of "key=value …"; the value may be in quotes.
+var keyValuePattern = regexp.MustCompile(`(?s)^\s*([a-zA-Z_]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|([^\s'][^\s]*)?)(?:\s+|$)`)
 
 var unescape = strings.NewReplacer(`\'`, `'`, `\\`, `\`)
 
-// parse returns a source as a URL. No error has a password in it.
-func parse(source string) (*url.URL, error) {
+// parseSource returns a source as a URL. No error has a password in it.
+func parseSource(source string) (*url.URL, error) {
 	if strings.HasPrefix(source, "postgres://") || strings.HasPrefix(source, "postgresql://") {
 		u, err := url.Parse(source)
 		if err != nil {
@@ -73,7 +73,7 @@ func parse(source string) (*url.URL, error) {
 	}
 	q := url.Values{}
 	for source = strings.TrimSpace(source); source != ""; {
-		m := pair.FindStringSubmatch(source)
+		m := keyValuePattern.FindStringSubmatch(source)
 		if m == nil {
 			return nil, errors.New(`this is neither "host=… user=…" nor a URL that begins with postgresql://`)
 		}

@@ -21,10 +21,10 @@ func TestInstanceHasNoSecret(t *testing.T) {
 }
 
 // What is wrong is told without the password, which may be in the wrong place.
-func TestSourceThatCannotWorkIsRefused(t *testing.T) {
+func TestInvalidSourceIsRejected(t *testing.T) {
 	f := func(source, want string) {
 		t.Helper()
-		_, err := complete(source)
+		_, err := normaliseSource(source)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hu") {
 			t.Errorf("%s: %v; want %s", source, err, want)
 		}
@@ -40,7 +40,7 @@ func TestSourceThatCannotWorkIsRefused(t *testing.T) {
 func TestSourceBecomesURLWithTimeout(t *testing.T) {
 	f := func(source, want string) {
 		t.Helper()
-		if got, err := complete(source); err != nil || got != want {
+		if got, err := normaliseSource(source); err != nil || got != want {
 			t.Errorf("%s: %s, %v; want %s", source, got, err, want)
 		}
 	}

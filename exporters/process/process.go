@@ -48,20 +48,20 @@ func New(s Settings, log *slog.Logger) (*Collector, error) {
 	if err != nil {
 		return nil, err
 	}
-	namer := valid{c.MatchNamers}
+	namer := utf8Namer{c.MatchNamers}
 	return &Collector{settings: s, log: log, namer: namer,
 		grouper: proc.NewGrouper(namer, s.Children, s.Threads, s.Recheck, 0, false, s.RemoveEmptyGroups)}, nil
 }
 
-// valid gives groups names that can be labels.
-type valid struct{ common.MatchNamer }
+// utf8Namer gives groups names that can be labels.
+type utf8Namer struct{ common.MatchNamer }
 
-func (v valid) MatchAndName(a common.ProcAttributes) (bool, string) {
+func (v utf8Namer) MatchAndName(a common.ProcAttributes) (bool, string) {
 	matches, name := v.MatchNamer.MatchAndName(a)
-	return matches, text(name)
+	return matches, toValidUTF8(name)
 }
 
-func text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+func toValidUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // Begin counts from now on. Otherwise counters begin at the first scrape.
 func (c *Collector) Begin() {
@@ -85,7 +85,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 		c.log.Error("cannot read about processes", "err", err)
 	}
 	for name, g := range groups {
-		c.tellGroup(ch, name, &g)
+		c.collectGroup(ch, name, &g)
 	}
 	for name, m := range map[string]struct {
 		help  string
@@ -108,34 +108,34 @@ func (c *Collector) readLocked() (proc.GroupByName, error) {
 		fs.GatherSMaps = c.settings.Smaps
 		c.fs = fs
 	}
-	wrong, groups, err := c.grouper.Update(c.fs.AllProcs())
-	c.errors.read += wrong.Read
-	c.errors.partial += wrong.Partial
+	errorCounts, groups, err := c.grouper.Update(c.fs.AllProcs())
+	c.errors.read += errorCounts.Read
+	c.errors.partial += errorCounts.Partial
 	return groups, err
 }
 
-// tellGroup tells about one group and its threads.
-func (c *Collector) tellGroup(ch chan<- prometheus.Metric, name string, g *proc.Group) {
+// collectGroup tells about one group and its threads.
+func (c *Collector) collectGroup(ch chan<- prometheus.Metric, name string, g *proc.Group) {
 	labels, values := []string{"groupname"}, []string{name}
-	tell(ch, groupMeasures, g, labels, values)
+	sendMetrics(ch, groupMetrics, g, labels, values)
 	if c.settings.Smaps {
-		tell(ch, smapsMeasures, g, labels, values)
+		sendMetrics(ch, smapsMetrics, g, labels, values)
 	}
 	waiting := prometheus.NewDesc("namedprocess_namegroup_threads_wchan", "Number of threads in this group waiting on each wchan", []string{"groupname", "wchan"}, nil)
-	for place, n := range g.Wchans {
-		ch <- prometheus.MustNewConstMetric(waiting, gauge, float64(n), name, text(place))
+	for wchan, n := range g.Wchans {
+		ch <- prometheus.MustNewConstMetric(waiting, gauge, float64(n), name, toValidUTF8(wchan))
 	}
 	if !c.settings.Threads {
 		return
 	}
 	threads := map[string]proc.Threads{} // names that were cut may be the same now
 	for _, t := range g.Threads {
-		all := threads[text(t.Name)]
+		all := threads[toValidUTF8(t.Name)]
 		all.NumThreads += t.NumThreads
 		all.Counts.Add(proc.Delta(t.Counts))
-		threads[text(t.Name)] = all
+		threads[toValidUTF8(t.Name)] = all
 	}
 	for thread, t := range threads {
-		tell(ch, threadMeasures, &t, []string{"groupname", "threadname"}, []string{name, thread})
+		sendMetrics(ch, threadMetrics, &t, []string{"groupname", "threadname"}, []string{name, thread})
 	}
 }

@@ -23,9 +23,9 @@ type Collector struct {
 	Target  string        // label of up and scrape_duration_seconds; empty: without those
 	Log     *slog.Logger
 
-	mu    sync.Mutex
-	until time.Time           // the last answer is given again until then
-	last  []prometheus.Metric // the last answer; nil: none
+	mu          sync.Mutex
+	cacheExpiry time.Time           // the last answer is given again until then
+	cached      []prometheus.Metric // the last answer; nil: none
 }
 
 // Describe describes nothing: which metrics there are depends on the answers.
@@ -34,7 +34,7 @@ func (c *Collector) Describe(chan<- *prometheus.Desc) {}
 // Collect sends what the answers say. It logs what cannot be asked, and leaves that out.
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	start := time.Now()
-	list, up := c.recent(start), 1.0
+	list, up := c.loadCached(start), 1.0
 	if list == nil {
 		ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
 		defer cancel()
@@ -42,43 +42,43 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 			c.Log.Error("cannot connect to the database", "err", err)
 			up = 0
 		} else {
-			list = c.ask(ctx)
-			c.remember(start, list)
+			list = c.runQueries(ctx)
+			c.storeCached(start, list)
 		}
 	}
 	for _, m := range list {
 		out <- m
 	}
 	if c.Target != "" {
-		about := func(name, help string, value float64) {
+		sendGauge := func(name, help string, value float64) {
 			out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, prometheus.Labels{"target": c.Target}), prometheus.GaugeValue, value)
 		}
-		about("up", "Whether the database can be reached.", up)
-		about("scrape_duration_seconds", "How long the queries took.", time.Since(start).Seconds())
+		sendGauge("up", "Whether the database can be reached.", up)
+		sendGauge("scrape_duration_seconds", "How long the queries took.", time.Since(start).Seconds())
 	}
 }
 
-// recent returns the last answer if it may be given again.
-func (c *Collector) recent(now time.Time) []prometheus.Metric {
+// loadCached returns the last answer if it may be given again.
+func (c *Collector) loadCached(now time.Time) []prometheus.Metric {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now.Before(c.until) {
-		return c.last
+	if now.Before(c.cacheExpiry) {
+		return c.cached
 	}
 	return nil
 }
 
-func (c *Collector) remember(now time.Time, list []prometheus.Metric) {
+func (c *Collector) storeCached(now time.Time, list []prometheus.Metric) {
 	if c.Set.Interval <= 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.until, c.last = now.Add(time.Duration(c.Set.Interval)), list
+	c.cacheExpiry, c.cached = now.Add(time.Duration(c.Set.Interval)), list
 }
 
-// ask asks every query once, and returns the metrics that its answer makes.
-func (c *Collector) ask(ctx context.Context) []prometheus.Metric {
+// runQueries asks every query once, and returns the metrics that its answer makes.
+func (c *Collector) runQueries(ctx context.Context) []prometheus.Metric {
 	queries := map[string][]*Metric{}
 	for i := range c.Set.Metrics {
 		m := &c.Set.Metrics[i]
@@ -89,12 +89,12 @@ func (c *Collector) ask(ctx context.Context) []prometheus.Metric {
 	var list []prometheus.Metric
 	for text, metrics := range queries {
 		all.Go(func() {
-			err := rows(ctx, c.DB, text, func(r row) error {
+			err := forEachRow(ctx, c.DB, text, func(r row) error {
 				mu.Lock()
 				defer mu.Unlock()
 				var errs []error
 				for _, m := range metrics {
-					errs = append(errs, m.metrics(r, func(m prometheus.Metric) { list = append(list, m) }))
+					errs = append(errs, m.convertRow(r, func(m prometheus.Metric) { list = append(list, m) }))
 				}
 				return errors.Join(errs...)
 			})
@@ -107,23 +107,23 @@ func (c *Collector) ask(ctx context.Context) []prometheus.Metric {
 	return list
 }
 
-// rows calls f with each row that a query returns, until f fails.
-func rows(ctx context.Context, db *sql.DB, text string, f func(row) error) error {
-	answer, err := db.QueryContext(ctx, text)
+// forEachRow calls f with each row that a query returns, until f fails.
+func forEachRow(ctx context.Context, db *sql.DB, text string, f func(row) error) error {
+	result, err := db.QueryContext(ctx, text)
 	if err != nil {
 		return err
 	}
-	defer answer.Close()
-	names, err := answer.Columns()
+	defer result.Close()
+	names, err := result.Columns()
 	if err != nil {
 		return err
 	}
-	for answer.Next() {
-		values, places := make([]any, len(names)), make([]any, len(names))
+	for result.Next() {
+		values, pointers := make([]any, len(names)), make([]any, len(names))
 		for i := range values {
-			places[i] = &values[i]
+			pointers[i] = &values[i]
 		}
-		if err := answer.Scan(places...); err != nil {
+		if err := result.Scan(pointers...); err != nil {
 			return err
 		}
 		r := row{}
@@ -134,11 +134,11 @@ func rows(ctx context.Context, db *sql.DB, text string, f func(row) error) error
 			return err
 		}
 	}
-	return answer.Err()
+	return result.Err()
 }
 
-// number reads a value of any type that drivers have for numbers.
-func number(v any) (float64, error) {
+// toFloat reads a value of any type that drivers have for numbers.
+func toFloat(v any) (float64, error) {
 	switch v := v.(type) {
 	case int64:
 		return float64(v), nil
@@ -150,12 +150,12 @@ func number(v any) (float64, error) {
 		}
 		return 0, nil
 	default:
-		return strconv.ParseFloat(text(v), 64)
+		return strconv.ParseFloat(formatValue(v), 64)
 	}
 }
 
-// text writes a value as a label.
-func text(v any) string {
+// formatValue writes a value as a label.
+func formatValue(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return ""

@@ -74,15 +74,15 @@ func Parse(text string) (*Set, error) {
 	}
 	for i := range s.Metrics {
 		m := &s.Metrics[i]
-		if err := errors.Join(m.check(), s.resolve(m)); err != nil {
+		if err := errors.Join(m.compile(), s.resolveQueryRef(m)); err != nil {
 			errs = append(errs, fmt.Errorf("metrics[%d] %s: %w", i, m.Name, err))
 		}
 	}
 	return s, errors.Join(errs...)
 }
 
-// resolve replaces the name of a query by its text.
-func (s *Set) resolve(m *Metric) error {
+// resolveQueryRef replaces the name of a query by its text.
+func (s *Set) resolveQueryRef(m *Metric) error {
 	if (m.Text == "") == (m.Ref == "") {
 		return errors.New("set one of query and query_ref")
 	}
@@ -97,8 +97,8 @@ func (s *Set) resolve(m *Metric) error {
 	return nil
 }
 
-// check reports what cannot be a metric, and completes m.
-func (m *Metric) check() error {
+// compile reports what cannot be a metric, and completes m.
+func (m *Metric) compile() error {
 	var errs []error
 	labels := slices.Clone(m.Keys)
 	if m.ValueLabel != "" {
@@ -138,17 +138,17 @@ func (m *Metric) check() error {
 // A row is what a query returned, by columns.
 type row map[string]any
 
-// metrics sends what a row says. Values that are NULL are left out.
-func (m *Metric) metrics(r row, send func(prometheus.Metric)) error {
+// convertRow sends what a row says. Values that are NULL are left out.
+func (m *Metric) convertRow(r row, send func(prometheus.Metric)) error {
 	labels := make([]string, 0, len(m.Keys)+1)
 	for _, name := range m.Keys {
 		v, ok := r[name]
 		if !ok {
 			return fmt.Errorf("%s: no column %q", m.Name, name)
 		}
-		labels = append(labels, text(v))
+		labels = append(labels, formatValue(v))
 	}
-	one := func(value float64, labels []string) error {
+	sendSample := func(value float64, labels []string) error {
 		metric, err := prometheus.NewConstMetric(m.desc, m.kind, value, labels...)
 		if err != nil {
 			return err
@@ -167,7 +167,7 @@ func (m *Metric) metrics(r row, send func(prometheus.Metric)) error {
 		if m.ValueLabel != "" {
 			labels = append(labels, "")
 		}
-		return one(*m.StaticValue, labels)
+		return sendSample(*m.StaticValue, labels)
 	}
 	var errs []error
 	for _, name := range m.Values {
@@ -179,7 +179,7 @@ func (m *Metric) metrics(r row, send func(prometheus.Metric)) error {
 		if v == nil {
 			continue
 		}
-		value, err := number(v)
+		value, err := toFloat(v)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: column %q: %w", m.Name, name, err))
 			continue
@@ -188,7 +188,7 @@ func (m *Metric) metrics(r row, send func(prometheus.Metric)) error {
 		if m.ValueLabel != "" {
 			all = append(slices.Clip(labels), name)
 		}
-		errs = append(errs, one(value, all))
+		errs = append(errs, sendSample(value, all))
 	}
 	return errors.Join(errs...)
 }

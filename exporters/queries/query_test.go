@@ -16,46 +16,46 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-// A database answers queries by their texts: the first row has the names of the columns.
-type database struct {
-	answers map[string][][]driver.Value
-	asked   atomic.Int32
+// A fakeDatabase answers queries by their texts: the first row has the names of the columns.
+type fakeDatabase struct {
+	results    map[string][][]driver.Value
+	queryCount atomic.Int32
 }
 
-func (d *database) Connect(context.Context) (driver.Conn, error) {
-	if d.answers == nil {
+func (d *fakeDatabase) Connect(context.Context) (driver.Conn, error) {
+	if d.results == nil {
 		return nil, errors.New("nobody there")
 	}
-	return connection{d}, nil
+	return fakeConn{d}, nil
 }
-func (d *database) Driver() driver.Driver { return nil }
+func (d *fakeDatabase) Driver() driver.Driver { return nil }
 
-type connection struct{ *database }
+type fakeConn struct{ *fakeDatabase }
 
-func (connection) Prepare(string) (driver.Stmt, error) { return nil, errors.ErrUnsupported }
-func (connection) Begin() (driver.Tx, error)           { return nil, errors.ErrUnsupported }
-func (connection) Close() error                        { return nil }
+func (fakeConn) Prepare(string) (driver.Stmt, error) { return nil, errors.ErrUnsupported }
+func (fakeConn) Begin() (driver.Tx, error)           { return nil, errors.ErrUnsupported }
+func (fakeConn) Close() error                        { return nil }
 
-func (c connection) QueryContext(_ context.Context, text string, _ []driver.NamedValue) (driver.Rows, error) {
-	c.asked.Add(1)
-	rows, ok := c.answers[text]
+func (c fakeConn) QueryContext(_ context.Context, text string, _ []driver.NamedValue) (driver.Rows, error) {
+	c.queryCount.Add(1)
+	rows, ok := c.results[text]
 	if !ok {
 		return nil, errors.New("there is no such table")
 	}
-	return &answer{rows}, nil
+	return &fakeRows{rows}, nil
 }
 
-type answer struct{ rows [][]driver.Value }
+type fakeRows struct{ rows [][]driver.Value }
 
-func (a *answer) Columns() []string {
+func (a *fakeRows) Columns() []string {
 	var names []string
 	for _, name := range a.rows[0] {
 		names = append(names, name.(string))
 	}
 	return names
 }
-func (a *answer) Close() error { return nil }
-func (a *answer) Next(out []driver.Value) error {
+func (a *fakeRows) Close() error { return nil }
+func (a *fakeRows) Next(out []driver.Value) error {
 	if len(a.rows) < 2 {
 		return io.EOF
 	}
@@ -64,7 +64,7 @@ func (a *answer) Next(out []driver.Value) error {
 	return nil
 }
 
-func collector(t *testing.T, d *database, text string) *Collector {
+func newTestCollector(t *testing.T, d *fakeDatabase, text string) *Collector {
 	t.Helper()
 	s, err := Parse(text)
 	if err != nil {
@@ -75,7 +75,7 @@ func collector(t *testing.T, d *database, text string) *Collector {
 	return &Collector{DB: db, Set: s, Timeout: time.Minute, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 }
 
-func expect(t *testing.T, c prometheus.Collector, want string, names ...string) {
+func expectMetrics(t *testing.T, c prometheus.Collector, want string, names ...string) {
 	t.Helper()
 	if err := testutil.CollectAndCompare(c, strings.NewReader(want), names...); err != nil {
 		t.Error(err)
@@ -84,11 +84,11 @@ func expect(t *testing.T, c prometheus.Collector, want string, names ...string) 
 
 // Columns become labels and values. NULL is an empty label, and no value.
 func TestColumnsBecomeMetrics(t *testing.T) {
-	d := &database{answers: map[string][][]driver.Value{
+	d := &fakeDatabase{results: map[string][][]driver.Value{
 		"orders": {{"country", "open", "paid"}, {"de", int64(1), []byte("2.5")}, {nil, nil, 3.0}},
 		"rows":   {{"x"}, {int64(7)}},
 	}}
-	c := collector(t, d, `
+	c := newTestCollector(t, d, `
 collector_name: shop
 metrics:
   - {metric_name: orders, type: gauge, help: h, key_labels: [country], value_label: state, values: [open, paid], query_ref: o}
@@ -98,7 +98,7 @@ metrics:
 queries:
   - {query_name: o, query: orders}
 `)
-	expect(t, c, `
+	expectMetrics(t, c, `
 # HELP one h
 # TYPE one gauge
 one 1
@@ -112,30 +112,30 @@ orders{country="de",state="paid"} 2.5
 paid_total{a="b",country=""} 3
 paid_total{a="b",country="de"} 2.5
 `)
-	if n := d.asked.Load(); n != 3 {
+	if n := d.queryCount.Load(); n != 3 {
 		t.Errorf("%d queries for four metrics; want 3", n)
 	}
 }
 
-func TestDatabaseThatIsAwayIsDown(t *testing.T) {
-	c := collector(t, &database{}, "metrics: [{metric_name: m, type: gauge, help: h, values: [x], query: q}]")
+func TestUnreachableDatabaseIsDown(t *testing.T) {
+	c := newTestCollector(t, &fakeDatabase{}, "metrics: [{metric_name: m, type: gauge, help: h, values: [x], query: q}]")
 	c.Target = "shop"
-	expect(t, c, "# HELP up Whether the database can be reached.\n# TYPE up gauge\nup{target=\"shop\"} 0\n", "up", "m")
+	expectMetrics(t, c, "# HELP up Whether the database can be reached.\n# TYPE up gauge\nup{target=\"shop\"} 0\n", "up", "m")
 }
 
 // With min_interval, the database is asked that often at most.
-func TestAnswersAreGivenAgain(t *testing.T) {
-	d := &database{answers: map[string][][]driver.Value{"q": {{"x"}, {int64(7)}}}}
-	c := collector(t, d, "min_interval: 1h\nmetrics: [{metric_name: m, type: gauge, help: h, values: [x], query: q}]")
+func TestResultsAreCached(t *testing.T) {
+	d := &fakeDatabase{results: map[string][][]driver.Value{"q": {{"x"}, {int64(7)}}}}
+	c := newTestCollector(t, d, "min_interval: 1h\nmetrics: [{metric_name: m, type: gauge, help: h, values: [x], query: q}]")
 	for range 3 {
-		expect(t, c, "# HELP m h\n# TYPE m gauge\nm 7\n")
+		expectMetrics(t, c, "# HELP m h\n# TYPE m gauge\nm 7\n")
 	}
-	if n := d.asked.Load(); n != 1 {
+	if n := d.queryCount.Load(); n != 1 {
 		t.Errorf("asked %d times; want once", n)
 	}
 }
 
-func TestMistakesAreReported(t *testing.T) {
+func TestParseReportsErrors(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {

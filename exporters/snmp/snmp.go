@@ -30,22 +30,22 @@ import (
 )
 
 //go:embed snmp.yml.gz
-var compressed []byte
+var compressedConfig []byte
 
-// known is what came with snmp_exporter, for as long as somebody uses it: it is large.
-var known struct {
+// builtinConfig is what came with snmp_exporter, for as long as somebody uses it: it is large.
+var builtinConfig struct {
 	sync.Mutex
 	weak.Pointer[config.Config]
 }
 
 // Known returns the modules and auths that snmp_exporter comes with. Do not change them.
 func Known() *config.Config {
-	known.Lock()
-	defer known.Unlock()
-	if c := known.Value(); c != nil {
+	builtinConfig.Lock()
+	defer builtinConfig.Unlock()
+	if c := builtinConfig.Value(); c != nil {
 		return c
 	}
-	r, err := gzip.NewReader(bytes.NewReader(compressed))
+	r, err := gzip.NewReader(bytes.NewReader(compressedConfig))
 	if err != nil {
 		panic(fmt.Sprintf("BUG: snmp.yml.gz: %v", err))
 	}
@@ -57,7 +57,7 @@ func Known() *config.Config {
 	if err != nil {
 		panic(fmt.Sprintf("BUG: snmp.yml.gz: %v", err))
 	}
-	known.Pointer = weak.Make(c)
+	builtinConfig.Pointer = weak.Make(c)
 	return c
 }
 
@@ -85,11 +85,11 @@ type Walk struct {
 	Unconnected    bool          // accepts responses from other addresses than the target
 }
 
-// global are the flags of snmp_exporter, and plain is what all Exporters want: counters as
+// globalFlags are the flags of snmp_exporter, and plain is what all Exporters want: counters as
 // the device has them.
 var (
-	global = flags.New()
-	plain  = map[string][]string{"snmp.wrap-large-counters": {"false"}}
+	globalFlags = flags.New()
+	fixedFlags  = map[string][]string{"snmp.wrap-large-counters": {"false"}}
 )
 
 // ServeHTTP asks the device in the parameter target.
@@ -108,25 +108,25 @@ func (e *Exporter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("there is no auth %q", name), http.StatusBadRequest)
 		return
 	}
-	modules, err := e.modules(q["module"], q.Get("walk_params"))
+	modules, err := e.resolveModules(q["module"], q.Get("walk_params"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	defer global.Use(plain)()
-	registry, own := prometheus.NewRegistry(), prometheus.NewRegistry()
+	defer globalFlags.Use(fixedFlags)()
+	registry, selfMetrics := prometheus.NewRegistry(), prometheus.NewRegistry()
 	c := deviceCollector{
 		ctx: r.Context(), target: q.Get("target"), snmpContext: q.Get("snmp_context"), auth: auth, modules: modules,
-		workers: e.AtOnce, log: e.Log.With("auth", name, "target", q.Get("target")), metrics: newScrapeMetrics(own),
+		workers: e.AtOnce, log: e.Log.With("auth", name, "target", q.Get("target")), metrics: newScrapeMetrics(selfMetrics),
 	}
 	c.Collector = collector.New(c.ctx, c.target, name, c.snmpContext, auth, nil, c.log, c.metrics, c.workers, false)
 	registry.MustRegister(c)
 	// Gatherers run in order, so own includes this scrape. An error is the whole response.
-	promhttp.HandlerFor(prometheus.Gatherers{registry, own}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	promhttp.HandlerFor(prometheus.Gatherers{registry, selfMetrics}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 }
 
-// modules returns those that are named, in lists with commas, each once.
-func (e *Exporter) modules(lists []string, walk string) (out []namedModule, err error) {
+// resolveModules returns those that are named, in lists with commas, each once.
+func (e *Exporter) resolveModules(lists []string, walk string) (out []namedModule, err error) {
 	names := strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return r == ',' })
 	if len(names) == 0 {
 		names = []string{"if_mib"}

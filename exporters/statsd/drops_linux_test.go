@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestCountDropsCountsWhatTheBufferCannotHold(t *testing.T) {
+func TestCountDropsReportsBufferOverflows(t *testing.T) {
 	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)

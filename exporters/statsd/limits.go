@@ -68,7 +68,7 @@ func (r *guardedRegistry) RemoveStaleMetrics() {
 	}
 }
 
-func (r *guardedRegistry) admit(name string, labels prometheus.Labels, kind metrics.MetricType) error {
+func (r *guardedRegistry) admitSeries(name string, labels prometheus.Labels, kind metrics.MetricType) error {
 	hash, _ := r.HashLabels(labels)
 	if _, known := r.Get(name, hash, kind); known != nil {
 		return nil
@@ -86,14 +86,14 @@ func (r *guardedRegistry) admit(name string, labels prometheus.Labels, kind metr
 }
 
 func (r *guardedRegistry) GetCounter(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Counter, error) {
-	if err := r.admit(name, labels, metrics.CounterMetricType); err != nil {
+	if err := r.admitSeries(name, labels, metrics.CounterMetricType); err != nil {
 		return nil, err
 	}
 	return r.Registry.GetCounter(name, labels, help, m, count)
 }
 
 func (r *guardedRegistry) GetGauge(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Gauge, error) {
-	if err := r.admit(name, labels, metrics.GaugeMetricType); err != nil {
+	if err := r.admitSeries(name, labels, metrics.GaugeMetricType); err != nil {
 		return nil, err
 	}
 	return r.Registry.GetGauge(name, labels, help, m, count)
@@ -103,7 +103,7 @@ func (r *guardedRegistry) GetHistogram(name string, labels prometheus.Labels, he
 	if _, has := labels[model.BucketLabel]; has {
 		return nil, errReservedLabel
 	}
-	if err := r.admit(name, labels, metrics.HistogramMetricType); err != nil {
+	if err := r.admitSeries(name, labels, metrics.HistogramMetricType); err != nil {
 		return nil, err
 	}
 	return r.Registry.GetHistogram(name, labels, help, m, count)
@@ -113,7 +113,7 @@ func (r *guardedRegistry) GetSummary(name string, labels prometheus.Labels, help
 	if _, has := labels[model.QuantileLabel]; has {
 		return nil, errReservedLabel
 	}
-	if err := r.admit(name, labels, metrics.SummaryMetricType); err != nil {
+	if err := r.admitSeries(name, labels, metrics.SummaryMetricType); err != nil {
 		return nil, err
 	}
 	return r.Registry.GetSummary(name, labels, help, m, count)

@@ -23,7 +23,7 @@ func newTestReceiver(t testing.TB, account *memory.Account) *Receiver {
 
 // listValues returns the counters and the counts of timers that lines have made.
 func (r *Receiver) listValues() (list []string) {
-	families, _ := r.told.Gather()
+	families, _ := r.receivedMetrics.Gather()
 	for _, f := range families {
 		for _, m := range f.Metric {
 			list = append(list, fmt.Sprint(f.GetName(), "=", m.GetCounter().GetValue()+float64(m.GetSummary().GetSampleCount()+m.GetHistogram().GetSampleCount())))
@@ -37,10 +37,10 @@ var hostileLines = []string{
 	"t:1|c:1|h|@1e-9", "t:" + strings.Repeat("1:", 1000) + "1|ms|@0.001",
 }
 
-func TestHostileLineCostsOnlyItself(t *testing.T) {
+func TestHostileLineDoesNotAffectOthers(t *testing.T) {
 	for _, line := range hostileLines {
 		r := newTestReceiver(t, nil)
-		r.packet(line + "\ngood:1|c|@0.000001\nrare:1|ms|@0.001|#a:b:c")
+		r.handlePacket(line + "\ngood:1|c|@0.000001\nrare:1|ms|@0.001|#a:b:c")
 		if got := fmt.Sprint(r.listValues()); got != "[good=1e+06 rare=1000]" {
 			t.Errorf("after %.40q: %s", line, got)
 		}
@@ -50,10 +50,10 @@ func TestHostileLineCostsOnlyItself(t *testing.T) {
 func TestKnownSeriesContinueWhenTheMemoryIsFull(t *testing.T) {
 	account, heap := memorytest.NewAccount(1 << 20)
 	r := newTestReceiver(t, account)
-	r.packet("known:1|c")
+	r.handlePacket("known:1|c")
 	heap.SetLive(1 << 20)
 	account.Check(1 << 20) // the budget reads the heap
-	r.packet("known:1|c\nnew:1|c\ngauge:1|g\ntimer:1|ms\nhist.a:1|ms")
+	r.handlePacket("known:1|c\nnew:1|c\ngauge:1|g\ntimer:1|ms\nhist.a:1|ms")
 	if got, rejected := fmt.Sprint(r.listValues()), account.LoadRejections().Series; got != "[known=2]" || rejected != 4 {
 		t.Errorf("got %s, and %d rejections; want [known=2] and 4", got, rejected)
 	}
@@ -73,10 +73,10 @@ func TestExpiredSeriesReleaseTheirMemory(t *testing.T) {
 				t.Errorf("memory is reserved for %d series; want %d", got, series)
 			}
 		}
-		r.packet("a:1|c\nb:1|c")
+		r.handlePacket("a:1|c\nb:1|c")
 		expect(2)
 		time.Sleep(2 * time.Minute)
-		r.packet("a:1|c")
+		r.handlePacket("a:1|c")
 		expect(1)
 	})
 }
@@ -88,8 +88,8 @@ func FuzzPacket(f *testing.F) {
 	f.Add("a,b=c:1|c\nd#e=f:+2|g\ng[h=i]:1:2|h|@0.5\nj:1|s")
 	f.Fuzz(func(t *testing.T, packet string) {
 		r := newTestReceiver(t, nil)
-		r.packet(packet)
-		r.packet("zz_fuzz_marker:1|c")
+		r.handlePacket(packet)
+		r.handlePacket("zz_fuzz_marker:1|c")
 		if got := fmt.Sprint(r.listValues()); !strings.Contains(got, "zz_fuzz_marker=") && !strings.Contains(packet, "marker") {
 			t.Errorf("the next line is not counted: %s", got)
 		}

@@ -6,19 +6,19 @@ import (
 
 // A relay sends lines on in packets. The Receiver's lock guards it.
 type relay struct {
-	address string
-	longest int
-	conn    net.Conn
-	packet  []byte
+	address        string
+	maxPacketBytes int
+	conn           net.Conn
+	packet         []byte
 }
 
-// add adds a line to the packet, which is sent when it is full. A line that fits into no
+// addLine adds a line to the packet, which is sent when it is full. A line that fits into no
 // packet is left out.
-func (r *relay) add(line string) {
-	if len(line)+1 > r.longest {
+func (r *relay) addLine(line string) {
+	if len(line)+1 > r.maxPacketBytes {
 		return
 	}
-	if len(r.packet)+len(line)+1 > r.longest {
+	if len(r.packet)+len(line)+1 > r.maxPacketBytes {
 		r.flush()
 	}
 	r.packet = append(append(r.packet, line...), '\n')
@@ -33,8 +33,8 @@ func (r *relay) flush() {
 	}
 }
 
-// flush sends what waits to be relayed.
-func (r *Receiver) flush() {
+// flushRelay sends what waits to be relayed.
+func (r *Receiver) flushRelay() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.relay != nil {
@@ -42,18 +42,18 @@ func (r *Receiver) flush() {
 	}
 }
 
-// followRelay opens the relay that the settings name, unless it is open.
-func (r *Receiver) followRelay(s Settings) error {
+// updateRelay opens the relay that the settings name, unless it is open.
+func (r *Receiver) updateRelay(s Settings) error {
 	r.mu.Lock()
-	before := r.relay
+	previous := r.relay
 	r.mu.Unlock()
-	if before != nil && before.address == s.Relay && before.longest == s.RelayLength {
+	if previous != nil && previous.address == s.Relay && previous.maxPacketBytes == s.RelayLength {
 		return nil
 	}
 	var next *relay
 	var err error
 	if s.Relay != "" {
-		next = &relay{address: s.Relay, longest: s.RelayLength}
+		next = &relay{address: s.Relay, maxPacketBytes: s.RelayLength}
 		if next.conn, err = net.Dial("udp", s.Relay); err != nil {
 			next = nil
 		}
@@ -61,9 +61,9 @@ func (r *Receiver) followRelay(s Settings) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.relay = next
-	if before != nil {
-		before.flush()
-		before.conn.Close()
+	if previous != nil {
+		previous.flush()
+		previous.conn.Close()
 	}
 	return err
 }

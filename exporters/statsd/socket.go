@@ -23,8 +23,8 @@ type Socket struct {
 }
 
 const (
-	longestLine = 64 << 10 // over TCP, in bytes
-	drainFor    = time.Second
+	maxLineBytes = 64 << 10 // over TCP, in bytes
+	drainTimeout = time.Second
 )
 
 // A socketServer reads the lines of one socket.
@@ -76,7 +76,7 @@ func (s socketServer) serve(ctx context.Context) error {
 		l, err := r.sockets.Listen(ctx, listener.Config{Address: s.Address(), OneWay: true, Memory: settings.Memory})
 		if err == nil {
 			r.setProblem(s.socket, nil)
-			listener.ServeConnections(ctx, l, drainFor, func(c net.Conn) { r.readConnection(ctx, c) })
+			listener.ServeConnections(ctx, l, drainTimeout, func(c net.Conn) { r.readConnection(ctx, c) })
 		}
 		return err
 	}
@@ -84,7 +84,7 @@ func (s socketServer) serve(ctx context.Context) error {
 		Address: s.Address(), ReadBuffer: settings.ReadBuffer, Mode: s.socket.Mode, Queue: settings.Queue,
 	})
 	if s.socket.Network == "udp" {
-		r.noteUDPAttempt()
+		r.markUDPAttempted()
 	}
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (s socketServer) serve(ctx context.Context) error {
 	}
 	return listener.ServePackets(ctx, l, func(data []byte, _ net.Addr) {
 		packets.Inc()
-		r.packet(string(data))
+		r.handlePacket(string(data))
 	})
 }
 
@@ -109,10 +109,10 @@ func (r *Receiver) readConnection(ctx context.Context, c net.Conn) {
 	defer reserved.Release()
 	r.stats.connections.Inc()
 	lines := bufio.NewScanner(c)
-	lines.Buffer(nil, longestLine)
+	lines.Buffer(nil, maxLineBytes)
 	lines.Split(listener.ReserveLines(ctx, &reserved, bufio.ScanLines))
 	for lines.Scan() {
-		r.line(lines.Text())
+		r.handleLine(lines.Text())
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
 		r.stats.tooLong.Inc()

@@ -63,15 +63,15 @@ type Settings struct {
 type Receiver struct {
 	Ledger *accounting.Ledger // counts the lines; it may be set before Run
 
-	log     *slog.Logger
-	told    *prometheus.Registry // what lines say
-	own     *prometheus.Registry // about the Receiver
-	stats   stats
-	sockets listener.Sockets
+	log             *slog.Logger
+	receivedMetrics *prometheus.Registry // what lines say
+	selfMetrics     *prometheus.Registry // about the Receiver
+	stats           stats
+	sockets         listener.Sockets
 
-	udp            atomic.Pointer[net.UDPConn] // the latest socket
-	udpAttempted   <-chan struct{}
-	noteUDPAttempt func()
+	udp              atomic.Pointer[net.UDPConn] // the latest socket
+	udpAttempted     <-chan struct{}
+	markUDPAttempted func()
 
 	servers *cell.Cell[[]socketServer] // is set with each change of the settings
 
@@ -96,10 +96,10 @@ type stats struct {
 
 // New returns a Receiver that listens nowhere.
 func New(log *slog.Logger) *Receiver {
-	r := &Receiver{log: log, told: prometheus.NewRegistry(), own: prometheus.NewRegistry(), servers: cell.New[[]socketServer](nil), problems: map[Socket]error{}}
+	r := &Receiver{log: log, receivedMetrics: prometheus.NewRegistry(), selfMetrics: prometheus.NewRegistry(), servers: cell.New[[]socketServer](nil), problems: map[Socket]error{}}
 	attempted := make(chan struct{})
-	r.udpAttempted, r.noteUDPAttempt = attempted, sync.OnceFunc(func() { close(attempted) })
-	f := promauto.With(r.own)
+	r.udpAttempted, r.markUDPAttempted = attempted, sync.OnceFunc(func() { close(attempted) })
+	f := promauto.With(r.selfMetrics)
 	counter := func(name, help string) prometheus.Counter {
 		return f.NewCounter(prometheus.CounterOpts{Name: "statsd_exporter_" + name, Help: help})
 	}
@@ -130,14 +130,14 @@ func New(log *slog.Logger) *Receiver {
 	r.mapper = &mapper.MetricMapper{Logger: log, MappingsCount: f.NewGauge(prometheus.GaugeOpts{
 		Name: "statsd_exporter_loaded_mappings", Help: "The current number of configured metric mappings.",
 	})}
-	r.exporter = exporter.NewExporter(r.told, r.mapper, log,
+	r.exporter = exporter.NewExporter(r.receivedMetrics, r.mapper, log,
 		counters("events_actions_total", "The total number of StatsD events by action.", "action"),
 		counter("events_unmapped_total", "The total number of StatsD events no mapping was found for."),
 		counters("events_error_total", "The total number of StatsD events discarded due to errors.", "reason"),
 		counters("events_total", "The total number of StatsD events seen.", "type"),
 		counters("events_conflict_total", "The total number of StatsD events with conflicting names.", "type"),
 		f.NewGaugeVec(prometheus.GaugeOpts{Name: "statsd_exporter_metrics_total", Help: "The total number of metrics."}, []string{"type"}))
-	r.registry.Registry = registry.NewRegistry(r.told, r.mapper)
+	r.registry.Registry = registry.NewRegistry(r.receivedMetrics, r.mapper)
 	r.exporter.Registry = &r.registry
 	return r
 }
@@ -199,20 +199,20 @@ func (r *Receiver) loadSettings() Settings {
 func (r *Receiver) Gather() ([]*dto.MetricFamily, error) {
 	r.mu.Lock()
 	r.exporter.Registry.RemoveStaleMetrics()
-	all := prometheus.Gatherers{r.own, r.cache, r.told}
+	all := prometheus.Gatherers{r.selfMetrics, r.cache, r.receivedMetrics}
 	r.mu.Unlock()
 	return all.Gather()
 }
 
-// packet counts the lines of a packet.
-func (r *Receiver) packet(text string) {
+// handlePacket counts the lines of a packet.
+func (r *Receiver) handlePacket(text string) {
 	for l := range strings.Lines(text) {
-		r.line(l)
+		r.handleLine(l)
 	}
 }
 
-// line counts what a line says. Its end may be there.
-func (r *Receiver) line(text string) {
+// handleLine counts what a line says. Its end may be there.
+func (r *Receiver) handleLine(text string) {
 	text = strings.TrimRight(text, "\r\n")
 	if text == "" {
 		return
@@ -221,7 +221,7 @@ func (r *Receiver) line(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.relay != nil {
-		r.relay.add(text)
+		r.relay.addLine(text)
 	}
 	var list event.Events
 	defer func() { r.countLine(text, len(list) > 0) }()
@@ -230,16 +230,16 @@ func (r *Receiver) line(text string) {
 		return
 	}
 	defer func() {
-		if why := recover(); why != nil { // the parser panics for a name like a]b[
+		if panicValue := recover(); panicValue != nil { // the parser panics for a name like a]b[
 			r.stats.sampleErrors.WithLabelValues("malformed_line").Inc()
-			r.log.Debug("line rejected", "line", text, "panic", why)
+			r.log.Debug("line rejected", "line", text, "panic", panicValue)
 		}
 	}()
 	list = r.parser.LineToEvents(text, *r.stats.sampleErrors, r.stats.samples, r.stats.tagErrors, r.stats.tags, r.log)
-	one := make(chan event.Events, 1)
-	one <- list
-	close(one)
-	r.exporter.Listen(one) // until it has counted them
+	events := make(chan event.Events, 1)
+	events <- list
+	close(events)
+	r.exporter.Listen(events) // until it has counted them
 	r.stats.flushes.Inc()
 }
 
@@ -254,13 +254,13 @@ func (r *Receiver) countLine(text string, isValid bool) {
 // Run receives lines until ctx is done.
 func (r *Receiver) Run(ctx context.Context) {
 	defer func() {
-		_ = r.followRelay(Settings{})
+		_ = r.updateRelay(Settings{})
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.registry.served.Release()
 	}()
 	_, changed := r.servers.Get()
-	r.setProblem(Socket{}, r.followRelay(r.loadSettings()))
+	r.setProblem(Socket{}, r.updateRelay(r.loadSettings()))
 	servers := supervise.NewGroup(ctx)
 	defer servers.Wait()
 	servers.Go(func() { listener.Follow(ctx, &r.sockets, r.servers) })
@@ -269,10 +269,10 @@ func (r *Receiver) Run(ctx context.Context) {
 		case <-changed:
 			_, changed = r.servers.Get()
 		case <-tick:
-			r.flush()
+			r.flushRelay()
 		case <-ctx.Done():
 			return
 		}
-		r.setProblem(Socket{}, r.followRelay(r.loadSettings()))
+		r.setProblem(Socket{}, r.updateRelay(r.loadSettings()))
 	}
 }
