@@ -1,4 +1,4 @@
-# What prometheus.exporter.mssql asks unless query_config says something else.
+# The default queries of prometheus.exporter.mssql. query_config replaces them.
 collector_name: mssql_standard
 metrics:
   - metric_name: mssql_local_time_seconds

@@ -1,7 +1,7 @@
-// Package azure tells what Azure Monitor knows about resources of one type.
+// Package azure exports the Azure Monitor metrics of the resources of one type.
 //
-// The metrics are those of azure-metrics-exporter, but for the parameters that its tags can
-// have. Its module cannot be had for divvy's version of Go.
+// The metrics match azure-metrics-exporter's, except that tags cannot have parameters. That module
+// is not available for divvy's version of Go.
 package azure
 
 import (
@@ -26,40 +26,40 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Settings say what is asked, in the words of Azure's API.
+// Settings select the resources and metrics, in the terms of Azure's API.
 type Settings struct {
 	Cloud         cloud.Configuration
 	Subscriptions []string
-	Regions       []string // all resources of these are asked for at once; none: one by one
-	Filter        string   // of the resource graph; without Regions
-	Type          string   // of the resources, such as Microsoft.Storage/storageAccounts
-	Namespace     string   // of the metrics; empty: the type
+	Regions       []string // each is queried for all its resources; empty: query each resource
+	Filter        string   // a Resource Graph filter; excludes Regions
+	Type          string   // the resource type, such as Microsoft.Storage/storageAccounts
+	Namespace     string   // the metric namespace; empty: Type
 
 	Metrics, Aggregations, Dimensions []string
 	ValidateDimensions                bool
 	Timespan, Interval                string // durations in ISO 8601
 
-	Tags       []string // of resources that become labels
+	Tags       []string // resource tags that become labels
 	Name, Help string   // templates
 }
 
-// A Client asks Azure. It is safe for concurrent use.
+// A Client queries Azure Monitor. It is safe for concurrent use.
 type Client struct {
 	settings          Settings
 	endpoint          string
 	pipeline          runtime.Pipeline
 	log               *slog.Logger
-	subscriptionNames sync.Map // of subscriptions, by ID
+	subscriptionNames sync.Map // by subscription ID
 }
 
-// Login returns the credentials that the environment has: those of an application, of a
-// workload in Kubernetes, of the virtual machine, or of the program az.
-// AZURE_TOKEN_CREDENTIALS chooses among them. It asks nobody yet.
+// Login returns the credentials of the environment: an application, a Kubernetes workload, the
+// virtual machine or the Azure CLI. AZURE_TOKEN_CREDENTIALS selects among them. Login sends no
+// requests.
 func Login(c cloud.Configuration) (azcore.TokenCredential, error) {
 	return azidentity.NewDefaultAzureCredential(&azidentity.DefaultAzureCredentialOptions{ClientOptions: azcore.ClientOptions{Cloud: c}})
 }
 
-// New returns a client. It asks nobody.
+// New returns a client. It sends no requests.
 func New(s Settings, credential azcore.TokenCredential, o azcore.ClientOptions, log *slog.Logger) (*Client, error) {
 	o.Cloud = s.Cloud
 	p, err := armruntime.NewPipeline("divvy", "v1", credential, runtime.PipelineOptions{}, &arm.ClientOptions{ClientOptions: o, DisableRPRegistration: true})
@@ -69,7 +69,8 @@ func New(s Settings, credential azcore.TokenCredential, o azcore.ClientOptions, 
 	return &Client{settings: s, endpoint: s.Cloud.Services[cloud.ResourceManager].Endpoint, pipeline: p, log: log}, nil
 }
 
-// doRequest sends a request and reads its answer, which is JSON. A busy Azure is asked again.
+// doRequest sends a request and decodes the JSON response into result. Throttled requests are
+// retried.
 func (c *Client) doRequest(ctx context.Context, method, url string, body, result any) error {
 	request, err := runtime.NewRequest(ctx, method, url)
 	if err != nil {
@@ -94,7 +95,7 @@ func (c *Client) doRequest(ctx context.Context, method, url string, body, result
 	return runtime.UnmarshalAsJSON(response, result)
 }
 
-// A resource is what the resource graph says about one.
+// A resource is one result of a Resource Graph query.
 type resource struct {
 	ID   string            `json:"id"`
 	Tags map[string]string `json:"tags"`
@@ -142,10 +143,10 @@ func (c *Client) getSubscriptionName(ctx context.Context, id string) string {
 	return result.Name
 }
 
-// maxConcurrentRequests is how many requests for metrics are under way at a time.
+// maxConcurrentRequests limits the metric requests in flight.
 const maxConcurrentRequests = 10
 
-// Ask returns what Azure says now. Places without an answer are logged and left out.
+// Ask fetches the current metrics. A resource or region whose request fails is logged and omitted.
 func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 	scopes, metadata, err := c.listScopes(ctx)
 	if err != nil {
@@ -156,13 +157,13 @@ func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 	var requests supervise.Parallel
 	semaphore := make(chan struct{}, maxConcurrentRequests)
 	for _, sc := range scopes {
-		for names := range slices.Chunk(c.settings.Metrics, 20) { // more are refused
+		for names := range slices.Chunk(c.settings.Metrics, 20) { // Azure's limit per request
 			semaphore <- struct{}{}
 			requests.Go(func() {
 				defer func() { <-semaphore }()
 				result, err := c.fetchMetrics(ctx, sc, names)
 				if err != nil {
-					c.log.Warn("Azure has no metrics", "of", sc.path, "region", sc.region, "err", err)
+					c.log.Warn("cannot read metrics from Azure", "of", sc.path, "region", sc.region, "err", err)
 					return
 				}
 				mu.Lock()
@@ -176,13 +177,14 @@ func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 	return r, r.Register(families)
 }
 
-// resourceMetadata is what is known before metrics are asked for. All IDs are in small letters.
+// resourceMetadata holds the label values that are fetched before the metrics. All IDs are in lower
+// case.
 type resourceMetadata struct {
-	tags          map[string]map[string]string // of resources
-	subscriptions map[string]string            // names
+	tags          map[string]map[string]string // by resource ID
+	subscriptions map[string]string            // names by subscription ID
 }
 
-// listScopes returns what metrics are asked for.
+// listScopes returns the scopes to query and the metadata of their resources.
 func (c *Client) listScopes(ctx context.Context) ([]scope, resourceMetadata, error) {
 	metadata := resourceMetadata{tags: map[string]map[string]string{}, subscriptions: map[string]string{}}
 	for _, id := range c.settings.Subscriptions {
@@ -202,7 +204,7 @@ func (c *Client) listScopes(ctx context.Context) ([]scope, resourceMetadata, err
 		return nil, metadata, err
 	}
 	if err != nil {
-		c.log.Warn("labels of tags are empty", "err", err)
+		c.log.Warn("cannot read resource tags; their labels are empty", "err", err)
 	}
 	for _, r := range resources {
 		metadata.tags[strings.ToLower(r.ID)] = r.Tags
@@ -213,7 +215,7 @@ func (c *Client) listScopes(ctx context.Context) ([]scope, resourceMetadata, err
 	return list, metadata, nil
 }
 
-// buildTagLabels returns the labels that tags of a resource become.
+// buildTagLabels converts the selected tags of a resource to labels.
 func (c *Client) buildTagLabels(tags map[string]string) map[string]string {
 	labels := map[string]string{}
 	for _, name := range c.settings.Tags {
@@ -222,7 +224,7 @@ func (c *Client) buildTagLabels(tags map[string]string) map[string]string {
 	return labels
 }
 
-// addLatestValues adds the last values of an answer.
+// addLatestValues adds the latest values of each series in result to families.
 func (c *Client) addLatestValues(families familySet, sc scope, result []metric, metadata resourceMetadata) {
 	for _, m := range result {
 		for _, s := range m.Series {

@@ -24,7 +24,8 @@ func (fakeCredential) GetToken(context.Context, policy.TokenRequestOptions) (azc
 	return azcore.AccessToken{Token: "t", ExpiresOn: time.Now().Add(time.Hour)}, nil
 }
 
-// scrapeFakeAzure asks a fake Azure that answers like the documentation of its API.
+// scrapeFakeAzure returns the metrics of a fake Azure, whose responses follow the API
+// documentation.
 func scrapeFakeAzure(t *testing.T, s Settings, respond func(path string, r *http.Request, body string) (int, string)) (string, error) {
 	t.Helper()
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -68,13 +69,13 @@ func formatResourceID(name string) string {
 	return "/subscriptions/Sub1/resourceGroups/Web/providers/Microsoft.Storage/storageAccounts/" + name
 }
 
-// formatMetricsResponse is an answer with two points, of which the second has no value yet.
+// formatMetricsResponse returns a response with two points, of which the second has no value yet.
 func formatMetricsResponse(metadata string) string {
 	return `{"value": [{"name": {"value": "Egress"}, "unit": "Bytes", "timeseries": [{"metadatavalues": [` + metadata + `],
 		"data": [{"timeStamp": "2026-12-22T08:00:00Z", "total": 7}, {"timeStamp": "2026-12-22T08:01:00Z"}]}]}]}`
 }
 
-// Resources on a second page are asked too, also if Azure first wants to be asked later.
+// Resources on a second page are queried too, even if the first requests are throttled.
 func TestAllResourcesAreQueried(t *testing.T) {
 	var mu sync.Mutex
 	seen := map[string]bool{}
@@ -108,7 +109,6 @@ func TestAllResourcesAreQueried(t *testing.T) {
 	}
 }
 
-// With regions, one request asks for all resources of one.
 func TestRegionIsQueriedInOneRequest(t *testing.T) {
 	s := Settings{Subscriptions: []string{"Sub1"}, Regions: []string{"westeurope"}, Type: "Microsoft.Storage/storageAccounts", Metrics: []string{"Egress"}, Dimensions: []string{"ApiName"}}
 	page, err := scrapeFakeAzure(t, s, func(path string, r *http.Request, _ string) (int, string) {
@@ -117,7 +117,7 @@ func TestRegionIsQueriedInOneRequest(t *testing.T) {
 		}
 		q := r.URL.Query()
 		if q.Get("region") != "westeurope" || q.Get("$filter") != "Microsoft.ResourceId eq '*' and ApiName eq '*'" || q.Get("metricnamespace") != s.Type {
-			t.Errorf("asked for %v", q)
+			t.Errorf("unexpected query %v", q)
 		}
 		return 200, formatMetricsResponse(`{"name": {"value": "Microsoft.ResourceId"}, "value": "` + formatResourceID("A") + `"}, {"name": {"value": "apiname"}, "value": "GetBlob"}`)
 	})

@@ -14,14 +14,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// A scope is what metrics are asked for: a resource, or a region of a subscription.
+// A scope is the subject of a metric request: a resource, or a region of a subscription.
 type scope struct {
 	path     string
-	resource string // ID; empty: the answer has that of each series
+	resource string // the resource ID; empty: each series of the response has its own
 	region   string
 }
 
-// A metric is one of an answer of Azure Monitor.
+// A metric is one element of an Azure Monitor response.
 type metric struct {
 	Name struct {
 		Value string `json:"value"`
@@ -40,7 +40,7 @@ type series struct {
 	Data []map[string]any `json:"data"` // aggregations, and timeStamp
 }
 
-// fetchMetrics asks for metrics of a place.
+// fetchMetrics requests the named metrics of a scope.
 func (c *Client) fetchMetrics(ctx context.Context, sc scope, names []string) ([]metric, error) {
 	s := c.settings
 	query := url.Values{
@@ -69,7 +69,7 @@ func (c *Client) fetchMetrics(ctx context.Context, sc scope, names []string) ([]
 	}
 	if len(filter) > 0 {
 		query.Set("$filter", strings.Join(filter, " and "))
-		query.Set("top", "100000000") // series; 10 without
+		query.Set("top", "100000000") // the series limit, which defaults to 10
 	}
 	var result struct {
 		Value []metric `json:"value"`
@@ -78,7 +78,7 @@ func (c *Client) fetchMetrics(ctx context.Context, sc scope, names []string) ([]
 	return result.Value, err
 }
 
-// cutPrefixFold cuts a prefix in any case.
+// cutPrefixFold removes a prefix, ignoring case, and reports whether s has it.
 func cutPrefixFold(s, prefix string) (string, bool) {
 	if len(s) < len(prefix) || !strings.EqualFold(s[:len(prefix)], prefix) {
 		return "", false
@@ -86,7 +86,8 @@ func cutPrefixFold(s, prefix string) (string, bool) {
 	return s[len(prefix):], true
 }
 
-// parseDimensions returns the resource of a series, and its dimensions. One alone is called dimension.
+// parseDimensions returns the resource ID of a series and its dimensions as labels. A single
+// dimension gets the label name "dimension".
 func (s *series) parseDimensions(resource string) (id string, labels map[string]string) {
 	id, labels = resource, map[string]string{}
 	for _, d := range s.Metadata {
@@ -119,7 +120,7 @@ func (s *series) latestValues() map[string]float64 {
 	return out
 }
 
-// parseResourceID returns what is in a resource's ID, in small letters:
+// parseResourceID returns the parts of a resource ID, in lower case:
 //
 //	/subscriptions/ID/resourceGroups/GROUP/providers/PROVIDER/TYPE/NAME…
 func parseResourceID(id string) (subscription, group, name string) {
@@ -144,7 +145,7 @@ var (
 	toUnderscore       = strings.NewReplacer("-", "_", " ", "_", "/", "_", ".", "_")
 )
 
-// familySet are values by the names of their metrics.
+// A familySet holds metric families by name.
 type familySet map[string]*family
 
 type family struct {
@@ -157,7 +158,7 @@ type sample struct {
 	value  float64
 }
 
-// addSample adds a value. Labels in the template of the name are no labels then.
+// addSample adds a sample, without the labels that the name template uses.
 func (f familySet) addSample(s Settings, labels map[string]string, value float64) {
 	used := map[string]bool{}
 	expand := func(template string) string {
@@ -180,10 +181,11 @@ func (f familySet) addSample(s Settings, labels map[string]string, value float64
 	f[name].samples = append(f[name].samples, sample{labels, value})
 }
 
-// Describe describes nothing: the names depend on the answers.
+// Describe sends no descriptors, because the names depend on the responses.
 func (f familySet) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends all values. Series of one metric have the same labels, maybe empty ones.
+// Collect sends all samples. The series of one metric get the same label names, with empty values
+// where needed.
 func (f familySet) Collect(out chan<- prometheus.Metric) {
 	for name, family := range f {
 		all := map[string]string{}

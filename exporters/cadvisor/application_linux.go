@@ -42,8 +42,8 @@ func (limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// An applicationHandler runs the collectors that the labels io.cadvisor.metric.* of a container
-// ask for. The manager would run them without limits and without recovery from a panic, although
+// An applicationHandler runs the collectors that the io.cadvisor.metric.* labels of a container
+// configure. The manager would run them without limits and without recovery from a panic, although
 // the container chooses their configuration and their responses.
 type applicationHandler struct {
 	container.ContainerHandler
@@ -96,7 +96,7 @@ func readRegularFile(name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxApplicationBytes))
 }
 
-// GetContainerLabels returns nothing, because the manager calls it only to find collectors.
+// GetContainerLabels returns nil, because the manager calls it only to find collectors.
 func (applicationHandler) GetContainerLabels() map[string]string { return nil }
 
 // GetStats adds the metrics of the collectors. The manager keeps a result that has an error.

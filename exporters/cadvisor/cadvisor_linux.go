@@ -1,11 +1,11 @@
 // Package cadvisor collects container metrics with Google's cAdvisor.
 //
-// It was made for one program: which runtimes there are, where their sockets are and how
-// containers are told apart is global to the process. So one caller of Run collects at a
-// time, and others wait.
+// cAdvisor keeps its runtimes, their sockets and the rules that identify containers in process-wide
+// state. Only one caller of Run therefore collects at a time, and the others wait.
 //
-// Limitation: Docker's address is that of the first Run in the process.
-// Limitation: each manager leaves a reader of the kernel's log and one of inotify behind.
+// Limitation: the first Run in the process fixes Docker's address.
+//
+// Limitation: each manager leaks a reader of the kernel log and an inotify reader.
 package cadvisor
 
 import (
@@ -28,7 +28,7 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Settings say what is told, and about which containers.
+// Settings select the containers and their metrics.
 type Settings struct {
 	DockerHost                          string
 	DockerTLS                           bool
@@ -36,19 +36,19 @@ type Settings struct {
 	ContainerdHost, ContainerdNamespace string
 
 	DockerOnly     bool
-	WithoutRoot    bool     // leave out the figures of the whole machine
-	CgroupPrefixes []string // told about in spite of DockerOnly
-	AllLabels      bool     // labels of containers become labels
-	Labels         []string // otherwise these
-	EnvPrefixes    []string // variables of containers that become labels
+	WithoutRoot    bool     // omit the statistics of the root cgroup
+	CgroupPrefixes []string // reported despite DockerOnly
+	AllLabels      bool     // export all container labels
+	Labels         []string // the container labels to export otherwise
+	EnvPrefixes    []string // select the environment variables that become labels
 
 	Kinds           Kinds
-	Storage         time.Duration // how long figures are kept
+	Storage         time.Duration // how long statistics are kept
 	PerfEvents      string        // file; empty: none
 	ResctrlInterval time.Duration
 }
 
-// Kinds are kinds of metrics.
+// Kinds is a set of cAdvisor's metric kinds, such as cpu and memory.
 type Kinds struct{ set container.MetricSet }
 
 // ParseKinds returns the kinds that are enabled, or, if there are none, all but the disabled.
@@ -75,11 +75,11 @@ func parseMetricSet(names []string) (container.MetricSet, error) {
 	return out, nil
 }
 
-// maxStatsAge is an age that no figures reach, since a container is looked at every two minutes at
-// least. So a scrape waits for the first figures of a new container, and for no others.
+// maxStatsAge is an age that statistics never reach, since each container is polled at least every
+// two minutes. A scrape therefore waits only for the first statistics of a new container.
 var maxStatsAge = time.Hour
 
-// runLock is held by who collects.
+// runLock is held by the call of Run that is collecting.
 var runLock = make(chan struct{}, 1)
 
 // Run collects until ctx is done. It calls ready once, with the collectors, when the containers
@@ -147,7 +147,7 @@ func (s Settings) newCollectors(p *provider) []prometheus.Collector {
 	}
 }
 
-// setFlags sets what cAdvisor takes as flags of its program.
+// setFlags sets cAdvisor's process-wide flags.
 func (s Settings) setFlags() error {
 	var errs []error
 	for name, value := range map[string]string{
@@ -160,13 +160,13 @@ func (s Settings) setFlags() error {
 	return errors.Join(errs...)
 }
 
-// stopManager ends a manager, and what it leaves running: each container is looked at by a
-// goroutine that only the removal of that container would end.
+// stopManager stops a manager and the goroutine that polls each container, which would otherwise
+// run until that container is removed.
 func stopManager(m manager.Manager) error {
 	defer container.ClearContainerHandlerFactories()
 	err := m.Stop()
 	containers := exposeField(m, "containers")
-	stopped := map[any]bool{} // a container may be there under several names
+	stopped := map[any]bool{} // a container may have several names
 	for _, key := range containers.MapKeys() {
 		c := containers.MapIndex(key).Interface().(interface{ Stop() error })
 		if !stopped[c] {

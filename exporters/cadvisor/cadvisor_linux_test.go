@@ -211,7 +211,7 @@ func TestRuntimeThatStartsLaterIsUsed(t *testing.T) {
 	}
 }
 
-// A partialResult returns what cAdvisor's manager does when one container cannot be read.
+// A partialResult imitates cAdvisor's manager when one container cannot be read.
 type partialResult struct{ manager.Manager }
 
 func (partialResult) GetRequestedContainersInfo(string, v2.RequestOptions) (map[string]*v1.ContainerInfo, error) {

@@ -1,6 +1,6 @@
 //go:build !linux
 
-// Package cadvisor tells about containers on Linux.
+// Package cadvisor collects container metrics. It works only on Linux.
 package cadvisor
 
 import (
@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Settings say what is told, and about which containers.
+// Settings select the containers and their metrics.
 type Settings struct {
 	DockerHost                          string
 	DockerTLS                           bool
@@ -24,13 +24,13 @@ type Settings struct {
 	PerfEvents                          string
 }
 
-// Kinds are kinds of metrics.
+// Kinds is a set of cAdvisor's metric kinds, such as cpu and memory.
 type Kinds struct{}
 
-// ParseKinds takes any names.
+// ParseKinds accepts any names.
 func ParseKinds(_, _ []string) (Kinds, error) { return Kinds{}, nil }
 
-// Run says that there is nothing to collect.
+// Run always returns an error on this platform.
 func Run(context.Context, Settings, func(...prometheus.Collector)) error {
-	return errors.New("there are containers on Linux only")
+	return errors.New("container metrics are available only on Linux")
 }

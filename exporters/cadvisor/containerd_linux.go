@@ -26,7 +26,7 @@ import (
 )
 
 // cAdvisor has one containerd client per process, which keeps the address, the namespace and the
-// error of its first use. The factories of Docker and containerd both need it, ask for different
+// error of its first use. The factories of Docker and containerd both need it, use different
 // namespaces, and register in random order. So this file creates the client before they do, and
 // sends its requests through a connection that each Run replaces.
 
@@ -35,7 +35,7 @@ const (
 	maxContainerdBytes = 16 << 20         // of a response, as in cAdvisor
 )
 
-// A containerdTarget is a connection and the namespace of requests that name none.
+// A containerdTarget is a connection and the default namespace of its requests.
 type containerdTarget struct {
 	conn      *grpc.ClientConn
 	namespace string

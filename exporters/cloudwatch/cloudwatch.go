@@ -17,10 +17,11 @@ import (
 	"go.yaml.in/yaml/v2"
 )
 
-// ErrMissing is nil: this build can ask CloudWatch.
+// ErrMissing is nil: this build has the exporter.
 var ErrMissing error
 
-// Namespace returns the namespace of a service by its old short name; any other name as it is.
+// Namespace returns the namespace for the legacy alias of a service. It returns any other name
+// unchanged.
 func Namespace(name string) string {
 	for _, service := range config.SupportedServices {
 		if service.Alias == name {
@@ -30,13 +31,13 @@ func Namespace(name string) string {
 	return name
 }
 
-// Check reports what jobs get wrong, such as a service that does not exist.
+// Check reports errors in the jobs, such as an unknown service.
 func Check(jobs []byte) error {
-	_, err := parse(jobs)
+	_, err := parseJobs(jobs)
 	return err
 }
 
-func parse(jobs []byte) (model.JobsConfig, error) {
+func parseJobs(jobs []byte) (model.JobsConfig, error) {
 	var file config.ScrapeConf
 	if err := yaml.Unmarshal(jobs, &file); err != nil {
 		return model.JobsConfig{}, fmt.Errorf("read jobs: %w", err)
@@ -44,48 +45,48 @@ func parse(jobs []byte) (model.JobsConfig, error) {
 	return file.Validate(slog.New(slog.DiscardHandler))
 }
 
-// A Client asks AWS.
+// A Client queries CloudWatch.
 type Client struct {
 	settings Settings
 	log      *slog.Logger
 	jobs     model.JobsConfig
 	factory  *clients.CachingFactory
-	one      chan struct{} // held by who asks: clients are made anew each time, for all
+	lock     chan struct{} // serialises Ask, which recreates the shared AWS clients
 }
 
-// Open checks the jobs and reads the environment's settings for AWS. It asks nobody.
+// Open validates the jobs and reads the AWS settings of the environment. It sends no requests.
 func Open(s Settings, log *slog.Logger) (*Client, error) {
-	jobs, err := parse(s.Jobs)
+	jobs, err := parseJobs(s.Jobs)
 	if err != nil {
 		return nil, err
 	}
 	if !s.Debug {
-		log = slog.New(quiet{log.Handler()})
+		log = slog.New(noDebugHandler{log.Handler()})
 	}
 	factory, err := clients.NewFactory(log, jobs, s.FIPS)
 	if err != nil {
 		return nil, err
 	}
 	guardCredentials(factory, jobs)
-	return &Client{settings: s, log: log, jobs: jobs, factory: factory, one: make(chan struct{}, 1)}, nil
+	return &Client{settings: s, log: log, jobs: jobs, factory: factory, lock: make(chan struct{}, 1)}, nil
 }
 
-// Ask returns what AWS says now. What it does not answer is logged and left out.
+// Ask fetches the current metrics. Failed requests are logged and their metrics omitted.
 //
-// It does what UpdateMetrics of the exporter does, except that this sets the rules for names
-// of metrics in the whole process.
+// It replaces the exporter's UpdateMetrics, which changes the validation of metric names for the
+// whole process.
 func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 	select {
-	case c.one <- struct{}{}:
-		defer func() { <-c.one }()
+	case c.lock <- struct{}{}:
+		defer func() { <-c.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	c.factory.Refresh()
 	defer c.factory.Clear()
-	tags, figures := job.ScrapeAwsData(ctx, c.log, c.jobs, guardedFactory{c.factory, c.log},
+	tags, data := job.ScrapeAwsData(ctx, c.log, c.jobs, guardedFactory{c.factory, c.log},
 		exporter.DefaultMetricsPerQuery, exporter.DefaultCloudwatchConcurrency, exporter.DefaultTaggingAPIConcurrency)
-	metrics, labels, err := promutil.BuildMetrics(figures, c.settings.SnakeCase, c.log)
+	metrics, labels, err := promutil.BuildMetrics(data, c.settings.SnakeCase, c.log)
 	if err != nil {
 		return nil, err
 	}
@@ -94,11 +95,15 @@ func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 	return r, r.Register(promutil.NewPrometheusCollector(promutil.EnsureLabelConsistencyAndRemoveDuplicates(metrics, labels)))
 }
 
-// quiet leaves out what is for debugging; requests would be logged with their credentials.
-type quiet struct{ slog.Handler }
+// A noDebugHandler drops debug messages, which would show requests with their credentials.
+type noDebugHandler struct{ slog.Handler }
 
-func (q quiet) Enabled(ctx context.Context, level slog.Level) bool {
-	return level > slog.LevelDebug && q.Handler.Enabled(ctx, level)
+func (h noDebugHandler) Enabled(ctx context.Context, level slog.Level) bool {
+	return level > slog.LevelDebug && h.Handler.Enabled(ctx, level)
 }
-func (q quiet) WithAttrs(a []slog.Attr) slog.Handler { return quiet{q.Handler.WithAttrs(a)} }
-func (q quiet) WithGroup(name string) slog.Handler   { return quiet{q.Handler.WithGroup(name)} }
+func (h noDebugHandler) WithAttrs(a []slog.Attr) slog.Handler {
+	return noDebugHandler{h.Handler.WithAttrs(a)}
+}
+func (h noDebugHandler) WithGroup(name string) slog.Handler {
+	return noDebugHandler{h.Handler.WithGroup(name)}
+}

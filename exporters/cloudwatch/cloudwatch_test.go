@@ -18,16 +18,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-// A cloud answers as the documentation of CloudWatch has it.
-type cloud struct {
-	mu     sync.Mutex
-	asked  map[string]int
-	answer func(operation string, n int, request cbor.Map) (status int, body cbor.Map)
+// A fakeCloudWatch responds as the CloudWatch documentation describes.
+type fakeCloudWatch struct {
+	mu      sync.Mutex
+	calls   map[string]int
+	respond func(operation string, n int, request cbor.Map) (status int, body cbor.Map)
 }
 
-func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (c *fakeCloudWatch) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	if r.Header.Get("Smithy-Protocol") == "" { // who asks: an account without other names
+	if r.Header.Get("Smithy-Protocol") == "" { // the caller's identity: an account without aliases
 		fmt.Fprint(w, `<Response><GetCallerIdentityResult><Account>123456789012</Account></GetCallerIdentityResult>
 			<ListAccountAliasesResult><AccountAliases/></ListAccountAliasesResult></Response>`)
 		return
@@ -36,10 +36,10 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fields, _ := request.(cbor.Map)
 	operation := path.Base(r.URL.Path)
 	c.mu.Lock()
-	c.asked[operation]++
-	n := c.asked[operation]
+	c.calls[operation]++
+	n := c.calls[operation]
 	c.mu.Unlock()
-	status, out := c.answer(operation, n, fields)
+	status, out := c.respond(operation, n, fields)
 	w.Header().Set("Smithy-Protocol", "rpc-v2-cbor")
 	w.Header().Set("Content-Type", "application/cbor")
 	if kind, ok := out["__type"].(cbor.String); ok {
@@ -50,9 +50,9 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Write(cbor.Encode(out))
 }
 
-func open(t *testing.T, c *cloud, log slog.Handler) *Client {
+func openClient(t *testing.T, c *fakeCloudWatch, log slog.Handler) *Client {
 	t.Helper()
-	c.asked = map[string]int{}
+	c.calls = map[string]int{}
 	s := httptest.NewServer(c)
 	t.Cleanup(s.Close)
 	for name, value := range map[string]string{
@@ -77,21 +77,21 @@ customNamespace:
 	return client
 }
 
-func metric(country string) cbor.Map {
+func newOrdersMetric(country string) cbor.Map {
 	return cbor.Map{"Namespace": cbor.String("Shop"), "MetricName": cbor.String("Orders"),
 		"Dimensions": cbor.List{cbor.Map{"Name": cbor.String("Country"), "Value": cbor.String(country)}}}
 }
 
-// Metrics on a second page are there too, also if AWS first wants to be asked later.
-func TestAllPagesAreAsked(t *testing.T) {
-	c := &cloud{answer: func(operation string, n int, request cbor.Map) (int, cbor.Map) {
+// Metrics on a second page are included, even if the first requests are throttled.
+func TestAllPagesAreRequested(t *testing.T) {
+	c := &fakeCloudWatch{respond: func(operation string, n int, request cbor.Map) (int, cbor.Map) {
 		switch {
 		case n == 1:
 			return 400, cbor.Map{"__type": cbor.String("com.amazonaws.cloudwatch#ThrottlingException"), "message": cbor.String("Rate exceeded")}
 		case operation == "ListMetrics" && request["NextToken"] == nil:
-			return 200, cbor.Map{"Metrics": cbor.List{metric("de")}, "NextToken": cbor.String("more")}
+			return 200, cbor.Map{"Metrics": cbor.List{newOrdersMetric("de")}, "NextToken": cbor.String("more")}
 		case operation == "ListMetrics":
-			return 200, cbor.Map{"Metrics": cbor.List{metric("fr")}}
+			return 200, cbor.Map{"Metrics": cbor.List{newOrdersMetric("fr")}}
 		}
 		var results cbor.List
 		for _, q := range request["MetricDataQueries"].(cbor.List) {
@@ -100,7 +100,7 @@ func TestAllPagesAreAsked(t *testing.T) {
 		}
 		return 200, cbor.Map{"MetricDataResults": results}
 	}}
-	g, err := open(t, c, slog.NewTextHandler(t.Output(), nil)).Ask(t.Context())
+	g, err := openClient(t, c, slog.NewTextHandler(t.Output(), nil)).Ask(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,13 +113,13 @@ func TestAllPagesAreAsked(t *testing.T) {
 	}
 }
 
-// What AWS refuses is left out, and the log says why.
+// A rejected request yields no metrics, and the reason is logged.
 func TestExpiredCredentialsAreLogged(t *testing.T) {
-	c := &cloud{answer: func(string, int, cbor.Map) (int, cbor.Map) {
+	c := &fakeCloudWatch{respond: func(string, int, cbor.Map) (int, cbor.Map) {
 		return 403, cbor.Map{"__type": cbor.String("com.amazonaws.cloudwatch#ExpiredTokenException"), "message": cbor.String("The security token included in the request is expired")}
 	}}
 	var log strings.Builder
-	g, err := open(t, c, slog.NewTextHandler(&log, nil)).Ask(t.Context())
+	g, err := openClient(t, c, slog.NewTextHandler(&log, nil)).Ask(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,6 +127,6 @@ func TestExpiredCredentialsAreLogged(t *testing.T) {
 		t.Errorf("%d metrics, %v", n, err)
 	}
 	if !strings.Contains(log.String(), "is expired") {
-		t.Errorf("the log says\n%s", log.String())
+		t.Errorf("got the log\n%s", log.String())
 	}
 }

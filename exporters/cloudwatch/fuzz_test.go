@@ -42,7 +42,7 @@ func listOperations() []fuzzedOperation {
 		{job: customJob}, {job: staticJob}, // the routes of StartSTS
 		{customJob, "=GetCallerIdentity", `<R><GetCallerIdentityResult><Account>1</Account></GetCallerIdentityResult></R>`},
 		{customJob, "=ListAccountAliases", `<R><ListAccountAliasesResult><AccountAliases><member>a</member></AccountAliases></ListAccountAliasesResult></R>`},
-		{formatDiscoveryJob("SQS"), "/ListMetrics", encode("Metrics", metric("de"))},
+		{formatDiscoveryJob("SQS"), "/ListMetrics", encode("Metrics", newOrdersMetric("de"))},
 		{customJob, "/GetMetricData", encode("MetricDataResults", cbor.Map{"Id": cbor.String("id_0"), "Values": cbor.List{value}, "Timestamps": cbor.List{timestamp}})},
 		{staticJob, "/GetMetricStatistics", encode("Datapoints", cbor.Map{"Timestamp": timestamp, "Sum": value, "Average": value, "ExtendedStatistics": cbor.Map{"p99": value}})},
 		{formatDiscoveryJob("SQS"), ".GetResources", `{"ResourceTagMappingList":[{"ResourceARN":"arn:aws:sqs:r:1:q",` + taggedItem + `},{"ResourceARN":"arn:aws:apigateway:r::/restapis/i"}]}`},

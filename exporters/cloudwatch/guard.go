@@ -76,8 +76,8 @@ type guardedMetricsClient struct {
 	newClient func() cloudwatch.Client
 }
 
-// call logs a panic of f.
-func (c guardedMetricsClient) call(operation string, f func(cloudwatch.Client)) {
+// callGuarded calls f within the concurrency limit, and logs its panic.
+func (c guardedMetricsClient) callGuarded(operation string, f func(cloudwatch.Client)) {
 	c.limiter.Acquire(operation)
 	defer c.limiter.Release(operation)
 	if err := supervise.Catch(func() error { f(c.newClient()); return nil }); err != nil {
@@ -86,13 +86,13 @@ func (c guardedMetricsClient) call(operation string, f func(cloudwatch.Client)) 
 }
 
 func (c guardedMetricsClient) ListMetrics(ctx context.Context, namespace string, metric *model.MetricConfig, recentOnly bool, add func([]*model.Metric)) (err error) {
-	c.call("ListMetrics", func(next cloudwatch.Client) { err = next.ListMetrics(ctx, namespace, metric, recentOnly, add) })
+	c.callGuarded("ListMetrics", func(next cloudwatch.Client) { err = next.ListMetrics(ctx, namespace, metric, recentOnly, add) })
 	return err
 }
 
 // GetMetricData drops results with an unknown ID, which YACE would use as an index.
 func (c guardedMetricsClient) GetMetricData(ctx context.Context, queries []*model.CloudwatchData, namespace string, start, end time.Time) (results []cloudwatch.MetricDataResult) {
-	c.call("GetMetricData", func(next cloudwatch.Client) { results = next.GetMetricData(ctx, queries, namespace, start, end) })
+	c.callGuarded("GetMetricData", func(next cloudwatch.Client) { results = next.GetMetricData(ctx, queries, namespace, start, end) })
 	requested := make(map[string]bool, len(queries))
 	for _, q := range queries {
 		requested[q.GetMetricDataProcessingParams.QueryID] = true
@@ -102,7 +102,7 @@ func (c guardedMetricsClient) GetMetricData(ctx context.Context, queries []*mode
 
 // GetMetricStatistics drops data points without a timestamp, which YACE would dereference.
 func (c guardedMetricsClient) GetMetricStatistics(ctx context.Context, log *slog.Logger, dimensions []model.Dimension, namespace string, metric *model.MetricConfig) (points []*model.MetricStatisticsResult) {
-	c.call("GetMetricStatistics", func(next cloudwatch.Client) {
+	c.callGuarded("GetMetricStatistics", func(next cloudwatch.Client) {
 		points = next.GetMetricStatistics(ctx, log, dimensions, namespace, metric)
 	})
 	return slices.DeleteFunc(points, func(p *model.MetricStatisticsResult) bool { return p.Timestamp == nil })

@@ -10,20 +10,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// ErrMissing says why this build cannot ask CloudWatch.
+// ErrMissing reports that this build has no exporter for CloudWatch.
 var ErrMissing = errors.New("this build has no exporter for CloudWatch: use the release archive divvy-full, or build divvy with the tag cloudwatch, as in GOFLAGS=-tags=cloudwatch make build")
 
 // Namespace returns name.
 func Namespace(name string) string { return name }
 
-// Check fails.
+// Check returns ErrMissing.
 func Check([]byte) error { return ErrMissing }
 
-// A Client asks nothing.
+// A Client is a stub in this build.
 type Client struct{}
 
-// Open fails.
+// Open returns ErrMissing.
 func Open(Settings, *slog.Logger) (*Client, error) { return nil, ErrMissing }
 
-// Ask returns nothing.
+// Ask returns ErrMissing.
 func (*Client) Ask(context.Context) (prometheus.Gatherer, error) { return nil, ErrMissing }

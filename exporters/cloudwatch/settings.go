@@ -1,14 +1,14 @@
-// Package cloudwatch tells what CloudWatch knows about resources in AWS, with the exporter
-// YACE.
+// Package cloudwatch exports the CloudWatch metrics of AWS resources, using the exporter YACE.
 //
-// That adds 81 MB for few users, the clients of twelve of Amazon's services, so only a build
-// with the tag cloudwatch has it. Without the tag, ErrMissing says so, and nothing else works.
+// YACE links the clients of twelve AWS services, which add 81 MB that few users need, so it
+// requires the build tag cloudwatch. Without the tag, ErrMissing is not nil and the functions are
+// stubs.
 package cloudwatch
 
-// Settings say what is asked.
+// Settings configure a Client.
 type Settings struct {
 	Jobs      []byte // in the format of YACE's configuration file
-	FIPS      bool   // ask endpoints that comply with FIPS
-	Debug     bool   // log requests and answers
-	SnakeCase bool   // names of labels
+	FIPS      bool   // use FIPS endpoints
+	Debug     bool   // log requests and responses
+	SnakeCase bool   // convert label names to snake case
 }

@@ -1,13 +1,13 @@
-// Package flags sets the flags of exporters that were made for one program with one
-// command line, so that several of them in one process have settings of their own.
+// Package flags sets the process-wide flags of third-party exporters, so that several instances in
+// one process can have different settings.
 //
-// Such an exporter keeps its settings in kingpin's global flags. Some are read when it is
-// built, others whenever it collects. Whoever does either says which settings are to be in
-// force meanwhile: see Set.Use.
+// Such an exporter keeps its settings in kingpin's global flags. It reads some when it is created
+// and others whenever it collects. Callers must hold their settings with Set.Use during both.
 //
 // Invariant: a flag belongs to one Set.
-// Invariant: a flag that nobody names has its default. Before anybody uses a Set, no flag
-// has a value.
+//
+// Invariant: a flag that the current settings omit has its default. No flag has a value before the
+// first use of a Set.
 package flags
 
 import (
@@ -19,11 +19,11 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 )
 
-// A Set is the flags of one exporter. Any number of goroutines may use it.
+// A Set holds the flags of one exporter. It is safe for concurrent use.
 type Set struct {
 	mu      sync.Mutex
 	idle    *sync.Cond
-	current map[string][]string // in force
+	current map[string][]string // the settings in effect
 	users   int
 }
 
@@ -37,12 +37,12 @@ func New() *Set {
 // A flag is one setting, which is changed in place.
 type flag struct {
 	kingpin.Value
-	list     *[]string // that may be given several times; nil: it may not
-	defaults []string  // its default
+	list     *[]string // the values of a repeatable flag; nil for other flags
+	defaults []string
 }
 
-// Use puts settings into force and returns what ends that. Those who want the same ones
-// go ahead together; others wait until nobody uses them.
+// Use applies the settings and keeps them in effect until done is called. Callers with equal
+// settings proceed concurrently; the others wait until the Set is idle.
 func (s *Set) Use(want map[string][]string) (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,8 +60,8 @@ func (s *Set) Use(want map[string][]string) (done func()) {
 	}
 }
 
-// applyLocked sets the flags that differ from those in force. A flag that want does not
-// name gets its default.
+// applyLocked sets the flags that differ from the current settings. A flag that want omits gets its
+// default. The caller must hold mu.
 func (s *Set) applyLocked(want map[string][]string) {
 	for name, x := range loadFlags() {
 		values, wanted := want[name]
@@ -77,11 +77,11 @@ func (s *Set) applyLocked(want map[string][]string) {
 	s.current = want
 }
 
-// loadFlags gives all flags of the process their defaults, once: before the first parsing
-// they are empty. It reads nothing of this program's command line.
+// loadFlags returns all flags of the process by name. The first call sets their defaults, because
+// flags are empty until they are parsed. It does not read the program's command line.
 var loadFlags = sync.OnceValue(func() map[string]flag {
 	if _, err := kingpin.CommandLine.Parse(nil); err != nil {
-		panic(fmt.Sprintf("the exporters do not take an empty command line: %v", err))
+		panic(fmt.Sprintf("the exporters reject an empty command line: %v", err))
 	}
 	out := map[string]flag{}
 	for _, m := range kingpin.CommandLine.Model().Flags {
@@ -96,15 +96,14 @@ var loadFlags = sync.OnceValue(func() map[string]flag {
 	return out
 })
 
-// setValues gives a flag its values. One that may be repeated only grows, so it is emptied
-// first.
+// setValues sets the values of a flag. A repeatable flag appends values, so it is cleared first.
 func (x flag) setValues(name string, values []string) {
 	if x.list != nil {
 		*x.list = nil
 	}
 	for _, v := range values {
 		if err := x.Set(v); err != nil {
-			panic(fmt.Sprintf("flag %s does not take %q: %v", name, v, err))
+			panic(fmt.Sprintf("flag %s rejects %q: %v", name, v, err))
 		}
 	}
 }

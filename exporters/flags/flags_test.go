@@ -12,7 +12,7 @@ var (
 	listFlag   = kingpin.Flag("test.list", "").Strings()
 )
 
-// Whoever uses the flags has the settings that it asked for, and the defaults otherwise.
+// Each caller sees its own settings, and the defaults for all other flags.
 func TestUseWaitsForCallersWithDifferentSettings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New()
@@ -26,7 +26,7 @@ func TestUseWaitsForCallersWithDifferentSettings(t *testing.T) {
 		first()
 		synctest.Wait()
 		if len(other) > 0 {
-			t.Error("others go ahead while the flags are in use")
+			t.Error("Use returned while different settings were in use")
 		}
 		second()
 		done := <-other

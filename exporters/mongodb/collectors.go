@@ -18,7 +18,7 @@ import (
 
 // A collector is one of the exporter's collectors, or the PBM collector.
 type collector struct {
-	name    string // of its argument
+	name    string // the name of the argument that enables it
 	collect func(unsafe.Pointer, chan<- prometheus.Metric)
 	state   unsafe.Pointer // nil for the PBM collector, which sends only valid metrics
 }
@@ -42,7 +42,7 @@ type collectorList struct {
 	log        *slog.Logger
 }
 
-// Describe sends nothing, because the responses determine the metrics.
+// Describe sends no descriptors, because the responses determine the metrics.
 func (collectorList) Describe(chan<- *prometheus.Desc) {}
 
 func (l collectorList) Collect(ch chan<- prometheus.Metric) {

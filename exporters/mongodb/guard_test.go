@@ -33,7 +33,7 @@ func (c lineChannel) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func TestPageEqualsThatOfTheExportersHandler(t *testing.T) {
+func TestResponseMatchesUpstreamHandler(t *testing.T) {
 	m := startScriptedMongoDB(t)
 	m.omitPBM = true // the exporter's PBM collector would dial the hosts in the responses
 	durations := regexp.MustCompile(`(?m)^(collector_scrape_time_ms\S*) .*`)
@@ -107,7 +107,7 @@ func TestPanicFailsOnlyItsCollector(t *testing.T) {
 
 func TestBackupConfigurationIsReported(t *testing.T) {
 	ok, config := parseDocument(t, `{`+hello+`}`), parseDocument(t, encodeCursor(`{"storage":{"type":"filesystem"}}`))
-	address := server(t, map[string]bson.D{"isMaster": ok, "hello": ok, "ping": ok, "endSessions": ok, "getCmdLineOpts": ok, "find": config})
+	address := startFakeServer(t, map[string]bson.D{"isMaster": ok, "hello": ok, "ping": ok, "endSessions": ok, "getCmdLineOpts": ok, "find": config})
 	page := scrape(t, Settings{URI: "mongodb://" + address, Direct: true, Collectors: map[string]bool{"enable_pbm_metrics": true}})
 	if !strings.Contains(page, "\nmongodb_pbm_cluster_backup_configured 1") {
 		t.Errorf("got\n%s", page)
@@ -133,7 +133,7 @@ func TestServerCertificateIsVerified(t *testing.T) {
 		for c, err := listener.Accept(); err == nil; c, err = listener.Accept() {
 			running.Go(func() {
 				defer c.Close()
-				for answer(c, map[string]bson.D{"isMaster": ok, "ping": ok}) == nil {
+				for serveMessage(c, map[string]bson.D{"isMaster": ok, "ping": ok}) == nil {
 				}
 			})
 		}

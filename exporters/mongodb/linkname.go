@@ -13,7 +13,7 @@ import (
 )
 
 // This file declares unexported functions of the exporter. The compiler does not check their
-// signatures or the two types below, which must be those of the version in go.mod.
+// signatures or the two types below, which must match the version in go.mod.
 // TestDeclarationsAreForTheLinkedVersion fails after an upgrade.
 
 // A buildInfo has the layout of the exporter's type.

@@ -8,8 +8,8 @@ import (
 	"net/http"
 )
 
-// ErrMissing says why this build cannot ask MongoDB.
+// ErrMissing reports that this build has no exporter for MongoDB.
 var ErrMissing = errors.New("this build has no exporter for MongoDB: use the release archive divvy-full, or build divvy with the tag mongodb, as in GOFLAGS=-tags=mongodb make build")
 
-// New returns nothing that could answer.
+// New returns nil in this build.
 func New(Settings, *slog.Logger) http.Handler { return nil }

@@ -14,9 +14,9 @@ import (
 	"go.mongodb.org/mongo-driver/bson"
 )
 
-// A server answers commands by their names, as MongoDB's wire protocol has them; it refuses
-// the others as a server does that does not know them.
-func server(t *testing.T, answers map[string]bson.D) string {
+// startFakeServer starts a server for MongoDB's wire protocol and returns its address. It selects a
+// response by the command name, and rejects other commands as unknown.
+func startFakeServer(t *testing.T, responses map[string]bson.D) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func server(t *testing.T, answers map[string]bson.D) string {
 			}
 			go func() {
 				defer c.Close()
-				for answer(c, answers) == nil {
+				for serveMessage(c, responses) == nil {
 				}
 			}()
 		}
@@ -44,10 +44,10 @@ const (
 	opMsg   = 2013
 )
 
-// answer answers one message:
+// serveMessage responds to one message:
 //
-//	| length | id | answers to | operation | flags… | document |
-func answer(c net.Conn, answers map[string]bson.D) error {
+//	| length | id | response to | operation | flags… | document |
+func serveMessage(c net.Conn, responses map[string]bson.D) error {
 	header := make([]byte, 16)
 	if _, err := io.ReadFull(c, header); err != nil {
 		return err
@@ -56,18 +56,18 @@ func answer(c net.Conn, answers map[string]bson.D) error {
 	if _, err := io.ReadFull(c, body); err != nil {
 		return err
 	}
-	operation, before := uint32(opMsg), make([]byte, 5)
+	operation, prefix := uint32(opMsg), make([]byte, 5)
 	document := body[5:]
 	if binary.LittleEndian.Uint32(header[12:]) == opQuery {
-		operation, before = opReply, make([]byte, 20)
-		before[16] = 1 // document
+		operation, prefix = opReply, make([]byte, 20)
+		prefix[16] = 1 // the number of documents
 		document = body[4+strings.IndexByte(string(body[4:]), 0)+1+8:]
 	}
 	var command bson.D
 	if err := bson.Unmarshal(document[:binary.LittleEndian.Uint32(document)], &command); err != nil {
 		return err
 	}
-	reply, ok := answers[command[0].Key]
+	reply, ok := responses[command[0].Key]
 	if !ok {
 		reply = bson.D{{Key: "ok", Value: 0.0}, {Key: "code", Value: int32(59)}, {Key: "codeName", Value: "CommandNotFound"}, {Key: "errmsg", Value: "no such command"}}
 	}
@@ -75,11 +75,11 @@ func answer(c net.Conn, answers map[string]bson.D) error {
 	if err != nil {
 		return err
 	}
-	out := binary.LittleEndian.AppendUint32(nil, uint32(16+len(before)+len(text)))
+	out := binary.LittleEndian.AppendUint32(nil, uint32(16+len(prefix)+len(text)))
 	out = append(out, 0, 0, 0, 0)
 	out = append(out, header[4:8]...)
 	out = binary.LittleEndian.AppendUint32(out, operation)
-	_, err = c.Write(append(append(out, before...), text...))
+	_, err = c.Write(append(append(out, prefix...), text...))
 	return err
 }
 
@@ -89,12 +89,12 @@ func scrape(t *testing.T, s Settings) string {
 	return w.Body.String()
 }
 
-// The first answer has the metrics of all collectors that are on.
+// The first response has the metrics of all enabled collectors.
 func TestFirstScrapeIsComplete(t *testing.T) {
 	ok := bson.E{Key: "ok", Value: 1.0}
 	hello := bson.D{{Key: "ismaster", Value: true}, {Key: "isWritablePrimary", Value: true}, {Key: "maxBsonObjectSize", Value: int32(16 << 20)},
 		{Key: "maxMessageSizeBytes", Value: int32(48000000)}, {Key: "maxWriteBatchSize", Value: int32(100000)}, {Key: "maxWireVersion", Value: int32(21)}, ok}
-	address := server(t, map[string]bson.D{
+	address := startFakeServer(t, map[string]bson.D{
 		"isMaster": hello, "ismaster": hello, "hello": hello, "ping": {ok}, "endSessions": {ok},
 		"buildInfo":     {{Key: "version", Value: "7.0.2"}, {Key: "modules", Value: bson.A{}}, ok},
 		"listDatabases": {{Key: "databases", Value: bson.A{bson.D{{Key: "name", Value: "shop"}}}}, ok},
@@ -108,7 +108,7 @@ func TestFirstScrapeIsComplete(t *testing.T) {
 	}
 }
 
-func TestServerThatIsAwayIsDown(t *testing.T) {
+func TestUnreachableServerIsDown(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -116,6 +116,6 @@ func TestServerThatIsAwayIsDown(t *testing.T) {
 	l.Close()
 	page := scrape(t, Settings{URI: "mongodb://" + l.Addr().String() + "/?connectTimeoutMS=100&serverSelectionTimeoutMS=100"})
 	if !strings.Contains(page, `mongodb_up{cluster_role=""} 0`) {
-		t.Errorf("it is not down in\n%s", page)
+		t.Errorf("mongodb_up is not 0 in\n%s", page)
 	}
 }

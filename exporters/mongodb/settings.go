@@ -1,15 +1,15 @@
-// Package mongodb tells about MongoDB servers with Percona's exporter.
+// Package mongodb exports the metrics of MongoDB servers, using Percona's exporter.
 //
-// That adds 15 MB for few users, so only a build with the tag mongodb has it. Without the
-// tag, ErrMissing says so, and nothing else works.
+// The exporter adds 15 MB that few users need, so it requires the build tag mongodb. Without the
+// tag, ErrMissing is not nil and New is a stub.
 package mongodb
 
 import "time"
 
-// Settings say which server is asked, and for what.
+// Settings select the server and its metrics.
 type Settings struct {
 	URI                          string
-	Direct, Discover, Compatible bool            // this member alone; all collections; also metrics with old names
-	Collectors                   map[string]bool // those that are on, by the names of their arguments
-	SlowOperation                time.Duration   // operations that run longer are told about
+	Direct, Discover, Compatible bool            // query only this member; find all collections; add old metric names
+	Collectors                   map[string]bool // the enabled collectors, by argument name
+	SlowOperation                time.Duration   // operations that run longer are reported
 }

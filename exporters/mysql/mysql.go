@@ -1,9 +1,9 @@
-// Package mysql tells about a MySQL or MariaDB server, with the collectors of
+// Package mysql exports the metrics of a MySQL or MariaDB server, using the collectors of
 // mysqld_exporter.
 //
-// Those read their settings from flags of the process whenever they collect. So exporters
-// with other settings take turns, and a limit on every connection makes sure that a server
-// that hangs keeps the others waiting for no longer than its own scrape may take.
+// The collectors read process-wide flags whenever they collect, so exporters with different
+// settings collect one at a time. Timeouts on every connection keep a hung server from blocking the
+// others for longer than its own scrape timeout.
 package mysql
 
 import (
@@ -50,22 +50,22 @@ var scrapers = func() map[string]collector.Scraper {
 	return out
 }()
 
-// Names returns the collectors that there are, sorted.
+// Names returns the sorted names of all collectors.
 func Names() []string { return slices.Sorted(maps.Keys(scrapers)) }
 
-// Settings say what is told about which server.
+// Settings select the server and its metrics.
 type Settings struct {
-	Source     string // where to connect, as the driver has it
+	Source     string // the data source name, in the driver's format
 	Collectors []string
-	Flags      map[string][]string // of mysqld_exporter, where they differ from its defaults
+	Flags      map[string][]string // mysqld_exporter's flags that differ from their defaults
 
-	LockWait      time.Duration // longest wait for locks of tables, in whole seconds; 0: the server's
-	SlowLogFilter bool          // keep scrapes out of the log of slow queries; MariaDB only
+	LockWait      time.Duration // the table lock timeout, in whole seconds; 0: the server's
+	SlowLogFilter bool          // keep scrapes out of the slow query log; MariaDB only
 
-	WithoutSchemas []string // whose statements are left out
+	WithoutSchemas []string // schemas whose statements are excluded
 }
 
-// An Exporter tells about a server. Any number of goroutines may use it.
+// An Exporter collects the metrics of a server. It is safe for concurrent use.
 type Exporter struct {
 	settings Settings
 	source   *mysql.Config
@@ -73,7 +73,7 @@ type Exporter struct {
 	log      *slog.Logger
 }
 
-// Instance returns a source without what is secret: NETWORK(ADDRESS)/DATABASE.
+// Instance returns a data source name without credentials: NETWORK(ADDRESS)/DATABASE.
 func Instance(source string) (string, error) {
 	c, err := mysql.ParseDSN(source)
 	if err != nil {
@@ -98,7 +98,7 @@ func New(s Settings, log *slog.Logger) (*Exporter, error) {
 	return e, nil
 }
 
-// Within returns the collector for a scrape that takes no longer than patience.
+// Within returns the collector for one scrape with the given timeout.
 func (e *Exporter) Within(ctx context.Context, timeout time.Duration) prometheus.Collector {
 	source := e.source.Clone()
 	for _, limit := range []*time.Duration{&source.Timeout, &source.ReadTimeout, &source.WriteTimeout} {
@@ -112,13 +112,13 @@ func (e *Exporter) Within(ctx context.Context, timeout time.Duration) prometheus
 		collector.SetSlowLogFilter(e.settings.SlowLogFilter))}
 }
 
-// A flagScopedCollector is a collector that wants the flags of its settings to be in force meanwhile.
+// A flagScopedCollector keeps the flags of its settings in effect while it collects.
 type flagScopedCollector struct {
 	Settings
 	prometheus.Collector
 }
 
-// Collect waits until nobody collects with other flags.
+// Collect waits for collectors with different flags to finish, and then collects.
 func (t flagScopedCollector) Collect(ch chan<- prometheus.Metric) {
 	defer globalFlags.Use(t.Flags)()
 	if len(t.WithoutSchemas) == 0 {
@@ -132,7 +132,7 @@ func (t flagScopedCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// isExcluded reports whether a metric is about a statement in a schema that is left out.
+// isExcluded reports whether m describes a statement in an excluded schema.
 func (s Settings) isExcluded(m prometheus.Metric) bool {
 	var sample dto.Metric
 	if !strings.Contains(m.Desc().String(), `"mysql_perf_schema_events_statements_`) || m.Write(&sample) != nil {

@@ -6,13 +6,14 @@ import (
 	"github.com/prometheus/node_exporter/collector"
 )
 
-// A Collector tells about one part of the machine.
+// A Collector collects the metrics of one subsystem of the machine.
 type Collector = collector.Collector
 
-// isNoDataError reports whether a collector failed because the machine lacks what it reads.
+// isNoDataError reports whether a collector failed because the machine lacks its data source.
 func isNoDataError(err error) bool { return collector.IsNoDataError(err) }
 
-// constructors make the collectors for Linux. That of DRBD is not exported.
+// constructors create the collectors for Linux. DRBD is missing, because its constructor is not
+// exported.
 var constructors = map[string]func(*slog.Logger) (collector.Collector, error){
 	"arp":                 collector.NewARPCollector,
 	"bcache":              collector.NewBcacheCollector,

@@ -8,13 +8,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// A Collector tells about one part of the machine. Those of node_exporter are left out:
-// for macOS they need a C compiler.
+// A Collector collects the metrics of one subsystem of the machine. The collectors of node_exporter
+// are omitted here, because they need a C compiler on macOS.
 type Collector interface {
 	Update(ch chan<- prometheus.Metric) error
 }
 
-func foundNothing(error) bool { return false }
+func isNoDataError(error) bool { return false }
 
 // constructors is empty: there are collectors for Linux only.
 var constructors map[string]func(*slog.Logger) (Collector, error)

@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/node_exporter/collector"
 )
 
-// A meminfoCollector tells all that the kernel says about memory. That of node_exporter leaves out
-// what its library does not know, such as KReclaimable; older versions did not.
+// A meminfoCollector exports every field of /proc/meminfo, as older versions of node_exporter did.
+// The current version omits the fields that its library lacks, such as KReclaimable.
 type meminfoCollector string // path of the file
 
 func newMeminfoCollector(*slog.Logger) (collector.Collector, error) {

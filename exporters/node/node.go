@@ -1,15 +1,14 @@
-// Package node tells about the machine, with the collectors of Prometheus'
-// node_exporter.
+// Package node exports host metrics, using the collectors of Prometheus' node_exporter.
 //
-// Those were made for one program with one command line. Their settings are flags,
-// global to the process: some are read when a collector is made, others whenever it
-// collects. A Node has settings of its own all the same. It makes collectors for itself
-// and sets the flags each time, and those with other settings wait meanwhile: see package
+// The collectors keep their settings in process-wide flags. They read some when they are created
+// and others whenever they collect. To have its own settings, a Node creates its own collectors and
+// sets the flags for each use, while Nodes with different settings wait: see package flags.
+//
+// Invariant: if a collector hangs, such as filesystem on a dead NFS server, a scrape loses only
+// that collector's metrics.
+//
+// Limitation: while a collector hangs, it and Nodes with different settings may read each other's
 // flags.
-//
-// Invariant: a collector that hangs, such as that of file systems before a dead NFS
-// server, costs a scrape its own metrics and no others.
-// Limitation: while one hangs, nodes with other settings may read its flags, or it theirs.
 package node
 
 import (
@@ -29,13 +28,13 @@ import (
 // globalFlags are the flags of all collectors in this process.
 var globalFlags = flags.New()
 
-// Settings say what a Node tells.
+// Settings select the collectors of a Node and configure them.
 type Settings struct {
-	Collectors []string            // by name; those that do not exist here are left out
-	Flags      map[string][]string // of node_exporter, where they differ from its defaults
+	Collectors []string            // by name; unknown names are ignored
+	Flags      map[string][]string // node_exporter's flags that differ from their defaults
 }
 
-// A Node collects. Any number of goroutines may use it.
+// A Node collects host metrics. It is safe for concurrent use.
 type Node struct {
 	flags      map[string][]string
 	collectors []*namedCollector
@@ -46,11 +45,11 @@ type Node struct {
 type namedCollector struct {
 	name string
 	Collector
-	running atomic.Int32 // collections that have not come back
+	running atomic.Int32 // collections that have not returned
 }
 
-// maxInFlightCollections is how many collections of a part may hang until no more are begun. There
-// is a second one because the collector of file systems leaves out what made it hang.
+// maxInFlightCollections limits the unfinished collections of one collector. It is more than one
+// because the filesystem collector skips a stuck mount in later collections.
 const maxInFlightCollections = 3
 
 // New returns a Node. The error names the collector whose settings are wrong.
@@ -74,7 +73,7 @@ func New(s Settings, log *slog.Logger) (*Node, error) {
 // Has reports whether there is a collector of that name for this system.
 func Has(name string) bool { return constructors[name] != nil }
 
-// Names returns the collectors that there are, sorted.
+// Names returns the sorted names of all collectors.
 func Names() (names []string) {
 	for name := range constructors {
 		names = append(names, name)
@@ -83,10 +82,10 @@ func Names() (names []string) {
 	return names
 }
 
-// Within returns n as a collector that leaves out what takes longer than patience.
+// Within returns n as a collector that omits the metrics of collectors that exceed the timeout.
 func (n *Node) Within(timeout time.Duration) prometheus.Collector { return scrapeCollector{n, timeout} }
 
-// A scrapeCollector collects once.
+// A scrapeCollector runs the collectors of a Node for one scrape.
 type scrapeCollector struct {
 	*Node
 	timeout time.Duration
@@ -99,10 +98,10 @@ var (
 		"node_exporter: Whether a collector succeeded.", []string{"collector"}, nil)
 )
 
-// Describe tells what there is whatever the settings.
+// Describe sends the descriptors that do not depend on the settings.
 func (s scrapeCollector) Describe(ch chan<- *prometheus.Desc) { Took{}.Describe(ch) }
 
-// An outcome is what one collector had to say.
+// An outcome is the result of one collection.
 type outcome struct {
 	*namedCollector
 	metrics  []prometheus.Metric
@@ -110,12 +109,13 @@ type outcome struct {
 	err      error
 }
 
-var errTimeout = errors.New("has not answered in time")
+var errTimeout = errors.New("timed out")
 
-// Collect runs all collectors at once. What one says counts when it is complete.
+// Collect runs all collectors concurrently. It sends the metrics of a collector only after that
+// collector has finished.
 func (s scrapeCollector) Collect(ch chan<- prometheus.Metric) {
 	defer globalFlags.Use(s.flags)()
-	done := make(chan outcome, len(s.collectors)) // so that one that is late can end
+	done := make(chan outcome, len(s.collectors)) // buffered, so that late collectors can finish
 	waiting := map[*namedCollector]bool{}
 	var collectors supervise.Parallel // not waited for, since one may hang
 	for _, p := range s.collectors {
@@ -146,7 +146,7 @@ func (s scrapeCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// collect returns what the part says.
+// collect runs the collector and buffers its metrics.
 func (p *namedCollector) collect() outcome {
 	defer p.running.Add(-1)
 	o, started := outcome{namedCollector: p}, time.Now()
@@ -158,7 +158,7 @@ func (p *namedCollector) collect() outcome {
 	return o
 }
 
-// sendOutcome passes on what a collector said, and how it went.
+// sendOutcome sends the metrics, duration and success of a collection, and logs its error.
 func (s scrapeCollector) sendOutcome(o outcome, ch chan<- prometheus.Metric) {
 	for _, m := range o.metrics {
 		ch <- m
@@ -166,27 +166,27 @@ func (s scrapeCollector) sendOutcome(o outcome, ch chan<- prometheus.Metric) {
 	switch {
 	case o.err == nil:
 	case isNoDataError(o.err):
-		s.log.Debug("collector found nothing", "collector", o.name)
+		s.log.Debug("collector returned no data", "collector", o.name)
 	default:
 		s.log.Error("collector failed", "collector", o.name, "err", o.err)
 	}
 	Took{Name: o.name, Duration: o.duration, Failed: o.err != nil}.Collect(ch)
 }
 
-// Took tells how one collector did, as a collector itself.
+// Took is a prometheus.Collector for the duration and success of one collection.
 type Took struct {
 	Name     string
 	Duration time.Duration
 	Failed   bool
 }
 
-// Describe tells what is said about each collector.
+// Describe implements prometheus.Collector.
 func (Took) Describe(ch chan<- *prometheus.Desc) {
 	ch <- durationDesc
 	ch <- successDesc
 }
 
-// Collect tells how long it took, and whether it succeeded.
+// Collect sends the duration and success metrics.
 func (t Took) Collect(ch chan<- prometheus.Metric) {
 	success := 1.0
 	if t.Failed {

@@ -17,7 +17,7 @@ import (
 
 var discardLog = slog.New(slog.NewTextHandler(io.Discard, nil))
 
-// gatherFamilies returns what n says, by the name of the metric.
+// gatherFamilies returns the metrics of n by name.
 func gatherFamilies(t *testing.T, n *Node, timeout time.Duration) map[string]*dto.MetricFamily {
 	t.Helper()
 	r := prometheus.NewRegistry()
@@ -42,8 +42,8 @@ func newTestNode(t *testing.T, s Settings) *Node {
 	return n
 }
 
-// Two nodes with other settings for one collector each have their own, whatever the
-// order in which they were made and are asked.
+// Two nodes keep different settings for the same collector, regardless of the order in which they
+// are created and scraped.
 func TestEachNodeHasItsOwnSettings(t *testing.T) {
 	newNode := func(exclude, guest string) *Node {
 		return newTestNode(t, Settings{Collectors: []string{"netdev", "cpu"}, Flags: map[string][]string{
@@ -67,7 +67,7 @@ func TestEachNodeHasItsOwnSettings(t *testing.T) {
 	}
 }
 
-// A flag that may be repeated does not keep what another node gave it.
+// A repeatable flag does not keep the values of another node.
 func TestRepeatedFlagsDoNotAccumulate(t *testing.T) {
 	newNode := func(names ...string) *Node {
 		return newTestNode(t, Settings{Collectors: []string{"sysctl"}, Flags: map[string][]string{"collector.sysctl.include": names}})
@@ -91,8 +91,8 @@ type collectorFunc func(chan<- prometheus.Metric) error
 
 func (f collectorFunc) Update(ch chan<- prometheus.Metric) error { return f(ch) }
 
-// A collector that hangs is missing when time is up, and the others are there. What it
-// says later goes nowhere, and it is not asked without end.
+// After the timeout, only the metrics of the hung collector are missing. Its late results are
+// dropped, and the number of its calls is limited.
 func TestHungCollectorDoesNotAffectOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release, calls := make(chan struct{}), atomic.Int32{}
@@ -114,7 +114,7 @@ func TestHungCollectorDoesNotAffectOthers(t *testing.T) {
 			}
 		}
 		if n := calls.Load(); n != maxInFlightCollections {
-			t.Errorf("begun %d times; want %d", n, maxInFlightCollections)
+			t.Errorf("called %d times; want %d", n, maxInFlightCollections)
 		}
 		close(release)
 		synctest.Wait()

@@ -9,11 +9,11 @@ import (
 	"github.com/prometheus-community/postgres_exporter/collector"
 )
 
-// A constructor makes a collector that leaves out some databases.
+// A constructor creates a collector that ignores the excluded databases.
 type constructor func(log *slog.Logger, excluded []string) (collector.Collector, error)
 
-// constructors are those of postgres_exporter by name. It would make each collector once
-// in a process, with the settings of whoever is first.
+// constructors holds postgres_exporter's constructors by collector name. The exporter itself would
+// create each collector once per process, with the settings of the first caller.
 var constructors = map[string]constructor{
 	"buffercache_summary":       adaptConstructor(collector.NewBuffercacheSummaryCollector),
 	"database":                  adaptConstructor(collector.NewPGDatabaseCollector),
@@ -45,11 +45,11 @@ var onByDefault = []string{
 	"stat_database", "stat_progress_vacuum", "stat_user_tables", "statio_user_tables", "wal",
 }
 
-// Names returns the collectors that can be named, sorted.
+// Names returns the sorted names of all collectors.
 func Names() []string { return slices.Sorted(maps.Keys(constructors)) }
 
-// adaptConstructor returns a constructor that calls one of postgres_exporter. Those take a struct C
-// that is not exported, so its fields are set by name; a test builds every collector.
+// adaptConstructor adapts a constructor of postgres_exporter. Its parameter is an unexported struct
+// C, so the fields are set by name; a test builds every collector.
 func adaptConstructor[C any](build func(C) (collector.Collector, error)) constructor {
 	return func(log *slog.Logger, excluded []string) (collector.Collector, error) {
 		var c C

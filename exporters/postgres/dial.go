@@ -42,7 +42,7 @@ func connectWithMode(config pq.Config, mode pq.SSLMode) (driver.Conn, error) {
 	return connector.Connect(context.Background())
 }
 
-// A guardedDialer opens validated connections, with TLS if its mode asks for it.
+// A guardedDialer opens validated connections, with TLS if its mode enables it.
 type guardedDialer struct {
 	config pq.Config
 	mode   pq.SSLMode
@@ -77,7 +77,7 @@ func (d guardedDialer) DialTimeout(network, address string, timeout time.Duratio
 //go:linkname prepareTLS github.com/lib/pq.ssl
 func prepareTLS(config pq.Config, mode pq.SSLMode) (func(net.Conn) (net.Conn, error), error)
 
-// sslRequest asks a server for TLS: the length 8 and the code 80877103.
+// sslRequest is the message that requests TLS: the length 8 and the code 80877103.
 const sslRequest = "\x00\x00\x00\x08\x04\xd2\x16\x2f"
 
 func (d guardedDialer) encrypt(socket net.Conn, address string) (net.Conn, error) {

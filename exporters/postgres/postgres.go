@@ -1,7 +1,8 @@
-// Package postgres tells about PostgreSQL servers, with the collectors of postgres_exporter.
+// Package postgres exports the metrics of PostgreSQL servers, using the collectors of
+// postgres_exporter.
 //
-// There are two generations of them. The older ones ask all databases and keep their
-// connections; the newer ones ask the first database, over a connection for each scrape.
+// There are two generations of collectors. The older ones query all databases and keep their
+// connections; the newer ones query the first database over a new connection for each scrape.
 package postgres
 
 import (
@@ -18,20 +19,20 @@ import (
 	"github.com/divvy-collector/divvy/exporters/flags"
 )
 
-// globalFlags are the flags of postgres_exporter. Collectors read them when they are made.
+// globalFlags are the flags of postgres_exporter. Collectors read them when they are created.
 var globalFlags = flags.New()
 
-// Settings say what is told about which servers.
+// Settings select the servers and their metrics.
 type Settings struct {
-	Sources    []string // where to connect, as URLs or "key=value …"; at least one
-	Collectors []string // of the newer ones; nil: those that are on by default
+	Sources    []string // data source names, as URLs or "key=value …"; at least one
+	Collectors []string // the newer collectors to enable; nil: the defaults
 
-	WithoutDefaults bool   // tell only pg_settings and what Queries has
-	WithoutSettings bool   // leave out pg_settings
-	Queries         string // file with queries of the user; empty: none
+	WithoutDefaults bool   // export only pg_settings and the results of Queries
+	WithoutSettings bool   // omit pg_settings
+	Queries         string // a file with custom queries; empty: none
 
-	Discover bool     // ask all databases of the servers
-	Only     []string // of them; empty: all
+	Discover bool     // query all databases of the servers
+	Only     []string // the discovered databases to include; empty: all
 	Without  []string
 
 	Statements Statements
@@ -45,7 +46,8 @@ type Statements struct {
 	WithoutUsers     []string
 }
 
-// An Exporter tells about servers. Any number of goroutines may use it. Close it.
+// An Exporter collects the metrics of servers. It is safe for concurrent use. The caller must close
+// it.
 type Exporter struct {
 	older *exporter.Exporter
 	newer *collector.PostgresCollector // nil: none
@@ -111,7 +113,7 @@ func (s Statements) buildFlags() map[string][]string {
 	}
 }
 
-// Within returns the collectors for a scrape that takes no longer than patience.
+// Within returns the collectors for one scrape with the given timeout.
 func (e *Exporter) Within(timeout time.Duration) []prometheus.Collector {
 	if e.newer == nil {
 		return []prometheus.Collector{e.older}

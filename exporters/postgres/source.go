@@ -10,11 +10,11 @@ import (
 	"github.com/lib/pq"
 )
 
-// defaultConnectTimeout is how many seconds connecting may take unless the source says it. The driver
-// would wait for ever.
+// defaultConnectTimeout, in seconds, applies unless the source sets connect_timeout. The driver has
+// no timeout by default.
 const defaultConnectTimeout = "5"
 
-// Instance returns a source without what is secret: postgresql://HOST:PORT/DATABASE.
+// Instance returns a data source name without credentials: postgresql://HOST:PORT/DATABASE.
 func Instance(source string) (string, error) {
 	u, err := parseSource(source)
 	if err != nil {
@@ -29,8 +29,9 @@ func ValidateSource(source string) error {
 	return err
 }
 
-// normaliseSource returns a source as a URL with a timeout. Of a URL, postgres_exporter does not
-// log the password, unless a value has a space: it cuts "key=value …" there.
+// normaliseSource returns a source as a URL with a connect timeout. postgres_exporter does not log
+// the password of a URL, unless a value contains a space, at which it splits the "key=value …"
+// form. Such values are rejected.
 func normaliseSource(source string) (string, error) {
 	u, err := parseSource(source)
 	if err != nil {
@@ -56,17 +57,17 @@ func normaliseSource(source string) (string, error) {
 	return u.String(), nil
 }
 
-// keyValuePattern is one of "key=value …"; the value may be in quotes.
+// keyValuePattern matches one pair of "key=value …"; the value may be quoted.
 var keyValuePattern = regexp.MustCompile(`(?s)^\s*([a-zA-Z_]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|([^\s'][^\s]*)?)(?:\s+|$)`)
 
 var unescape = strings.NewReplacer(`\'`, `'`, `\\`, `\`)
 
-// parseSource returns a source as a URL. No error has a password in it.
+// parseSource returns a source as a URL. Errors never contain the password.
 func parseSource(source string) (*url.URL, error) {
 	if strings.HasPrefix(source, "postgres://") || strings.HasPrefix(source, "postgresql://") {
 		u, err := url.Parse(source)
 		if err != nil {
-			return nil, errors.New("this is no URL: escape special characters of the password with encoding.url_encode")
+			return nil, errors.New("this is not a valid URL: escape special characters of the password with encoding.url_encode")
 		}
 		_, err = pq.NewConfig(source)
 		return u, err

@@ -20,7 +20,7 @@ func TestInstanceHasNoSecret(t *testing.T) {
 	f("host=db port=1 sslmode=disable ", "postgresql://db:1/")
 }
 
-// What is wrong is told without the password, which may be in the wrong place.
+// Errors omit the password, even if it is in the wrong place.
 func TestInvalidSourceIsRejected(t *testing.T) {
 	f := func(source, want string) {
 		t.Helper()

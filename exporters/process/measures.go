@@ -5,8 +5,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// A metricSpec is a number that is told about each T: a group, or the threads of one name in
-// it. Measures with the same name differ in one label.
+// A metricSpec describes a series that is exported for each T: a group, or its threads of one name.
+// Specs with the same name differ in one label.
 type metricSpec[T any] struct {
 	name, help string
 	kind       prometheus.ValueType
@@ -45,7 +45,7 @@ var groupMetrics = []metricSpec[proc.Group]{
 	{"states", statesHelp, gauge, stateLabel("Other"), func(g *proc.Group) float64 { return float64(g.Other) }},
 }
 
-// smapsMetrics are told if the smaps of processes are read.
+// smapsMetrics are exported if Settings.Smaps is set.
 var smapsMetrics = []metricSpec[proc.Group]{
 	{"memory_bytes", memoryHelp, gauge, memoryLabel("proportionalResident"), func(g *proc.Group) float64 { return float64(g.ProportionalBytes) }},
 	{"memory_bytes", memoryHelp, gauge, memoryLabel("proportionalSwapped"), func(g *proc.Group) float64 { return float64(g.ProportionalSwapBytes) }},
@@ -78,7 +78,7 @@ func switchLabel(v string) [2]string { return [2]string{"ctxswitchtype", v} }
 func stateLabel(v string) [2]string  { return [2]string{"state", v} }
 func ioLabel(v string) [2]string     { return [2]string{"iomode", v} }
 
-// sendMetrics sends the measures of x, which has these labels.
+// sendMetrics sends the listed metrics of x with the given labels.
 func sendMetrics[T any](ch chan<- prometheus.Metric, list []metricSpec[T], x *T, labels, values []string) {
 	for _, m := range list {
 		names, texts := labels[:len(labels):len(labels)], values[:len(values):len(values)]

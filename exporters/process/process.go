@@ -1,10 +1,12 @@
-// Package process tells about groups of processes on this machine, as process-exporter
-// does: it uses what reads and groups them there.
+// Package process exports metrics for groups of processes on this machine. It uses
+// process-exporter's code to read and group the processes.
 //
-// The collector of process-exporter is not used: it never ends, and a name that is no
-// UTF-8 ends the program. The kernel cuts names of threads after 15 bytes, so that is easy.
+// The collector of process-exporter is not used: it cannot be stopped, and it crashes the program
+// on a name that is not valid UTF-8. Such names arise easily, because the kernel truncates thread
+// names to 15 bytes.
 //
-// Invariant: counters of a group never fall, since those of dead processes are kept.
+// Invariant: the counters of a group never decrease, because they include processes that have
+// exited.
 package process
 
 import (
@@ -19,18 +21,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Settings say which processes are told about, and what.
+// Settings select the processes and their metrics.
 type Settings struct {
 	ProcFS            string // where proc is mounted
 	Groups            config.MatcherRules
-	Children          bool // count children of a process to its group, unless they match another
+	Children          bool // include children in their parent's group, unless they match another
 	Threads           bool
-	Smaps             bool // proportional memory too, which takes long
+	Smaps             bool // also read proportional memory, which is slow
 	Recheck           bool // match again at each scrape: names may change
 	RemoveEmptyGroups bool
 }
 
-// A Collector tells about processes. Any number of goroutines may use it.
+// A Collector collects process metrics. It is safe for concurrent use.
 type Collector struct {
 	settings Settings
 	log      *slog.Logger
@@ -42,7 +44,7 @@ type Collector struct {
 	errors  struct{ scrape, read, partial int }
 }
 
-// New returns a Collector. It reads nothing.
+// New returns a Collector. It does not read procfs.
 func New(s Settings, log *slog.Logger) (*Collector, error) {
 	c, err := s.Groups.ToConfig()
 	if err != nil {
@@ -53,7 +55,7 @@ func New(s Settings, log *slog.Logger) (*Collector, error) {
 		grouper: proc.NewGrouper(namer, s.Children, s.Threads, s.Recheck, 0, false, s.RemoveEmptyGroups)}, nil
 }
 
-// utf8Namer gives groups names that can be labels.
+// A utf8Namer makes group names valid label values.
 type utf8Namer struct{ common.MatchNamer }
 
 func (v utf8Namer) MatchAndName(a common.ProcAttributes) (bool, string) {
@@ -63,26 +65,26 @@ func (v utf8Namer) MatchAndName(a common.ProcAttributes) (bool, string) {
 
 func toValidUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
-// Begin counts from now on. Otherwise counters begin at the first scrape.
+// Begin reads the baseline of the counters. Otherwise they start at the first scrape.
 func (c *Collector) Begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, err := c.readLocked(); err != nil {
-		c.log.Error("cannot read about processes", "err", err)
+		c.log.Error("cannot read process statistics", "err", err)
 	}
 }
 
-// Describe tells nothing: names depend on the settings.
+// Describe sends no descriptors, because the names depend on the settings.
 func (c *Collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect reads about all processes.
+// Collect reads all processes and sends the metrics of their groups.
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	groups, err := c.readLocked()
 	if err != nil {
 		c.errors.scrape++
-		c.log.Error("cannot read about processes", "err", err)
+		c.log.Error("cannot read process statistics", "err", err)
 	}
 	for name, g := range groups {
 		c.collectGroup(ch, name, &g)
@@ -114,7 +116,7 @@ func (c *Collector) readLocked() (proc.GroupByName, error) {
 	return groups, err
 }
 
-// collectGroup tells about one group and its threads.
+// collectGroup sends the metrics of one group and its threads.
 func (c *Collector) collectGroup(ch chan<- prometheus.Metric, name string, g *proc.Group) {
 	labels, values := []string{"groupname"}, []string{name}
 	sendMetrics(ch, groupMetrics, g, labels, values)
@@ -128,7 +130,7 @@ func (c *Collector) collectGroup(ch chan<- prometheus.Metric, name string, g *pr
 	if !c.settings.Threads {
 		return
 	}
-	threads := map[string]proc.Threads{} // names that were cut may be the same now
+	threads := map[string]proc.Threads{} // truncated names may be equal after toValidUTF8
 	for _, t := range g.Threads {
 		all := threads[toValidUTF8(t.Name)]
 		all.NumThreads += t.NumThreads

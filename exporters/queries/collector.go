@@ -15,23 +15,23 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// A Collector asks a database when it is collected. It is safe for concurrent use.
+// A Collector queries a database whenever it is collected. It is safe for concurrent use.
 type Collector struct {
 	DB      *sql.DB
 	Set     *Set
 	Timeout time.Duration // for all queries together
-	Target  string        // label of up and scrape_duration_seconds; empty: without those
+	Target  string        // label of up and scrape_duration_seconds; empty: both are omitted
 	Log     *slog.Logger
 
 	mu          sync.Mutex
-	cacheExpiry time.Time           // the last answer is given again until then
-	cached      []prometheus.Metric // the last answer; nil: none
+	cacheExpiry time.Time
+	cached      []prometheus.Metric // the last result; nil: none
 }
 
-// Describe describes nothing: which metrics there are depends on the answers.
+// Describe sends no descriptors, because the metrics depend on the query results.
 func (c *Collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends what the answers say. It logs what cannot be asked, and leaves that out.
+// Collect sends the query results as metrics. Failed queries are logged and skipped.
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	start := time.Now()
 	list, up := c.loadCached(start), 1.0
@@ -58,7 +58,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// loadCached returns the last answer if it may be given again.
+// loadCached returns the cached result, or nil if it has expired.
 func (c *Collector) loadCached(now time.Time) []prometheus.Metric {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,7 +77,7 @@ func (c *Collector) storeCached(now time.Time, list []prometheus.Metric) {
 	c.cacheExpiry, c.cached = now.Add(time.Duration(c.Set.Interval)), list
 }
 
-// runQueries asks every query once, and returns the metrics that its answer makes.
+// runQueries runs each distinct query once, and returns the resulting metrics.
 func (c *Collector) runQueries(ctx context.Context) []prometheus.Metric {
 	queries := map[string][]*Metric{}
 	for i := range c.Set.Metrics {
@@ -99,7 +99,7 @@ func (c *Collector) runQueries(ctx context.Context) []prometheus.Metric {
 				return errors.Join(errs...)
 			})
 			if err != nil {
-				c.Log.Error("a query has no answer that makes a metric", "metric", metrics[0].Name, "err", err)
+				c.Log.Error("a query failed or returned an unusable result", "metric", metrics[0].Name, "err", err)
 			}
 		})
 	}
@@ -137,7 +137,7 @@ func forEachRow(ctx context.Context, db *sql.DB, text string, f func(row) error)
 	return result.Err()
 }
 
-// toFloat reads a value of any type that drivers have for numbers.
+// toFloat converts a value of any type that drivers use for numbers.
 func toFloat(v any) (float64, error) {
 	switch v := v.(type) {
 	case int64:
@@ -154,7 +154,7 @@ func toFloat(v any) (float64, error) {
 	}
 }
 
-// formatValue writes a value as a label.
+// formatValue formats a column value as a label value.
 func formatValue(v any) string {
 	switch v := v.(type) {
 	case nil:

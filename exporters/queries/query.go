@@ -1,5 +1,5 @@
-// Package queries makes metrics of the rows that SQL queries return. What to ask is a text in
-// the format of sql_exporter's collectors:
+// Package queries converts the results of SQL queries to metrics. The queries are defined in the
+// collector format of sql_exporter:
 //
 //	collector_name: mine
 //	metrics:
@@ -11,7 +11,7 @@
 //	    values: [open, paid]    # columns that become values
 //	    query: SELECT country, open, paid FROM orders
 //
-// The queries are asked at the same time, as far as the database's connections allow.
+// The queries run concurrently, up to the connection limit of the database.
 package queries
 
 import (
@@ -27,19 +27,19 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// A Set says what is asked, and what metrics that makes.
+// A Set defines queries and the metrics derived from them.
 type Set struct {
 	Name     string         `yaml:"collector_name"`
-	Interval model.Duration `yaml:"min_interval"` // an answer is given again for this long
+	Interval model.Duration `yaml:"min_interval"` // how long results are cached
 	Metrics  []Metric       `yaml:"metrics"`
 	Queries  []struct {
 		Name       string `yaml:"query_name"`
 		Text       string `yaml:"query"`
-		Unprepared bool   `yaml:"no_prepared_statement"` // has no effect: none is prepared
+		Unprepared bool   `yaml:"no_prepared_statement"` // has no effect: statements are never prepared
 	} `yaml:"queries"`
 }
 
-// A Metric is made of columns.
+// A Metric maps the columns of a query to labels and values.
 type Metric struct {
 	Name   string            `yaml:"metric_name"`
 	Type   string            `yaml:"type"` // counter or gauge
@@ -60,7 +60,7 @@ type Metric struct {
 	kind prometheus.ValueType
 }
 
-// Parse reads a set, and reports all mistakes. It refuses fields that do not exist.
+// Parse parses a set and reports all errors. It rejects unknown fields.
 func Parse(text string) (*Set, error) {
 	d := yaml.NewDecoder(bytes.NewReader([]byte(text)))
 	d.KnownFields(true)
@@ -97,7 +97,7 @@ func (s *Set) resolveQueryRef(m *Metric) error {
 	return nil
 }
 
-// compile reports what cannot be a metric, and completes m.
+// compile validates m and sets its descriptor and value type.
 func (m *Metric) compile() error {
 	var errs []error
 	labels := slices.Clone(m.Keys)
@@ -135,10 +135,10 @@ func (m *Metric) compile() error {
 	return errors.Join(errs...)
 }
 
-// A row is what a query returned, by columns.
+// A row is one result row, keyed by column name.
 type row map[string]any
 
-// convertRow sends what a row says. Values that are NULL are left out.
+// convertRow calls send with the metrics of a row. NULL values are skipped.
 func (m *Metric) convertRow(r row, send func(prometheus.Metric)) error {
 	labels := make([]string, 0, len(m.Keys)+1)
 	for _, name := range m.Keys {

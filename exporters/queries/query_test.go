@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-// A fakeDatabase answers queries by their texts: the first row has the names of the columns.
+// A fakeDatabase has a result for each query text. The first row holds the column names.
 type fakeDatabase struct {
 	results    map[string][][]driver.Value
 	queryCount atomic.Int32
@@ -82,7 +82,7 @@ func expectMetrics(t *testing.T, c prometheus.Collector, want string, names ...s
 	}
 }
 
-// Columns become labels and values. NULL is an empty label, and no value.
+// Columns become labels and values. A NULL label is empty, and a NULL value is skipped.
 func TestColumnsBecomeMetrics(t *testing.T) {
 	d := &fakeDatabase{results: map[string][][]driver.Value{
 		"orders": {{"country", "open", "paid"}, {"de", int64(1), []byte("2.5")}, {nil, nil, 3.0}},
@@ -123,7 +123,7 @@ func TestUnreachableDatabaseIsDown(t *testing.T) {
 	expectMetrics(t, c, "# HELP up Whether the database can be reached.\n# TYPE up gauge\nup{target=\"shop\"} 0\n", "up", "m")
 }
 
-// With min_interval, the database is asked that often at most.
+// The database is queried at most once per min_interval.
 func TestResultsAreCached(t *testing.T) {
 	d := &fakeDatabase{results: map[string][][]driver.Value{"q": {{"x"}, {int64(7)}}}}
 	c := newTestCollector(t, d, "min_interval: 1h\nmetrics: [{metric_name: m, type: gauge, help: h, values: [x], query: q}]")
@@ -131,7 +131,7 @@ func TestResultsAreCached(t *testing.T) {
 		expectMetrics(t, c, "# HELP m h\n# TYPE m gauge\nm 7\n")
 	}
 	if n := d.queryCount.Load(); n != 1 {
-		t.Errorf("asked %d times; want once", n)
+		t.Errorf("queried %d times; want once", n)
 	}
 }
 

@@ -1,8 +1,8 @@
-// Package snmp tells about devices that speak SNMP, with the collector of snmp_exporter.
+// Package snmp exports the metrics of SNMP devices, using the collector of snmp_exporter.
 //
-// What to ask a device for is in modules, and how in auths. Those that snmp_exporter comes
-// with are in snmp.yml.gz, which has to be of the version that go.mod names: copy its
-// snmp.yml and compress it with gzip -9n.
+// Modules define the variables to request, and auths the credentials. The built-in ones are in
+// snmp.yml.gz, which must match the version of snmp_exporter in go.mod: copy its snmp.yml and
+// compress it with gzip -9n.
 package snmp
 
 import (
@@ -32,13 +32,13 @@ import (
 //go:embed snmp.yml.gz
 var compressedConfig []byte
 
-// builtinConfig is what came with snmp_exporter, for as long as somebody uses it: it is large.
+// builtinConfig caches the parsed snmp.yml.gz only while it is in use, because it is large.
 var builtinConfig struct {
 	sync.Mutex
 	weak.Pointer[config.Config]
 }
 
-// Known returns the modules and auths that snmp_exporter comes with. Do not change them.
+// Known returns snmp_exporter's built-in modules and auths. The caller must not modify them.
 func Known() *config.Config {
 	builtinConfig.Lock()
 	defer builtinConfig.Unlock()
@@ -61,7 +61,7 @@ func Known() *config.Config {
 	return c
 }
 
-// Merge returns c with the modules and auths of other, which win.
+// Merge returns the modules and auths of both configurations; other takes precedence.
 func Merge(c, other *config.Config) *config.Config {
 	out := &config.Config{Modules: maps.Clone(c.Modules), Auths: maps.Clone(c.Auths)}
 	maps.Copy(out.Modules, other.Modules)
@@ -69,11 +69,11 @@ func Merge(c, other *config.Config) *config.Config {
 	return out
 }
 
-// An Exporter asks devices. Any number of goroutines may use it, once it has its fields.
+// An Exporter queries devices. It is safe for concurrent use once its fields are set.
 type Exporter struct {
 	Config *config.Config
-	Walks  map[string]Walk // by name, instead of what the modules say
-	AtOnce int             // modules that one device is asked for at a time
+	Walks  map[string]Walk // by name; they override the settings of modules
+	AtOnce int             // the number of modules collected concurrently from one device
 	Log    *slog.Logger
 }
 
@@ -85,14 +85,14 @@ type Walk struct {
 	Unconnected    bool          // accepts responses from other addresses than the target
 }
 
-// globalFlags are the flags of snmp_exporter, and plain is what all Exporters want: counters as
-// the device has them.
+// globalFlags are the flags of snmp_exporter. All Exporters use fixedFlags, which leaves counters
+// as the device reports them.
 var (
 	globalFlags = flags.New()
 	fixedFlags  = map[string][]string{"snmp.wrap-large-counters": {"false"}}
 )
 
-// ServeHTTP asks the device in the parameter target.
+// ServeHTTP queries the device in the parameter target.
 func (e *Exporter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	if q.Get("target") == "" {
@@ -121,11 +121,13 @@ func (e *Exporter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c.Collector = collector.New(c.ctx, c.target, name, c.snmpContext, auth, nil, c.log, c.metrics, c.workers, false)
 	registry.MustRegister(c)
-	// Gatherers run in order, so own includes this scrape. An error is the whole response.
+	// Gatherers run in order, so selfMetrics includes this scrape. An error fails the whole
+	// response.
 	promhttp.HandlerFor(prometheus.Gatherers{registry, selfMetrics}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 }
 
-// resolveModules returns those that are named, in lists with commas, each once.
+// resolveModules returns the modules named in the comma-separated lists, without duplicates and
+// with the named Walk applied.
 func (e *Exporter) resolveModules(lists []string, walk string) (out []namedModule, err error) {
 	names := strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return r == ',' })
 	if len(names) == 0 {

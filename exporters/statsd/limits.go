@@ -42,13 +42,13 @@ var seriesBytes = map[metrics.MetricType]int{
 
 var errReservedLabel = errors.New("the label is reserved for this type of metric")
 
-// A guardedRegistry rejects new series that do not fit into the memory budget, and those for
-// which the metrics library panics.
+// A guardedRegistry rejects new series that do not fit into the memory budget or would make the
+// metrics library panic.
 type guardedRegistry struct {
 	*registry.Registry
 	memory              *memory.Account
 	served              memory.Reservation // for gathering and scraping the series
-	series, servedBytes int                // that served is for
+	series, servedBytes int                // the series and bytes that served covers
 }
 
 // servedBytes is the memory that gathering and scraping a series takes, without its text.

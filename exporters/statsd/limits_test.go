@@ -21,7 +21,7 @@ func newTestReceiver(t testing.TB, account *memory.Account) *Receiver {
 	return r
 }
 
-// listValues returns the counters and the counts of timers that lines have made.
+// listValues returns the values of the received counters and the counts of the received timers.
 func (r *Receiver) listValues() (list []string) {
 	families, _ := r.receivedMetrics.Gather()
 	for _, f := range families {

@@ -4,7 +4,7 @@ import (
 	"net"
 )
 
-// A relay sends lines on in packets. The Receiver's lock guards it.
+// A relay forwards lines in UDP packets. Receiver.mu guards it.
 type relay struct {
 	address        string
 	maxPacketBytes int
@@ -12,8 +12,8 @@ type relay struct {
 	packet         []byte
 }
 
-// addLine adds a line to the packet, which is sent when it is full. A line that fits into no
-// packet is left out.
+// addLine adds a line to the packet, which is sent when it is full. A line that exceeds the packet
+// size is dropped.
 func (r *relay) addLine(line string) {
 	if len(line)+1 > r.maxPacketBytes {
 		return
@@ -24,8 +24,7 @@ func (r *relay) addLine(line string) {
 	r.packet = append(append(r.packet, line...), '\n')
 }
 
-// flush sends what there is. Nobody knows whether a UDP packet arrives, so errors say
-// little.
+// flush sends the pending packet. It ignores errors, because UDP delivery is unreliable anyway.
 func (r *relay) flush() {
 	if len(r.packet) > 0 {
 		_, _ = r.conn.Write(r.packet)
@@ -33,7 +32,7 @@ func (r *relay) flush() {
 	}
 }
 
-// flushRelay sends what waits to be relayed.
+// flushRelay sends the pending lines of the relay, if there is one.
 func (r *Receiver) flushRelay() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -42,7 +41,7 @@ func (r *Receiver) flushRelay() {
 	}
 }
 
-// updateRelay opens the relay that the settings name, unless it is open.
+// updateRelay opens, replaces or closes the relay to match s.
 func (r *Receiver) updateRelay(s Settings) error {
 	r.mu.Lock()
 	previous := r.relay

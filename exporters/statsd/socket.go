@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/listener"
 )
 
-// A Socket is where lines come from.
+// A Socket is an address on which to receive lines.
 type Socket struct {
 	Network string // udp, tcp or unixgram
 	Address string
@@ -23,7 +23,7 @@ type Socket struct {
 }
 
 const (
-	maxLineBytes = 64 << 10 // over TCP, in bytes
+	maxLineBytes = 64 << 10 // over TCP
 	drainTimeout = time.Second
 )
 
@@ -103,7 +103,7 @@ func (s socketServer) serve(ctx context.Context) error {
 	})
 }
 
-// readConnection counts the lines of a connection.
+// readConnection handles the lines of a TCP connection.
 func (r *Receiver) readConnection(ctx context.Context, c net.Conn) {
 	reserved := r.loadSettings().Memory.ReserveForConnection()
 	defer reserved.Release()
@@ -121,7 +121,8 @@ func (r *Receiver) readConnection(ctx context.Context, c net.Conn) {
 	}
 }
 
-// setProblem records why a socket is not open, or that it is. The zero Socket stands for the relay.
+// setProblem records why a socket is not open; nil clears the problem. The zero Socket stands for
+// the relay.
 func (r *Receiver) setProblem(s Socket, err error) {
 	r.mu.Lock()
 	changed := fmt.Sprint(err) != fmt.Sprint(r.problems[s])
@@ -137,7 +138,8 @@ func (r *Receiver) setProblem(s Socket, err error) {
 	}
 }
 
-// Problem says why the Receiver does not listen everywhere that it should, and since when.
+// Problem returns the errors of the sockets and the relay that cannot be opened, and the time of
+// their last change.
 func (r *Receiver) Problem() (time.Time, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,14 +1,14 @@
-// Package statsd receives StatsD lines and keeps what they say as metrics, with what parses,
-// maps and counts them in statsd_exporter.
+// Package statsd receives StatsD lines and aggregates them into metrics, using the parser, mapper
+// and registry of statsd_exporter.
 //
 //	socket ─► reader ─► queue ─► line ─► events ─► mapping ─► metrics
 //	                                └─► relay
 //
-// A Receiver has all its metrics and its open sockets for as long as it runs. New settings
-// open and close only what has changed, so they lose no line.
+// A Receiver keeps its metrics and open sockets for as long as it runs. New settings open and close
+// only the sockets that have changed, so no line is lost.
 //
-// The listeners of statsd_exporter are not used: they end the program when a socket fails,
-// and what they start never ends.
+// The listeners of statsd_exporter are not used: they exit the program when a socket fails, and
+// their goroutines cannot be stopped.
 //
 // Invariant: a socket that cannot be opened is retried at least every second.
 package statsd
@@ -41,30 +41,30 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Settings say where lines come from and what they mean.
+// Settings configure the sockets of a Receiver and the parsing and mapping of lines.
 type Settings struct {
 	Sockets    []Socket
-	ReadBuffer int // of the system for a datagram socket, in bytes; 0: its default
-	Queue      int // packets that wait to be counted, for sockets that are opened from now on
+	ReadBuffer int // the kernel buffer of a datagram socket, in bytes; 0: the default
+	Queue      int // the limit of pending packets; applies only to sockets opened later
 
 	Mapping    string // in statsd_exporter's format
-	CacheSize  int    // of names whose mapping is remembered; 0: none
-	CacheByUse bool   // forget what was not used for long; otherwise by chance
+	CacheSize  int    // the number of names in the mapping cache; 0: no cache
+	CacheByUse bool   // evict the least recently used name, instead of a random one
 
-	DogStatsD, InfluxDB, Librato, SignalFX bool // styles of tags
+	DogStatsD, InfluxDB, Librato, SignalFX bool // the enabled tag formats
 
-	Relay       string // where to send all lines on, as UDP; empty: nowhere
-	RelayLength int    // longest packet of it, in bytes
+	Relay       string // the UDP address to forward all lines to; empty: none
+	RelayLength int    // the maximum size of a relayed packet, in bytes
 
 	Memory *memory.Account // admits new series; may be nil
 }
 
-// A Receiver receives lines. Any number of goroutines may use it.
+// A Receiver receives StatsD lines. It is safe for concurrent use.
 type Receiver struct {
 	Ledger *accounting.Ledger // counts the lines; it may be set before Run
 
 	log             *slog.Logger
-	receivedMetrics *prometheus.Registry // what lines say
+	receivedMetrics *prometheus.Registry // aggregated from the lines
 	selfMetrics     *prometheus.Registry // about the Receiver
 	stats           stats
 	sockets         listener.Sockets
@@ -94,7 +94,7 @@ type stats struct {
 	sampleErrors                                                   *prometheus.CounterVec
 }
 
-// New returns a Receiver that listens nowhere.
+// New returns a Receiver without sockets.
 func New(log *slog.Logger) *Receiver {
 	r := &Receiver{log: log, receivedMetrics: prometheus.NewRegistry(), selfMetrics: prometheus.NewRegistry(), servers: cell.New[[]socketServer](nil), problems: map[Socket]error{}}
 	attempted := make(chan struct{})
@@ -142,7 +142,7 @@ func New(log *slog.Logger) *Receiver {
 	return r
 }
 
-// Set replaces the settings. If the mapping is wrong, nothing changes.
+// Set replaces the settings. If the mapping is invalid, the old settings remain.
 func (r *Receiver) Set(s Settings) error {
 	cached := prometheus.NewRegistry()
 	var cache mapper.MetricMapperCache
@@ -194,8 +194,8 @@ func (r *Receiver) loadSettings() Settings {
 	return r.settings
 }
 
-// Gather returns what the lines said, and how receiving them went. What was not heard of
-// for the time that its mapping says is forgotten.
+// Gather returns the received metrics and the Receiver's own. It first removes the series that have
+// not been updated within the TTL of their mapping.
 func (r *Receiver) Gather() ([]*dto.MetricFamily, error) {
 	r.mu.Lock()
 	r.exporter.Registry.RemoveStaleMetrics()
@@ -204,14 +204,14 @@ func (r *Receiver) Gather() ([]*dto.MetricFamily, error) {
 	return all.Gather()
 }
 
-// handlePacket counts the lines of a packet.
 func (r *Receiver) handlePacket(text string) {
 	for l := range strings.Lines(text) {
 		r.handleLine(l)
 	}
 }
 
-// handleLine counts what a line says. Its end may be there.
+// handleLine relays and parses a line, and updates the metrics. The text may include the line
+// terminator.
 func (r *Receiver) handleLine(text string) {
 	text = strings.TrimRight(text, "\r\n")
 	if text == "" {
@@ -239,7 +239,7 @@ func (r *Receiver) handleLine(text string) {
 	events := make(chan event.Events, 1)
 	events <- list
 	close(events)
-	r.exporter.Listen(events) // until it has counted them
+	r.exporter.Listen(events) // returns when the events are applied
 	r.stats.flushes.Inc()
 }
 
