@@ -14,34 +14,34 @@ import (
 // Of the same objects and with the same configuration Grafana Alloy and divvy
 // make the same series. Alloy scrapes a target once for each of the ports that
 // rules have led to it; that makes no other series.
-func TestAlloyMakesTheSameOfCustomResources(t *testing.T) {
+func TestAlloyProducesSameSeriesFromCustomResources(t *testing.T) {
 	if *alloy == "" {
 		t.Skip("needs Grafana Alloy's program: -alloy, or make long ALLOY=PROGRAM")
 	}
 	t.Parallel()
 	api := kubetest.Start(t)
-	token := installed(t, api)
-	k := newKube(t, api, 4, 2)
-	k.bearAs(0, 3, func(p *kubetest.Pod) {
+	token := installManifests(t, api)
+	k := newKubeCluster(t, api, 4, 2)
+	k.createPodsWith(0, 3, func(p *kubetest.Pod) {
 		p.Labels["version"], p.Labels["app.kubernetes.io/name"] = "v1", "shop"
 	})
 	far := k.pod(3)
 	far.Name, far.IP = "far", "192.0.2.1" // the API server takes no endpoint on loopback
 	k.api.SetPod(far)
-	k.api.SetService(k.space, "front", map[string]string{"tier": "front", "role": "web"}, far)
-	k.api.SetSecret(k.space, "login", map[string]string{"user": "me", "password": "hush"})
-	k.api.Apply(fmt.Sprintf(everyField, k.space, k.ips[0], k.port))
+	k.api.SetService(k.namespace, "front", map[string]string{"tier": "front", "role": "web"}, far)
+	k.api.SetSecret(k.namespace, "login", map[string]string{"user": "me", "password": "hush"})
+	k.api.Apply(fmt.Sprintf(operatorObjects, k.namespace, k.ips[0], k.port))
 	kubeconfig := k.api.Kubeconfig(token)
 	for name, program := range map[string]string{"a": *alloy, "b": ""} {
 		d := k.node(name)
 		d.program, d.args = program, []string{"--stability.level=experimental"}
 		d.env = append(d.env, "KUBECONFIG="+kubeconfig)
-		d.configure(fmt.Sprintf("%s\nprometheus.remote_write \"sink\" {\n  endpoint {\n    url = %q\n  }\n}\n", fourKinds(k.space), k.write[name]))
+		d.configure(fmt.Sprintf("%s\nprometheus.remote_write \"sink\" {\n  endpoint {\n    url = %q\n  }\n}\n", formatOperatorConfig(k.namespace), k.writeURLs[name]))
 		d.start()
 	}
-	k.wait(seen + 4*slotEvery)
+	k.wait(watchDelay + 4*slotInterval)
 
-	want, got := k.through["a"].Series(), k.through["b"].Series()
+	want, got := k.nodeReceivers["a"].Series(), k.nodeReceivers["b"].Series()
 	t.Logf("%d series", len(want))
 	if len(want) < 50 {
 		t.Error("that is too few")
@@ -67,23 +67,23 @@ func TestAlloySharesSlotsOfCustomResources(t *testing.T) {
 	t.Parallel()
 	const pods = 60
 	api := kubetest.Start(t)
-	installed(t, api)
-	k := newKube(t, api, pods, 3)
-	k.configured(monitored(k.space), "a", "b", "c")
-	k.monitor("web", "web", "    port: http\n")
-	k.bear(0, pods)
+	installManifests(t, api)
+	k := newKubeCluster(t, api, pods, 3)
+	k.configureNodes(formatPodMonitorsConfig(k.namespace), "a", "b", "c")
+	k.applyPodMonitor("web", "web", "    port: http\n")
+	k.createPods(0, pods)
 	k.node("a").program = *alloy
 	k.node("a").start()
 	k.start("a", "b", "c")
-	k.wait(seen + 2*slotEvery)
+	k.wait(watchDelay + 2*slotInterval)
 	from := time.Now()
-	k.wait(3 * slotEvery)
+	k.wait(3 * slotInterval)
 	for n := range pods {
-		if got := len(within(k.fleet.Scrapes(n), from, from.Add(3*slotEvery-slotEarly))); got < 2 || got > 3 {
+		if got := len(filterScrapes(k.fleet.Scrapes(n), from, from.Add(3*slotInterval-slotEarly))); got < 2 || got > 3 {
 			t.Errorf("pod %d: %d scrapes in three intervals", n, got)
 		}
 	}
-	for name, r := range k.through {
+	for name, r := range k.nodeReceivers {
 		up := 0
 		for series := range r.Series() {
 			if strings.Contains(series, `__name__="up"`) {
@@ -97,8 +97,8 @@ func TestAlloySharesSlotsOfCustomResources(t *testing.T) {
 	}
 }
 
-// fourKinds configures a component of each kind for a namespace.
-func fourKinds(space string) string {
+// formatOperatorConfig configures a component of each kind for a namespace.
+func formatOperatorConfig(namespace string) string {
 	var b strings.Builder
 	for _, kind := range []string{"podmonitors", "servicemonitors", "probes", "scrapeconfigs"} {
 		fmt.Fprintf(&b, `
@@ -113,14 +113,14 @@ prometheus.operator.%s "all" {
     replacement  = "blue"
   }
 }
-`, kind, space)
+`, kind, namespace)
 	}
 	return b.String()
 }
 
-// everyField are objects of each kind, for a namespace, and the address and
+// operatorObjects are objects of each kind, for a namespace, and the address and
 // port of a pod.
-const everyField = `
+const operatorObjects = `
 apiVersion: v1
 kind: Endpoints
 metadata: {namespace: %[1]s, name: front, labels: {tier: front, role: web}}

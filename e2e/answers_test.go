@@ -15,37 +15,37 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// An answerCase is one endpoint whose receiver gives certain answers.
-type answerCase struct {
+// A responseCase is one endpoint whose receiver gives certain answers.
+type responseCase struct {
 	message string // empty: 1.0
 	queue   string // arguments of queue_config
-	answer  func(n int, r *writeRequest, h http.Header) (status int, text string)
-	ok      func(b *answeringReceiver) error // nil once everything is right
+	respond func(n int, r *writeRequest, h http.Header) (status int, text string)
+	check   func(b *scriptedBackend) error // nil once everything is right
 }
 
-// arrives is right once something was refused, and every sample that was
+// checkRetried is right once something was refused, and every sample that was
 // refused has been taken after all, in order, save those with the label defect.
-func arrives(b *answeringReceiver) error {
+func checkRetried(b *scriptedBackend) error {
 	last := map[string]int64{}
 	for _, r := range b.requests() {
 		for _, e := range r.series {
 			at := e.samples[0].Timestamp
-			if r.accepted() && at < last[e.key()] {
+			if r.isAccepted() && at < last[e.key()] {
 				return fmt.Errorf("%v: %d was taken after %d", e.labels, at, last[e.key()])
-			} else if r.accepted() {
+			} else if r.isAccepted() {
 				last[e.key()] = at
 			}
 		}
 	}
-	taken, refused := b.taken()
-	if all := b.requests(); len(all) == 0 || all[0].accepted() || len(refused) > 0 || len(taken) == 0 {
-		return fmt.Errorf("of %d requests, %d samples were taken and %d only refused", len(all), len(taken), len(refused))
+	accepted, rejected := b.countSamples()
+	if all := b.requests(); len(all) == 0 || all[0].isAccepted() || len(rejected) > 0 || len(accepted) == 0 {
+		return fmt.Errorf("of %d requests, %d samples were taken and %d only refused", len(all), len(accepted), len(rejected))
 	}
 	return nil
 }
 
-// failing answers status for two seconds after the first request.
-func failing(status int) func(int, *writeRequest, http.Header) (int, string) {
+// failInitially answers status for two seconds after the first request.
+func failInitially(status int) func(int, *writeRequest, http.Header) (int, string) {
 	var first time.Time
 	return func(n int, r *writeRequest, _ http.Header) (int, string) {
 		if n == 0 {
@@ -58,18 +58,18 @@ func failing(status int) func(int, *writeRequest, http.Header) (int, string) {
 	}
 }
 
-// patiently is arrives, after no more requests than growing pauses leave room
+// checkRetriedWithBackoff is arrives, after no more requests than growing pauses leave room
 // for: with 30 ms doubled each time there are 7 in two seconds.
-func patiently(b *answeringReceiver) error {
-	if n := slices.IndexFunc(b.requests(), func(r *writeRequest) bool { return r.accepted() }); n > 12 {
+func checkRetriedWithBackoff(b *scriptedBackend) error {
+	if n := slices.IndexFunc(b.requests(), func(r *writeRequest) bool { return r.isAccepted() }); n > 12 {
 		return fmt.Errorf("asked %d times within two seconds", n)
 	}
-	return arrives(b)
+	return checkRetried(b)
 }
 
-// dropped is right once the samples of the first request, which was refused,
+// checkDropped is right once the samples of the first request, which was refused,
 // were given up: later ones are taken, and those were not sent again.
-func dropped(b *answeringReceiver) error {
+func checkDropped(b *scriptedBackend) error {
 	all := b.requests()
 	if len(all) < 4 {
 		return fmt.Errorf("%d requests", len(all))
@@ -86,16 +86,16 @@ func dropped(b *answeringReceiver) error {
 	return nil
 }
 
-// onceOrNearly is right once the first five scrapes have come to a receiver that
+// checkFewDuplicates is right once the first five scrapes have come to a receiver that
 // keeps the good part of what it refuses, with hardly a good sample sent twice.
-func onceOrNearly(b *answeringReceiver) error {
-	sent, times := map[point]int{}, map[int64]bool{}
+func checkFewDuplicates(b *scriptedBackend) error {
+	sent, times := map[sampleID]int{}, map[int64]bool{}
 	total := 0
 	for _, r := range b.requests() {
 		for _, e := range r.series {
 			if at := e.samples[0].Timestamp; e.label("defect") == "" && (times[at] || len(times) < 5) {
 				times[at] = true
-				sent[point{e.key(), at}]++
+				sent[sampleID{e.key(), at}]++
 				total++
 			}
 		}
@@ -106,24 +106,24 @@ func onceOrNearly(b *answeringReceiver) error {
 	return nil
 }
 
-// defective reports whether r has a series with the label defect.
-func defective(r *writeRequest) bool {
+// hasDefectLabel reports whether r has a series with the label defect.
+func hasDefectLabel(r *writeRequest) bool {
 	return slices.ContainsFunc(r.series, func(e sentSeries) bool { return e.label("defect") != "" })
 }
 
-// only returns an answer that refuses one version with a status.
-func only(refused string, status int) func(int, *writeRequest, http.Header) (int, string) {
+// rejectVersion returns an answer that refuses one version with a status.
+func rejectVersion(rejected string, status int) func(int, *writeRequest, http.Header) (int, string) {
 	return func(_ int, r *writeRequest, _ http.Header) (int, string) {
-		if (r.two != nil) == (refused == message2) {
+		if (r.v2 != nil) == (rejected == message2) {
 			return status, http.StatusText(status)
 		}
 		return 0, ""
 	}
 }
 
-// answerCases are the answers that the specifications speak of, by what follows.
+// listResponseCases are the answers that the specifications speak of, by what follows.
 // Where divvy differs on purpose, the name begins with "differs".
-func answerCases() map[string]answerCase {
+func listResponseCases() map[string]responseCase {
 	first := func(status int, text string) func(int, *writeRequest, http.Header) (int, string) {
 		return func(n int, _ *writeRequest, _ http.Header) (int, string) {
 			if n == 0 {
@@ -132,39 +132,39 @@ func answerCases() map[string]answerCase {
 			return 0, ""
 		}
 	}
-	return map[string]answerCase{
-		"500 is tried again, with growing pauses": {answer: failing(500), ok: patiently},
-		"503 is tried again, with growing pauses": {answer: failing(503), ok: patiently, message: message2},
-		"400 to the whole request is final":       {answer: first(400, "bad request"), ok: dropped},
-		"422 to the whole request is final":       {answer: first(422, "no"), ok: dropped, message: message2},
+	return map[string]responseCase{
+		"500 is tried again, with growing pauses": {respond: failInitially(500), check: checkRetriedWithBackoff},
+		"503 is tried again, with growing pauses": {respond: failInitially(503), check: checkRetriedWithBackoff, message: message2},
+		"400 to the whole request is final":       {respond: first(400, "bad request"), check: checkDropped},
+		"422 to the whole request is final":       {respond: first(422, "no"), check: checkDropped, message: message2},
 		"429 is final if the user says so": {
-			answer: first(429, "slow down"), ok: dropped, queue: "retry_on_http_429 = false",
+			respond: first(429, "slow down"), check: checkDropped, queue: "retry_on_http_429 = false",
 		},
 		"404 is final if the user says so": {
-			answer: first(404, "nobody here"), ok: dropped, queue: "retry_on_http_4xx = false",
+			respond: first(404, "nobody here"), check: checkDropped, queue: "retry_on_http_4xx = false",
 		},
 		"429 is tried again, not before Retry-After": {
-			answer: func(n int, _ *writeRequest, h http.Header) (int, string) {
+			respond: func(n int, _ *writeRequest, h http.Header) (int, string) {
 				if n > 0 {
 					return 0, ""
 				}
 				h.Set("Retry-After", "2")
 				return 429, "slow down"
 			},
-			ok: func(b *answeringReceiver) error {
+			check: func(b *scriptedBackend) error {
 				if all := b.requests(); len(all) > 1 && all[1].at.Sub(all[0].at) < 1900*time.Millisecond {
 					return fmt.Errorf("asked again after %s", all[1].at.Sub(all[0].at))
 				}
-				return arrives(b)
+				return checkRetried(b)
 			},
 		},
-		"415 to 2.0 makes it 1.0":           {message: message2, answer: only(message2, 415), ok: arrives},
-		"400 to the first 2.0 makes it 1.0": {message: message2, answer: only(message2, 400), ok: arrives},
-		"415 to 1.0 makes it 2.0":           {answer: only(message1, 415), ok: arrives},
+		"415 to 2.0 makes it 1.0":           {message: message2, respond: rejectVersion(message2, 415), check: checkRetried},
+		"400 to the first 2.0 makes it 1.0": {message: message2, respond: rejectVersion(message2, 400), check: checkRetried},
+		"415 to 1.0 makes it 2.0":           {respond: rejectVersion(message1, 415), check: checkRetried},
 		"204 to 2.0 that does not say what was written counts as 415": {
-			message: message2, ok: arrives,
-			answer: func(_ int, r *writeRequest, h http.Header) (int, string) {
-				if r.two == nil {
+			message: message2, check: checkRetried,
+			respond: func(_ int, r *writeRequest, h http.Header) (int, string) {
+				if r.v2 == nil {
 					return 0, ""
 				}
 				clear(h)
@@ -174,14 +174,14 @@ func answerCases() map[string]answerCase {
 		},
 		// The specifications have every 4xx but 429 dropped. A wrong password or
 		// address says nothing about the samples, so it must not cost them.
-		"differs: 401 costs nothing": {answer: failing(401), ok: patiently},
-		"differs: 403 costs nothing": {answer: failing(403), ok: patiently, message: message2},
-		"differs: 404 costs nothing": {answer: failing(404), ok: patiently},
+		"differs: 401 costs nothing": {respond: failInitially(401), check: checkRetriedWithBackoff},
+		"differs: 403 costs nothing": {respond: failInitially(403), check: checkRetriedWithBackoff, message: message2},
+		"differs: 404 costs nothing": {respond: failInitially(404), check: checkRetriedWithBackoff},
 		// A receiver that takes all or nothing would lose what is good.
 		"differs: 400 for one series costs that series": {
-			ok: arrives,
-			answer: func(_ int, r *writeRequest, _ http.Header) (int, string) {
-				if defective(r) {
+			check: checkRetried,
+			respond: func(_ int, r *writeRequest, _ http.Header) (int, string) {
+				if hasDefectLabel(r) {
 					return 400, "out of bounds"
 				}
 				return 0, ""
@@ -189,8 +189,8 @@ func answerCases() map[string]answerCase {
 		},
 		// What is too large in one piece is not in several.
 		"differs: 413 leads to smaller requests": {
-			ok: arrives,
-			answer: func(_ int, r *writeRequest, _ http.Header) (int, string) {
+			check: checkRetried,
+			respond: func(_ int, r *writeRequest, _ http.Header) (int, string) {
 				if len(r.series) > 4 {
 					return 413, "too large"
 				}
@@ -198,9 +198,9 @@ func answerCases() map[string]answerCase {
 			},
 		},
 		"what a refusal says to have written is not sent again": {
-			message: message2, ok: onceOrNearly,
-			answer: func(_ int, r *writeRequest, h http.Header) (int, string) {
-				if !defective(r) {
+			message: message2, check: checkFewDuplicates,
+			respond: func(_ int, r *writeRequest, h http.Header) (int, string) {
+				if !hasDefectLabel(r) {
 					return 0, ""
 				}
 				h.Set("X-Prometheus-Remote-Write-Samples-Written", fmt.Sprint(len(r.series)-1))
@@ -212,17 +212,17 @@ func answerCases() map[string]answerCase {
 
 // Whatever a receiver answers, what follows is what the specifications say, or
 // what the documentation says instead.
-func TestAnswersAreFollowed(t *testing.T) {
+func TestRemoteWriteResponsesAreHandled(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1, Series: 1})
-	mux, receivers, all := http.NewServeMux(), map[string]*answeringReceiver{}, answerCases()
-	mux.Handle("/plain", openMetrics(func(int) string {
+	mux, receivers, all := http.NewServeMux(), map[string]*scriptedBackend{}, listResponseCases()
+	mux.Handle("/plain", serveOpenMetrics(func(int) string {
 		return "# TYPE good gauge\ngood{n=\"1\"} 1\ngood{n=\"2\"} 2\n# TYPE bad gauge\nbad{defect=\"yes\"} 3\n"
 	}))
-	cfg := w.scrapes("plain", "") + "prometheus.remote_write \"sink\" {\n"
+	cfg := w.formatScrape("plain", "") + "prometheus.remote_write \"sink\" {\n"
 	names := slices.Sorted(maps.Keys(all))
 	for i, name := range names {
-		receivers[name] = &answeringReceiver{answer: all[name].answer}
+		receivers[name] = &scriptedBackend{respond: all[name].respond}
 		mux.Handle(fmt.Sprintf("/push/%d", i), receivers[name])
 		cfg += fmt.Sprintf(`  endpoint {
     url              = "http://%s:9101/push/%d"
@@ -246,8 +246,8 @@ func TestAnswersAreFollowed(t *testing.T) {
 	end := time.Now().Add(20 * time.Second) // for all of them: they go on at the same time
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
-			err := all[name].ok(receivers[name])
-			for ; err != nil && time.Now().Before(end); err = all[name].ok(receivers[name]) {
+			err := all[name].check(receivers[name])
+			for ; err != nil && time.Now().Before(end); err = all[name].check(receivers[name]) {
 				w.wait(20 * time.Millisecond)
 			}
 			if err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// takeover is the time in which the targets of a sick node get an owner that works.
-const takeover = 90 * time.Second
+// takeoverTimeout is the time in which the targets of a sick node get an owner that works.
+const takeoverTimeout = 90 * time.Second
 
 func TestStaleDiscoveryCostsNoSlotAfterTheTakeover(t *testing.T) {
 	c := newDiscoveringCluster(t, clusterTargets/2)
@@ -25,7 +25,7 @@ func TestStaleDiscoveryCostsNoSlotAfterTheTakeover(t *testing.T) {
 	c.listTargets("b", clusterTargets)
 	from := c.awaitAside("c", `its discovery is stale or incomplete \(prometheus.scrape.fleet has 60 targets here, and most nodes have another list with 120\)`)
 	c.checkReturn(from, func() { c.listTargets("c", clusterTargets) }, "a", "b", "c")
-	c.flawless(from)
+	c.checkExactlyOnce(from)
 }
 
 // The receiver is down while the node steps aside.
@@ -33,22 +33,22 @@ func TestEmptyDiscoveryDuringAnOutageCostsNoSlotAfterTheTakeover(t *testing.T) {
 	c := newDiscoveringCluster(t, clusterTargets)
 	c.listTargets("c", 0)
 	c.wait(30 * time.Second)
-	c.down()
+	c.stopReceiver()
 	from := c.awaitAside("c", `its discovery is stale or incomplete \(prometheus.scrape.fleet has 0 targets here`)
-	c.listen()
+	c.startReceiver()
 	c.checkReturn(from, func() { c.listTargets("c", clusterTargets) }, "a", "b", "c")
-	c.delivered(time.Minute)
+	c.awaitDelivery(time.Minute)
 	c.checkSlotsAndSamples(from)
-	c.kept()
+	c.checkDelivered()
 }
 
 // Node d runs a build that cannot step aside, and follows the date all the same.
 func TestUnreachableTargetsCostNoSlotAfterTheTakeover(t *testing.T) {
-	old := released(t, "c98868d")
+	old := buildRelease(t, "c98868d")
 	t.Parallel()
 	c := newClusterIn(t, newNetwork(t, 4), 4)
-	c.node("d").program, c.node("d").newer = old, nil
-	c.settle("a", "b", "c", "d")
+	c.node("d").program, c.node("d").currentArgs = old, nil
+	c.startAndWarmUp("a", "b", "c", "d")
 	_, port, _ := net.SplitHostPort(c.targets.Addr())
 	unblock := c.net.blockPort(2, -1, port)
 	c.checkTrials()
@@ -61,7 +61,7 @@ func TestUnreachableTargetsCostNoSlotAfterTheTakeover(t *testing.T) {
 func (c *cluster) checkTrials() {
 	c.t.Helper()
 	var page report.Page
-	c.until(3*slotEvery, "a target of c is down", func() bool {
+	c.waitUntil(3*slotInterval, "a target of c is down", func() bool {
 		_, body := c.node("c").get("/api/v0/fleet/targets?health=down&owner=c")
 		return json.Unmarshal([]byte(body), &page) == nil && len(page.Targets) > 0
 	})
@@ -76,13 +76,13 @@ func (c *cluster) checkTrials() {
 func TestUnreachableNodeDoublesNoSlotAfterItsFirstDeath(t *testing.T) {
 	t.Parallel()
 	c := newClusterIn(t, newNetwork(t, 3), 3)
-	c.settle("a", "b", "c")
+	c.startAndWarmUp("a", "b", "c")
 	unblockA, unblockB := c.net.blockPort(0, 2, "12345"), c.net.blockPort(1, 2, "12345")
-	c.wait(maxHole + slotEvery)
+	c.wait(maxGap + slotInterval)
 	from := time.Now()
 	c.awaitAside("c", "no peer can connect to its advertised address")
 	c.checkReturn(from, func() { unblockA(); unblockB() }, "a", "b", "c")
-	c.flawless(from)
+	c.checkExactlyOnce(from)
 	_, metrics := c.node("c").get("/metrics")
 	if !regexp.MustCompile(`(?m)^divvy_cluster_false_deaths_total\S* [12]$`).MatchString(metrics) {
 		t.Errorf("c was not found dead once by each peer at most: %s", c.node("c").grepLog("dead"))
@@ -92,12 +92,12 @@ func TestUnreachableNodeDoublesNoSlotAfterItsFirstDeath(t *testing.T) {
 func TestFlappingNodeCostsNoSlotAfterTheSecondFlap(t *testing.T) {
 	t.Parallel()
 	c := newClusterIn(t, newNetwork(t, 3), 3)
-	began := c.settle("a", "b", "c")
+	began := c.startAndWarmUp("a", "b", "c")
 	flap := func() {
-		replug := c.net.unplug(2)
+		replug := c.net.unplugNode(2)
 		c.wait(5 * time.Second)
 		replug()
-		c.wait(2 * slotEvery)
+		c.wait(2 * slotInterval)
 	}
 	flap()
 	flap()
@@ -107,23 +107,23 @@ func TestFlappingNodeCostsNoSlotAfterTheSecondFlap(t *testing.T) {
 	}
 	c.checkReturn(from, func() {}, "a", "b", "c")
 	c.checkSlotsAndSamples(from)
-	c.checkSampleGaps(began, maxHole)
+	c.checkSampleGaps(began, maxGap)
 }
 
 // With advise, and with a fault that all nodes share, no slot changes its owner.
 func TestNoSlotMovesForAdviceOrASharedFault(t *testing.T) {
 	t.Parallel()
 	c := newClusterIn(t, newNetwork(t, 3), 3)
-	c.node("c").newer = append(c.node("c").newer, "--cluster.stand-aside=advise")
-	c.settle("a", "b", "c")
+	c.node("c").currentArgs = append(c.node("c").currentArgs, "--cluster.stand-aside=advise")
+	c.startAndWarmUp("a", "b", "c")
 	_, port, _ := net.SplitHostPort(c.targets.Addr())
 	c.net.blockPort(2, -1, port)
 	c.awaitProblem("c: it cannot connect to targets .*; it does not step aside because --cluster.stand-aside is advise")
 	c.net.blockPort(0, -1, port)
 	c.net.blockPort(1, -1, port)
-	c.wait(long.Pick(45*time.Second, takeover))
+	c.wait(long.Pick(45*time.Second, takeoverTimeout))
 	for _, name := range []string{"a", "b", "c"} {
-		if lines := c.node(name).grepLog("steps aside"); len(lines) > 0 || !c.agree("a", "b", "c") {
+		if lines := c.node(name).grepLog("steps aside"); len(lines) > 0 || !c.hasConverged("a", "b", "c") {
 			t.Errorf("%s has stepped aside: %s", name, lines)
 		}
 	}
@@ -144,7 +144,7 @@ func newDiscoveringCluster(t *testing.T, n int) *cluster {
 		d.env = append(d.env, "TARGETS="+d.path("targets.json"))
 		c.listTargets(name, n)
 	}
-	c.settle("a", "b", "c")
+	c.startAndWarmUp("a", "b", "c")
 	return c
 }
 
@@ -161,7 +161,7 @@ func (c *cluster) listTargets(name string, n int) {
 // awaitProblem waits until the status of the fleet, at node a, has a problem that matches pattern.
 func (c *cluster) awaitProblem(pattern string) {
 	c.t.Helper()
-	c.until(takeover, "the status says "+pattern, func() bool {
+	c.waitUntil(takeoverTimeout, "the status says "+pattern, func() bool {
 		var f report.Fleet
 		_, body := c.node("a").get("/api/v0/fleet/status")
 		c.wait(time.Second)
@@ -174,7 +174,7 @@ func (c *cluster) awaitProblem(pattern string) {
 func (c *cluster) awaitAside(name, reason string) time.Time {
 	c.t.Helper()
 	began, d := time.Now(), c.node(name)
-	c.until(takeover, name+" stands aside", func() bool {
+	c.waitUntil(takeoverTimeout, name+" stands aside", func() bool {
 		c.wait(250 * time.Millisecond)
 		return d.readReport().Stage == "aside"
 	})
@@ -191,28 +191,28 @@ func (c *cluster) awaitAside(name, reason string) time.Time {
 // which must return and stay ready throughout.
 func (c *cluster) checkReturn(from time.Time, repair func(), names ...string) {
 	c.t.Helper()
-	c.wait(time.Until(from.Add(3 * slotEvery)))
+	c.wait(time.Until(from.Add(3 * slotInterval)))
 	if long.Pick(true, false) {
 		return
 	}
 	repair()
-	c.until(2*time.Minute, strings.Join(names, ", ")+" take part", func() bool {
+	c.waitUntil(2*time.Minute, strings.Join(names, ", ")+" take part", func() bool {
 		if code, text := c.node("c").get("/-/ready"); code != http.StatusOK {
 			c.t.Errorf("c is not ready: %s", text)
 		}
 		c.wait(250 * time.Millisecond)
-		return c.agree(names...)
+		return c.hasConverged(names...)
 	})
-	c.wait(3 * slotEvery)
+	c.wait(3 * slotInterval)
 }
 
 // checkSlotsAndSamples fails the test unless each slot since from has one scrape, and a successful
 // one at the receiver.
 func (c *cluster) checkSlotsAndSamples(from time.Time) {
 	c.t.Helper()
-	c.settled("all", c.tally(from, time.Now(), anybody))
-	c.checkSampleGaps(from, slotEvery+slotLate)
-	for target, times := range c.downAt() {
+	c.checkSlotStats("all", c.collectSlotStats(from, time.Now(), anyScrape))
+	c.checkSampleGaps(from, slotInterval+slotLate)
+	for target, times := range c.listDownTimes() {
 		if last := slices.MaxFunc(times, time.Time.Compare); last.After(from) {
 			c.t.Errorf("%s has up = 0 at %s, after the takeover at %s", target, last, from)
 		}
@@ -222,7 +222,7 @@ func (c *cluster) checkSlotsAndSamples(from time.Time) {
 // checkSampleGaps fails the test if the receiver lacks up = 1 of a target for longer than limit.
 func (c *cluster) checkSampleGaps(from time.Time, limit time.Duration) {
 	c.t.Helper()
-	end, up := time.Now().Add(-2*slotLate), c.up()
+	end, up := time.Now().Add(-2*slotLate), c.listUpSamples()
 	if len(up) != clusterTargets {
 		c.t.Errorf("the receiver has %d targets", len(up))
 	}

@@ -16,19 +16,19 @@ func TestNodeWithoutRouteToReceiverDeliversThroughPeer(t *testing.T) {
 	b.proxy.useDisconnects()
 	for range long.Pick(1, 3) {
 		b.proxy.setFault(func(node string) bool { return node == "a" })
-		b.until(backlogTimeout, "a names the peer that sends for it", func() bool {
+		b.waitUntil(backlogTimeout, "a names the peer that sends for it", func() bool {
 			return slices.Contains([]string{"b", "c"}, b.node("a").readQueue().Via)
 		})
-		b.wait(2 * backlogEvery)
+		b.wait(2 * backlogInterval)
 		b.requireNoLoss()
 
 		accepted := b.proxy.countAccepted("a")
 		b.proxy.setFault(nil)
-		b.until(backlogTimeout, "a delivers directly", func() bool {
+		b.waitUntil(backlogTimeout, "a delivers directly", func() bool {
 			return b.proxy.countAccepted("a") > accepted && b.node("a").readQueue().Via == ""
 		})
 		handedOver := b.node("a").readQueue().HandedOver
-		b.wait(2 * backlogEvery)
+		b.wait(2 * backlogInterval)
 		b.requireNoLoss()
 		if n := b.node("a").readQueue().HandedOver; n != handedOver || n == 0 {
 			t.Errorf("a has handed over %d samples at its return to direct delivery and %d now; want the same positive number", handedOver, n)
@@ -41,19 +41,19 @@ func TestNodeWithoutRouteToReceiverDeliversThroughPeer(t *testing.T) {
 func TestAllSeriesAreCurrentAfterNetworkSplit(t *testing.T) {
 	const (
 		recovery = 30 * time.Second
-		maxAge   = 2*backlogEvery + starved // of the newest sample of a current series
+		maxAge   = 2*backlogInterval + maxSchedulingDelay // of the newest sample of a current series
 	)
 	t.Parallel()
 	b := newBacklogCluster(newClusterIn(t, newNetwork(t, 3), 3), threeOwners)
 	b.startNodes("a", "b", "c")
 	cuts := [][2]int{{0, 2}, {2, 0}, {1, 2}, {2, 1}}
 	for _, cut := range cuts {
-		b.net.cut(cut[0], cut[1])
+		b.net.cutLink(cut[0], cut[1])
 	}
 	b.wait(max(*split, long.Pick(0, time.Minute)))
-	b.until(backlogTimeout, "the two sides write conflicting samples", func() bool { return len(b.proxy.listRejections()) > 0 })
+	b.waitUntil(backlogTimeout, "the two sides write conflicting samples", func() bool { return len(b.proxy.listRejections()) > 0 })
 	for _, cut := range cuts {
-		b.net.mend(cut[0], cut[1])
+		b.net.restoreLink(cut[0], cut[1])
 	}
 	b.wait(recovery)
 
@@ -62,6 +62,6 @@ func TestAllSeriesAreCurrentAfterNetworkSplit(t *testing.T) {
 		t.Errorf("%d of %d series are current %s after the reunion", n, want, recovery)
 	}
 	t.Logf("Prometheus has rejected %d requests", len(b.proxy.listRejections()))
-	b.wait(2 * backlogEvery)
+	b.wait(2 * backlogInterval)
 	b.requireStored(b.listScrapes(now, time.Now()))
 }

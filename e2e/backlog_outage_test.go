@@ -51,10 +51,10 @@ func TestKillOfAJoiningNodeDuringOutageLosesNoSamples(t *testing.T) {
 	b.startNodes("a", "b")
 	b.proxy.setFault(func(string) bool { return true })
 	b.node("c").start()
-	b.until(backlogTimeout, "c scrapes a target", func() bool {
+	b.waitUntil(backlogTimeout, "c scrapes a target", func() bool {
 		return slices.Contains(slices.Collect(maps.Values(b.findOwners(time.Time{}))), "c")
 	})
-	b.wait(backlogEvery)
+	b.wait(backlogInterval)
 	b.killNode("c")
 	b.startNodes("c")
 	b.endOutage("a")
@@ -136,7 +136,7 @@ func startBalancedCluster(t *testing.T) *backlogCluster {
 	t.Helper()
 	b := newBacklogCluster(newCluster(t, 2), unevenOwners)
 	for _, d := range b.nodes {
-		d.newer = nil
+		d.currentArgs = nil
 	}
 	b.startNodes("a", "b")
 	return b
@@ -145,7 +145,7 @@ func startBalancedCluster(t *testing.T) *backlogCluster {
 // waitForPlan returns the first state of the balancer that ok accepts.
 func (b *backlogCluster) waitForPlan(what string, ok func(*balancing.State) bool) (state *balancing.State) {
 	b.t.Helper()
-	b.until(unhurried, what, func() bool {
+	b.waitUntil(membershipTimeout, what, func() bool {
 		b.wait(500 * time.Millisecond)
 		for _, name := range b.members {
 			if state = b.node(name).readReport().Balance; state != nil && ok(state) {
@@ -164,8 +164,8 @@ func TestBalanceMoveDuringOutageLosesNoSamples(t *testing.T) {
 	b.waitForPlan("the balancer plans a move", func(s *balancing.State) bool { return s.Acts })
 	b.startOutage()
 	before := b.findOwners(time.Time{})
-	b.until(backlogTimeout, "a target moves during the outage", func() bool { return !maps.Equal(b.findOwners(time.Time{}), before) })
-	b.wait(backlogEvery)
+	b.waitUntil(backlogTimeout, "a target moves during the outage", func() bool { return !maps.Equal(b.findOwners(time.Time{}), before) })
+	b.wait(backlogInterval)
 	b.extendOutage()
 	b.endOutage("b")
 	b.requireNoLoss()
@@ -184,7 +184,7 @@ func TestBalancerMovesNothingWhileNodesHaveBacklogs(t *testing.T) {
 	if state.Acts || state.Targets == 0 {
 		t.Fatalf("the balancer's state is %+v; want moves that it does not make", state)
 	}
-	b.wait(time.Until(state.At.Add(10*time.Second + 2*backlogEvery))) // a move would have taken effect
+	b.wait(time.Until(state.At.Add(10*time.Second + 2*backlogInterval))) // a move would have taken effect
 	if after := b.findOwners(time.Time{}); !maps.Equal(after, before) {
 		t.Errorf("the owners have changed from %v to %v", before, after)
 	}

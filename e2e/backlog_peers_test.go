@@ -19,7 +19,7 @@ import (
 // its backlog on disk at shutdown. After a restart it delivers that backlog, while the outage
 // continues for the peer, which holds older samples.
 func TestReleasedPeerIsNotWaitedForAndLogsNoErrors(t *testing.T) {
-	old := released(t, "c98868d")
+	old := buildRelease(t, "c98868d")
 	t.Parallel()
 	b := newBacklogCluster(newCluster(t, 2), twoOwners)
 	b.node("b").program = old
@@ -30,11 +30,11 @@ func TestReleasedPeerIsNotWaitedForAndLogsNoErrors(t *testing.T) {
 		t.Error("a does not log that its backlog stays on its disk")
 	}
 	b.startNodes("a")
-	b.wait(2 * backlogEvery)
+	b.wait(2 * backlogInterval)
 
 	b.proxy.setFault(func(node string) bool { return node == "b" })
 	begin := time.Now()
-	b.until(backlogTimeout, "a delivers its backlog", func() bool {
+	b.waitUntil(backlogTimeout, "a delivers its backlog", func() bool {
 		q := b.node("a").readQueue()
 		if q.WaitsFor != "" {
 			t.Fatalf("a waits for %s", q.WaitsFor)
@@ -81,7 +81,7 @@ func TestBacklogOfNonMemberIsRejected(t *testing.T) {
 	}
 	if long.Pick(false, true) { // a node that has left remains known for about a minute
 		c.node("b").stop()
-		c.until(unhurried, "a rejects the former member", func() bool {
+		c.waitUntil(membershipTimeout, "a rejects the former member", func() bool {
 			_, text := a.postBacklog("b")
 			return strings.Contains(text, notMember)
 		})
@@ -109,16 +109,16 @@ func TestBacklogWithoutClusterSecretIsRejected(t *testing.T) {
 func (c *cluster) startIdleNodes(names ...string) {
 	c.t.Helper()
 	for _, name := range names {
-		c.node(name).configure("prometheus.remote_write \"sink\" {\n" + c.endpoint(9009, "") + "}\n")
+		c.node(name).configure("prometheus.remote_write \"sink\" {\n" + c.formatEndpoint(9009, "") + "}\n")
 		c.node(name).start()
 	}
-	c.until(backlogTimeout, "the nodes form a cluster", func() bool { return c.agree(names...) })
+	c.waitUntil(backlogTimeout, "the nodes form a cluster", func() bool { return c.hasConverged(names...) })
 }
 
 // postBacklog sends a truncated backlog in the name of a node, and returns the response.
 func (d *divvy) postBacklog(from string) (code int, text string) {
 	d.w.t.Helper()
-	client := &http.Client{Transport: direct, Timeout: backlogTimeout}
+	client := &http.Client{Transport: directTransport, Timeout: backlogTimeout}
 	resp, err := client.Post("http://"+d.addr+"/api/v1/divvy/ask/backlog/"+from, "application/octet-stream",
 		strings.NewReader("prometheus.remote_write.sink\x00\x01"))
 	if err != nil {

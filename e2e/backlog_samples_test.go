@@ -29,7 +29,7 @@ func (b *backlogCluster) querySamples(selector string) []storedSeries {
 	var response struct {
 		Data struct{ Result []storedSeries }
 	}
-	body, err := get(b.prometheus.url + "/api/v1/query?query=" + url.QueryEscape(selector+"[1h]"))
+	body, err := fetchBody(b.prometheus.url + "/api/v1/query?query=" + url.QueryEscape(selector+"[1h]"))
 	if err == nil {
 		err = json.Unmarshal(body, &response)
 	}
@@ -115,7 +115,7 @@ func (b *backlogCluster) findMissing(served []testbed.Scrape, selector string) (
 			continue
 		}
 		i := slices.IndexFunc(failed[s.Target], func(at time.Time) bool {
-			return at.After(s.Time.Add(-starved)) && at.Before(s.Time.Add(100*time.Millisecond))
+			return at.After(s.Time.Add(-maxSchedulingDelay)) && at.Before(s.Time.Add(100*time.Millisecond))
 		})
 		if found || i < 0 {
 			missing = append(missing, s)
@@ -155,7 +155,7 @@ func (b *backlogCluster) requireStored(served []testbed.Scrape) {
 		for _, s := range missing {
 			byNode[s.By]++
 		}
-		b.t.Errorf("Prometheus lacks samples of %d scrapes, by node %v; the first: %s", len(missing), byNode, describe(missing))
+		b.t.Errorf("Prometheus lacks samples of %d scrapes, by node %v; the first: %s", len(missing), byNode, describeScrapes(missing))
 	}
 	if timeouts*10 > len(served) {
 		b.t.Error("more than a tenth of the scrapes have timed out")
@@ -172,7 +172,7 @@ func (b *backlogCluster) requireNoLoss() {
 func (b *backlogCluster) requireNoRejections() {
 	b.t.Helper()
 	if list := b.proxy.listRejections(); len(list) > 0 {
-		b.t.Errorf("Prometheus has rejected %d requests: %s", len(list), firstOf(list))
+		b.t.Errorf("Prometheus has rejected %d requests: %s", len(list), joinFirstFew(list))
 	}
 }
 

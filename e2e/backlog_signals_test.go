@@ -113,7 +113,7 @@ func TestLeavingNodesHandOverLogsProfilesAndTraces(t *testing.T) {
 		c.node(name).configure(fmt.Sprintf(signalsConfig, c.host, port, port+1, port+2))
 		c.node(name).start()
 	}
-	c.until(backlogTimeout, "the nodes form a cluster", func() bool { return c.agree(names...) })
+	c.waitUntil(backlogTimeout, "the nodes form a cluster", func() bool { return c.hasConverged(names...) })
 	s.sendItems("a", 3) // delivered items must not be handed over
 	s.waitForItems()
 
@@ -162,7 +162,7 @@ func (s *signalsCluster) sendItems(node string, n int) {
 func (s *signalsCluster) postJSON(port int, path, tenant, body string) {
 	s.t.Helper()
 	var resp *http.Response
-	s.until(backlogTimeout, "the node listens for "+path, func() bool {
+	s.waitUntil(backlogTimeout, "the node listens for "+path, func() bool {
 		req, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, fmt.Sprintf("http://%s:%d%s", s.host, port, path), strings.NewReader(body))
 		if err != nil {
 			s.t.Fatal(err)
@@ -171,7 +171,7 @@ func (s *signalsCluster) postJSON(port int, path, tenant, body string) {
 		if tenant != "" {
 			req.Header.Set("X-Scope-OrgID", tenant)
 		}
-		if resp, err = direct.RoundTrip(req); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
+		if resp, err = directTransport.RoundTrip(req); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
 			s.t.Fatal(err)
 		}
 		return err == nil
@@ -210,12 +210,12 @@ func TestOtelFullDiskRespondsWith503AndLosesNoAcknowledgedSpans(t *testing.T) {
 	const diskBytes = 1 << 20
 	t.Parallel()
 	o := newOtelWorld(t)
-	o.configure(o.toInbox() + o.takes("", "otelcol.exporter.otlp.inbox"))
-	o.mount(fmt.Sprint("size=", diskBytes))
-	o.inbox.close()
+	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.exporter.otlp.inbox"))
+	o.mountStorage(fmt.Sprint("size=", diskBytes))
+	o.backend.close()
 	o.start()
-	client := o.overHTTP("a")
-	o.until(backlogTimeout, "a span is acknowledged", func() bool { return client.post(t.Context(), spans("first")) == nil })
+	client := o.newHTTPSender("a")
+	o.waitUntil(backlogTimeout, "a span is acknowledged", func() bool { return client.post(t.Context(), newSpanRequest("first")) == nil })
 	acknowledged := []string{"first"}
 
 	ballast := filepath.Join(o.storage, "ballast")
@@ -225,7 +225,7 @@ func TestOtelFullDiskRespondsWith503AndLosesNoAcknowledgedSpans(t *testing.T) {
 	// The last page of the queue still has room for some spans.
 	for rejected := 0; rejected < 5; {
 		name := fmt.Sprintf("span %d %d", len(acknowledged), rejected)
-		switch err := client.post(t.Context(), spans(name)); {
+		switch err := client.post(t.Context(), newSpanRequest(name)); {
 		case err == nil && len(acknowledged) > 2000:
 			t.Fatalf("the full disk cannot hold the %d acknowledged spans", len(acknowledged))
 		case err == nil:
@@ -242,8 +242,8 @@ func TestOtelFullDiskRespondsWith503AndLosesNoAcknowledgedSpans(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	o.inbox.listen()
+	o.backend.listen()
 	o.start()
-	o.has(acknowledged)
+	o.awaitItems(acknowledged)
 	o.stop()
 }

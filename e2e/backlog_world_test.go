@@ -25,9 +25,9 @@ import (
 )
 
 const (
-	backlogTargets = 12
-	backlogSeries  = 200 // of each target
-	backlogEvery   = 2 * time.Second
+	backlogTargets  = 12
+	backlogSeries   = 200 // of each target
+	backlogInterval = 2 * time.Second
 
 	// backlogTimeout limits the steps whose duration these tests do not measure.
 	backlogTimeout = 90 * time.Second
@@ -83,7 +83,7 @@ prometheus.remote_write "sink" {
     headers = {%[4]q = sys.env("NODE")}
   }
 }
-`, b.formatTargets(owners), backlogEvery, backlogEvery-100*time.Millisecond, testbed.NodeHeader, c.host)
+`, b.formatTargets(owners), backlogInterval, backlogInterval-100*time.Millisecond, testbed.NodeHeader, c.host)
 	for i := range c.addrs {
 		c.node(string(rune('a' + i))).configure(config)
 	}
@@ -152,9 +152,9 @@ func (b *backlogCluster) removeMember(name string) {
 // targets and come from exactly the members.
 func (b *backlogCluster) waitForMembers() {
 	b.t.Helper()
-	b.until(backlogTimeout, fmt.Sprint("the members are ", b.members), func() bool { return b.agree(b.members...) })
+	b.waitUntil(backlogTimeout, fmt.Sprint("the members are ", b.members), func() bool { return b.hasConverged(b.members...) })
 	since := time.Now()
-	b.until(backlogTimeout, fmt.Sprint(b.members, " scrape all targets"), func() bool {
+	b.waitUntil(backlogTimeout, fmt.Sprint(b.members, " scrape all targets"), func() bool {
 		owners := b.findOwners(since)
 		return len(owners) == backlogTargets && slices.Equal(slices.Compact(slices.Sorted(maps.Values(owners))), b.members)
 	})
@@ -186,9 +186,9 @@ func (b *backlogCluster) listScrapes(from, to time.Time) (list []testbed.Scrape)
 func (b *backlogCluster) startOutage() {
 	b.t.Helper()
 	b.proxy.setFault(func(string) bool { return true })
-	b.wait(2 * backlogEvery)
+	b.wait(2 * backlogInterval)
 	for _, name := range b.members {
-		b.until(backlogTimeout, name+" has a backlog", func() bool { return b.node(name).readQueue().Backlog > 0 })
+		b.waitUntil(backlogTimeout, name+" has a backlog", func() bool { return b.node(name).readQueue().Backlog > 0 })
 	}
 }
 

@@ -27,17 +27,17 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// lawSources names the component of senders.Node that receives each input, by the start of its name.
-var lawSources = map[string]string{
+// sourceTypes names the component of senders.Node that receives each input, by the start of its name.
+var sourceTypes = map[string]string{
 	"OTLP": "otelcol.receiver.otlp", "Zipkin": "otelcol.receiver.zipkin", "Jaeger": "otelcol.receiver.jaeger", "Fluent": "otelcol.receiver.fluentforward",
 	"tcplog": "otelcol.receiver.tcplog", "syslog to OTLP": "otelcol.receiver.syslog", "Loki push": "loki.source.api", "syslog to Loki": "loki.source.syslog",
 	"GELF": "loki.source.gelf", "remote write": "prometheus.receive_http", "Pyroscope": "pyroscope.receive_http",
 }
 
-// lawElsewhere are the components that need a server or scrape continuously. The tests of
+// countedElsewhere are the components that need a server or scrape continuously. The tests of
 // components/loki and of the packages that scrape check their counts. k8sattributes is counted by
 // the code that all processors share.
-var lawElsewhere = []string{
+var countedElsewhere = []string{
 	"prometheus.scrape", "prometheus.operator.", "pyroscope.scrape", "otelcol.processor.k8sattributes",
 	"loki.source.docker", "loki.source.journal", "loki.source.kubernetes", "loki.source.podlogs",
 	// The callers of awaitForwarded check these.
@@ -45,8 +45,8 @@ var lawElsewhere = []string{
 	"otelcol.receiver.kafka", "pyroscope.ebpf",
 }
 
-// lawArguments are required, or make a component drop items.
-var lawArguments = map[string]string{
+// accountingArguments are required, or make a component drop items.
+var accountingArguments = map[string]string{
 	"loki.process":       `stage.sampling { rate = 0.5 }`,
 	"loki.relabel":       `rule { source_labels = ["id"]; regex = "1.*"; action = "drop" }`,
 	"prometheus.relabel": `rule { source_labels = ["id"]; regex = "1.*"; action = "drop" }`,
@@ -77,16 +77,16 @@ var lawArguments = map[string]string{
 	"otelcol.processor.tail_sampling":         `decision_wait = "1s"; policy { name = "half"; type = "probabilistic"; probabilistic { sampling_percentage = 50 } }`,
 }
 
-// A lawConfig connects every component that has an input to a source, and to an echo of its own.
-type lawConfig struct {
+// An accountingConfig connects every component that has an input to a source, and to an echo of its own.
+type accountingConfig struct {
 	text   string
 	inputs map[string]string // lists of references, by the family or signal that feeds them
 	echoes map[string]string // by component; empty for a writer
 }
 
-func (c *lawConfig) add(k component.Kind, export reflect.StructField) {
+func (c *accountingConfig) addComponent(k component.Kind, export reflect.StructField) {
 	families := map[string]string{"loki.Receiver": "loki", "args.Receiver": "prometheus", "pyroscope.Receiver": "pyroscope"}
-	id, label, body := k.Name+".law", strings.ReplaceAll(k.Name, ".", "_"), lawArguments[k.Name]
+	id, label, body := k.Name+".law", strings.ReplaceAll(k.Name, ".", "_"), accountingArguments[k.Name]
 	feed := cmp.Or(families[export.Type.String()], append(k.Signals, "traces")[max(len(k.Signals)-1, 0)])
 	c.inputs[feed], c.echoes[id] = c.inputs[feed]+id+"."+strings.ToLower(export.Name)+", ", ""
 	echo := ""
@@ -102,15 +102,15 @@ func (c *lawConfig) add(k component.Kind, export reflect.StructField) {
 	}
 }
 
-func newLawConfig(t *testing.T) *lawConfig {
-	c := &lawConfig{inputs: map[string]string{}, echoes: map[string]string{}}
-	sources := slices.AppendSeq([]string{"loki.source.file", "otelcol.receiver.filelog"}, maps.Values(lawSources))
+func newAccountingConfig(t *testing.T) *accountingConfig {
+	c := &accountingConfig{inputs: map[string]string{}, echoes: map[string]string{}}
+	sources := slices.AppendSeq([]string{"loki.source.file", "otelcol.receiver.filelog"}, maps.Values(sourceTypes))
 	for _, k := range components.All() {
 		export, hasInput := cmp.Or(k.Exports, reflect.TypeFor[struct{}]()).FieldByNameFunc(func(name string) bool { return name == "Receiver" || name == "Input" })
 		switch {
-		case slices.ContainsFunc(lawElsewhere, func(prefix string) bool { return strings.HasPrefix(k.Name, prefix) }):
+		case slices.ContainsFunc(countedElsewhere, func(prefix string) bool { return strings.HasPrefix(k.Name, prefix) }):
 		case hasInput:
-			c.add(k, export)
+			c.addComponent(k, export)
 		case k.Data != "" && k.Data != live.Targets && !slices.Contains(sources, k.Name):
 			t.Errorf("no test counts the items of %s", k.Name)
 		}
@@ -140,14 +140,14 @@ func (d *divvy) sumCounts() map[string]accounting.Counts {
 // awaitForwarded waits until the balance of a source has the wanted number of items, all forwarded.
 func (d *divvy) awaitForwarded(id string, want func() int) {
 	d.w.t.Helper()
-	d.w.until(time.Minute, "the balance of "+id, func() bool { return d.sumCounts()[id] == accounting.Counts{Out: int64(want())} })
+	d.w.waitUntil(time.Minute, "the balance of "+id, func() bool { return d.sumCounts()[id] == accounting.Counts{Out: int64(want())} })
 }
 
 // Each component has received what its source has sent, and forwarded what its echo has received.
 func TestEveryComponentBalancesItsItems(t *testing.T) {
 	t.Parallel()
 	const items = 40
-	w, c := newWorld(t, testbed.FleetConfig{Targets: 1}), newLawConfig(t)
+	w, c := newWorld(t, testbed.FleetConfig{Targets: 1}), newAccountingConfig(t)
 	sink := w.serve(w.host+":4418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/reject") {
 			http.Error(w, "invalid", http.StatusBadRequest)
@@ -178,7 +178,7 @@ func TestEveryComponentBalancesItsItems(t *testing.T) {
 	}
 	var wrong []string
 	defer func() { t.Log(strings.Join(wrong, "\n")) }()
-	w.until(time.Minute, "all balances are right", func() bool {
+	w.waitUntil(time.Minute, "all balances are right", func() bool {
 		wrong = c.listViolations(d.sumCounts(), sent)
 		return len(wrong) == 0
 	})
@@ -244,8 +244,8 @@ func TestFailedHandshakesAreProblems(t *testing.T) {
 	}
 	text := ""
 	defer func() { t.Log(text) }()
-	w.until(30*time.Second, "each listener has one failed handshake", func() bool {
-		text, _ = d.fleet("status")
+	w.waitUntil(30*time.Second, "each listener has one failed handshake", func() bool {
+		text, _ = d.runFleet("status")
 		return strings.Count(text, "rejected 1 of 1 request") == 3 && strings.Count(text, "TLS handshake: ") == 3
 	})
 }
@@ -257,7 +257,7 @@ func sendToSources(t *testing.T, node senders.Node, items int) map[string]int64 
 		if result, err := in.Send(t.Context(), node, in.Encode(1, items), ""); err != nil || !senders.IsAccepted(result) {
 			t.Fatalf("%s: %s, %v", in.Name, result, err)
 		}
-		for prefix, kind := range lawSources {
+		for prefix, kind := range sourceTypes {
 			if strings.HasPrefix(in.Name, prefix) {
 				sent[kind+".in"] += int64(items)
 			}
@@ -267,7 +267,7 @@ func sendToSources(t *testing.T, node senders.Node, items int) map[string]int64 
 	return sent
 }
 
-func (c *lawConfig) listViolations(counts map[string]accounting.Counts, sent map[string]int64) (wrong []string) {
+func (c *accountingConfig) listViolations(counts map[string]accounting.Counts, sent map[string]int64) (wrong []string) {
 	for id, want := range sent {
 		got, echo := counts[id], c.echoes[id]
 		if got.In()-got.Created != want || echo != "" && (got.Forwarded() != counts[echo].In() || got.Held != 0) {

@@ -22,48 +22,48 @@ import (
 func TestLoadIsEvenedOutWithoutCostingASlot(t *testing.T) {
 	long.Require(t)
 	t.Parallel()
-	u := newUneven(t, 6)
-	u.prepare([]string{"a", "b", "c", "d", "e", "f"})
+	u := newUnevenCluster(t, 6)
+	u.configureNodes([]string{"a", "b", "c", "d", "e", "f"})
 	names := []string{"a", "b", "c", "d", "e"}
 	from := u.join(names...)
-	u.becomesEven(names...)
+	u.awaitEvenLoad(names...)
 	if *changes {
-		names = u.change()
-		u.becomesEven(names...)
+		names = u.changeMembers()
+		u.awaitEvenLoad(names...)
 	}
-	u.flawless(from, all)
+	u.checkSlots(from, anyKey)
 
-	largest := u.book.of("t0")
+	largest := u.backend.listArrivals("t0")
 	victim := largest[len(largest)-1].by
 	at := u.node(victim).kill()
-	names = u.running()
+	names = u.listRunning()
 	var worst float64
-	u.until(time.Minute, "survivors have scraped all targets", func() bool {
-		worst = u.worst(names...)
+	u.waitUntil(time.Minute, "survivors have scraped all targets", func() bool {
+		worst = u.measureImbalance(names...)
 		return !math.IsInf(worst, 1)
 	})
 	if t.Logf("after the death of %s the busiest has %.2f times the new mean", victim, worst); worst > 1.6 {
 		t.Error("that is too much")
 	}
-	u.wait(unevenEvery)
+	u.wait(unevenInterval)
 	u.join(victim) // it delivers what it had
-	u.flawless(at.Add(unevenEvery+5*time.Second), all)
-	hole, target := u.hole(at)
-	t.Logf("%s was not scraped for %s", target, hole)
-	if hole > unevenEvery+5*time.Second+250*time.Millisecond {
+	u.checkSlots(at.Add(unevenInterval+5*time.Second), anyKey)
+	gap, target := u.findLongestGap(at)
+	t.Logf("%s was not scraped for %s", target, gap)
+	if gap > unevenInterval+5*time.Second+250*time.Millisecond {
 		t.Error("that is too long")
 	}
 }
 
-// change lets nodes join, leave and restart one by one. It returns those that are left.
-func (u *uneven) change() []string {
+// changeMembers lets nodes join, leave and restart one by one. It returns those that are left.
+func (u *unevenCluster) changeMembers() []string {
 	u.t.Helper()
 	u.join("f")
 	u.leave("b")
-	for _, name := range u.running() {
+	for _, name := range u.listRunning() {
 		u.restart(name, "")
 	}
-	return u.running()
+	return u.listRunning()
 }
 
 // Three nodes of the first version that people have are upgraded one by one, then even
@@ -71,11 +71,11 @@ func (u *uneven) change() []string {
 // there is an old one nothing is lent, and it is said why.
 func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
 	long.Require(t)
-	old := released(t, "0358601")
+	old := buildRelease(t, "0358601")
 	t.Parallel()
-	u := newUneven(t, 3)
+	u := newUnevenCluster(t, 3)
 	names := []string{"a", "b", "c"}
-	u.prepare(names)
+	u.configureNodes(names)
 	for _, name := range names {
 		u.node(name).program = old
 	}
@@ -89,26 +89,26 @@ func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
 		if i > 0 {
 			continue
 		}
-		u.until(2*time.Minute, "it is said why nothing moves", func() bool {
+		u.waitUntil(2*time.Minute, "it is said why nothing moves", func() bool {
 			u.wait(time.Second)
-			return strings.Contains(u.paused("a"), "c knows no loans")
+			return strings.Contains(u.fetchPauseReason("a"), "c knows no loans")
 		})
-		if n := u.lent("a", "b"); n > 0 {
+		if n := u.countLoans("a", "b"); n > 0 {
 			t.Errorf("%d loans beside a node that knows none", n)
 		}
 	}
-	u.wait(unevenEvery)
-	u.flawless(from, all)
+	u.wait(unevenInterval)
+	u.checkSlots(from, anyKey)
 }
 
 // Three nodes of c98868d have evened out their load. They are upgraded one by one
 // and rolled back. No slot is missed or doubled, and the loans survive both ways.
 func TestRollingUpgradeWithLoansCostsNoSlot(t *testing.T) {
-	old := released(t, "c98868d")
+	old := buildRelease(t, "c98868d")
 	t.Parallel()
-	u := newUneven(t, 3)
+	u := newUnevenCluster(t, 3)
 	names := []string{"a", "b", "c"}
-	u.prepare(names)
+	u.configureNodes(names)
 	for _, name := range names {
 		u.node(name).program = old
 	}
@@ -118,45 +118,45 @@ func TestRollingUpgradeWithLoansCostsNoSlot(t *testing.T) {
 		for _, name := range names {
 			u.restart(name, program)
 		}
-		if u.lent(names...) == 0 {
+		if u.countLoans(names...) == 0 {
 			t.Error("the restarts have ended all loans")
 		}
 	}
-	u.wait(unevenEvery)
-	u.flawless(from, all)
+	u.wait(unevenInterval)
+	u.checkSlots(from, anyKey)
 }
 
 // A node of Alloy's kind joins nodes that have lent each other targets. It gets its share,
 // nobody else scrapes that, and each of the others is scraped once.
-func TestNodeOfAlloysKindEndsLoansAndCostsNoSlot(t *testing.T) {
+func TestCkitNodeEndsLoansAndCostsNoSlot(t *testing.T) {
 	long.Require(t)
 	t.Parallel()
-	u := newUneven(t, 3)
+	u := newUnevenCluster(t, 3)
 	names := []string{"a", "b", "c"}
-	u.prepare(names)
+	u.configureNodes(names)
 	from := u.join(names...)
 	u.waitForEvenLoans(names...)
-	u.flawless(from, all)
+	u.checkSlots(from, anyKey)
 	foreign := startCkit(t, u.host+":12400", "z", u.addrs...)
-	u.until(unhurried, "all nodes take part", func() bool {
-		return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(u.node(name).participants(), "z") })
+	u.waitUntil(membershipTimeout, "all nodes take part", func() bool {
+		return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(u.node(name).listParticipants(), "z") })
 	})
-	u.wait(unevenEvery) // its switch is not dated
+	u.wait(unevenInterval) // its switch is not dated
 	settled := time.Now()
-	u.until(2*time.Minute, "it is said why nothing moves", func() bool {
+	u.waitUntil(2*time.Minute, "it is said why nothing moves", func() bool {
 		u.wait(time.Second)
-		return strings.Contains(u.paused(names...), "z knows no loans")
+		return strings.Contains(u.fetchPauseReason(names...), "z knows no loans")
 	})
-	if n := u.lent(names...); n > 0 {
+	if n := u.countLoans(names...); n > 0 {
 		t.Errorf("%d loans beside a node that knows none", n)
 	}
-	u.wait(3 * unevenEvery)
-	others := u.ownedBy(foreign, "z")
-	u.flawless(settled, func(key owner.Key) bool { return !others[key] })
+	u.wait(3 * unevenInterval)
+	others := u.fetchOwnedKeys(foreign, "z")
+	u.checkSlots(settled, func(key owner.Key) bool { return !others[key] })
 }
 
-// ownedBy returns which keys a node owns, as the node of Alloy's kind at addr sees it.
-func (u *uneven) ownedBy(addr, name string) map[owner.Key]bool {
+// fetchOwnedKeys returns which keys a node owns, as the node of Alloy's kind at addr sees it.
+func (u *unevenCluster) fetchOwnedKeys(addr, name string) map[owner.Key]bool {
 	u.t.Helper()
 	var text strings.Builder
 	keys := slices.Sorted(maps.Values(u.keys))
@@ -168,13 +168,13 @@ func (u *uneven) ownedBy(addr, name string) map[owner.Key]bool {
 		u.t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
+	response, err := io.ReadAll(resp.Body)
 	if err != nil {
 		u.t.Fatal(err)
 	}
 	owned := map[owner.Key]bool{}
-	for i, who := range strings.Fields(string(answer)) {
-		owned[keys[i]] = who == name
+	for i, ownerName := range strings.Fields(string(response)) {
+		owned[keys[i]] = ownerName == name
 	}
 	return owned
 }

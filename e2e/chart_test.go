@@ -13,20 +13,20 @@ import (
 	"time"
 )
 
-// A pod is divvy as Alloy's Helm chart runs it once the image is replaced: in the files
+// A chartPod is divvy as Alloy's Helm chart runs it once the image is replaced: in the files
 // of the image, which cannot be written, with a network, a host name and mounts of its own.
-type pod struct {
+type chartPod struct {
 	*divvy
-	image    unpacked
+	image    unpackedImage
 	name     string
 	command  []string          // values.alloy.command; nil: the image's
 	mounts   map[string]string // by their path in the pod
 	revision int               // of the ConfigMap
 }
 
-// inContainer mounts what the kubelet and the runtime do. /tmp is the only folder that can
+// containerScript mounts what the kubelet and the runtime do. /tmp is the only folder that can
 // be written: the chart's storage path is in it.
-const inContainer = `
+const containerScript = `
 set -e
 root=$0 name=$1 mounts=$2; shift 2
 hostname "$name"
@@ -40,8 +40,8 @@ unset IFS
 mount -o remount,bind,ro "$root"
 exec "$@"`
 
-// begin starts the pod with arguments as the chart writes them.
-func (p *pod) begin(net *network, number int, args ...string) {
+// launchPod starts the pod with arguments as the chart writes them.
+func (p *chartPod) launchPod(net *testNetwork, number int, args ...string) {
 	p.w.t.Helper()
 	var mounts []string
 	for path, source := range p.mounts {
@@ -52,7 +52,7 @@ func (p *pod) begin(net *network, number int, args ...string) {
 		command = p.image.Entrypoint
 	}
 	p.spawn(slices.Concat(
-		[]string{"ip", "netns", "exec", net.space(number), "unshare", "--mount", "--uts", "sh", "-c", inContainer, p.image.root, p.name, strings.Join(mounts, ",")},
+		[]string{"ip", "netns", "exec", net.namespace(number), "unshare", "--mount", "--uts", "sh", "-c", containerScript, p.image.root, p.name, strings.Join(mounts, ",")},
 		// HOSTNAME is the name of the node, not that of the pod.
 		[]string{"env", "-i", "ALLOY_DEPLOY_MODE=helm", "HOSTNAME=worker-1", "K8S_NODE_NAME=worker-1"}, p.image.Env,
 		[]string{"chroot", "--userspec=" + p.image.User, p.image.root}, command,
@@ -61,9 +61,9 @@ func (p *pod) begin(net *network, number int, args ...string) {
 		[]string{"--stability.level=generally-available"}))
 }
 
-// mapConfig makes text the content of the ConfigMap, and swaps it as the kubelet does:
+// writeConfigMap makes text the content of the ConfigMap, and swaps it as the kubelet does:
 // the file is a link through ..data, which is replaced at once.
-func (p *pod) mapConfig(text string) {
+func (p *chartPod) writeConfigMap(text string) {
 	p.w.t.Helper()
 	p.revision++
 	dir, fresh := p.mounts["/etc/alloy"], fmt.Sprintf("..2026_%d", p.revision)
@@ -76,25 +76,25 @@ func (p *pod) mapConfig(text string) {
 	}
 }
 
-// reloaded swaps the configuration and reloads it as the chart's sidecar does.
-func (p *pod) reloaded(text string) {
+// checkReload swaps the configuration and reloads it as the chart's sidecar does.
+func (p *chartPod) checkReload(text string) {
 	p.w.t.Helper()
-	p.mapConfig(text + "\nprometheus.relabel \"later\" {\n  forward_to = []\n}\n")
+	p.writeConfigMap(text + "\nprometheus.relabel \"later\" {\n  forward_to = []\n}\n")
 	resp, err := http.Post("http://"+p.addr+"/-/reload", "", nil)
 	check(p.w.t, err)
 	defer resp.Body.Close()
-	if answer, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
-		p.w.t.Errorf("reload: %s: %s", resp.Status, answer)
+	if response, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
+		p.w.t.Errorf("reload: %s: %s", resp.Status, response)
 	}
 	if _, body := p.get("/api/v0/web/components"); !strings.Contains(body, "prometheus.relabel.later") {
 		p.w.t.Error("the new configuration does not run")
 	}
 }
 
-// pods prepares pods of one image in a network, with names as a StatefulSet gives them.
-func pods(t *testing.T, net *network, w *world, count int, variant string) (list []*pod) {
+// newChartPods prepares pods of one image in a network, with names as a StatefulSet gives them.
+func newChartPods(t *testing.T, net *testNetwork, w *world, count int, variant string) (list []*chartPod) {
 	t.Helper()
-	image := unpack(t, *image, variant)
+	image := unpackImage(t, *image, variant)
 	for _, dir := range []string{"proc", "dev", "var/log"} { // a runtime makes what it mounts
 		check(t, os.MkdirAll(filepath.Join(image.root, dir), 0o755))
 	}
@@ -107,7 +107,7 @@ func pods(t *testing.T, net *network, w *world, count int, variant string) (list
 	check(t, os.WriteFile(filepath.Join(image.root, "etc/hosts"), nil, 0o644))
 	for i := range count {
 		d := &divvy{w: w, dir: t.TempDir(), addr: net.addr(i) + ":12345"}
-		list = append(list, &pod{divvy: d, image: image, name: fmt.Sprintf("alloy-%d", i),
+		list = append(list, &chartPod{divvy: d, image: image, name: fmt.Sprintf("alloy-%d", i),
 			mounts: map[string]string{"/etc/alloy": t.TempDir(), "/etc/hosts": names}})
 	}
 	return list
@@ -118,18 +118,18 @@ func TestChartOfAlloyRunsADeployment(t *testing.T) {
 	t.Parallel()
 	net := newNetwork(t, 1)
 	w := openWorld(t, clusterFleet, net.addr(-1))
-	p := pods(t, net, w, 1, "")[0]
+	p := newChartPods(t, net, w, 1, "")[0]
 	if p.image.User != "473:473" {
 		t.Errorf("the image runs as %s", p.image.User)
 	}
 	p.command = []string{"/bin/alloy"}
-	config := w.config("", w.endpoint(9009, ""))
-	p.mapConfig(config)
-	p.begin(net, 0, "--disable-reporting")
-	p.ready()
-	w.arrived(2 * clusterTargets)
-	p.reloaded(config)
-	w.arrived(clusterTargets)
+	config := w.formatFleetConfig("", w.formatEndpoint(9009, ""))
+	p.writeConfigMap(config)
+	p.launchPod(net, 0, "--disable-reporting")
+	p.awaitReady()
+	w.awaitReceived(2 * clusterTargets)
+	p.checkReload(config)
+	w.awaitReceived(clusterTargets)
 	p.stop()
 }
 
@@ -138,7 +138,7 @@ func TestChartOfAlloyRunsADaemonSet(t *testing.T) {
 	t.Parallel()
 	net := newNetwork(t, 1)
 	w := openWorld(t, clusterFleet, net.addr(-1))
-	p := pods(t, net, w, 1, "-root")[0]
+	p := newChartPods(t, net, w, 1, "-root")[0]
 	p.mounts["/var/log"] = t.TempDir()
 	check(t, os.WriteFile(filepath.Join(p.mounts["/var/log"], "secret.log"), []byte("a line\n"), 0o600))
 	var lines atomic.Int32
@@ -146,7 +146,7 @@ func TestChartOfAlloyRunsADaemonSet(t *testing.T) {
 		lines.Add(1)
 		rw.WriteHeader(http.StatusNoContent)
 	})).Close()
-	config := w.config("", w.endpoint(9009, "")) + fmt.Sprintf(`
+	config := w.formatFleetConfig("", w.formatEndpoint(9009, "")) + fmt.Sprintf(`
 loki.source.file "node" {
   targets    = [{"__path__" = "/var/log/secret.log"}]
   forward_to = [loki.write.out.receiver]
@@ -158,12 +158,12 @@ loki.write "out" {
   }
 }
 `, w.host)
-	p.mapConfig(config)
-	p.begin(net, 0)
-	p.ready()
-	w.arrived(2 * clusterTargets)
-	w.until(10*time.Second, "the node's log arrives", func() bool { return lines.Load() > 0 })
-	p.reloaded(config)
+	p.writeConfigMap(config)
+	p.launchPod(net, 0)
+	p.awaitReady()
+	w.awaitReceived(2 * clusterTargets)
+	w.waitUntil(10*time.Second, "the node's log arrives", func() bool { return lines.Load() > 0 })
+	p.checkReload(config)
 	p.stop()
 }
 
@@ -172,23 +172,23 @@ func TestChartOfAlloyRunsACluster(t *testing.T) {
 	t.Parallel()
 	net := newNetwork(t, 3)
 	w := openWorld(t, clusterFleet, net.addr(-1))
-	all := pods(t, net, w, 3, "")
-	config := w.config("  clustering {\n    enabled = true\n  }\n", w.endpoint(9009, ""))
+	all := newChartPods(t, net, w, 3, "")
+	config := w.formatFleetConfig("  clustering {\n    enabled = true\n  }\n", w.formatEndpoint(9009, ""))
 	for i, p := range all {
-		p.mapConfig(config)
-		p.begin(net, i, "--cluster.enabled=true", "--cluster.join-addresses=alloy-cluster", "--cluster.name=shop")
+		p.writeConfigMap(config)
+		p.launchPod(net, i, "--cluster.enabled=true", "--cluster.join-addresses=alloy-cluster", "--cluster.name=shop")
 	}
 	for _, p := range all {
-		p.ready()
+		p.awaitReady()
 	}
-	w.until(30*time.Second, "all pods take part", func() bool {
-		return !slices.ContainsFunc(all, func(p *pod) bool {
-			return !slices.Equal(p.participants(), []string{"alloy-0", "alloy-1", "alloy-2"})
+	w.waitUntil(30*time.Second, "all pods take part", func() bool {
+		return !slices.ContainsFunc(all, func(p *chartPod) bool {
+			return !slices.Equal(p.listParticipants(), []string{"alloy-0", "alloy-1", "alloy-2"})
 		})
 	})
-	w.arrived(2 * clusterTargets)
+	w.awaitReceived(2 * clusterTargets)
 	for _, p := range all {
-		p.reloaded(config)
+		p.checkReload(config)
 	}
 	for _, p := range all {
 		p.stop()

@@ -17,15 +17,15 @@ func TestJoiningCostsNoSlot(t *testing.T) {
 	c := newCluster(t, 4)
 	c.start("a")
 	from := time.Now()
-	c.wait(slotEvery)
+	c.wait(slotInterval)
 	c.start("a", "b", "c")
-	c.wait(slotEvery)
+	c.wait(slotInterval)
 	c.start("a", "b", "c", "d")
-	c.wait(2 * slotEvery)
-	c.flawless(from)
-	owners := c.owners(time.Now())
+	c.wait(2 * slotInterval)
+	c.checkExactlyOnce(from)
+	owners := c.findOwnersAt(time.Now())
 	for _, name := range []string{"a", "b", "c", "d"} {
-		if n := count(owners, name); n < clusterTargets/4/2 {
+		if n := countOwned(owners, name); n < clusterTargets/4/2 {
 			t.Errorf("%s has %d targets of %d", name, n, clusterTargets)
 		}
 	}
@@ -34,15 +34,15 @@ func TestJoiningCostsNoSlot(t *testing.T) {
 // A node that is told to stop hands over, delivers what it has, and is gone
 // within the time that supervisors allow.
 func TestLeavingCostsNoSlot(t *testing.T) {
-	c, from := started(t, "a", "b", "c")
+	c, from := startCluster(t, "a", "b", "c")
 	stopped := time.Now()
 	c.node("b").stop()
 	if took := time.Since(stopped); took > 15*time.Second {
 		t.Errorf("leaving took %s", took)
 	}
-	c.until(lead, "the others see it gone", func() bool { return c.agree("a", "c") })
-	c.wait(2 * slotEvery)
-	c.flawless(from)
+	c.waitUntil(leadTime, "the others see it gone", func() bool { return c.hasConverged("a", "c") })
+	c.wait(2 * slotInterval)
+	c.checkExactlyOnce(from)
 }
 
 // Nodes join and leave while targets are scraped every second. The list of peers
@@ -54,29 +54,29 @@ func TestPlannedChangesCostNoSlotAtShortInterval(t *testing.T) {
 	paceStart(3)
 	c.addrs = []string{c.host + ":12345", c.host + ":12346", c.host + ":12347"}
 	for _, name := range []string{"a", "b", "c"} {
-		c.node(name).configure(c.configEvery(interval, interval, "  clustering {\n    enabled = true\n  }\n", c.endpoint(9009, "")))
+		c.node(name).configure(c.formatTimedConfig(interval, interval, "  clustering {\n    enabled = true\n  }\n", c.formatEndpoint(9009, "")))
 	}
 	a, b := c.node("a"), c.node("b")
-	shows := func(d *divvy, want ...string) {
+	awaitPeers := func(d *divvy, want ...string) {
 		t.Helper()
-		c.until(lead, fmt.Sprint("the peers are ", want), func() bool { return slices.Equal(d.listPeers(), want) })
+		c.waitUntil(leadTime, fmt.Sprint("the peers are ", want), func() bool { return slices.Equal(d.listPeers(), want) })
 	}
 	a.start()
 	c.start("a", "b", "c")
-	shows(b, "a participant", "b* participant", "c participant")
-	c.answered(3 * 60)
+	awaitPeers(b, "a participant", "b* participant", "c participant")
+	c.awaitScrapes(3 * 60)
 
 	stopping := time.Now()
 	b.signal(syscall.SIGTERM)
-	shows(a, "a* participant", "b terminating", "c participant")
+	awaitPeers(a, "a* participant", "b terminating", "c participant")
 	if status, _ := b.get("/-/ready"); status == http.StatusOK {
 		t.Error("a node that leaves is ready")
 	}
-	if code, took := b.ended(14*time.Second), time.Since(stopping); code != 0 || took < 4*time.Second {
+	if code, took := b.awaitExit(14*time.Second), time.Since(stopping); code != 0 || took < 4*time.Second {
 		t.Errorf("leaving took %s and ended with code %d", took, code)
 	}
-	shows(a, "a* participant", "c participant")
-	c.answered(3 * 60)
+	awaitPeers(a, "a* participant", "c participant")
+	c.awaitScrapes(3 * 60)
 
 	for n := range 60 {
 		scrapes := c.fleet.Scrapes(n)
@@ -93,50 +93,50 @@ func TestPlannedChangesCostNoSlotAtShortInterval(t *testing.T) {
 	a.stop()
 	c.node("c").stop()
 	if lost := testbed.Check(c.fleet, c.receiver, time.Now()).Lost; len(lost) > 0 {
-		t.Errorf("%d scrapes are lost: %s", len(lost), describe(lost))
+		t.Errorf("%d scrapes are lost: %s", len(lost), describeScrapes(lost))
 	}
 }
 
 // All nodes are replaced one after the other.
 func TestRollingRestartCostsNoSlot(t *testing.T) {
 	names := []string{"a", "b", "c", "d", "e", "f", "g", "h"}[:*rolling]
-	c, from := started(t, names...)
+	c, from := startCluster(t, names...)
 	for _, name := range names {
 		c.node(name).stop()
 		c.node(name).start()
 	}
-	c.until(lead, "all nodes take part", func() bool { return c.agree(names...) })
-	c.wait(2 * slotEvery)
-	c.flawless(from)
+	c.waitUntil(leadTime, "all nodes take part", func() bool { return c.hasConverged(names...) })
+	c.wait(2 * slotInterval)
+	c.checkExactlyOnce(from)
 }
 
 // A node that is killed has heirs, and comes back with what it had.
 func TestKillCostsAtMostOneSlot(t *testing.T) {
-	c, _ := started(t, "a", "b", "c")
+	c, _ := startCluster(t, "a", "b", "c")
 	at := c.node("b").kill()
-	c.wait(3 * slotEvery)
-	c.survived("b", at)
+	c.wait(3 * slotInterval)
+	c.checkFailover("b", at)
 	back := time.Now()
 	c.node("b").start()
-	c.wait(2 * slotEvery)
-	c.none("doubled by coming back", c.tally(back, time.Now(), anybody).doubled)
-	c.survived("b", at)
-	c.unmarked()
-	c.kept(at)
+	c.wait(2 * slotInterval)
+	c.checkNoSlots("doubled by coming back", c.collectSlotStats(back, time.Now(), anyScrape).doubled)
+	c.checkFailover("b", at)
+	c.checkNoStaleMarkers()
+	c.checkDelivered(at)
 }
 
 // A node that crashes and is started again at once is two nodes, one after the
 // other.
 func TestRestartInPlaceCostsAtMostOneSlot(t *testing.T) {
-	c, _ := started(t, "a", "b", "c")
+	c, _ := startCluster(t, "a", "b", "c")
 	at := c.node("b").kill()
 	c.wait(time.Second)
 	c.node("b").start()
-	c.until(lead, "all nodes take part", func() bool { return c.agree("a", "b", "c") })
-	c.wait(2 * slotEvery)
-	c.survived("b", at)
-	c.unmarked()
-	c.kept(at)
+	c.waitUntil(leadTime, "all nodes take part", func() bool { return c.hasConverged("a", "b", "c") })
+	c.wait(2 * slotInterval)
+	c.checkFailover("b", at)
+	c.checkNoStaleMarkers()
+	c.checkDelivered(at)
 }
 
 // A node that is stopped for a while has heirs, and serves nothing on waking
@@ -146,26 +146,26 @@ func TestPausedNodeScrapesNoOldSlot(t *testing.T) {
 	t.Parallel()
 	f := func(d time.Duration) {
 		t.Run(d.String(), func(t *testing.T) {
-			c, _ := started(t, "a", "b", "c")
+			c, _ := startCluster(t, "a", "b", "c")
 			at := time.Now()
 			c.node("b").signal(syscall.SIGSTOP)
 			c.wait(d)
 			woke := time.Now()
 			c.node("b").signal(syscall.SIGCONT)
-			c.until(healing, "all nodes take part", func() bool { return c.agree("a", "b", "c") })
+			c.waitUntil(mergeTimeout, "all nodes take part", func() bool { return c.hasConverged("a", "b", "c") })
 			t.Logf("all nodes took part %s after waking", time.Since(woke))
-			c.wait(2 * slotEvery)
-			c.survived("b", at)
-			for _, s := range c.servedBy("b", woke) {
-				if s.Time.Sub(woke) < lead/2 {
+			c.wait(2 * slotInterval)
+			c.checkFailover("b", at)
+			for _, s := range c.listScrapesBy("b", woke) {
+				if s.Time.Sub(woke) < leadTime/2 {
 					t.Errorf("the woken node scraped %s after %s", s.Target, s.Time.Sub(woke))
 				}
 			}
 			if d <= maxSilence {
-				c.none("doubled", c.tally(at.Add(-slotEvery), time.Now(), anybody).doubled)
+				c.checkNoSlots("doubled", c.collectSlotStats(at.Add(-slotInterval), time.Now(), anyScrape).doubled)
 			}
-			c.unmarked()
-			c.kept(at)
+			c.checkNoStaleMarkers()
+			c.checkDelivered(at)
 		})
 	}
 	f(1600 * time.Millisecond)
@@ -182,11 +182,11 @@ func TestSplitNetworkScrapesSlotsOnBothSides(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newClusterIn(t, newNetwork(t, 3), 3)
-			before := c.settle("a", "b", "c")
-			at, mended := c.split(cuts...)
-			c.side("a and b", at, mended, func(s testbed.Scrape) bool { return s.By != "c" })
-			c.side("c", at, mended, func(s testbed.Scrape) bool { return s.By == "c" })
-			c.healed(before, mended)
+			before := c.startAndWarmUp("a", "b", "c")
+			at, restored := c.partitionNetwork(cuts...)
+			c.checkPartitionSide("a and b", at, restored, func(s testbed.Scrape) bool { return s.By != "c" })
+			c.checkPartitionSide("c", at, restored, func(s testbed.Scrape) bool { return s.By == "c" })
+			c.checkMerge(before, restored)
 		})
 	}
 	f("both ways", [2]int{0, 2}, [2]int{2, 0}, [2]int{1, 2}, [2]int{2, 1})
@@ -201,10 +201,10 @@ func TestOneBrokenLinkCostsNoSlot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newClusterIn(t, newNetwork(t, 3), 3)
-			before := c.settle("a", "b", "c")
-			_, mended := c.split(cuts...)
-			c.healed(before, mended)
-			c.flawless(before)
+			before := c.startAndWarmUp("a", "b", "c")
+			_, restored := c.partitionNetwork(cuts...)
+			c.checkMerge(before, restored)
+			c.checkExactlyOnce(before)
 		})
 	}
 	f("one way", [2]int{0, 2})

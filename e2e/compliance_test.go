@@ -39,14 +39,14 @@ type writeRequest struct {
 	header http.Header
 	body   []byte // compressed
 	err    error  // why it cannot be read
-	two    *writev2.Request
+	v2     *writev2.Request
 	series []sentSeries // of either version
 	status int          // of the answer
 	unread bool         // answered 2xx by a receiver that decoded nothing
 }
 
-// accepted reports whether the receiver has the samples.
-func (r *writeRequest) accepted() bool { return r.status/100 == 2 && !r.unread }
+// isAccepted reports whether the receiver has the samples.
+func (r *writeRequest) isAccepted() bool { return r.status/100 == 2 && !r.unread }
 
 // A sentSeries is one series of a request, with its labels in the order sent.
 type sentSeries struct {
@@ -70,8 +70,8 @@ func (e sentSeries) label(name string) string {
 	return ""
 }
 
-// decode reads a request with Prometheus' own types.
-func decode(req *http.Request) *writeRequest {
+// decodeWriteRequest reads a request with Prometheus' own types.
+func decodeWriteRequest(req *http.Request) *writeRequest {
 	r := &writeRequest{at: time.Now(), method: req.Method, header: req.Header}
 	var msg []byte
 	if r.body, r.err = io.ReadAll(req.Body); r.err == nil {
@@ -81,9 +81,9 @@ func decode(req *http.Request) *writeRequest {
 		return r
 	}
 	if strings.Contains(req.Header.Get("Content-Type"), message2) {
-		r.two = &writev2.Request{}
-		if r.err = r.two.Unmarshal(msg); r.err == nil {
-			r.err = r.resolve()
+		r.v2 = &writev2.Request{}
+		if r.err = r.v2.Unmarshal(msg); r.err == nil {
+			r.err = r.resolveSymbols()
 		}
 		return r
 	}
@@ -100,41 +100,41 @@ func decode(req *http.Request) *writeRequest {
 		for _, h := range ts.Histograms {
 			e.histograms = append(e.histograms, writev2.Histogram{Timestamp: h.Timestamp, Sum: h.Sum})
 		}
-		r.add(e)
+		r.addSeries(e)
 	}
 	return r
 }
 
-// resolve reads the series of a request of 2.0.
-func (r *writeRequest) resolve() error {
-	for _, ts := range r.two.Timeseries {
+// resolveSymbols reads the series of a request of 2.0.
+func (r *writeRequest) resolveSymbols() error {
+	for _, ts := range r.v2.Timeseries {
 		e := sentSeries{samples: ts.Samples, histograms: ts.Histograms, exemplars: len(ts.Exemplars)}
 		refs := ts.LabelsRefs
 		for _, x := range ts.Exemplars {
 			refs = slices.Concat(refs, x.LabelsRefs)
 		}
 		refs = append(slices.Clip(refs), ts.Metadata.HelpRef, ts.Metadata.UnitRef)
-		if len(ts.LabelsRefs)%2 != 0 || int(slices.Max(refs)) >= len(r.two.Symbols) {
+		if len(ts.LabelsRefs)%2 != 0 || int(slices.Max(refs)) >= len(r.v2.Symbols) {
 			return errors.New("references do not come in pairs, or point to no symbol")
 		}
 		for pair := range slices.Chunk(ts.LabelsRefs, 2) {
-			e.labels = append(e.labels, [2]string{r.two.Symbols[pair[0]], r.two.Symbols[pair[1]]})
+			e.labels = append(e.labels, [2]string{r.v2.Symbols[pair[0]], r.v2.Symbols[pair[1]]})
 		}
-		r.add(e)
+		r.addSeries(e)
 	}
 	return nil
 }
 
-func (r *writeRequest) add(e sentSeries) {
+func (r *writeRequest) addSeries(e sentSeries) {
 	e.name = e.label("__name__")
 	r.series = append(r.series, e)
 }
 
-// An answeringReceiver answers as a test wants, and keeps what it got.
-type answeringReceiver struct {
-	// answer says how to answer the n-th request that has series, from 0. A
+// A scriptedBackend answers as a test wants, and keeps what it got.
+type scriptedBackend struct {
+	// respond says how to answer the n-th request that has series, from 0. A
 	// status of 0 is 204. It is called by one goroutine at a time.
-	answer func(n int, r *writeRequest, h http.Header) (status int, text string)
+	respond func(n int, r *writeRequest, h http.Header) (status int, text string)
 
 	mu  sync.Mutex
 	got []*writeRequest // those with series, and what cannot be read
@@ -142,8 +142,8 @@ type answeringReceiver struct {
 
 // ServeHTTP takes one request. To 2.0 it says how much it has written, as the
 // specification asks for.
-func (b *answeringReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	r := decode(req)
+func (b *scriptedBackend) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	r := decodeWriteRequest(req)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r.status = http.StatusNoContent
@@ -155,15 +155,15 @@ func (b *answeringReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) 
 	for _, e := range r.series {
 		samples, histograms, exemplars = samples+len(e.samples), histograms+len(e.histograms), exemplars+e.exemplars
 	}
-	if r.two != nil {
+	if r.v2 != nil {
 		w.Header().Set("X-Prometheus-Remote-Write-Samples-Written", fmt.Sprint(samples))
 		w.Header().Set("X-Prometheus-Remote-Write-Histograms-Written", fmt.Sprint(histograms))
 		w.Header().Set("X-Prometheus-Remote-Write-Exemplars-Written", fmt.Sprint(exemplars))
 	}
 	text := ""
-	if b.answer != nil {
-		if status, say := b.answer(len(b.got), r, w.Header()); status != 0 {
-			r.status, text = status, say
+	if b.respond != nil {
+		if status, body := b.respond(len(b.got), r, w.Header()); status != 0 {
+			r.status, text = status, body
 		}
 	}
 	b.got = append(b.got, r)
@@ -172,42 +172,42 @@ func (b *answeringReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) 
 }
 
 // requests returns what has come.
-func (b *answeringReceiver) requests() []*writeRequest {
+func (b *scriptedBackend) requests() []*writeRequest {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.got)
 }
 
-// A point is one sample of one series.
-type point struct {
+// A sampleID is one sample of one series.
+type sampleID struct {
 	series string
 	t      int64
 }
 
-// taken counts how often each sample was taken, and refused those that were
+// countSamples counts how often each sample was taken, and refused those that were
 // only refused. Series with the label defect are left out.
-func (b *answeringReceiver) taken() (taken map[point]int, refused map[point]bool) {
-	taken, refused = map[point]int{}, map[point]bool{}
+func (b *scriptedBackend) countSamples() (accepted map[sampleID]int, rejected map[sampleID]bool) {
+	accepted, rejected = map[sampleID]int{}, map[sampleID]bool{}
 	for _, r := range b.requests() {
 		for _, e := range r.series {
 			for _, s := range e.samples {
-				switch p := (point{e.key(), s.Timestamp}); {
+				switch p := (sampleID{e.key(), s.Timestamp}); {
 				case e.label("defect") != "":
-				case r.accepted():
-					taken[p]++
+				case r.isAccepted():
+					accepted[p]++
 				default:
-					refused[p] = true
+					rejected[p] = true
 				}
 			}
 		}
 	}
-	maps.DeleteFunc(refused, func(p point, _ bool) bool { return taken[p] > 0 })
-	return taken, refused
+	maps.DeleteFunc(rejected, func(p sampleID, _ bool) bool { return accepted[p] > 0 })
+	return accepted, rejected
 }
 
-// stale returns the staleness markers of a metric.
-func (b *answeringReceiver) stale(name string) (markers []writev2.Sample) {
-	for _, e := range flat(b.requests()) {
+// listStaleMarkers returns the staleness markers of a metric.
+func (b *scriptedBackend) listStaleMarkers(name string) (markers []writev2.Sample) {
+	for _, e := range flattenSeries(b.requests()) {
 		for _, s := range e.samples {
 			if e.name == name && value.IsStaleNaN(s.Value) {
 				markers = append(markers, s)
@@ -217,9 +217,9 @@ func (b *answeringReceiver) stale(name string) (markers []writev2.Sample) {
 	return markers
 }
 
-// openMetrics serves what text returns for the n-th scrape, from 0; nothing is
+// serveOpenMetrics serves what text returns for the n-th scrape, from 0; nothing is
 // an error.
-func openMetrics(text func(n int) string) http.Handler {
+func serveOpenMetrics(text func(n int) string) http.Handler {
 	var mu sync.Mutex
 	n := 0
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -236,8 +236,8 @@ func openMetrics(text func(n int) string) http.Handler {
 	})
 }
 
-// began is when the counters of richTarget began, in Unix seconds.
-var began = time.Now().Add(-time.Hour).Unix()
+// counterStart is when the counters of richTarget began, in Unix seconds.
+var counterStart = time.Now().Add(-time.Hour).Unix()
 
 // richTarget has one of everything. The series passing is there twice.
 func richTarget(n int) string {
@@ -259,7 +259,7 @@ wait_seconds_sum 3
 wait_seconds_count 2
 # TYPE dated gauge
 dated 1 %d.5
-`, began, began+int64(n))
+`, counterStart, counterStart+int64(n))
 	if n < 2 {
 		text += "# TYPE passing gauge\npassing 1\n"
 	}
@@ -275,8 +275,8 @@ func nativeTarget() http.Handler {
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
 
-// scrapes returns a component that scrapes one target of the world each second.
-func (w *world) scrapes(name, more string) string {
+// formatScrape returns a component that scrapes one target of the world each second.
+func (w *world) formatScrape(name, more string) string {
 	return fmt.Sprintf(`prometheus.scrape %[1]q {
   targets         = [{"__address__" = "%[2]s:9101", "instance" = %[1]q}]
   metrics_path    = "/%[1]s"
@@ -288,29 +288,29 @@ func (w *world) scrapes(name, more string) string {
 `, name, w.host, more)
 }
 
-// recorded runs divvy on targets of every kind until series have come and gone,
+// recordRequests runs divvy on targets of every kind until series have come and gone,
 // and returns everything that was sent.
-func recorded(t *testing.T, message string) []*writeRequest {
+func recordRequests(t *testing.T, message string) []*writeRequest {
 	t.Helper()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1, Series: 1})
-	receiver := &answeringReceiver{}
+	receiver := &scriptedBackend{}
 	mux := http.NewServeMux()
 	mux.Handle("/push", receiver)
-	mux.Handle("/rich", openMetrics(richTarget))
+	mux.Handle("/rich", serveOpenMetrics(richTarget))
 	mux.Handle("/native", nativeTarget())
-	mux.Handle("/failing", openMetrics(func(n int) string {
+	mux.Handle("/failing", serveOpenMetrics(func(n int) string {
 		if n < 2 {
 			return "# TYPE short gauge\nshort 1\n"
 		}
 		return ""
 	}))
-	mux.Handle("/leaving", openMetrics(func(int) string { return "# TYPE here gauge\nhere 1\n" }))
-	mux.Handle("/twofold", openMetrics(func(int) string { return "# TYPE twice gauge\ntwice{a=\"1\",b=\"2\",a=\"3\"} 1\n" }))
+	mux.Handle("/leaving", serveOpenMetrics(func(int) string { return "# TYPE here gauge\nhere 1\n" }))
+	mux.Handle("/twofold", serveOpenMetrics(func(int) string { return "# TYPE twice gauge\ntwice{a=\"1\",b=\"2\",a=\"3\"} 1\n" }))
 	server := w.serve(w.host+":9101", mux)
 	defer server.Close()
 
-	config := w.scrapes("rich", "  honor_metadata = true\n  start_timestamp_zero_ingestion = true\n") +
-		w.scrapes("native", "  scrape_native_histograms = true\n") + w.scrapes("failing", "") + w.scrapes("twofold", "") +
+	config := w.formatScrape("rich", "  honor_metadata = true\n  start_timestamp_zero_ingestion = true\n") +
+		w.formatScrape("native", "  scrape_native_histograms = true\n") + w.formatScrape("failing", "") + w.formatScrape("twofold", "") +
 		fmt.Sprintf(`prometheus.remote_write "sink" {
   endpoint {
     url                    = "http://%s:9101/push"
@@ -326,44 +326,44 @@ func recorded(t *testing.T, message string) []*writeRequest {
 	d.configure(strings.Replace(config, "= [", "= ["+leaving, 1))
 	d.start()
 	ends := func(name string) func() bool {
-		return func() bool { return len(receiver.stale(name)) > 0 }
+		return func() bool { return len(receiver.listStaleMarkers(name)) > 0 }
 	}
-	w.until(20*time.Second, "a series is no longer shown", ends("passing"))
-	w.until(20*time.Second, "a target fails", ends("short"))
+	w.waitUntil(20*time.Second, "a series is no longer shown", ends("passing"))
+	w.waitUntil(20*time.Second, "a target fails", ends("short"))
 	d.configure(config)
 	if status, body := d.get("/-/reload"); status != http.StatusOK {
 		t.Fatalf("reload: status %d: %s", status, body)
 	}
-	w.until(20*time.Second, "a target is gone", ends("here"))
+	w.waitUntil(20*time.Second, "a target is gone", ends("here"))
 	d.stop()
 	return receiver.requests()
 }
 
 // What remote write 1.0 and 2.0 ask of every request holds for what divvy sends.
-func TestRequestsKeepTheSpecification(t *testing.T) {
+func TestRequestsFollowTheSpecification(t *testing.T) {
 	t.Parallel()
 	for version, message := range map[string]string{"1.0": message1, "2.0": message2} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			all := recorded(t, message)
+			all := recordRequests(t, message)
 			for _, r := range all {
 				if r.err != nil {
 					t.Fatalf("a request cannot be read: %v", r.err)
 				}
 			}
-			headers(t, all, message)
-			labelSets(t, all)
-			samples(t, all)
-			staleness(t, all)
+			checkHeaders(t, all, message)
+			checkLabelSets(t, all)
+			checkSamples(t, all)
+			checkStaleness(t, all)
 			if message == message2 {
-				secondVersion(t, all)
+				checkVersion2(t, all)
 			}
 		})
 	}
 }
 
-// each runs a subtest over every series that was sent.
-func each(t *testing.T, name string, all []*writeRequest, check func(t *testing.T, e sentSeries)) {
+// checkEachSeries runs a subtest over every series that was sent.
+func checkEachSeries(t *testing.T, name string, all []*writeRequest, check func(t *testing.T, e sentSeries)) {
 	t.Run(name, func(t *testing.T) {
 		for _, r := range all {
 			for _, e := range r.series {
@@ -375,7 +375,7 @@ func each(t *testing.T, name string, all []*writeRequest, check func(t *testing.
 	})
 }
 
-func headers(t *testing.T, all []*writeRequest, message string) {
+func checkHeaders(t *testing.T, all []*writeRequest, message string) {
 	want := map[string]string{
 		"Content-Encoding": "^snappy$", "User-Agent": `^\w+/\S+`, "X-Scope-Orgid": "^team$",
 		"Content-Type": "^application/x-protobuf$", "X-Prometheus-Remote-Write-Version": `^0\.1\.0$`,
@@ -402,15 +402,15 @@ func headers(t *testing.T, all []*writeRequest, message string) {
 	})
 }
 
-func labelSets(t *testing.T, all []*writeRequest) {
-	each(t, "label names are sorted and none is there twice", all, func(t *testing.T, e sentSeries) {
+func checkLabelSets(t *testing.T, all []*writeRequest) {
+	checkEachSeries(t, "label names are sorted and none is there twice", all, func(t *testing.T, e sentSeries) {
 		for i := range e.labels[1:] {
 			if e.labels[i][0] >= e.labels[i+1][0] {
 				t.Error("not ascending")
 			}
 		}
 	})
-	each(t, "no label name or value is empty", all, func(t *testing.T, e sentSeries) {
+	checkEachSeries(t, "no label name or value is empty", all, func(t *testing.T, e sentSeries) {
 		for _, l := range e.labels {
 			if l[0] == "" || l[1] == "" {
 				t.Errorf("%q = %q", l[0], l[1])
@@ -418,37 +418,37 @@ func labelSets(t *testing.T, all []*writeRequest) {
 		}
 	})
 	names := regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_]*$`)
-	each(t, "names are valid and values are UTF-8", all, func(t *testing.T, e sentSeries) {
+	checkEachSeries(t, "names are valid and values are UTF-8", all, func(t *testing.T, e sentSeries) {
 		for _, l := range e.labels {
 			if !names.MatchString(l[0]) || !utf8.ValidString(l[1]) {
 				t.Errorf("%q = %q", l[0], l[1])
 			}
 		}
 	})
-	each(t, "each series has the labels __name__, job and instance", all, func(t *testing.T, e sentSeries) {
+	checkEachSeries(t, "each series has the labels __name__, job and instance", all, func(t *testing.T, e sentSeries) {
 		if e.name == "" || e.label("job") != "spec" || e.label("instance") == "" {
 			t.Error("one is missing")
 		}
 	})
 	t.Run("a label of the target does not replace job", func(t *testing.T) {
-		if !slices.ContainsFunc(flat(all), func(e sentSeries) bool { return e.label("exported_job") == "mine" }) {
+		if !slices.ContainsFunc(flattenSeries(all), func(e sentSeries) bool { return e.label("exported_job") == "mine" }) {
 			t.Error("there is no exported_job")
 		}
 	})
 }
 
-// flat returns the series of all requests, in the order in which they came.
-func flat(all []*writeRequest) (list []sentSeries) {
+// flattenSeries returns the series of all requests, in the order in which they came.
+func flattenSeries(all []*writeRequest) (list []sentSeries) {
 	for _, r := range all {
 		list = append(list, r.series...)
 	}
 	return list
 }
 
-func samples(t *testing.T, all []*writeRequest) {
+func checkSamples(t *testing.T, all []*writeRequest) {
 	t.Run("samples of a series are sent in order, and once", func(t *testing.T) {
 		last := map[string]int64{}
-		for _, e := range flat(all) {
+		for _, e := range flattenSeries(all) {
 			for _, s := range e.samples {
 				if s.Timestamp <= last[e.key()] {
 					t.Fatalf("%v: %d after %d", e.labels, s.Timestamp, last[e.key()])
@@ -457,7 +457,7 @@ func samples(t *testing.T, all []*writeRequest) {
 			}
 		}
 	})
-	each(t, "timestamps are Unix milliseconds", all, func(t *testing.T, e sentSeries) {
+	checkEachSeries(t, "timestamps are Unix milliseconds", all, func(t *testing.T, e sentSeries) {
 		for _, s := range e.samples {
 			if age := time.Since(time.UnixMilli(s.Timestamp)); age < -time.Second || age > 2*time.Hour {
 				t.Errorf("%d", s.Timestamp)
@@ -467,10 +467,10 @@ func samples(t *testing.T, all []*writeRequest) {
 	t.Run("values and times are those that the target shows", func(t *testing.T) {
 		f := func(name, label, is string, ok func(s writev2.Sample) bool) {
 			t.Helper()
-			i := slices.IndexFunc(flat(all), func(e sentSeries) bool { return e.name == name && e.label(label) == is })
+			i := slices.IndexFunc(flattenSeries(all), func(e sentSeries) bool { return e.name == name && e.label(label) == is })
 			if i < 0 {
 				t.Errorf("%s with %s=%q is missing", name, label, is)
-			} else if s := flat(all)[i].samples; !ok(s[len(s)-1]) {
+			} else if s := flattenSeries(all)[i].samples; !ok(s[len(s)-1]) {
 				t.Errorf("%s with %s=%q: %v", name, label, is, s)
 			}
 		}
@@ -487,7 +487,7 @@ func samples(t *testing.T, all []*writeRequest) {
 	})
 	t.Run("up says whether the target answered", func(t *testing.T) {
 		ups := map[string]string{}
-		for _, e := range flat(all) {
+		for _, e := range flattenSeries(all) {
 			for _, s := range e.samples {
 				if e.name == "up" && !value.IsStaleNaN(s.Value) {
 					ups[e.label("instance")] += fmt.Sprint(s.Value)
@@ -501,26 +501,26 @@ func samples(t *testing.T, all []*writeRequest) {
 		}
 	})
 	t.Run("native histograms are sent as such", func(t *testing.T) {
-		if !slices.ContainsFunc(flat(all), func(e sentSeries) bool {
+		if !slices.ContainsFunc(flattenSeries(all), func(e sentSeries) bool {
 			return e.name == "native" && len(e.histograms) > 0 && e.histograms[0].Sum == 1.5
 		}) {
 			t.Error("there is none")
 		}
 	})
 	t.Run("exemplars are sent", func(t *testing.T) {
-		if !slices.ContainsFunc(flat(all), func(e sentSeries) bool { return e.name == "requests_total" && e.exemplars > 0 }) {
+		if !slices.ContainsFunc(flattenSeries(all), func(e sentSeries) bool { return e.name == "requests_total" && e.exemplars > 0 }) {
 			t.Error("there is none")
 		}
 	})
 }
 
-// staleness checks the series that end.
-func staleness(t *testing.T, all []*writeRequest) {
+// checkStaleness checks the series that end.
+func checkStaleness(t *testing.T, all []*writeRequest) {
 	values := regexp.MustCompile("^(3ff0000000000000 )+7ff0000000000002 $") // 1, 1, …, and one marker
 	for name, why := range map[string]string{"passing": "a series is no longer shown", "short": "a target fails", "here": "a target is gone"} {
 		t.Run("a staleness marker is sent when "+why, func(t *testing.T) {
 			bits := ""
-			for _, e := range flat(all) {
+			for _, e := range flattenSeries(all) {
 				for _, s := range e.samples {
 					if e.name == name {
 						bits += fmt.Sprintf("%x ", math.Float64bits(s.Value))
@@ -534,54 +534,54 @@ func staleness(t *testing.T, all []*writeRequest) {
 	}
 }
 
-// secondVersion checks what only 2.0 has.
-func secondVersion(t *testing.T, all []*writeRequest) {
+// checkVersion2 checks what only 2.0 has.
+func checkVersion2(t *testing.T, all []*writeRequest) {
 	t.Run("symbols begin with the empty string, and each is there once", func(t *testing.T) {
 		for _, r := range all {
-			sorted := slices.Sorted(slices.Values(r.two.Symbols))
-			if r.two.Symbols[0] != "" || len(slices.Compact(sorted)) != len(r.two.Symbols) {
-				t.Fatalf("%q", r.two.Symbols)
+			sorted := slices.Sorted(slices.Values(r.v2.Symbols))
+			if r.v2.Symbols[0] != "" || len(slices.Compact(sorted)) != len(r.v2.Symbols) {
+				t.Fatalf("%q", r.v2.Symbols)
 			}
 		}
 	})
-	each(t, "a series has samples or histograms, never both", all, func(t *testing.T, e sentSeries) {
+	checkEachSeries(t, "a series has samples or histograms, never both", all, func(t *testing.T, e sentSeries) {
 		if (len(e.samples) == 0) == (len(e.histograms) == 0) {
 			t.Errorf("%d samples and %d histograms", len(e.samples), len(e.histograms))
 		}
 	})
-	of := func(name string, check func(r *writeRequest, ts *writev2.TimeSeries) bool) func(t *testing.T) {
+	checkMetric := func(name string, check func(r *writeRequest, ts *writev2.TimeSeries) bool) func(t *testing.T) {
 		return func(t *testing.T) {
 			for _, r := range all {
 				for i, e := range r.series {
-					if ts := &r.two.Timeseries[i]; e.name == name && !check(r, ts) {
-						t.Fatalf("%+v with the symbols %q", ts, r.two.Symbols)
+					if ts := &r.v2.Timeseries[i]; e.name == name && !check(r, ts) {
+						t.Fatalf("%+v with the symbols %q", ts, r.v2.Symbols)
 					}
 				}
 			}
 		}
 	}
-	t.Run("metadata goes with each series", of("heat_celsius", func(r *writeRequest, ts *writev2.TimeSeries) bool {
+	t.Run("metadata goes with each series", checkMetric("heat_celsius", func(r *writeRequest, ts *writev2.TimeSeries) bool {
 		return ts.Metadata.Type == writev2.Metadata_METRIC_TYPE_GAUGE &&
-			r.two.Symbols[ts.Metadata.HelpRef] == "How warm it is." && r.two.Symbols[ts.Metadata.UnitRef] == "celsius"
+			r.v2.Symbols[ts.Metadata.HelpRef] == "How warm it is." && r.v2.Symbols[ts.Metadata.UnitRef] == "celsius"
 	}))
-	t.Run("a counter has its start timestamp", of("requests_total", func(_ *writeRequest, ts *writev2.TimeSeries) bool {
+	t.Run("a counter has its start timestamp", checkMetric("requests_total", func(_ *writeRequest, ts *writev2.TimeSeries) bool {
 		s := ts.Samples[len(ts.Samples)-1] // the zero at the start itself has none
-		return s.Timestamp == began*1000 || s.StartTimestamp == began*1000 || value.IsStaleNaN(s.Value)
+		return s.Timestamp == counterStart*1000 || s.StartTimestamp == counterStart*1000 || value.IsStaleNaN(s.Value)
 	}))
-	t.Run("an exemplar has value, time and labels", of("requests_total", func(r *writeRequest, ts *writev2.TimeSeries) bool {
+	t.Run("an exemplar has value, time and labels", checkMetric("requests_total", func(r *writeRequest, ts *writev2.TimeSeries) bool {
 		return !slices.ContainsFunc(ts.Exemplars, func(x writev2.Exemplar) bool {
-			return x.Value != 1.5 || x.Timestamp == 0 || r.two.Symbols[x.LabelsRefs[0]] != "trace_id"
+			return x.Value != 1.5 || x.Timestamp == 0 || r.v2.Symbols[x.LabelsRefs[0]] != "trace_id"
 		})
 	}))
 }
 
 // The headers that the protocol needs cannot be set by users.
-func TestReservedHeadersAreRefused(t *testing.T) {
+func TestReservedHeadersAreRejected(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1, Series: 1})
 	for _, name := range []string{"Content-Encoding", "content-type", "User-Agent", "X-Prometheus-Remote-Write-Version"} {
 		d := w.newDivvy()
-		d.configure(w.config("", w.endpoint(9009, fmt.Sprintf("    headers = {%q = \"x\"}\n", name))))
+		d.configure(w.formatFleetConfig("", w.formatEndpoint(9009, fmt.Sprintf("    headers = {%q = \"x\"}\n", name))))
 		if out, err := exec.Command(*binary, "validate", d.path("config.alloy")).CombinedOutput(); err == nil || !strings.Contains(string(out), name) {
 			t.Errorf("%s: %v, %s", name, err, out)
 		}

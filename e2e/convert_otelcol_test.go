@@ -64,8 +64,8 @@ func TestCollectorAndDivvyGiveTheSameOutputForOneFile(t *testing.T) {
 		start(o)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		o.overHTTP("a").some(ctx, spans)
-		o.until(time.Minute, "the spans arrive", func() bool { return len(recorder.received) >= 2*spans })
+		o.newHTTPSender("a").sendSpans(ctx, spans)
+		o.waitUntil(time.Minute, "the spans arrive", func() bool { return len(recorder.received) >= 2*spans })
 		for o.stop(); len(recorder.received) > 0; {
 			output = append(output, <-recorder.received)
 		}

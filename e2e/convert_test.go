@@ -32,20 +32,20 @@ func TestPrometheusConfigurationsMakeTheSameSeries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			paceStart(1) // Prometheus
-			sameSeries(t, config)
+			checkSameSeries(t, config)
 		})
 	}
 }
 
-// sameSeries runs config with Prometheus and with divvy.
-func sameSeries(t *testing.T, config string) {
+// checkSameSeries runs config with Prometheus and with divvy.
+func checkSameSeries(t *testing.T, config string) {
 	w := newWorld(t, testbed.FleetConfig{Targets: 1})
 	theirs := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
 	sink := w.serve(w.host+":9010", theirs)
 	t.Cleanup(func() { sink.Close() })
-	page := httptest.NewServer(http.HandlerFunc(mirror))
+	page := httptest.NewServer(http.HandlerFunc(serveEchoTarget))
 	t.Cleanup(page.Close)
-	secure := httptest.NewTLSServer(http.HandlerFunc(mirror))
+	secure := httptest.NewTLSServer(http.HandlerFunc(serveEchoTarget))
 	t.Cleanup(secure.Close)
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -100,7 +100,7 @@ func sameSeries(t *testing.T, config string) {
 	diff := ""
 	for range 40 { // what is there first may not be all
 		w.wait(500 * time.Millisecond)
-		want, got := scraped(theirs), scraped(w.receiver)
+		want, got := listScrapedSeries(theirs), listScrapedSeries(w.receiver)
 		if diff = cmp.Diff(want, got); len(want) > 0 && diff == "" {
 			return
 		}
@@ -108,16 +108,16 @@ func sameSeries(t *testing.T, config string) {
 	t.Errorf("Prometheus (-) and divvy (+) make other series:\n%s", diff)
 }
 
-// scraped returns the names of series that have come twice or more.
-func scraped(r *testbed.Receiver) []string {
+// listScrapedSeries returns the names of series that have come twice or more.
+func listScrapedSeries(r *testbed.Receiver) []string {
 	all := r.Series()
 	maps.DeleteFunc(all, func(_ string, points []testbed.Point) bool { return len(points) < 2 })
 	return slices.Sorted(maps.Keys(all))
 }
 
-// mirror answers like a target whose page tells with what it was asked for; it is a source of
+// serveEchoTarget answers like a target whose page tells with what it was asked for; it is a source of
 // targets and tokens, too.
-func mirror(w http.ResponseWriter, r *http.Request) {
+func serveEchoTarget(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/sd":
 		w.Header().Set("Content-Type", "application/json")

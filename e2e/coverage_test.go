@@ -14,27 +14,27 @@ import (
 )
 
 const (
-	covered = "prometheus.scrape.fleet" // the component whose coverage is looked at
+	coverageComponent = "prometheus.scrape.fleet" // the component whose coverage is looked at
 
-	// named is how long nodes may take to name a fault: an interval, and what
+	// reportTimeout is how long nodes may take to name a fault: an interval, and what
 	// asking takes.
-	named = slotEvery + 2*time.Second
+	reportTimeout = slotInterval + 2*time.Second
 )
 
 const (
-	sdEvery = time.Second      // how often nodes ask discovery
-	sdDelay = 10 * time.Second // how long an answer of it may take to become targets
+	sdInterval = time.Second      // how often nodes ask discovery
+	sdDelay    = 10 * time.Second // how long an answer of it may take to become targets
 )
 
-// discovery serves the fleet's targets, from some moment on each time with
+// discoveryServer serves the fleet's targets, from some moment on each time with
 // another parameter.
-type discovery struct {
+type discoveryServer struct {
 	w     *world
 	fresh atomic.Bool
 	count atomic.Int64
 }
 
-func (s *discovery) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+func (s *discoveryServer) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	groups := s.w.fleet.Groups(s.w.targets.Addr())
 	if s.fresh.Load() {
 		for _, g := range groups {
@@ -45,34 +45,34 @@ func (s *discovery) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(groups)
 }
 
-// uncovered starts three nodes that find their targets over HTTP, and returns
+// startCoverageCluster starts three nodes that find their targets over HTTP, and returns
 // them with their discovery.
-func uncovered(t *testing.T, rules string) (*cluster, *discovery) {
+func startCoverageCluster(t *testing.T, rules string) (*cluster, *discoveryServer) {
 	t.Helper()
 	t.Parallel()
 	c := newCluster(t, 3)
-	sd := &discovery{w: c.world}
+	sd := &discoveryServer{w: c.world}
 	server := c.serve(c.host+":9200", sd)
 	t.Cleanup(func() { server.Close() })
 	for _, name := range []string{"a", "b", "c"} {
-		c.node(name).configure(c.discovered(""))
+		c.node(name).configure(c.formatDiscoveryConfig(""))
 	}
 	c.start("a", "b", "c")
-	c.until(2*named, "all is covered", func() bool {
-		v := c.coverage("a")
+	c.waitUntil(2*reportTimeout, "all is covered", func() bool {
+		v := c.fetchCoverage("a")
 		return v.Targets == clusterTargets && v.Unowned+v.Multiple+len(v.Faults) == 0
 	})
 	if rules != "" {
 		for _, name := range []string{"a", "b", "c"} {
-			c.node(name).configure(c.discovered(rules))
+			c.node(name).configure(c.formatDiscoveryConfig(rules))
 		}
 	}
 	return c, sd
 }
 
-// discovered returns a configuration whose targets come from discovery, through
+// formatDiscoveryConfig returns a configuration whose targets come from discovery, through
 // rules.
-func (c *cluster) discovered(rules string) string {
+func (c *cluster) formatDiscoveryConfig(rules string) string {
 	return fmt.Sprintf(`
 discovery.http "sd" {
   url              = "http://%s:9200/"
@@ -90,68 +90,68 @@ prometheus.scrape "fleet" {
     enabled = true
   }
 }
-`, c.host, sdEvery, rules, slotEvery)
+`, c.host, sdInterval, rules, slotInterval)
 }
 
-// coverage returns what a node says of the component.
-func (c *cluster) coverage(node string) report.Coverage {
+// fetchCoverage returns what a node says of the component.
+func (c *cluster) fetchCoverage(node string) report.Coverage {
 	var list []report.Coverage
 	_, body := c.node(node).get("/api/v0/fleet/coverage")
 	_ = json.Unmarshal([]byte(body), &list) // no answer names nothing
 	for _, v := range list {
-		if v.Component == covered {
+		if v.Component == coverageComponent {
 			return v
 		}
 	}
 	return report.Coverage{}
 }
 
-// digest returns a node's digest of its targets.
-func (c *cluster) digest(node string) string {
+// fetchDigest returns a node's digest of its targets.
+func (c *cluster) fetchDigest(node string) string {
 	var n report.Node
 	_, body := c.node(node).get("/api/v0/fleet/node")
 	_ = json.Unmarshal([]byte(body), &n)
 	for _, d := range n.Targets {
-		if d.Component == covered {
+		if d.Component == coverageComponent {
 			return d.Hash
 		}
 	}
 	return ""
 }
 
-// names waits until every node names a fault by its API and its metrics.
-func (c *cluster) names(limit time.Duration, want string) {
+// awaitCoverageFault waits until every node names a fault by its API and its metrics.
+func (c *cluster) awaitCoverageFault(limit time.Duration, want string) {
 	c.t.Helper()
 	begin := time.Now()
 	for _, node := range []string{"a", "b", "c"} {
 		defer func() {
 			if c.t.Failed() {
-				c.t.Logf("%s says %.2000s", node, fmt.Sprintf("%+v", c.coverage(node)))
+				c.t.Logf("%s says %.2000s", node, fmt.Sprintf("%+v", c.fetchCoverage(node)))
 			}
 		}()
-		c.until(limit-time.Since(begin), node+" names the fault", func() bool {
-			v := c.coverage(node)
+		c.waitUntil(limit-time.Since(begin), node+" names the fault", func() bool {
+			v := c.fetchCoverage(node)
 			return len(v.Faults) > 0 && strings.Contains(v.Faults[0].Text, want) && v.Unowned > 0
 		})
-		v := c.coverage(node)
+		v := c.fetchCoverage(node)
 		c.t.Logf("%s after %s: %d of %d unowned, %d multiple: %s", node, time.Since(begin).Round(10*time.Millisecond),
 			v.Unowned, v.Targets, v.Multiple, v.Faults[0].Text)
 		_, metrics := c.node(node).get("/metrics")
 		for _, m := range []string{"targets_unowned", "targets_multiple", "nodes_disagreeing"} {
-			zero := fmt.Sprintf("divvy_fleet_%s{component_id=%q} 0\n", m, covered)
+			zero := fmt.Sprintf("divvy_fleet_%s{component_id=%q} 0\n", m, coverageComponent)
 			if !strings.Contains(metrics, strings.TrimSuffix(zero, "0\n")) || strings.Contains(metrics, zero) {
 				c.t.Errorf("%s: divvy_fleet_%s does not tell of the fault", node, m)
 			}
 		}
 		// Lists that change each second may be from two moments.
-		c.until(slotEvery, node+" counts each target once", func() bool { return c.coverage(node).Targets == clusterTargets })
+		c.waitUntil(slotInterval, node+" counts each target once", func() bool { return c.fetchCoverage(node).Targets == clusterTargets })
 	}
 }
 
 // Targets with the name of the node that found them are scraped once, and each node names the
 // label within an interval.
-func TestLabelThatDiffersPerNodeIsNamed(t *testing.T) {
-	c, _ := uncovered(t, `  rule {
+func TestLabelThatDiffersPerNodeIsReported(t *testing.T) {
+	c, _ := startCoverageCluster(t, `  rule {
     target_label = "instance"
     replacement  = sys.env("NODE")
   }
@@ -161,17 +161,17 @@ func TestLabelThatDiffersPerNodeIsNamed(t *testing.T) {
 	}
 	begin := time.Now()
 	for _, node := range []string{"a", "b", "c"} {
-		c.until(named-time.Since(begin), node+" names the label", func() bool {
-			v := c.coverage(node)
+		c.waitUntil(reportTimeout-time.Since(begin), node+" names the label", func() bool {
+			v := c.fetchCoverage(node)
 			return len(v.Faults) > 0 && strings.Contains(v.Faults[0].Text, "label `instance` differs: \"a\" on node a, \"b\" on node b, \"c\" on node c")
 		})
-		if v := c.coverage(node); v.Targets != clusterTargets || v.Unowned+v.Multiple > 0 || len(v.Disagree) != 3 {
+		if v := c.fetchCoverage(node); v.Targets != clusterTargets || v.Unowned+v.Multiple > 0 || len(v.Disagree) != 3 {
 			t.Errorf("%s: %d targets, %d unowned, %d multiple; %v disagree", node, v.Targets, v.Unowned, v.Multiple, v.Disagree)
 		}
 	}
 	var f report.Fleet
 	_, body := c.node("b").get("/api/v0/fleet/status")
-	if err := json.Unmarshal([]byte(body), &f); err != nil || len(f.Verdict) == 0 || !strings.Contains(f.Verdict[0], covered) {
+	if err := json.Unmarshal([]byte(body), &f); err != nil || len(f.Verdict) == 0 || !strings.Contains(f.Verdict[0], coverageComponent) {
 		t.Errorf("the verdict is %q, %v", f.Verdict, err)
 	}
 }
@@ -179,19 +179,19 @@ func TestLabelThatDiffersPerNodeIsNamed(t *testing.T) {
 // Discovery that gives a target another parameter each time that it is asked
 // makes other targets of it each time, and the parameter has a name in an
 // interval.
-func TestFreshParameterIsNamed(t *testing.T) {
-	c, sd := uncovered(t, "")
-	before := c.digest("a")
+func TestChangingParameterIsReported(t *testing.T) {
+	c, sd := startCoverageCluster(t, "")
+	before := c.fetchDigest("a")
 	sd.fresh.Store(true)
-	c.until(sdDelay, "the parameter is known", func() bool { return c.digest("a") != before })
-	c.names(named, "URL parameter `sig`")
-	c.until(2*named, "it is seen to be fresh each time", func() bool {
-		faults := c.coverage("b").Faults
+	c.waitUntil(sdDelay, "the parameter is known", func() bool { return c.fetchDigest("a") != before })
+	c.awaitCoverageFault(reportTimeout, "URL parameter `sig`")
+	c.waitUntil(2*reportTimeout, "it is seen to be fresh each time", func() bool {
+		faults := c.fetchCoverage("b").Faults
 		return len(faults) > 0 && strings.Contains(faults[0].Text, "URL parameter `sig` has a fresh value each time")
 	})
 	sd.fresh.Store(false)
-	c.until(sdDelay+named, "all is well again", func() bool {
-		v := c.coverage("c")
+	c.waitUntil(sdDelay+reportTimeout, "all is well again", func() bool {
+		v := c.fetchCoverage("c")
 		return v.Unowned+v.Multiple+len(v.Faults)+len(v.Disagree) == 0
 	})
 }

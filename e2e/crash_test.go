@@ -38,7 +38,7 @@ func TestKillLosesNothingCommitted(t *testing.T) {
 	}
 	w.receiver.SetFault(testbed.Fault{})
 	d.start()
-	w.answered(80)
+	w.awaitScrapes(80)
 	d.stop()
 
 	safe := func(s testbed.Scrape) bool {
@@ -50,7 +50,7 @@ func TestKillLosesNothingCommitted(t *testing.T) {
 		return true
 	}
 	var lost []testbed.Scrape
-	all, late := w.lost(time.Now())
+	all, late := w.findLostScrapes(time.Now())
 	for _, s := range all {
 		if safe(s) {
 			lost = append(lost, s)
@@ -59,7 +59,7 @@ func TestKillLosesNothingCommitted(t *testing.T) {
 	r := w.receiver.Report()
 	t.Logf("%d scrapes answered, %d too late, %d lost around a kill, %+v", w.fleet.Answered(), late, len(all)-len(lost), r)
 	if len(lost) > 0 {
-		t.Errorf("%d committed scrapes were lost: %s", len(lost), describe(lost))
+		t.Errorf("%d committed scrapes were lost: %s", len(lost), describeScrapes(lost))
 	}
 	if r.OutOfOrder > 0 {
 		t.Errorf("%d scrapes arrived out of order", r.OutOfOrder)
@@ -68,64 +68,64 @@ func TestKillLosesNothingCommitted(t *testing.T) {
 
 // SIGTERM ends divvy within the deadline although the receiver is down, and
 // what was left is delivered by the next process.
-func TestTermKeepsWhatItCannotDeliver(t *testing.T) {
+func TestUndeliveredSamplesSurviveSIGTERM(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
 	d := w.newDivvy()
 	d.args = []string{"--feature.component-shutdown-deadline=2s"}
 	d.start()
-	w.arrived(10)
-	w.down()
-	w.answered(50)
+	w.awaitReceived(10)
+	w.stopReceiver()
+	w.awaitScrapes(50)
 	d.signal(syscall.SIGTERM)
-	d.ended(10 * time.Second)
-	if lost, _ := w.lost(time.Now()); len(lost) == 0 {
+	d.awaitExit(10 * time.Second)
+	if lost, _ := w.findLostScrapes(time.Now()); len(lost) == 0 {
 		t.Error("nothing was left to deliver: the test shows nothing")
 	}
-	w.listen()
+	w.startReceiver()
 	d.start()
-	w.answered(20)
+	w.awaitScrapes(20)
 	d.stop()
-	w.complete(80)
+	w.checkComplete(80)
 }
 
 // Reloading by signal or by HTTP, with and without changes, costs no scrape.
 func TestReloadLosesNothing(t *testing.T) {
 	t.Parallel()
-	w, d := run(t, testbed.FleetConfig{Targets: 20, Series: 200})
+	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 20, Series: 200})
 	for i := range 8 {
 		// Now the scrape changes, now the endpoint, now nothing.
-		endpoint := w.endpoint(9009, fmt.Sprintf("    headers = {\"X-Test\" = \"%d\"}\n", i/2%2))
-		d.configure(w.config(fmt.Sprintf("  label_limit = %d\n", 100+i/4), endpoint))
+		endpoint := w.formatEndpoint(9009, fmt.Sprintf("    headers = {\"X-Test\" = \"%d\"}\n", i/2%2))
+		d.configure(w.formatFleetConfig(fmt.Sprintf("  label_limit = %d\n", 100+i/4), endpoint))
 		if i%2 == 0 {
 			d.signal(syscall.SIGHUP)
 		} else if status, body := d.get("/-/reload"); status != http.StatusOK {
 			t.Errorf("reload: status %d: %s", status, body)
 		}
-		w.answered(20)
+		w.awaitScrapes(20)
 	}
 	d.stop()
-	w.complete(160)
+	w.checkComplete(160)
 }
 
 // A configuration that is wrong is refused with the reason, and what runs
 // goes on.
 func TestFailedReloadChangesNothing(t *testing.T) {
 	t.Parallel()
-	w, d := run(t, testbed.FleetConfig{Targets: 5, Series: 50})
-	d.configure(w.config("  no_such_argument = 1\n", w.endpoint(9009, "")))
+	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
+	d.configure(w.formatFleetConfig("  no_such_argument = 1\n", w.formatEndpoint(9009, "")))
 	status, body := d.get("/-/reload")
 	if status != http.StatusBadRequest || !strings.Contains(body, "no_such_argument") {
 		t.Errorf("reload: status %d: %s", status, body)
 	}
 	d.signal(syscall.SIGHUP)
-	w.answered(20)
+	w.awaitScrapes(20)
 	d.stop()
-	w.complete(20)
+	w.checkComplete(20)
 }
 
-// largest returns the largest file below dir.
-func largest(t *testing.T, dir string) (name string, size int64) {
+// findLargestFile returns the largest file below dir.
+func findLargestFile(t *testing.T, dir string) (name string, size int64) {
 	t.Helper()
 	err := filepath.Walk(dir, func(path string, st os.FileInfo, err error) error {
 		if err == nil && !st.IsDir() && st.Size() > size {

@@ -100,7 +100,7 @@ func (c *flowCluster) appendLines(name, lines string, times int) {
 func (c *flowCluster) awaitOutput(args string, patterns ...string) {
 	c.t.Helper()
 	for deadline := time.Now().Add(100 * time.Second); ; c.wait(time.Second) {
-		text, _ := c.node("a").fleet(strings.Fields(args)...)
+		text, _ := c.node("a").runFleet(strings.Fields(args)...)
 		i := slices.IndexFunc(patterns, func(p string) bool { return !regexp.MustCompile(p).MatchString(text) })
 		if strings.Contains(text, "secret-token") || i >= 0 && time.Now().After(deadline) {
 			c.t.Fatalf("divvy fleet %s shows a secret, or does not match %q:\n%s", args, patterns[max(i, 0)], text)
@@ -126,7 +126,7 @@ func TestOverviewNamesFaultsBeforeTheQueues(t *testing.T) {
 	t.Parallel()
 	c := newFlowCluster(t)
 	c.awaitOutput("top loki.process.app --json", `"in":80,"out":60,"dropped":20`)
-	c.down()
+	c.stopReceiver()
 	c.users.Store(500)
 	c.reload("b", `"debug"`, `"debug|"`, "livedebugging {", `prometheus.exporter.postgres "db" { data_source_names = ["postgresql://u:third-secret-token@HOST:1/db"] }
 		prometheus.scrape "db" { targets = prometheus.exporter.postgres.db.targets; forward_to = []; scrape_interval = "10s" }; livedebugging {`)
@@ -162,7 +162,7 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 		c.awaitOutput("plan "+next, patterns...)
 	}
 	plan(nil, ": 1 change ", `not known here.*env\("PORT"\)`, "0 gained, 0 lost, 0 relabeled", "Series: 0 of 30", "left behind: 0")
-	c.down()
+	c.stopReceiver()
 	plan([]string{"9009/api", "9010/api", "very-secret", "fourth-secret"}, `remote_write.out has [1-9]\d* samples .* set name = `, "loki.write.out differs in a secret")
 	plan([]string{`scrape "app"`, `scrape "renamed"`}, "0 gained, 0 lost, 2 relabeled", "Series: 0 of 30")
 	plan([]string{"// SERIES RULES", `rule { regex = "user"; action = "labeldrop" }`}, "Series: 18 of 30", "the labels of another series")
@@ -189,10 +189,10 @@ func TestTapShowsDroppedItemsOfOtherNodes(t *testing.T) {
 		t.Helper()
 		done := make(chan string, 1)
 		go func() {
-			text, _ := c.node("a").fleet(append([]string{"tap", "--dropped", "--limit=1"}, args...)...)
+			text, _ := c.node("a").runFleet(append([]string{"tap", "--dropped", "--limit=1"}, args...)...)
 			done <- text
 		}()
-		c.until(30*time.Second, "the tap ends", func() bool {
+		c.waitUntil(30*time.Second, "the tap ends", func() bool {
 			c.appendLines("b", "info\ndebug \x1b[2J very-secret-token\n", 1)
 			postJSON(t, "http://"+c.host+":50010/v1/traces", flowSpans)
 			return len(done) > 0
@@ -209,7 +209,7 @@ func TestTapShowsDroppedItemsOfOtherNodes(t *testing.T) {
 
 func TestTryRulesCannotExhaustTheNode(t *testing.T) {
 	t.Parallel()
-	_, d := run(t, testbed.FleetConfig{Targets: 1})
+	_, d := startSingleNode(t, testbed.FleetConfig{Targets: 1})
 	f := func(template, want string) {
 		t.Helper()
 		rules := fmt.Sprintf("stage.template {\nsource = \"a\"\ntemplate = %s\n}\nstage.output { source = \"a\" }", template)

@@ -48,8 +48,8 @@ func (r *debianRoot) run(args ...string) string {
 	return string(out)
 }
 
-// install installs a package from outside, over the one that is there.
-func (r *debianRoot) install(deb string) {
+// installPackage installs a package from outside, over the one that is there.
+func (r *debianRoot) installPackage(deb string) {
 	r.t.Helper()
 	text, err := os.ReadFile(deb)
 	check(r.t, err)
@@ -57,9 +57,9 @@ func (r *debianRoot) install(deb string) {
 	r.run("dpkg", "--force-unsafe-io", "--install", "/divvy.deb")
 }
 
-// service returns the command of the unit, in its working directory and with its
+// readUnitCommand returns the command of the unit, in its working directory and with its
 // environment, as its user.
-func (r *debianRoot) service() []string {
+func (r *debianRoot) readUnitCommand() []string {
 	r.t.Helper()
 	text, err := os.ReadFile(filepath.Join(r.dir, "usr/lib/systemd/system/divvy.service"))
 	check(r.t, err)
@@ -91,28 +91,28 @@ func TestDebianPackage(t *testing.T) {
 	configure := func() {
 		t.Helper()
 		config := filepath.Join(r.dir, "etc/divvy/config.alloy")
-		check(t, os.WriteFile(config, []byte(w.config("", w.endpoint(9009, ""))), 0o640))
+		check(t, os.WriteFile(config, []byte(w.formatFleetConfig("", w.formatEndpoint(9009, ""))), 0o640))
 		flags := fmt.Sprintf("CONFIG_FILE=/etc/divvy/config.alloy\nCUSTOM_ARGS=\"--server.http.listen-addr=%s\"\n", d.addr)
 		check(t, os.WriteFile(filepath.Join(r.dir, "etc/default/divvy"), []byte(flags), 0o644))
 	}
 	if *debBefore != "" {
-		r.install(*debBefore)
+		r.installPackage(*debBefore)
 		configure()
-		w.down()
-		d.spawn(r.service())
-		d.ready()
-		w.answered(50)
+		w.stopReceiver()
+		d.spawn(r.readUnitCommand())
+		d.awaitReady()
+		w.awaitScrapes(50)
 		d.stop()
-		w.listen()
+		w.startReceiver()
 	}
-	r.install(*debPackage)
+	r.installPackage(*debPackage)
 	if *debBefore == "" {
 		configure()
 	}
-	d.spawn(r.service())
-	d.ready()
-	w.arrived(50)
-	w.delivered(20 * time.Second) // with what the older one had stored
+	d.spawn(r.readUnitCommand())
+	d.awaitReady()
+	w.awaitReceived(50)
+	w.awaitDelivery(20 * time.Second) // with what the older one had stored
 	d.stop()
 	if owner := strings.TrimSpace(r.run("stat", "-c", "%U %a", "/var/lib/divvy", "/var/lib/divvy/lock")); owner != "divvy 750\ndivvy 640" {
 		t.Errorf("storage belongs to %s", owner)
@@ -129,19 +129,19 @@ func TestDebianPackage(t *testing.T) {
 }
 
 // Where divvy's user may not write, the service does not start, and says why.
-func TestDebianPackageWithStorageOfOthers(t *testing.T) {
+func TestDebianPackageWithUnwritableStorage(t *testing.T) {
 	t.Parallel()
 	r := newDebian(t)
 	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	r.install(*debPackage)
+	r.installPackage(*debPackage)
 	r.run("chown", "--recursive", "root:root", "/var/lib/divvy")
 	r.run("chmod", "755", "/var/lib/divvy") // the working directory
 	d := &divvy{w: w, dir: t.TempDir(), addr: w.host + ":12345"}
-	d.spawn(r.service())
-	if code := d.ended(10 * time.Second); code != 1 {
+	d.spawn(r.readUnitCommand())
+	if code := d.awaitExit(10 * time.Second); code != 1 {
 		t.Errorf("exit code %d", code)
 	}
-	if log := d.log(); !strings.Contains(log, "/var/lib/divvy") || !strings.Contains(log, "permission denied") || !strings.Contains(log, "--storage.path") {
+	if log := d.readLogTail(); !strings.Contains(log, "/var/lib/divvy") || !strings.Contains(log, "permission denied") || !strings.Contains(log, "--storage.path") {
 		t.Errorf("the log says: %s", log)
 	}
 }

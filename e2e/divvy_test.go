@@ -22,15 +22,15 @@ import (
 
 // A divvy is one process, and what outlives it: configuration and storage.
 type divvy struct {
-	w       *world
-	dir     string // config.alloy, storage/, log
-	storage string
-	addr    string
-	args    []string // further flags
-	newer   []string // the same, for divvy's own program of today and no other
-	env     []string // further variables, as NAME=value
-	wrap    []string // a command that runs the one that is appended to it; nil: none
-	program string   // another one with the same flags; empty: divvy
+	w           *world
+	dir         string // config.alloy, storage/, log
+	storage     string
+	addr        string
+	args        []string // further flags
+	currentArgs []string // the same, for divvy's own program of today and no other
+	env         []string // further variables, as NAME=value
+	wrap        []string // a command that runs the one that is appended to it; nil: none
+	program     string   // another one with the same flags; empty: divvy
 
 	cmd  *exec.Cmd
 	exit chan error // receives what cmd.Wait returned, once
@@ -42,24 +42,24 @@ func (w *world) newDivvy() *divvy {
 	w.t.Helper()
 	dir := w.t.TempDir()
 	d := &divvy{w: w, dir: dir, storage: filepath.Join(dir, "storage"), addr: w.host + ":12345"}
-	d.configure(w.config("", w.endpoint(9009, "")))
+	d.configure(w.formatFleetConfig("", w.formatEndpoint(9009, "")))
 	return d
 }
 
-// endpoint returns the block of an endpoint at a port of the world, with more
+// formatEndpoint returns the block of an endpoint at a port of the world, with more
 // arguments.
-func (w *world) endpoint(port int, more string) string {
+func (w *world) formatEndpoint(port int, more string) string {
 	return fmt.Sprintf("  endpoint {\n    url = \"http://%s:%d/api/v1/write\"\n    remote_timeout = \"3s\"\n%s  }\n", w.host, port, more)
 }
 
-// config returns a configuration for the world, with more arguments of the
+// formatFleetConfig returns a configuration for the world, with more arguments of the
 // scrape, and the endpoints.
-func (w *world) config(scrape string, endpoints ...string) string {
-	return w.configEvery(time.Second, 900*time.Millisecond, scrape, endpoints...)
+func (w *world) formatFleetConfig(scrape string, endpoints ...string) string {
+	return w.formatTimedConfig(time.Second, 900*time.Millisecond, scrape, endpoints...)
 }
 
-// configEvery is config with another interval and timeout of the scrape.
-func (w *world) configEvery(interval, timeout time.Duration, scrape string, endpoints ...string) string {
+// formatTimedConfig is config with another interval and timeout of the scrape.
+func (w *world) formatTimedConfig(interval, timeout time.Duration, scrape string, endpoints ...string) string {
 	var b strings.Builder
 	b.WriteString("prometheus.scrape \"fleet\" {\n  targets = [\n")
 	for _, g := range w.fleet.Groups(w.targets.Addr()) {
@@ -87,17 +87,17 @@ func (d *divvy) path(name string) string { return filepath.Join(d.dir, name) }
 func (d *divvy) start() {
 	d.w.t.Helper()
 	d.launch()
-	d.ready()
+	d.awaitReady()
 }
 
-// ready waits until the process is ready.
-func (d *divvy) ready() {
+// awaitReady waits until the process is ready.
+func (d *divvy) awaitReady() {
 	d.w.t.Helper()
-	d.w.until(20*time.Second, "divvy is ready", func() bool {
+	d.w.waitUntil(20*time.Second, "divvy is ready", func() bool {
 		select {
 		case err := <-d.exit:
 			d.exit <- err
-			d.w.t.Fatalf("divvy ended: %v\n%s", err, d.log())
+			d.w.t.Fatalf("divvy ended: %v\n%s", err, d.readLogTail())
 		default:
 		}
 		status, _ := d.get("/-/ready")
@@ -110,7 +110,7 @@ func (d *divvy) launch() {
 	d.w.t.Helper()
 	var newer []string
 	if d.program == "" {
-		newer = d.newer
+		newer = d.currentArgs
 	}
 	d.spawn(slices.Concat(d.wrap, []string{cmp.Or(d.program, *binary), "run", "--server.http.listen-addr=" + d.addr, "--storage.path=" + d.storage},
 		d.args, newer, []string{d.path("config.alloy")}))
@@ -141,7 +141,7 @@ func (d *divvy) spawn(args []string) {
 			d.w.t.Errorf("divvy crashed:\n%s", crash)
 			forbidRepeat(d.w.t)
 		} else if d.w.t.Failed() {
-			d.w.t.Logf("log of divvy:\n%s", d.log())
+			d.w.t.Logf("log of divvy:\n%s", d.readLogTail())
 		}
 	})
 }
@@ -160,8 +160,8 @@ func (d *divvy) findCrash() string {
 	return string(text[at[0]:min(len(text), at[0]+4000)])
 }
 
-// log returns the end of what all processes of d have logged.
-func (d *divvy) log() string {
+// readLogTail returns the end of what all processes of d have logged.
+func (d *divvy) readLogTail() string {
 	text, _ := os.ReadFile(d.path("log"))
 	return string(text[max(0, len(text)-4000):])
 }
@@ -174,8 +174,8 @@ func (d *divvy) signal(sig syscall.Signal) {
 	}
 }
 
-// ended waits for the process to end, and returns its exit code.
-func (d *divvy) ended(limit time.Duration) int {
+// awaitExit waits for the process to end, and returns its exit code.
+func (d *divvy) awaitExit(limit time.Duration) int {
 	d.w.t.Helper()
 	select {
 	case err := <-d.exit:
@@ -195,7 +195,7 @@ func (d *divvy) ended(limit time.Duration) int {
 func (d *divvy) stop() {
 	d.w.t.Helper()
 	d.signal(syscall.SIGTERM)
-	if code := d.ended(30 * time.Second); code != 0 {
+	if code := d.awaitExit(30 * time.Second); code != 0 {
 		d.w.t.Errorf("divvy ended with code %d", code)
 	}
 }
@@ -205,12 +205,12 @@ func (d *divvy) kill() time.Time {
 	d.w.t.Helper()
 	at := time.Now()
 	d.signal(syscall.SIGKILL)
-	d.ended(5 * time.Second)
+	d.awaitExit(5 * time.Second)
 	return at
 }
 
-// direct asks no proxy.
-var direct = &http.Transport{DisableKeepAlives: true}
+// directTransport asks no proxy.
+var directTransport = &http.Transport{DisableKeepAlives: true}
 
 // get asks the process and returns the status, or 0 if there is no answer.
 func (d *divvy) get(path string) (status int, body string) {
@@ -221,7 +221,7 @@ func (d *divvy) get(path string) (status int, body string) {
 		d.w.t.Fatal(err)
 	}
 	req.Close = true
-	resp, err := direct.RoundTrip(req)
+	resp, err := directTransport.RoundTrip(req)
 	if err != nil {
 		return 0, ""
 	}
@@ -230,12 +230,12 @@ func (d *divvy) get(path string) (status int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// run makes a world with a divvy in it that has delivered something.
-func run(t *testing.T, cfg testbed.FleetConfig) (*world, *divvy) {
+// startSingleNode makes a world with a divvy in it that has delivered something.
+func startSingleNode(t *testing.T, cfg testbed.FleetConfig) (*world, *divvy) {
 	t.Helper()
 	w := newWorld(t, cfg)
 	d := w.newDivvy()
 	d.start()
-	w.arrived(1)
+	w.awaitReceived(1)
 	return w, d
 }

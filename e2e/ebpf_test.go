@@ -94,7 +94,7 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 		}
 		for _, want := range []string{"go/ main.burnInGo .*runtime.main", "c/core burn_in_c main", "stripped/ burn_in_c main"} {
 			pattern := regexp.MustCompile("(?m)^" + want + ".*" + suffix + "$")
-			w.until(time.Minute, pattern.String(), func() bool { return pattern.MatchString(listStacks(t, receiver.Pushes())) })
+			w.waitUntil(time.Minute, pattern.String(), func() bool { return pattern.MatchString(listStacks(t, receiver.Pushes())) })
 		}
 	}
 	d.awaitForwarded("pyroscope.ebpf.host", func() int { return len(receiver.Pushes()) })
@@ -112,12 +112,12 @@ func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
 	d.configure(strings.Replace(string(config), "collect_interval", "perl_enabled = false\ncollect_interval", 1))
 	d.signal(syscall.SIGHUP)
 	thirdSession := regexp.MustCompile(`(?m)^pyroscope_ebpf_profiling_sessions_total.* 3$`)
-	d.w.until(time.Minute, "the reload restarts the profiler", func() bool {
+	d.w.waitUntil(time.Minute, "the reload restarts the profiler", func() bool {
 		_, metrics := d.get("/metrics")
 		return thirdSession.MatchString(metrics)
 	})
 	forwarded := 0
-	d.w.until(time.Minute, "profiles are queued", func() bool {
+	d.w.waitUntil(time.Minute, "profiles are queued", func() bool {
 		forwarded = int(d.sumCounts()["pyroscope.ebpf.host"].Out)
 		return forwarded >= len(receiver.Pushes())+6
 	})
@@ -125,7 +125,7 @@ func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
 	d.configure(fmt.Sprintf(`pyroscope.write "out" { endpoint { url = "http://%s:4040" } }`, d.w.host))
 	receiver.Answer(nil)
 	d.start()
-	d.w.until(time.Minute, "the queued profiles arrive", func() bool {
+	d.w.waitUntil(time.Minute, "the queued profiles arrive", func() bool {
 		distinct := map[string]bool{}
 		for _, push := range receiver.Pushes() {
 			distinct[push.ID] = true
@@ -135,7 +135,7 @@ func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
 	d.stop()
 }
 
-func TestComponentsThatCannotWorkHereSayWhy(t *testing.T) {
+func TestUnavailableComponentsReportTheReason(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1})
 	d := w.newDivvy()
@@ -152,7 +152,7 @@ func TestComponentsThatCannotWorkHereSayWhy(t *testing.T) {
 		"loki.source.windowsevent":    `"healthy".*reads no events`,
 		"prometheus.exporter.windows": `"healthy".*exports no targets`,
 	} {
-		w.until(time.Minute, want, func() bool {
+		w.waitUntil(time.Minute, want, func() bool {
 			_, body := d.get("/api/v0/web/components/" + kind + ".a")
 			return regexp.MustCompile(want).MatchString(body)
 		})

@@ -105,7 +105,7 @@ func runExamples(t *testing.T, examples []example) {
 	p, err := startProcess()
 	defer p.close()
 	if err != nil {
-		t.Fatal(p.explain(err))
+		t.Fatal(p.explainError(err))
 	}
 	files := map[string]string{}
 	for _, e := range examples {
@@ -113,11 +113,11 @@ func runExamples(t *testing.T, examples []example) {
 	}
 	rejected, err := p.loadFiles(files)
 	if err != nil {
-		t.Fatalf("%v: %v", slices.Sorted(maps.Keys(files)), p.explain(err))
+		t.Fatalf("%v: %v", slices.Sorted(maps.Keys(files)), p.explainError(err))
 	}
 	time.Sleep(time.Second) // a component is healthy until its first request has failed
 	if err := p.awaitIdle(); err != nil {
-		t.Fatalf("%v: %v", slices.Sorted(maps.Keys(files)), p.explain(err))
+		t.Fatalf("%v: %v", slices.Sorted(maps.Keys(files)), p.explainError(err))
 	}
 	forEach(examples, len(examples), func(e example) {
 		reason, isRejected := rejected[e.module]
@@ -130,13 +130,13 @@ func runExamples(t *testing.T, examples []example) {
 		}
 	})
 	sendTraffic("127.0.0.1")
-	if err := p.explain(p.stop()); err != nil {
+	if err := p.explainError(p.stop()); err != nil {
 		t.Errorf("%v: %v", slices.Sorted(maps.Keys(files)), err)
 	}
 }
 
 // checkExample waits until each component of an example runs, and scrapes its exporters.
-func checkExample(p *process, e example) error {
+func checkExample(p *sandboxProcess, e example) error {
 	blocks := componentBlock.FindAllStringSubmatch(e.text, -1)
 	if len(blocks) == 0 {
 		return errors.New("the example has no component")
@@ -161,7 +161,7 @@ func checkExample(p *process, e example) error {
 }
 
 // scrapeExample scrapes each target of an exporter once.
-func scrapeExample(p *process, id string, mayFail bool) error {
+func scrapeExample(p *sandboxProcess, id string, mayFail bool) error {
 	paths, err := p.listTargetPaths(id)
 	if err == nil && len(paths) == 0 {
 		err = fmt.Errorf("%s exports no target", id)

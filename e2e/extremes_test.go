@@ -93,7 +93,7 @@ func (r *extremeRun) runBatch(batch []variant) error {
 	p, err := startProcess()
 	defer p.close()
 	if err == nil {
-		err = r.exercise(p, batch)
+		err = r.exerciseBatch(p, batch)
 	}
 	for _, v := range batch {
 		r.standIn.failures.Delete(v.server)
@@ -101,10 +101,10 @@ func (r *extremeRun) runBatch(batch []variant) error {
 	if err == nil {
 		err = p.stop()
 	}
-	return p.explain(err)
+	return p.explainError(err)
 }
 
-func (r *extremeRun) exercise(p *process, batch []variant) error {
+func (r *extremeRun) exerciseBatch(p *sandboxProcess, batch []variant) error {
 	loaded, rejected, err := loadVariants(p, batch, sinks)
 	if err != nil {
 		return err

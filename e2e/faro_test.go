@@ -20,9 +20,9 @@ import (
 func TestFaroDataSurvivesOutageReloadAndKill(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
-	o.inbox.close()
+	o.backend.close()
 	configure := func(version int) {
-		o.configure(o.toInbox() + writeToLoki(o.world) + fmt.Sprintf(`
+		o.configure(o.formatExporter() + writeToLoki(o.world) + fmt.Sprintf(`
 			faro.receiver "in" {
 				extra_log_labels = {job = "v%d"}
 				server { listen_address = %q }
@@ -33,7 +33,7 @@ func TestFaroDataSurvivesOutageReloadAndKill(t *testing.T) {
 			}`, version, o.host))
 	}
 	var accepted atomic.Int64
-	s := &sender{name: "page", post: func(_ context.Context, spans ptraceotlp.ExportRequest) error {
+	s := &spanSender{name: "page", post: func(_ context.Context, spans ptraceotlp.ExportRequest) error {
 		err := postToFaro(o.host, accepted.Load(), spans)
 		if err == nil {
 			accepted.Add(1)
@@ -42,11 +42,11 @@ func TestFaroDataSurvivesOutageReloadAndKill(t *testing.T) {
 	}}
 	awaitRequests := func() {
 		want := accepted.Load() + 20
-		o.until(time.Minute, "requests are accepted", func() bool { return accepted.Load() >= want })
+		o.waitUntil(time.Minute, "requests are accepted", func() bool { return accepted.Load() >= want })
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var sending sync.WaitGroup
-	sending.Go(func() { s.flow(ctx) })
+	sending.Go(func() { s.sendContinuously(ctx) })
 	t.Cleanup(sending.Wait)
 	configure(0)
 	for version := range 2 {
@@ -62,18 +62,18 @@ func TestFaroDataSurvivesOutageReloadAndKill(t *testing.T) {
 
 	receiver := loki.New(loki.Config{})
 	defer o.serve(o.host+":3100", receiver).Close()
-	o.inbox.listen()
+	o.backend.listen()
 	o.start()
-	o.has(s.taken)
-	o.until(time.Minute, "all lines arrive", func() bool {
+	o.awaitItems(s.accepted)
+	o.waitUntil(time.Minute, "all lines arrive", func() bool {
 		distinct := map[int]bool{}
 		for _, line := range receiver.Lines() {
 			var n int
-			if _, err := fmt.Sscanf(line.Text, "kind=log message=%d", &n); err == nil && n < len(s.taken) {
+			if _, err := fmt.Sscanf(line.Text, "kind=log message=%d", &n); err == nil && n < len(s.accepted) {
 				distinct[n] = true
 			}
 		}
-		return len(distinct) == len(s.taken)
+		return len(distinct) == len(s.accepted)
 	})
 	o.stop()
 }

@@ -22,7 +22,7 @@ const (
 // gossip that is none.
 func TestAFloodOfJoinsCostsNoSlot(t *testing.T) {
 	c := newCluster(t, 3) // not in parallel: the flood uses all cores
-	from := c.settle("a", "b", "c")
+	from := c.startAndWarmUp("a", "b", "c")
 	tr := &http.Transport{Protocols: new(http.Protocols), MaxConnsPerHost: 8}
 	tr.Protocols.SetUnencryptedHTTP2(true)
 	defer tr.CloseIdleConnections()
@@ -58,12 +58,12 @@ func TestAFloodOfJoinsCostsNoSlot(t *testing.T) {
 	}
 	wg.Wait()
 	t.Logf("%d attempts in %s", sent.Load(), time.Since(begin))
-	c.wait(2 * slotEvery)
+	c.wait(2 * slotInterval)
 	if admitted.Load() > 0 {
 		t.Errorf("%d letters of a stranger were admitted", admitted.Load())
 	}
-	if !c.agree("a", "b", "c") {
+	if !c.hasConverged("a", "b", "c") {
 		t.Error("the nodes do not agree any more")
 	}
-	c.flawless(from)
+	c.checkExactlyOnce(from)
 }

@@ -25,16 +25,16 @@ func forbidRepeat(t *testing.T) {
 	t.Fail()
 }
 
-// starts limits the rate at which tests begin. A process of divvy needs the most
+// startLimiter limits the rate at which tests begin. A process of divvy needs the most
 // CPU time at its start, so parallel tests that begin together would delay each other's
 // scrapes by seconds.
-var starts = rate.NewLimiter(rate.Every(300*time.Millisecond), 1)
+var startLimiter = rate.NewLimiter(rate.Every(300*time.Millisecond), 1)
 
 // paceStart delays the beginning of a test that will start that many processes.
 func paceStart(processes int) {
 	var last *rate.Reservation
 	for range processes {
-		last = starts.Reserve()
+		last = startLimiter.Reserve()
 	}
 	time.Sleep(last.Delay())
 }

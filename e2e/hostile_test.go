@@ -13,7 +13,7 @@ import (
 
 // Targets that answer anything but an exposition are down, and their
 // neighbours do not notice.
-func TestHostileTargetsHarmNobody(t *testing.T) {
+func TestHostileTargetsDoNotAffectOthers(t *testing.T) {
 	w := newWorld(t, testbed.FleetConfig{Targets: 20, Series: 100})
 	hostile := []testbed.Mode{
 		{Kind: testbed.Down}, {Kind: testbed.Failing}, {Kind: testbed.Drip}, {Kind: testbed.Endless},
@@ -27,15 +27,15 @@ func TestHostileTargetsHarmNobody(t *testing.T) {
 	d := w.newDivvy()
 	d.start()
 	w.wait(10 * time.Second)
-	most := d.highWater()
-	t.Logf("memory rose to %d MiB", most)
-	if most > 300 && !*racy { // the race detector multiplies it
+	peak := d.readPeakMemory()
+	t.Logf("memory rose to %d MiB", peak)
+	if peak > 300 && !*racy { // the race detector multiplies it
 		t.Error("that is too much")
 	}
 	d.stop()
-	w.complete(100)
+	w.checkComplete(100)
 
-	up := w.up()
+	up := w.listUpSamples()
 	for n := range 20 {
 		name := fmt.Sprintf("t%04d", n)
 		if len(up[name]) < 8 {
@@ -53,8 +53,8 @@ func TestHostileTargetsHarmNobody(t *testing.T) {
 	}
 }
 
-// highWater returns the most memory that the process had, in MiB.
-func (d *divvy) highWater() int {
+// readPeakMemory returns the most memory that the process had, in MiB.
+func (d *divvy) readPeakMemory() int {
 	d.w.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.cmd.Process.Pid))
 	if err != nil {

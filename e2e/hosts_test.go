@@ -15,19 +15,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// A ledger takes remote write and counts scrapes of exporters by their instance, and of a
+// A scrapeCounter takes remote write and counts scrapes of exporters by their instance, and of a
 // database that they share.
-type ledger struct {
+type scrapeCounter struct {
 	mu     sync.Mutex
 	hosts  map[string]map[int64]int // by instance: how often the sample of a moment came
 	shared int
 }
 
-func (l *ledger) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (c *scrapeCounter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/metrics" {
-		l.mu.Lock()
-		l.shared++
-		l.mu.Unlock()
+		c.mu.Lock()
+		c.shared++
+		c.mu.Unlock()
 		fmt.Fprintln(w, "db_up 1")
 		return
 	}
@@ -40,32 +40,32 @@ func (l *ledger) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "cannot read request", http.StatusBadRequest)
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, p := range points {
 		if !strings.Contains(p.Series, `__name__="node_time_seconds"`) {
 			continue
 		}
 		_, instance, _ := strings.Cut(p.Series, `instance="`)
 		instance, _, _ = strings.Cut(instance, `"`)
-		if l.hosts[instance] == nil {
-			l.hosts[instance] = map[int64]int{}
+		if c.hosts[instance] == nil {
+			c.hosts[instance] = map[int64]int{}
 		}
-		l.hosts[instance][p.T]++
+		c.hosts[instance][p.T]++
 	}
 }
 
-// count returns how many scrapes of each host and of the database there were since the last
+// countAndReset returns how many scrapes of each host and of the database there were since the last
 // call, and forgets them.
-func (l *ledger) count() (hosts map[string]int, shared int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (c *scrapeCounter) countAndReset() (hosts map[string]int, shared int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	hosts = map[string]int{}
-	for name, at := range l.hosts {
+	for name, at := range c.hosts {
 		hosts[name] = len(at)
 	}
-	shared = l.shared
-	l.hosts, l.shared = map[string]map[int64]int{}, 0
+	shared = c.shared
+	c.hosts, c.shared = map[string]map[int64]int{}, 0
 	return hosts, shared
 }
 
@@ -74,8 +74,8 @@ func (l *ledger) count() (hosts map[string]int, shared int) {
 func TestSlotsOfHostsAndADatabaseAreScrapedOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	book := &ledger{hosts: map[string]map[int64]int{}}
-	srv := httptest.NewServer(book)
+	scrapes := &scrapeCounter{hosts: map[string]map[int64]int{}}
+	srv := httptest.NewServer(scrapes)
 	t.Cleanup(srv.Close)
 	for _, name := range []string{"a", "b", "c"} {
 		d := c.node(name)
@@ -105,9 +105,9 @@ func TestSlotsOfHostsAndADatabaseAreScrapedOnce(t *testing.T) {
 	c.start("a", "b", "c")
 	check := func(seconds int, names ...string) {
 		t.Helper()
-		book.count()
+		scrapes.countAndReset()
 		c.wait(time.Duration(seconds) * time.Second)
-		hosts, shared := book.count()
+		hosts, shared := scrapes.countAndReset()
 		near := func(n int) bool { return n >= seconds-2 && n <= seconds+1 } // some are on their way at both ends
 		for _, name := range names {
 			if !near(hosts["host-"+name]) {
@@ -120,7 +120,7 @@ func TestSlotsOfHostsAndADatabaseAreScrapedOnce(t *testing.T) {
 	}
 	check(10, "a", "b", "c")
 	c.node("b").kill()
-	c.until(15*time.Second, "two nodes are left", func() bool { return c.agree("a", "c") })
+	c.waitUntil(15*time.Second, "two nodes are left", func() bool { return c.hasConverged("a", "c") })
 	c.wait(2 * time.Second)
 	check(10, "a", "c")
 }

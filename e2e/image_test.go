@@ -15,22 +15,22 @@ import (
 	"testing"
 )
 
-// A descriptor names a blob of an OCI archive.
-type descriptor struct {
+// A blobDescriptor names a blob of an OCI archive.
+type blobDescriptor struct {
 	Digest      string
 	Annotations map[string]string
 	Platform    struct{ Architecture string }
 }
 
-// An unpacked image is what a container runtime makes of one.
-type unpacked struct {
+// A unpackedImage image is what a container runtime makes of one.
+type unpackedImage struct {
 	root                 string // its files
 	User                 string
 	Entrypoint, Cmd, Env []string
 }
 
-// unpack reads the image whose name ends as given from the archive.
-func unpack(t *testing.T, archive, suffix string) unpacked {
+// unpackImage reads the image whose name ends as given from the archive.
+func unpackImage(t *testing.T, archive, suffix string) unpackedImage {
 	t.Helper()
 	if archive == "" {
 		t.Skip("needs an image: make package")
@@ -45,9 +45,9 @@ func unpack(t *testing.T, archive, suffix string) unpacked {
 		check(t, errors.Join(err, json.Unmarshal(text, into)))
 	}
 	blob := func(digest string) string { return "blobs/" + strings.Replace(digest, ":", "/", 1) }
-	var names, platforms struct{ Manifests []descriptor }
+	var names, platforms struct{ Manifests []blobDescriptor }
 	read("index.json", &names)
-	var found descriptor
+	var found blobDescriptor
 	for _, d := range names.Manifests {
 		if strings.HasSuffix(d.Annotations["org.opencontainers.image.ref.name"], "-root") == (suffix == "-root") {
 			found = d
@@ -55,27 +55,27 @@ func unpack(t *testing.T, archive, suffix string) unpacked {
 	}
 	read(blob(found.Digest), &platforms)
 	var manifest struct {
-		Config descriptor
-		Layers []descriptor
+		Config blobDescriptor
+		Layers []blobDescriptor
 	}
 	for _, d := range platforms.Manifests {
 		if d.Platform.Architecture == runtime.GOARCH {
 			read(blob(d.Digest), &manifest)
 		}
 	}
-	var config struct{ Config unpacked }
+	var config struct{ Config unpackedImage }
 	read(blob(manifest.Config.Digest), &config)
 	config.Config.root = t.TempDir()
 	for _, layer := range manifest.Layers {
 		text, err := os.ReadFile(filepath.Join(blobs, blob(layer.Digest)))
 		check(t, err)
-		extract(t, text, config.Config.root)
+		extractLayer(t, text, config.Config.root)
 	}
 	return config.Config
 }
 
-// extract writes the files of a layer below root.
-func extract(t *testing.T, layer []byte, root string) {
+// extractLayer writes the files of a layer below root.
+func extractLayer(t *testing.T, layer []byte, root string) {
 	t.Helper()
 	zip, err := gzip.NewReader(bytes.NewReader(layer))
 	check(t, err)

@@ -47,7 +47,7 @@ func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
 	written := 0
 	produceFor := func(members int) {
 		end := written + 500
-		w.until(time.Minute, "the group reads", func() bool {
+		w.waitUntil(time.Minute, "the group reads", func() bool {
 			var lines []string
 			for ; len(lines) < 20; written++ {
 				lines = append(lines, fmt.Sprint("line ", written))
@@ -70,7 +70,7 @@ func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
 
 	receiver := loki.New(loki.Config{})
 	defer w.serve(w.host+":3100", receiver).Close()
-	w.until(time.Minute, "all lines arrive", func() bool {
+	w.waitUntil(time.Minute, "all lines arrive", func() bool {
 		distinct := map[string]bool{}
 		for _, line := range receiver.Lines() {
 			distinct[line.Text] = true
@@ -94,7 +94,7 @@ func writeToLoki(w *world) string {
 func TestKafkaSpansSurviveOutagesAndKills(t *testing.T) {
 	t.Parallel()
 	o, port := newOtelWorld(t), testport.Reserve(t)
-	o.configure(o.toInbox() + o.takes("", "otelcol.exporter.kafka.out") + fmt.Sprintf(`
+	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.exporter.kafka.out") + fmt.Sprintf(`
 		otelcol.exporter.kafka "out" {
 			brokers = ["127.0.0.1:%[1]d"]
 		}
@@ -108,24 +108,24 @@ func TestKafkaSpansSurviveOutagesAndKills(t *testing.T) {
 			timeout = "5s"
 			output { traces = [otelcol.exporter.otlp.inbox.input] }
 		}`, port))
-	o.inbox.close()
-	s := o.overHTTP("a")
+	o.backend.close()
+	s := o.newHTTPSender("a")
 	o.start()
-	s.some(t.Context(), 50)
+	s.sendSpans(t.Context(), 50)
 	o.kill()
 	client := kafkatest.StartBroker(t, kfake.Ports(port), kfake.SeedTopics(3, "otlp_spans")).Connect()
 	for range 3 {
 		o.start()
 		before := max(client.SumCommitted("otel-collector"), 0)
-		o.until(time.Minute, "a commit", func() bool {
-			s.some(t.Context(), 10)
+		o.waitUntil(time.Minute, "a commit", func() bool {
+			s.sendSpans(t.Context(), 10)
 			return client.SumCommitted("otel-collector") > before
 		})
 		o.kill()
 	}
-	o.inbox.listen()
+	o.backend.listen()
 	o.start()
-	o.has(s.taken)
+	o.awaitItems(s.accepted)
 	o.stop()
 }
 
@@ -135,7 +135,7 @@ func TestEventHubsAndDrainsReachLoki(t *testing.T) {
 	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "hub"), kfake.TLS(cert.NewServerConfig()), kfake.EnableSASL(), kfake.Superuser("PLAIN", "$ConnectionString", "Endpoint=sb"))
 	login, _ := kafka.NewPasswordLogin("PLAIN", "$ConnectionString", "Endpoint=sb")
 	b.Connect(kgo.SASL(login), kgo.DialTLSConfig(cert.NewClientConfig())).ProduceValues("hub", `{"records": [{"from":"azure"}]}`)
-	l.append("ca.pem", string(cert.CertPEM))
+	l.appendToFile("ca.pem", string(cert.CertPEM))
 	l.env = []string{"SSL_CERT_FILE=" + l.path("ca.pem")}
 	l.configure(writeToLoki(l.world) + fmt.Sprintf(`
 		loki.source.azure_event_hubs "in" {
@@ -170,23 +170,23 @@ func TestEventHubsAndDrainsReachLoki(t *testing.T) {
 			forward_to = [loki.write.out.receiver]
 		}`, b.Address, l.host))
 	l.start()
-	l.until(time.Minute, "the event arrives", func() bool { return l.has(`{"from":"azure"}`) })
+	l.waitUntil(time.Minute, "the event arrives", func() bool { return l.hasLine(`{"from":"azure"}`) })
 	for target, body := range map[string]string{
 		":8080/heroku/api/v1/drain":     "21 <1>1 - h a p - heroku",
 		":8081/awsfirehose/api/v1/push": `{"records": [{"data": "YXdz"}]}`,
 		":12347/collect":                `{"logs": [{"message": "faro"}]}`,
 	} {
 		response, err := http.Post("http://"+l.host+target, "text/plain", strings.NewReader(body))
-		l.do(err)
-		l.do(response.Body.Close())
+		l.must(err)
+		l.must(response.Body.Close())
 	}
 	for _, kind := range []string{"faro.receiver", "loki.source.awsfirehose", "loki.source.azure_event_hubs", "loki.source.heroku"} {
 		l.awaitForwarded(kind+".in", func() int { return 1 })
 	}
 	l.kill()
 	l.start()
-	l.until(time.Minute, "the lines arrive", func() bool {
-		return l.has("heroku") && l.has("aws") && l.has("kind=log message=faro browser_mobile=false")
+	l.waitUntil(time.Minute, "the lines arrive", func() bool {
+		return l.hasLine("heroku") && l.hasLine("aws") && l.hasLine("kind=log message=faro browser_mobile=false")
 	})
 }
 
@@ -194,7 +194,7 @@ func TestKafkaKeepsRecordsWhileDiskAndReceiverFail(t *testing.T) {
 	t.Parallel()
 	w, b := newWorld(t, testbed.FleetConfig{Targets: 1}), kafkatest.StartBroker(t, kfake.SeedTopics(2, "logs"))
 	client, d := b.Connect(), w.newDivvy()
-	d.mount("size=256k")
+	d.mountStorage("size=256k")
 	if err := os.WriteFile(filepath.Join(d.storage, "ballast"), make([]byte, 1<<20), 0o644); err == nil {
 		t.Fatal("the disk is not full")
 	}
@@ -207,7 +207,7 @@ func TestKafkaKeepsRecordsWhileDiskAndReceiverFail(t *testing.T) {
 		}`, b.Address) + writeToLoki(w))
 	client.ProduceValues("logs", "a", "b", "c", "d")
 	d.start()
-	w.until(time.Minute, "the source waits", func() bool { return strings.Contains(d.log(), "cannot write to the disk or deliver") })
+	w.waitUntil(time.Minute, "the source waits", func() bool { return strings.Contains(d.readLogTail(), "cannot write to the disk or deliver") })
 	d.stop()
 	if n := client.SumCommitted("loki.source.kafka"); n > 0 {
 		t.Fatalf("%d records are committed", n)
@@ -215,7 +215,7 @@ func TestKafkaKeepsRecordsWhileDiskAndReceiverFail(t *testing.T) {
 	receiver := loki.New(loki.Config{})
 	defer w.serve(w.host+":3100", receiver).Close()
 	d.start()
-	w.until(time.Minute, "all records are committed", func() bool { return client.SumCommitted("loki.source.kafka") == 4 })
+	w.waitUntil(time.Minute, "all records are committed", func() bool { return client.SumCommitted("loki.source.kafka") == 4 })
 	d.awaitForwarded("loki.source.kafka.in", func() int { return 4 })
 	if lines := receiver.Lines(); len(lines) != 4 {
 		t.Errorf("got %v", lines)
@@ -236,8 +236,8 @@ func TestKafkaReceiverBalancesItsItems(t *testing.T) {
 		}`, b.Address))
 	d.start()
 	d.awaitForwarded("otelcol.receiver.kafka.in", func() int { return 3 })
-	d.w.until(time.Minute, "the invalid record is a problem", func() bool {
-		text, _ := d.fleet("status")
+	d.w.waitUntil(time.Minute, "the invalid record is a problem", func() bool {
+		text, _ := d.runFleet("status")
 		return strings.Contains(text, "decode json")
 	})
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubetest"
 )
 
-// manifests are the files that users apply, in their order.
-func manifests(t *testing.T, names ...string) (text string) {
+// readManifests are the files that users apply, in their order.
+func readManifests(t *testing.T, names ...string) (text string) {
 	t.Helper()
 	for _, name := range names {
 		part, err := os.ReadFile(filepath.Join("..", "deploy", "kubernetes", name))
@@ -34,26 +34,26 @@ func manifests(t *testing.T, names ...string) (text string) {
 	return text
 }
 
-// installed applies the manifests, all of which the API server takes as they
+// installManifests applies the manifests, all of which the API server takes as they
 // are, and returns a token of the account in them.
-func installed(t *testing.T, api *kubetest.Server) (token string) {
+func installManifests(t *testing.T, api *kubetest.Server) (token string) {
 	t.Helper()
 	api.InstallMonitors()
-	api.Apply(manifests(t, "namespace.yaml", "rbac.yaml", "statefulset.yaml", "podmonitor.yaml"))
+	api.Apply(readManifests(t, "namespace.yaml", "rbac.yaml", "statefulset.yaml", "podmonitor.yaml"))
 	return api.Token("divvy", "divvy")
 }
 
-// grantRights applies only the account and roles of the manifests. It saves the
+// grantPermissions applies only the account and roles of the manifests. It saves the
 // seconds of CPU time that the Prometheus Operator's definitions cost.
-func grantRights(t *testing.T, api *kubetest.Server) {
+func grantPermissions(t *testing.T, api *kubetest.Server) {
 	t.Helper()
-	api.Apply(manifests(t, "namespace.yaml", "rbac.yaml"))
+	api.Apply(readManifests(t, "namespace.yaml", "rbac.yaml"))
 }
 
-// allowed returns what the roles of the manifests allow, each as "verb resource".
-func allowed(t *testing.T) (out []string) {
+// listAllowed returns what the roles of the manifests allow, each as "verb resource".
+func listAllowed(t *testing.T) (out []string) {
 	t.Helper()
-	all, err := kubetest.Parse([]byte(manifests(t, "rbac.yaml")))
+	all, err := kubetest.Parse([]byte(readManifests(t, "rbac.yaml")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func allowed(t *testing.T) (out []string) {
 // An account without roles learns from each component which verb on which
 // resource it is denied, and that is what the manifests allow: all of it, and
 // nothing else. Once it is allowed, everything works without a restart.
-func rolesAreWhatIsNeeded(t *testing.T, api *kubetest.Server) {
+func rolesMatchRequiredPermissions(t *testing.T, api *kubetest.Server) {
 	w := newWorld(t, clusterFleet)
 	api = api.With(t)
 	api.AddNamespace("nobody", nil)
@@ -88,19 +88,19 @@ func rolesAreWhatIsNeeded(t *testing.T, api *kubetest.Server) {
 	api.Apply("{apiVersion: v1, kind: ServiceAccount, metadata: {namespace: nobody, name: nobody}}")
 	d := w.newDivvy()
 	d.env = []string{"KUBECONFIG=" + api.Kubeconfig(api.Token("nobody", "nobody"))}
-	d.args = experimental
-	d.configure(everyComponent("nobody", emptyRuler(t)))
+	d.args = experimentalFlags
+	d.configure(formatKubeComponents("nobody", startEmptyRuler(t)))
 	d.start()
 
 	var denied []string
 	defer func() {
 		if t.Failed() {
-			t.Logf("denied: %q\n%s", denied, d.ill())
+			t.Logf("denied: %q\n%s", denied, d.describeUnhealthy())
 		}
 	}()
-	w.until(20*time.Second, "every component says what it is denied", func() bool {
-		denied = d.denied()
-		return slices.Equal(denied, needed(allowed(t)))
+	w.waitUntil(20*time.Second, "every component says what it is denied", func() bool {
+		denied = d.listDenied()
+		return slices.Equal(denied, omitWatchVerbs(listAllowed(t)))
 	})
 	for _, role := range []string{"divvy", "divvy-references"} {
 		api.Apply(fmt.Sprintf("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: nobody-%s}, "+
@@ -108,14 +108,14 @@ func rolesAreWhatIsNeeded(t *testing.T, api *kubetest.Server) {
 	}
 	api.SetSecret("nobody", "one", map[string]string{"x": "plain"})
 	api.Apply("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: nobody, name: one}, data: {x: plain}}")
-	w.until(time.Minute, "every component is well", func() bool { return d.ill() == "" })
+	w.waitUntil(time.Minute, "every component is well", func() bool { return d.describeUnhealthy() == "" })
 }
 
-// experimental lets nodes run every component.
-var experimental = []string{"--stability.level=experimental"}
+// experimentalFlags lets nodes run every component.
+var experimentalFlags = []string{"--stability.level=experimental"}
 
-// emptyRuler returns the address of a Mimir without rules and alerts.
-func emptyRuler(t *testing.T) string {
+// startEmptyRuler returns the address of a Mimir without rules and alerts.
+func startEmptyRuler(t *testing.T) string {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			w.WriteHeader(http.StatusCreated)
@@ -127,8 +127,8 @@ func emptyRuler(t *testing.T) string {
 	return srv.URL
 }
 
-// everyComponent configures what asks the API server for something.
-func everyComponent(space, ruler string) string {
+// formatKubeComponents configures what asks the API server for something.
+func formatKubeComponents(namespace, ruler string) string {
 	var b strings.Builder
 	client := "client {\n kubeconfig_file = sys.env(\"KUBECONFIG\")\n }\n"
 	for _, role := range []string{"pod", "service", "endpoints", "endpointslice", "node", "ingress"} {
@@ -139,25 +139,25 @@ func everyComponent(space, ruler string) string {
 		b.WriteString("}\n")
 	}
 	for _, kind := range []string{"podmonitors", "servicemonitors", "probes", "scrapeconfigs"} {
-		fmt.Fprintf(&b, "prometheus.operator.%s \"all\" {\n forward_to = []\n namespaces = [%q]\n %s}\n", kind, space, client)
+		fmt.Fprintf(&b, "prometheus.operator.%s \"all\" {\n forward_to = []\n namespaces = [%q]\n %s}\n", kind, namespace, client)
 	}
 	fmt.Fprintf(&b, `loki.source.kubernetes "one" {
  targets    = [{__pod_namespace__ = %q, __pod_name__ = "one", __pod_container_name__ = "app", __pod_uid__ = "1"}]
  forward_to = []
  %s}
-`, space, client)
+`, namespace, client)
 	fmt.Fprintf(&b, "mimir.rules.kubernetes \"all\" {\n address = %q\n sync_interval = \"5s\"\n}\n", ruler)
 	fmt.Fprintf(&b, "mimir.alerts.kubernetes \"all\" {\n address = %q\n sync_interval = \"5s\"\n global_config = \"{route: {receiver: a}, receivers: [{name: a}]}\"\n}\n", ruler)
 	fmt.Fprintf(&b, "loki.source.kubernetes_events \"all\" {\n forward_to = []\n %s}\n", client)
 	for _, kind := range []string{"secret", "configmap"} {
-		fmt.Fprintf(&b, "remote.kubernetes.%s \"one\" {\n namespace = %q\n name = \"one\"\n poll_frequency = \"5s\"\n poll_timeout = \"4s\"\n %s}\n", kind, space, client)
+		fmt.Fprintf(&b, "remote.kubernetes.%s \"one\" {\n namespace = %q\n name = \"one\"\n poll_frequency = \"5s\"\n poll_timeout = \"4s\"\n %s}\n", kind, namespace, client)
 	}
 	return b.String()
 }
 
-// needed returns the resources of rights, once each, with the verb that is tried
+// omitWatchVerbs returns the resources of rights, once each, with the verb that is tried
 // first.
-func needed(rights []string) (out []string) {
+func omitWatchVerbs(rights []string) (out []string) {
 	for _, r := range rights {
 		if !strings.HasPrefix(r, "watch ") {
 			out = append(out, r)
@@ -166,10 +166,10 @@ func needed(rights []string) (out []string) {
 	return out
 }
 
-// denied returns what the components of d say that they are denied, each as
+// listDenied returns what the components of d say that they are denied, each as
 // "verb resource", once.
-func (d *divvy) denied() (out []string) {
-	for _, c := range d.components() {
+func (d *divvy) listDenied() (out []string) {
+	for _, c := range d.fetchComponents() {
 		for _, line := range strings.Split(c.Health.Message, "\n") {
 			what, _, found := strings.Cut(line, " is forbidden")
 			words := strings.Fields(what)
@@ -182,9 +182,9 @@ func (d *divvy) denied() (out []string) {
 	return slices.Compact(out)
 }
 
-// ill returns what the components that are not healthy say.
-func (d *divvy) ill() (text string) {
-	for _, c := range d.components() {
+// describeUnhealthy returns what the components that are not healthy say.
+func (d *divvy) describeUnhealthy() (text string) {
+	for _, c := range d.fetchComponents() {
 		if c.Health.State != "healthy" {
 			text += c.LocalID + ": " + c.Health.Message + "\n"
 		}
@@ -200,8 +200,8 @@ type componentState struct {
 	DebugInfo json.RawMessage
 }
 
-// components returns what d says of its components.
-func (d *divvy) components() (all []componentState) {
+// fetchComponents returns what d says of its components.
+func (d *divvy) fetchComponents() (all []componentState) {
 	d.w.t.Helper()
 	_, body := d.get("/api/v0/web/components")
 	if err := json.Unmarshal([]byte(body), &all); err != nil {
@@ -210,8 +210,8 @@ func (d *divvy) components() (all []componentState) {
 	return all
 }
 
-// component returns what d says of one component.
-func (d *divvy) component(id string) (c componentState) {
+// fetchComponent returns what d says of one component.
+func (d *divvy) fetchComponent(id string) (c componentState) {
 	d.w.t.Helper()
 	_, body := d.get("/api/v0/web/components/" + id)
 	if err := json.Unmarshal([]byte(body), &c); err != nil {
@@ -225,18 +225,18 @@ func (d *divvy) component(id string) (c componentState) {
 func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 	w := newWorld(t, clusterFleet)
 	api = api.With(t)
-	const space = "roles"
-	api.AddNamespace(space, map[string]string{"team": "shop"})
-	web := kubetest.Pod{Namespace: space, Name: "web", IP: "10.0.0.1", Ports: map[string]int32{"http": 80}, Labels: map[string]string{"app": "web"}, Node: "n7"}
-	db := kubetest.Pod{Namespace: space, Name: "db", IP: "10.0.0.2", Ports: map[string]int32{"sql": 5432}, Labels: map[string]string{"app": "db"}}
+	const namespace = "roles"
+	api.AddNamespace(namespace, map[string]string{"team": "shop"})
+	web := kubetest.Pod{Namespace: namespace, Name: "web", IP: "10.0.0.1", Ports: map[string]int32{"http": 80}, Labels: map[string]string{"app": "web"}, Node: "n7"}
+	db := kubetest.Pod{Namespace: namespace, Name: "db", IP: "10.0.0.2", Ports: map[string]int32{"sql": 5432}, Labels: map[string]string{"app": "db"}}
 	api.SetPods([]kubetest.Pod{web, db})
-	api.SetService(space, "front", map[string]string{"tier": "front"}, web)
-	addObjects(t, api, space)
+	api.SetService(namespace, "front", map[string]string{"tier": "front"}, web)
+	addObjects(t, api, namespace)
 
 	d := w.newDivvy()
 	d.env = []string{"KUBECONFIG=" + api.Kubeconfig(api.Token("divvy", "divvy"))}
-	d.args = experimental
-	d.configure(selecting(t, space))
+	d.args = experimentalFlags
+	d.configure(formatSelectorConfig(t, namespace))
 	d.start()
 	f := func(id string, want ...string) {
 		t.Helper()
@@ -246,8 +246,8 @@ func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 				t.Logf("%s exports %.3000s", id, got)
 			}
 		}()
-		w.until(20*time.Second, id+" finds what is there", func() bool {
-			got = string(d.component(id).Exports)
+		w.waitUntil(20*time.Second, id+" finds what is there", func() bool {
+			got = string(d.fetchComponent(id).Exports)
 			return !slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(got, s+`"`) })
 		})
 		if strings.Contains(got, "10.0.0.2") {
@@ -261,24 +261,24 @@ func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 	f("discovery.kubernetes.node", "192.0.2.7:10250")
 	f("discovery.kubernetes.ingress", "shop.example.org", "/cart")
 	f("remote.kubernetes.configmap.one", "x", `plain\`)
-	w.until(20*time.Second, "the secret is there and hidden", func() bool {
-		got := string(d.component("remote.kubernetes.secret.one").Exports)
+	w.waitUntil(20*time.Second, "the secret is there and hidden", func() bool {
+		got := string(d.fetchComponent("remote.kubernetes.secret.one").Exports)
 		return strings.Contains(got, `"password"`) && !strings.Contains(got, "hush")
 	})
-	api.DeletePod(space, "web")
-	w.until(20*time.Second, "what is gone is forgotten", func() bool {
-		return !strings.Contains(string(d.component("discovery.kubernetes.pod").Exports), "10.0.0.1")
+	api.DeletePod(namespace, "web")
+	w.waitUntil(20*time.Second, "what is gone is forgotten", func() bool {
+		return !strings.Contains(string(d.fetchComponent("discovery.kubernetes.pod").Exports), "10.0.0.1")
 	})
-	if ill := d.ill(); ill != "" {
-		t.Error(ill)
+	if unhealthy := d.describeUnhealthy(); unhealthy != "" {
+		t.Error(unhealthy)
 	}
 }
 
 // addObjects creates one of each of the rarer kinds.
-func addObjects(t *testing.T, api *kubetest.Server, space string) {
+func addObjects(t *testing.T, api *kubetest.Server, namespace string) {
 	t.Helper()
 	ctx, c, opts := t.Context(), api.Client(), metav1.CreateOptions{}
-	meta := metav1.ObjectMeta{Namespace: space, Name: "one"}
+	meta := metav1.ObjectMeta{Namespace: namespace, Name: "one"}
 	prefix := networking.PathTypePrefix
 	path := networking.HTTPIngressPath{Path: "/cart", PathType: &prefix, Backend: networking.IngressBackend{
 		Service: &networking.IngressServiceBackend{Name: "front", Port: networking.ServiceBackendPort{Number: 80}},
@@ -289,7 +289,7 @@ func addObjects(t *testing.T, api *kubetest.Server, space string) {
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = 10250
 	_, err = c.CoreV1().Nodes().UpdateStatus(ctx, node, metav1.UpdateOptions{})
 	check(t, err)
-	_, err = c.NetworkingV1().Ingresses(space).Create(ctx, &networking.Ingress{ObjectMeta: meta, Spec: networking.IngressSpec{
+	_, err = c.NetworkingV1().Ingresses(namespace).Create(ctx, &networking.Ingress{ObjectMeta: meta, Spec: networking.IngressSpec{
 		Rules: []networking.IngressRule{{Host: "shop.example.org", IngressRuleValue: networking.IngressRuleValue{
 			HTTP: &networking.HTTPIngressRuleValue{Paths: []networking.HTTPIngressPath{path}},
 		}}},
@@ -298,9 +298,9 @@ func addObjects(t *testing.T, api *kubetest.Server, space string) {
 	// The kind is on its way out, and still what the default of the operator's
 	// kinds discovers.
 	api.Apply(fmt.Sprintf("{apiVersion: v1, kind: Endpoints, metadata: {namespace: %s, name: front}, "+
-		"subsets: [{addresses: [{ip: 10.0.0.3}], ports: [{port: 81}]}]}", space))
-	api.Apply(fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: %s, name: one}, data: {x: plain}}", space))
-	api.SetSecret(space, "one", map[string]string{"password": "hush"})
+		"subsets: [{addresses: [{ip: 10.0.0.3}], ports: [{port: 81}]}]}", namespace))
+	api.Apply(fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: %s, name: one}, data: {x: plain}}", namespace))
+	api.SetSecret(namespace, "one", map[string]string{"password": "hush"})
 }
 
 func check(t *testing.T, err error) {
@@ -310,12 +310,12 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// selecting configures every component for Kubernetes, for one namespace, and
+// formatSelectorConfig configures every component for Kubernetes, for one namespace, and
 // for what is labelled app=web where that can be.
-func selecting(t *testing.T, space string) string {
-	text := everyComponent(space, emptyRuler(t))
+func formatSelectorConfig(t *testing.T, namespace string) string {
+	text := formatKubeComponents(namespace, startEmptyRuler(t))
 	for _, role := range []string{"pod", "service", "endpoints", "endpointslice", "ingress"} {
-		more := fmt.Sprintf("namespaces {\n names = [%q]\n }\n", space)
+		more := fmt.Sprintf("namespaces {\n names = [%q]\n }\n", namespace)
 		if role == "pod" {
 			more += "selectors {\n role = \"pod\"\n label = \"app=web\"\n field = \"status.phase=Running\"\n }\n"
 		}

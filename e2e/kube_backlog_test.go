@@ -16,13 +16,13 @@ import (
 func TestKubernetesLogsOfAnOutageArriveInOrder(t *testing.T) {
 	t.Parallel()
 	const window = 20 * time.Second
-	s := newScribe(t, 10, "a", "b", "c", "d")
+	s := newPodLogSetup(t, 10, "a", "b", "c", "d")
 	for _, name := range []string{"a", "b", "c", "d"} {
-		s.node(name).configure(strings.Replace(fmt.Sprintf(podLogs, s.space, s.host),
+		s.node(name).configure(strings.Replace(fmt.Sprintf(podLogsConfig, s.namespace, s.host),
 			"max_backoff_period", fmt.Sprintf("order_window = %q\n    max_backoff_period", window), 1))
 	}
 	s.receiver.Limit(loki.Config{MaxBehind: window})
-	stop := s.write()
+	stop := s.startWriting()
 	s.start("a", "b", "c")
 	s.wait(3 * time.Second)
 	s.receiver.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
@@ -35,7 +35,7 @@ func TestKubernetesLogsOfAnOutageArriveInOrder(t *testing.T) {
 	s.receiver.Fault(nil)
 	s.wait(5 * time.Second)
 	stop()
-	s.verdict(s.total()) // other tests count what comes twice
+	s.checkLines(s.countWritten()) // other tests count what comes twice
 	if n := s.receiver.Refused(loki.TooFarBehind); n > 0 {
 		t.Errorf("%d lines were refused, since newer ones of their streams had arrived before", n)
 	}

@@ -21,11 +21,11 @@ import (
 // of. Each log has one reader then, and divvy leaves that node its share.
 func TestKubernetesLogsAreSharedWithAlloysNodes(t *testing.T) {
 	t.Parallel()
-	s := newScribe(t, 40, "a", "b")
+	s := newPodLogSetup(t, 40, "a", "b")
 	s.start("a", "b")
 	foreign := startCkit(t, s.host+":12400", "z", s.addrs...)
-	s.until(30*time.Second, "all nodes take part", func() bool {
-		return slices.Contains(s.node("a").participants(), "z") && slices.Contains(s.node("b").participants(), "z")
+	s.waitUntil(30*time.Second, "all nodes take part", func() bool {
+		return slices.Contains(s.node("a").listParticipants(), "z") && slices.Contains(s.node("b").listParticipants(), "z")
 	})
 	s.wait(10 * time.Second) // its switch is not dated
 	var keys strings.Builder
@@ -57,7 +57,7 @@ func TestKubernetesLogsAreSharedWithAlloysNodes(t *testing.T) {
 	if len(want) == 0 || len(want) == len(s.pods) {
 		t.Error("that is no share")
 	}
-	s.until(20*time.Second, "divvy's share arrives", func() bool { return len(s.receiver.Lines()) >= len(want) })
+	s.waitUntil(20*time.Second, "divvy's share arrives", func() bool { return len(s.receiver.Lines()) >= len(want) })
 	s.wait(3 * time.Second) // for what comes too often
 	got := map[string]int{}
 	for _, l := range s.receiver.Lines() {

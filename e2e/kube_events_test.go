@@ -16,8 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// eventSpaces is how many namespaces the nodes share.
-const eventSpaces = 8
+// eventNamespaces is how many namespaces the nodes share.
+const eventNamespaces = 8
 
 // Three nodes read the events of some namespaces with the rights of the manifests, while nodes
 // leave, join and are killed. Each event arrives once; what was sent shortly before a node was
@@ -32,10 +32,10 @@ func eventsArriveOnce(t *testing.T, api *kubetest.Server) {
 	server := c.serve(c.host+":3100", receiver)
 	defer server.Close()
 	api = api.With(t)
-	var spaces []string
-	for i := range eventSpaces {
-		spaces = append(spaces, fmt.Sprintf("events-%d", i))
-		api.AddNamespace(spaces[i], nil)
+	var namespaces []string
+	for i := range eventNamespaces {
+		namespaces = append(namespaces, fmt.Sprintf("events-%d", i))
+		api.AddNamespace(namespaces[i], nil)
 	}
 	kubeconfig := api.Kubeconfig(api.Token("divvy", "divvy"))
 	for _, name := range names {
@@ -58,21 +58,21 @@ loki.write "out" {
     url = "http://%s:3100/loki/api/v1/push"
   }
 }
-`, strings.ReplaceAll(fmt.Sprintf("%q", spaces), " ", ", "), c.host))
+`, strings.ReplaceAll(fmt.Sprintf("%q", namespaces), " ", ", "), c.host))
 	}
 
-	made := 0
+	created := 0
 	create := func(d time.Duration) { // for so long, and three of one second at a time
 		t.Helper()
 		for end := time.Now().Add(d); time.Now().Before(end); c.wait(100 * time.Millisecond) {
 			for range 3 {
-				made++
-				space := spaces[made%len(spaces)]
+				created++
+				namespace := namespaces[created%len(namespaces)]
 				now := metav1.NewTime(time.Now())
-				if _, err := api.Client().CoreV1().Events(space).Create(t.Context(), &core.Event{
-					ObjectMeta:     metav1.ObjectMeta{Name: fmt.Sprint("e", made)},
-					InvolvedObject: core.ObjectReference{Namespace: space, Name: "web", Kind: "Pod"},
-					LastTimestamp:  now, FirstTimestamp: now, Count: 1, Message: fmt.Sprintf("n=%d", made),
+				if _, err := api.Client().CoreV1().Events(namespace).Create(t.Context(), &core.Event{
+					ObjectMeta:     metav1.ObjectMeta{Name: fmt.Sprint("e", created)},
+					InvolvedObject: core.ObjectReference{Namespace: namespace, Name: "web", Kind: "Pod"},
+					LastTimestamp:  now, FirstTimestamp: now, Count: 1, Message: fmt.Sprintf("n=%d", created),
 				}, metav1.CreateOptions{}); err != nil {
 					t.Fatal(err)
 				}
@@ -85,12 +85,12 @@ loki.write "out" {
 	create(5 * time.Second)
 	c.node("b").signal(syscall.SIGTERM)
 	create(8 * time.Second)
-	c.node("b").ended(20 * time.Second)
+	c.node("b").awaitExit(20 * time.Second)
 	c.node("b").start()
 	create(8 * time.Second)
-	again := receiver.Doubles()
-	if again > 0 {
-		t.Errorf("%d lines came again while nodes left and joined", again)
+	duplicates := receiver.Doubles()
+	if duplicates > 0 {
+		t.Errorf("%d lines came again while nodes left and joined", duplicates)
 	}
 	c.node("c").kill()
 	create(8 * time.Second)
@@ -107,7 +107,7 @@ loki.write "out" {
 		}
 		return times
 	}
-	c.until(30*time.Second, "all events arrive", func() bool { return len(arrived()) == made })
+	c.waitUntil(30*time.Second, "all events arrive", func() bool { return len(arrived()) == created })
 	c.wait(2 * time.Second)
 	for text, n := range arrived() {
 		if n != 1 {
@@ -115,19 +115,19 @@ loki.write "out" {
 		}
 	}
 	readers := map[string]bool{}
-	for _, s := range spaces {
-		readers[eventsReader(c.node("b"), s)] = true
+	for _, s := range namespaces {
+		readers[findEventsReader(c.node("b"), s)] = true
 	}
-	t.Logf("%d events; %d lines came again after two nodes were killed; read by %v", made, receiver.Doubles(), readers)
+	t.Logf("%d events; %d lines came again after two nodes were killed; read by %v", created, receiver.Doubles(), readers)
 	if readers[""] || !slices.Contains([]int{1, 2}, len(readers)) {
 		t.Errorf("read by %v", readers)
 	}
 }
 
-// eventsReader returns the node that reads a namespace, as d says.
-func eventsReader(d *divvy, space string) string {
-	info := string(d.component("loki.source.kubernetes_events.all").DebugInfo)
-	_, rest, _ := strings.Cut(info, `"`+space+`"`)
+// findEventsReader returns the node that reads a namespace, as d says.
+func findEventsReader(d *divvy, namespace string) string {
+	info := string(d.fetchComponent("loki.source.kubernetes_events.all").DebugInfo)
+	_, rest, _ := strings.Cut(info, `"`+namespace+`"`)
 	_, rest, _ = strings.Cut(rest, `"read_by"`)
 	for _, part := range strings.Split(rest, `"`) {
 		if len(part) == 1 && part >= "a" && part <= "c" {

@@ -24,12 +24,12 @@ var (
 	logLines      = flag.Int("log-lines", 20_000, "how many lines are counted in TestKubernetesLogsAreTheSameFromFiles; docs/kubernetes.md tells of 200000")
 )
 
-// followedSoon is by when the logs of all containers are followed after a start.
-const followedSoon = 30 * time.Second
+// followTimeout is by when the logs of all containers are followed after a start.
+const followTimeout = 30 * time.Second
 
-// watchers returns how many logs one kubelet can follow here: each takes an inotify instance,
+// readWatcherLimit returns how many logs one kubelet can follow here: each takes an inotify instance,
 // of which the tests leave some to others.
-func watchers(t *testing.T) int {
+func readWatcherLimit(t *testing.T) int {
 	t.Helper()
 	text, err := os.ReadFile("/proc/sys/fs/inotify/max_user_instances")
 	if err != nil {
@@ -45,25 +45,25 @@ func watchers(t *testing.T) int {
 // A node that starts follows all containers at once, over a real API server.
 func TestKubernetesManyLogsAreFollowedSoon(t *testing.T) {
 	t.Parallel()
-	n := min(*logContainers, watchers(t))
-	s := newScribe(t, n, "a")
+	n := min(*logContainers, readWatcherLimit(t))
+	s := newPodLogSetup(t, n, "a")
 	for i, p := range s.pods {
 		p.Write("stdout", "n=0")
 		s.written[i]++
 	}
 	began := time.Now()
 	s.node("a").start()
-	s.until(10*followedSoon, "all logs are read", func() bool { return len(s.receiver.Lines()) == n })
+	s.waitUntil(10*followTimeout, "all logs are read", func() bool { return len(s.receiver.Lines()) == n })
 	took := time.Since(began)
-	t.Logf("%d logs are followed after %s; that took %s of processor time, and %s of the API server", n, took.Round(10*time.Millisecond), s.node("a").cpu(), s.api.CPU())
-	if took > followedSoon {
-		t.Errorf("%d logs took %s; want at most %s", n, took, followedSoon)
+	t.Logf("%d logs are followed after %s; that took %s of processor time, and %s of the API server", n, took.Round(10*time.Millisecond), s.node("a").readCPUTime(), s.api.CPU())
+	if took > followTimeout {
+		t.Errorf("%d logs took %s; want at most %s", n, took, followTimeout)
 	}
 	for i, p := range s.pods {
 		p.Write("stdout", "n=1")
 		s.written[i]++
 	}
-	s.verdict(0)
+	s.checkLines(0)
 }
 
 // The same in greater numbers, over an API server in memory: it has no limits of its own, and
@@ -94,29 +94,29 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	configure("")
 	d.start()
 	w.wait(5 * time.Second)
-	before := d.anonymous()
+	before := d.readAnonymousMemory()
 
 	configure(targets.String())
-	start, began := d.cpu(), time.Now()
+	start, began := d.readCPUTime(), time.Now()
 	if status, body := d.get("/-/reload"); status != http.StatusOK {
 		t.Fatalf("reload: %d %s", status, body)
 	}
-	w.until(10*followedSoon, "all logs are read", func() bool { return len(receiver.Lines()) == n })
+	w.waitUntil(10*followTimeout, "all logs are read", func() bool { return len(receiver.Lines()) == n })
 	took := time.Since(began)
-	start = d.cpu() - start
+	start = d.readCPUTime() - start
 	w.wait(10 * time.Second)
-	idle, since := d.cpu(), time.Now()
+	idle, since := d.readCPUTime(), time.Now()
 	w.wait(10 * time.Second)
-	used, memory := d.cpu()-idle, d.anonymous()-before
+	used, memory := d.readCPUTime()-idle, d.readAnonymousMemory()-before
 	t.Logf("%d logs are followed after %s and %s of processor time; each takes %.1f kB of memory, and %.1f µs of processor time a second while nothing is written",
 		n, took.Round(10*time.Millisecond), start, float64(memory)/float64(n)/1000, used.Seconds()/time.Since(since).Seconds()/float64(n)*1e6)
-	if took > followedSoon {
-		t.Errorf("%d logs took %s; want at most %s", n, took, followedSoon)
+	if took > followTimeout {
+		t.Errorf("%d logs took %s; want at most %s", n, took, followTimeout)
 	}
 	for _, c := range list {
 		c.Write("second")
 	}
-	w.until(followedSoon, "the next lines arrive", func() bool { return len(receiver.Lines()) == 2*n })
+	w.waitUntil(followTimeout, "the next lines arrive", func() bool { return len(receiver.Lines()) == 2*n })
 	if again := receiver.Doubles(); again > 0 {
 		t.Errorf("%d lines came twice", again)
 	}
@@ -142,9 +142,9 @@ loki.write "out" {
 }
 `
 
-// anonymous returns the memory of the process in bytes, without that of its program and what
+// readAnonymousMemory returns the memory of the process in bytes, without that of its program and what
 // is garbage.
-func (d *divvy) anonymous() int {
+func (d *divvy) readAnonymousMemory() int {
 	d.w.t.Helper()
 	for range 2 {
 		if status, _ := d.get("/debug/pprof/heap?gc=1"); status != http.StatusOK {
@@ -170,7 +170,7 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 	t.Parallel()
 	const pods, live = 50, 0.3 // the part of the lines that is written while they are followed
 	api := kubetest.Start(t)
-	grantRights(t, api)
+	grantPermissions(t, api)
 	kubelet := api.StartKubelet("n1")
 	api.AddNamespace("logs", nil)
 	writers := make([]*kubetest.Writer, pods)
@@ -192,20 +192,20 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 		receiver *loki.Loki
 		used     time.Duration
 	}
-	var ways []*way
+	var readers []*way
 	for _, name := range []string{"pod-logs", "node-logs"} {
 		w := newWorld(t, testbed.FleetConfig{Targets: 1})
 		x := &way{name: name, d: w.newDivvy(), receiver: loki.New(loki.Config{Rate: 1 << 30, Burst: 1 << 30})}
 		sink := w.serve(w.host+":3100", x.receiver)
 		t.Cleanup(func() { sink.Close() })
 		x.d.env = []string{"KUBECONFIG=" + kubeconfig, "NODE_NAME=n1", "LOKI_URL=http://" + w.host + ":3100/loki/api/v1/push"}
-		x.d.configure(inCluster(t, name, kubelet.Root()))
-		ways = append(ways, x)
+		x.d.configure(adaptExample(t, name, kubelet.Root()))
+		readers = append(readers, x)
 	}
-	arrive := func() {
+	awaitLines := func() {
 		t.Helper()
-		for _, x := range ways {
-			x.d.w.until(10*time.Minute, x.name+": all lines arrive", func() bool { return len(x.receiver.Lines()) >= number })
+		for _, x := range readers {
+			x.d.w.waitUntil(10*time.Minute, x.name+": all lines arrive", func() bool { return len(x.receiver.Lines()) >= number })
 		}
 	}
 	// measure tells what the lines have cost that act has written or had read.
@@ -213,38 +213,38 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 		t.Helper()
 		servers := [2]time.Duration{api.CPU(), kubelet.CPU()}
 		act()
-		arrive()
+		awaitLines()
 		per := func(d time.Duration) float64 { return d.Seconds() / float64(lines) * 1e6 }
 		t.Logf("%s, CPU seconds per million lines: %.1f over the API, %.1f from files; API server %.1f, kubelet %.1f", what,
-			per(ways[0].d.cpu()-ways[0].used), per(ways[1].d.cpu()-ways[1].used), per(api.CPU()-servers[0]), per(kubelet.CPU()-servers[1]))
+			per(readers[0].d.readCPUTime()-readers[0].used), per(readers[1].d.readCPUTime()-readers[1].used), per(api.CPU()-servers[0]), per(kubelet.CPU()-servers[1]))
 	}
-	for _, x := range ways {
+	for _, x := range readers {
 		x.d.start()
 	}
 	write(pods)
-	arrive()
-	for _, x := range ways {
-		x.used = x.d.cpu()
+	awaitLines()
+	for _, x := range readers {
+		x.used = x.d.readCPUTime()
 	}
 	written := int(float64(*logLines) * live)
 	measure("read while they are written", written, func() {
 		for range written / 100 {
 			write(100)
-			ways[0].d.w.wait(20 * time.Millisecond)
+			readers[0].d.w.wait(20 * time.Millisecond)
 		}
 	})
-	for _, x := range ways {
+	for _, x := range readers {
 		x.d.stop()
 		x.used = 0
 	}
 	write(*logLines - written)
 	measure("read later, with the start", *logLines-written, func() {
-		for _, x := range ways {
+		for _, x := range readers {
 			x.d.start()
 		}
 	})
 	got := [2]map[string]bool{}
-	for i, x := range ways {
+	for i, x := range readers {
 		got[i] = map[string]bool{}
 		for _, l := range x.receiver.Lines() {
 			got[i][fmt.Sprint(l.Labels, l.Time.UnixNano(), l.Text)] = true
@@ -257,8 +257,8 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 	}
 }
 
-// inCluster returns an example as it is in a cluster whose logs are in a directory.
-func inCluster(t *testing.T, name, logs string) string {
+// adaptExample returns an example as it is in a cluster whose logs are in a directory.
+func adaptExample(t *testing.T, name, logs string) string {
 	t.Helper()
 	text, err := os.ReadFile("../examples/" + name + ".alloy")
 	if err != nil {

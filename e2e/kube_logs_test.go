@@ -18,52 +18,52 @@ import (
 
 var logPods = flag.Int("log-pods", 30, "how many pods write logs in TestKubernetesLogs…")
 
-// A scribe is pods that write numbered lines, nodes that read them over a real API server,
+// A podLogSetup is pods that write numbered lines, nodes that read them over a real API server,
 // and the receiver at which the lines are counted.
-type scribe struct {
+type podLogSetup struct {
 	*cluster
-	api      *kubetest.Server
-	kubelet  *kubetest.Kubelet
-	receiver *loki.Loki
-	space    string
-	pods     []*kubetest.Writer
+	api       *kubetest.Server
+	kubelet   *kubetest.Kubelet
+	receiver  *loki.Loki
+	namespace string
+	pods      []*kubetest.Writer
 
 	mu      sync.Mutex
 	written []int // lines, by pod
 }
 
-// newScribe prepares that many pods and nodes. The nodes do not run yet.
-func newScribe(t *testing.T, pods int, nodes ...string) *scribe {
+// newPodLogSetup prepares that many pods and nodes. The nodes do not run yet.
+func newPodLogSetup(t *testing.T, pods int, nodes ...string) *podLogSetup {
 	t.Helper()
 	api := kubetest.Start(t)
-	grantRights(t, api)
-	return newScribeAt(t, api, api.StartKubelet("n1"), "logs", pods, nodes...)
+	grantPermissions(t, api)
+	return newPodLogSetupAt(t, api, api.StartKubelet("n1"), "logs", pods, nodes...)
 }
 
-// newScribeAt is newScribe with an API server that others use too, and a namespace.
-func newScribeAt(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet, space string, pods int, nodes ...string) *scribe {
+// newPodLogSetupAt is newPodLogSetup with an API server that others use too, and a namespace.
+func newPodLogSetupAt(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet, namespace string, pods int, nodes ...string) *podLogSetup {
 	t.Helper()
-	s := &scribe{
+	s := &podLogSetup{
 		cluster: newCluster(t, len(nodes)), api: api, kubelet: kubelet,
-		receiver: loki.New(loki.Config{}), space: space, written: make([]int, pods), pods: make([]*kubetest.Writer, pods),
+		receiver: loki.New(loki.Config{}), namespace: namespace, written: make([]int, pods), pods: make([]*kubetest.Writer, pods),
 	}
 	sink := s.serve(s.host+":3100", s.receiver)
 	t.Cleanup(func() { sink.Close() })
-	api.AddNamespace(s.space, nil)
+	api.AddNamespace(s.namespace, nil)
 	api.Each(pods, func(i int) error {
-		s.pods[i] = s.kubelet.Run(kubetest.Pod{Namespace: s.space, Name: fmt.Sprintf("p%04d", i), Labels: map[string]string{"app": "web"}})
+		s.pods[i] = s.kubelet.Run(kubetest.Pod{Namespace: s.namespace, Name: fmt.Sprintf("p%04d", i), Labels: map[string]string{"app": "web"}})
 		return nil
 	})
 	kubeconfig := api.Kubeconfig(api.Token("divvy", "divvy"))
 	for _, name := range nodes {
 		d := s.node(name)
 		d.env = append(d.env, "KUBECONFIG="+kubeconfig)
-		d.configure(fmt.Sprintf(podLogs, s.space, s.host))
+		d.configure(fmt.Sprintf(podLogsConfig, s.namespace, s.host))
 	}
 	return s
 }
 
-const podLogs = `
+const podLogsConfig = `
 discovery.kubernetes "pods" {
   role            = "pod"
   kubeconfig_file = sys.env("KUBECONFIG")
@@ -99,8 +99,8 @@ loki.write "out" {
 }
 `
 
-// write has every pod write a few lines a second until the returned function is called.
-func (s *scribe) write() (stop func()) {
+// startWriting has every pod write a few lines a second until the returned function is called.
+func (s *podLogSetup) startWriting() (stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -128,8 +128,8 @@ func (s *scribe) write() (stop func()) {
 	return func() { close(done); wg.Wait() }
 }
 
-// total returns how many lines were written.
-func (s *scribe) total() (n int) {
+// countWritten returns how many lines were written.
+func (s *podLogSetup) countWritten() (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, k := range s.written {
@@ -140,9 +140,9 @@ func (s *scribe) total() (n int) {
 
 // arrived waits until as many lines have arrived as were written, and fails the test if one
 // has not, or if more than most came twice.
-func (s *scribe) verdict(most int) {
+func (s *podLogSetup) checkLines(maxDuplicates int) {
 	s.t.Helper()
-	want := s.total()
+	want := s.countWritten()
 	for end := time.Now().Add(60 * time.Second); len(s.receiver.Lines()) < want && time.Now().Before(end); {
 		s.wait(200 * time.Millisecond)
 	}
@@ -155,7 +155,7 @@ func (s *scribe) verdict(most int) {
 		}
 		got[l.Labels] = append(got[l.Labels], n)
 	}
-	lines, again := 0, s.receiver.Doubles()
+	lines, duplicates := 0, s.receiver.Doubles()
 	for labels, list := range got {
 		slices.Sort(list)
 		once := slices.Compact(slices.Clone(list))
@@ -164,17 +164,17 @@ func (s *scribe) verdict(most int) {
 			s.t.Errorf("%s: %d lines came twice with another time", labels, len(list)-len(once))
 		}
 	}
-	s.t.Logf("%d lines written, %d lost, %d doubled", want, want-lines, again)
-	if lines != want || again > most {
-		s.t.Errorf("%d of %d lines are missing, and %d came twice; want none and at most %d", want-lines, want, again, most)
+	s.t.Logf("%d lines written, %d lost, %d doubled", want, want-lines, duplicates)
+	if lines != want || duplicates > maxDuplicates {
+		s.t.Errorf("%d of %d lines are missing, and %d came twice; want none and at most %d", want-lines, want, duplicates, maxDuplicates)
 	}
 }
 
 // Nodes join, leave and are restarted one after the other: each line arrives once.
-func TestKubernetesLogsMoveWithoutLossOrDoubles(t *testing.T) {
+func TestKubernetesLogsMoveWithoutLossOrDuplicates(t *testing.T) {
 	t.Parallel()
-	s := newScribe(t, *logPods, "a", "b", "c", "d")
-	stop := s.write()
+	s := newPodLogSetup(t, *logPods, "a", "b", "c", "d")
+	stop := s.startWriting()
 	s.start("a", "b", "c")
 	s.wait(3 * time.Second)
 	s.start("a", "b", "c", "d")
@@ -183,50 +183,50 @@ func TestKubernetesLogsMoveWithoutLossOrDoubles(t *testing.T) {
 	s.wait(2 * time.Second)
 	for _, name := range []string{"a", "c", "d"} {
 		s.node(name).signal(syscall.SIGTERM)
-		if code := s.node(name).ended(30 * time.Second); code != 0 {
+		if code := s.node(name).awaitExit(30 * time.Second); code != 0 {
 			t.Errorf("%s ended with code %d", name, code)
 		}
 		s.node(name).start()
 	}
-	s.until(2*lead, "all nodes take part", func() bool { return s.agree("a", "c", "d") })
+	s.waitUntil(2*leadTime, "all nodes take part", func() bool { return s.hasConverged("a", "c", "d") })
 	stop()
-	s.verdict(0)
+	s.checkLines(0)
 }
 
 // Nodes of c98868d are upgraded one by one and rolled back, so logs are handed over
 // in both directions: each line arrives once.
 func TestKubernetesLogsSurviveUpgradeAndRollback(t *testing.T) {
-	old := released(t, "c98868d")
+	old := buildRelease(t, "c98868d")
 	t.Parallel()
 	names := []string{"a", "b"}
-	s := newScribe(t, *logPods, names...)
+	s := newPodLogSetup(t, *logPods, names...)
 	for _, name := range names {
 		s.node(name).program = old
 	}
-	stop := s.write()
+	stop := s.startWriting()
 	s.start(names...)
 	for _, program := range []string{"", old} {
 		for _, name := range names {
 			s.node(name).stop()
 			s.node(name).program = program
 			s.node(name).start()
-			s.until(2*lead, "all nodes take part", func() bool { return s.agree(names...) })
+			s.waitUntil(2*leadTime, "all nodes take part", func() bool { return s.hasConverged(names...) })
 		}
 	}
 	stop()
-	s.verdict(0)
+	s.checkLines(0)
 }
 
 // A killed node costs no line, and doubles what was read since positions were spread.
 func TestKubernetesLogsSurviveKills(t *testing.T) {
 	t.Parallel()
-	s := newScribe(t, *logPods, "a", "b", "c")
-	stop := s.write()
+	s := newPodLogSetup(t, *logPods, "a", "b", "c")
+	stop := s.startWriting()
 	s.start("a", "b", "c")
 	s.wait(10 * time.Second)
 	s.node("b").kill()
 	s.wait(10 * time.Second)
-	rate := s.total() / 20
+	rate := s.countWritten() / 20
 	stop()
-	s.verdict(10 * rate / 3)
+	s.checkLines(10 * rate / 3)
 }

@@ -20,16 +20,16 @@ import (
 
 var longTrouble = flag.Bool("long-trouble", false, "in TestKubernetesLogs…, the API server is away for 60 s, a balancer cuts every 20 s, a label changes every 10 s and a container crashes for 10 minutes")
 
-// times returns the first of two, or the second with -long-trouble.
-func times(short, long time.Duration) time.Duration {
+// pickDuration returns the first of two, or the second with -long-trouble.
+func pickDuration(short, long time.Duration) time.Duration {
 	if *longTrouble {
 		return long
 	}
 	return short
 }
 
-// A balancer passes connections on to an API server, and cuts all of them now and then.
-type balancer struct {
+// A loadBalancer passes connections on to an API server, and cuts all of them now and then.
+type loadBalancer struct {
 	net.Listener
 	to   string
 	gate sync.RWMutex // responses are held back while a test has locked it
@@ -39,14 +39,14 @@ type balancer struct {
 	cuts int
 }
 
-// balance starts a balancer that ends with the test.
-func balance(t *testing.T, to string, every time.Duration) *balancer {
+// startLoadBalancer starts a balancer that ends with the test.
+func startLoadBalancer(t *testing.T, to string, every time.Duration) *loadBalancer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &balancer{Listener: l, to: to, open: map[net.Conn]bool{}}
+	b := &loadBalancer{Listener: l, to: to, open: map[net.Conn]bool{}}
 	var wg sync.WaitGroup
 	done := make(chan struct{})
 	wg.Go(func() {
@@ -55,7 +55,7 @@ func balance(t *testing.T, to string, every time.Duration) *balancer {
 			if err != nil {
 				return
 			}
-			wg.Go(func() { b.pass(c) })
+			wg.Go(func() { b.proxyConn(c) })
 		}
 	})
 	wg.Go(func() {
@@ -64,7 +64,7 @@ func balance(t *testing.T, to string, every time.Duration) *balancer {
 		for {
 			select {
 			case <-tick.C:
-				b.cut()
+				b.closeConns()
 			case <-done:
 				return
 			}
@@ -73,14 +73,14 @@ func balance(t *testing.T, to string, every time.Duration) *balancer {
 	t.Cleanup(func() {
 		close(done)
 		l.Close()
-		b.cut()
+		b.closeConns()
 		wg.Wait()
 	})
 	return b
 }
 
-// pass copies both ways until one side has ended.
-func (b *balancer) pass(c net.Conn) {
+// proxyConn copies both ways until one side has ended.
+func (b *loadBalancer) proxyConn(c net.Conn) {
 	defer c.Close()
 	s, err := net.Dial("tcp", b.to)
 	if err != nil {
@@ -109,15 +109,15 @@ func (w gatedWriter) Write(p []byte) (int, error) {
 	return w.to.Write(p)
 }
 
-// route makes a node reach the API server at url through the balancer.
-func (b *balancer) route(d *divvy, url string) {
+// routeNode makes a node reach the API server at url through the balancer.
+func (b *loadBalancer) routeNode(d *divvy, url string) {
 	d.w.t.Helper()
 	last := len(d.env) - 1
-	d.env[last] = "KUBECONFIG=" + b.behind(d.w.t, strings.TrimPrefix(d.env[last], "KUBECONFIG="), url)
+	d.env[last] = "KUBECONFIG=" + b.rewriteKubeconfig(d.w.t, strings.TrimPrefix(d.env[last], "KUBECONFIG="), url)
 }
 
-// cut ends all connections.
-func (b *balancer) cut() {
+// closeConns ends all connections.
+func (b *loadBalancer) closeConns() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.open) > 0 {
@@ -128,8 +128,8 @@ func (b *balancer) cut() {
 	}
 }
 
-// behind returns a copy of a kubeconfig file that leads to the balancer.
-func (b *balancer) behind(t *testing.T, kubeconfig, url string) string {
+// rewriteKubeconfig returns a copy of a kubeconfig file that leads to the balancer.
+func (b *loadBalancer) rewriteKubeconfig(t *testing.T, kubeconfig, url string) string {
 	t.Helper()
 	text, err := os.ReadFile(kubeconfig)
 	if err != nil {
@@ -146,39 +146,39 @@ func (b *balancer) behind(t *testing.T, kubeconfig, url string) string {
 // server is away for a while: each line arrives once.
 func TestKubernetesLogsSurviveCutsAndOutages(t *testing.T) {
 	t.Parallel()
-	s := newScribe(t, 10, "a", "b")
-	b := balance(t, strings.TrimPrefix(s.api.URL(), "https://"), times(3*time.Second, 20*time.Second))
+	s := newPodLogSetup(t, 10, "a", "b")
+	b := startLoadBalancer(t, strings.TrimPrefix(s.api.URL(), "https://"), pickDuration(3*time.Second, 20*time.Second))
 	for _, name := range []string{"a", "b"} {
 		d := s.node(name)
-		b.route(d, s.api.URL())
-		d.configure(strings.Replace(fmt.Sprintf(podLogs, s.space, s.host), "discovery.relabel \"pods\" {", `discovery.relabel "pods" {
+		b.routeNode(d, s.api.URL())
+		d.configure(strings.Replace(fmt.Sprintf(podLogsConfig, s.namespace, s.host), "discovery.relabel \"pods\" {", `discovery.relabel "pods" {
   rule {
     source_labels = ["__meta_kubernetes_pod_annotation_note"]
     target_label  = "note"
   }
 `, 1))
 	}
-	stop := s.write()
+	stop := s.startWriting()
 	s.start("a", "b")
 	notes := 0
 	change := func(long time.Duration) {
-		every := times(2*time.Second, 10*time.Second)
+		every := pickDuration(2*time.Second, 10*time.Second)
 		for end := time.Now().Add(long); time.Now().Before(end); s.wait(every) {
 			notes++
 			s.api.Each(len(s.pods), func(i int) error {
 				patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"note":"%d"}}}`, notes)
-				_, err := s.api.Client().CoreV1().Pods(s.space).Patch(t.Context(), fmt.Sprintf("p%04d", i), types.MergePatchType, patch, metav1.PatchOptions{})
+				_, err := s.api.Client().CoreV1().Pods(s.namespace).Patch(t.Context(), fmt.Sprintf("p%04d", i), types.MergePatchType, patch, metav1.PatchOptions{})
 				return err
 			})
 		}
 	}
-	change(times(15*time.Second, time.Minute))
+	change(pickDuration(15*time.Second, time.Minute))
 	s.api.Stop()
-	s.wait(times(10*time.Second, time.Minute))
+	s.wait(pickDuration(10*time.Second, time.Minute))
 	s.api.Restart()
-	change(times(10*time.Second, time.Minute))
+	change(pickDuration(10*time.Second, time.Minute))
 	stop()
-	s.verdict(0)
+	s.checkLines(0)
 	labels := map[string]bool{}
 	for _, l := range s.receiver.Lines() {
 		labels[l.Labels] = true
@@ -193,7 +193,7 @@ func TestKubernetesLogsSurviveCutsAndOutages(t *testing.T) {
 func TestKubernetesContainers(t *testing.T) {
 	t.Parallel()
 	api := kubetest.Start(t)
-	grantRights(t, api)
+	grantPermissions(t, api)
 	kubelet := api.StartKubelet("n1")
 	t.Run("a crash loop costs less than a request a second", func(t *testing.T) { crashLoop(t, api, kubelet) })
 	t.Run("a kubelet misses a rotation", func(t *testing.T) {
@@ -209,7 +209,7 @@ func TestKubernetesContainers(t *testing.T) {
 // Files are rotated while the kubelet still sends older lines. It stays in the old file then,
 // and says nothing more. Each line arrives once.
 func missedRotation(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet) {
-	s := newScribeAt(t, api.With(t), kubelet, "rotated", 3, "a")
+	s := newPodLogSetupAt(t, api.With(t), kubelet, "rotated", 3, "a")
 	write := func(n int) {
 		for i, p := range s.pods {
 			for range n {
@@ -220,26 +220,26 @@ func missedRotation(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubele
 	}
 	write(20_000)
 	s.start("a")
-	s.until(20*time.Second, "the first lines arrive", func() bool { return len(s.receiver.Lines()) > 0 })
+	s.waitUntil(20*time.Second, "the first lines arrive", func() bool { return len(s.receiver.Lines()) > 0 })
 	early := len(s.receiver.Lines())
 	for _, p := range s.pods {
 		p.Rotate()
 	}
 	write(10)
-	s.verdict(0)
+	s.checkLines(0)
 	t.Logf("%d lines had arrived when the files were rotated", early)
 }
 
 // A container crashes again and again. Each of its lines arrives once.
 func crashLoop(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet) {
-	s := newScribeAt(t, api.With(t), kubelet, "loop", 1, "a")
+	s := newPodLogSetupAt(t, api.With(t), kubelet, "loop", 1, "a")
 	s.start("a")
-	asked, began := api.Got(), time.Now()
+	requests, began := api.Got(), time.Now()
 	write := func() {
 		s.written[0]++
 		s.pods[0].Write("stdout", "n=%d", s.written[0]-1)
 	}
-	for pause := 10 * time.Second; time.Since(began) < times(40*time.Second, 10*time.Minute); pause = min(2*pause, 5*time.Minute) { // as kubelets do
+	for pause := 10 * time.Second; time.Since(began) < pickDuration(40*time.Second, 10*time.Minute); pause = min(2*pause, 5*time.Minute) { // as kubelets do
 		write()
 		s.wait(100 * time.Millisecond)
 		write()
@@ -247,11 +247,11 @@ func crashLoop(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet) {
 		s.wait(pause)
 		s.pods[0].Restart()
 	}
-	asked = api.Got() - asked
+	requests = api.Got() - requests
 	took := time.Since(began)
-	s.verdict(0)
-	t.Logf("%d requests in %s", asked, took.Round(time.Second))
-	if asked > int(took.Seconds()) {
-		t.Errorf("%d requests in %s; want one a second at most", asked, took)
+	s.checkLines(0)
+	t.Logf("%d requests in %s", requests, took.Round(time.Second))
+	if requests > int(took.Seconds()) {
+		t.Errorf("%d requests in %s; want one a second at most", requests, took)
 	}
 }

@@ -17,11 +17,11 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubetest"
 )
 
-// flags returns what the StatefulSet of the manifests gives a node whose peers
+// readManifestFlags returns what the StatefulSet of the manifests gives a node whose peers
 // are at addrs, without what says where the node is and what it runs.
-func flags(t *testing.T, self string, addrs []string) (out []string) {
+func readManifestFlags(t *testing.T, self string, addrs []string) (out []string) {
 	t.Helper()
-	set, _ := manifest(t)
+	set, _ := readStatefulSet(t)
 	for _, arg := range set.Spec.Template.Spec.Containers[0].Args {
 		name, _, _ := strings.Cut(arg, "=")
 		switch name {
@@ -35,10 +35,10 @@ func flags(t *testing.T, self string, addrs []string) (out []string) {
 	return out
 }
 
-// manifest returns the StatefulSet and the budget of the manifests.
-func manifest(t *testing.T) (set apps.StatefulSet, budget policy.PodDisruptionBudget) {
+// readStatefulSet returns the StatefulSet and the budget of the manifests.
+func readStatefulSet(t *testing.T) (set apps.StatefulSet, budget policy.PodDisruptionBudget) {
 	t.Helper()
-	all, err := kubetest.Parse([]byte(manifests(t, "statefulset.yaml")))
+	all, err := kubetest.Parse([]byte(readManifests(t, "statefulset.yaml")))
 	check(t, err)
 	for _, o := range all {
 		switch o.GetKind() {
@@ -55,7 +55,7 @@ func manifest(t *testing.T) (set apps.StatefulSet, budget policy.PodDisruptionBu
 // needs, those that an eviction or an update leaves are enough to go on, and what is not
 // delivered outlives the pod.
 func TestManifestsFitTogether(t *testing.T) {
-	set, budget := manifest(t)
+	set, budget := readStatefulSet(t)
 	spec := set.Spec.Template.Spec
 	value := func(flag string) string {
 		t.Helper()
@@ -91,24 +91,24 @@ func TestManifestsFitTogether(t *testing.T) {
 	}
 }
 
-// inPod wraps a command such that it finds an account where pods do, and nobody
+// wrapInPod wraps a command such that it finds an account where pods do, and nobody
 // else sees it there.
-func inPod(mount string) []string {
+func wrapInPod(mount string) []string {
 	script := `mount -t tmpfs none /run && to=/run/secrets/kubernetes.io/serviceaccount && mkdir -p $to && cp "$0"/* $to && exec "$@"`
 	return []string{"unshare", "--mount", "sh", "-c", script, mount}
 }
 
-// needPods skips the test where a directory cannot be mounted for one process.
-func needPods(t *testing.T) {
+// requireMountNamespaces skips the test where a directory cannot be mounted for one process.
+func requireMountNamespaces(t *testing.T) {
 	t.Helper()
 	if out, err := exec.Command("unshare", "--mount", "mount", "-t", "tmpfs", "none", "/run").CombinedOutput(); err != nil {
 		t.Skipf("needs root and util-linux: %v: %s", err, out)
 	}
 }
 
-// serviceOf makes a Service of pods. The API server takes no loopback addresses
+// createService makes a Service of pods. The API server takes no loopback addresses
 // for it, so that rules have to lead to those of the pods.
-func (k *kube) serviceOf(pods ...int) {
+func (k *kubeCluster) createService(pods ...int) {
 	k.t.Helper()
 	var all []kubetest.Pod
 	for _, n := range pods {
@@ -116,7 +116,7 @@ func (k *kube) serviceOf(pods ...int) {
 		p.IP = fmt.Sprintf("10.0.0.%d", n)
 		all = append(all, p)
 	}
-	k.api.SetService(k.space, "web", map[string]string{"tier": "front"}, all...)
+	k.api.SetService(k.namespace, "web", map[string]string{"tier": "front"}, all...)
 }
 
 // Three nodes with the account, the flags and the configuration of the manifests,
@@ -126,10 +126,10 @@ func TestKubernetesManifestsScrapeEverySlot(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs processes for seconds")
 	}
-	needPods(t)
+	requireMountNamespaces(t)
 	api := kubetest.Start(t)
-	installed(t, api)
-	k := newKube(t, api, 8, 3)
+	installManifests(t, api)
+	k := newKubeCluster(t, api, 8, 3)
 	config, err := os.ReadFile("../deploy/kubernetes/config.alloy")
 	check(t, err)
 	at, err := url.Parse(api.URL())
@@ -137,14 +137,14 @@ func TestKubernetesManifestsScrapeEverySlot(t *testing.T) {
 	for i, name := range []string{"a", "b", "c"} {
 		d := k.node(name)
 		d.configure(string(config))
-		d.args = append(flags(t, k.addrs[i], k.addrs), "--cluster.node-name="+name)
-		d.wrap = inPod(api.Mount("divvy", "divvy"))
-		d.env = []string{"KUBERNETES_SERVICE_HOST=" + at.Hostname(), "KUBERNETES_SERVICE_PORT=" + at.Port(), "REMOTE_WRITE_URL=" + k.write[name]}
+		d.args = append(readManifestFlags(t, k.addrs[i], k.addrs), "--cluster.node-name="+name)
+		d.wrap = wrapInPod(api.Mount("divvy", "divvy"))
+		d.env = []string{"KUBERNETES_SERVICE_HOST=" + at.Hostname(), "KUBERNETES_SERVICE_PORT=" + at.Port(), "REMOTE_WRITE_URL=" + k.writeURLs[name]}
 	}
-	k.bearAs(0, 4, func(p *kubetest.Pod) { p.Labels["app"] = "api" })
-	k.bear(4, 8)
-	k.monitor("pods", "api", toOnePort)
-	k.serviceOf(4, 5, 6)
+	k.createPodsWith(0, 4, func(p *kubetest.Pod) { p.Labels["app"] = "api" })
+	k.createPods(4, 8)
+	k.applyPodMonitor("pods", "api", toOnePort)
+	k.createService(4, 5, 6)
 	k.api.Apply(fmt.Sprintf(`
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -168,16 +168,16 @@ spec:
   scrapeTimeout: 4s
   prober: {url: "%[2]s", path: /metrics}
   targets: {staticConfig: {static: [shop.example.org]}}
-`, k.space, k.instance(7)))
+`, k.namespace, k.instance(7)))
 	k.start("a", "b", "c")
-	k.reached(seen+2*slotEvery, 0, 8)
-	k.wait(2 * slotEvery)
-	k.rhythm()
-	k.marked(0)
-	k.arrivedAll()
+	k.awaitPodsScraped(watchDelay+2*slotInterval, 0, 8)
+	k.wait(2 * slotInterval)
+	k.checkPodSlots()
+	k.checkStaleMarkers(0)
+	k.checkPodScrapesDelivered()
 	for _, name := range []string{"a", "b", "c"} {
-		if ill := k.node(name).ill(); ill != "" {
-			t.Errorf("%s: %s", name, ill)
+		if unhealthy := k.node(name).describeUnhealthy(); unhealthy != "" {
+			t.Errorf("%s: %s", name, unhealthy)
 		}
 	}
 }

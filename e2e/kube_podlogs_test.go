@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// denialWithin is by when a component names a right that it lacks.
-const denialWithin = 5 * time.Second
+// denialTimeout is by when a component names a right that it lacks.
+const denialTimeout = 5 * time.Second
 
 // podLogsRole allows what loki.source.podlogs needs besides the roles of the manifests.
 const podLogsRole = `
@@ -64,7 +64,7 @@ loki.write "out" {
   }
 }
 `, w.host))
-	health := func() string { return d.component("loki.source.podlogs.all").Health.Message }
+	health := func() string { return d.fetchComponent("loki.source.podlogs.all").Health.Message }
 	number := 0
 	// write has a container write a line, which is to arrive with these labels; "": not at all.
 	write := func(c *kubetest.Writer, labels string) {
@@ -81,7 +81,7 @@ loki.write "out" {
 			return lines[i].Labels
 		}
 		if labels != "" {
-			w.until(20*time.Second, text+" arrives", func() bool { return arrived() != "" })
+			w.waitUntil(20*time.Second, text+" arrives", func() bool { return arrived() != "" })
 		} else {
 			w.wait(2 * time.Second)
 		}
@@ -93,14 +93,14 @@ loki.write "out" {
 	apply := func(logs int, spec string) {
 		t.Helper()
 		api.Apply("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: all}, spec: " + spec + "}")
-		w.until(20*time.Second, fmt.Sprintf("%d logs are read, not: %s", logs, health()), func() bool {
+		w.waitUntil(20*time.Second, fmt.Sprintf("%d logs are read, not: %s", logs, health()), func() bool {
 			return strings.HasPrefix(health(), fmt.Sprintf("reading the logs of %d containers", logs))
 		})
 	}
 
-	adopted(t, d, pods["web"])
+	writeAlloyPositions(t, d, pods["web"])
 	d.start()
-	w.until(denialWithin, "the right that is missing is named", func() bool { return strings.Contains(health(), "list podlogs") })
+	w.waitUntil(denialTimeout, "the right that is missing is named", func() bool { return strings.Contains(health(), "list podlogs") })
 	api.Apply(podLogsRole)
 	const container = `namespaceSelector: {matchLabels: {env: prod}}, relabelings: [{sourceLabels: [__meta_kubernetes_pod_container_name], targetLabel: container}`
 	apply(1, `{selector: {matchLabels: {app: web}}, `+container+`]}`)
@@ -113,12 +113,12 @@ loki.write "out" {
 	write(debugger, `{container="debugger", instance="shop/web:debugger", job="shop/all", team="shop"}`)
 
 	api.Apply("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: wrong}, spec: {selector: {}, relabelings: [{regex: '('}]}}")
-	w.until(20*time.Second, "the object that is wrong is named", func() bool { return strings.Contains(health(), "wrong PodLogs: shop/wrong") })
+	w.waitUntil(20*time.Second, "the object that is wrong is named", func() bool { return strings.Contains(health(), "wrong PodLogs: shop/wrong") })
 	write(pods["db"], `{container="app", instance="shop/db:app", job="shop/all", team="shop"}`)
 	apply(1, `{selector: {}, `+container+`, {sourceLabels: [__meta_kubernetes_pod_container_ephemeral], regex: "true", action: keep}]}`)
 	write(debugger, `{container="debugger", instance="shop/web:debugger", job="shop/all"}`)
 	api.Delete(kubetest.Must("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: all}}"))
-	w.until(20*time.Second, "nothing is read", func() bool { return strings.HasPrefix(health(), "reading the logs of 0 containers") })
+	w.waitUntil(20*time.Second, "nothing is read", func() bool { return strings.HasPrefix(health(), "reading the logs of 0 containers") })
 	w.wait(6 * time.Second) // a pod that was deleted may have last lines
 	write(pods["db"], "")
 	if n := receiver.Doubles(); n > 0 {
@@ -135,9 +135,9 @@ loki.write "out" {
 	}
 }
 
-// adopted has the pod shop/web write two lines, of which Alloy has sent the first by what it has
+// writeAlloyPositions has the pod shop/web write two lines, of which Alloy has sent the first by what it has
 // left in the storage of d.
-func adopted(t *testing.T, d *divvy, web *kubetest.Writer) {
+func writeAlloyPositions(t *testing.T, d *divvy, web *kubetest.Writer) {
 	t.Helper()
 	at := time.Now()
 	web.WriteAt(at, "stdout", "old, which Alloy has sent")

@@ -19,47 +19,47 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// seen is how long nodes may take to learn what the API server knows.
-const seen = 7 * time.Second
+// watchDelay is how long nodes may take to learn what the API server knows.
+const watchDelay = 7 * time.Second
 
-// A kube is a cluster of divvies whose targets are pods in a namespace of its
+// A kubeCluster is a cluster of divvies whose targets are pods in a namespace of its
 // own. Pod n is target n of the fleet, at an address of its own, and shows its
 // metrics there as /metrics at one of its three ports.
-type kube struct {
+type kubeCluster struct {
 	*cluster
-	api   *kubetest.Server
-	space string
+	api       *kubetest.Server
+	namespace string
 
 	// endpointName makes nodes order their backlogs although each has its own URL; empty: they do not.
 	endpointName string
 
-	port     int32                        // at which pods answer; they have two more
-	ips      []string                     // of pod n
-	lives    []life                       // of pod n
-	password *atomic.Pointer[string]      // that pods ask for; nil: none
-	through  map[string]*testbed.Receiver // what each node has sent
-	write    map[string]string            // where each node sends it
+	port          int32                        // at which pods answer; they have two more
+	ips           []string                     // of pod n
+	lifetimes     []podLifetime                // of pod n
+	password      *atomic.Pointer[string]      // that pods ask for; nil: none
+	nodeReceivers map[string]*testbed.Receiver // what each node has sent
+	writeURLs     map[string]string            // where each node sends it
 }
 
-// A life is when a pod was there.
-type life struct{ born, died time.Time } // died is zero while it lives
+// A podLifetime is when a pod was there.
+type podLifetime struct{ created, deleted time.Time } // died is zero while it lives
 
-// now reports whether the pod lives.
-func (l life) now() bool { return !l.born.IsZero() && l.died.IsZero() }
+// isRunning reports whether the pod lives.
+func (l podLifetime) isRunning() bool { return !l.created.IsZero() && l.deleted.IsZero() }
 
-// newKube prepares that many pods and nodes, none of which exists yet.
-func newKube(t *testing.T, api *kubetest.Server, pods, nodes int) *kube {
+// newKubeCluster prepares that many pods and nodes, none of which exists yet.
+func newKubeCluster(t *testing.T, api *kubetest.Server, pods, nodes int) *kubeCluster {
 	t.Helper()
-	k := &kube{
+	k := &kubeCluster{
 		cluster: &cluster{
 			world: newWorld(t, testbed.FleetConfig{Targets: pods, Series: 5, Hosts: pods}),
 			nodes: map[string]*divvy{},
 		},
-		api: api.With(t), lives: make([]life, pods),
-		password: &atomic.Pointer[string]{}, through: map[string]*testbed.Receiver{}, write: map[string]string{},
+		api: api.With(t), lifetimes: make([]podLifetime, pods),
+		password: &atomic.Pointer[string]{}, nodeReceivers: map[string]*testbed.Receiver{}, writeURLs: map[string]string{},
 	}
 	// Pods of all tests are at the same addresses: the port tells them apart.
-	server, err := testbed.Serve("", 1000, http.HandlerFunc(k.serve))
+	server, err := testbed.Serve("", 1000, http.HandlerFunc(k.servePod))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,17 +69,17 @@ func newKube(t *testing.T, api *kubetest.Server, pods, nodes int) *kube {
 		number, _ := strconv.ParseInt(port, 10, 32)
 		k.ips, k.port = append(k.ips, ip), int32(number)
 	}
-	k.space = fmt.Sprintf("e2e-%d", k.port)
-	k.api.AddNamespace(k.space, map[string]string{"team": "shop"})
+	k.namespace = fmt.Sprintf("e2e-%d", k.port)
+	k.api.AddNamespace(k.namespace, map[string]string{"team": "shop"})
 	for i := range nodes {
 		k.addrs = append(k.addrs, fmt.Sprintf("%s:%d", k.host, 12345+i))
-		k.tee(string(rune('a'+i)), fmt.Sprintf("%s:%d", k.host, 9010+i))
+		k.startNodeReceiver(string(rune('a'+i)), fmt.Sprintf("%s:%d", k.host, 9010+i))
 	}
 	return k
 }
 
-// serve answers as the pod whose address was asked.
-func (k *kube) serve(w http.ResponseWriter, r *http.Request) {
+// servePod answers as the pod whose address was asked.
+func (k *kubeCluster) servePod(w http.ResponseWriter, r *http.Request) {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	n := slices.Index(k.ips, local.IP.String())
 	if n >= 0 && r.URL.Path == "/debug/pprof/goroutine" { // the fleet only counts the scrape
@@ -100,9 +100,9 @@ func (k *kube) serve(w http.ResponseWriter, r *http.Request) {
 	k.fleet.ServeHTTP(w, r)
 }
 
-// tee opens a way to the receiver for a node, which is remembered as the way
+// startNodeReceiver opens a way to the receiver for a node, which is remembered as the way
 // that its samples came.
-func (k *kube) tee(node, addr string) {
+func (k *kubeCluster) startNodeReceiver(node, addr string) {
 	k.t.Helper()
 	own := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
 	s := k.world.serve(addr, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -117,40 +117,40 @@ func (k *kube) tee(node, addr string) {
 		k.receiver.ServeHTTP(w, r)
 	}))
 	k.t.Cleanup(func() { s.Close() })
-	k.through[node], k.write[node] = own, "http://"+addr+"/api/v1/write"
+	k.nodeReceivers[node], k.writeURLs[node] = own, "http://"+addr+"/api/v1/write"
 }
 
-// configured writes the configuration of nodes that find targets as the text
+// configureNodes writes the configuration of nodes that find targets as the text
 // says. They have the rights that the manifests give; sys.env("KUBECONFIG") is
 // their kubeconfig file.
-func (k *kube) configured(text string, nodes ...string) {
+func (k *kubeCluster) configureNodes(text string, nodes ...string) {
 	k.t.Helper()
 	kubeconfig := k.api.Kubeconfig(k.api.Token("divvy", "divvy"))
 	for _, name := range nodes {
 		d := k.node(name)
 		d.env = append(d.env, "KUBECONFIG="+kubeconfig)
-		d.configure(fmt.Sprintf("%s\nprometheus.remote_write \"sink\" {\n  endpoint {\n    name = %q\n    url = %q\n  }\n}\n", text, k.endpointName, k.write[name]))
+		d.configure(fmt.Sprintf("%s\nprometheus.remote_write \"sink\" {\n  endpoint {\n    name = %q\n    url = %q\n  }\n}\n", text, k.endpointName, k.writeURLs[name]))
 	}
 }
 
 // pod returns pod n.
-func (k *kube) pod(n int) kubetest.Pod {
+func (k *kubeCluster) pod(n int) kubetest.Pod {
 	return kubetest.Pod{
-		Namespace: k.space, Name: fmt.Sprintf("p%04d", n), IP: k.ips[n],
+		Namespace: k.namespace, Name: fmt.Sprintf("p%04d", n), IP: k.ips[n],
 		Ports:       map[string]int32{"admin": 1, "http": k.port, "probe": 2},
 		Labels:      map[string]string{"app": "web"},
 		Annotations: map[string]string{"example.org/port": fmt.Sprint(k.port)},
 	}
 }
 
-// bear makes the pods [from, to) exist.
-func (k *kube) bear(from, to int) {
+// createPods makes the pods [from, to) exist.
+func (k *kubeCluster) createPods(from, to int) {
 	k.t.Helper()
-	k.bearAs(from, to, func(*kubetest.Pod) {})
+	k.createPodsWith(from, to, func(*kubetest.Pod) {})
 }
 
-// bearAs is bear for pods that are changed before.
-func (k *kube) bearAs(from, to int, change func(*kubetest.Pod)) {
+// createPodsWith is bear for pods that are changed before.
+func (k *kubeCluster) createPodsWith(from, to int, change func(*kubetest.Pod)) {
 	k.t.Helper()
 	var pods []kubetest.Pod
 	for n := from; n < to; n++ {
@@ -160,26 +160,26 @@ func (k *kube) bearAs(from, to int, change func(*kubetest.Pod)) {
 	}
 	k.api.SetPods(pods)
 	for n := from; n < to; n++ {
-		k.lives[n].born = time.Now()
+		k.lifetimes[n].created = time.Now()
 	}
 }
 
-// bury removes the pods [from, to).
-func (k *kube) bury(from, to int) {
+// deletePods removes the pods [from, to).
+func (k *kubeCluster) deletePods(from, to int) {
 	k.t.Helper()
 	for n := from; n < to; n++ {
-		k.lives[n].died = time.Now()
-		k.api.DeletePod(k.space, k.pod(n).Name)
+		k.lifetimes[n].deleted = time.Now()
+		k.api.DeletePod(k.namespace, k.pod(n).Name)
 	}
 }
 
-// reached waits until every living pod of [from, to) was scraped after now.
-func (k *kube) reached(limit time.Duration, from, to int) {
+// awaitPodsScraped waits until every living pod of [from, to) was scraped after now.
+func (k *kubeCluster) awaitPodsScraped(limit time.Duration, from, to int) {
 	k.t.Helper()
 	now := time.Now()
-	k.until(limit, "all pods are scraped", func() bool {
+	k.waitUntil(limit, "all pods are scraped", func() bool {
 		for n := from; n < to; n++ {
-			if s := k.fleet.Scrapes(n); k.lives[n].now() && (len(s) == 0 || s[len(s)-1].Time.Before(now)) {
+			if s := k.fleet.Scrapes(n); k.lifetimes[n].isRunning() && (len(s) == 0 || s[len(s)-1].Time.Before(now)) {
 				return false
 			}
 		}
@@ -187,24 +187,24 @@ func (k *kube) reached(limit time.Duration, from, to int) {
 	})
 }
 
-// rhythm fails the test unless every pod was scraped just once in each of its
+// checkPodSlots fails the test unless every pod was scraped just once in each of its
 // slots, from its first scrape until it died, but for those slots that are
 // excused.
-func (k *kube) rhythm(excused ...func(testbed.Slip) bool) {
+func (k *kubeCluster) checkPodSlots(tolerated ...func(testbed.Slip) bool) {
 	k.t.Helper()
 	requireSlotGroup(k.t)
 	var slots testbed.Slots
-	for n, l := range k.lives {
-		before := l.died
+	for n, l := range k.lifetimes {
+		before := l.deleted
 		if before.IsZero() {
 			before = time.Now().Add(-slotLate)
 		}
-		if !l.born.IsZero() {
-			slots.Enter(k.fleet.Scrapes(n), slotEvery, before)
+		if !l.created.IsZero() {
+			slots.Enter(k.fleet.Scrapes(n), slotInterval, before)
 		}
 	}
 	slips := slices.DeleteFunc(slots.Slips, func(s testbed.Slip) bool {
-		return slices.ContainsFunc(excused, func(ok func(testbed.Slip) bool) bool { return ok(s) })
+		return slices.ContainsFunc(tolerated, func(ok func(testbed.Slip) bool) bool { return ok(s) })
 	})
 	k.t.Logf("%d slots served, longest hole %s, %d slips of %d not excused", slots.Served, slots.Hole, len(slips), len(slots.Slips))
 	for _, s := range slips[:min(len(slips), 8)] {
@@ -218,25 +218,25 @@ func (k *kube) rhythm(excused ...func(testbed.Slip) bool) {
 	}
 }
 
-// died excuses what the death of a node, at a time, may cost: a slot of each of
+// tolerateCrash excuses what the death of a node, at a time, may cost: a slot of each of
 // its targets that is missed, or served again by the heir.
-func died(at time.Time) func(testbed.Slip) bool {
-	excused := map[string]int{}
+func tolerateCrash(at time.Time) func(testbed.Slip) bool {
+	tolerated := map[string]int{}
 	return func(s testbed.Slip) bool {
-		if s.Slot.Before(at.Add(-maxSilence)) || s.Slot.After(at.Add(maxHole)) || s.Scrapes > 2 {
+		if s.Slot.Before(at.Add(-maxSilence)) || s.Slot.After(at.Add(maxGap)) || s.Scrapes > 2 {
 			return false
 		}
-		excused[s.Target]++
-		return excused[s.Target] == 1
+		tolerated[s.Target]++
+		return tolerated[s.Target] == 1
 	}
 }
 
 // instance returns what pod n is called in series.
-func (k *kube) instance(n int) string { return fmt.Sprintf("%s:%d", k.ips[n], k.port) }
+func (k *kubeCluster) instance(n int) string { return fmt.Sprintf("%s:%d", k.ips[n], k.port) }
 
-// points returns the samples of the series of that name by instance, as they
+// groupByInstance returns the samples of the series of that name by instance, as they
 // arrived.
-func points(r *testbed.Receiver, name string) map[string][]testbed.Point {
+func groupByInstance(r *testbed.Receiver, name string) map[string][]testbed.Point {
 	all := map[string][]testbed.Point{}
 	for text, list := range r.Series() {
 		if !strings.Contains(text, fmt.Sprintf("__name__=%q", name)) {
@@ -249,28 +249,28 @@ func points(r *testbed.Receiver, name string) map[string][]testbed.Point {
 	return all
 }
 
-// marked fails the test unless the series of pods that died were marked as
+// checkStaleMarkers fails the test unless the series of pods that died were marked as
 // ended, once, within two intervals and the time that nodes took to learn of it,
 // and those of no other pod.
 //
 // Deaths at the given times are excused if nobody marked them: there a node left,
 // and with it the memory of its pods that died before the next owner's first
 // scrape of them.
-func (k *kube) marked(learnt time.Duration, left ...time.Time) {
+func (k *kubeCluster) checkStaleMarkers(delay time.Duration, left ...time.Time) {
 	k.t.Helper()
-	excused, wrong := 0, 0
+	tolerated, wrong := 0, 0
 	for _, name := range []string{"up", "testbed_scrapes_total"} {
-		all := points(k.receiver, name)
-		for n, l := range k.lives {
-			why, unmarked := l.judge(all[k.instance(n)], 2*slotEvery+learnt)
+		all := groupByInstance(k.receiver, name)
+		for n, l := range k.lifetimes {
+			why, unmarked := l.findMarkerError(all[k.instance(n)], 2*slotInterval+delay)
 			switch {
 			case why == "":
-			case unmarked && slices.ContainsFunc(left, l.atMove):
-				excused++
+			case unmarked && slices.ContainsFunc(left, l.isDeletedDuringHandover):
+				tolerated++
 			default:
 				if wrong++; wrong <= 5 {
 					k.t.Errorf("%s of %s (born %s, died %s): %s", name, k.pod(n).Name,
-						l.born.Format("15:04:05.000"), l.died.Format("15:04:05.000"), why)
+						l.created.Format("15:04:05.000"), l.deleted.Format("15:04:05.000"), why)
 				}
 			}
 		}
@@ -278,21 +278,21 @@ func (k *kube) marked(learnt time.Duration, left ...time.Time) {
 	if wrong > 5 {
 		k.t.Errorf("and %d more", wrong-5)
 	}
-	if excused > 0 {
-		k.t.Logf("%d series of pods that died while their node left were not marked", excused)
+	if tolerated > 0 {
+		k.t.Logf("%d series of pods that died while their node left were not marked", tolerated)
 	}
 }
 
-// atMove reports whether a pod died when a node that was told to leave at a time
+// isDeletedDuringHandover reports whether a pod died when a node that was told to leave at a time
 // could take its memory along: when it served no more, and the first slot of
 // whoever came after it had not come yet.
-func (l life) atMove(left time.Time) bool {
-	return l.died.After(left.Add(lead-time.Second)) && l.died.Before(left.Add(lead+slotEvery+time.Second))
+func (l podLifetime) isDeletedDuringHandover(left time.Time) bool {
+	return l.deleted.After(left.Add(leadTime-time.Second)) && l.deleted.Before(left.Add(leadTime+slotInterval+time.Second))
 }
 
-// judge says what is wrong with the markers of a series of a pod, and whether
+// findMarkerError says what is wrong with the markers of a series of a pod, and whether
 // it is that there is none.
-func (l life) judge(list []testbed.Point, limit time.Duration) (why string, unmarked bool) {
+func (l podLifetime) findMarkerError(list []testbed.Point, limit time.Duration) (why string, unmarked bool) {
 	var at []time.Time
 	for _, p := range list {
 		if p.Stale() {
@@ -300,30 +300,30 @@ func (l life) judge(list []testbed.Point, limit time.Duration) (why string, unma
 		}
 	}
 	switch {
-	case l.died.IsZero() && len(at) > 0:
+	case l.deleted.IsZero() && len(at) > 0:
 		return fmt.Sprintf("living, and marked as ended at %s", at[0].Format("15:04:05.000")), false
-	case l.died.IsZero() || len(list) == 0:
+	case l.deleted.IsZero() || len(list) == 0:
 		return "", false
 	case len(at) != 1:
 		return fmt.Sprintf("marked as ended %d times", len(at)), len(at) == 0
-	case at[0].Sub(l.died) > limit:
-		return fmt.Sprintf("marked as ended %s after its death", at[0].Sub(l.died)), false
+	case at[0].Sub(l.deleted) > limit:
+		return fmt.Sprintf("marked as ended %s after its death", at[0].Sub(l.deleted)), false
 	case !list[len(list)-1].Stale():
 		return "a sample came after the marker", false
 	}
 	return "", false
 }
 
-// holders returns who sent the newest sample of each living pod, by name of the
+// findPodOwners returns who sent the newest sample of each living pod, by name of the
 // pod.
-func (k *kube) holders() map[string]string {
+func (k *kubeCluster) findPodOwners() map[string]string {
 	newest, out := map[string]int64{}, map[string]string{}
-	for node, r := range k.through {
-		all := points(r, "up")
-		for n, l := range k.lives {
+	for node, r := range k.nodeReceivers {
+		all := groupByInstance(r, "up")
+		for n, l := range k.lifetimes {
 			name := k.pod(n).Name
 			for _, p := range all[k.instance(n)] {
-				if l.now() && p.T > newest[name] {
+				if l.isRunning() && p.T > newest[name] {
 					newest[name], out[name] = p.T, node
 				}
 			}
@@ -332,9 +332,9 @@ func (k *kube) holders() map[string]string {
 	return out
 }
 
-// arrivedAll waits until all that pods have answered so far has arrived, except
+// checkPodScrapesDelivered waits until all that pods have answered so far has arrived, except
 // what nodes that died had not yet stored.
-func (k *kube) arrivedAll(crashes ...time.Time) {
+func (k *kubeCluster) checkPodScrapesDelivered(crashes ...time.Time) {
 	k.t.Helper()
 	now := time.Now()
 	var lost []testbed.Scrape
@@ -349,7 +349,7 @@ func (k *kube) arrivedAll(crashes ...time.Time) {
 		}
 	}
 	if len(lost) > 0 {
-		k.t.Errorf("%d scrapes were made and lost: %s", len(lost), describe(lost))
+		k.t.Errorf("%d scrapes were made and lost: %s", len(lost), describeScrapes(lost))
 	}
 	if r := k.receiver.Report(); r.SeriesOutOfOrder > 0 {
 		k.t.Errorf("%d samples arrived out of order", r.SeriesOutOfOrder)

@@ -19,36 +19,36 @@ const (
 	sharedPods  = 36
 	sharedHosts = 12
 
-	// linger is how long a node may still list the pods that have moved away.
-	linger = 15*time.Second + 2*slotEvery + 5*time.Second + seen
+	// lingerTimeout is how long a node may still list the pods that have moved away.
+	lingerTimeout = 15*time.Second + 2*slotInterval + 5*time.Second + watchDelay
 )
 
-func (k *kube) nameHost(n int) string { return fmt.Sprintf("%s-%d", k.space, n%sharedHosts) }
+func (k *kubeCluster) nameHost(n int) string { return fmt.Sprintf("%s-%d", k.namespace, n%sharedHosts) }
 
 // newSharedKube prepares four nodes on the first four hosts, and creates the pods. The hosts are in two zones.
-func newSharedKube(t *testing.T, api *kubetest.Server, locality string) *kube {
-	k := newKube(t, api, sharedPods+6, 4)
+func newSharedKube(t *testing.T, api *kubetest.Server, locality string) *kubeCluster {
+	k := newKubeCluster(t, api, sharedPods+6, 4)
 	for i := range sharedHosts {
 		k.api.Apply(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: %s, labels: {topology.kubernetes.io/zone: z%d}}}", k.nameHost(i), i%2))
 	}
 	for i, name := range nameNodes(4) {
 		d := k.node(name)
-		d.env, d.newer = append(d.env, "K8S_NODE_NAME="+k.nameHost(i)), append(d.newer, "--cluster.locality="+locality)
+		d.env, d.currentArgs = append(d.env, "K8S_NODE_NAME="+k.nameHost(i)), append(d.currentArgs, "--cluster.locality="+locality)
 	}
-	k.bearOnHosts(0, sharedPods)
+	k.createPodsOnHosts(0, sharedPods)
 	return k
 }
 
-func (k *kube) bearOnHosts(from, to int) {
+func (k *kubeCluster) createPodsOnHosts(from, to int) {
 	n := from
-	k.bearAs(from, to, func(p *kubetest.Pod) { p.Node, n = k.nameHost(n), n+1 })
+	k.createPodsWith(from, to, func(p *kubetest.Pod) { p.Node, n = k.nameHost(n), n+1 })
 }
 
 // awaitCopies waits until the nodes together list each target that often. Each of them must then
 // report that all pods are scraped once.
-func (k *kube) awaitCopies(copies int, nodes ...string) (f report.Fleet) {
+func (k *kubeCluster) awaitCopies(copies int, nodes ...string) (f report.Fleet) {
 	k.t.Helper()
-	k.until(linger, fmt.Sprintf("each target is listed %d times", copies), func() bool {
+	k.waitUntil(lingerTimeout, fmt.Sprintf("each target is listed %d times", copies), func() bool {
 		k.wait(time.Second)
 		known := 0
 		for _, n := range k.node(nodes[0]).readFleet().Nodes {
@@ -57,7 +57,7 @@ func (k *kube) awaitCopies(copies int, nodes ...string) (f report.Fleet) {
 		return known == copies*sharedPods
 	})
 	for _, name := range nodes {
-		k.until(seen+slotEvery, name+" reports full coverage", func() bool {
+		k.waitUntil(watchDelay+slotInterval, name+" reports full coverage", func() bool {
 			f = k.node(name).readFleet()
 			return len(f.Verdict) == 0 && len(f.Coverage) == 1 && f.Coverage[0].Targets == sharedPods
 		})
@@ -100,38 +100,38 @@ prometheus.scrape "pods" {
 // Reloads turn shared discovery on. Then nodes join, leave and crash while pods are replaced.
 func discoveryIsShared(t *testing.T, api *kubetest.Server) {
 	k := newSharedKube(t, api, "off")
-	k.configured(describeSharedDiscovery(k.space, false), "a", "b", "c")
+	k.configureNodes(describeSharedDiscovery(k.namespace, false), "a", "b", "c")
 	k.start("a", "b", "c")
-	k.reached(seen+2*slotEvery, 0, sharedPods)
-	k.configured(describeSharedDiscovery(k.space, true), nameNodes(4)...)
+	k.awaitPodsScraped(watchDelay+2*slotInterval, 0, sharedPods)
+	k.configureNodes(describeSharedDiscovery(k.namespace, true), nameNodes(4)...)
 	for _, name := range []string{"a", "b", "c"} {
 		k.node(name).signal(syscall.SIGHUP)
 		k.wait(2 * time.Second)
 	}
 	k.start("a", "b", "c", "d")
-	k.bury(0, 6)
-	k.bearOnHosts(sharedPods, sharedPods+6)
+	k.deletePods(0, 6)
+	k.createPodsOnHosts(sharedPods, sharedPods+6)
 	k.awaitCopies(2, "a", "b", "c", "d")
 	for _, name := range nameNodes(4) {
 		if _, page := k.node(name).get("/targets?q=" + url.QueryEscape("p0007 admin")); !strings.Contains(page, "1 dropped target fits") {
 			t.Errorf("%s does not find the dropped target once", name)
 		}
-		if text, code := k.node(name).fleet("owner", k.instance(7)); code != 0 || !strings.Contains(text, "is scraped by "+k.holders()["p0007"]) || !strings.Contains(text, k.nameHost(7)) {
+		if text, code := k.node(name).runFleet("owner", k.instance(7)); code != 0 || !strings.Contains(text, "is scraped by "+k.findPodOwners()["p0007"]) || !strings.Contains(text, k.nameHost(7)) {
 			t.Errorf("%s names the owner with code %d: %s", name, code, text)
 		}
 	}
 	k.leaveAndCrash()
 }
 
-func (k *kube) leaveAndCrash() {
+func (k *kubeCluster) leaveAndCrash() {
 	k.node("b").stop()
-	k.wait(slotEvery)
-	k.rhythm()
+	k.wait(slotInterval)
+	k.checkPodSlots()
 	at := k.node("c").kill()
-	k.wait(3 * slotEvery)
-	k.rhythm(died(at))
-	k.marked(seen + slotEvery)
-	k.arrivedAll(at)
+	k.wait(3 * slotInterval)
+	k.checkPodSlots(tolerateCrash(at))
+	k.checkStaleMarkers(watchDelay + slotInterval)
+	k.checkPodScrapesDelivered(at)
 }
 
 // The nodes find their zones, and scrape the pods of a PodMonitor on their own hosts or in their zones.
@@ -139,15 +139,15 @@ func (k *kube) leaveAndCrash() {
 func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 	k := newSharedKube(t, api, "host")
 	k.endpointName = "sink"
-	k.configured(strings.Replace(monitored(k.space), "  clustering {", "  share_discovery = true\n  clustering {", 1), nameNodes(4)...)
-	k.monitor("web", "web", toOnePort)
+	k.configureNodes(strings.Replace(formatPodMonitorsConfig(k.namespace), "  clustering {", "  share_discovery = true\n  clustering {", 1), nameNodes(4)...)
+	k.applyPodMonitor("web", "web", toOnePort)
 	k.start("a", "b", "c", "d")
-	k.reached(seen+2*slotEvery, 0, sharedPods)
+	k.awaitPodsScraped(watchDelay+2*slotInterval, 0, sharedPods)
 	f := k.awaitCopies(2, "a", "b", "c", "d")
 	if sum := report.SumTraffic(f.Nodes); sum.Host == 0 || sum.Zone == 0 || sum.Across+sum.Unknown > 0 || f.Nodes[3].Zone != "z1" {
 		t.Errorf("the traffic is %+v, and d is in zone %q", sum, f.Nodes[3].Zone)
 	}
-	holders := k.holders()
+	holders := k.findPodOwners()
 	for n := range sharedPods {
 		host, node := n%sharedHosts, indexOf(holders[k.pod(n).Name])
 		if host < 4 && node != host || node%2 != host%2 {
@@ -157,16 +157,16 @@ func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 	k.receiver.SetFault(testbed.Fault{Status: http.StatusServiceUnavailable})
 	// No peer takes the backlog of another URL. If a peer's is older, a waits for it until its drain ends.
 	const drain = 30 * time.Second
-	if k.node("a").signal(syscall.SIGTERM); k.node("a").ended(lead+slotEvery+drain+starved) != 0 {
+	if k.node("a").signal(syscall.SIGTERM); k.node("a").awaitExit(leadTime+slotInterval+drain+maxSchedulingDelay) != 0 {
 		t.Error("a has ended with an error")
 	}
 	k.node("d").signal(syscall.SIGHUP)
 	k.node("a").start()
-	k.wait(slotEvery)
+	k.wait(slotInterval)
 	recovered := time.Now()
 	k.receiver.SetFault(testbed.Fault{})
-	k.until(time.Minute, "the backlogs arrive", func() bool { return len(testbed.Check(k.fleet, k.receiver, recovered).Lost) == 0 })
-	k.arrivedAll()
+	k.waitUntil(time.Minute, "the backlogs arrive", func() bool { return len(testbed.Check(k.fleet, k.receiver, recovered).Lost) == 0 })
+	k.checkPodScrapesDelivered()
 	k.leaveAndCrash()
 }
 
@@ -193,15 +193,15 @@ func profiledPodsAreShared(t *testing.T, api *kubetest.Server) {
 	k, server := newSharedKube(t, api, "zone"), profileserver.New()
 	listener := k.world.serve(k.host+":4040", server)
 	t.Cleanup(func() { listener.Close() })
-	discovery, _, _ := strings.Cut(describeSharedDiscovery(k.space, true), "prometheus.scrape")
-	k.configured(discovery+fmt.Sprintf(sharedProfiles, k.host), nameNodes(4)...)
+	discovery, _, _ := strings.Cut(describeSharedDiscovery(k.namespace, true), "prometheus.scrape")
+	k.configureNodes(discovery+fmt.Sprintf(sharedProfiles, k.host), nameNodes(4)...)
 	k.start("a", "b")
-	k.reached(seen+2*slotEvery, 0, sharedPods)
+	k.awaitPodsScraped(watchDelay+2*slotInterval, 0, sharedPods)
 	k.start("a", "b", "c")
 	k.awaitCopies(2, "a", "b", "c")
 	k.node("a").stop()
-	k.wait(2 * slotEvery)
-	k.rhythm()
+	k.wait(2 * slotInterval)
+	k.checkPodSlots()
 	k.node("b").stop()
 	k.node("c").stop()
 	if got, want := len(server.Pushes()), int(k.fleet.Answered()); got != want {
@@ -213,21 +213,21 @@ func profiledPodsAreShared(t *testing.T, api *kubetest.Server) {
 func TestKubernetesLogsWithSharedDiscoveryArriveOnce(t *testing.T) {
 	t.Parallel()
 	names := nameNodes(4)
-	s := newScribe(t, 0, names...)
+	s := newPodLogSetup(t, 0, names...)
 	for host := range 6 {
 		kubelet := s.api.StartKubelet(fmt.Sprint("host-", host))
 		for range 3 {
-			s.pods = append(s.pods, kubelet.Run(kubetest.Pod{Namespace: s.space, Name: fmt.Sprintf("p%04d", len(s.pods))}))
+			s.pods = append(s.pods, kubelet.Run(kubetest.Pod{Namespace: s.namespace, Name: fmt.Sprintf("p%04d", len(s.pods))}))
 		}
 	}
 	s.written = make([]int, len(s.pods))
-	config := strings.Replace(fmt.Sprintf(podLogs, s.space, s.host), "  namespaces {", "  clustering { enabled = true }\n  namespaces {", 1)
+	config := strings.Replace(fmt.Sprintf(podLogsConfig, s.namespace, s.host), "  namespaces {", "  clustering { enabled = true }\n  namespaces {", 1)
 	for i, name := range names {
 		d := s.node(name)
-		d.env, d.newer = append(d.env, fmt.Sprint("K8S_NODE_NAME=host-", i)), append(d.newer, "--cluster.locality=host")
+		d.env, d.currentArgs = append(d.env, fmt.Sprint("K8S_NODE_NAME=host-", i)), append(d.currentArgs, "--cluster.locality=host")
 		d.configure(config)
 	}
-	stop := s.write()
+	stop := s.startWriting()
 	s.start("a", "b", "c")
 	s.receiver.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
 	s.start(names...)
@@ -239,7 +239,7 @@ func TestKubernetesLogsWithSharedDiscoveryArriveOnce(t *testing.T) {
 	s.node("c").stop()
 	s.wait(2 * time.Second)
 	stop()
-	s.verdict(0)
+	s.checkLines(0)
 	if !s.node("d").readFleet().SharesDiscovery {
 		t.Error("discovery is not shared")
 	}

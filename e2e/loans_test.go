@@ -20,21 +20,21 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// A lender is a node in this process. It takes part and lends, and scrapes nothing.
-type lender struct {
+// A lenderNode is a node in this process. It takes part and lends, and scrapes nothing.
+type lenderNode struct {
 	*member.Node
 	addr string
 }
 
-// A link is what two lenders have between them.
-type link struct {
+// A peerLink is what two lenders have between them.
+type peerLink struct {
 	mu    sync.Mutex // guards the fields below
 	cut   bool
 	conns []net.Conn
 }
 
-// dialer returns how one end connects; other is the address of the other end.
-func (l *link) dialer(other string) func(context.Context, string, string) (net.Conn, error) {
+// newDialer returns how one end connects; other is the address of the other end.
+func (l *peerLink) newDialer(other string) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, addr)
 		if err != nil || addr != other {
@@ -51,8 +51,8 @@ func (l *link) dialer(other string) func(context.Context, string, string) (net.C
 	}
 }
 
-// set cuts the link or mends it.
-func (l *link) set(cut bool) {
+// setCut cuts the link or mends it.
+func (l *peerLink) setCut(cut bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.cut = cut
@@ -64,13 +64,13 @@ func (l *link) set(cut bool) {
 	}
 }
 
-// lender starts one at the address of the node of that name, which is linked to
+// startLender starts one at the address of the node of that name, which is linked to
 // another one.
-func (c *cluster) lender(name, other string, l *link) *lender {
+func (c *cluster) startLender(name, other string, l *peerLink) *lenderNode {
 	c.t.Helper()
 	addr := c.addrs[name[0]-'a']
 	n, err := member.Open(member.Config{
-		Name: name, Advertise: netip.MustParseAddrPort(addr), Dial: l.dialer(c.addrs[other[0]-'a']),
+		Name: name, Advertise: netip.MustParseAddrPort(addr), Dial: l.newDialer(c.addrs[other[0]-'a']),
 		Peers: func(context.Context) ([]string, error) { return c.addrs, nil },
 	})
 	if err != nil {
@@ -90,11 +90,11 @@ func (c *cluster) lender(name, other string, l *link) *lender {
 		n.Close()
 	})
 	n.Ready()
-	return &lender{n, addr}
+	return &lenderNode{n, addr}
 }
 
-// spots returns the keys of the targets, in order.
-func (c *cluster) spots() (spots []owner.Spot) {
+// listSpots returns the keys of the targets, in order.
+func (c *cluster) listSpots() (spots []owner.Spot) {
 	for _, g := range c.fleet.Groups(c.targets.Addr()) {
 		target := labels.FromStrings("__address__", g.Targets[0], "__metrics_path__", g.Labels["__metrics_path__"], "instance", g.Labels["instance"])
 		spots = append(spots, owner.Spot{Key: owner.TargetKey(target), Fetch: owner.FetchKey(target)})
@@ -102,23 +102,23 @@ func (c *cluster) spots() (spots []owner.Spot) {
 	return spots
 }
 
-// keys returns the fetch keys of the targets, in order.
-func (c *cluster) keys() (keys []owner.Key) {
-	for _, s := range c.spots() {
+// listFetchKeys returns the fetch keys of the targets, in order.
+func (c *cluster) listFetchKeys() (keys []owner.Key) {
+	for _, s := range c.listSpots() {
 		keys = append(keys, s.Fetch)
 	}
 	return keys
 }
 
-// sharedWith fails the test unless a node scraped, since from, each slot that is its
+// checkOwnedSlots fails the test unless a node scraped, since from, each slot that is its
 // own by the views of the lenders, once, and no other.
-func (c *cluster) sharedWith(name string, from time.Time, lenders ...*lender) {
+func (c *cluster) checkOwnedSlots(name string, from time.Time, lenders ...*lenderNode) {
 	c.t.Helper()
 	requireSlotGroup(c.t)
 	to, wrong, own := time.Now().Add(-slotLate), 0, 0
-	for i, spot := range c.spots() {
-		for slot := owner.NextSlot(spot.Key, slotEvery, from); slot.Before(to); slot = slot.Add(slotEvery) {
-			seen := within(c.fleet.Scrapes(i), slot.Add(-slotEarly), slot.Add(slotEvery-slotEarly))
+	for i, spot := range c.listSpots() {
+		for slot := owner.NextSlot(spot.Key, slotInterval, from); slot.Before(to); slot = slot.Add(slotInterval) {
+			seen := filterScrapes(c.fleet.Scrapes(i), slot.Add(-slotEarly), slot.Add(slotInterval-slotEarly))
 			for _, l := range lenders {
 				want := 0
 				if m, _ := l.View().Load().OwnerOf(spot, slot); m.Name == name {
@@ -139,8 +139,8 @@ func (c *cluster) sharedWith(name string, from time.Time, lenders ...*lender) {
 	}
 }
 
-// lentKeys returns how many loans count at the moment.
-func (l *lender) lentKeys() (n int) {
+// countActiveLoans returns how many loans count at the moment.
+func (l *lenderNode) countActiveLoans() (n int) {
 	now := time.Now()
 	for _, x := range l.View().Load().Loans() {
 		if !x.From.After(now) && (x.Until.IsZero() || x.Until.After(now)) {
@@ -155,38 +155,38 @@ func (l *lender) lentKeys() (n int) {
 // date on no loan counts, and each slot has one owner throughout.
 func TestNodeOfTheFirstVersionEndsLoansAndCostsNoSlot(t *testing.T) {
 	long.Require(t)
-	old := released(t, "0358601")
+	old := buildRelease(t, "0358601")
 	t.Parallel()
 	c := newCluster(t, 3)
-	between := &link{}
-	lenders := []*lender{c.lender("b", "c", between), c.lender("c", "b", between)}
+	between := &peerLink{}
+	lenders := []*lenderNode{c.startLender("b", "c", between), c.startLender("c", "b", between)}
 	serving := func(n int) func() bool {
 		return func() bool {
-			return !slices.ContainsFunc(lenders, func(l *lender) bool {
+			return !slices.ContainsFunc(lenders, func(l *lenderNode) bool {
 				return l.Stage() != roster.Serving || l.View().Load().Size(time.Now()) != n
 			})
 		}
 	}
-	c.until(4*lead, "both serve", serving(2))
+	c.waitUntil(4*leadTime, "both serve", serving(2))
 	for i, l := range lenders {
-		if got := l.Lend(time.Now().Add(lead+time.Second), c.keys()[i*30:i*30+30], nil); got != roster.Taken {
+		if got := l.Lend(time.Now().Add(leadTime+time.Second), c.listFetchKeys()[i*30:i*30+30], nil); got != roster.Taken {
 			t.Fatalf("%s: %s", l.addr, got)
 		}
 	}
-	c.until(2*lead, "they lend", func() bool { return lenders[0].lentKeys() == 60 && lenders[1].lentKeys() == 60 })
+	c.waitUntil(2*leadTime, "they lend", func() bool { return lenders[0].countActiveLoans() == 60 && lenders[1].countActiveLoans() == 60 })
 
 	from := time.Now()
 	a := c.node("a")
 	a.program = old
 	a.start()
-	c.until(4*lead, "all take part", func() bool { return serving(3)() && slices.Equal(a.participants(), []string{"a", "b", "c"}) })
-	c.wait(slotEvery)
-	between.set(true)
-	c.wait(3 * slotEvery)
-	between.set(false)
-	c.sharedWith("a", from, lenders...)
+	c.waitUntil(4*leadTime, "all take part", func() bool { return serving(3)() && slices.Equal(a.listParticipants(), []string{"a", "b", "c"}) })
+	c.wait(slotInterval)
+	between.setCut(true)
+	c.wait(3 * slotInterval)
+	between.setCut(false)
+	c.checkOwnedSlots("a", from, lenders...)
 	for _, l := range lenders {
-		if n, reply := l.lentKeys(), l.Lend(time.Now().Add(2*lead), c.keys()[:1], nil); n != 0 || reply != roster.Unfit {
+		if n, reply := l.countActiveLoans(), l.Lend(time.Now().Add(2*leadTime), c.listFetchKeys()[:1], nil); n != 0 || reply != roster.Unfit {
 			t.Errorf("%s: %d loans count, and another one is %s", l.addr, n, reply)
 		}
 		for _, e := range l.Entries() {
@@ -199,6 +199,6 @@ func TestNodeOfTheFirstVersionEndsLoansAndCostsNoSlot(t *testing.T) {
 		t.Error("it sees another cluster than its peers")
 	}
 	a.stop()
-	c.until(lead, "it has left", serving(2))
-	c.sharedWith("a", from, lenders...)
+	c.waitUntil(leadTime, "it has left", serving(2))
+	c.checkOwnedSlots("a", from, lenders...)
 }

@@ -26,7 +26,7 @@ func (d *divvy) readFleet() (f report.Fleet) {
 // loses its node, which returns with the locality off.
 func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
 	t.Parallel()
-	names, old := []string{"a", "b", "c"}, released(t, "c98868d")
+	names, old := []string{"a", "b", "c"}, buildRelease(t, "c98868d")
 	c := newCluster(t, len(names))
 	for _, name := range names {
 		d, target := c.node(name), -1
@@ -38,7 +38,7 @@ func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
 			target++
 			return fmt.Sprintf(`{"__meta_divvy_zone" = %q, "__address__"`, names[target%3])
 		}))
-		d.args, d.newer = append(d.args, "--cluster.zone="+name), append(d.newer, "--cluster.locality=zone")
+		d.args, d.currentArgs = append(d.args, "--cluster.zone="+name), append(d.currentArgs, "--cluster.locality=zone")
 	}
 	c.node("a").program, c.node("b").program = old, old
 	countAcross := func() (n int) {
@@ -49,7 +49,7 @@ func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
 		}
 		return n
 	}
-	from := c.settle(names...)
+	from := c.startAndWarmUp(names...)
 	if n, f := countAcross(), c.node("c").readFleet(); n < clusterTargets/2 || report.SumTraffic(f.Nodes).Across == 0 {
 		t.Errorf("%d targets cross zones beside older nodes, with the traffic %+v", n, report.SumTraffic(f.Nodes))
 	}
@@ -58,32 +58,32 @@ func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
 		c.node(name).program = ""
 		c.node(name).start()
 	}
-	c.wait(2 * slotEvery)
-	c.flawless(from)
+	c.wait(2 * slotInterval)
+	c.checkExactlyOnce(from)
 	if n, f := countAcross(), c.node("a").readFleet(); n > 0 || report.SumTraffic(f.Nodes).Across > 0 || report.SumTraffic(f.Nodes).Zone == 0 || len(f.Verdict) > 0 {
 		t.Errorf("%d targets cross zones, with the traffic %+v and the verdict %q", n, report.SumTraffic(f.Nodes), f.Verdict)
 	}
 	if _, page := c.node("a").get("/clustering"); !strings.Contains(page, "No scrape is known to cross zones") {
 		t.Error("the page does not show the traffic")
 	}
-	if text, _ := c.node("a").fleet("status"); !strings.Contains(text, "\nlocality zone\n") || !regexp.MustCompile(`\nb +1 +40 +0 %`).MatchString(text) {
+	if text, _ := c.node("a").runFleet("status"); !strings.Contains(text, "\nlocality zone\n") || !regexp.MustCompile(`\nb +1 +40 +0 %`).MatchString(text) {
 		t.Errorf("the status does not show the zones:\n%s", text)
 	}
 
 	at := c.node("b").kill()
-	c.wait(3 * slotEvery)
-	c.survived("b", at)
+	c.wait(3 * slotInterval)
+	c.checkFailover("b", at)
 	if n := countAcross(); n != clusterTargets/3 {
 		t.Errorf("%d targets cross zones; want those of zone b", n)
 	}
 	back := time.Now()
-	c.node("b").newer = nil
+	c.node("b").currentArgs = nil
 	c.node("b").start()
-	c.wait(2 * slotEvery)
-	slots := c.tally(back, time.Now(), anybody)
-	c.none("missed", slots.missed)
-	c.none("doubled", slots.doubled)
-	c.unmarked()
+	c.wait(2 * slotInterval)
+	slots := c.collectSlotStats(back, time.Now(), anyScrape)
+	c.checkNoSlots("missed", slots.missed)
+	c.checkNoSlots("doubled", slots.doubled)
+	c.checkNoStaleMarkers()
 	if n := countAcross(); n < clusterTargets/2 {
 		t.Errorf("only %d targets cross zones with the locality off", n)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// cpu returns the processor time that the process has used.
-func (d *divvy) cpu() time.Duration {
+// readCPUTime returns the processor time that the process has used.
+func (d *divvy) readCPUTime() time.Duration {
 	d.w.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.cmd.Process.Pid))
 	if err != nil {
@@ -29,10 +29,10 @@ func (d *divvy) cpu() time.Duration {
 
 // Lines without an end, parts of lines that never end and a label with another value for each
 // line come whole or in pieces, and take no more memory than others.
-func TestMemoryHoldsWhateverLinesCome(t *testing.T) {
+func TestMemoryIsBoundedForExtremeLines(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{MaxLine: 4 << 20, Streams: 1 << 30, Rate: 1 << 30, Burst: 1 << 30})
-	l.follow("*.log", `
+	l.configureTailing("*.log", `
   stage.cri {
     max_partial_lines = 1000
   }
@@ -44,25 +44,25 @@ func TestMemoryHoldsWhateverLinesCome(t *testing.T) {
   }
 `, "")
 	l.start()
-	l.append("first.log", "begin\n")
-	l.until(20*time.Second, "the first line arrives", func() bool { return l.has("begin") })
-	before := l.highWater()
+	l.appendToFile("first.log", "begin\n")
+	l.waitUntil(20*time.Second, "the first line arrives", func() bool { return l.hasLine("begin") })
+	before := l.readPeakMemory()
 	const mebibytes, traces, parts = 200, 20_000, 2000
 	piece := strings.Repeat("endless ", 1<<17)
 	for range mebibytes {
-		l.append("endless.log", piece)
+		l.appendToFile("endless.log", piece)
 	}
 	var b strings.Builder
 	for n := range traces {
 		fmt.Fprintf(&b, "trace=%d\n", n)
 	}
-	l.append("traces.log", b.String())
+	l.appendToFile("traces.log", b.String())
 	b.Reset()
 	for range parts {
 		fmt.Fprintf(&b, "%s stdout P %s\n", time.Now().UTC().Format(time.RFC3339Nano), strings.Repeat("part ", 3000))
 	}
-	l.append("parts.log", b.String())
-	l.until(60*time.Second, "most of it arrives", func() bool {
+	l.appendToFile("parts.log", b.String())
+	l.waitUntil(60*time.Second, "most of it arrives", func() bool {
 		got, ids, endless := l.loki.Lines(), 0, 0
 		for _, line := range got {
 			switch {
@@ -74,7 +74,7 @@ func TestMemoryHoldsWhateverLinesCome(t *testing.T) {
 		}
 		return ids == traces && endless >= (mebibytes-2)<<20
 	})
-	after := l.highWater()
+	after := l.readPeakMemory()
 	t.Logf("%d MiB before, %d MiB at most", before, after)
 	if after > before+150 {
 		t.Errorf("the process has taken %d MiB, %d before", after, before)
@@ -82,25 +82,25 @@ func TestMemoryHoldsWhateverLinesCome(t *testing.T) {
 }
 
 // Ten thousand files in which nothing happens cost less than a hundredth of a core.
-func TestIdleFilesCostNothing(t *testing.T) {
+func TestIdleFilesUseLittleCPU(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{Streams: 1 << 30})
-	l.follow("*/*.log", "", "")
+	l.configureTailing("*/*.log", "", "")
 	const files = 10_000
 	for n := range files {
 		if n%100 == 0 {
-			l.do(os.Mkdir(l.path(fmt.Sprint(n/100)), 0o755))
+			l.must(os.Mkdir(l.path(fmt.Sprint(n/100)), 0o755))
 		}
-		l.append(fmt.Sprintf("%d/%d.log", n/100, n), "x\n")
+		l.appendToFile(fmt.Sprintf("%d/%d.log", n/100, n), "x\n")
 	}
 	l.start()
-	l.until(60*time.Second, "all are read", func() bool { return len(l.loki.Lines()) == files })
+	l.waitUntil(60*time.Second, "all are read", func() bool { return len(l.loki.Lines()) == files })
 	least := time.Hour
 	for range 6 { // at first it still tidies up after the start
-		before, begin := l.cpu(), time.Now()
+		before, begin := l.readCPUTime(), time.Now()
 		l.wait(10 * time.Second)
-		used := l.cpu() - before
-		t.Logf("%s of processor time in %s, %d MiB", used, time.Since(begin).Round(time.Second), l.highWater())
+		used := l.readCPUTime() - before
+		t.Logf("%s of processor time in %s, %d MiB", used, time.Since(begin).Round(time.Second), l.readPeakMemory())
 		if least = min(least, used); least < time.Since(begin)/100 {
 			return
 		}
@@ -113,27 +113,27 @@ func TestIdleFilesCostNothing(t *testing.T) {
 func TestFullDiskLosesNoLine(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{Rate: 1 << 30, Burst: 1 << 30})
-	l.mount("size=1m")
-	l.follow("*.log", "", "")
+	l.mountStorage("size=1m")
+	l.configureTailing("*.log", "", "")
 	l.loki.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
 	l.start()
 	noise := rand.NewChaCha8([32]byte{1})
-	c := &counted{l: l, name: "app", more: func() string {
+	c := &countingWriter{l: l, name: "app", more: func() string {
 		b := make([]byte, 200)
 		_, _ = noise.Read(b) // it never fails
 		return hex.EncodeToString(b)
 	}}
-	l.until(60*time.Second, "the disk is full", func() bool {
-		c.write("app.log", 100)
-		return strings.Contains(l.log(), "no space left")
+	l.waitUntil(60*time.Second, "the disk is full", func() bool {
+		c.writeLines("app.log", 100)
+		return strings.Contains(l.readLogTail(), "no space left")
 	})
 	for range 3 {
-		c.write("app.log", 1000)
+		c.writeLines("app.log", 1000)
 		l.wait(time.Second)
 		l.kill()
 		l.start()
 	}
 	l.loki.Fault(nil)
-	c.write("app.log", 1000)
-	l.eachOnce(c)
+	c.writeLines("app.log", 1000)
+	l.checkEachLineOnce(c)
 }

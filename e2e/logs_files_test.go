@@ -12,20 +12,20 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// pack does what gzip does.
-func (l *logWorld) pack(name string) {
+// gzipFile does what gzip does.
+func (l *logWorld) gzipFile(name string) {
 	l.world.t.Helper()
 	from, err := os.Open(l.path(name))
-	l.do(err)
+	l.must(err)
 	defer from.Close()
 	to, err := os.Create(l.path(name + ".gz"))
-	l.do(err)
+	l.must(err)
 	w := gzip.NewWriter(to)
 	_, err = io.Copy(w, from)
-	l.do(err)
-	l.do(w.Close())
-	l.do(to.Close())
-	l.do(os.Remove(l.path(name)))
+	l.must(err)
+	l.must(w.Close())
+	l.must(to.Close())
+	l.must(os.Remove(l.path(name)))
 }
 
 // Each log is rotated in another way, also while no divvy runs. Another component unpacks what
@@ -33,9 +33,9 @@ func (l *logWorld) pack(name string) {
 func TestRotatedLogsArriveOnce(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
-	l.follow("*.log*", "", "")
+	l.configureTailing("*.log*", "", "")
 	config, err := os.ReadFile(l.divvy.path("config.alloy"))
-	l.do(err)
+	l.must(err)
 	l.configure(strings.Replace(string(config), "job = ", `__path_exclude__ = "`+l.path("*.gz")+`", job = `, 1) + fmt.Sprintf(`
 loki.source.file "packed" {
   targets    = [{__path__ = %q, job = "test"}]
@@ -55,35 +55,35 @@ loki.source.file "packed" {
 
 	shift := func(name, ending string) { // .1 to .2
 		if _, err := os.Stat(l.path(name + ".1" + ending)); err == nil {
-			l.do(os.Rename(l.path(name+".1"+ending), l.path(name+".2"+ending)))
+			l.must(os.Rename(l.path(name+".1"+ending), l.path(name+".2"+ending)))
 		}
 	}
-	logs := map[string]func(*counted){
-		"renamed": func(c *counted) {
+	logs := map[string]func(*countingWriter){
+		"renamed": func(c *countingWriter) {
 			shift("renamed.log", "")
-			l.do(os.Rename(l.path("renamed.log"), l.path("renamed.log.1")))
-			c.write("renamed.log.1", 3) // the program goes on
+			l.must(os.Rename(l.path("renamed.log"), l.path("renamed.log.1")))
+			c.writeLines("renamed.log.1", 3) // the program goes on
 		},
-		"copied": func(*counted) {
+		"copied": func(*countingWriter) {
 			shift("copied.log", "")
 			text, err := os.ReadFile(l.path("copied.log"))
-			l.do(err)
-			l.do(os.WriteFile(l.path("copied.log.1"), text, 0o644))
-			l.do(os.Truncate(l.path("copied.log"), 0))
+			l.must(err)
+			l.must(os.WriteFile(l.path("copied.log.1"), text, 0o644))
+			l.must(os.Truncate(l.path("copied.log"), 0))
 		},
-		"packed": func(*counted) {
+		"packed": func(*countingWriter) {
 			shift("packed.log", ".gz")
-			l.do(os.Rename(l.path("packed.log"), l.path("packed.log.1")))
-			l.pack("packed.log.1")
+			l.must(os.Rename(l.path("packed.log"), l.path("packed.log.1")))
+			l.gzipFile("packed.log.1")
 		},
 	}
-	var programs []*counted
+	var programs []*countingWriter
 	for name := range logs { // a file that is rotated unseen is a stream of its own
-		programs = append(programs, &counted{l: l, name: name, apart: true})
+		programs = append(programs, &countingWriter{l: l, name: name, unordered: true})
 	}
 	for step := range 40 {
 		for _, c := range programs {
-			c.write(c.name+".log", 1+step%7)
+			c.writeLines(c.name+".log", 1+step%7)
 			if step%8 == 7 {
 				logs[c.name](c)
 			}
@@ -94,39 +94,39 @@ loki.source.file "packed" {
 		case 24:
 			l.start()
 		case 30:
-			l.eachOnce(programs...) // the next two rotations delete the files of the last two
+			l.checkEachLineOnce(programs...) // the next two rotations delete the files of the last two
 			l.stop()
 		case 39:
 			l.start()
 		}
 		l.wait(100 * time.Millisecond)
 	}
-	l.eachOnce(programs...)
+	l.checkEachLineOnce(programs...)
 }
 
 // What is in a file is read, however it got there, and whatever was there before.
 func TestReplacedFilesAreReadWhole(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
-	l.follow("*.log", "", "")
+	l.configureTailing("*.log", "", "")
 	l.start()
 	old := "the beginning\nold 1\nold 2\n"
-	l.append("app.log", old)
-	l.until(20*time.Second, "the first lines arrive", func() bool { return l.has("old 2") })
+	l.appendToFile("app.log", old)
+	l.waitUntil(20*time.Second, "the first lines arrive", func() bool { return l.hasLine("old 2") })
 	for i, text := range []string{"the beginning\nnew 1\nnew 2\n", "the beginning\nthen 1\nthen 2\nthen 3\n", "short\n"} {
 		if i%2 == 0 {
-			l.do(os.WriteFile(l.path("next"), []byte(text), 0o644))
-			l.do(os.Rename(l.path("next"), l.path("app.log")))
+			l.must(os.WriteFile(l.path("next"), []byte(text), 0o644))
+			l.must(os.Rename(l.path("next"), l.path("app.log")))
 		} else {
-			l.do(os.WriteFile(l.path("app.log"), []byte(text), 0o644))
+			l.must(os.WriteFile(l.path("app.log"), []byte(text), 0o644))
 		}
 		last := text[strings.LastIndex(text[:len(text)-1], "\n")+1 : len(text)-1]
-		l.until(20*time.Second, fmt.Sprintf("%q arrives", last), func() bool { return l.has(last) })
+		l.waitUntil(20*time.Second, fmt.Sprintf("%q arrives", last), func() bool { return l.hasLine(last) })
 	}
-	l.append("brief.log", "a file\nthat lived\nfor a second\n")
+	l.appendToFile("brief.log", "a file\nthat lived\nfor a second\n")
 	l.wait(time.Second)
-	l.do(os.Remove(l.path("brief.log")))
-	l.until(20*time.Second, "the lines of a deleted file arrive", func() bool { return l.has("for a second") })
+	l.must(os.Remove(l.path("brief.log")))
+	l.waitUntil(20*time.Second, "the lines of a deleted file arrive", func() bool { return l.hasLine("for a second") })
 	l.stop()
 	if n := len(l.loki.Lines()); n != 3+3+4+1+3 {
 		t.Errorf("%d lines arrived; want 14", n)

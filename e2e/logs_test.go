@@ -90,7 +90,7 @@ loki.write "out" {
 		w.wait(100 * time.Millisecond)
 	}
 	receiver.Fault(nil)
-	w.until(60*time.Second, "all lines arrive", func() bool { return len(receiver.Lines()) >= written })
+	w.waitUntil(60*time.Second, "all lines arrive", func() bool { return len(receiver.Lines()) >= written })
 	d.stop()
 
 	streams := map[string][]int{}

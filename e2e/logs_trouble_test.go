@@ -16,16 +16,16 @@ import (
 func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{MaxBehind: 2 * time.Second})
-	l.follow("*.log", "", "")
+	l.configureTailing("*.log", "", "")
 	l.start()
-	var programs []*counted
+	var programs []*countingWriter
 	for i := range 8 {
-		programs = append(programs, &counted{l: l, name: fmt.Sprint("program", i)})
+		programs = append(programs, &countingWriter{l: l, name: fmt.Sprint("program", i)})
 	}
 	write := func(d time.Duration) {
 		for end := time.Now().Add(d); time.Now().Before(end); l.wait(50 * time.Millisecond) {
 			for _, c := range programs {
-				c.write(c.name+".log", 3)
+				c.writeLines(c.name+".log", 3)
 			}
 		}
 	}
@@ -40,7 +40,7 @@ func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 	write(*outage / 3)
 	l.loki.Fault(nil)
 	write(2 * time.Second)
-	l.eachOnce(programs...)
+	l.checkEachLineOnce(programs...)
 	if n := l.loki.Refused(loki.TooFarBehind); n != 0 {
 		t.Errorf("%d lines were refused for being late", n)
 	}
@@ -48,7 +48,7 @@ func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 
 // A tenant that is limited, an endpoint that hangs, a line that is too long and a label that
 // Loki cannot read cost nobody else anything.
-func TestWhatIsWrongWithLinesCostsItself(t *testing.T) {
+func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
 	hanging := l.serve(l.host+":3101", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -58,7 +58,7 @@ func TestWhatIsWrongWithLinesCostsItself(t *testing.T) {
 		}
 	}))
 	t.Cleanup(func() { hanging.Close() })
-	l.follow("*.log", `
+	l.configureTailing("*.log", `
   stage.match {
     selector = "{filename=~\".*/limited.log\"}"
     stage.tenant {
@@ -67,7 +67,7 @@ func TestWhatIsWrongWithLinesCostsItself(t *testing.T) {
   }
 `, "  endpoint {\n    url = \"http://"+l.host+":3101/loki/api/v1/push\"\n  }\n")
 	config, err := os.ReadFile(l.divvy.path("config.alloy"))
-	l.do(err)
+	l.must(err)
 	l.configure(strings.Replace(string(config), `job = "test"`, `job = "test", "k8s.pod" = "p"`, 1))
 	l.loki.Fault(func(r *http.Request) int {
 		if r.Header.Get("X-Scope-OrgID") == "limited" {
@@ -76,20 +76,20 @@ func TestWhatIsWrongWithLinesCostsItself(t *testing.T) {
 		return 0
 	})
 	l.start()
-	limited, free := &counted{l: l, name: "limited"}, &counted{l: l, name: "free"}
+	limited, free := &countingWriter{l: l, name: "limited"}, &countingWriter{l: l, name: "free"}
 	for end := time.Now().Add(*outage); time.Now().Before(end); l.wait(100 * time.Millisecond) {
-		limited.write("limited.log", 10)
-		free.write("free.log", 10)
+		limited.writeLines("limited.log", 10)
+		free.writeLines("free.log", 10)
 		if free.written == 500 {
-			l.append("free.log", strings.Repeat("x", 300_000)+"\n")
+			l.appendToFile("free.log", strings.Repeat("x", 300_000)+"\n")
 		}
 	}
-	l.until(starved, "lines of the other tenant arrive meanwhile", func() bool { return l.has(free.last()) })
-	if l.has("limited 0") {
+	l.waitUntil(maxSchedulingDelay, "lines of the other tenant arrive meanwhile", func() bool { return l.hasLine(free.lastLine()) })
+	if l.hasLine("limited 0") {
 		t.Error("the tenant was not limited")
 	}
 	l.loki.Fault(nil)
-	l.eachOnce(limited, free)
+	l.checkEachLineOnce(limited, free)
 	late := time.Duration(0)
 	for _, line := range l.loki.Lines() {
 		if strings.HasPrefix(line.Text, "free") {
@@ -100,7 +100,7 @@ func TestWhatIsWrongWithLinesCostsItself(t *testing.T) {
 		}
 	}
 	t.Logf("lines of the other tenant were up to %s late", late)
-	if late > 2*time.Second+starved {
+	if late > 2*time.Second+maxSchedulingDelay {
 		t.Errorf("lines of the other tenant were up to %s late", late)
 	}
 	if n := l.loki.Refused(loki.TooLong); n != 1 {
@@ -114,12 +114,12 @@ func TestUnfinishedLinesSurvive(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
 	stages := "  stage.cri {}\n  stage.multiline {\n    firstline     = \"^\\\\S\"\n    max_wait_time = \"1m\"\n  }\n"
-	l.follow("*.log", stages, "")
+	l.configureTailing("*.log", stages, "")
 	l.start()
 	now := time.Now().UTC()
 	put := func(stream, flag, text string) {
 		now = now.Add(time.Millisecond)
-		l.append("0.log", fmt.Sprintf("%s %s %s %s\n", now.Format(time.RFC3339Nano), stream, flag, text))
+		l.appendToFile("0.log", fmt.Sprintf("%s %s %s %s\n", now.Format(time.RFC3339Nano), stream, flag, text))
 	}
 	// The trace is on stdout; meanwhile whole lines pass on stderr.
 	want := "panic: no"
@@ -129,7 +129,7 @@ func TestUnfinishedLinesSurvive(t *testing.T) {
 		aside++
 		if aside > 1 { // the one before has ended
 			before := fmt.Sprint("aside ", aside-2)
-			l.until(20*time.Second, before+" arrives", func() bool { return l.has(before) })
+			l.waitUntil(20*time.Second, before+" arrives", func() bool { return l.hasLine(before) })
 		}
 	}
 	put("stdout", "F", "panic: no")
@@ -138,7 +138,7 @@ func TestUnfinishedLinesSurvive(t *testing.T) {
 		func() { l.stop(); l.start() },
 		func() { l.kill(); l.start() },
 		func() {
-			l.follow("*.log", "  stage.static_labels {\n    values = {v = \"2\"}\n  }\n"+stages, "")
+			l.configureTailing("*.log", "  stage.static_labels {\n    values = {v = \"2\"}\n  }\n"+stages, "")
 			if status, body := l.get("/-/reload"); status != http.StatusOK {
 				t.Fatalf("reload: %d %s", status, body)
 			}
@@ -156,9 +156,9 @@ func TestUnfinishedLinesSurvive(t *testing.T) {
 	put("stdout", "F", "end")
 	put("stdout", "F", "next")
 	want += "\n  at end"
-	l.until(20*time.Second, "the trace arrives", func() bool { return l.has(want) })
+	l.waitUntil(20*time.Second, "the trace arrives", func() bool { return l.hasLine(want) })
 	put("stderr", "F", "last")
-	l.until(20*time.Second, "the lines beside it arrive", func() bool { return l.has(fmt.Sprint("aside ", aside-1)) })
+	l.waitUntil(20*time.Second, "the lines beside it arrive", func() bool { return l.hasLine(fmt.Sprint("aside ", aside-1)) })
 	l.stop()
 	seen := map[string]int{}
 	for _, line := range l.loki.Lines() {

@@ -18,35 +18,35 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// A victoria is a VictoriaLogs that can be unreachable. It stores a repeated line
+// A victoriaLogs is a VictoriaLogs that can be unreachable. It stores a repeated line
 // twice, so duplicates can be counted.
-type victoria struct {
+type victoriaLogs struct {
 	l    *logWorld
 	url  string // of VictoriaLogs itself
-	away atomic.Bool
+	down atomic.Bool
 }
 
-// newVictoria runs VictoriaLogs until the test ends, behind port 3200 of the world.
-func newVictoria(l *logWorld) *victoria {
+// startVictoriaLogs runs VictoriaLogs until the test ends, behind port 3200 of the world.
+func startVictoriaLogs(l *logWorld) *victoriaLogs {
 	t := l.world.t
 	t.Helper()
-	v := &victoria{l: l, url: "http://" + l.host + ":9428"}
+	v := &victoriaLogs{l: l, url: "http://" + l.host + ":9428"}
 	cmd := exec.Command(buildProgram(t, victoriaLogsProgram), "-httpListenAddr="+l.host+":9428", "-storageDataPath="+t.TempDir(), "-memory.allowedBytes=256MiB")
-	l.do(cmd.Start())
+	l.must(cmd.Start())
 	t.Cleanup(func() {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
-	l.until(30*time.Second, "VictoriaLogs answers", func() bool {
+	l.waitUntil(30*time.Second, "VictoriaLogs answers", func() bool {
 		_, err := v.get("/health")
 		return err == nil
 	})
 	to, err := url.Parse(v.url)
-	l.do(err)
+	l.must(err)
 	proxy := httputil.NewSingleHostReverseProxy(to)
-	proxy.Transport = direct
+	proxy.Transport = directTransport
 	server := l.serve(l.host+":3200", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if v.away.Load() {
+		if v.down.Load() {
 			http.Error(w, "away", http.StatusServiceUnavailable)
 			return
 		}
@@ -56,11 +56,11 @@ func newVictoria(l *logWorld) *victoria {
 	return v
 }
 
-func (v *victoria) get(path string) ([]byte, error) { return get(v.url + path) }
+func (v *victoriaLogs) get(path string) ([]byte, error) { return fetchBody(v.url + path) }
 
-// get returns what a server answers, or an error if that is not 200.
-func get(url string) ([]byte, error) {
-	client := http.Client{Transport: direct, Timeout: time.Minute} // a count of distinct lines takes seconds of CPU time
+// fetchBody returns what a server answers, or an error if that is not 200.
+func fetchBody(url string) ([]byte, error) {
+	client := http.Client{Transport: directTransport, Timeout: time.Minute} // a count of distinct lines takes seconds of CPU time
 	resp, err := client.Get(url)
 	if err != nil {
 		return nil, err
@@ -73,24 +73,24 @@ func get(url string) ([]byte, error) {
 	return body, err
 }
 
-// count returns how many lines there are, and how many of them differ.
-func (v *victoria) count() (lines, different int) {
+// countLines returns how many lines there are, and how many of them differ.
+func (v *victoriaLogs) countLines() (lines, different int) {
 	return v.queryCounts("count() lines, count_uniq(_msg) different")
 }
 
-func (v *victoria) queryCounts(stats string) (lines, different int) {
+func (v *victoriaLogs) queryCounts(stats string) (lines, different int) {
 	v.l.world.t.Helper()
 	body, err := v.get("/select/logsql/query?query=" + url.QueryEscape("* | stats "+stats))
-	v.l.do(err)
-	var answer struct {
+	v.l.must(err)
+	var response struct {
 		Lines     int `json:"lines,string"`
 		Different int `json:"different,string"`
 	}
 	if len(body) > 0 {
 		l := v.l
-		l.do(json.Unmarshal(body, &answer))
+		l.must(json.Unmarshal(body, &response))
 	}
-	return answer.Lines, answer.Different
+	return response.Lines, response.Different
 }
 
 // divvy is killed again and again while it reads a backlog, before the receiver has any of it.
@@ -98,10 +98,10 @@ func (v *victoria) queryCounts(stats string) (lines, different int) {
 func TestKillsInABacklogRepeatNoLine(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
-	v := newVictoria(l)
-	l.follow("*.log", "  stage.logfmt {\n    mapping = {level = \"\"}\n  }\n  stage.labels {\n    values = {level = \"\"}\n  }\n", "")
+	v := startVictoriaLogs(l)
+	l.configureTailing("*.log", "  stage.logfmt {\n    mapping = {level = \"\"}\n  }\n  stage.labels {\n    values = {level = \"\"}\n  }\n", "")
 	config, err := os.ReadFile(l.divvy.path("config.alloy"))
-	l.do(err)
+	l.must(err)
 	l.configure(strings.Replace(string(config), ":3100/loki", ":3200/insert/loki", 1))
 	const files, lines = 5, 60_000
 	for f := range files {
@@ -109,28 +109,28 @@ func TestKillsInABacklogRepeatNoLine(t *testing.T) {
 		for n := range lines {
 			fmt.Fprintf(&b, "level=%s file=%d n=%d text=%q\n", []string{"info", "warn", "error"}[n%3], f, n, strings.Repeat("x", n%150))
 		}
-		l.append(fmt.Sprintf("%d.log", f), b.String())
+		l.appendToFile(fmt.Sprintf("%d.log", f), b.String())
 	}
-	v.away.Store(true)
+	v.down.Store(true)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range *kills {
 		l.launch()
-		l.until(20*time.Second, "some lines are read", func() bool {
+		l.waitUntil(20*time.Second, "some lines are read", func() bool {
 			_, metrics := l.get("/metrics")
 			return strings.Contains(metrics, "loki_source_file_read_lines_total")
 		})
 		l.wait(time.Duration(rnd.IntN(100)) * time.Millisecond)
 		l.kill()
 	}
-	v.away.Store(false)
+	v.down.Store(false)
 	l.start()
-	l.until(2*time.Minute, "all lines are stored", func() bool {
+	l.waitUntil(2*time.Minute, "all lines are stored", func() bool {
 		l.wait(time.Second)
 		stored, _ := v.queryCounts("count() lines")
 		return stored >= files*lines
 	})
 	l.stop()
-	if stored, different := v.count(); stored != files*lines || different != files*lines {
+	if stored, different := v.countLines(); stored != files*lines || different != files*lines {
 		t.Errorf("%d lines are stored, %d different ones; want %d", stored, different, files*lines)
 	}
 }

@@ -33,9 +33,9 @@ func newLogWorld(t *testing.T, cfg loki.Config) *logWorld {
 	return l
 }
 
-// follow configures divvy to send files of the folder that match a pattern, with more
+// configureTailing configures divvy to send files of the folder that match a pattern, with more
 // blocks of loki.write, and stages on the way.
-func (l *logWorld) follow(pattern, stages, more string) {
+func (l *logWorld) configureTailing(pattern, stages, more string) {
 	l.world.t.Helper()
 	l.configure(fmt.Sprintf(`
 local.file_match "all" {
@@ -62,40 +62,40 @@ loki.write "out" {
 
 func (l *logWorld) path(name string) string { return filepath.Join(l.logs, name) }
 
-// do fails the test on an error.
-func (l *logWorld) do(err error) {
+// must fails the test on an error.
+func (l *logWorld) must(err error) {
 	l.world.t.Helper()
 	if err != nil {
 		l.world.t.Fatal(err)
 	}
 }
 
-// append appends text to a file, which it makes if need be.
-func (l *logWorld) append(name, text string) {
+// appendToFile appends text to a file, which it makes if need be.
+func (l *logWorld) appendToFile(name, text string) {
 	l.world.t.Helper()
 	f, err := os.OpenFile(l.path(name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	l.do(err)
+	l.must(err)
 	_, err = io.WriteString(f, text)
-	l.do(err)
-	l.do(f.Close())
+	l.must(err)
+	l.must(f.Close())
 }
 
-// has reports whether a line has arrived.
-func (l *logWorld) has(text string) bool {
+// hasLine reports whether a line has arrived.
+func (l *logWorld) hasLine(text string) bool {
 	return slices.ContainsFunc(l.loki.Lines(), func(line loki.Line) bool { return line.Text == text })
 }
 
-// A counted program writes lines "NAME N", with N counted from 0, or "NAME N MORE".
-type counted struct {
-	l       *logWorld
-	name    string
-	more    func() string // nil: there is no more
-	written int
-	apart   bool // read by two components: only the order of each is certain
+// A countingWriter program writes lines "NAME N", with N counted from 0, or "NAME N MORE".
+type countingWriter struct {
+	l         *logWorld
+	name      string
+	more      func() string // nil: there is no more
+	written   int
+	unordered bool // read by two components: only the order of each is certain
 }
 
-// write writes n lines to a file.
-func (c *counted) write(file string, n int) {
+// writeLines writes n lines to a file.
+func (c *countingWriter) writeLines(file string, n int) {
 	c.l.world.t.Helper()
 	var b strings.Builder
 	for range n {
@@ -106,14 +106,14 @@ func (c *counted) write(file string, n int) {
 		b.WriteString("\n")
 		c.written++
 	}
-	c.l.append(file, b.String())
+	c.l.appendToFile(file, b.String())
 }
 
-// last returns the text of the line that was written last.
-func (c *counted) last() string { return fmt.Sprintf("%s %d", c.name, c.written-1) }
+// lastLine returns the text of the line that was written last.
+func (c *countingWriter) lastLine() string { return fmt.Sprintf("%s %d", c.name, c.written-1) }
 
-// counts returns the numbers that have arrived of each program, in their order.
-func (l *logWorld) counts() map[string][]int {
+// listLineNumbers returns the numbers that have arrived of each program, in their order.
+func (l *logWorld) listLineNumbers() map[string][]int {
 	l.world.t.Helper()
 	out := map[string][]int{}
 	for _, line := range l.loki.Lines() {
@@ -126,18 +126,18 @@ func (l *logWorld) counts() map[string][]int {
 	return out
 }
 
-// eachOnce waits until the lines of all programs have arrived, and checks that each did once
+// checkEachLineOnce waits until the lines of all programs have arrived, and checks that each did once
 // and in order.
-func (l *logWorld) eachOnce(programs ...*counted) {
+func (l *logWorld) checkEachLineOnce(programs ...*countingWriter) {
 	l.world.t.Helper()
-	l.until(60*time.Second, "all lines arrive", func() bool {
-		got := l.counts()
-		return !slices.ContainsFunc(programs, func(c *counted) bool { return len(got[c.name]) < c.written })
+	l.waitUntil(60*time.Second, "all lines arrive", func() bool {
+		got := l.listLineNumbers()
+		return !slices.ContainsFunc(programs, func(c *countingWriter) bool { return len(got[c.name]) < c.written })
 	})
 	l.wait(time.Second) // for what comes too often
-	got := l.counts()
+	got := l.listLineNumbers()
 	for _, c := range programs {
-		if c.apart {
+		if c.unordered {
 			slices.Sort(got[c.name])
 		}
 		for i, n := range got[c.name] {

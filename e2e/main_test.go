@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	var dir string
 	if !testing.Short() && *binary == "" {
 		var err error
-		if dir, err = build(); err != nil {
+		if dir, err = buildBinary(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -53,8 +53,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// build builds divvy into a new directory and points binary to it.
-func build() (dir string, err error) {
+// buildBinary builds divvy into a new directory and points binary to it.
+func buildBinary() (dir string, err error) {
 	if dir, err = os.MkdirTemp("", "divvy-e2e-"); err != nil {
 		return "", err
 	}

@@ -19,7 +19,7 @@ import (
 
 // Whatever alerts, rules and dashboards ask for is exposed by a running cluster:
 // every metric, every label, and every value that a matcher names.
-func TestMixinAsksForWhatIsExposed(t *testing.T) {
+func TestMixinQueriesOnlyExposedMetrics(t *testing.T) {
 	t.Parallel()
 	c, names := newCluster(t, 3), []string{"a", "b", "c"}
 	receiver := c.serve(c.host+":3100", loki.New(loki.Config{}))
@@ -39,7 +39,7 @@ discovery.http "fleet" {
 			fmt.Sprintf(mixinOTLP, c.host, 4318+i))
 	}
 	c.start("a")
-	c.settle(names...)
+	c.startAndWarmUp(names...)
 	for signal, body := range map[string]string{
 		"traces":  `{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`,
 		"logs":    `{"resourceLogs": [{"scopeLogs": [{"logRecords": [{}]}]}]}`,
@@ -48,18 +48,18 @@ discovery.http "fleet" {
 	} {
 		postJSON(t, "http://"+c.host+":4318/v1/"+signal, body)
 	}
-	c.until(30*time.Second, "all signals of OTLP are delivered", func() bool {
+	c.waitUntil(30*time.Second, "all signals of OTLP are delivered", func() bool {
 		_, body := c.node("a").get("/metrics")
 		return strings.Count(body, "# TYPE otelcol_exporter_sent_") == 3
 	})
 	exposed := mixin.Metrics{}
 	for _, name := range names {
 		var body string
-		c.until(30*time.Second, "lines are delivered", func() bool {
+		c.waitUntil(30*time.Second, "lines are delivered", func() bool {
 			_, body = c.node(name).get("/metrics")
 			return strings.Contains(body, "\nloki_write_entry_propagation_latency_seconds_count")
 		})
-		if err := collect(exposed, body); err != nil {
+		if err := collectSeries(exposed, body); err != nil {
 			t.Fatalf("metrics of %s: %v", name, err)
 		}
 	}
@@ -145,8 +145,8 @@ loki.write "logs" {
 }
 `
 
-// collect adds the series of an exposition.
-func collect(to mixin.Metrics, text string) error {
+// collectSeries adds the series of an exposition.
+func collectSeries(to mixin.Metrics, text string) error {
 	p := textparse.NewPromParser([]byte(text), labels.NewSymbolTable(), false)
 	for {
 		entry, err := p.Next()

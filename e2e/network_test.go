@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A network is a switch in this process's network namespace, with the targets
+// A testNetwork is a switch in this process's network namespace, with the targets
 // and the receiver at it, and a namespace for each node:
 //
 //	world .1 ──┬── switch ──┬── a .2
@@ -19,18 +19,18 @@ import (
 // What a node sends to another one is cut off by giving it a wrong hardware
 // address for it: the switch drops such frames, in that direction only, and
 // nobody is told.
-type network struct {
+type testNetwork struct {
 	t      *testing.T
 	prefix string // of the names of namespaces and links
 	subnet string // of four; the last number of an address follows
 	first  int    // number of the world
 }
 
-// networks numbers the networks of this process.
-var networks atomic.Int32
+// networkCount numbers the networks of this process.
+var networkCount atomic.Int32
 
-// nowhere is a hardware address that nobody has.
-const nowhere = "02:00:00:00:00:99"
+// unusedMAC is a hardware address that nobody has.
+const unusedMAC = "02:00:00:00:00:99"
 
 // switchAddress is the hardware address of the world. A bridge without an address of
 // its own uses the lowest one of its ports, which changes when that port is unplugged.
@@ -38,7 +38,7 @@ const switchAddress = "02:00:00:00:00:01"
 
 // newNetwork makes a network for that many nodes, at most 12, until the test
 // ends. Where that is not allowed the test is skipped.
-func newNetwork(t *testing.T, nodes int) *network {
+func newNetwork(t *testing.T, nodes int) *testNetwork {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("runs processes for seconds")
@@ -49,79 +49,79 @@ func newNetwork(t *testing.T, nodes int) *network {
 	if os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
 	}
-	id, pid := int(networks.Add(1)), os.Getpid()
-	n := &network{t: t, prefix: fmt.Sprintf("dv%d-%d", pid%1e6, id),
+	id, pid := int(networkCount.Add(1)), os.Getpid()
+	n := &testNetwork{t: t, prefix: fmt.Sprintf("dv%d-%d", pid%1e6, id),
 		subnet: fmt.Sprintf("198.%d.%d.", 18+pid/256%2, pid%256), first: 16*id%256 + 1}
 	link := n.prefix
 	if out, err := exec.Command("ip", "link", "add", link, "address", switchAddress, "type", "bridge", "forward_delay", "0").CombinedOutput(); err != nil {
 		t.Skipf("network namespaces are not allowed here: %v: %s", err, out)
 	}
-	t.Cleanup(func() { n.ip("link", "del", link) })
-	n.ip("addr", "add", n.addr(-1)+"/28", "dev", link)
-	n.ip("link", "set", link, "up")
+	t.Cleanup(func() { n.runIP("link", "del", link) })
+	n.runIP("addr", "add", n.addr(-1)+"/28", "dev", link)
+	n.runIP("link", "set", link, "up")
 	for i := range nodes {
-		n.plug(i)
+		n.connectNode(i)
 	}
 	return n
 }
 
-// plug makes the namespace of a node and connects it.
-func (n *network) plug(i int) {
+// connectNode makes the namespace of a node and connects it.
+func (n *testNetwork) connectNode(i int) {
 	n.t.Helper()
-	space := n.space(i)
-	n.ip("netns", "add", space)
-	n.t.Cleanup(func() { n.ip("netns", "del", space) })
-	n.ip("link", "add", space, "type", "veth", "peer", "name", "eth0", "netns", space)
-	n.ip("link", "set", space, "master", n.prefix, "up")
-	n.ip("-n", space, "addr", "add", n.addr(i)+"/28", "dev", "eth0")
-	n.ip("-n", space, "link", "set", "lo", "up")
-	n.ip("-n", space, "link", "set", "eth0", "up")
+	namespace := n.namespace(i)
+	n.runIP("netns", "add", namespace)
+	n.t.Cleanup(func() { n.runIP("netns", "del", namespace) })
+	n.runIP("link", "add", namespace, "type", "veth", "peer", "name", "eth0", "netns", namespace)
+	n.runIP("link", "set", namespace, "master", n.prefix, "up")
+	n.runIP("-n", namespace, "addr", "add", n.addr(i)+"/28", "dev", "eth0")
+	n.runIP("-n", namespace, "link", "set", "lo", "up")
+	n.runIP("-n", namespace, "link", "set", "eth0", "up")
 }
 
-// space returns the name of a node's namespace, and of the switch's port to it.
-func (n *network) space(i int) string { return fmt.Sprintf("%s%c", n.prefix, 'a'+i) }
+// namespace returns the name of a node's namespace, and of the switch's port to it.
+func (n *testNetwork) namespace(i int) string { return fmt.Sprintf("%s%c", n.prefix, 'a'+i) }
 
 // addr returns the address of a node; -1 is the world.
-func (n *network) addr(i int) string { return fmt.Sprintf("%s%d", n.subnet, n.first+1+i) }
+func (n *testNetwork) addr(i int) string { return fmt.Sprintf("%s%d", n.subnet, n.first+1+i) }
 
-// cut drops what node from sends to node to.
-func (n *network) cut(from, to int) {
+// cutLink drops what node from sends to node to.
+func (n *testNetwork) cutLink(from, to int) {
 	n.t.Helper()
-	n.ip("-n", n.space(from), "neigh", "replace", n.addr(to), "lladdr", nowhere, "dev", "eth0", "nud", "permanent")
+	n.runIP("-n", n.namespace(from), "neigh", "replace", n.addr(to), "lladdr", unusedMAC, "dev", "eth0", "nud", "permanent")
 }
 
-// mend ends a cut.
-func (n *network) mend(from, to int) {
+// restoreLink ends a cut.
+func (n *testNetwork) restoreLink(from, to int) {
 	n.t.Helper()
-	n.ip("-n", n.space(from), "neigh", "del", n.addr(to), "dev", "eth0")
+	n.runIP("-n", n.namespace(from), "neigh", "del", n.addr(to), "dev", "eth0")
 }
 
-// unused is the index of an address in the network that nobody has.
-const unused = 12
+// unusedIndex is the index of an address in the network that nobody has.
+const unusedIndex = 12
 
 // blockPort drops what node from sends to one TCP port of node to, and returns a function that ends this.
-func (n *network) blockPort(from, to int, port string) (unblock func()) {
+func (n *testNetwork) blockPort(from, to int, port string) (unblock func()) {
 	n.t.Helper()
-	space := n.space(from)
-	n.ip("-n", space, "neigh", "replace", n.addr(unused), "lladdr", nowhere, "dev", "eth0", "nud", "permanent")
-	n.ip("-n", space, "route", "replace", "default", "via", n.addr(unused), "table", "7")
+	namespace := n.namespace(from)
+	n.runIP("-n", namespace, "neigh", "replace", n.addr(unusedIndex), "lladdr", unusedMAC, "dev", "eth0", "nud", "permanent")
+	n.runIP("-n", namespace, "route", "replace", "default", "via", n.addr(unusedIndex), "table", "7")
 	// The kernel would deliver requests that have timed out long ago, once the block ends.
-	n.ip("netns", "exec", space, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/tcp_orphan_retries")
+	n.runIP("netns", "exec", namespace, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/tcp_orphan_retries")
 	rule := func(verb string) {
-		n.ip("-n", space, "rule", verb, "to", n.addr(to), "ipproto", "tcp", "dport", port, "table", "7")
+		n.runIP("-n", namespace, "rule", verb, "to", n.addr(to), "ipproto", "tcp", "dport", port, "table", "7")
 	}
 	rule("add")
 	return func() { rule("del") }
 }
 
-// unplug takes a node off the switch, and returns a function that connects it again.
-func (n *network) unplug(i int) (replug func()) {
+// unplugNode takes a node off the switch, and returns a function that connects it again.
+func (n *testNetwork) unplugNode(i int) (replug func()) {
 	n.t.Helper()
-	n.ip("link", "set", n.space(i), "nomaster")
-	return func() { n.ip("link", "set", n.space(i), "master", n.prefix) }
+	n.runIP("link", "set", n.namespace(i), "nomaster")
+	return func() { n.runIP("link", "set", n.namespace(i), "master", n.prefix) }
 }
 
-func (n *network) ip(args ...string) {
+func (n *testNetwork) runIP(args ...string) {
 	n.t.Helper()
 	if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {
 		n.t.Errorf("ip %s: %v: %s", strings.Join(args, " "), err, out)

@@ -17,8 +17,8 @@ const (
 	// clusterTargets is the number of targets that a cluster shares.
 	clusterTargets = 120
 
-	// lead is how far ahead nodes announce that they come and go.
-	lead = 5 * time.Second
+	// leadTime is how far ahead nodes announce that they come and go.
+	leadTime = 5 * time.Second
 )
 
 // A cluster is a world in which several divvies share the targets. Each of them
@@ -26,8 +26,8 @@ const (
 type cluster struct {
 	*world
 	nodes map[string]*divvy
-	addrs []string // of all nodes that there ever are
-	net   *network // that the nodes are in; nil: loopback
+	addrs []string     // of all nodes that there ever are
+	net   *testNetwork // that the nodes are in; nil: loopback
 }
 
 // newCluster prepares a world on loopback for that many nodes.
@@ -42,7 +42,7 @@ func newCluster(t *testing.T, nodes int) *cluster {
 }
 
 // newClusterIn prepares a world in a network.
-func newClusterIn(t *testing.T, n *network, nodes int) *cluster {
+func newClusterIn(t *testing.T, n *testNetwork, nodes int) *cluster {
 	t.Helper()
 	c := &cluster{world: openWorld(t, clusterFleet, n.addr(-1)), nodes: map[string]*divvy{}, net: n}
 	paceStart(nodes)
@@ -87,16 +87,16 @@ func (c *cluster) node(name string) *divvy {
 		"--cluster.enabled", "--cluster.node-name=" + name, "--cluster.advertise-address=" + d.addr,
 		"--cluster.join-addresses=" + strings.Join(c.addrs, ","),
 	}
-	d.newer = []string{"--cluster.balance=advise"} // these tests say why each target moves
+	d.currentArgs = []string{"--cluster.balance=advise"} // these tests say why each target moves
 	d.env = []string{"NODE=" + name}
 	if c.net != nil {
-		d.wrap = []string{"ip", "netns", "exec", c.net.space(int(name[0] - 'a'))}
+		d.wrap = []string{"ip", "netns", "exec", c.net.namespace(int(name[0] - 'a'))}
 	}
-	d.configure(c.configEvery(slotEvery, slotEvery-slotLate, `  http_headers = {"`+testbed.NodeHeader+`" = [sys.env("NODE")]}
+	d.configure(c.formatTimedConfig(slotInterval, slotInterval-slotLate, `  http_headers = {"`+testbed.NodeHeader+`" = [sys.env("NODE")]}
   clustering {
     enabled = true
   }
-`, c.endpoint(9009, "")))
+`, c.formatEndpoint(9009, "")))
 	c.nodes[name] = d
 	return d
 }
@@ -116,42 +116,42 @@ func (c *cluster) start(names ...string) {
 		}
 	}
 	for _, d := range fresh {
-		d.ready()
+		d.awaitReady()
 	}
-	c.until(lead, "all nodes take part", func() bool { return c.agree(names...) })
+	c.waitUntil(leadTime, "all nodes take part", func() bool { return c.hasConverged(names...) })
 }
 
-// started returns a cluster on loopback that has served for an interval, and
+// startCluster returns a cluster on loopback that has served for an interval, and
 // when it began to be complete.
-func started(t *testing.T, names ...string) (*cluster, time.Time) {
+func startCluster(t *testing.T, names ...string) (*cluster, time.Time) {
 	t.Helper()
 	t.Parallel()
 	c := newCluster(t, len(names))
-	return c, c.settle(names...)
+	return c, c.startAndWarmUp(names...)
 }
 
-// settle starts the nodes and lets them serve for an interval. It returns when
+// startAndWarmUp starts the nodes and lets them serve for an interval. It returns when
 // they began to be complete.
-func (c *cluster) settle(names ...string) (from time.Time) {
+func (c *cluster) startAndWarmUp(names ...string) (from time.Time) {
 	c.t.Helper()
 	c.start(names...)
 	from = time.Now()
-	c.wait(slotEvery + slotLate)
+	c.wait(slotInterval + slotLate)
 	return from
 }
 
-// agree reports whether each of the nodes sees just these taking part.
-func (c *cluster) agree(names ...string) bool {
+// hasConverged reports whether each of the nodes sees just these taking part.
+func (c *cluster) hasConverged(names ...string) bool {
 	for _, name := range names {
-		if !slices.Equal(c.node(name).participants(), names) {
+		if !slices.Equal(c.node(name).listParticipants(), names) {
 			return false
 		}
 	}
 	return true
 }
 
-// participants returns the names of the nodes that take part, as d sees it.
-func (d *divvy) participants() (names []string) {
+// listParticipants returns the names of the nodes that take part, as d sees it.
+func (d *divvy) listParticipants() (names []string) {
 	var list []struct{ Name, State string }
 	_, body := d.get("/api/v0/web/peers")
 	if err := json.Unmarshal([]byte(body), &list); err != nil {
@@ -190,18 +190,18 @@ func (d *divvy) listPeers() (lines []string) {
 	return lines
 }
 
-// split cuts what nodes send to others, from and to, for as long as the flag
+// partitionNetwork cuts what nodes send to others, from and to, for as long as the flag
 // says.
-func (c *cluster) split(cuts ...[2]int) (at, mended time.Time) {
+func (c *cluster) partitionNetwork(cuts ...[2]int) (at, restored time.Time) {
 	c.t.Helper()
 	at = time.Now()
 	for _, cut := range cuts {
-		c.net.cut(cut[0], cut[1])
+		c.net.cutLink(cut[0], cut[1])
 	}
 	c.wait(*split)
-	mended = time.Now()
+	restored = time.Now()
 	for _, cut := range cuts {
-		c.net.mend(cut[0], cut[1])
+		c.net.restoreLink(cut[0], cut[1])
 	}
-	return at, mended
+	return at, restored
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// some sends n spans, each until it is taken.
-func (s *sender) some(ctx context.Context, n int) {
+// sendSpans sends n spans, each until it is taken.
+func (s *spanSender) sendSpans(ctx context.Context, n int) {
 	for range n {
 		s.send(ctx)
 	}
@@ -23,7 +23,7 @@ func (s *sender) some(ctx context.Context, n int) {
 func TestOtelKillsWithoutReceiverLoseNothing(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
-	o.configure(o.toInbox() + o.takes("", "otelcol.processor.batch.slow") + `
+	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.processor.batch.slow") + `
 otelcol.processor.batch "slow" {
   timeout = "5s"
 
@@ -31,29 +31,29 @@ otelcol.processor.batch "slow" {
     traces = [otelcol.exporter.otlp.inbox.input]
   }
 }`)
-	o.inbox.close()
-	a, b := o.overGRPC("a"), o.overHTTP("b")
+	o.backend.close()
+	a, b := o.newGRPCSender("a"), o.newHTTPSender("b")
 	for range *kills {
 		o.start()
-		a.some(t.Context(), 20)
-		b.some(t.Context(), 20)
+		a.sendSpans(t.Context(), 20)
+		b.sendSpans(t.Context(), 20)
 		o.kill()
 	}
-	if list := o.inbox.list(); len(list) > 0 {
+	if list := o.backend.listNames(); len(list) > 0 {
 		t.Fatalf("%d spans arrived at a receiver that is away", len(list))
 	}
-	o.inbox.listen()
+	o.backend.listen()
 	o.start()
-	o.has(slices.Concat(a.taken, b.taken))
+	o.awaitItems(slices.Concat(a.accepted, b.accepted))
 	o.stop()
 }
 
 // No endpoint answers, or none is there: programs do not notice.
-func TestOtelDeadReceiversMakeNobodyWait(t *testing.T) {
+func TestOtelDeadReceiversDoNotBlockClients(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
-	o.inbox.hangs(true)
-	o.configure(o.toInbox() + fmt.Sprintf(`
+	o.backend.setHanging(true)
+	o.configure(o.formatExporter() + fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
   grpc {
     endpoint = "%[1]s:4317"
@@ -101,8 +101,8 @@ loki.write "dead" {
 		"metrics": `{"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"name": "m", "gauge": {"dataPoints": [{"asInt": "1", "timeUnixNano": "%d"}]}}]}]}]}`,
 		"logs":    `{"resourceLogs": [{"scopeLogs": [{"logRecords": [{"timeUnixNano": "%d", "body": {"stringValue": "a line"}}]}]}]}`,
 	}
-	spans := o.overGRPC("a")
-	spans.meets(t.Context())
+	spans := o.newGRPCSender("a")
+	spans.sendFirstSpan(t.Context())
 	took := map[string][]time.Duration{}
 	for range 100 {
 		spans.send(t.Context())
@@ -119,10 +119,10 @@ loki.write "dead" {
 			took[signal] = append(took[signal], time.Since(begin))
 		}
 	}
-	took["traces"] = spans.took
+	took["traces"] = spans.latencies
 	http.DefaultClient.CloseIdleConnections()
-	if spans.last != nil {
-		t.Errorf("spans are refused: %v", spans.last)
+	if spans.lastErr != nil {
+		t.Errorf("spans are refused: %v", spans.lastErr)
 	}
 	for signal, list := range took {
 		slices.Sort(list)
@@ -131,16 +131,16 @@ loki.write "dead" {
 			t.Error("that is too long")
 		}
 	}
-	o.inbox.hangs(false)
-	o.has(spans.taken)
+	o.backend.setHanging(false)
+	o.awaitItems(spans.accepted)
 }
 
 // What a processor holds when divvy is told to end is delivered, or on disk for the next
 // process.
-func TestOtelFullBatchesSurviveTheEnd(t *testing.T) {
+func TestOtelOpenBatchesSurviveShutdown(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
-	o.configure(o.toInbox() + o.takes("", "otelcol.processor.batch.slow") + `
+	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.processor.batch.slow") + `
 otelcol.processor.batch "slow" {
   timeout             = "1h"
   send_batch_size     = 1000000
@@ -151,26 +151,26 @@ otelcol.processor.batch "slow" {
   }
 }
 `)
-	a := o.overGRPC("a")
+	a := o.newGRPCSender("a")
 	o.start()
-	a.some(t.Context(), 50)
+	a.sendSpans(t.Context(), 50)
 	o.stop()
-	if missing := o.inbox.missing(a.taken); len(missing) > 0 {
+	if missing := o.backend.listMissing(a.accepted); len(missing) > 0 {
 		t.Errorf("%d of 50 spans were not delivered at the end", len(missing))
 	}
-	o.inbox.close()
+	o.backend.close()
 	o.start()
-	a.some(t.Context(), 50)
+	a.sendSpans(t.Context(), 50)
 	o.stop()
-	o.inbox.listen()
+	o.backend.listen()
 	o.start()
-	o.has(a.taken)
+	o.awaitItems(a.accepted)
 	o.stop()
 }
 
 // A port that another process has is taken over when it is free; meanwhile everything else
 // works, and the health says what is wrong.
-func TestOtelTakenPortIsNamedAndTakenOver(t *testing.T) {
+func TestOtelBusyPortIsReportedAndRetried(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
 	other, err := net.Listen("tcp", o.host+":4317")
@@ -178,9 +178,9 @@ func TestOtelTakenPortIsNamedAndTakenOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	o.configure(o.toInbox() + o.takes("", "otelcol.exporter.otlp.inbox"))
+	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.exporter.otlp.inbox"))
 	o.start()
-	o.until(20*time.Second, "the health names the port", func() bool {
+	o.waitUntil(20*time.Second, "the health names the port", func() bool {
 		_, body := o.get("/-/healthy")
 		return strings.Contains(body, "otelcol.receiver.otlp.in")
 	})
@@ -188,35 +188,35 @@ func TestOtelTakenPortIsNamedAndTakenOver(t *testing.T) {
 		t.Errorf("the component says %s", body)
 	}
 	other.Close()
-	a := o.overGRPC("a")
-	a.some(t.Context(), 3)
-	o.has(a.taken)
+	a := o.newGRPCSender("a")
+	a.sendSpans(t.Context(), 3)
+	o.awaitItems(a.accepted)
 }
 
 // In a reload one component takes over the port of another, which moves to a third one.
 func TestOtelPortMovesBetweenComponents(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
-	first := o.takes("", "otelcol.exporter.otlp.inbox")
+	first := o.formatReceiver("", "otelcol.exporter.otlp.inbox")
 	second := strings.Replace(first, `"in"`, `"new"`, 1)
 	moved := strings.ReplaceAll(strings.ReplaceAll(first, ":4317", ":6317"), ":4318", ":6318")
-	a := o.overGRPC("a")
-	o.configure(o.toInbox() + first)
+	a := o.newGRPCSender("a")
+	o.configure(o.formatExporter() + first)
 	o.start()
-	a.meets(t.Context())
+	a.sendFirstSpan(t.Context())
 	for i := range 4 {
-		a.some(t.Context(), 5)
+		a.sendSpans(t.Context(), 5)
 		if i%2 == 0 {
-			o.configure(o.toInbox() + moved + second)
+			o.configure(o.formatExporter() + moved + second)
 		} else {
-			o.configure(o.toInbox() + first)
+			o.configure(o.formatExporter() + first)
 		}
 		o.reload()
 	}
-	a.some(t.Context(), 5)
-	t.Logf("refused for %s at most: %v", a.refused, a.last)
-	if a.refused > starved {
+	a.sendSpans(t.Context(), 5)
+	t.Logf("refused for %s at most: %v", a.maxRetryTime, a.lastErr)
+	if a.maxRetryTime > maxSchedulingDelay {
 		t.Error("that is too long")
 	}
-	o.has(a.taken)
+	o.awaitItems(a.accepted)
 }

@@ -20,7 +20,7 @@ import (
 func TestOtelSDKToPrometheusAndVictoriaLogs(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
-	v := newVictoria(l)
+	v := startVictoriaLogs(l)
 	p := newPrometheus(l)
 	l.configure(fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
@@ -76,19 +76,19 @@ loki.write "out" {
 }
 `, l.host, p.url, v.url))
 	l.start()
-	(&otelWorld{world: l.world, divvy: l.divvy}).program()
+	(&otelWorld{world: l.world, divvy: l.divvy}).sendWithSDK()
 
 	const overOTLP = `{__name__="sales_total", instance="1", item="book", job="eu/shop"} 3`
 	want := []string{strings.Replace(overOTLP, "}", `, via="remote write"}`, 1), overOTLP}
 	var got []string
-	l.until(30*time.Second, "Prometheus has the metric twice", func() bool {
+	l.waitUntil(30*time.Second, "Prometheus has the metric twice", func() bool {
 		got = p.query("sales_total")
 		return len(got) >= 2
 	})
 	if !slices.Equal(got, want) {
 		t.Errorf("Prometheus has %q; want %q", got, want)
 	}
-	l.until(30*time.Second, "VictoriaLogs has the line twice", func() bool {
+	l.waitUntil(30*time.Second, "VictoriaLogs has the line twice", func() bool {
 		body, err := v.get("/select/logsql/query?query=" + url.QueryEscape("_msg:sold or body:sold")) // Loki's line is an object
 		return err == nil && strings.Count(string(body), "\n") == 2
 	})
@@ -106,18 +106,18 @@ func newPrometheus(l *logWorld) *promServer {
 	t := l.world.t
 	t.Helper()
 	config := l.path("prometheus.yml")
-	l.do(os.WriteFile(config, []byte("{}\n"), 0o600))
+	l.must(os.WriteFile(config, []byte("{}\n"), 0o600))
 	cmd := exec.Command(buildProgram(t, prometheusProgram), "--config.file="+config, "--log.level=warn", "--web.listen-address="+l.host+":9090",
 		"--storage.tsdb.path="+t.TempDir(), "--web.enable-remote-write-receiver", "--web.enable-otlp-receiver")
 	cmd.Stderr = os.Stderr
-	l.do(cmd.Start())
+	l.must(cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
 	p := &promServer{l: l, url: "http://" + l.host + ":9090"}
-	l.until(30*time.Second, "Prometheus answers", func() bool {
-		_, err := get(p.url + "/-/ready")
+	l.waitUntil(30*time.Second, "Prometheus answers", func() bool {
+		_, err := fetchBody(p.url + "/-/ready")
 		return err == nil
 	})
 	return p
@@ -126,9 +126,9 @@ func newPrometheus(l *logWorld) *promServer {
 // query returns the series that an expression gives now, each with its value.
 func (p *promServer) query(expr string) (series []string) {
 	p.l.world.t.Helper()
-	body, err := get(p.url + "/api/v1/query?query=" + url.QueryEscape(expr))
-	p.l.do(err)
-	var answer struct {
+	body, err := fetchBody(p.url + "/api/v1/query?query=" + url.QueryEscape(expr))
+	p.l.must(err)
+	var response struct {
 		Data struct {
 			Result []struct {
 				Metric map[string]string
@@ -136,8 +136,8 @@ func (p *promServer) query(expr string) (series []string) {
 			}
 		}
 	}
-	p.l.do(json.Unmarshal(body, &answer))
-	for _, r := range answer.Data.Result {
+	p.l.must(json.Unmarshal(body, &response))
+	for _, r := range response.Data.Result {
 		var pairs []string
 		for _, name := range slices.Sorted(maps.Keys(r.Metric)) {
 			pairs = append(pairs, fmt.Sprintf("%s=%q", name, r.Metric[name]))

@@ -41,19 +41,19 @@ otelcol.processor.batch "more" {
 `
 	const direct, batched, larger = "otelcol.exporter.otlp.inbox", "otelcol.processor.batch.more", `max_request_body_size = "30MiB"`
 	texts := []string{
-		o.toInbox() + o.takes("", direct),
-		o.toInbox() + o.takes("", batched) + batch,
-		o.toInbox() + o.takes(larger, batched) + batch,
-		o.toInbox() + o.takes(larger, direct),
+		o.formatExporter() + o.formatReceiver("", direct),
+		o.formatExporter() + o.formatReceiver("", batched) + batch,
+		o.formatExporter() + o.formatReceiver(larger, batched) + batch,
+		o.formatExporter() + o.formatReceiver(larger, direct),
 	}
 	o.configure(texts[0])
 	o.start()
-	senders := []*sender{o.overGRPC("a"), o.overGRPC("b"), o.overHTTP("c"), o.overHTTP("d")}
+	senders := []*spanSender{o.newGRPCSender("a"), o.newGRPCSender("b"), o.newHTTPSender("c"), o.newHTTPSender("d")}
 	ctx, stop := context.WithCancel(t.Context())
 	var flows sync.WaitGroup
 	for _, s := range senders {
-		s.meets(ctx)
-		flows.Go(func() { s.flow(ctx) })
+		s.sendFirstSpan(ctx)
+		flows.Go(func() { s.sendContinuously(ctx) })
 	}
 	var took []time.Duration
 	for i := range *reloads {
@@ -70,13 +70,13 @@ otelcol.processor.batch "more" {
 	}
 	longest := 100 * time.Millisecond
 	if !*quiet {
-		longest = starved
+		longest = maxSchedulingDelay
 	}
 	for _, s := range senders {
-		t.Logf("%s: %d requests were taken, the slowest after %s; refused for %s at most: %v", s.name, len(s.taken), slices.Max(s.took), s.refused, s.last)
-		if s.refused > longest || len(s.taken) < *reloads {
+		t.Logf("%s: %d requests were taken, the slowest after %s; refused for %s at most: %v", s.name, len(s.accepted), slices.Max(s.latencies), s.maxRetryTime, s.lastErr)
+		if s.maxRetryTime > longest || len(s.accepted) < *reloads {
 			t.Errorf("%s was refused for too long", s.name)
 		}
-		o.has(s.taken)
+		o.awaitItems(s.accepted)
 	}
 }

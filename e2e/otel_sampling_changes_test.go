@@ -39,7 +39,7 @@ func TestOtelRollingRestartSplitsNoTrace(t *testing.T) {
 			s.startAll()
 			s.wait(decisionWait)
 			if hasOutage {
-				s.otel.inbox.close()
+				s.otel.backend.close()
 			}
 			for _, name := range []string{"a", "b", "c"} {
 				if s.restart(name, keepsDisks); !isFast {
@@ -48,7 +48,7 @@ func TestOtelRollingRestartSplitsNoTrace(t *testing.T) {
 			}
 			s.waitForOwners("a", "b", "c")
 			if hasOutage {
-				s.otel.inbox.listen()
+				s.otel.backend.listen()
 			}
 			s.requireWholeTraces("a", "b", "c")
 		})
@@ -72,9 +72,9 @@ func TestOtelKillDuringTransferLosesNoSpan(t *testing.T) {
 			s.startAll()
 			s.wait(5 * time.Second)
 			s.node("a").signal(syscall.SIGTERM)
-			s.until(unhurried, "b receives spans of a", func() bool { return s.hasTransferred("b", "received") })
+			s.waitUntil(membershipTimeout, "b receives spans of a", func() bool { return s.hasTransferred("b", "received") })
 			s.node(victim).kill()
-			s.node("a").ended(30 * time.Second)
+			s.node("a").awaitExit(30 * time.Second)
 			s.node("a").start()
 			if victim != "a" {
 				s.node(victim).start()
@@ -88,7 +88,7 @@ func TestOtelKillDuringTransferLosesNoSpan(t *testing.T) {
 // The nodes are upgraded from c98868d one by one, and then rolled back.
 func TestOtelSamplingLosesNoSpanInUpgradeAndRollback(t *testing.T) {
 	long.Require(t)
-	old := released(t, "c98868d")
+	old := buildRelease(t, "c98868d")
 	t.Parallel()
 	s := newSamplingCluster(t, 10*time.Second)
 	s.keepAllTraces()
@@ -111,13 +111,13 @@ func TestOtelSamplingLosesNoSpanInUpgradeAndRollback(t *testing.T) {
 // Node b is killed soon after it has transferred spans, and c98868d replays its queue.
 func TestOtelReleasedSamplerReadsQueueAfterTransfer(t *testing.T) {
 	long.Require(t)
-	old := released(t, "c98868d")
+	old := buildRelease(t, "c98868d")
 	t.Parallel()
 	s := newSamplingCluster(t, 10*time.Second)
 	s.keepAllTraces()
 	s.startAll()
 	s.restart("a", true)
-	s.until(unhurried, "b sends spans to a", func() bool { return s.hasTransferred("b", "sent") })
+	s.waitUntil(membershipTimeout, "b sends spans to a", func() bool { return s.hasTransferred("b", "sent") })
 	s.wait(time.Second)
 	s.node("b").kill()
 	s.node("b").program = old
@@ -132,7 +132,7 @@ func TestOtelReleasedSamplerReadsQueueAfterTransfer(t *testing.T) {
 func (s *samplingCluster) keepAllTraces() {
 	config := fmt.Sprintf(errorSampling, s.decisionWait, "all")
 	for _, d := range s.nodes {
-		d.configure(strings.Replace(config, `["ERROR"]`, `["ERROR", "UNSET"]`, 1) + s.otel.toInbox())
+		d.configure(strings.Replace(config, `["ERROR"]`, `["ERROR", "UNSET"]`, 1) + s.otel.formatExporter())
 	}
 }
 
@@ -146,7 +146,7 @@ func (s *samplingCluster) requireAllSpans() (doubled []sourceTrace) {
 			names = append(names, n.nameSpan(i))
 		}
 	}
-	s.otel.has(names)
+	s.otel.awaitItems(names)
 	doubled = s.countTraces(traces).doubled
 	s.t.Logf("all %d spans have arrived; %d of %d traces have one twice", len(names), len(doubled), traces)
 	return doubled

@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// sampling is what each node runs. It keeps every trace, and adds its name to those of the spans.
-const sampling = `
+// keepAllSampling is what each node runs. It keeps every trace, and adds its name to those of the spans.
+const keepAllSampling = `
 otelcol.receiver.otlp "in" {
   http { endpoint = sys.env("HOST") + ":4318" }
   output { traces = [otelcol.exporter.loadbalancing.traces.input] }
@@ -57,14 +57,14 @@ func sendTraces(ctx context.Context, hosts []string) (traces int) {
 				}
 			}
 		}
-		rest(ctx, 20*time.Millisecond)
+		sleepContext(ctx, 20*time.Millisecond)
 	}
 	return traces
 }
 
 // One node joins, one leaves for good, one restarts, and one is killed and comes back. No span
 // is lost, and all but a few traces were whole on one node.
-func TestOtelSpansMeetWhileNodesComeAndGo(t *testing.T) {
+func TestOtelTracesStayTogetherDuringMembershipChanges(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
 	c := &cluster{world: o.world, nodes: map[string]*divvy{}}
@@ -76,10 +76,10 @@ func TestOtelSpansMeetWhileNodesComeAndGo(t *testing.T) {
 	for i, name := range []string{"a", "b", "c", "d"} {
 		d := c.node(name)
 		d.env = append(d.env, "HOST="+hosts[i])
-		d.configure(sampling + o.toInbox())
+		d.configure(keepAllSampling + o.formatExporter())
 	}
 	serve := func(names ...string) {
-		c.until(unhurried, fmt.Sprint(names, " take part"), func() bool { return c.agree(names...) })
+		c.waitUntil(membershipTimeout, fmt.Sprint(names, " take part"), func() bool { return c.hasConverged(names...) })
 		c.wait(2 * time.Second)
 	}
 	for _, name := range []string{"a", "b", "c"} {
@@ -102,18 +102,18 @@ func TestOtelSpansMeetWhileNodesComeAndGo(t *testing.T) {
 	serve("a", "c", "d")
 	cancel()
 
-	traces, spans, meetings := <-sent, map[string]bool{}, map[string]bool{}
+	traces, spans, traceNodes := <-sent, map[string]bool{}, map[string]bool{}
 	defer func() {
-		t.Logf("%d of %d spans arrived; %d traces were divided", len(spans), 3*traces, len(meetings)-traces)
+		t.Logf("%d of %d spans arrived; %d traces were divided", len(spans), 3*traces, len(traceNodes)-traces)
 	}()
-	c.until(time.Minute, "all spans arrive", func() bool {
-		for _, name := range o.inbox.list() {
+	c.waitUntil(time.Minute, "all spans arrive", func() bool {
+		for _, name := range o.backend.listNames() {
 			f := strings.Fields(name)
-			spans[f[0]+" "+f[1]], meetings[f[0]+" "+f[2]] = true, true
+			spans[f[0]+" "+f[1]], traceNodes[f[0]+" "+f[2]] = true, true
 		}
 		return len(spans) == 3*traces
 	})
-	if len(meetings)-traces > traces/50 {
+	if len(traceNodes)-traces > traces/50 {
 		t.Error("too many traces were divided")
 	}
 }

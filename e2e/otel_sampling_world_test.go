@@ -68,7 +68,7 @@ func newSamplingCluster(t *testing.T, decisionWait time.Duration) *samplingClust
 }
 
 func (s *samplingCluster) configurePolicy(node, policy string) {
-	s.node(node).configure(fmt.Sprintf(errorSampling, s.decisionWait, policy) + s.otel.toInbox())
+	s.node(node).configure(fmt.Sprintf(errorSampling, s.decisionWait, policy) + s.otel.formatExporter())
 }
 
 // reloadPolicy reloads a node with a name for its policy. A new name replaces the processor.
@@ -77,13 +77,13 @@ func (s *samplingCluster) reloadPolicy(node, policy string) {
 	before := len(s.node(node).grepLog("configuration reloaded"))
 	s.configurePolicy(node, policy)
 	s.node(node).signal(syscall.SIGHUP)
-	s.until(unhurried, node+" reloads", func() bool { return len(s.node(node).grepLog("configuration reloaded")) > before })
+	s.waitUntil(membershipTimeout, node+" reloads", func() bool { return len(s.node(node).grepLog("configuration reloaded")) > before })
 }
 
 // waitForOwners waits until exactly the named nodes own traces.
 func (s *samplingCluster) waitForOwners(names ...string) {
 	s.t.Helper()
-	s.until(unhurried, fmt.Sprint(names, " take part"), func() bool { return s.agree(names...) })
+	s.waitUntil(membershipTimeout, fmt.Sprint(names, " take part"), func() bool { return s.hasConverged(names...) })
 }
 
 // restart stops a node and starts it again. It returns when the node is ready, before it owns traces.
@@ -114,7 +114,7 @@ func (s *samplingCluster) startAll() {
 		for ; ctx.Err() == nil; traces++ {
 			trace := sourceTrace(traces)
 			wg.Go(func() { s.sendTrace(client, trace) })
-			rest(ctx, 40*time.Millisecond)
+			sleepContext(ctx, 40*time.Millisecond)
 		}
 	})
 	s.stopSource = func() int {
@@ -158,7 +158,7 @@ func (s *samplingCluster) sendTrace(client *http.Client, n sourceTrace) {
 		if i == punctualSpans {
 			offset = s.decisionWait + 2*time.Second
 		}
-		rest(ctx, time.Until(begin.Add(offset)))
+		sleepContext(ctx, time.Until(begin.Add(offset)))
 		start, status := time.Now(), 0
 		if i == punctualSpans-1 {
 			start = begin
@@ -169,7 +169,7 @@ func (s *samplingCluster) sendTrace(client *http.Client, n sourceTrace) {
 		body := fmt.Sprintf(`{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": %q, "traceId": "%032x", "startTimeUnixNano": "%d", "status": {"code": %d}}]}]}]}`,
 			n.nameSpan(i), int(n)+1, start.UnixNano(), status)
 		for ctx.Err() == nil && !postSpan(client, s.hosts[rand.IntN(len(s.hosts))], body) {
-			rest(ctx, 2*time.Millisecond)
+			sleepContext(ctx, 2*time.Millisecond)
 		}
 	}
 }
@@ -196,12 +196,12 @@ type samplingResult struct {
 // countTraces compares the receiver with the source. A trace whose only error is late may be
 // complete or absent.
 func (s *samplingCluster) countTraces(traces int) (r samplingResult) {
-	s.otel.inbox.mu.Lock()
-	defer s.otel.inbox.mu.Unlock()
+	s.otel.backend.mu.Lock()
+	defer s.otel.backend.mu.Unlock()
 	for n := range sourceTrace(traces) {
 		distinct, total := 0, 0
 		for i := range n.countSpans() {
-			count := s.otel.inbox.names[n.nameSpan(i)]
+			count := s.otel.backend.names[n.nameSpan(i)]
 			distinct, total = distinct+min(count, 1), total+count
 		}
 		addIf := func(list *[]sourceTrace, applies bool) {
@@ -221,8 +221,8 @@ func (s *samplingCluster) countTraces(traces int) (r samplingResult) {
 	return r
 }
 
-// finish stops the source and then the running nodes, so that no span is left undecided.
-func (s *samplingCluster) finish(running ...string) samplingResult {
+// stopAndCount stops the source and then the running nodes, so that no span is left undecided.
+func (s *samplingCluster) stopAndCount(running ...string) samplingResult {
 	s.t.Helper()
 	traces := s.stopSource()
 	for deadline := time.Now().Add(2*s.decisionWait + 5*time.Second); time.Now().Before(deadline); s.wait(200 * time.Millisecond) {
@@ -234,7 +234,7 @@ func (s *samplingCluster) finish(running ...string) samplingResult {
 		s.node(name).signal(syscall.SIGTERM)
 	}
 	for _, name := range running {
-		s.node(name).ended(30 * time.Second)
+		s.node(name).awaitExit(30 * time.Second)
 	}
 	r := s.countTraces(traces)
 	s.t.Logf("%d traces, %d to keep: %d split, %d absent, %d doubled, %d unwanted",
@@ -245,7 +245,7 @@ func (s *samplingCluster) finish(running ...string) samplingResult {
 // requireWholeTraces fails the test unless the sampling was that of a cluster without changes.
 func (s *samplingCluster) requireWholeTraces(running ...string) {
 	s.t.Helper()
-	if r := s.finish(running...); len(r.split)+len(r.absent)+len(r.doubled)+len(r.unwanted) > 0 {
+	if r := s.stopAndCount(running...); len(r.split)+len(r.absent)+len(r.doubled)+len(r.unwanted) > 0 {
 		s.t.Errorf("traces by their numbers: %+v", r)
 	}
 }

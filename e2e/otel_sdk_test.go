@@ -33,7 +33,7 @@ func TestOtelSDKThroughTwoNodes(t *testing.T) {
 	t.Cleanup(func() { server.Close() })
 	second := o.newDivvy()
 	second.addr = o.host + ":12346"
-	second.configure(o.toInbox() + fmt.Sprintf(`
+	second.configure(o.formatExporter() + fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
   grpc {
     endpoint = "%[1]s:6317"
@@ -67,18 +67,18 @@ loki.write "out" {
 }
 `, o.host))
 	second.start()
-	next := strings.ReplaceAll(o.toInbox(), o.inbox.addr, o.host+":6317")
-	in := o.takes("", "otelcol.exporter.otlp.inbox")
+	next := strings.ReplaceAll(o.formatExporter(), o.backend.addr, o.host+":6317")
+	in := o.formatReceiver("", "otelcol.exporter.otlp.inbox")
 	traces := "    traces = [otelcol.exporter.otlp.inbox.input]\n"
 	o.configure(next + strings.Replace(in, traces, traces+strings.ReplaceAll(traces, "traces", "logs")+strings.ReplaceAll(traces, "traces", "metrics"), 1))
 	o.start()
-	o.program()
-	o.has([]string{"checkout"})
-	o.until(30*time.Second, "the line arrives", func() bool {
+	o.sendWithSDK()
+	o.awaitItems([]string{"checkout"})
+	o.waitUntil(30*time.Second, "the line arrives", func() bool {
 		return slices.ContainsFunc(lines.Lines(), func(l loki.Line) bool { return strings.Contains(l.Text, "sold") })
 	})
 	const want = `{__name__="sales_total",instance="1",item="book",job="eu/shop"}`
-	o.until(30*time.Second, "the metric arrives", func() bool {
+	o.waitUntil(30*time.Second, "the metric arrives", func() bool {
 		p := o.receiver.Series()[want]
 		return len(p) > 0 && p[len(p)-1].V == 3
 	})
@@ -89,21 +89,21 @@ loki.write "out" {
 	second.stop()
 }
 
-// program is the one with the SDK: it makes a span, a metric and a line, and ends.
-func (o *otelWorld) program() {
+// sendWithSDK is the one with the SDK: it makes a span, a metric and a line, and ends.
+func (o *otelWorld) sendWithSDK() {
 	t := o.world.t
 	t.Helper()
 	ctx := t.Context()
-	us := resource.NewSchemaless(attribute.String("service.name", "shop"), attribute.String("service.namespace", "eu"), attribute.String("service.instance.id", "1"))
+	res := resource.NewSchemaless(attribute.String("service.name", "shop"), attribute.String("service.namespace", "eu"), attribute.String("service.instance.id", "1"))
 	spans, err1 := otlptracegrpc.New(ctx, otlptracegrpc.WithEndpoint(o.host+":4317"), otlptracegrpc.WithInsecure())
 	points, err2 := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpoint(o.host+":4318"), otlpmetrichttp.WithInsecure())
 	lines, err3 := otlploghttp.New(ctx, otlploghttp.WithEndpoint(o.host+":4318"), otlploghttp.WithInsecure())
 	if err := errors.Join(err1, err2, err3); err != nil {
 		t.Fatal(err)
 	}
-	tracing := sdktrace.NewTracerProvider(sdktrace.WithBatcher(spans), sdktrace.WithResource(us))
-	metering := sdkmetric.NewMeterProvider(sdkmetric.WithReader(sdkmetric.NewPeriodicReader(points)), sdkmetric.WithResource(us))
-	logging := sdklog.NewLoggerProvider(sdklog.WithProcessor(sdklog.NewBatchProcessor(lines)), sdklog.WithResource(us))
+	tracing := sdktrace.NewTracerProvider(sdktrace.WithBatcher(spans), sdktrace.WithResource(res))
+	metering := sdkmetric.NewMeterProvider(sdkmetric.WithReader(sdkmetric.NewPeriodicReader(points)), sdkmetric.WithResource(res))
+	logging := sdklog.NewLoggerProvider(sdklog.WithProcessor(sdklog.NewBatchProcessor(lines)), sdklog.WithResource(res))
 
 	_, span := tracing.Tracer("shop").Start(ctx, "checkout")
 	span.End()

@@ -29,21 +29,21 @@ import (
 type otelWorld struct {
 	*world
 	*divvy
-	inbox *inbox
+	backend *otlpBackend
 }
 
 // newOtelWorld returns a world whose receiver listens. Its divvy does not run yet.
 func newOtelWorld(t *testing.T) *otelWorld {
 	t.Helper()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	o := &otelWorld{world: w, divvy: w.newDivvy(), inbox: &inbox{t: t, addr: w.host + ":5317", names: map[string]int{}}}
-	o.inbox.listen()
-	t.Cleanup(o.inbox.close)
+	o := &otelWorld{world: w, divvy: w.newDivvy(), backend: &otlpBackend{t: t, addr: w.host + ":5317", names: map[string]int{}}}
+	o.backend.listen()
+	t.Cleanup(o.backend.close)
 	return o
 }
 
-// toInbox is the component otelcol.exporter.otlp.inbox, which sends to the receiver.
-func (o *otelWorld) toInbox() string {
+// formatExporter is the component otelcol.exporter.otlp.inbox, which sends to the receiver.
+func (o *otelWorld) formatExporter() string {
 	return fmt.Sprintf(`
 otelcol.exporter.otlp "inbox" {
   client {
@@ -59,12 +59,12 @@ otelcol.exporter.otlp "inbox" {
     max_interval     = "1s"
   }
 }
-`, o.inbox.addr)
+`, o.backend.addr)
 }
 
-// takes is the component otelcol.receiver.otlp.in with more arguments of the block http,
+// formatReceiver is the component otelcol.receiver.otlp.in with more arguments of the block http,
 // which sends spans to the component that is named.
-func (o *otelWorld) takes(more, next string) string {
+func (o *otelWorld) formatReceiver(more, next string) string {
 	return fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
   grpc {
@@ -83,8 +83,8 @@ otelcol.receiver.otlp "in" {
 `, o.host, more, next)
 }
 
-// An inbox is a receiver of OTLP that notes the names of what it has taken.
-type inbox struct {
+// An otlpBackend is a receiver of OTLP that notes the names of what it has taken.
+type otlpBackend struct {
 	t    *testing.T
 	addr string
 
@@ -95,16 +95,16 @@ type inbox struct {
 }
 
 // listen lets it listen.
-func (b *inbox) listen() {
+func (b *otlpBackend) listen() {
 	b.t.Helper()
 	l, err := testbed.Listen(b.addr)
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	server := grpc.NewServer()
-	ptraceotlp.RegisterGRPCServer(server, &spansTo{b: b})
-	pmetricotlp.RegisterGRPCServer(server, &metricsTo{b: b})
-	plogotlp.RegisterGRPCServer(server, &linesTo{b: b})
+	ptraceotlp.RegisterGRPCServer(server, &traceServer{b: b})
+	pmetricotlp.RegisterGRPCServer(server, &metricServer{b: b})
+	plogotlp.RegisterGRPCServer(server, &logServer{b: b})
 	b.mu.Lock()
 	b.server = server
 	b.mu.Unlock()
@@ -112,7 +112,7 @@ func (b *inbox) listen() {
 }
 
 // close lets connections be refused.
-func (b *inbox) close() {
+func (b *otlpBackend) close() {
 	b.mu.Lock()
 	server := b.server
 	b.server = nil
@@ -122,15 +122,15 @@ func (b *inbox) close() {
 	}
 }
 
-// hangs says whether requests get no answer from now on.
-func (b *inbox) hangs(yes bool) {
+// setHanging says whether requests get no answer from now on.
+func (b *otlpBackend) setHanging(yes bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.hang = yes
 }
 
-// take notes names, unless it hangs.
-func (b *inbox) take(ctx context.Context, names []string) error {
+// recordNames notes names, unless it hangs.
+func (b *otlpBackend) recordNames(ctx context.Context, names []string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.hang {
@@ -145,15 +145,15 @@ func (b *inbox) take(ctx context.Context, names []string) error {
 	return nil
 }
 
-// list returns what has arrived, each once.
-func (b *inbox) list() []string {
+// listNames returns what has arrived, each once.
+func (b *otlpBackend) listNames() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Sorted(maps.Keys(b.names))
 }
 
-// missing returns which of names have not arrived.
-func (b *inbox) missing(names []string) (list []string) {
+// listMissing returns which of names have not arrived.
+func (b *otlpBackend) listMissing(names []string) (list []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, name := range names {
@@ -164,8 +164,8 @@ func (b *inbox) missing(names []string) (list []string) {
 	return list
 }
 
-// has fails the test unless all of names arrive soon.
-func (o *otelWorld) has(names []string) {
+// awaitItems fails the test unless all of names arrive soon.
+func (o *otelWorld) awaitItems(names []string) {
 	o.world.t.Helper()
 	var missing []string
 	defer func() {
@@ -173,76 +173,76 @@ func (o *otelWorld) has(names []string) {
 			o.world.t.Errorf("%d of %d items did not arrive, the first: %q", len(missing), len(names), missing[0])
 		}
 	}()
-	o.until(60*time.Second, "everything arrives", func() bool {
-		missing = o.inbox.missing(names)
+	o.waitUntil(60*time.Second, "everything arrives", func() bool {
+		missing = o.backend.listMissing(names)
 		return len(missing) == 0
 	})
 }
 
-type spansTo struct {
+type traceServer struct {
 	ptraceotlp.UnimplementedGRPCServer
-	b *inbox
+	b *otlpBackend
 }
 
-func (s *spansTo) Export(ctx context.Context, r ptraceotlp.ExportRequest) (ptraceotlp.ExportResponse, error) {
+func (s *traceServer) Export(ctx context.Context, r ptraceotlp.ExportRequest) (ptraceotlp.ExportResponse, error) {
 	var names []string
-	for _, of := range r.Traces().ResourceSpans().All() {
-		for _, scope := range of.ScopeSpans().All() {
+	for _, resource := range r.Traces().ResourceSpans().All() {
+		for _, scope := range resource.ScopeSpans().All() {
 			for _, span := range scope.Spans().All() {
 				names = append(names, span.Name())
 			}
 		}
 	}
-	return ptraceotlp.NewExportResponse(), s.b.take(ctx, names)
+	return ptraceotlp.NewExportResponse(), s.b.recordNames(ctx, names)
 }
 
-type metricsTo struct {
+type metricServer struct {
 	pmetricotlp.UnimplementedGRPCServer
-	b *inbox
+	b *otlpBackend
 }
 
-func (s *metricsTo) Export(ctx context.Context, r pmetricotlp.ExportRequest) (pmetricotlp.ExportResponse, error) {
+func (s *metricServer) Export(ctx context.Context, r pmetricotlp.ExportRequest) (pmetricotlp.ExportResponse, error) {
 	var names []string
-	for _, of := range r.Metrics().ResourceMetrics().All() {
-		for _, scope := range of.ScopeMetrics().All() {
+	for _, resource := range r.Metrics().ResourceMetrics().All() {
+		for _, scope := range resource.ScopeMetrics().All() {
 			for _, m := range scope.Metrics().All() {
 				names = append(names, m.Name())
 			}
 		}
 	}
-	return pmetricotlp.NewExportResponse(), s.b.take(ctx, names)
+	return pmetricotlp.NewExportResponse(), s.b.recordNames(ctx, names)
 }
 
-type linesTo struct {
+type logServer struct {
 	plogotlp.UnimplementedGRPCServer
-	b *inbox
+	b *otlpBackend
 }
 
-func (s *linesTo) Export(ctx context.Context, r plogotlp.ExportRequest) (plogotlp.ExportResponse, error) {
+func (s *logServer) Export(ctx context.Context, r plogotlp.ExportRequest) (plogotlp.ExportResponse, error) {
 	var names []string
-	for _, of := range r.Logs().ResourceLogs().All() {
-		for _, scope := range of.ScopeLogs().All() {
+	for _, resource := range r.Logs().ResourceLogs().All() {
+		for _, scope := range resource.ScopeLogs().All() {
 			for _, l := range scope.LogRecords().All() {
 				names = append(names, l.Body().AsString())
 			}
 		}
 	}
-	return plogotlp.NewExportResponse(), s.b.take(ctx, names)
+	return plogotlp.NewExportResponse(), s.b.recordNames(ctx, names)
 }
 
-// A sender is a program that sends spans, one a request. What is not taken it sends again.
-type sender struct {
+// A spanSender is a program that sends spans, one a request. What is not taken it sends again.
+type spanSender struct {
 	name string
 	post func(context.Context, ptraceotlp.ExportRequest) error
 
-	taken   []string
-	took    []time.Duration // each request that was taken
-	refused time.Duration   // the longest time from a refusal until a request was taken
-	last    error           // that it met
+	accepted     []string
+	latencies    []time.Duration // each request that was taken
+	maxRetryTime time.Duration   // the longest time from a refusal until a request was taken
+	lastErr      error           // that it met
 }
 
-// spans returns a request with one span.
-func spans(name string) ptraceotlp.ExportRequest {
+// newSpanRequest returns a request with one span.
+func newSpanRequest(name string) ptraceotlp.ExportRequest {
 	d := ptrace.NewTraces()
 	s := d.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans().AppendEmpty()
 	s.SetName(name)
@@ -251,8 +251,8 @@ func spans(name string) ptraceotlp.ExportRequest {
 	return ptraceotlp.NewExportRequestFromTraces(d)
 }
 
-// overGRPC returns a sender that uses gRPC as the SDKs do.
-func (o *otelWorld) overGRPC(name string) *sender {
+// newGRPCSender returns a sender that uses gRPC as the SDKs do.
+func (o *otelWorld) newGRPCSender(name string) *spanSender {
 	o.world.t.Helper()
 	conn, err := grpc.NewClient("passthrough:///"+o.host+":4317", grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -260,17 +260,17 @@ func (o *otelWorld) overGRPC(name string) *sender {
 	}
 	o.world.t.Cleanup(func() { conn.Close() })
 	client := ptraceotlp.NewGRPCClient(conn)
-	return &sender{name: name, post: func(ctx context.Context, r ptraceotlp.ExportRequest) error {
+	return &spanSender{name: name, post: func(ctx context.Context, r ptraceotlp.ExportRequest) error {
 		_, err := client.Export(ctx, r)
 		return err
 	}}
 }
 
-// overHTTP returns a sender that uses HTTP, with a connection that it keeps.
-func (o *otelWorld) overHTTP(name string) *sender {
+// newHTTPSender returns a sender that uses HTTP, with a connection that it keeps.
+func (o *otelWorld) newHTTPSender(name string) *spanSender {
 	transport := &http.Transport{}
 	o.world.t.Cleanup(transport.CloseIdleConnections)
-	return &sender{name: name, post: func(ctx context.Context, r ptraceotlp.ExportRequest) error {
+	return &spanSender{name: name, post: func(ctx context.Context, r ptraceotlp.ExportRequest) error {
 		body, err := r.MarshalProto()
 		if err != nil {
 			return err
@@ -294,47 +294,47 @@ func (o *otelWorld) overHTTP(name string) *sender {
 }
 
 // send sends one more span until it is taken, or ctx is done.
-func (s *sender) send(ctx context.Context) {
-	name := fmt.Sprintf("%s %d", s.name, len(s.taken))
-	var refused time.Time
+func (s *spanSender) send(ctx context.Context) {
+	name := fmt.Sprintf("%s %d", s.name, len(s.accepted))
+	var rejected time.Time
 	for ctx.Err() == nil {
 		begin := time.Now()
 		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
-		err := s.post(limited, spans(name))
+		err := s.post(limited, newSpanRequest(name))
 		cancel()
 		if err == nil {
-			s.taken, s.took = append(s.taken, name), append(s.took, time.Since(begin))
-			if !refused.IsZero() {
-				s.refused = max(s.refused, time.Since(refused))
+			s.accepted, s.latencies = append(s.accepted, name), append(s.latencies, time.Since(begin))
+			if !rejected.IsZero() {
+				s.maxRetryTime = max(s.maxRetryTime, time.Since(rejected))
 			}
 			return
 		}
 		if ctx.Err() == nil {
-			s.last = err
+			s.lastErr = err
 		}
-		if refused.IsZero() {
-			refused = begin
+		if rejected.IsZero() {
+			rejected = begin
 		}
-		rest(ctx, 2*time.Millisecond)
+		sleepContext(ctx, 2*time.Millisecond)
 	}
 }
 
-// meets sends a span to a divvy that has just started, and may not listen yet.
-func (s *sender) meets(ctx context.Context) {
+// sendFirstSpan sends a span to a divvy that has just started, and may not listen yet.
+func (s *spanSender) sendFirstSpan(ctx context.Context) {
 	s.send(ctx)
-	s.refused, s.last = 0, nil
+	s.maxRetryTime, s.lastErr = 0, nil
 }
 
-// flow sends all the time until ctx is done.
-func (s *sender) flow(ctx context.Context) {
+// sendContinuously sends all the time until ctx is done.
+func (s *spanSender) sendContinuously(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.send(ctx)
-		rest(ctx, 5*time.Millisecond)
+		sleepContext(ctx, 5*time.Millisecond)
 	}
 }
 
-// rest lets d pass, or less if ctx is done.
-func rest(ctx context.Context, d time.Duration) {
+// sleepContext lets d pass, or less if ctx is done.
+func sleepContext(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():

@@ -55,11 +55,11 @@ func TestOverloadedNodesStayWithinTheirMemoryAndMissNoSlot(t *testing.T) {
 		d.env, d.args = append(d.env, fmt.Sprintf("GOMEMLIMIT=%dMiB", containerMiB*9/10)), append(d.args, "--stability.level=experimental")
 		nodes = append(nodes, node)
 	}
-	from := c.settle(names...)
+	from := c.startAndWarmUp(names...)
 
 	ctx, cancel := context.WithTimeout(t.Context(), *overloadFor)
 	defer cancel()
-	o := &overload{t: t, results: map[string]int{}}
+	o := &overloadRun{t: t, results: map[string]int{}}
 	var watchers sync.WaitGroup
 	for _, name := range names {
 		watchers.Go(func() { o.watchMemory(ctx, name, c.node(name)) })
@@ -71,13 +71,13 @@ func TestOverloadedNodesStayWithinTheirMemoryAndMissNoSlot(t *testing.T) {
 		t.Log(result, o.results[result])
 	}
 
-	slots := c.tally(from, time.Now(), anybody)
+	slots := c.collectSlotStats(from, time.Now(), anyScrape)
 	t.Log(slots)
-	c.none("missed", slots.missed)
-	c.none("doubled", slots.doubled)
-	c.unmarked()
-	c.kept()
-	if down := c.downAt(); len(down) > 0 {
+	c.checkNoSlots("missed", slots.missed)
+	c.checkNoSlots("doubled", slots.doubled)
+	c.checkNoStaleMarkers()
+	c.checkDelivered()
+	if down := c.listDownTimes(); len(down) > 0 {
 		t.Errorf("healthy targets were down: %v", down)
 	}
 	var metrics string
@@ -94,8 +94,8 @@ func TestOverloadedNodesStayWithinTheirMemoryAndMissNoSlot(t *testing.T) {
 	}
 }
 
-// An overload sends too much to one listener at a time.
-type overload struct {
+// An overloadRun sends too much to one listener at a time.
+type overloadRun struct {
 	t *testing.T
 
 	mu      sync.Mutex
@@ -104,7 +104,7 @@ type overload struct {
 }
 
 // watchMemory fails the test if the memory that a container cannot reclaim exceeds its limit.
-func (o *overload) watchMemory(ctx context.Context, name string, d *divvy) {
+func (o *overloadRun) watchMemory(ctx context.Context, name string, d *divvy) {
 	peaks := map[string]int{} // MiB, by overload
 	for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.cmd.Process.Pid))
@@ -126,7 +126,7 @@ func (o *overload) watchMemory(ctx context.Context, name string, d *divvy) {
 	}
 }
 
-func (o *overload) run(ctx context.Context, nodes []senders.Node) {
+func (o *overloadRun) run(ctx context.Context, nodes []senders.Node) {
 	endless := bytes.Repeat([]byte("x"), 150<<20)
 	var member bytes.Buffer
 	z := gzip.NewWriter(&member)
@@ -154,12 +154,12 @@ func (o *overload) run(ctx context.Context, nodes []senders.Node) {
 				o.send(ctx, in, node, "many at once", items(5_000), "", 20)
 				o.send(ctx, in, node, "many items", items(200_000), "", 2)
 			}
-			o.stall(ctx, in, node, endless[:30<<10])
+			o.stallConnections(ctx, in, node, endless[:30<<10])
 		}
 	}
 }
 
-func (o *overload) begin(in senders.Input, what string) string {
+func (o *overloadRun) startPhase(in senders.Input, what string) string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.current = in.Name + ", " + what
@@ -167,11 +167,11 @@ func (o *overload) begin(in senders.Input, what string) string {
 }
 
 // send sends copies of a message at the same time, and counts the results.
-func (o *overload) send(ctx context.Context, in senders.Input, node senders.Node, what string, message []byte, encoding string, copies int) {
+func (o *overloadRun) send(ctx context.Context, in senders.Input, node senders.Node, what string, message []byte, encoding string, copies int) {
 	if ctx.Err() != nil {
 		return
 	}
-	name := o.begin(in, what)
+	name := o.startPhase(in, what)
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // some listeners stop reading
 	defer cancel()
 	var wg sync.WaitGroup
@@ -189,10 +189,10 @@ func (o *overload) send(ctx context.Context, in senders.Input, node senders.Node
 	wg.Wait()
 }
 
-// stall keeps 3,000 connections open for a second, each in the middle of a line. They are opened
+// stallConnections keeps 3,000 connections open for a second, each in the middle of a line. They are opened
 // before any sends, so that the node admits them while it has memory.
-func (o *overload) stall(ctx context.Context, in senders.Input, node senders.Node, part []byte) {
-	o.begin(in, "stalled connections")
+func (o *overloadRun) stallConnections(ctx context.Context, in senders.Input, node senders.Node, part []byte) {
+	o.startPhase(in, "stalled connections")
 	var conns []net.Conn
 	for range 3000 {
 		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", in.Address(node))

@@ -36,14 +36,14 @@ pyroscope.write "out" {
 }
 `, w.host))
 	d.start()
-	w.until(10*time.Second, "the component listens", func() bool {
+	w.waitUntil(10*time.Second, "the component listens", func() bool {
 		conn, err := net.Dial("tcp", w.host+":4041")
 		if err == nil {
 			_ = conn.Close()
 		}
 		return err == nil
 	})
-	idle := d.resident(t) >> 20
+	idle := d.readResidentMemory(t) >> 20
 	const profiles, size = 400, 256 << 10
 	raw := make([]byte, size)
 	rnd := rand.NewChaCha8([32]byte{})
@@ -61,20 +61,20 @@ pyroscope.write "out" {
 			t.Fatalf("profile %d: status %d", n, resp.StatusCode)
 		}
 	}
-	grown := d.resident(t) >> 20
+	grown := d.readResidentMemory(t) >> 20
 	d.kill()
 	t.Logf("%d MiB while idle, %d MiB with %d MiB waiting", idle, grown, profiles*size>>20)
 	if grown > idle+120 {
 		t.Errorf("the process grew from %d to %d MiB", idle, grown)
 	}
 	server := profileserver.New()
-	bed, err := testbed.Serve(w.host+":4040", 0, server)
+	listener, err := testbed.Serve(w.host+":4040", 0, server)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer bed.Close()
+	defer listener.Close()
 	d.start()
-	w.until(30*time.Second, "every profile arrives", func() bool { return len(server.Pushes()) >= profiles })
+	w.waitUntil(30*time.Second, "every profile arrives", func() bool { return len(server.Pushes()) >= profiles })
 	d.stop()
 	seen := map[string]int{}
 	for _, p := range server.Pushes() {

@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	profiledCount = 20
-	profileEvery  = 3 * time.Second // interval
-	profileLasts  = 2 * time.Second // of the CPU
+	profiledCount      = 20
+	profileInterval    = 3 * time.Second // interval
+	cpuProfileDuration = 2 * time.Second // of the CPU
 )
 
-// A profiled is a process whose profiles are taken.
-type profiled struct {
+// A profiledProcess is a process whose profiles are taken.
+type profiledProcess struct {
 	name, addr string
-	begun      profiledState // when the test began to count
+	initial    profiledState // when the test began to count
 }
 
 // profiledState is what the process says of itself.
@@ -34,10 +34,10 @@ type profiledState struct {
 	CPUNanos int64
 }
 
-// state asks the process.
-func (p *profiled) state(t *testing.T) (s profiledState) {
+// fetchState asks the process.
+func (p *profiledProcess) fetchState(t *testing.T) (s profiledState) {
 	t.Helper()
-	resp, err := (&http.Client{Transport: direct, Timeout: 30 * time.Second}).Get("http://" + p.addr + "/told")
+	resp, err := (&http.Client{Transport: directTransport, Timeout: 30 * time.Second}).Get("http://" + p.addr + "/told")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,11 +49,11 @@ func (p *profiled) state(t *testing.T) (s profiledState) {
 }
 
 // runProfiled builds and starts the processes, and ends them with the test.
-func (c *cluster) runProfiled() (list []*profiled) {
+func (c *cluster) runProfiled() (list []*profiledProcess) {
 	c.t.Helper()
 	program := buildProgram(c.t, profiledProgram)
 	for i := range profiledCount {
-		p := &profiled{name: fmt.Sprintf("p%02d", i), addr: fmt.Sprintf("%s:%d", c.host, 9200+i)}
+		p := &profiledProcess{name: fmt.Sprintf("p%02d", i), addr: fmt.Sprintf("%s:%d", c.host, 9200+i)}
 		cmd := exec.Command(program, p.addr)
 		if err := cmd.Start(); err != nil {
 			c.t.Fatal(err)
@@ -69,14 +69,14 @@ func (c *cluster) runProfiled() (list []*profiled) {
 
 // configureProfiles lets the node take profiles of the processes and push them
 // to port 4040, with its name as a label.
-func (c *cluster) configureProfiles(node string, list []*profiled) {
+func (c *cluster) configureProfiles(node string, list []*profiledProcess) {
 	c.t.Helper()
 	var b strings.Builder
 	b.WriteString("pyroscope.scrape \"fleet\" {\n  targets = [\n")
 	for _, p := range list {
 		fmt.Fprintf(&b, "    {\"__address__\" = %q, \"service_name\" = %q},\n", p.addr, p.name)
 	}
-	fmt.Fprintf(&b, "  ]\n  scrape_interval = %q\n  delta_profiling_duration = %q\n  scrape_timeout = \"2s\"\n", profileEvery, profileLasts)
+	fmt.Fprintf(&b, "  ]\n  scrape_interval = %q\n  delta_profiling_duration = %q\n  scrape_timeout = \"2s\"\n", profileInterval, cpuProfileDuration)
 	b.WriteString(`  clustering {
     enabled = true
   }
@@ -101,19 +101,19 @@ pyroscope.write "server" {
 	c.node(node).configure(b.String())
 }
 
-// A stretch is what one profile counts: from is when the profile before was
+// A profileSummary is what one profile counts: from is when the profile before was
 // made, or when this one began.
-type stretch struct {
+type profileSummary struct {
 	from, to time.Time
 	value    int64
 	node     string
 }
 
-// stretches returns what was pushed of each process, by type, in order. Profiles
+// summariseProfiles returns what was pushed of each process, by type, in order. Profiles
 // that came twice, with the same ID, count once.
-func stretches(t *testing.T, pushes []profileserver.Push) map[string][]stretch {
+func summariseProfiles(t *testing.T, pushes []profileserver.Push) map[string][]profileSummary {
 	t.Helper()
-	out, seen := map[string][]stretch{}, map[string]bool{}
+	out, seen := map[string][]profileSummary{}, map[string]bool{}
 	for _, push := range pushes {
 		if seen[push.ID] {
 			continue
@@ -123,14 +123,14 @@ func stretches(t *testing.T, pushes []profileserver.Push) map[string][]stretch {
 		if err != nil {
 			t.Fatalf("%s: %v", push.Labels, err)
 		}
-		s := stretch{to: time.Unix(0, p.TimeNanos), node: push.Labels.Get("node")}
+		s := profileSummary{to: time.Unix(0, p.TimeNanos), node: push.Labels.Get("node")}
 		name := push.Labels.Get("__name__")
 		switch name {
 		case "memory":
-			s.value = sumOf(p, "alloc_space", "main.allocate")
+			s.value = sumValues(p, "alloc_space", "main.allocate")
 		case "process_cpu":
 			s.from, s.to = s.to, s.to.Add(time.Duration(p.DurationNanos))
-			s.value = sumOf(p, "cpu", "")
+			s.value = sumValues(p, "cpu", "")
 		default:
 			t.Fatalf("a profile of type %q", name)
 		}
@@ -138,13 +138,13 @@ func stretches(t *testing.T, pushes []profileserver.Push) map[string][]stretch {
 		out[key] = append(out[key], s)
 	}
 	for _, list := range out {
-		slices.SortFunc(list, func(a, b stretch) int { return a.to.Compare(b.to) })
+		slices.SortFunc(list, func(a, b profileSummary) int { return a.to.Compare(b.to) })
 	}
 	return out
 }
 
-// sumOf sums up the values of a type where function is the innermost; empty: all.
-func sumOf(p *profile.Profile, kind, function string) (sum int64) {
+// sumValues sums up the values of a type where function is the innermost; empty: all.
+func sumValues(p *profile.Profile, kind, function string) (sum int64) {
 	i := slices.IndexFunc(p.SampleType, func(t *profile.ValueType) bool { return t.Type == kind })
 	for _, s := range p.Sample {
 		if function == "" || s.Location[0].Line[0].Function.Name == function {
@@ -158,53 +158,53 @@ func sumOf(p *profile.Profile, kind, function string) (sum int64) {
 // takes them: across a join, a leave and a restart nothing is missing, and
 // across kill -9 no more than what one hole may cost. Of their time on the CPU
 // no moment is counted twice either.
-func TestProfilesAddUpWhileNodesComeAndGo(t *testing.T) {
+func TestProfilesAddUpDuringMembershipChanges(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	server := profileserver.New()
-	bed, err := testbed.Serve(c.host+":4040", 0, server)
+	listener, err := testbed.Serve(c.host+":4040", 0, server)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { bed.Close() })
+	t.Cleanup(func() { listener.Close() })
 	list := c.runProfiled()
 	for _, name := range []string{"a", "b", "c"} {
 		c.configureProfiles(name, list)
 	}
 	c.start("a")
 	c.start("a", "b")
-	c.wait(profileEvery)
+	c.wait(profileInterval)
 	for _, p := range list {
-		p.begun = p.state(t)
+		p.initial = p.fetchState(t)
 	}
-	begun := time.Now()
+	start := time.Now()
 	c.start("a", "b", "c")
-	c.wait(2 * profileEvery)
+	c.wait(2 * profileInterval)
 	c.node("b").stop()
-	c.wait(profileEvery + time.Second)
+	c.wait(profileInterval + time.Second)
 	died := c.node("a").kill()
-	c.wait(profileEvery + 5*time.Second)
+	c.wait(profileInterval + 5*time.Second)
 	c.node("a").start() // delivers what it had
-	c.wait(profileEvery + time.Second)
+	c.wait(profileInterval + time.Second)
 	for _, name := range []string{"a", "c"} {
 		c.node(name).stop() // and delivers what is left
 	}
 	ended, pushes := time.Now(), server.Pushes()
-	states := map[*profiled]profiledState{}
+	states := map[*profiledProcess]profiledState{}
 	for _, p := range list {
-		states[p] = p.state(t)
+		states[p] = p.fetchState(t)
 	}
 
-	got := stretches(t, pushes)
-	all := cpuCount{begun: begun, died: died}
+	got := summariseProfiles(t, pushes)
+	all := cpuCount{start: start, died: died}
 	used := int64(0)
 	for _, p := range list {
 		state := states[p]
 		c.checkMemory(p, state, got[p.name+" memory"], died)
 		c.checkCPU(p, got[p.name+" process_cpu"], &all)
-		used += state.CPUNanos - p.begun.CPUNanos
+		used += state.CPUNanos - p.initial.CPUNanos
 	}
-	share := float64(all.lasted) / float64(ended.Sub(begun)*profiledCount)
+	share := float64(all.duration) / float64(ended.Sub(start)*profiledCount)
 	expect := time.Duration(float64(used) * share)
 	t.Logf("%d pushes; %d profiles of the CPU, %d slots without, cover %.0f %% of the time and count %s of about %s",
 		len(pushes), all.profiles, all.missed, 100*share, all.counted, expect)
@@ -219,13 +219,13 @@ func TestProfilesAddUpWhileNodesComeAndGo(t *testing.T) {
 // checkMemory checks that each delta is the difference of what the process told
 // at two times, and that one begins where the one before ended, but for the
 // hole after kill -9.
-func (c *cluster) checkMemory(p *profiled, state profiledState, list []stretch, died time.Time) {
+func (c *cluster) checkMemory(p *profiledProcess, state profiledState, list []profileSummary, died time.Time) {
 	c.t.Helper()
 	at := map[int64]int{} // of what was told, by time
-	for i, told := range state.Memory {
-		at[told.TimeNanos] = i
+	for i, served := range state.Memory {
+		at[served.TimeNanos] = i
 	}
-	last, holes := -1, 0
+	last, gaps := -1, 0
 	for _, s := range list {
 		end, known := at[s.to.UnixNano()]
 		if !known {
@@ -243,16 +243,16 @@ func (c *cluster) checkMemory(p *profiled, state profiledState, list []stretch, 
 		case last >= 0 && start < last:
 			c.t.Errorf("%s: allocations from %s are counted twice, by %s", p.name, from, s.node)
 		case last >= 0 && start > last:
-			hole := time.Unix(0, state.Memory[last].TimeNanos)
-			holes++
-			if hole.After(died) || from.Before(died) || from.Sub(hole) > 2*profileEvery+5*time.Second {
-				c.t.Errorf("%s: a hole from %s to %s; the node died at %s", p.name, hole, from, died)
+			gap := time.Unix(0, state.Memory[last].TimeNanos)
+			gaps++
+			if gap.After(died) || from.Before(died) || from.Sub(gap) > 2*profileInterval+5*time.Second {
+				c.t.Errorf("%s: a hole from %s to %s; the node died at %s", p.name, gap, from, died)
 			}
 		}
 		last = end
 	}
-	if len(list) < 5 || holes > 1 {
-		c.t.Errorf("%s: %d deltas, %d holes", p.name, len(list), holes)
+	if len(list) < 5 || gaps > 1 {
+		c.t.Errorf("%s: %d deltas, %d holes", p.name, len(list), gaps)
 	}
 	if n := len(state.Memory); last >= 0 && n-last > 2 {
 		c.t.Errorf("%s: the last %d profiles that it told were not counted", p.name, n-last-1)
@@ -261,20 +261,20 @@ func (c *cluster) checkMemory(p *profiled, state profiledState, list []stretch, 
 
 // A cpuCount sums up profiles of the CPU since begun.
 type cpuCount struct {
-	begun, died      time.Time
-	profiles, missed int // missed: slots that a machine under load left out
-	lasted, counted  time.Duration
+	start, died       time.Time
+	profiles, missed  int // missed: slots that a machine under load left out
+	duration, counted time.Duration
 }
 
 // checkCPU checks that profiles of the CPU do not overlap and that no hole is
 // longer than an interval and five seconds, and adds them up.
-func (c *cluster) checkCPU(p *profiled, list []stretch, all *cpuCount) {
+func (c *cluster) checkCPU(p *profiledProcess, list []profileSummary, all *cpuCount) {
 	c.t.Helper()
 	for i, s := range list {
-		if s.from.After(all.begun) {
+		if s.from.After(all.start) {
 			all.profiles++
 			all.counted += time.Duration(s.value)
-			all.lasted += s.to.Sub(s.from)
+			all.duration += s.to.Sub(s.from)
 		}
 		if i == 0 {
 			continue
@@ -285,9 +285,9 @@ func (c *cluster) checkCPU(p *profiled, list []stretch, all *cpuCount) {
 		switch {
 		case gap < 0:
 			c.t.Errorf("%s: the CPU is counted twice from %s, by %s and %s", p.name, s.from, before.node, s.node)
-		case gap > profileEvery+profileLasts+5*time.Second:
+		case gap > profileInterval+cpuProfileDuration+5*time.Second:
 			c.t.Errorf("%s: no profile of the CPU from %s to %s, by %s and %s", p.name, before.to, s.from, before.node, s.node)
-		case !crossed && gap > profileEvery:
+		case !crossed && gap > profileInterval:
 			all.missed++
 		}
 	}

@@ -15,8 +15,8 @@ const (
 	profiledProgram     = ".cache/profiled"
 )
 
-// building keeps two tests from building the same program at once.
-var building sync.Mutex
+// buildMu keeps two tests from building the same program at once.
+var buildMu sync.Mutex
 
 // buildProgram returns the path of a program, and builds it if it is missing or
 // outdated. A failed build fails the test. make test builds all programs before
@@ -26,8 +26,8 @@ func buildProgram(t *testing.T, target string) string {
 	if testing.Short() {
 		t.Skip("runs processes for seconds")
 	}
-	building.Lock()
-	defer building.Unlock()
+	buildMu.Lock()
+	defer buildMu.Unlock()
 	if out, err := exec.Command("make", "-C", "..", target).CombinedOutput(); err != nil {
 		t.Fatalf("make %s: %v\n%s", target, err, out)
 	}
@@ -38,8 +38,8 @@ func buildProgram(t *testing.T, target string) string {
 	return path
 }
 
-// released returns the path of divvy as built from a released commit.
-func released(t *testing.T, commit string) string {
+// buildRelease returns the path of divvy as built from a released commit.
+func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	return buildProgram(t, ".cache/divvy-"+commit)
 }

@@ -63,7 +63,7 @@ type storageBackend struct {
 	mu       sync.Mutex
 	fault    backendFault // nil: none
 	loki     *loki.Loki
-	metrics  *transcript
+	metrics  *writeRecorder
 	profiles *profileserver.Server
 	otlp     deliveries
 }
@@ -108,7 +108,7 @@ func (b *storageBackend) reset() {
 	defer b.mu.Unlock()
 	b.fault, b.otlp = nil, deliveries{}
 	b.loki = loki.New(loki.Config{MaxAge: anyAge, MaxAhead: anyAge})
-	b.metrics, b.profiles = &transcript{lines: map[string][]string{}}, profileserver.New()
+	b.metrics, b.profiles = &writeRecorder{lines: map[string][]string{}}, profileserver.New()
 }
 
 func (b *storageBackend) setFault(f backendFault) {
@@ -226,7 +226,7 @@ func (b *storageBackend) listDeliveries() deliveries {
 		add("duplicates", "a line arrived again")
 	}
 	for _, path := range []string{"/write/v1", "/write/v2"} {
-		for _, line := range b.metrics.of(path) {
+		for _, line := range b.metrics.listLines(path) {
 			series, value, _ := strings.Cut(line, "} ")
 			if exemplar, ok := strings.CutPrefix(value, "exemplar "); ok {
 				add(path+" "+series+"} exemplars", exemplar)

@@ -154,7 +154,7 @@ func prepareRemoteConfigOutage(s *storageWorld) {
 // A node without join addresses finds the peer that the release has stored. The peer has lost
 // its own storage, so it cannot make the contact.
 func TestReleasedStorageKeepsPeers(t *testing.T) {
-	release := released(t, "c98868d")
+	release := buildRelease(t, "c98868d")
 	t.Parallel()
 	c := newCluster(t, 2)
 	a, b := c.node("a"), c.node("b")
@@ -163,7 +163,7 @@ func TestReleasedStorageKeepsPeers(t *testing.T) {
 		d.configure("")
 		d.start()
 	}
-	c.until(storageTimeout, "the release stores its peer", func() bool {
+	c.waitUntil(storageTimeout, "the release stores its peer", func() bool {
 		text, _ := os.ReadFile(filepath.Join(a.storage, "cluster", "peers.json"))
 		return strings.Contains(string(text), b.addr)
 	})
@@ -177,5 +177,5 @@ func TestReleasedStorageKeepsPeers(t *testing.T) {
 	}
 	b.start()
 	a.start()
-	c.until(storageTimeout, "both nodes take part", func() bool { return c.agree("a", "b") })
+	c.waitUntil(storageTimeout, "both nodes take part", func() bool { return c.hasConverged("a", "b") })
 }

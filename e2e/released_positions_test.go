@@ -293,7 +293,7 @@ func writeJournalCursor(s *storageWorld) {
 	writeFileWithParents(s.t, filepath.Join(s.storage, storedJournal), sample)
 	configureJournal(s, "before", 58)
 	s.start()
-	s.until(storageTimeout, "entry 58 arrives", func() bool {
+	s.waitUntil(storageTimeout, "entry 58 arrives", func() bool {
 		return strings.Contains(fmt.Sprint(s.backend.listDeliveries()), "message 58 ")
 	})
 	s.stop()

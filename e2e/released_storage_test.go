@@ -73,7 +73,7 @@ func TestReleasedStorageIsRead(t *testing.T) {
 				t.Parallel()
 				archive := filepath.Join("testdata", "storage-"+commit, c.name+".zip")
 				if *writeStorage != "" {
-					generateStorage(t, c, released(t, commit), archive)
+					generateStorage(t, c, buildRelease(t, commit), archive)
 				}
 				s := newStorageWorld(t)
 				s.unpackStorage(archive)
@@ -86,7 +86,7 @@ func TestReleasedStorageIsRead(t *testing.T) {
 // Some formats contain inodes, absolute paths or addresses, or expire. The release writes
 // these during the test.
 func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
-	release := released(t, "c98868d")
+	release := buildRelease(t, "c98868d")
 	t.Parallel()
 	for _, c := range storageCases() {
 		if !c.upgrade {
@@ -105,7 +105,7 @@ func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
 
 // The release delivers the queues of the binary under test and continues at its positions.
 func TestReleasedStorageSurvivesRollback(t *testing.T) {
-	release := released(t, "c98868d")
+	release := buildRelease(t, "c98868d")
 	t.Parallel()
 	for _, c := range storageCases() {
 		if !c.rollback {
@@ -218,7 +218,7 @@ func (s *storageWorld) checkDelivery(c storageCase, program string) {
 // waitForItems waits until the backend has accepted n items in total.
 func (s *storageWorld) waitForItems(n int) {
 	s.t.Helper()
-	s.until(storageTimeout, "the backend accepts all items", func() bool {
+	s.waitUntil(storageTimeout, "the backend accepts all items", func() bool {
 		return s.backend.listDeliveries().countItems() >= n
 	})
 }
@@ -235,7 +235,7 @@ func (s *storageWorld) findFiles(pattern string) []string {
 // keeps the first occurrence of a word in a small record as it is.
 func (s *storageWorld) waitForRecord(pattern, word string) {
 	s.t.Helper()
-	s.until(storageTimeout, pattern+" contains "+word, func() bool {
+	s.waitUntil(storageTimeout, pattern+" contains "+word, func() bool {
 		return slices.ContainsFunc(s.findFiles(pattern), func(name string) bool {
 			data, _ := os.ReadFile(name) // divvy may have deleted the file
 			return bytes.Contains(data, []byte(word))
@@ -263,14 +263,14 @@ type storageRequest struct {
 func (s *storageWorld) post(r storageRequest) {
 	s.t.Helper()
 	var resp *http.Response
-	s.until(storageTimeout, "the receiver of divvy listens", func() bool {
+	s.waitUntil(storageTimeout, "the receiver of divvy listens", func() bool {
 		req, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.host+":3500"+r.path, bytes.NewReader(r.body))
 		s.must(err)
 		req.Header.Set("Content-Type", r.contentType)
 		if r.tenant != "" {
 			req.Header.Set("X-Scope-OrgID", r.tenant)
 		}
-		resp, err = direct.RoundTrip(req)
+		resp, err = directTransport.RoundTrip(req)
 		return err == nil
 	})
 	defer resp.Body.Close()

@@ -16,13 +16,13 @@ import (
 // then rolled back. Targets move between old and new nodes in both directions, and
 // nothing is missed or doubled, neither of metrics nor of profiles.
 func TestRollingUpgradeAndBackCostsNoSlot(t *testing.T) {
-	upgradeAndRollBack(t, released(t, "c98868d"))
+	upgradeAndRollBack(t, buildRelease(t, "c98868d"))
 }
 
 // The same holds for the first released build.
 func TestRollingUpgradeFromFirstVersionCostsNoSlot(t *testing.T) {
 	long.Require(t)
-	upgradeAndRollBack(t, released(t, "0358601"))
+	upgradeAndRollBack(t, buildRelease(t, "0358601"))
 }
 
 // upgradeAndRollBack replaces nodes of the program old, and then restores them.
@@ -30,8 +30,8 @@ func upgradeAndRollBack(t *testing.T, old string) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	server := profileserver.New()
-	bed := c.serve(c.host+":4040", server)
-	t.Cleanup(func() { bed.Close() })
+	listener := c.serve(c.host+":4040", server)
+	t.Cleanup(func() { listener.Close() })
 	list := c.runProfiled()
 	names := []string{"a", "b"}
 	for _, name := range names {
@@ -46,31 +46,31 @@ func upgradeAndRollBack(t *testing.T, old string) {
 		}
 		c.node(name).configure(string(metrics) + "\n" + string(profiles))
 		c.node(name).program = old
-		c.node(name).newer = nil // default flags, as the old program has
+		c.node(name).currentArgs = nil // default flags, as the old program has
 	}
-	from := c.settle(names...)
+	from := c.startAndWarmUp(names...)
 	for _, p := range list {
-		p.begun = p.state(t)
+		p.initial = p.fetchState(t)
 	}
 	for _, program := range []string{"", old} {
 		for _, name := range names {
 			d := c.node(name)
-			c.handedOver(d)
+			c.checkNoExpiredHolds(d)
 			d.stop()
 			d.program = program
 			d.start()
-			c.until(lead, "all nodes take part", func() bool { return c.agree(names...) })
+			c.waitUntil(leadTime, "all nodes take part", func() bool { return c.hasConverged(names...) })
 		}
-		c.wait(slotEvery)
+		c.wait(slotInterval)
 	}
-	c.flawless(from)
+	c.checkExactlyOnce(from)
 	for _, name := range names {
-		c.handedOver(c.node(name))
+		c.checkNoExpiredHolds(c.node(name))
 		c.node(name).stop()
 	}
-	got := stretches(t, server.Pushes())
+	got := summariseProfiles(t, server.Pushes())
 	for _, p := range list {
-		c.checkMemory(p, p.state(t), got[p.name+" memory"], time.Time{})
+		c.checkMemory(p, p.fetchState(t), got[p.name+" memory"], time.Time{})
 	}
 }
 
@@ -88,13 +88,13 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 	c := newCluster(t, len(names)) // not in parallel: the nodes use most of the machine
 	launched := time.Now()
 	for _, name := range names {
-		c.node(name).newer = nil
+		c.node(name).currentArgs = nil
 		c.node(name).launch()
 	}
 	awaitAll := func() {
-		c.until(unhurried, "all nodes take part", func() bool {
+		c.waitUntil(membershipTimeout, "all nodes take part", func() bool {
 			c.wait(500 * time.Millisecond)
-			return c.agree(names...)
+			return c.hasConverged(names...)
 		})
 	}
 	awaitAll()
@@ -102,7 +102,7 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 	if time.Since(launched) > time.Minute {
 		t.Error("that is more than a minute")
 	}
-	c.wait(slotEvery)
+	c.wait(slotInterval)
 	from, unordered := time.Now(), c.receiver.Report().OutOfOrder // the first nodes may each start alone
 	for range rounds {
 		for batch := range slices.Chunk(names, 5) {
@@ -110,27 +110,27 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 				c.node(name).signal(syscall.SIGTERM)
 			}
 			for _, name := range batch {
-				if code := c.node(name).ended(30 * time.Second); code != 0 {
+				if code := c.node(name).awaitExit(30 * time.Second); code != 0 {
 					t.Errorf("%s ended with code %d", name, code)
 				}
 				c.node(name).launch()
 			}
 			for _, name := range batch {
-				c.node(name).ready()
+				c.node(name).awaitReady()
 			}
 		}
 	}
 	awaitAll()
-	c.wait(2 * slotEvery)
-	c.flawless(from)
+	c.wait(2 * slotInterval)
+	c.checkExactlyOnce(from)
 	if n := c.receiver.Report().OutOfOrder - unordered; n > 0 {
 		t.Errorf("%d scrapes have arrived out of order since the cluster formed", n)
 	}
 }
 
-// handedOver fails the test if a node has waited in vain for what the former owner of
+// checkNoExpiredHolds fails the test if a node has waited in vain for what the former owner of
 // a target was to say.
-func (c *cluster) handedOver(d *divvy) {
+func (c *cluster) checkNoExpiredHolds(d *divvy) {
 	c.t.Helper()
 	_, metrics := d.get("/metrics")
 	_, rest, _ := strings.Cut(metrics, "\ndivvy_scrape_holds_expired_total{")

@@ -9,7 +9,7 @@ import (
 )
 
 func TestRolloutOfALabelCostsNoSlot(t *testing.T) {
-	c, from := started(t, "a", "b", "c")
+	c, from := startCluster(t, "a", "b", "c")
 	c.rollOutLabel()
 	c.checkRollout(from)
 }
@@ -17,11 +17,11 @@ func TestRolloutOfALabelCostsNoSlot(t *testing.T) {
 func TestRolloutOfALabelDuringAnOutageCostsNoSlot(t *testing.T) {
 	t.Parallel()
 	c := newClusterIn(t, newNetwork(t, 3), 3)
-	from := c.settle("a", "b", "c")
-	c.down()
+	from := c.startAndWarmUp("a", "b", "c")
+	c.stopReceiver()
 	c.rollOutLabel()
-	c.listen()
-	c.delivered(time.Minute)
+	c.startReceiver()
+	c.awaitDelivery(time.Minute)
 	c.checkRollout(from)
 }
 
@@ -39,7 +39,7 @@ func (c *cluster) rollOutLabel() {
 		} else {
 			d.signal(syscall.SIGHUP)
 		}
-		c.wait(2 * slotEvery)
+		c.wait(2 * slotInterval)
 	}
 }
 
@@ -49,17 +49,17 @@ func (c *cluster) checkRollout(from time.Time) {
 	t.Helper()
 	requireSlotGroup(t)
 	for n := range clusterTargets {
-		scrapes := within(c.fleet.Scrapes(n), from, time.Now())
-		if len(scrapes) == 0 || time.Since(scrapes[len(scrapes)-1].Time) > slotEvery*5/4+slotLate {
+		scrapes := filterScrapes(c.fleet.Scrapes(n), from, time.Now())
+		if len(scrapes) == 0 || time.Since(scrapes[len(scrapes)-1].Time) > slotInterval*5/4+slotLate {
 			t.Fatalf("target %d is no longer scraped", n)
 		}
 		for i := 1; i < len(scrapes); i++ {
-			if gap := scrapes[i].Time.Sub(scrapes[i-1].Time); (gap - slotEvery).Abs() > slotEvery/4+slotLate {
+			if gap := scrapes[i].Time.Sub(scrapes[i-1].Time); (gap - slotInterval).Abs() > slotInterval/4+slotLate {
 				t.Errorf("target %d: %s between the scrapes by %s and %s", n, gap, scrapes[i-1].By, scrapes[i].By)
 			}
 		}
 	}
-	c.kept()
+	c.checkDelivered()
 	relabelled := 0
 	for name, points := range c.receiver.Series() {
 		if !strings.Contains(name, `team="new"`) || !strings.Contains(name, `"up"`) {

@@ -22,9 +22,9 @@ import (
 	"time"
 )
 
-// A process is a divvy in a sandbox, with a directory of configuration files. Its methods return
+// A sandboxProcess is a divvy in a sandbox, with a directory of configuration files. Its methods return
 // errors and fail no test, so that a caller can search for the component that causes a failure.
-type process struct {
+type sandboxProcess struct {
 	dir     string // config/, storage/, log
 	address string
 	cmd     *exec.Cmd
@@ -40,9 +40,9 @@ var processCount atomic.Int32
 
 // startProcess starts divvy with an empty configuration, and waits until it is ready. The
 // caller must call close, also after an error.
-func startProcess() (*process, error) {
+func startProcess() (*sandboxProcess, error) {
 	n := processCount.Add(1)
-	p := &process{dir: filepath.Join(os.TempDir(), fmt.Sprint("process", n)), address: fmt.Sprint("127.0.0.1:", 12344+n), exited: make(chan struct{})}
+	p := &sandboxProcess{dir: filepath.Join(os.TempDir(), fmt.Sprint("process", n)), address: fmt.Sprint("127.0.0.1:", 12344+n), exited: make(chan struct{})}
 	p.cmd = exec.Command("sh", "-c", fmt.Sprintf(`ulimit -d %d && exec "$@" >log 2>&1`, maxDataKiB), "sh",
 		*binary, "run", "--stability.level=experimental", "--server.http.listen-addr="+p.address, "--storage.path=storage", "config")
 	p.cmd.Dir, p.cmd.Env = p.dir, append(os.Environ(), sandboxEnvironment...)
@@ -54,7 +54,7 @@ func startProcess() (*process, error) {
 	return p, p.await("divvy is ready", func() error { _, err := p.get("/-/ready"); return err })
 }
 
-func (p *process) writeConfig(files map[string]string) error {
+func (p *sandboxProcess) writeConfig(files map[string]string) error {
 	dir := filepath.Join(p.dir, "config")
 	err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "empty.alloy"), nil, 0o644))
 	for name, text := range files {
@@ -64,7 +64,7 @@ func (p *process) writeConfig(files map[string]string) error {
 }
 
 // close kills the process and removes its files.
-func (p *process) close() {
+func (p *sandboxProcess) close() {
 	if p.cmd.Process != nil {
 		p.cmd.Process.Kill()
 	}
@@ -76,7 +76,7 @@ func (p *process) close() {
 const processTimeout = 45 * time.Second
 
 // await calls check until it returns nil, the process exits, or the timeout passes.
-func (p *process) await(what string, check func() error) error {
+func (p *sandboxProcess) await(what string, check func() error) error {
 	for end := time.Now().Add(processTimeout); ; {
 		err := check()
 		if err == nil {
@@ -93,7 +93,7 @@ func (p *process) await(what string, check func() error) error {
 }
 
 // stop sends SIGTERM, and expects the exit code 0.
-func (p *process) stop() error {
+func (p *sandboxProcess) stop() error {
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return fmt.Errorf("divvy exited early: %w", err)
 	}
@@ -105,15 +105,15 @@ func (p *process) stop() error {
 	}
 }
 
-func (p *process) readLog() string {
+func (p *sandboxProcess) readLog() string {
 	text, _ := os.ReadFile(filepath.Join(p.dir, "log"))
 	return string(text)
 }
 
 var faultPattern = regexp.MustCompile(`(?m)^.*([Pp]anic|\bBUG\b|fatal error|DATA RACE)`)
 
-// explain returns the first report of a panic or a bug in the log as an error, or else err.
-func (p *process) explain(err error) error {
+// explainError returns the first report of a panic or a bug in the log as an error, or else err.
+func (p *sandboxProcess) explainError(err error) error {
 	if err != nil { // a process that is crashing needs a moment to write its report
 		select {
 		case <-p.exited:
@@ -136,16 +136,16 @@ type statusError struct {
 func (e statusError) Error() string { return fmt.Sprintf("status %d: %.2000s", e.status, e.body) }
 
 // get returns the body of a page, also with a statusError.
-func (p *process) get(path string) (string, error) { return p.scrape(path, processTimeout) }
+func (p *sandboxProcess) get(path string) (string, error) { return p.scrape(path, processTimeout) }
 
 // scrape is get with the timeout that an exporter is to keep.
-func (p *process) scrape(path string, timeout time.Duration) (string, error) {
+func (p *sandboxProcess) scrape(path string, timeout time.Duration) (string, error) {
 	request, err := http.NewRequest(http.MethodGet, "http://"+p.address+path, nil)
 	if err != nil {
 		return "", err
 	}
 	request.Header.Set("X-Prometheus-Scrape-Timeout-Seconds", fmt.Sprint(timeout.Seconds()))
-	response, err := (&http.Client{Transport: direct, Timeout: processTimeout}).Do(request)
+	response, err := (&http.Client{Transport: directTransport, Timeout: processTimeout}).Do(request)
 	if err != nil {
 		return "", err
 	}
@@ -157,7 +157,7 @@ func (p *process) scrape(path string, timeout time.Duration) (string, error) {
 	return string(body), err
 }
 
-func (p *process) getJSON(path string, to any) error {
+func (p *sandboxProcess) getJSON(path string, to any) error {
 	body, err := p.get(path)
 	if err != nil {
 		return err
@@ -181,7 +181,7 @@ func (c componentDetail) isRunning() bool {
 }
 
 // listTargetPaths returns the paths and parameters of the targets that an exporter exports.
-func (p *process) listTargetPaths(id string) (paths []string, err error) {
+func (p *sandboxProcess) listTargetPaths(id string) (paths []string, err error) {
 	var c componentDetail
 	if err := p.getJSON("/api/v0/web/components/"+id, &c); err != nil {
 		return nil, err
@@ -213,7 +213,7 @@ func (p *process) listTargetPaths(id string) (paths []string, err error) {
 
 // awaitIdle waits for a second in which the process uses less than a tenth of a core. It counts
 // CPU time and not the time that passes, so a busy machine does not fail the test.
-func (p *process) awaitIdle() error {
+func (p *sandboxProcess) awaitIdle() error {
 	const allowance = 4 * time.Second
 	start, err := p.readCPUTime()
 	for last := start; err == nil; {
@@ -230,7 +230,7 @@ func (p *process) awaitIdle() error {
 }
 
 // readCPUTime returns the CPU time that the process has used.
-func (p *process) readCPUTime() (time.Duration, error) {
+func (p *sandboxProcess) readCPUTime() (time.Duration, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
 	if err != nil {
 		return 0, err
@@ -259,7 +259,7 @@ var rejectedFile = regexp.MustCompile(`(\w+)\.alloy:\d+:\d+: `)
 
 // loadFiles reloads the process with those of the files that it accepts. It returns the errors of
 // the other files by name.
-func (p *process) loadFiles(files map[string]string) (rejected map[string]string, err error) {
+func (p *sandboxProcess) loadFiles(files map[string]string) (rejected map[string]string, err error) {
 	files, rejected = maps.Clone(files), map[string]string{}
 	for {
 		if err := p.writeConfig(files); err != nil {

@@ -264,17 +264,17 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case address == kubernetesAddress:
 		s.kubernetes.ServeHTTP(w, r)
 	case address == sinkAddress:
-		s.record(r)
+		s.recordBody(r)
 	case fails:
 		echoRequest(w, r, status.(int))
 	default:
 		io.Copy(io.Discard, r.Body)
-		respond(w, r)
+		writeSuccess(w, r)
 	}
 }
 
-// record keeps the body of a request to the sink.
-func (s *standIn) record(r *http.Request) {
+// recordBody keeps the body of a request to the sink.
+func (s *standIn) recordBody(r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if plain, err := snappy.Decode(nil, body); err == nil {
 		body = plain
@@ -333,8 +333,8 @@ var responses = []struct {
 	{regexp.MustCompile(`^GET `), "{}"},
 }
 
-// respond accepts any request.
-func respond(w http.ResponseWriter, r *http.Request) {
+// writeSuccess accepts any request.
+func writeSuccess(w http.ResponseWriter, r *http.Request) {
 	if isGRPC(r) {
 		w.Header().Set("Content-Type", "application/grpc")
 		w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")

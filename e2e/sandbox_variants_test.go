@@ -147,7 +147,7 @@ func needsTag(message string) bool { return strings.Contains(message, "build div
 
 // loadVariants runs the variants in p. It returns those that were built, and the errors of the
 // others by label.
-func loadVariants(p *process, variants []variant, root string) (loaded []variant, rejected map[string]string, err error) {
+func loadVariants(p *sandboxProcess, variants []variant, root string) (loaded []variant, rejected map[string]string, err error) {
 	files := map[string]string{"root": root}
 	for _, v := range variants {
 		files[v.label] = v.text
@@ -164,7 +164,7 @@ func loadVariants(p *process, variants []variant, root string) (loaded []variant
 }
 
 // exerciseVariants sends data to every variant, scrapes the exporters, and returns their pages.
-func exerciseVariants(p *process, variants []variant) (pages string) {
+func exerciseVariants(p *sandboxProcess, variants []variant) (pages string) {
 	var mu sync.Mutex
 	forEach(variants, 50, func(v variant) {
 		if strings.Contains(v.text, `"`+v.host) {

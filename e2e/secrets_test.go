@@ -67,20 +67,20 @@ const exporterScrape = `prometheus.scrape %q {
 `
 
 func searchForSecrets(t *testing.T, s *standIn) {
-	m := &markers{leaks: map[string]map[string]string{}}
+	m := &secretMarkers{leaks: map[string]map[string]string{}}
 	variants := generateSecrets(newVariantFactory(t, s, "hints-start.txt", "hints-secrets.txt"), m)
-	root := m.plant(secretsRoot, "remotecfg")
+	root := m.plantSecrets(secretsRoot, "remotecfg")
 	p, err := startProcess()
 	defer p.close()
 	if err != nil {
-		t.Fatal(p.explain(err))
+		t.Fatal(p.explainError(err))
 	}
 	loaded, rejected, err := loadVariants(p, variants, root)
 	if err != nil {
-		t.Fatal(p.explain(err))
+		t.Fatal(p.explainError(err))
 	}
 	for _, v := range variants {
-		m.search("the response to a reload", rejected[v.label])
+		m.findLeaks("the response to a reload", rejected[v.label])
 		reason := rejected[v.label]
 		isAboutURL := strings.Contains(v.value, "$SERVER") && strings.Contains(reason, v.server) // not every address may be a URL
 		if reason != "" && !needsTag(reason) && !isAboutURL {
@@ -89,23 +89,23 @@ func searchForSecrets(t *testing.T, s *standIn) {
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { searchBundle(t, p, m) })
-	m.search("the page of an exporter", exerciseVariants(p, loaded))
+	m.findLeaks("the page of an exporter", exerciseVariants(p, loaded))
 	wg.Wait()
 	searchPages(t, p, m, loaded)
 	searchCommands(t, p, m)
-	if err := p.explain(p.stop()); err != nil {
+	if err := p.explainError(p.stop()); err != nil {
 		t.Error(err)
 	}
 	log := p.readLog()
-	m.search("the log", log)
+	m.findLeaks("the log", log)
 	for _, path := range sinkPaths {
-		m.search("the data sent to "+path, string(s.readSink(path)))
+		m.findLeaks("the data sent to "+path, string(s.readSink(path)))
 	}
-	m.report(t)
+	m.reportLeaks(t)
 
 	masks := strings.Count(log, "(redacted)")
-	t.Logf("%d markers in %d components; %d masks in the log", len(m.places), len(loaded), masks)
-	if *startOnly == "" && (len(m.places) < long.Pick(300, 800) || masks < 100 || !strings.Contains(string(s.readSink("/metrics")), "redis_up")) {
+	t.Logf("%d markers in %d components; %d masks in the log", len(m.origins), len(loaded), masks)
+	if *startOnly == "" && (len(m.origins) < long.Pick(300, 800) || masks < 100 || !strings.Contains(string(s.readSink("/metrics")), "redis_up")) {
 		t.Error("too few secrets were planted or quoted in errors, or the series of exporters have not arrived")
 	}
 }
@@ -153,7 +153,7 @@ func chooseSecret(hints configgen.Hints, kind string, a reference.Argument) stri
 // generateSecrets returns a variant for each argument that can hold credentials. If a URL is invalid
 // with a password and a token, there are also variants with one of them. Outside make long, only
 // three components get an argument that many have, such as the password of the HTTP client.
-func generateSecrets(f *variantFactory, m *markers) (variants []variant) {
+func generateSecrets(f *variantFactory, m *secretMarkers) (variants []variant) {
 	counts := map[string]int{}
 	f.visitArguments(slices.Concat(f.kinds, pipeline.Imports(f.kinds)), func(kind component.Kind, g configgen.Generator, a reference.Argument) {
 		value := chooseSecret(f.hints, kind.Name, a)
@@ -166,7 +166,7 @@ func generateSecrets(f *variantFactory, m *markers) (variants []variant) {
 		}
 		for _, value := range slices.Compact([]string{value, strings.Replace(value, "/x?token=$URLSECRET", "", 1), strings.Replace(value, "user:$URLSECRET@", "", 1)}) {
 			v := f.newVariant(kind, g, a, value)
-			v.text = m.plant(v.text, v.kind+" "+v.argument)
+			v.text = m.plantSecrets(v.text, v.kind+" "+v.argument)
 			if strings.HasPrefix(v.kind, "prometheus.exporter.") {
 				v.text += fmt.Sprintf(exporterScrape, v.label, v.id())
 			}
@@ -178,9 +178,9 @@ func generateSecrets(f *variantFactory, m *markers) (variants []variant) {
 	return variants
 }
 
-// markers plants secrets, and finds them again.
-type markers struct {
-	places []string // by the number in the marker
+// secretMarkers plants secrets, and finds them again.
+type secretMarkers struct {
+	origins []string // by the number in the marker
 
 	mu    sync.Mutex
 	leaks map[string]map[string]string // by place and output: the text around the marker
@@ -192,30 +192,30 @@ var (
 	base64Pattern = regexp.MustCompile(`[\w+/-]{14,}`)
 )
 
-// plant replaces each placeholder with a secret of its own. $SECRET starts with characters that
+// plantSecrets replaces each placeholder with a secret of its own. $SECRET starts with characters that
 // URLs, JSON and HTML escape, and $URLSECRET is its escaped form. The marker at its end is the same
 // in all those spellings. $HEXSECRET is a marker of 12 hexadecimal digits.
-func (m *markers) plant(text, place string) string {
+func (m *secretMarkers) plantSecrets(text, origin string) string {
 	return placeholder.ReplaceAllStringFunc(text, func(name string) string {
-		m.places = append(m.places, place)
-		secret := fmt.Sprintf("a+b/c&d!hush%06d", len(m.places)-1)
-		return map[string]string{"$SECRET": secret, "$URLSECRET": url.QueryEscape(secret), "$HEXSECRET": fmt.Sprintf("5ec2e7%06d", len(m.places)-1)}[name]
+		m.origins = append(m.origins, origin)
+		secret := fmt.Sprintf("a+b/c&d!hush%06d", len(m.origins)-1)
+		return map[string]string{"$SECRET": secret, "$URLSECRET": url.QueryEscape(secret), "$HEXSECRET": fmt.Sprintf("5ec2e7%06d", len(m.origins)-1)}[name]
 	})
 }
 
-// search records the markers in an output, also those in base64.
-func (m *markers) search(output, text string) {
+// findLeaks records the markers in an output, also those in base64.
+func (m *secretMarkers) findLeaks(output, text string) {
 	record := func(number string, start, end int) {
 		n, _ := strconv.Atoi(number)
-		if n >= len(m.places) { // part of a random ID
+		if n >= len(m.origins) { // part of a random ID
 			return
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if m.leaks[m.places[n]] == nil {
-			m.leaks[m.places[n]] = map[string]string{}
+		if m.leaks[m.origins[n]] == nil {
+			m.leaks[m.origins[n]] = map[string]string{}
 		}
-		m.leaks[m.places[n]][output] = text[max(0, start-100):min(len(text), end+20)]
+		m.leaks[m.origins[n]][output] = text[max(0, start-100):min(len(text), end+20)]
 	}
 	for _, at := range markerPattern.FindAllStringSubmatchIndex(text, -1) {
 		record(text[at[2]:at[3]], at[0], at[1])
@@ -231,17 +231,17 @@ func (m *markers) search(output, text string) {
 	}
 }
 
-func (m *markers) report(t *testing.T) {
-	for _, place := range slices.Sorted(maps.Keys(m.leaks)) {
-		outputs := slices.Sorted(maps.Keys(m.leaks[place]))
-		t.Errorf("%s is in %d outputs, such as %s: %q", place, len(outputs), strings.Join(outputs[:min(3, len(outputs))], ", "), m.leaks[place][outputs[0]])
+func (m *secretMarkers) reportLeaks(t *testing.T) {
+	for _, origin := range slices.Sorted(maps.Keys(m.leaks)) {
+		outputs := slices.Sorted(maps.Keys(m.leaks[origin]))
+		t.Errorf("%s is in %d outputs, such as %s: %q", origin, len(outputs), strings.Join(outputs[:min(3, len(outputs))], ", "), m.leaks[origin][outputs[0]])
 	}
 }
 
 var targetLink = regexp.MustCompile(`href="(/target\?[^"]*)"`)
 
 // searchPages searches the pages, the API and the metrics of a process.
-func searchPages(t *testing.T, p *process, m *markers, variants []variant) {
+func searchPages(t *testing.T, p *sandboxProcess, m *secretMarkers, variants []variant) {
 	paths := []string{
 		"/", "/graph", "/clustering", "/targets", "/dropped", "/relabel", "/remote-write", "/logs", "/metrics", "/-/healthy", "/api/v0/web/components",
 		"/api/v0/fleet/status", "/api/v0/fleet/node", "/api/v0/fleet/events", "/api/v0/fleet/targets?limit=1000", "/api/v0/fleet/logs",
@@ -263,24 +263,24 @@ func searchPages(t *testing.T, p *process, m *markers, variants []variant) {
 			t.Errorf("%s: %v", path, err)
 		}
 		name, _, _ := strings.Cut(path, "?")
-		m.search(name, body)
+		m.findLeaks(name, body)
 	})
 }
 
 // searchCommands searches the output of divvy fleet.
-func searchCommands(t *testing.T, p *process, m *markers) {
+func searchCommands(t *testing.T, p *sandboxProcess, m *secretMarkers) {
 	forEach([]string{"status", "targets", "coverage", "events", "logs", "status --json", "targets --json"}, 2, func(command string) {
 		cmd := exec.Command(*binary, slices.Concat([]string{"fleet", "--addr=" + p.address}, strings.Fields(command))...)
 		out, err := cmd.CombinedOutput()
 		if err != nil && cmd.ProcessState.ExitCode() != 1 { // 1: the fleet has problems
 			t.Errorf("divvy fleet %s: %v: %s", command, err, out)
 		}
-		m.search("divvy fleet "+command, string(out))
+		m.findLeaks("divvy fleet "+command, string(out))
 	})
 }
 
 // searchBundle searches a support bundle. It covers enough time for every target to be scraped.
-func searchBundle(t *testing.T, p *process, m *markers) {
+func searchBundle(t *testing.T, p *sandboxProcess, m *secretMarkers) {
 	body, err := p.get("/-/support?duration=6")
 	if err != nil {
 		t.Errorf("get the support bundle: %v", err)
@@ -296,6 +296,6 @@ func searchBundle(t *testing.T, p *process, m *markers) {
 		if err != nil {
 			t.Error(err)
 		}
-		m.search(file.Name, string(text))
+		m.findLeaks(file.Name, string(text))
 	}
 }

@@ -41,45 +41,45 @@ var soakReceivers = []struct {
 
 // Whatever happens to requests, to other series and to the process, every sample that
 // the receiver would have taken arrives.
-func TestSoakLosesNothingThatWouldBeTaken(t *testing.T) {
+func TestSoakLosesNoAcceptableSamples(t *testing.T) {
 	for i, to := range soakReceivers {
 		t.Run(to.name, func(t *testing.T) {
 			t.Parallel()
 			s := newSoak(t, i)
 			s.d.start()
-			s.play(cmp.Or(*soakSeed, uint64(time.Now().UnixNano())))
-			s.settle()
+			s.injectFaults(cmp.Or(*soakSeed, uint64(time.Now().UnixNano())))
+			s.awaitBacklog()
 			s.d.stop()
-			s.complete()
+			s.checkAllSamples()
 		})
 	}
 }
 
 // A fifth of the series is always rejected for its labels. After the first minute that adds at most
 // half to the number of requests.
-func TestSoakSteadyRefusalCostsFewRequests(t *testing.T) {
+func TestSoakSteadyRejectionCostsFewRequests(t *testing.T) {
 	long.Require(t) // metrics/remote checks the same in virtual time
 	for i, to := range soakReceivers {
 		t.Run(to.name, func(t *testing.T) {
 			t.Parallel()
-			plain, refusing := newSoak(t, i), newSoak(t, i)
-			if with("refusals") {
-				refusing.receiver.Refuse(receivers.Refusal{Series: share(cmp.Or(*soakSeed, 1), 20), Cause: receivers.BadLabel})
+			plain, rejecting := newSoak(t, i), newSoak(t, i)
+			if isFaultEnabled("refusals") {
+				rejecting.receiver.Refuse(receivers.Refusal{Series: selectSeries(cmp.Or(*soakSeed, 1), 20), Cause: receivers.BadLabel})
 			}
 			plain.d.start()
-			refusing.d.start()
+			rejecting.d.start()
 			plain.wait(time.Minute)
 			from := time.Now()
 			plain.wait(max(20*time.Second, *soak/2))
 			until := time.Now()
-			for _, s := range []*soaked{plain, refusing} {
-				s.settle()
+			for _, s := range []*soakRun{plain, rejecting} {
+				s.awaitBacklog()
 				s.d.stop()
-				s.complete()
+				s.checkAllSamples()
 			}
-			want, got := plain.receiver.Requests(from, until), refusing.receiver.Requests(from, until)
+			want, got := plain.receiver.Requests(from, until), rejecting.receiver.Requests(from, until)
 			t.Logf("%d requests in %s, and %d where nothing is refused; by minute %v and %v", got,
-				until.Sub(from).Round(time.Second), want, refusing.receiver.PerMinute(), plain.receiver.PerMinute())
+				until.Sub(from).Round(time.Second), want, rejecting.receiver.PerMinute(), plain.receiver.PerMinute())
 			if want == 0 || got*2 > want*3 {
 				t.Errorf("%d requests, and %d where nothing is refused: more than half as many again", got, want)
 			}
@@ -87,20 +87,20 @@ func TestSoakSteadyRefusalCostsFewRequests(t *testing.T) {
 	}
 }
 
-// A soaked is a divvy between targets that count what they show and a receiver that
+// A soakRun is a divvy between targets that count what they show and a receiver that
 // knows what it would have taken.
-type soaked struct {
+type soakRun struct {
 	*world
 	d        *divvy
-	targets  []*counter
+	targets  []*countingTarget
 	receiver *receivers.Receiver
 	server   *receivers.Server
 	db       *prom.DB // nil: the receiver keeps samples in memory
-	killed   []death
+	killed   []killWindow
 }
 
-// A death is the time around a kill whose scrapes may be lost.
-type death struct{ from, until time.Time }
+// A killWindow is the time around a kill whose scrapes may be lost.
+type killWindow struct{ from, until time.Time }
 
 const (
 	soakTargets = 4 // every other one is scraped each second, the rest every two seconds
@@ -112,11 +112,11 @@ const (
 const smallRequests = "    queue_config {\n      max_samples_per_send = 1500\n    }\n"
 
 // newSoak prepares a soak with the i-th of soakReceivers, which refuses nothing yet.
-func newSoak(t *testing.T, i int) *soaked {
+func newSoak(t *testing.T, i int) *soakRun {
 	t.Helper()
 	to := soakReceivers[i]
-	s := &soaked{world: newWorld(t, testbed.FleetConfig{Series: 1})}
-	s.down() // another receiver takes that port
+	s := &soakRun{world: newWorld(t, testbed.FleetConfig{Series: 1})}
+	s.stopReceiver() // another receiver takes that port
 	cfg := receivers.Config{Kind: to.kind}
 	if to.database {
 		var err error
@@ -137,16 +137,16 @@ func newSoak(t *testing.T, i int) *soaked {
 	s.d.args = []string{"--stability.level=experimental"}
 	var config strings.Builder
 	for n := range soakTargets {
-		config.WriteString(s.target(n))
+		config.WriteString(s.startTarget(n))
 	}
-	fmt.Fprintf(&config, "prometheus.remote_write \"sink\" {\n%s}\n", s.endpoint(9009, to.endpoint+smallRequests))
+	fmt.Fprintf(&config, "prometheus.remote_write \"sink\" {\n%s}\n", s.formatEndpoint(9009, to.endpoint+smallRequests))
 	s.d.configure(config.String())
 	return s
 }
 
-// target serves the n-th target and returns the component that scrapes it.
-func (s *soaked) target(n int) string {
-	c := newCounter(fmt.Sprintf("t%d", n))
+// startTarget serves the n-th target and returns the component that scrapes it.
+func (s *soakRun) startTarget(n int) string {
+	c := newCountingTarget(fmt.Sprintf("t%d", n))
 	server := s.serve(fmt.Sprintf("%s:%d", s.host, 9200+n), c)
 	s.t.Cleanup(func() { server.Close() })
 	s.targets = append(s.targets, c)
@@ -160,9 +160,9 @@ func (s *soaked) target(n int) string {
 `, c.name, server.Addr(), c.name, 1+n%2)
 }
 
-// share returns a set of that many of a hundred series, which seed decides. The series
+// selectSeries returns a set of that many of a hundred series, which seed decides. The series
 // by which scrapes are told apart is never among them.
-func share(seed uint64, percent int) func(series string) bool {
+func selectSeries(seed uint64, percent int) func(series string) bool {
 	return func(series string) bool {
 		h := fnv.New64a()
 		fmt.Fprint(h, seed, series)
@@ -170,13 +170,13 @@ func share(seed uint64, percent int) func(series string) bool {
 	}
 }
 
-// refusals returns which series are refused, and when, in a soak that begins now: some
+// planRejections returns which series are refused, and when, in a soak that begins now: some
 // always, others for a sixth to a third of a minute or of the soak, and one for which the
 // receiver fails as a whole for a while.
-func refusals(rnd *rand.Rand) (list []receivers.Refusal) {
+func planRejections(rnd *rand.Rand) (list []receivers.Refusal) {
 	causes := []receivers.Cause{"", receivers.Duplicate}
 	for i := range 2 + int(*soak/time.Minute) {
-		f := receivers.Refusal{Series: share(rnd.Uint64(), 1+rnd.IntN(20)), Cause: causes[rnd.IntN(len(causes))]}
+		f := receivers.Refusal{Series: selectSeries(rnd.Uint64(), 1+rnd.IntN(20)), Cause: causes[rnd.IntN(len(causes))]}
 		if i > 0 {
 			f.From = time.Now().Add(time.Duration(rnd.Int64N(int64(*soak * 2 / 3))))
 			f.Until = f.From.Add(*soak/6 + time.Duration(rnd.Int64N(int64(*soak/6))))
@@ -189,18 +189,18 @@ func refusals(rnd *rand.Rand) (list []receivers.Refusal) {
 		Series: func(series string) bool { return strings.Contains(series, poison) && strings.Contains(series, `"t0"`) }})
 }
 
-// with reports whether such things go wrong.
-func with(what string) bool { return slices.Contains(strings.Split(*soakWith, ","), what) }
+// isFaultEnabled reports whether such things go wrong.
+func isFaultEnabled(what string) bool { return slices.Contains(strings.Split(*soakWith, ","), what) }
 
-// play lets happen what seed decides: outages, refusals and kills. It returns when the
+// injectFaults lets happen what seed decides: outages, refusals and kills. It returns when the
 // receiver is well.
-func (s *soaked) play(seed uint64) {
+func (s *soakRun) injectFaults(seed uint64) {
 	s.t.Helper()
 	s.t.Logf("the same again: -soak-seed=%d -soak=%s -soak-with=%s", seed, *soak, *soakWith)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	start := time.Now()
-	for _, f := range refusals(rnd) {
-		if with("refusals") {
+	for _, f := range planRejections(rnd) {
+		if isFaultEnabled("refusals") {
 			when := "always"
 			if !f.From.IsZero() {
 				when = f.From.Format("15:04:05.000") + " until " + f.Until.Format("15:04:05.000")
@@ -209,10 +209,10 @@ func (s *soaked) play(seed uint64) {
 			s.receiver.Refuse(f)
 		}
 	}
-	kills := s.kills(start, rnd)
+	kills := s.planKills(start, rnd)
 	end := start
 	for _, step := range receivers.Script(seed, *soak) {
-		if with("outages") {
+		if isFaultEnabled("outages") {
 			s.t.Logf("%s for %s: %+v", time.Now().Format("15:04:05.000"), step.For.Round(time.Millisecond), step.Fault)
 			if err := s.server.SetFault(step.Fault); err != nil {
 				s.t.Fatal(err)
@@ -223,7 +223,7 @@ func (s *soaked) play(seed uint64) {
 			s.wait(time.Until(kills[0]))
 			at := s.d.kill()
 			s.t.Logf("%s killed", at.Format("15:04:05.000"))
-			s.killed = append(s.killed, death{at.Add(-commitLag), time.Now()})
+			s.killed = append(s.killed, killWindow{at.Add(-commitLag), time.Now()})
 			s.d.start()
 			kills = kills[1:]
 		}
@@ -231,9 +231,9 @@ func (s *soaked) play(seed uint64) {
 	}
 }
 
-// kills returns when the process is killed: twice, and twice more in each minute.
-func (s *soaked) kills(start time.Time, rnd *rand.Rand) (list []time.Time) {
-	if !with("kills") {
+// planKills returns when the process is killed: twice, and twice more in each minute.
+func (s *soakRun) planKills(start time.Time, rnd *rand.Rand) (list []time.Time) {
+	if !isFaultEnabled("kills") {
 		return nil
 	}
 	for range 2 + int(*soak/(30*time.Second)) {
@@ -243,19 +243,19 @@ func (s *soaked) kills(start time.Time, rnd *rand.Rand) (list []time.Time) {
 	return list
 }
 
-// patience is how long nothing may arrive before a soak is taken to be over: a sender
+// progressTimeout is how long nothing may arrive before a soak is taken to be over: a sender
 // may ask only now and then for a series that was refused.
-const patience = 90 * time.Second
+const progressTimeout = 90 * time.Second
 
-// settle waits until all that is owed has arrived, except for the latest, or until
+// awaitBacklog waits until all that is owed has arrived, except for the latest, or until
 // nothing comes any more of what is missing.
-func (s *soaked) settle() {
+func (s *soakRun) awaitBacklog() {
 	s.t.Helper()
 	before := time.Now()
-	least, since := len(s.missing(before)), time.Now()
-	for least > 0 && time.Since(since) < patience {
+	least, since := len(s.findLostSamples(before)), time.Now()
+	for least > 0 && time.Since(since) < progressTimeout {
 		s.wait(time.Second)
-		if n := len(s.missing(before)); n < least {
+		if n := len(s.findLostSamples(before)); n < least {
 			least, since = n, time.Now()
 		}
 	}
@@ -270,19 +270,19 @@ type lostSample struct {
 	t              int64     // its time, Unix ms
 }
 
-// missing returns the samples that targets showed before a time and the receiver would
+// findLostSamples returns the samples that targets showed before a time and the receiver would
 // have taken, and has not. Scrapes are left out that a kill or a timeout cost.
-func (s *soaked) missing(before time.Time) (lost []lostSample) {
+func (s *soakRun) findLostSamples(before time.Time) (lost []lostSample) {
 	for _, c := range s.targets {
-		times := s.times(c, 1)
-		for _, scrape := range c.open(before) {
+		times := s.findScrapeTimes(c, 1)
+		for _, scrape := range c.listUnresolved(before) {
 			t, offered := times[scrape.seq]
-			if !offered && s.excused(c, scrape.at) {
-				c.close(scrape.seq)
+			if !offered && s.isLossTolerated(c, scrape.at) {
+				c.markResolved(scrape.seq)
 				continue
 			}
 			if !offered { // or was it, without the series that is asked first?
-				times = s.times(c, len(c.series))
+				times = s.findScrapeTimes(c, len(c.series))
 				if t, offered = times[scrape.seq]; !offered {
 					t = scrape.at.UnixMilli()
 				}
@@ -294,16 +294,16 @@ func (s *soaked) missing(before time.Time) (lost []lostSample) {
 				}
 			}
 			if len(lost) == n {
-				c.close(scrape.seq)
+				c.markResolved(scrape.seq)
 			}
 		}
 	}
 	return lost
 }
 
-// times returns the time of each scrape of c of which something was offered, as the
+// findScrapeTimes returns the time of each scrape of c of which something was offered, as the
 // first n series of c have it.
-func (s *soaked) times(c *counter, n int) map[int]int64 {
+func (s *soakRun) findScrapeTimes(c *countingTarget, n int) map[int]int64 {
 	times := map[int]int64{}
 	for _, series := range c.series[:n] {
 		for _, p := range s.receiver.Samples(series) {
@@ -313,16 +313,16 @@ func (s *soaked) times(c *counter, n int) map[int]int64 {
 	return times
 }
 
-// excused reports whether nothing need have come of what c showed at a time: the process
+// isLossTolerated reports whether nothing need have come of what c showed at a time: the process
 // was killed, or it got the answer too late, and an up of 0 has come in its place.
-func (s *soaked) excused(c *counter, at time.Time) bool {
-	if slices.ContainsFunc(s.killed, func(k death) bool { return at.After(k.from) && at.Before(k.until) }) {
+func (s *soakRun) isLossTolerated(c *countingTarget, at time.Time) bool {
+	if slices.ContainsFunc(s.killed, func(k killWindow) bool { return at.After(k.from) && at.Before(k.until) }) {
 		return true
 	}
 	up := labels.FromStrings("__name__", "up", "instance", c.name, "job", "soak").String()
 	for _, p := range s.receiver.Samples(up) {
 		late := at.Sub(time.UnixMilli(p.T))
-		if p.V == 0 && late > -100*time.Millisecond && late < starved && !c.late[p.T] {
+		if p.V == 0 && late > -100*time.Millisecond && late < maxSchedulingDelay && !c.late[p.T] {
 			c.late[p.T] = true // it stands for one
 			return true
 		}
@@ -330,13 +330,13 @@ func (s *soaked) excused(c *counter, at time.Time) bool {
 	return false
 }
 
-// complete fails the test if anything is missing, and logs what it took.
-func (s *soaked) complete() {
+// checkAllSamples fails the test if anything is missing, and logs what it took.
+func (s *soakRun) checkAllSamples() {
 	s.t.Helper()
-	lost := s.missing(time.Now())
-	shown, written, repeated := 0, 0, 0
+	lost := s.findLostSamples(time.Now())
+	served, written, repeated := 0, 0, 0
 	for _, c := range s.targets {
-		shown += c.seq * len(c.series)
+		served += c.seq * len(c.series)
 		for _, series := range c.series {
 			for _, p := range s.receiver.Samples(series) {
 				written += min(p.Written, 1)
@@ -345,20 +345,20 @@ func (s *soaked) complete() {
 		}
 	}
 	s.t.Logf("%d samples shown, %d written, %d of them again; requests by minute %v, answers %v; %d kills",
-		shown, written, repeated, s.receiver.PerMinute(), s.receiver.Answers(), len(s.killed))
-	if shown == 0 || written == 0 {
+		served, written, repeated, s.receiver.PerMinute(), s.receiver.Answers(), len(s.killed))
+	if served == 0 || written == 0 {
 		s.t.Error("nothing was scraped or nothing arrived: the test shows nothing")
 	}
 	if len(lost) > 0 {
-		s.t.Errorf("%d samples are missing that the receiver would have taken: %s", len(lost), s.outline(lost))
+		s.t.Errorf("%d samples are missing that the receiver would have taken: %s", len(lost), s.describeLosses(lost))
 	}
 	if s.db != nil {
-		s.inDatabase(written)
+		s.checkDatabase(written)
 	}
 }
 
-// inDatabase fails the test unless that many samples of the targets are in the database.
-func (s *soaked) inDatabase(written int) {
+// checkDatabase fails the test unless that many samples of the targets are in the database.
+func (s *soakRun) checkDatabase(written int) {
 	s.t.Helper()
 	times, err := s.db.Times()
 	if err != nil {
@@ -375,8 +375,8 @@ func (s *soaked) inDatabase(written int) {
 	}
 }
 
-// outline names the scrapes of which something is missing, the first of them.
-func (s *soaked) outline(lost []lostSample) string {
+// describeLosses names the scrapes of which something is missing, the first of them.
+func (s *soakRun) describeLosses(lost []lostSample) string {
 	slices.SortStableFunc(lost, func(a, b lostSample) int { return a.at.Compare(b.at) })
 	type scrape struct{ missing, sent int }
 	scrapes, names := map[string]*scrape{}, []string{}
@@ -398,28 +398,28 @@ func (s *soaked) outline(lost []lostSample) string {
 	return text + "\nthe first is " + lost[0].series
 }
 
-// A counter is a target whose series all show how often it was scraped. It may be used
+// A countingTarget is a target whose series all show how often it was scraped. It may be used
 // by any number of goroutines.
-type counter struct {
+type countingTarget struct {
 	name   string
 	series []string // by the text of their labels at the receiver; the first is never refused
 
-	mu     sync.Mutex // guards what follows
-	seq    int
-	shown  []showing
-	closed map[int]bool // scrapes of which nothing is missing
+	mu       sync.Mutex // guards what follows
+	seq      int
+	served   []servedScrape
+	resolved map[int]bool // scrapes of which nothing is missing
 
 	late map[int64]bool // times at which an up of 0 excuses a scrape; the test's
 }
 
-// A showing is a scrape that a target has answered.
-type showing struct {
+// A servedScrape is a scrape that a target has answered.
+type servedScrape struct {
 	seq int
 	at  time.Time
 }
 
-func newCounter(name string) *counter {
-	c := &counter{name: name, closed: map[int]bool{}, late: map[int64]bool{}}
+func newCountingTarget(name string) *countingTarget {
+	c := &countingTarget{name: name, resolved: map[int]bool{}, late: map[int64]bool{}}
 	c.series = append(c.series, labels.FromStrings("__name__", "soak_scrapes", "instance", name, "job", "soak").String())
 	for n := range soakSeries - 1 {
 		c.series = append(c.series, labels.FromStrings("__name__", "soak", "instance", name, "job", "soak", "n", fmt.Sprintf("%03d", n)).String())
@@ -428,7 +428,7 @@ func newCounter(name string) *counter {
 }
 
 // ServeHTTP answers a scrape.
-func (c *counter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+func (c *countingTarget) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	c.mu.Lock()
 	c.seq++
 	seq := c.seq
@@ -444,24 +444,24 @@ func (c *counter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.shown = append(c.shown, showing{seq, time.Now()})
+	c.served = append(c.served, servedScrape{seq, time.Now()})
 }
 
-// open returns the scrapes before a time of which something may be missing.
-func (c *counter) open(before time.Time) (list []showing) {
+// listUnresolved returns the scrapes before a time of which something may be missing.
+func (c *countingTarget) listUnresolved(before time.Time) (list []servedScrape) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, s := range c.shown {
-		if s.at.Before(before) && !c.closed[s.seq] {
+	for _, s := range c.served {
+		if s.at.Before(before) && !c.resolved[s.seq] {
 			list = append(list, s)
 		}
 	}
 	return list
 }
 
-// close notes that nothing is missing of a scrape.
-func (c *counter) close(seq int) {
+// markResolved notes that nothing is missing of a scrape.
+func (c *countingTarget) markResolved(seq int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.closed[seq] = true
+	c.resolved[seq] = true
 }

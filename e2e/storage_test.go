@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// mount puts a small file system of its own at d.storage. It needs root.
-func (d *divvy) mount(options string) {
+// mountStorage puts a small file system of its own at d.storage. It needs root.
+func (d *divvy) mountStorage(options string) {
 	d.w.t.Helper()
 	if os.Getuid() != 0 {
 		d.w.t.Skip("only root mounts file systems")
@@ -37,20 +37,20 @@ func TestFullDiskLosesNothingWhileMemoryLasts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
 	d := w.newDivvy()
-	d.mount("size=256k")
+	d.mountStorage("size=256k")
 	ballast := make([]byte, 1<<20)
 	if err := os.WriteFile(filepath.Join(d.storage, "ballast"), ballast, 0o644); err == nil {
 		t.Fatal("the disk took a megabyte")
 	}
 	d.start()
-	w.arrived(20)
-	w.down()
-	w.answered(50)
-	w.listen()
-	w.answered(20)
+	w.awaitReceived(20)
+	w.stopReceiver()
+	w.awaitScrapes(50)
+	w.startReceiver()
+	w.awaitScrapes(20)
 	d.stop()
-	w.complete(90)
-	if !strings.Contains(d.log(), "no space left") {
+	w.checkComplete(90)
+	if !strings.Contains(d.readLogTail(), "no space left") {
 		t.Error("the log does not say that the disk is full")
 	}
 }
@@ -60,16 +60,16 @@ func TestDiskThatFillsUpLosesNothingWhileMemoryLasts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 1000})
 	d := w.newDivvy()
-	d.mount("size=1m")
+	d.mountStorage("size=1m")
 	d.start()
-	w.arrived(10)
-	w.down()
-	w.until(60e9, "the disk is full", func() bool { return strings.Contains(d.log(), "no space left") })
-	w.answered(50)
-	w.listen()
-	w.answered(50)
+	w.awaitReceived(10)
+	w.stopReceiver()
+	w.waitUntil(60e9, "the disk is full", func() bool { return strings.Contains(d.readLogTail(), "no space left") })
+	w.awaitScrapes(50)
+	w.startReceiver()
+	w.awaitScrapes(50)
 	d.stop()
-	w.complete(100)
+	w.checkComplete(100)
 }
 
 // On storage that cannot be written, divvy says so and delivers.
@@ -77,12 +77,12 @@ func TestReadOnlyStorageDelivers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
 	d := w.newDivvy()
-	d.mount("size=1m,ro")
+	d.mountStorage("size=1m,ro")
 	d.start()
-	w.answered(50)
+	w.awaitScrapes(50)
 	d.stop()
-	w.complete(50)
-	if !strings.Contains(d.log(), "read-only") {
+	w.checkComplete(50)
+	if !strings.Contains(d.readLogTail(), "read-only") {
 		t.Error("the log does not say that the storage is read-only")
 	}
 }
@@ -91,32 +91,32 @@ func TestReadOnlyStorageDelivers(t *testing.T) {
 // does not notice.
 func TestStorageIsNotShared(t *testing.T) {
 	t.Parallel()
-	w, d := run(t, testbed.FleetConfig{Targets: 5, Series: 50})
+	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
 	other := w.newDivvy()
 	other.storage = d.storage
 	other.addr = w.host + ":12346"
 	other.launch()
-	if code := other.ended(10e9); code == 0 {
+	if code := other.awaitExit(10e9); code == 0 {
 		t.Error("the second process ended with code 0")
 	}
-	if log := other.log(); !strings.Contains(log, d.storage) || !strings.Contains(log, "another") {
+	if log := other.readLogTail(); !strings.Contains(log, d.storage) || !strings.Contains(log, "another") {
 		t.Errorf("the second process says: %s", log)
 	}
-	w.answered(10)
+	w.awaitScrapes(10)
 	d.stop()
-	w.complete(10)
+	w.checkComplete(10)
 }
 
 // Bytes of the log that were overwritten by hand cost the records they are in.
-func TestDamagedLogCostsTheDamagedRecords(t *testing.T) {
+func TestDamagedQueueLosesOnlyDamagedRecords(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
-	w.down()
+	w.stopReceiver()
 	d := w.newDivvy()
 	d.start()
-	w.answered(100)
+	w.awaitScrapes(100)
 	d.kill()
-	name, size := largest(t, d.storage)
+	name, size := findLargestFile(t, d.storage)
 	file, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -125,22 +125,22 @@ func TestDamagedLogCostsTheDamagedRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	file.Close()
-	w.listen()
+	w.startReceiver()
 	d.start()
-	w.answered(20)
+	w.awaitScrapes(20)
 	d.stop()
 
-	lost, _ := w.lost(time.Now())
+	lost, _ := w.findLostScrapes(time.Now())
 	t.Logf("%d of %d scrapes lost", len(lost), w.fleet.Answered())
 	// One record holds what was scraped within 250 ms, in a lane; the kill
 	// itself costs as much again.
 	if len(lost) == 0 || len(lost) > 25 {
-		t.Errorf("%d scrapes were lost by one damaged record and a kill: %s", len(lost), describe(lost))
+		t.Errorf("%d scrapes were lost by one damaged record and a kill: %s", len(lost), describeScrapes(lost))
 	}
 	if n := w.receiver.Report().OutOfOrder; n > 0 {
 		t.Errorf("%d scrapes arrived out of order", n)
 	}
-	if !strings.Contains(d.log(), "damage") {
+	if !strings.Contains(d.readLogTail(), "damage") {
 		t.Error("divvy does not say that there is damage")
 	}
 	if st, err := os.Stat(strings.TrimSuffix(name, ".log") + ".damaged"); err != nil || st.Size() != size {

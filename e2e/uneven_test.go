@@ -30,39 +30,39 @@ const (
 	unevenTargets = 300
 	unevenLargest = 2000
 
-	// unevenEvery is their interval. It is so long that a scrape is of its slot even
+	// unevenInterval is their interval. It is so long that a scrape is of its slot even
 	// where a machine is short of CPU.
-	unevenEvery = 10 * time.Second
+	unevenInterval = 10 * time.Second
 )
 
-// An uneven is a cluster whose targets differ in size. Its slots are counted by the
+// A unevenCluster is a cluster whose targets differ in size. Its slots are counted by the
 // times of the samples that arrive, and the load of a node by how many it has sent.
-type uneven struct {
+type unevenCluster struct {
 	*cluster
-	keys map[string]owner.Key // of each target, by instance
-	book *book
+	keys    map[string]owner.Key // of each target, by instance
+	backend *arrivalBackend
 }
 
 // unevenSize returns how many series the n-th target has: Zipf's law.
 func unevenSize(n int) int { return int(unevenLargest / math.Pow(float64(n+1), 0.84)) }
 
-// newUneven prepares an uneven cluster for that many nodes.
-func newUneven(t *testing.T, nodes int) *uneven {
+// newUnevenCluster prepares an uneven cluster for that many nodes.
+func newUnevenCluster(t *testing.T, nodes int) *unevenCluster {
 	t.Helper()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	u := &uneven{cluster: &cluster{world: w, nodes: map[string]*divvy{}}, keys: map[string]owner.Key{}, book: &book{}}
+	u := &unevenCluster{cluster: &cluster{world: w, nodes: map[string]*divvy{}}, keys: map[string]owner.Key{}, backend: &arrivalBackend{}}
 	for i := range nodes {
 		u.addrs = append(u.addrs, fmt.Sprintf("%s:%d", u.host, 12345+i))
 	}
-	for addr, h := range map[string]http.Handler{":9101": http.HandlerFunc(showUneven), ":9010": u.book} {
+	for addr, h := range map[string]http.Handler{":9101": http.HandlerFunc(serveUnevenTarget), ":9010": u.backend} {
 		server := u.serve(u.host+addr, h)
 		t.Cleanup(func() { server.Close() })
 	}
 	return u
 }
 
-// showUneven answers a scrape of the target /t<n>.
-func showUneven(w http.ResponseWriter, r *http.Request) {
+// serveUnevenTarget answers a scrape of the target /t<n>.
+func serveUnevenTarget(w http.ResponseWriter, r *http.Request) {
 	var n int
 	if _, err := fmt.Sscanf(r.URL.Path, "/t%d", &n); err != nil || n < 0 || n >= unevenTargets {
 		http.NotFound(w, r)
@@ -80,7 +80,7 @@ func showUneven(w http.ResponseWriter, r *http.Request) {
 // The keys depend on the address of the world, so the ring alone could give these
 // nodes equal loads by chance. With the salt, one has at least 1.2 times the mean,
 // both by fetch keys and by the keys of older builds.
-func (u *uneven) chooseKeys(names []string) string {
+func (u *unevenCluster) chooseKeys(names []string) string {
 	var members []owner.Member
 	for _, name := range names {
 		members = append(members, owner.Member{Name: name})
@@ -110,8 +110,8 @@ func (u *uneven) chooseKeys(names []string) string {
 	}
 }
 
-// prepare gives nodes their configuration.
-func (u *uneven) prepare(names []string) {
+// configureNodes gives nodes their configuration.
+func (u *unevenCluster) configureNodes(names []string) {
 	u.t.Helper()
 	var targets strings.Builder
 	salt := u.chooseKeys(names)
@@ -119,7 +119,7 @@ func (u *uneven) prepare(names []string) {
 		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:9101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\", \"__param_salt\" = %q},\n", u.host, n, n, salt)
 	}
 	for _, name := range names {
-		u.node(name).newer = nil // the default balances
+		u.node(name).currentArgs = nil // the default balances
 		u.node(name).configure(fmt.Sprintf(`prometheus.scrape "uneven" {
   targets = [
 %s  ]
@@ -137,29 +137,29 @@ prometheus.remote_write "sink" {
     url = "http://%s:9010/" + sys.env("NODE")
   }
 }
-`, targets.String(), unevenEvery, unevenEvery-time.Second, u.host))
+`, targets.String(), unevenInterval, unevenInterval-time.Second, u.host))
 	}
 }
 
-// unhurried is how long nodes may take to come, go and agree: none of it is measured here.
-const unhurried = 3 * time.Minute
+// membershipTimeout is how long nodes may take to come, go and agree: none of it is measured here.
+const membershipTimeout = 3 * time.Minute
 
 // join starts nodes that were prepared, the first of all by itself, and returns when all
 // that run agreed.
-func (u *uneven) join(names ...string) time.Time {
+func (u *unevenCluster) join(names ...string) time.Time {
 	u.t.Helper()
 	for _, name := range names {
 		d := u.node(name)
 		d.launch()
-		u.until(unhurried, name+" takes part", func() bool {
-			return slices.Contains(d.participants(), name) && u.agree(u.running()...)
+		u.waitUntil(membershipTimeout, name+" takes part", func() bool {
+			return slices.Contains(d.listParticipants(), name) && u.hasConverged(u.listRunning()...)
 		})
 	}
 	return time.Now()
 }
 
-// running returns the names of the nodes whose processes run.
-func (u *uneven) running() (names []string) {
+// listRunning returns the names of the nodes whose processes run.
+func (u *unevenCluster) listRunning() (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(u.nodes)) {
 		if d := u.nodes[name]; d.cmd != nil && len(d.exit) == 0 {
 			names = append(names, name)
@@ -169,7 +169,7 @@ func (u *uneven) running() (names []string) {
 }
 
 // restart ends a node as a service is ended, and starts it as another program.
-func (u *uneven) restart(name, program string) {
+func (u *unevenCluster) restart(name, program string) {
 	u.t.Helper()
 	u.leave(name)
 	u.node(name).program = program
@@ -177,42 +177,42 @@ func (u *uneven) restart(name, program string) {
 }
 
 // leave ends a node as a service is ended.
-func (u *uneven) leave(name string) {
+func (u *unevenCluster) leave(name string) {
 	u.t.Helper()
 	u.node(name).signal(syscall.SIGTERM)
-	if code := u.node(name).ended(unhurried); code != 0 {
+	if code := u.node(name).awaitExit(membershipTimeout); code != 0 {
 		u.t.Errorf("%s ended with code %d", name, code)
 	}
 }
 
-// becomesEven waits until no node has more than 1.05 times the mean.
-func (u *uneven) becomesEven(names ...string) {
+// awaitEvenLoad waits until no node has more than 1.05 times the mean.
+func (u *unevenCluster) awaitEvenLoad(names ...string) {
 	u.t.Helper()
 	begin := time.Now()
-	u.t.Logf("the loads are %v", u.book.loads(begin))
+	u.t.Logf("the loads are %v", u.backend.measureLoads(begin))
 	defer func() {
-		u.t.Logf("after %s they are %v; %s", time.Since(begin).Round(time.Second), u.book.loads(time.Now()), u.paused(names...))
+		u.t.Logf("after %s they are %v; %s", time.Since(begin).Round(time.Second), u.backend.measureLoads(time.Now()), u.fetchPauseReason(names...))
 	}()
-	u.until(10*time.Minute, "the load is even", func() bool {
+	u.waitUntil(10*time.Minute, "the load is even", func() bool {
 		u.wait(time.Second)
-		return u.worst(names...) <= 1.05
+		return u.measureImbalance(names...) <= 1.05
 	})
 }
 
 // waitForEvenLoans waits for loans, and then until the load is even. Without loans it can look even
 // for a moment, while targets move to a new node. The names must be those of prepare.
-func (u *uneven) waitForEvenLoans(names ...string) {
+func (u *unevenCluster) waitForEvenLoans(names ...string) {
 	u.t.Helper()
-	u.until(10*time.Minute, "there are loans", func() bool {
+	u.waitUntil(10*time.Minute, "there are loans", func() bool {
 		u.wait(time.Second)
-		return u.lent(names...) > 0
+		return u.countLoans(names...) > 0
 	})
-	u.becomesEven(names...)
+	u.awaitEvenLoad(names...)
 }
 
-// worst returns what the busiest node has, over the mean.
-func (u *uneven) worst(names ...string) float64 {
-	loads, sum, most := u.book.loads(time.Now()), 0, 0
+// measureImbalance returns what the busiest node has, over the mean.
+func (u *unevenCluster) measureImbalance(names ...string) float64 {
+	loads, sum, most := u.backend.measureLoads(time.Now()), 0, 0
 	for _, load := range loads {
 		sum, most = sum+load, max(most, load)
 	}
@@ -222,8 +222,8 @@ func (u *uneven) worst(names ...string) float64 {
 	return float64(most*len(names)) / float64(sum)
 }
 
-// paused returns why nothing moves, as the adviser says.
-func (u *uneven) paused(names ...string) string {
+// fetchPauseReason returns why nothing moves, as the adviser says.
+func (u *unevenCluster) fetchPauseReason(names ...string) string {
 	for _, name := range names {
 		var node struct{ Balance *struct{ Paused string } }
 		_, text := u.node(name).get("/api/v0/fleet/node")
@@ -234,8 +234,8 @@ func (u *uneven) paused(names ...string) string {
 	return ""
 }
 
-// lent returns how many loans nodes have.
-func (u *uneven) lent(names ...string) (count int) {
+// countLoans returns how many loans nodes have.
+func (u *unevenCluster) countLoans(names ...string) (count int) {
 	for _, name := range names {
 		_, metrics := u.node(name).get("/metrics")
 		_, rest, _ := strings.Cut(metrics, "\ndivvy_balance_loans ")
@@ -246,9 +246,9 @@ func (u *uneven) lent(names ...string) (count int) {
 	return count
 }
 
-// flawless fails the test unless each completed slot since from was scraped once,
+// checkSlots fails the test unless each completed slot since from was scraped once,
 // or never if ours rejects its key. The latest samples have a minute to arrive.
-func (u *uneven) flawless(from time.Time, ours func(owner.Key) bool) {
+func (u *unevenCluster) checkSlots(from time.Time, ours func(owner.Key) bool) {
 	u.t.Helper()
 	requireSlotGroup(u.t)
 	var c slotCounts
@@ -263,10 +263,10 @@ func (u *uneven) flawless(from time.Time, ours func(owner.Key) bool) {
 		u.t.Error("there are no slots")
 	}
 	if len(c.missed) > 0 {
-		u.t.Errorf("missed: %s", firstOf(c.missed))
+		u.t.Errorf("missed: %s", joinFirstFew(c.missed))
 	}
 	if len(c.doubled) > 0 {
-		u.t.Errorf("doubled: %s", firstOf(c.doubled))
+		u.t.Errorf("doubled: %s", joinFirstFew(c.doubled))
 		forbidRepeat(u.t)
 	}
 }
@@ -278,14 +278,14 @@ type slotCounts struct {
 }
 
 // countSlots counts the slots in [from, to].
-func (u *uneven) countSlots(from, to time.Time, ours func(owner.Key) bool) (c slotCounts) {
+func (u *unevenCluster) countSlots(from, to time.Time, ours func(owner.Key) bool) (c slotCounts) {
 	for name, key := range u.keys {
-		sent, want := u.book.of(name), 0
+		sent, want := u.backend.listArrivals(name), 0
 		if ours(key) {
 			want = 1
 		}
-		for at := owner.NextSlot(key, unevenEvery, from); !at.Add(unevenEvery).After(to); at = at.Add(unevenEvery) {
-			seen := between(sent, at, at.Add(unevenEvery))
+		for at := owner.NextSlot(key, unevenInterval, from); !at.Add(unevenInterval).After(to); at = at.Add(unevenInterval) {
+			seen := filterArrivals(sent, at, at.Add(unevenInterval))
 			c.slots++
 			text := fmt.Sprintf("%s at %s by %v", name, at.Format("15:04:05.000"), seen)
 			switch {
@@ -299,17 +299,17 @@ func (u *uneven) countSlots(from, to time.Time, ours func(owner.Key) bool) (c sl
 	return c
 }
 
-// firstOf names the first few of a list.
-func firstOf(list []string) string { return strings.Join(list[:min(len(list), 10)], ", ") }
+// joinFirstFew names the first few of a list.
+func joinFirstFew(list []string) string { return strings.Join(list[:min(len(list), 10)], ", ") }
 
-// all accepts every key.
-func all(owner.Key) bool { return true }
+// anyKey accepts every key.
+func anyKey(owner.Key) bool { return true }
 
-// hole returns the longest time between two samples of a target of which the later one
+// findLongestGap returns the longest time between two samples of a target of which the later one
 // is after from.
-func (u *uneven) hole(from time.Time) (longest time.Duration, target string) {
+func (u *unevenCluster) findLongestGap(from time.Time) (longest time.Duration, target string) {
 	for name := range u.keys {
-		sent := u.book.of(name)
+		sent := u.backend.listArrivals(name)
 		for i := 1; i < len(sent); i++ {
 			at := sent[i].at
 			if d := at.Sub(sent[i-1].at); at.After(from) && d > longest {
@@ -320,8 +320,8 @@ func (u *uneven) hole(from time.Time) (longest time.Duration, target string) {
 	return longest, target
 }
 
-// A book has what arrived of each scrape of each target, and from whom.
-type book struct {
+// An arrivalBackend has what arrived of each scrape of each target, and from whom.
+type arrivalBackend struct {
 	mu     sync.Mutex
 	series map[string]map[arrival]int // of the target's own, by instance
 }
@@ -334,8 +334,8 @@ type arrival struct {
 
 func (a arrival) String() string { return a.by + " " + a.at.Format("15:04:05.000") }
 
-// between returns those of a list in [from, to).
-func between(list []arrival, from, to time.Time) (some []arrival) {
+// filterArrivals returns those of a list in [from, to).
+func filterArrivals(list []arrival, from, to time.Time) (some []arrival) {
 	for _, a := range list {
 		if !a.at.Before(from) && a.at.Before(to) {
 			some = append(some, a)
@@ -344,15 +344,15 @@ func between(list []arrival, from, to time.Time) (some []arrival) {
 	return some
 }
 
-// of returns the arrivals of a target, the oldest first.
-func (b *book) of(instance string) []arrival {
+// listArrivals returns the arrivals of a target, the oldest first.
+func (b *arrivalBackend) listArrivals(instance string) []arrival {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.SortedFunc(maps.Keys(b.series[instance]), func(a, b arrival) int { return a.at.Compare(b.at) })
 }
 
-// loads returns how many series of all targets came from each node lately.
-func (b *book) loads(now time.Time) map[string]int {
+// measureLoads returns how many series of all targets came from each node lately.
+func (b *arrivalBackend) measureLoads(now time.Time) map[string]int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	loads := map[string]int{}
@@ -371,7 +371,7 @@ func (b *book) loads(now time.Time) map[string]int {
 }
 
 // ServeHTTP takes a request of remote write from the node that its path names.
-func (b *book) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (b *arrivalBackend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err == nil {
 		body, err = s2.Decode(nil, body)
@@ -398,22 +398,22 @@ func (b *book) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		for _, p := range s.Samples {
 			if !value.IsStaleNaN(p.Value) {
-				b.enter(instance, arrival{r.URL.Path[1:], time.UnixMilli(p.Timestamp)}, name == "part")
+				b.recordSample(instance, arrival{r.URL.Path[1:], time.UnixMilli(p.Timestamp)}, name == "part")
 			}
 		}
 	}
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// enter notes a sample, which may be of the target's own. It needs mu.
-func (b *book) enter(instance string, a arrival, own bool) {
+// recordSample notes a sample, which may be of the target's own. It needs mu.
+func (b *arrivalBackend) recordSample(instance string, a arrival, isExposed bool) {
 	if b.series == nil {
 		b.series = map[string]map[arrival]int{}
 	}
 	if b.series[instance] == nil {
 		b.series[instance] = map[arrival]int{}
 	}
-	if own {
+	if isExposed {
 		b.series[instance][a]++
 	} else {
 		b.series[instance][a] += 0

@@ -91,13 +91,13 @@ pyroscope.write "shop" {
   }
 }
 `, w.host))
-	metrics, profiles := &transcript{lines: map[string][]string{}}, profileserver.New()
+	metrics, profiles := &writeRecorder{lines: map[string][]string{}}, profileserver.New()
 	defer w.serve(w.host+":9010", metrics).Close()
 	defer w.serve(w.host+":4040", profiles).Close()
 	d.start()
-	w.until(20*time.Second, "everything arrives", func() bool {
+	w.waitUntil(20*time.Second, "everything arrives", func() bool {
 		all := len(storedSamples) + len(storedMetadata)
-		return len(metrics.of("/one")) >= all && len(metrics.of("/two")) >= all && len(profiles.Pushes()) >= len(storedProfiles)
+		return len(metrics.listLines("/one")) >= all && len(metrics.listLines("/two")) >= all && len(profiles.Pushes()) >= len(storedProfiles)
 	})
 	d.stop() // a repeat would come until here
 
@@ -108,8 +108,8 @@ pyroscope.write "shop" {
 			t.Errorf("%s (-want +got):\n%s", what, d)
 		}
 	}
-	same("remote write 1.0", slices.Concat(storedSamples, storedMetadata), metrics.of("/one"))
-	same("remote write 2.0", slices.Concat(storedSamples, storedMetadata), metrics.of("/two"))
+	same("remote write 1.0", slices.Concat(storedSamples, storedMetadata), metrics.listLines("/one"))
+	same("remote write 2.0", slices.Concat(storedSamples, storedMetadata), metrics.listLines("/two"))
 	same("profiles", storedProfiles, describeProfiles(t, profiles.Pushes()))
 }
 
@@ -127,23 +127,23 @@ func describeProfiles(t *testing.T, list []profileserver.Push) (lines []string) 
 	return lines
 }
 
-// A transcript takes remote write of both versions, decoded by Prometheus' own
+// A writeRecorder takes remote write of both versions, decoded by Prometheus' own
 // code, and keeps a line for all that it is sent, by the path of the request.
 // Metadata, which version 2.0 repeats in each request, is kept once.
-type transcript struct {
+type writeRecorder struct {
 	mu    sync.Mutex
 	lines map[string][]string
 }
 
-// of returns the lines of a path.
-func (r *transcript) of(path string) []string {
+// listLines returns the lines of a path.
+func (r *writeRecorder) listLines(path string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.lines[path])
 }
 
 // ServeHTTP takes a request whole or not at all.
-func (r *transcript) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+func (r *writeRecorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, err := io.ReadAll(req.Body)
 	if err == nil {
 		body, err = s2.Decode(nil, body)

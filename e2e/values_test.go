@@ -22,13 +22,13 @@ import (
 
 // Every sample of every scrape arrives with the value that the target showed in
 // that scrape, under the target's labels, at the scrape's time.
-func TestValuesArriveAsShown(t *testing.T) {
+func TestValuesArriveAsExposed(t *testing.T) {
 	t.Parallel()
-	w, d := run(t, testbed.FleetConfig{Targets: 3, Series: 300})
-	w.answered(15)
+	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 3, Series: 300})
+	w.awaitScrapes(15)
 	d.stop()
-	w.complete(15)
-	got := bySeriesAndTime(w.receiver.Series())
+	w.checkComplete(15)
+	got := indexValues(w.receiver.Series())
 	for n := range 3 {
 		target := fmt.Sprintf("t%04d", n)
 		counts := w.receiver.Series()[fmt.Sprintf(`{__name__="testbed_scrapes_total",instance=%q,job="fleet",target=%q}`, target, target)]
@@ -39,7 +39,7 @@ func TestValuesArriveAsShown(t *testing.T) {
 			if c.Stale() {
 				continue
 			}
-			for name, want := range shown(t, w.fleet.Exposition(n, uint64(c.V)), target) {
+			for name, want := range parseExposition(t, w.fleet.Exposition(n, uint64(c.V)), target) {
 				if v, ok := got[name][c.T]; !ok || v != want {
 					t.Fatalf("%s in scrape %g: %g (arrived: %t); want %g", name, c.V, v, ok, want)
 				}
@@ -48,8 +48,8 @@ func TestValuesArriveAsShown(t *testing.T) {
 	}
 }
 
-// bySeriesAndTime returns the values that arrived, without markers.
-func bySeriesAndTime(all map[string][]testbed.Point) map[string]map[int64]float64 {
+// indexValues returns the values that arrived, without markers.
+func indexValues(all map[string][]testbed.Point) map[string]map[int64]float64 {
 	values := map[string]map[int64]float64{}
 	for name, points := range all {
 		values[name] = map[int64]float64{}
@@ -62,9 +62,9 @@ func bySeriesAndTime(all map[string][]testbed.Point) map[string]map[int64]float6
 	return values
 }
 
-// shown returns the values of an exposition of target, with the labels that a
+// parseExposition returns the values of an exposition of target, with the labels that a
 // scrape adds, as the receiver writes them.
-func shown(t *testing.T, text []byte, target string) map[string]float64 {
+func parseExposition(t *testing.T, text []byte, target string) map[string]float64 {
 	t.Helper()
 	values := map[string]float64{}
 	p := textparse.NewPromParser(text, labels.NewSymbolTable(), false)
@@ -93,28 +93,28 @@ func shown(t *testing.T, text []byte, target string) map[string]float64 {
 // and mark the same ones stale, whatever the targets do.
 func TestSameSeriesAndMarkersAsPrometheus(t *testing.T) {
 	program := buildProgram(t, prometheusProgram)
-	w, d := run(t, testbed.FleetConfig{Targets: 6, Series: 60})
+	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 6, Series: 60})
 	theirs := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
 	sink := w.serve(w.host+":9010", theirs)
 	defer sink.Close()
 	end := w.startPrometheus(program, "http://"+sink.Addr()+"/api/v1/write")
 	defer end()
-	w.until(30*time.Second, "the Prometheus agent delivers", func() bool { return theirs.Report().Scrapes > 12 })
+	w.waitUntil(30*time.Second, "the Prometheus agent delivers", func() bool { return theirs.Report().Scrapes > 12 })
 
 	for n, k := range []testbed.Kind{testbed.Down, testbed.Garbage, testbed.Failing, testbed.Shuffled, testbed.Duplicate} {
 		w.fleet.SetMode(n, testbed.Mode{Kind: k})
 	}
 	w.wait(4 * time.Second)
 	until := time.Now()
-	w.until(30*time.Second, "the Prometheus agent delivers", func() bool { return theirs.Report().LagP50 > 0 && later(theirs, until) })
+	w.waitUntil(30*time.Second, "the Prometheus agent delivers", func() bool { return theirs.Report().LagP50 > 0 && hasUpAfter(theirs, until) })
 	d.stop()
-	if diff := cmp.Diff(summary(theirs, until), summary(w.receiver, until)); diff != "" {
+	if diff := cmp.Diff(summariseMarkers(theirs, until), summariseMarkers(w.receiver, until)); diff != "" {
 		t.Errorf("series and whether they end in a marker (-Prometheus +divvy):\n%s", diff)
 	}
 }
 
-// later reports whether every up has a sample after at.
-func later(r *testbed.Receiver, at time.Time) bool {
+// hasUpAfter reports whether every up has a sample after at.
+func hasUpAfter(r *testbed.Receiver, at time.Time) bool {
 	for name, points := range r.Series() {
 		if strings.Contains(name, `__name__="up"`) && points[len(points)-1].T < at.UnixMilli() {
 			return false
@@ -123,8 +123,8 @@ func later(r *testbed.Receiver, at time.Time) bool {
 	return true
 }
 
-// summary says of each series how its samples up to the given time end.
-func summary(r *testbed.Receiver, until time.Time) []string {
+// summariseMarkers says of each series how its samples up to the given time end.
+func summariseMarkers(r *testbed.Receiver, until time.Time) []string {
 	var list []string
 	for name, points := range r.Series() {
 		markers := 0

@@ -24,8 +24,8 @@ type world struct {
 	sink    *testbed.Server // nil while the receiver is down
 }
 
-// hosts numbers the worlds of this process.
-var hosts atomic.Int32
+// worldCount numbers the worlds of this process.
+var worldCount atomic.Int32
 
 // newWorld starts a fleet and a receiver on loopback, and ends them with the
 // test.
@@ -34,7 +34,7 @@ func newWorld(t *testing.T, cfg testbed.FleetConfig) *world {
 	if testing.Short() {
 		t.Skip("runs processes for seconds")
 	}
-	n := hosts.Add(1)
+	n := worldCount.Add(1)
 	return openWorld(t, cfg, fmt.Sprintf("127.%d.%d.%d", 64+os.Getpid()%128, os.Getpid()/128%256, n))
 }
 
@@ -49,10 +49,10 @@ func openWorld(t *testing.T, cfg testbed.FleetConfig, host string) *world {
 		host:     host,
 	}
 	w.targets = w.serve(w.host+":9100", w.fleet)
-	w.listen()
+	w.startReceiver()
 	t.Cleanup(func() {
 		w.targets.Close()
-		w.down()
+		w.stopReceiver()
 	})
 	return w
 }
@@ -66,11 +66,11 @@ func (w *world) serve(addr string, h http.Handler) *testbed.Server {
 	return s
 }
 
-// listen lets the receiver listen.
-func (w *world) listen() { w.sink = w.serve(w.host+":9009", w.receiver) }
+// startReceiver lets the receiver listen.
+func (w *world) startReceiver() { w.sink = w.serve(w.host+":9009", w.receiver) }
 
-// down closes the receiver's port: connections are refused.
-func (w *world) down() {
+// stopReceiver closes the receiver's port: connections are refused.
+func (w *world) stopReceiver() {
 	if w.sink != nil {
 		w.sink.Close()
 	}
@@ -87,10 +87,10 @@ func (w *world) wait(d time.Duration) {
 	}
 }
 
-// until waits for ok to become true, or fails the test after limit. The pause
+// waitUntil waits for ok to become true, or fails the test after limit. The pause
 // between two calls grows, because the requests of many waiting tests would
 // otherwise use all cores.
-func (w *world) until(limit time.Duration, what string, ok func() bool) {
+func (w *world) waitUntil(limit time.Duration, what string, ok func() bool) {
 	w.t.Helper()
 	pause := 20 * time.Millisecond
 	for end := time.Now().Add(limit); !ok(); pause = min(pause*5/4, 150*time.Millisecond) {
@@ -101,52 +101,52 @@ func (w *world) until(limit time.Duration, what string, ok func() bool) {
 	}
 }
 
-// arrived waits until n more scrapes have arrived.
-func (w *world) arrived(n int64) {
+// awaitReceived waits until n more scrapes have arrived.
+func (w *world) awaitReceived(n int64) {
 	w.t.Helper()
 	have := w.receiver.Report().Scrapes
-	w.until(30*time.Second, fmt.Sprintf("%d more scrapes arrive", n), func() bool {
+	w.waitUntil(30*time.Second, fmt.Sprintf("%d more scrapes arrive", n), func() bool {
 		return w.receiver.Report().Scrapes >= have+n
 	})
 }
 
-// starved is how long things may take that take no time, on a machine that is
+// maxSchedulingDelay is how long things may take that take no time, on a machine that is
 // short of CPU: a request lies with its target, a scrape is on its way.
-const starved = 5 * time.Second
+const maxSchedulingDelay = 5 * time.Second
 
-// delivered waits until nothing is missing but the latest.
-func (w *world) delivered(limit time.Duration) {
+// awaitDelivery waits until nothing is missing but the latest.
+func (w *world) awaitDelivery(limit time.Duration) {
 	w.t.Helper()
 	var lost []testbed.Scrape
 	defer func() {
 		if len(lost) > 0 {
-			w.t.Logf("%d scrapes have not arrived, the first: %s; %+v", len(lost), describe(lost), w.receiver.Report())
+			w.t.Logf("%d scrapes have not arrived, the first: %s; %+v", len(lost), describeScrapes(lost), w.receiver.Report())
 		}
 	}()
-	w.until(limit, "everything has arrived", func() bool {
-		lost, _ = w.lost(time.Now().Add(-starved))
+	w.waitUntil(limit, "everything has arrived", func() bool {
+		lost, _ = w.findLostScrapes(time.Now().Add(-maxSchedulingDelay))
 		return len(lost) == 0
 	})
 }
 
-// answered waits until the targets have answered n more scrapes.
-func (w *world) answered(n int64) {
+// awaitScrapes waits until the targets have answered n more scrapes.
+func (w *world) awaitScrapes(n int64) {
 	w.t.Helper()
 	have := w.fleet.Answered()
-	w.until(30*time.Second, fmt.Sprintf("%d more scrapes are made", n), func() bool {
+	w.waitUntil(30*time.Second, fmt.Sprintf("%d more scrapes are made", n), func() bool {
 		return w.fleet.Answered() >= have+n
 	})
 }
 
-// lost returns the scrapes that were answered before the given time and have
+// findLostScrapes returns the scrapes that were answered before the given time and have
 // not arrived. A scrape whose answer came too late for divvy is none: an up of
 // 0 has arrived in its place. On a machine that is short of CPU there are a few.
-func (w *world) lost(before time.Time) (lost []testbed.Scrape, late int) {
+func (w *world) findLostScrapes(before time.Time) (lost []testbed.Scrape, late int) {
 	all := testbed.Check(w.fleet, w.receiver, before).Lost
-	down := w.downAt()
+	down := w.listDownTimes()
 	for _, s := range all { // the oldest first, as in down
 		i := slices.IndexFunc(down[s.Target], func(at time.Time) bool {
-			return at.After(s.Time.Add(-starved)) && at.Before(s.Time.Add(100*time.Millisecond))
+			return at.After(s.Time.Add(-maxSchedulingDelay)) && at.Before(s.Time.Add(100*time.Millisecond))
 		})
 		if i < 0 {
 			lost = append(lost, s)
@@ -157,10 +157,10 @@ func (w *world) lost(before time.Time) (lost []testbed.Scrape, late int) {
 	return lost, len(all) - len(lost)
 }
 
-// downAt returns when each target was down, as up says.
-func (w *world) downAt() map[string][]time.Time {
+// listDownTimes returns when each target was down, as up says.
+func (w *world) listDownTimes() map[string][]time.Time {
 	down := map[string][]time.Time{}
-	for instance, points := range w.up() {
+	for instance, points := range w.listUpSamples() {
 		for _, p := range points {
 			if p.V == 0 {
 				down[instance] = append(down[instance], time.UnixMilli(p.T))
@@ -170,8 +170,8 @@ func (w *world) downAt() map[string][]time.Time {
 	return down
 }
 
-// up returns the samples of up by instance, without markers.
-func (w *world) up() map[string][]testbed.Point {
+// listUpSamples returns the samples of up by instance, without markers.
+func (w *world) listUpSamples() map[string][]testbed.Point {
 	all := map[string][]testbed.Point{}
 	for name, points := range w.receiver.SelectSeries(`__name__="up"`) {
 		_, rest, _ := strings.Cut(name, `instance="`)
@@ -181,16 +181,16 @@ func (w *world) up() map[string][]testbed.Point {
 	return all
 }
 
-// complete fails the test unless at least that many scrapes were made, and all
+// checkComplete fails the test unless at least that many scrapes were made, and all
 // of them arrived, each once, in order.
-func (w *world) complete(atLeast int64) {
+func (w *world) checkComplete(atLeast int64) {
 	w.t.Helper()
 	r := w.receiver.Report()
 	w.t.Logf("%d scrapes answered, %+v", w.fleet.Answered(), r)
 	if n := w.fleet.Answered(); n < atLeast {
 		w.t.Errorf("only %d scrapes were made; want at least %d", n, atLeast)
 	}
-	w.nothingLost()
+	w.checkNoLoss()
 	if r.Duplicates != 0 || r.SeriesRepeated != 0 {
 		w.t.Errorf("%d scrapes and %d samples arrived twice", r.Duplicates, r.SeriesRepeated)
 	}
@@ -199,12 +199,12 @@ func (w *world) complete(atLeast int64) {
 	}
 }
 
-// nothingLost fails the test unless everything arrived, in order, once or more.
-func (w *world) nothingLost() {
+// checkNoLoss fails the test unless everything arrived, in order, once or more.
+func (w *world) checkNoLoss() {
 	w.t.Helper()
-	lost, late := w.lost(time.Now())
+	lost, late := w.findLostScrapes(time.Now())
 	if len(lost) > 0 {
-		w.t.Errorf("%d scrapes were lost, the first: %s", len(lost), describe(lost))
+		w.t.Errorf("%d scrapes were lost, the first: %s", len(lost), describeScrapes(lost))
 	}
 	if late > 0 {
 		w.t.Logf("%d scrapes were answered too late", late)
@@ -217,8 +217,8 @@ func (w *world) nothingLost() {
 	}
 }
 
-// describe names the first few of a list of scrapes.
-func describe(list []testbed.Scrape) (text string) {
+// describeScrapes names the first few of a list of scrapes.
+func describeScrapes(list []testbed.Scrape) (text string) {
 	for _, s := range list[:min(len(list), 5)] {
 		text += fmt.Sprintf("%s/%d at %s ", s.Target, s.Seq, s.Time.Format("15:04:05.000"))
 	}

@@ -42,29 +42,29 @@ type State struct {
 func main() {
 	runtime.MemProfileRate = 512
 	p := &process{}
-	go p.work()
+	go p.generateLoad()
 	mux := http.NewServeMux()
-	mux.HandleFunc("/debug/pprof/allocs", p.allocs)
+	mux.HandleFunc("/debug/pprof/allocs", p.serveAllocs)
 	mux.HandleFunc("/debug/pprof/profile", httppprof.Profile)
-	mux.HandleFunc("/told", p.tell)
+	mux.HandleFunc("/told", p.serveState)
 	panic(http.ListenAndServe(os.Args[1], mux))
 }
 
 type process struct {
-	mu   sync.Mutex
-	told []Told
-	kept []byte
+	mu     sync.Mutex
+	served []Told
+	kept   []byte
 }
 
-// work does a little of everything until the process ends. The collector runs
+// generateLoad does a little of everything until the process ends. The collector runs
 // often, for a profile is as old as its last cycle.
-func (p *process) work() {
-	for turn := 0; ; turn++ {
+func (p *process) generateLoad() {
+	for round := 0; ; round++ {
 		for range 4 {
-			p.kept = allocate(16 << 10 * (1 + turn%7))
+			p.kept = allocate(16 << 10 * (1 + round%7))
 		}
-		burn(time.Millisecond)
-		if turn%10 == 0 {
+		burnCPU(time.Millisecond)
+		if round%10 == 0 {
 			runtime.GC()
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -75,13 +75,13 @@ func (p *process) work() {
 func allocate(n int) []byte { return make([]byte, n) }
 
 //go:noinline
-func burn(d time.Duration) {
+func burnCPU(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 	}
 }
 
-// allocs answers with the profile of memory and remembers what it says.
-func (p *process) allocs(w http.ResponseWriter, _ *http.Request) {
+// serveAllocs answers with the profile of memory and remembers what it says.
+func (p *process) serveAllocs(w http.ResponseWriter, _ *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var b bytes.Buffer
@@ -94,12 +94,12 @@ func (p *process) allocs(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	p.told = append(p.told, Told{TimeNanos: parsed.TimeNanos, Bytes: allocated(parsed)})
+	p.served = append(p.served, Told{TimeNanos: parsed.TimeNanos, Bytes: sumAllocated(parsed)})
 	_, _ = w.Write(b.Bytes())
 }
 
-// allocated sums up what allocate has allocated.
-func allocated(p *profile.Profile) (sum int64) {
+// sumAllocated sums up what allocate has allocated.
+func sumAllocated(p *profile.Profile) (sum int64) {
 	for _, s := range p.Sample {
 		if f := s.Location[0].Line[0].Function; f.Name == "main.allocate" {
 			sum += s.Value[1] // alloc_objects, alloc_space, …
@@ -108,8 +108,8 @@ func allocated(p *profile.Profile) (sum int64) {
 	return sum
 }
 
-// tell answers with what was told.
-func (p *process) tell(w http.ResponseWriter, _ *http.Request) {
+// serveState answers with what was told.
+func (p *process) serveState(w http.ResponseWriter, _ *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var use syscall.Rusage
@@ -117,5 +117,5 @@ func (p *process) tell(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	_ = json.NewEncoder(w).Encode(State{Memory: p.told, CPUNanos: use.Utime.Nano() + use.Stime.Nano()})
+	_ = json.NewEncoder(w).Encode(State{Memory: p.served, CPUNanos: use.Utime.Nano() + use.Stime.Nano()})
 }
