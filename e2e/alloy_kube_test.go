@@ -11,9 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubetest"
 )
 
-// Of the same objects and with the same configuration Grafana Alloy and divvy
-// make the same series. Alloy scrapes a target once for each of the ports that
-// rules have led to it; that makes no other series.
+// Grafana Alloy and divvy produce the same series from the same objects and configuration. Alloy
+// scrapes a target once for each port that is relabelled to it, which adds no series.
 func TestAlloyProducesSameSeriesFromCustomResources(t *testing.T) {
 	if *alloy == "" {
 		t.Skip("needs Grafana Alloy's program: -alloy, or make long ALLOY=PROGRAM")
@@ -26,7 +25,7 @@ func TestAlloyProducesSameSeriesFromCustomResources(t *testing.T) {
 		p.Labels["version"], p.Labels["app.kubernetes.io/name"] = "v1", "shop"
 	})
 	far := k.pod(3)
-	far.Name, far.IP = "far", "192.0.2.1" // the API server takes no endpoint on loopback
+	far.Name, far.IP = "far", "192.0.2.1" // the API server rejects loopback endpoints
 	k.api.SetPod(far)
 	k.api.SetService(k.namespace, "front", map[string]string{"tier": "front", "role": "web"}, far)
 	k.api.SetSecret(k.namespace, "login", map[string]string{"user": "me", "password": "hush"})
@@ -44,11 +43,11 @@ func TestAlloyProducesSameSeriesFromCustomResources(t *testing.T) {
 	want, got := k.nodeReceivers["a"].Series(), k.nodeReceivers["b"].Series()
 	t.Logf("%d series", len(want))
 	if len(want) < 50 {
-		t.Error("that is too few")
+		t.Error("Alloy produced fewer than 50 series")
 	}
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		if _, ok := got[name]; !ok {
-			t.Errorf("divvy has not %s", name)
+			t.Errorf("divvy lacks %s", name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(got)) {
@@ -58,8 +57,8 @@ func TestAlloyProducesSameSeriesFromCustomResources(t *testing.T) {
 	}
 }
 
-// While a node of Alloy takes part, targets of custom resources go by its keys,
-// so that all agree on who has which.
+// While an Alloy node participates, targets of custom resources are assigned by Alloy's keys, so
+// that all nodes agree on the owners.
 func TestAlloySharesSlotsOfCustomResources(t *testing.T) {
 	if *alloy == "" {
 		t.Skip("needs Grafana Alloy's program: -alloy, or make long ALLOY=PROGRAM")
@@ -97,7 +96,7 @@ func TestAlloySharesSlotsOfCustomResources(t *testing.T) {
 	}
 }
 
-// formatOperatorConfig configures a component of each kind for a namespace.
+// formatOperatorConfig returns one prometheus.operator component of each type for a namespace.
 func formatOperatorConfig(namespace string) string {
 	var b strings.Builder
 	for _, kind := range []string{"podmonitors", "servicemonitors", "probes", "scrapeconfigs"} {
@@ -118,7 +117,7 @@ prometheus.operator.%s "all" {
 	return b.String()
 }
 
-// operatorObjects are objects of each kind, for a namespace, and the address and
+// operatorObjects has objects of each kind. Its parameters are a namespace, and the address and
 // port of a pod.
 const operatorObjects = `
 apiVersion: v1

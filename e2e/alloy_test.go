@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// alloyDetectionTimeout is how long the other software's timings may take to give a node
-// up that was killed just after another one has left.
+// alloyDetectionTimeout is how long Alloy may take to remove a node that was killed just after
+// another one left.
 const alloyDetectionTimeout = 150 * time.Second
 
 // A cluster of Grafana Alloy is replaced node by node, with the same
@@ -37,13 +37,12 @@ func TestAlloyAndDivvyShareSlots(t *testing.T) {
 	c.checkNoStaleMarkers()
 }
 
-// checkTargetsShared waits until all software agrees on who takes part, and fails the test
-// unless each target is then scraped once in each of three intervals, by one of
-// those nodes.
+// checkTargetsShared waits until the nodes agree on the participants. Each target must then be
+// scraped once in each of three intervals, by one of the named nodes.
 func (c *cluster) checkTargetsShared(names ...string) {
 	c.t.Helper()
 	c.waitUntil(alloyDetectionTimeout, "all nodes take part", func() bool { return c.hasConverged(names...) })
-	c.wait(10 * time.Second) // the switch of the other software is not dated
+	c.wait(10 * time.Second) // Alloy's changes have no effective time
 	from := time.Now()
 	c.wait(3 * slotInterval)
 	load := map[string]int{}

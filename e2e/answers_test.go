@@ -15,23 +15,23 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A responseCase is one endpoint whose receiver gives certain answers.
+// A responseCase is an endpoint whose receiver returns scripted responses.
 type responseCase struct {
 	message string // empty: 1.0
 	queue   string // arguments of queue_config
 	respond func(n int, r *writeRequest, h http.Header) (status int, text string)
-	check   func(b *scriptedBackend) error // nil once everything is right
+	check   func(b *scriptedBackend) error // returns nil once the case has passed
 }
 
-// checkRetried is right once something was refused, and every sample that was
-// refused has been taken after all, in order, save those with the label defect.
+// checkRetried succeeds once the first request was rejected and every rejected sample was later
+// accepted, in order. It ignores missing samples with the label defect.
 func checkRetried(b *scriptedBackend) error {
 	last := map[string]int64{}
 	for _, r := range b.requests() {
 		for _, e := range r.series {
 			at := e.samples[0].Timestamp
 			if r.isAccepted() && at < last[e.key()] {
-				return fmt.Errorf("%v: %d was taken after %d", e.labels, at, last[e.key()])
+				return fmt.Errorf("%v: %d was accepted after %d", e.labels, at, last[e.key()])
 			} else if r.isAccepted() {
 				last[e.key()] = at
 			}
@@ -39,12 +39,12 @@ func checkRetried(b *scriptedBackend) error {
 	}
 	accepted, rejected := b.countSamples()
 	if all := b.requests(); len(all) == 0 || all[0].isAccepted() || len(rejected) > 0 || len(accepted) == 0 {
-		return fmt.Errorf("of %d requests, %d samples were taken and %d only refused", len(all), len(accepted), len(rejected))
+		return fmt.Errorf("of %d requests, %d samples were accepted and %d only rejected", len(all), len(accepted), len(rejected))
 	}
 	return nil
 }
 
-// failInitially answers status for two seconds after the first request.
+// failInitially responds with status for two seconds after the first request.
 func failInitially(status int) func(int, *writeRequest, http.Header) (int, string) {
 	var first time.Time
 	return func(n int, r *writeRequest, _ http.Header) (int, string) {
@@ -58,17 +58,17 @@ func failInitially(status int) func(int, *writeRequest, http.Header) (int, strin
 	}
 }
 
-// checkRetriedWithBackoff is arrives, after no more requests than growing pauses leave room
-// for: with 30 ms doubled each time there are 7 in two seconds.
+// checkRetriedWithBackoff is checkRetried with a limit on the number of requests: a backoff that
+// starts at 30 ms and doubles allows 7 in two seconds.
 func checkRetriedWithBackoff(b *scriptedBackend) error {
 	if n := slices.IndexFunc(b.requests(), func(r *writeRequest) bool { return r.isAccepted() }); n > 12 {
-		return fmt.Errorf("asked %d times within two seconds", n)
+		return fmt.Errorf("%d requests within two seconds", n)
 	}
 	return checkRetried(b)
 }
 
-// checkDropped is right once the samples of the first request, which was refused,
-// were given up: later ones are taken, and those were not sent again.
+// checkDropped succeeds once later requests have arrived without the samples of the first request,
+// which was rejected.
 func checkDropped(b *scriptedBackend) error {
 	all := b.requests()
 	if len(all) < 4 {
@@ -79,15 +79,15 @@ func checkDropped(b *scriptedBackend) error {
 			if slices.ContainsFunc(r.series, func(o sentSeries) bool {
 				return o.key() == e.key() && o.samples[0].Timestamp == e.samples[0].Timestamp
 			}) {
-				return errors.New("what was refused was sent again")
+				return errors.New("rejected samples were sent again")
 			}
 		}
 	}
 	return nil
 }
 
-// checkFewDuplicates is right once the first five scrapes have come to a receiver that
-// keeps the good part of what it refuses, with hardly a good sample sent twice.
+// checkFewDuplicates succeeds once the first five scrapes have arrived with few valid samples sent
+// twice. The receiver stores the valid part of a request that it rejects.
 func checkFewDuplicates(b *scriptedBackend) error {
 	sent, times := map[sampleID]int{}, map[int64]bool{}
 	total := 0
@@ -111,7 +111,7 @@ func hasDefectLabel(r *writeRequest) bool {
 	return slices.ContainsFunc(r.series, func(e sentSeries) bool { return e.label("defect") != "" })
 }
 
-// rejectVersion returns an answer that refuses one version with a status.
+// rejectVersion returns a responder that rejects one protocol version with status.
 func rejectVersion(rejected string, status int) func(int, *writeRequest, http.Header) (int, string) {
 	return func(_ int, r *writeRequest, _ http.Header) (int, string) {
 		if (r.v2 != nil) == (rejected == message2) {
@@ -121,8 +121,8 @@ func rejectVersion(rejected string, status int) func(int, *writeRequest, http.He
 	}
 }
 
-// listResponseCases are the answers that the specifications speak of, by what follows.
-// Where divvy differs on purpose, the name begins with "differs".
+// listResponseCases returns the responses that the specifications cover, by expected behaviour.
+// Where divvy differs on purpose, the name starts with "differs".
 func listResponseCases() map[string]responseCase {
 	first := func(status int, text string) func(int, *writeRequest, http.Header) (int, string) {
 		return func(n int, _ *writeRequest, _ http.Header) (int, string) {
@@ -133,17 +133,17 @@ func listResponseCases() map[string]responseCase {
 		}
 	}
 	return map[string]responseCase{
-		"500 is tried again, with growing pauses": {respond: failInitially(500), check: checkRetriedWithBackoff},
-		"503 is tried again, with growing pauses": {respond: failInitially(503), check: checkRetriedWithBackoff, message: message2},
-		"400 to the whole request is final":       {respond: first(400, "bad request"), check: checkDropped},
-		"422 to the whole request is final":       {respond: first(422, "no"), check: checkDropped, message: message2},
-		"429 is final if the user says so": {
+		"500 is retried with backoff":       {respond: failInitially(500), check: checkRetriedWithBackoff},
+		"503 is retried with backoff":       {respond: failInitially(503), check: checkRetriedWithBackoff, message: message2},
+		"400 to the whole request is final": {respond: first(400, "bad request"), check: checkDropped},
+		"422 to the whole request is final": {respond: first(422, "no"), check: checkDropped, message: message2},
+		"429 is final if so configured": {
 			respond: first(429, "slow down"), check: checkDropped, queue: "retry_on_http_429 = false",
 		},
-		"404 is final if the user says so": {
+		"404 is final if so configured": {
 			respond: first(404, "nobody here"), check: checkDropped, queue: "retry_on_http_4xx = false",
 		},
-		"429 is tried again, not before Retry-After": {
+		"429 is retried, not before Retry-After": {
 			respond: func(n int, _ *writeRequest, h http.Header) (int, string) {
 				if n > 0 {
 					return 0, ""
@@ -153,15 +153,15 @@ func listResponseCases() map[string]responseCase {
 			},
 			check: func(b *scriptedBackend) error {
 				if all := b.requests(); len(all) > 1 && all[1].at.Sub(all[0].at) < 1900*time.Millisecond {
-					return fmt.Errorf("asked again after %s", all[1].at.Sub(all[0].at))
+					return fmt.Errorf("retried after %s", all[1].at.Sub(all[0].at))
 				}
 				return checkRetried(b)
 			},
 		},
-		"415 to 2.0 makes it 1.0":           {message: message2, respond: rejectVersion(message2, 415), check: checkRetried},
-		"400 to the first 2.0 makes it 1.0": {message: message2, respond: rejectVersion(message2, 400), check: checkRetried},
-		"415 to 1.0 makes it 2.0":           {respond: rejectVersion(message1, 415), check: checkRetried},
-		"204 to 2.0 that does not say what was written counts as 415": {
+		"415 to 2.0 switches to 1.0":           {message: message2, respond: rejectVersion(message2, 415), check: checkRetried},
+		"400 to the first 2.0 switches to 1.0": {message: message2, respond: rejectVersion(message2, 400), check: checkRetried},
+		"415 to 1.0 switches to 2.0":           {respond: rejectVersion(message1, 415), check: checkRetried},
+		"204 to 2.0 without written counts counts as 415": {
 			message: message2, check: checkRetried,
 			respond: func(_ int, r *writeRequest, h http.Header) (int, string) {
 				if r.v2 == nil {
@@ -172,13 +172,13 @@ func listResponseCases() map[string]responseCase {
 				return 0, ""
 			},
 		},
-		// The specifications have every 4xx but 429 dropped. A wrong password or
-		// address says nothing about the samples, so it must not cost them.
-		"differs: 401 costs nothing": {respond: failInitially(401), check: checkRetriedWithBackoff},
-		"differs: 403 costs nothing": {respond: failInitially(403), check: checkRetriedWithBackoff, message: message2},
-		"differs: 404 costs nothing": {respond: failInitially(404), check: checkRetriedWithBackoff},
-		// A receiver that takes all or nothing would lose what is good.
-		"differs: 400 for one series costs that series": {
+		// The specifications drop samples on every 4xx except 429. A wrong password or address does
+		// not make the samples invalid, so divvy keeps them.
+		"differs: 401 is retried": {respond: failInitially(401), check: checkRetriedWithBackoff},
+		"differs: 403 is retried": {respond: failInitially(403), check: checkRetriedWithBackoff, message: message2},
+		"differs: 404 is retried": {respond: failInitially(404), check: checkRetriedWithBackoff},
+		// With an all-or-none receiver, dropping the request would lose valid samples.
+		"differs: 400 for one series drops only that series": {
 			check: checkRetried,
 			respond: func(_ int, r *writeRequest, _ http.Header) (int, string) {
 				if hasDefectLabel(r) {
@@ -187,7 +187,7 @@ func listResponseCases() map[string]responseCase {
 				return 0, ""
 			},
 		},
-		// What is too large in one piece is not in several.
+		// A request that is too large can be split.
 		"differs: 413 leads to smaller requests": {
 			check: checkRetried,
 			respond: func(_ int, r *writeRequest, _ http.Header) (int, string) {
@@ -197,7 +197,7 @@ func listResponseCases() map[string]responseCase {
 				return 0, ""
 			},
 		},
-		"what a refusal says to have written is not sent again": {
+		"samples that a rejection reports as written are not sent again": {
 			message: message2, check: checkFewDuplicates,
 			respond: func(_ int, r *writeRequest, h http.Header) (int, string) {
 				if !hasDefectLabel(r) {
@@ -210,8 +210,7 @@ func listResponseCases() map[string]responseCase {
 	}
 }
 
-// Whatever a receiver answers, what follows is what the specifications say, or
-// what the documentation says instead.
+// Each response is handled as the specifications require, except for documented differences.
 func TestRemoteWriteResponsesAreHandled(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1, Series: 1})
@@ -243,7 +242,7 @@ func TestRemoteWriteResponsesAreHandled(t *testing.T) {
 	d.args = []string{"--stability.level=experimental"}
 	d.configure(cfg + "}\n")
 	d.start()
-	end := time.Now().Add(20 * time.Second) // for all of them: they go on at the same time
+	end := time.Now().Add(20 * time.Second) // shared, because the cases run concurrently
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			err := all[name].check(receivers[name])
@@ -255,9 +254,9 @@ func TestRemoteWriteResponsesAreHandled(t *testing.T) {
 			}
 		})
 	}
-	t.Run("a refusal is logged as the receiver wrote it", func(t *testing.T) {
+	t.Run("a rejection is logged with the response body", func(t *testing.T) {
 		if log, err := os.ReadFile(d.path("log")); err != nil || !strings.Contains(string(log), "bad request") {
-			t.Errorf("it is not in the log; %v", err)
+			t.Errorf("the response body is not in the log; %v", err)
 		}
 	})
 }

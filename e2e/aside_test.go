@@ -16,7 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// takeoverTimeout is the time in which the targets of a sick node get an owner that works.
+// takeoverTimeout is the time within which the targets of a faulty node get a healthy owner.
 const takeoverTimeout = 90 * time.Second
 
 func TestStaleDiscoveryCostsNoSlotAfterTheTakeover(t *testing.T) {
@@ -42,7 +42,7 @@ func TestEmptyDiscoveryDuringAnOutageCostsNoSlotAfterTheTakeover(t *testing.T) {
 	c.checkDelivered()
 }
 
-// Node d runs a build that cannot step aside, and follows the date all the same.
+// Node d runs a build that cannot step aside, but still honours the effective time.
 func TestUnreachableTargetsCostNoSlotAfterTheTakeover(t *testing.T) {
 	old := buildRelease(t, "c98868d")
 	t.Parallel()
@@ -161,7 +161,7 @@ func (c *cluster) listTargets(name string, n int) {
 // awaitProblem waits until the status of the fleet, at node a, has a problem that matches pattern.
 func (c *cluster) awaitProblem(pattern string) {
 	c.t.Helper()
-	c.waitUntil(takeoverTimeout, "the status says "+pattern, func() bool {
+	c.waitUntil(takeoverTimeout, "the status matches "+pattern, func() bool {
 		var f report.Fleet
 		_, body := c.node("a").get("/api/v0/fleet/status")
 		c.wait(time.Second)
@@ -187,8 +187,8 @@ func (c *cluster) awaitAside(name, reason string) time.Time {
 	return at
 }
 
-// checkReturn lets the cluster serve for some intervals. In make long it then repairs the sick node,
-// which must return and stay ready throughout.
+// checkReturn lets the cluster serve for some intervals. In make long it then repairs the faulty
+// node, which must return and stay ready throughout.
 func (c *cluster) checkReturn(from time.Time, repair func(), names ...string) {
 	c.t.Helper()
 	c.wait(time.Until(from.Add(3 * slotInterval)))

@@ -37,7 +37,7 @@ func TestNodeWithoutRouteToReceiverDeliversThroughPeer(t *testing.T) {
 }
 
 // Both sides of a split scrape all targets and reach Prometheus, which rejects the conflicting
-// samples. Those must not delay the new samples after the reunion.
+// samples. The rejected samples must not delay new ones after the split ends.
 func TestAllSeriesAreCurrentAfterNetworkSplit(t *testing.T) {
 	const (
 		recovery = 30 * time.Second
@@ -59,7 +59,7 @@ func TestAllSeriesAreCurrentAfterNetworkSplit(t *testing.T) {
 
 	now := time.Now()
 	if n, want := b.countCurrentSeries(now.Add(-maxAge)), b.targetFleet.Series(); n != want {
-		t.Errorf("%d of %d series are current %s after the reunion", n, want, recovery)
+		t.Errorf("%d of %d series are current %s after the split ended", n, want, recovery)
 	}
 	t.Logf("Prometheus has rejected %d requests", len(b.proxy.listRejections()))
 	b.wait(2 * backlogInterval)

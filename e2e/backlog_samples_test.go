@@ -162,7 +162,8 @@ func (b *backlogCluster) requireStored(served []testbed.Scrape) {
 	}
 }
 
-// requireNoLoss fails the test unless Prometheus stores every scrape so far and has rejected nothing.
+// requireNoLoss fails the test unless Prometheus stores every scrape so far and has rejected no
+// request.
 func (b *backlogCluster) requireNoLoss() {
 	b.t.Helper()
 	b.requireStored(b.listScrapes(time.Time{}, time.Now()))

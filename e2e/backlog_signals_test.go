@@ -22,7 +22,7 @@ import (
 )
 
 // signalsConfig has the host and the node's ports for lines, profiles and spans as parameters.
-// Spans go out over both transports; those over HTTP have a tenant, which keeps them apart.
+// Spans are sent over both transports; a tenant distinguishes the spans sent over HTTP.
 const signalsConfig = `
 loki.source.api "in" {
   http {

@@ -228,8 +228,8 @@ func (d *divvy) deleteStorage() {
 	}
 }
 
-// An outageProxy forwards remote write requests, fails those of some nodes, and records the
-// responses of the receiver. The header testbed.NodeHeader identifies the node.
+// An outageProxy forwards remote write requests, fails the requests of selected nodes, and records
+// the responses of the receiver. The header testbed.NodeHeader identifies the node.
 type outageProxy struct {
 	next *httputil.ReverseProxy
 

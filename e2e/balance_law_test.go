@@ -143,7 +143,8 @@ func (d *divvy) awaitForwarded(id string, want func() int) {
 	d.w.waitUntil(time.Minute, "the balance of "+id, func() bool { return d.sumCounts()[id] == accounting.Counts{Out: int64(want())} })
 }
 
-// Each component has received what its source has sent, and forwarded what its echo has received.
+// Each component's input count equals the items that its source sent, and its output count equals
+// the items that its echo received.
 func TestEveryComponentBalancesItsItems(t *testing.T) {
 	t.Parallel()
 	const items = 40

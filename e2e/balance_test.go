@@ -15,10 +15,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// Five nodes share targets of which one has half of a node's share. They lend each other
-// some, until none has more than 1.05 times the mean. That costs no slot, nor does it
-// with -changes while nodes join, leave and restart. When the one with that target is killed,
-// nobody gets much too much.
+// Five nodes share targets, one of which is half of a node's share. They lend targets to each other
+// until no node has more than 1.05 times the mean load. No slot is missed, even while nodes join,
+// leave and restart with -changes. Killing the owner of the heavy target overloads no node.
 func TestLoadIsEvenedOutWithoutCostingASlot(t *testing.T) {
 	long.Require(t)
 	t.Parallel()
@@ -43,19 +42,19 @@ func TestLoadIsEvenedOutWithoutCostingASlot(t *testing.T) {
 		return !math.IsInf(worst, 1)
 	})
 	if t.Logf("after the death of %s the busiest has %.2f times the new mean", victim, worst); worst > 1.6 {
-		t.Error("that is too much")
+		t.Error("the busiest node is overloaded")
 	}
 	u.wait(unevenInterval)
-	u.join(victim) // it delivers what it had
+	u.join(victim) // delivers its queue
 	u.checkSlots(at.Add(unevenInterval+5*time.Second), anyKey)
 	gap, target := u.findLongestGap(at)
 	t.Logf("%s was not scraped for %s", target, gap)
 	if gap > unevenInterval+5*time.Second+250*time.Millisecond {
-		t.Error("that is too long")
+		t.Error("the gap is too long")
 	}
 }
 
-// changeMembers lets nodes join, leave and restart one by one. It returns those that are left.
+// changeMembers adds, removes and restarts nodes one by one. It returns the remaining nodes.
 func (u *unevenCluster) changeMembers() []string {
 	u.t.Helper()
 	u.join("f")
@@ -66,9 +65,9 @@ func (u *unevenCluster) changeMembers() []string {
 	return u.listRunning()
 }
 
-// Three nodes of the first version that people have are upgraded one by one, then even
-// their load out, and go back to the first version. No slot is missed or doubled. While
-// there is an old one nothing is lent, and it is said why.
+// Three nodes of the first release are upgraded one by one, even out their load, and are rolled
+// back. No slot is missed or doubled. While an old node runs there are no loans, and the status
+// gives the reason.
 func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
 	long.Require(t)
 	old := buildRelease(t, "0358601")
@@ -89,12 +88,12 @@ func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
 		if i > 0 {
 			continue
 		}
-		u.waitUntil(2*time.Minute, "it is said why nothing moves", func() bool {
+		u.waitUntil(2*time.Minute, "the balancer reports why it is paused", func() bool {
 			u.wait(time.Second)
 			return strings.Contains(u.fetchPauseReason("a"), "c knows no loans")
 		})
 		if n := u.countLoans("a", "b"); n > 0 {
-			t.Errorf("%d loans beside a node that knows none", n)
+			t.Errorf("%d loans although a node does not support loans", n)
 		}
 	}
 	u.wait(unevenInterval)
@@ -126,8 +125,8 @@ func TestRollingUpgradeWithLoansCostsNoSlot(t *testing.T) {
 	u.checkSlots(from, anyKey)
 }
 
-// A node of Alloy's kind joins nodes that have lent each other targets. It gets its share,
-// nobody else scrapes that, and each of the others is scraped once.
+// A ckit node, as in Alloy, joins nodes that have loans. It gets its share, which no other node
+// scrapes, and each remaining target is scraped once.
 func TestCkitNodeEndsLoansAndCostsNoSlot(t *testing.T) {
 	long.Require(t)
 	t.Parallel()
@@ -141,21 +140,21 @@ func TestCkitNodeEndsLoansAndCostsNoSlot(t *testing.T) {
 	u.waitUntil(membershipTimeout, "all nodes take part", func() bool {
 		return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(u.node(name).listParticipants(), "z") })
 	})
-	u.wait(unevenInterval) // its switch is not dated
+	u.wait(unevenInterval) // ckit's changes have no effective time
 	settled := time.Now()
-	u.waitUntil(2*time.Minute, "it is said why nothing moves", func() bool {
+	u.waitUntil(2*time.Minute, "the balancer reports why it is paused", func() bool {
 		u.wait(time.Second)
 		return strings.Contains(u.fetchPauseReason(names...), "z knows no loans")
 	})
 	if n := u.countLoans(names...); n > 0 {
-		t.Errorf("%d loans beside a node that knows none", n)
+		t.Errorf("%d loans although a node does not support loans", n)
 	}
 	u.wait(3 * unevenInterval)
 	others := u.fetchOwnedKeys(foreign, "z")
 	u.checkSlots(settled, func(key owner.Key) bool { return !others[key] })
 }
 
-// fetchOwnedKeys returns which keys a node owns, as the node of Alloy's kind at addr sees it.
+// fetchOwnedKeys returns the keys that the named node owns, according to the ckit node at addr.
 func (u *unevenCluster) fetchOwnedKeys(addr, name string) map[owner.Key]bool {
 	u.t.Helper()
 	var text strings.Builder

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// A chartPod is divvy as Alloy's Helm chart runs it once the image is replaced: in the files
-// of the image, which cannot be written, with a network, a host name and mounts of its own.
+// A chartPod runs divvy as Alloy's Helm chart does once the image is replaced: in the image's
+// read-only file system, with its own network, host name and mounts.
 type chartPod struct {
 	*divvy
 	image    unpackedImage
@@ -24,8 +24,8 @@ type chartPod struct {
 	revision int               // of the ConfigMap
 }
 
-// containerScript mounts what the kubelet and the runtime do. /tmp is the only folder that can
-// be written: the chart's storage path is in it.
+// containerScript creates the same mounts as the kubelet and the runtime. Only /tmp is writable; it
+// contains the chart's storage path.
 const containerScript = `
 set -e
 root=$0 name=$1 mounts=$2; shift 2
@@ -95,7 +95,7 @@ func (p *chartPod) checkReload(text string) {
 func newChartPods(t *testing.T, net *testNetwork, w *world, count int, variant string) (list []*chartPod) {
 	t.Helper()
 	image := unpackImage(t, *image, variant)
-	for _, dir := range []string{"proc", "dev", "var/log"} { // a runtime makes what it mounts
+	for _, dir := range []string{"proc", "dev", "var/log"} { // a runtime creates the mount points
 		check(t, os.MkdirAll(filepath.Join(image.root, dir), 0o755))
 	}
 	var hosts strings.Builder

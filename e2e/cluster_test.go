@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// Nodes that come, alone or together, cost nothing.
+// No slot is missed or doubled when nodes join, alone or together.
 func TestJoiningCostsNoSlot(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
@@ -31,8 +31,8 @@ func TestJoiningCostsNoSlot(t *testing.T) {
 	}
 }
 
-// A node that is told to stop hands over, delivers what it has, and is gone
-// within the time that supervisors allow.
+// On SIGTERM a node hands over its targets, drains its queue, and exits within the grace period of
+// common supervisors.
 func TestLeavingCostsNoSlot(t *testing.T) {
 	c, from := startCluster(t, "a", "b", "c")
 	stopped := time.Now()
@@ -73,7 +73,7 @@ func TestPlannedChangesCostNoSlotAtShortInterval(t *testing.T) {
 		t.Error("a node that leaves is ready")
 	}
 	if code, took := b.awaitExit(14*time.Second), time.Since(stopping); code != 0 || took < 4*time.Second {
-		t.Errorf("leaving took %s and ended with code %d", took, code)
+		t.Errorf("leaving took %s and exited with code %d", took, code)
 	}
 	awaitPeers(a, "a* participant", "c participant")
 	c.awaitScrapes(3 * 60)
@@ -110,7 +110,7 @@ func TestRollingRestartCostsNoSlot(t *testing.T) {
 	c.checkExactlyOnce(from)
 }
 
-// A node that is killed has heirs, and comes back with what it had.
+// Peers take over the targets of a killed node, which delivers its queue after a restart.
 func TestKillCostsAtMostOneSlot(t *testing.T) {
 	c, _ := startCluster(t, "a", "b", "c")
 	at := c.node("b").kill()
@@ -125,8 +125,7 @@ func TestKillCostsAtMostOneSlot(t *testing.T) {
 	c.checkDelivered(at)
 }
 
-// A node that crashes and is started again at once is two nodes, one after the
-// other.
+// A node that restarts right after a crash is a new incarnation.
 func TestRestartInPlaceCostsAtMostOneSlot(t *testing.T) {
 	c, _ := startCluster(t, "a", "b", "c")
 	at := c.node("b").kill()
@@ -139,9 +138,9 @@ func TestRestartInPlaceCostsAtMostOneSlot(t *testing.T) {
 	c.checkDelivered(at)
 }
 
-// A node that is stopped for a while has heirs, and serves nothing on waking
-// before it has joined again. The short stops are those that it notices and that
-// its peers need not: there its word alone says what it had served.
+// Peers take over the targets of a paused node, which does not scrape again until it has rejoined.
+// The node notices the short pauses but its peers may not, so only its own report shows which slots
+// it served.
 func TestPausedNodeScrapesNoOldSlot(t *testing.T) {
 	t.Parallel()
 	f := func(d time.Duration) {
@@ -173,9 +172,9 @@ func TestPausedNodeScrapesNoOldSlot(t *testing.T) {
 	f(*pause)
 }
 
-// A network that falls apart makes two clusters, each of which serves all that
-// it reaches, and one again when it is mended. A node that nobody hears any
-// more is such a part, though it hears everybody.
+// A network partition creates two clusters, each of which scrapes all reachable targets. They merge
+// when the partition ends. A node that receives messages but cannot send any is a cluster of its
+// own.
 func TestSplitNetworkScrapesSlotsOnBothSides(t *testing.T) {
 	t.Parallel()
 	f := func(name string, cuts ...[2]int) {
@@ -193,8 +192,8 @@ func TestSplitNetworkScrapesSlotsOnBothSides(t *testing.T) {
 	f("one way", [2]int{2, 0}, [2]int{2, 1})
 }
 
-// What one node says does not reach another one, while a third node hears both:
-// nobody is declared dead, and no slot is missed or doubled.
+// The link between two nodes fails while a third node reaches both. No node is declared dead, and
+// no slot is missed or doubled.
 func TestOneBrokenLinkCostsNoSlot(t *testing.T) {
 	t.Parallel()
 	f := func(name string, cuts ...[2]int) {

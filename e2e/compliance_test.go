@@ -26,23 +26,23 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// Names of the two messages, as protobuf_message takes them.
+// Values of protobuf_message.
 const (
 	message1 = "prometheus.WriteRequest"
 	message2 = "io.prometheus.write.v2.Request"
 )
 
-// A writeRequest is one request of remote write, with what it was answered.
+// A writeRequest is a remote write request and the status of its response.
 type writeRequest struct {
 	at     time.Time
 	method string
 	header http.Header
 	body   []byte // compressed
-	err    error  // why it cannot be read
+	err    error  // from decoding
 	v2     *writev2.Request
 	series []sentSeries // of either version
-	status int          // of the answer
-	unread bool         // answered 2xx by a receiver that decoded nothing
+	status int          // of the response
+	unread bool         // the receiver responded with 2xx but ignored the body
 }
 
 // isAccepted reports whether the receiver has the samples.
@@ -52,7 +52,7 @@ func (r *writeRequest) isAccepted() bool { return r.status/100 == 2 && !r.unread
 type sentSeries struct {
 	name       string // of the metric
 	labels     [][2]string
-	samples    []writev2.Sample // those of 1.0 have no start
+	samples    []writev2.Sample // without start timestamps in 1.0
 	histograms []writev2.Histogram
 	exemplars  int
 }
@@ -130,18 +130,18 @@ func (r *writeRequest) addSeries(e sentSeries) {
 	r.series = append(r.series, e)
 }
 
-// A scriptedBackend answers as a test wants, and keeps what it got.
+// A scriptedBackend is a remote write receiver with scripted responses. It records the requests.
 type scriptedBackend struct {
-	// respond says how to answer the n-th request that has series, from 0. A
-	// status of 0 is 204. It is called by one goroutine at a time.
+	// respond returns the response to the n-th request that has series, counted from 0. A status of
+	// 0 means 204. It is called by one goroutine at a time.
 	respond func(n int, r *writeRequest, h http.Header) (status int, text string)
 
 	mu  sync.Mutex
-	got []*writeRequest // those with series, and what cannot be read
+	got []*writeRequest // requests that have series or cannot be decoded
 }
 
-// ServeHTTP takes one request. To 2.0 it says how much it has written, as the
-// specification asks for.
+// ServeHTTP handles one request. For 2.0 it reports the written counts, as the specification
+// requires.
 func (b *scriptedBackend) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r := decodeWriteRequest(req)
 	b.mu.Lock()
@@ -171,21 +171,20 @@ func (b *scriptedBackend) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	io.WriteString(w, text)
 }
 
-// requests returns what has come.
 func (b *scriptedBackend) requests() []*writeRequest {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.got)
 }
 
-// A sampleID is one sample of one series.
+// A sampleID identifies one sample of one series.
 type sampleID struct {
 	series string
 	t      int64
 }
 
-// countSamples counts how often each sample was taken, and refused those that were
-// only refused. Series with the label defect are left out.
+// countSamples returns how often each sample was accepted, and the samples that were only rejected.
+// It ignores series with the label defect.
 func (b *scriptedBackend) countSamples() (accepted map[sampleID]int, rejected map[sampleID]bool) {
 	accepted, rejected = map[sampleID]int{}, map[sampleID]bool{}
 	for _, r := range b.requests() {
@@ -217,8 +216,7 @@ func (b *scriptedBackend) listStaleMarkers(name string) (markers []writev2.Sampl
 	return markers
 }
 
-// serveOpenMetrics serves what text returns for the n-th scrape, from 0; nothing is
-// an error.
+// serveOpenMetrics serves text(n) for the n-th scrape, counted from 0. An empty text causes a 500.
 func serveOpenMetrics(text func(n int) string) http.Handler {
 	var mu sync.Mutex
 	n := 0
@@ -236,10 +234,11 @@ func serveOpenMetrics(text func(n int) string) http.Handler {
 	})
 }
 
-// counterStart is when the counters of richTarget began, in Unix seconds.
+// counterStart is the creation time of richTarget's counters, in Unix seconds.
 var counterStart = time.Now().Add(-time.Hour).Unix()
 
-// richTarget has one of everything. The series passing is there twice.
+// richTarget returns a page with varied types and values. Only the first two have the series
+// passing.
 func richTarget(n int) string {
 	text := fmt.Sprintf(`# HELP requests Requests that were answered.
 # TYPE requests counter
@@ -288,8 +287,8 @@ func (w *world) formatScrape(name, more string) string {
 `, name, w.host, more)
 }
 
-// recordRequests runs divvy on targets of every kind until series have come and gone,
-// and returns everything that was sent.
+// recordRequests runs divvy on varied targets until some series have gone stale, and returns all
+// requests.
 func recordRequests(t *testing.T, message string) []*writeRequest {
 	t.Helper()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1, Series: 1})
@@ -328,7 +327,7 @@ func recordRequests(t *testing.T, message string) []*writeRequest {
 	ends := func(name string) func() bool {
 		return func() bool { return len(receiver.listStaleMarkers(name)) > 0 }
 	}
-	w.waitUntil(20*time.Second, "a series is no longer shown", ends("passing"))
+	w.waitUntil(20*time.Second, "a series is no longer exposed", ends("passing"))
 	w.waitUntil(20*time.Second, "a target fails", ends("short"))
 	d.configure(config)
 	if status, body := d.get("/-/reload"); status != http.StatusOK {
@@ -339,7 +338,7 @@ func recordRequests(t *testing.T, message string) []*writeRequest {
 	return receiver.requests()
 }
 
-// What remote write 1.0 and 2.0 ask of every request holds for what divvy sends.
+// Every request meets the requirements of remote write 1.0 or 2.0.
 func TestRequestsFollowTheSpecification(t *testing.T) {
 	t.Parallel()
 	for version, message := range map[string]string{"1.0": message1, "2.0": message2} {
@@ -403,7 +402,7 @@ func checkHeaders(t *testing.T, all []*writeRequest, message string) {
 }
 
 func checkLabelSets(t *testing.T, all []*writeRequest) {
-	checkEachSeries(t, "label names are sorted and none is there twice", all, func(t *testing.T, e sentSeries) {
+	checkEachSeries(t, "label names are sorted and unique", all, func(t *testing.T, e sentSeries) {
 		for i := range e.labels[1:] {
 			if e.labels[i][0] >= e.labels[i+1][0] {
 				t.Error("not ascending")
@@ -437,7 +436,7 @@ func checkLabelSets(t *testing.T, all []*writeRequest) {
 	})
 }
 
-// flattenSeries returns the series of all requests, in the order in which they came.
+// flattenSeries returns the series of all requests, in order of arrival.
 func flattenSeries(all []*writeRequest) (list []sentSeries) {
 	for _, r := range all {
 		list = append(list, r.series...)
@@ -464,7 +463,7 @@ func checkSamples(t *testing.T, all []*writeRequest) {
 			}
 		}
 	})
-	t.Run("values and times are those that the target shows", func(t *testing.T) {
+	t.Run("values and times match the exposed ones", func(t *testing.T) {
 		f := func(name, label, is string, ok func(s writev2.Sample) bool) {
 			t.Helper()
 			i := slices.IndexFunc(flattenSeries(all), func(e sentSeries) bool { return e.name == name && e.label(label) == is })
@@ -485,7 +484,7 @@ func checkSamples(t *testing.T, all []*writeRequest) {
 		f("wait_seconds_bucket", "le", "+Inf", equal(2))
 		f("dated", "instance", "rich", func(s writev2.Sample) bool { return s.Timestamp%1000 == 500 })
 	})
-	t.Run("up says whether the target answered", func(t *testing.T) {
+	t.Run("up reflects the result of the scrape", func(t *testing.T) {
 		ups := map[string]string{}
 		for _, e := range flattenSeries(all) {
 			for _, s := range e.samples {
@@ -504,12 +503,12 @@ func checkSamples(t *testing.T, all []*writeRequest) {
 		if !slices.ContainsFunc(flattenSeries(all), func(e sentSeries) bool {
 			return e.name == "native" && len(e.histograms) > 0 && e.histograms[0].Sum == 1.5
 		}) {
-			t.Error("there is none")
+			t.Error("none was sent")
 		}
 	})
 	t.Run("exemplars are sent", func(t *testing.T) {
 		if !slices.ContainsFunc(flattenSeries(all), func(e sentSeries) bool { return e.name == "requests_total" && e.exemplars > 0 }) {
-			t.Error("there is none")
+			t.Error("none was sent")
 		}
 	})
 }
@@ -517,7 +516,7 @@ func checkSamples(t *testing.T, all []*writeRequest) {
 // checkStaleness checks the series that end.
 func checkStaleness(t *testing.T, all []*writeRequest) {
 	values := regexp.MustCompile("^(3ff0000000000000 )+7ff0000000000002 $") // 1, 1, …, and one marker
-	for name, why := range map[string]string{"passing": "a series is no longer shown", "short": "a target fails", "here": "a target is gone"} {
+	for name, why := range map[string]string{"passing": "a series is no longer exposed", "short": "a target fails", "here": "a target is gone"} {
 		t.Run("a staleness marker is sent when "+why, func(t *testing.T) {
 			bits := ""
 			for _, e := range flattenSeries(all) {
@@ -534,9 +533,9 @@ func checkStaleness(t *testing.T, all []*writeRequest) {
 	}
 }
 
-// checkVersion2 checks what only 2.0 has.
+// checkVersion2 checks the features that only 2.0 has.
 func checkVersion2(t *testing.T, all []*writeRequest) {
-	t.Run("symbols begin with the empty string, and each is there once", func(t *testing.T) {
+	t.Run("symbols begin with the empty string and are unique", func(t *testing.T) {
 		for _, r := range all {
 			sorted := slices.Sorted(slices.Values(r.v2.Symbols))
 			if r.v2.Symbols[0] != "" || len(slices.Compact(sorted)) != len(r.v2.Symbols) {

@@ -19,8 +19,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// divvy makes of a configuration of Prometheus the series that Prometheus' own agent makes.
-// Pages tell with what they were asked for, so that settings of the client count, too.
+// From a Prometheus configuration, divvy produces the same series as the Prometheus agent. Targets
+// echo the request in labels, so the client settings are compared too.
 func TestPrometheusConfigurationsMakeTheSameSeries(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/prometheus.yml")
@@ -98,25 +98,25 @@ func checkSameSeries(t *testing.T, config string) {
 	d.start()
 
 	diff := ""
-	for range 40 { // what is there first may not be all
+	for range 40 { // the first series to arrive may be incomplete
 		w.wait(500 * time.Millisecond)
 		want, got := listScrapedSeries(theirs), listScrapedSeries(w.receiver)
 		if diff = cmp.Diff(want, got); len(want) > 0 && diff == "" {
 			return
 		}
 	}
-	t.Errorf("Prometheus (-) and divvy (+) make other series:\n%s", diff)
+	t.Errorf("Prometheus (-) and divvy (+) produce different series:\n%s", diff)
 }
 
-// listScrapedSeries returns the names of series that have come twice or more.
+// listScrapedSeries returns the names of the series with at least two samples.
 func listScrapedSeries(r *testbed.Receiver) []string {
 	all := r.Series()
 	maps.DeleteFunc(all, func(_ string, points []testbed.Point) bool { return len(points) < 2 })
 	return slices.Sorted(maps.Keys(all))
 }
 
-// serveEchoTarget answers like a target whose page tells with what it was asked for; it is a source of
-// targets and tokens, too.
+// serveEchoTarget serves metrics whose labels echo the request. It also serves discovery and
+// tokens.
 func serveEchoTarget(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/sd":

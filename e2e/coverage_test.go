@@ -14,20 +14,20 @@ import (
 )
 
 const (
-	coverageComponent = "prometheus.scrape.fleet" // the component whose coverage is looked at
+	coverageComponent = "prometheus.scrape.fleet"
 
-	// reportTimeout is how long nodes may take to name a fault: an interval, and what
-	// asking takes.
+	// reportTimeout is how long nodes may take to report a fault: one interval, plus time for
+	// requests.
 	reportTimeout = slotInterval + 2*time.Second
 )
 
 const (
-	sdInterval = time.Second      // how often nodes ask discovery
-	sdDelay    = 10 * time.Second // how long an answer of it may take to become targets
+	sdInterval = time.Second      // refresh interval of discovery
+	sdDelay    = 10 * time.Second // from a discovery response until its targets are in use
 )
 
-// discoveryServer serves the fleet's targets, from some moment on each time with
-// another parameter.
+// A discoveryServer serves the fleet's targets. While fresh is set, a URL parameter changes with
+// every response.
 type discoveryServer struct {
 	w     *world
 	fresh atomic.Bool
@@ -58,7 +58,7 @@ func startCoverageCluster(t *testing.T, rules string) (*cluster, *discoveryServe
 		c.node(name).configure(c.formatDiscoveryConfig(""))
 	}
 	c.start("a", "b", "c")
-	c.waitUntil(2*reportTimeout, "all is covered", func() bool {
+	c.waitUntil(2*reportTimeout, "all targets are covered", func() bool {
 		v := c.fetchCoverage("a")
 		return v.Targets == clusterTargets && v.Unowned+v.Multiple+len(v.Faults) == 0
 	})
@@ -93,11 +93,11 @@ prometheus.scrape "fleet" {
 `, c.host, sdInterval, rules, slotInterval)
 }
 
-// fetchCoverage returns what a node says of the component.
+// fetchCoverage returns a node's report on coverageComponent.
 func (c *cluster) fetchCoverage(node string) report.Coverage {
 	var list []report.Coverage
 	_, body := c.node(node).get("/api/v0/fleet/coverage")
-	_ = json.Unmarshal([]byte(body), &list) // no answer names nothing
+	_ = json.Unmarshal([]byte(body), &list) // a failed request leaves the list empty
 	for _, v := range list {
 		if v.Component == coverageComponent {
 			return v
@@ -119,14 +119,14 @@ func (c *cluster) fetchDigest(node string) string {
 	return ""
 }
 
-// awaitCoverageFault waits until every node names a fault by its API and its metrics.
+// awaitCoverageFault waits until every node reports a fault in its API and its metrics.
 func (c *cluster) awaitCoverageFault(limit time.Duration, want string) {
 	c.t.Helper()
 	begin := time.Now()
 	for _, node := range []string{"a", "b", "c"} {
 		defer func() {
 			if c.t.Failed() {
-				c.t.Logf("%s says %.2000s", node, fmt.Sprintf("%+v", c.fetchCoverage(node)))
+				c.t.Logf("%s reports %.2000s", node, fmt.Sprintf("%+v", c.fetchCoverage(node)))
 			}
 		}()
 		c.waitUntil(limit-time.Since(begin), node+" names the fault", func() bool {
@@ -140,16 +140,16 @@ func (c *cluster) awaitCoverageFault(limit time.Duration, want string) {
 		for _, m := range []string{"targets_unowned", "targets_multiple", "nodes_disagreeing"} {
 			zero := fmt.Sprintf("divvy_fleet_%s{component_id=%q} 0\n", m, coverageComponent)
 			if !strings.Contains(metrics, strings.TrimSuffix(zero, "0\n")) || strings.Contains(metrics, zero) {
-				c.t.Errorf("%s: divvy_fleet_%s does not tell of the fault", node, m)
+				c.t.Errorf("%s: divvy_fleet_%s does not show the fault", node, m)
 			}
 		}
-		// Lists that change each second may be from two moments.
+		// The lists change every second, so a report may mix two versions.
 		c.waitUntil(slotInterval, node+" counts each target once", func() bool { return c.fetchCoverage(node).Targets == clusterTargets })
 	}
 }
 
-// Targets with the name of the node that found them are scraped once, and each node names the
-// label within an interval.
+// Targets that are labelled with the discovering node's name are scraped once, and each node
+// reports the label within an interval.
 func TestLabelThatDiffersPerNodeIsReported(t *testing.T) {
 	c, _ := startCoverageCluster(t, `  rule {
     target_label = "instance"
@@ -176,21 +176,20 @@ func TestLabelThatDiffersPerNodeIsReported(t *testing.T) {
 	}
 }
 
-// Discovery that gives a target another parameter each time that it is asked
-// makes other targets of it each time, and the parameter has a name in an
-// interval.
+// A URL parameter that changes with every discovery response creates new targets each time. Nodes
+// report the parameter within an interval.
 func TestChangingParameterIsReported(t *testing.T) {
 	c, sd := startCoverageCluster(t, "")
 	before := c.fetchDigest("a")
 	sd.fresh.Store(true)
 	c.waitUntil(sdDelay, "the parameter is known", func() bool { return c.fetchDigest("a") != before })
 	c.awaitCoverageFault(reportTimeout, "URL parameter `sig`")
-	c.waitUntil(2*reportTimeout, "it is seen to be fresh each time", func() bool {
+	c.waitUntil(2*reportTimeout, "the parameter is reported as changing", func() bool {
 		faults := c.fetchCoverage("b").Faults
 		return len(faults) > 0 && strings.Contains(faults[0].Text, "URL parameter `sig` has a fresh value each time")
 	})
 	sd.fresh.Store(false)
-	c.waitUntil(sdDelay+reportTimeout, "all is well again", func() bool {
+	c.waitUntil(sdDelay+reportTimeout, "the fault clears", func() bool {
 		v := c.fetchCoverage("c")
 		return v.Unowned+v.Multiple+len(v.Faults)+len(v.Disagree) == 0
 	})

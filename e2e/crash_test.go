@@ -14,13 +14,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// commitLag is the age from which a scrape is safe from kill -9: 250 ms to be
-// committed, 130 ms to be read where it took long to come, and some for the kill to
-// be done.
+// commitLag is the age at which a scrape survives kill -9: 250 ms for the commit, 130 ms for
+// reading a slow response, and a margin for the kill itself.
 const commitLag = 450 * time.Millisecond
 
-// Scrapes that were committed before kill -9 arrive after the restart, none
-// out of order, and the log opens every time.
+// Scrapes that were committed before kill -9 arrive in order after the restart, and the queue opens
+// every time.
 func TestKillLosesNothingCommitted(t *testing.T) {
 	w := newWorld(t, testbed.FleetConfig{Targets: 40, Series: 500})
 	d := w.newDivvy()
@@ -57,7 +56,7 @@ func TestKillLosesNothingCommitted(t *testing.T) {
 		}
 	}
 	r := w.receiver.Report()
-	t.Logf("%d scrapes answered, %d too late, %d lost around a kill, %+v", w.fleet.Answered(), late, len(all)-len(lost), r)
+	t.Logf("%d scrapes served, %d too late, %d lost around a kill, %+v", w.fleet.Answered(), late, len(all)-len(lost), r)
 	if len(lost) > 0 {
 		t.Errorf("%d committed scrapes were lost: %s", len(lost), describeScrapes(lost))
 	}
@@ -66,8 +65,8 @@ func TestKillLosesNothingCommitted(t *testing.T) {
 	}
 }
 
-// SIGTERM ends divvy within the deadline although the receiver is down, and
-// what was left is delivered by the next process.
+// SIGTERM stops divvy within the deadline although the receiver is down. The next process delivers
+// the rest of the queue.
 func TestUndeliveredSamplesSurviveSIGTERM(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
@@ -80,7 +79,7 @@ func TestUndeliveredSamplesSurviveSIGTERM(t *testing.T) {
 	d.signal(syscall.SIGTERM)
 	d.awaitExit(10 * time.Second)
 	if lost, _ := w.findLostScrapes(time.Now()); len(lost) == 0 {
-		t.Error("nothing was left to deliver: the test shows nothing")
+		t.Error("the queue was empty at shutdown, so the test is ineffective")
 	}
 	w.startReceiver()
 	d.start()
@@ -94,7 +93,7 @@ func TestReloadLosesNothing(t *testing.T) {
 	t.Parallel()
 	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 20, Series: 200})
 	for i := range 8 {
-		// Now the scrape changes, now the endpoint, now nothing.
+		// Reloads change the scrape, the endpoint, or neither.
 		endpoint := w.formatEndpoint(9009, fmt.Sprintf("    headers = {\"X-Test\" = \"%d\"}\n", i/2%2))
 		d.configure(w.formatFleetConfig(fmt.Sprintf("  label_limit = %d\n", 100+i/4), endpoint))
 		if i%2 == 0 {
@@ -108,8 +107,7 @@ func TestReloadLosesNothing(t *testing.T) {
 	w.checkComplete(160)
 }
 
-// A configuration that is wrong is refused with the reason, and what runs
-// goes on.
+// An invalid configuration is rejected with the reason, and the previous one keeps running.
 func TestFailedReloadChangesNothing(t *testing.T) {
 	t.Parallel()
 	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
@@ -134,7 +132,7 @@ func findLargestFile(t *testing.T, dir string) (name string, size int64) {
 		return err
 	})
 	if err != nil || size == 0 {
-		t.Fatalf("look for the log in %s: %v", dir, err)
+		t.Fatalf("find the queue in %s: %v", dir, err)
 	}
 	return name, size
 }

@@ -121,7 +121,7 @@ func postJSON(t *testing.T, url, body string) {
 	resp.Body.Close()
 }
 
-// Faults before the queues are listed before an outage, also those of another node.
+// Faults upstream of the queues are listed before an outage, including faults on another node.
 func TestOverviewNamesFaultsBeforeTheQueues(t *testing.T) {
 	t.Parallel()
 	c := newFlowCluster(t)

@@ -25,7 +25,7 @@ type debianRoot struct {
 	dir string
 }
 
-// newDebian copies the folder that debootstrap has filled.
+// newDebian copies the directory that debootstrap created.
 func newDebian(t *testing.T) *debianRoot {
 	t.Helper()
 	if *debian == "" || *debPackage == "" {
@@ -38,7 +38,7 @@ func newDebian(t *testing.T) *debianRoot {
 	return r
 }
 
-// run runs a command in the root, which must succeed, and returns what it prints.
+// run runs a command in the root and returns its output. The command must succeed.
 func (r *debianRoot) run(args ...string) string {
 	r.t.Helper()
 	out, err := exec.Command("chroot", append([]string{r.dir}, args...)...).CombinedOutput()
@@ -48,7 +48,7 @@ func (r *debianRoot) run(args ...string) string {
 	return string(out)
 }
 
-// installPackage installs a package from outside, over the one that is there.
+// installPackage installs a package file of the host, replacing any installed version.
 func (r *debianRoot) installPackage(deb string) {
 	r.t.Helper()
 	text, err := os.ReadFile(deb)
@@ -75,14 +75,14 @@ func (r *debianRoot) readUnitCommand() []string {
 			file := strings.TrimPrefix(value, "-")
 			script += fmt.Sprintf("[ ! -e %[1]s ] || . %[1]s\n", file)
 		case "ExecStart":
-			command = value // its variables are split into words by both
+			command = value // sh and systemd both split its variables into words
 		}
 	}
 	return []string{"chroot", "--userspec=" + user + ":" + user, r.dir, "sh", "-e", "-c", script + "exec " + command}
 }
 
-// On a bare Debian the package is installed, runs as its user, takes over what the older
-// one has stored, and leaves only what it should.
+// On a bare Debian the package installs, runs as its own user, and delivers the older version's
+// queue. Removal keeps the configuration and data; a purge deletes them.
 func TestDebianPackage(t *testing.T) {
 	t.Parallel()
 	r := newDebian(t)
@@ -112,7 +112,7 @@ func TestDebianPackage(t *testing.T) {
 	d.spawn(r.readUnitCommand())
 	d.awaitReady()
 	w.awaitReceived(50)
-	w.awaitDelivery(20 * time.Second) // with what the older one had stored
+	w.awaitDelivery(20 * time.Second) // including the older version's queue
 	d.stop()
 	if owner := strings.TrimSpace(r.run("stat", "-c", "%U %a", "/var/lib/divvy", "/var/lib/divvy/lock")); owner != "divvy 750\ndivvy 640" {
 		t.Errorf("storage belongs to %s", owner)
@@ -128,7 +128,7 @@ func TestDebianPackage(t *testing.T) {
 	}
 }
 
-// Where divvy's user may not write, the service does not start, and says why.
+// If divvy's user cannot write to the storage path, the service fails and logs the reason.
 func TestDebianPackageWithUnwritableStorage(t *testing.T) {
 	t.Parallel()
 	r := newDebian(t)
@@ -142,6 +142,6 @@ func TestDebianPackageWithUnwritableStorage(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	if log := d.readLogTail(); !strings.Contains(log, "/var/lib/divvy") || !strings.Contains(log, "permission denied") || !strings.Contains(log, "--storage.path") {
-		t.Errorf("the log says: %s", log)
+		t.Errorf("unexpected log: %s", log)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// A node is added, another one stops and one is killed. The demo loses nothing,
-// and only the kill may cost a slot.
+// One node is added, one stops and one is killed. The demo loses no data, and only the kill may
+// cost a slot.
 func TestDemoLosesNothingAndMissesNoSlot(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs processes for seconds")

@@ -20,20 +20,20 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A divvy is one process, and what outlives it: configuration and storage.
+// A divvy is one process with its configuration and storage, which survive restarts.
 type divvy struct {
 	w           *world
 	dir         string // config.alloy, storage/, log
 	storage     string
 	addr        string
-	args        []string // further flags
-	currentArgs []string // the same, for divvy's own program of today and no other
-	env         []string // further variables, as NAME=value
-	wrap        []string // a command that runs the one that is appended to it; nil: none
-	program     string   // another one with the same flags; empty: divvy
+	args        []string // extra flags
+	currentArgs []string // extra flags for the binary under test only
+	env         []string // extra variables, as NAME=value
+	wrap        []string // prefix of the command line; nil: none
+	program     string   // a program with the same flags; empty: the binary under test
 
 	cmd  *exec.Cmd
-	exit chan error // receives what cmd.Wait returned, once
+	exit chan error // receives the result of cmd.Wait, once
 }
 
 // newDivvy prepares a divvy that scrapes the world's fleet once a second and
@@ -46,19 +46,18 @@ func (w *world) newDivvy() *divvy {
 	return d
 }
 
-// formatEndpoint returns the block of an endpoint at a port of the world, with more
-// arguments.
+// formatEndpoint returns an endpoint block for a port of the world, with extra arguments.
 func (w *world) formatEndpoint(port int, more string) string {
 	return fmt.Sprintf("  endpoint {\n    url = \"http://%s:%d/api/v1/write\"\n    remote_timeout = \"3s\"\n%s  }\n", w.host, port, more)
 }
 
-// formatFleetConfig returns a configuration for the world, with more arguments of the
-// scrape, and the endpoints.
+// formatFleetConfig returns a configuration that scrapes the fleet, with the extra arguments in
+// scrape, and writes to endpoints.
 func (w *world) formatFleetConfig(scrape string, endpoints ...string) string {
 	return w.formatTimedConfig(time.Second, 900*time.Millisecond, scrape, endpoints...)
 }
 
-// formatTimedConfig is config with another interval and timeout of the scrape.
+// formatTimedConfig is formatFleetConfig with a custom scrape interval and timeout.
 func (w *world) formatTimedConfig(interval, timeout time.Duration, scrape string, endpoints ...string) string {
 	var b strings.Builder
 	b.WriteString("prometheus.scrape \"fleet\" {\n  targets = [\n")
@@ -90,7 +89,6 @@ func (d *divvy) start() {
 	d.awaitReady()
 }
 
-// awaitReady waits until the process is ready.
 func (d *divvy) awaitReady() {
 	d.w.t.Helper()
 	d.w.waitUntil(20*time.Second, "divvy is ready", func() bool {
@@ -105,7 +103,7 @@ func (d *divvy) awaitReady() {
 	})
 }
 
-// launch runs the process.
+// launch starts the process without waiting for it to be ready.
 func (d *divvy) launch() {
 	d.w.t.Helper()
 	var newer []string
@@ -160,13 +158,12 @@ func (d *divvy) findCrash() string {
 	return string(text[at[0]:min(len(text), at[0]+4000)])
 }
 
-// readLogTail returns the end of what all processes of d have logged.
+// readLogTail returns the end of the log, which all processes of d share.
 func (d *divvy) readLogTail() string {
 	text, _ := os.ReadFile(d.path("log"))
 	return string(text[max(0, len(text)-4000):])
 }
 
-// signal sends sig.
 func (d *divvy) signal(sig syscall.Signal) {
 	d.w.t.Helper()
 	if err := d.cmd.Process.Signal(sig); err != nil {
@@ -174,7 +171,7 @@ func (d *divvy) signal(sig syscall.Signal) {
 	}
 }
 
-// awaitExit waits for the process to end, and returns its exit code.
+// awaitExit waits for the process to exit, and returns its exit code.
 func (d *divvy) awaitExit(limit time.Duration) int {
 	d.w.t.Helper()
 	select {
@@ -191,16 +188,16 @@ func (d *divvy) awaitExit(limit time.Duration) int {
 	}
 }
 
-// stop ends the process as a service is ended: it delivers what it has.
+// stop sends SIGTERM, on which the process drains its queues, and expects exit code 0.
 func (d *divvy) stop() {
 	d.w.t.Helper()
 	d.signal(syscall.SIGTERM)
 	if code := d.awaitExit(30 * time.Second); code != 0 {
-		d.w.t.Errorf("divvy ended with code %d", code)
+		d.w.t.Errorf("divvy exited with code %d", code)
 	}
 }
 
-// kill ends the process without a warning and returns when.
+// kill sends SIGKILL, waits for the exit, and returns the time of the signal.
 func (d *divvy) kill() time.Time {
 	d.w.t.Helper()
 	at := time.Now()
@@ -209,10 +206,10 @@ func (d *divvy) kill() time.Time {
 	return at
 }
 
-// directTransport asks no proxy.
+// directTransport uses no proxy.
 var directTransport = &http.Transport{DisableKeepAlives: true}
 
-// get asks the process and returns the status, or 0 if there is no answer.
+// get sends a GET request to the process. The status is 0 if there is no response.
 func (d *divvy) get(path string) (status int, body string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -230,7 +227,7 @@ func (d *divvy) get(path string) (status int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// startSingleNode makes a world with a divvy in it that has delivered something.
+// startSingleNode starts a world with one divvy, and waits for the first scrape to arrive.
 func startSingleNode(t *testing.T, cfg testbed.FleetConfig) (*world, *divvy) {
 	t.Helper()
 	w := newWorld(t, cfg)

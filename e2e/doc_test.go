@@ -1,13 +1,11 @@
-// Package e2e drives the built program from outside: real processes, signals,
-// files and connections, on loopback. Each test makes a world of its own, a
-// fleet of targets and a receiver from package testbed, lets divvy run in it
-// while something goes wrong, ends divvy, and compares what the targets
-// answered with what arrived.
+// Package e2e tests the built binary with real processes, signals, files and loopback connections.
+// Each test creates its own environment, called a world: a fleet of targets and a receiver from
+// package testbed. It runs divvy there, injects faults, stops divvy, and compares the served
+// scrapes with the received ones.
 //
-// Time is real here, so these tests take seconds each, and -short skips them. make
-// runs them in groups (.ci/steps.mk); the tests with Slot in their names have the
-// machine to themselves. Flags give some tests the full length of the promise, as
-// make long does:
+// The tests use real time and take seconds each, so -short skips them. make runs them in groups
+// (.ci/steps.mk); the tests with Slot in their names have the machine to themselves. Flags extend
+// some tests to the durations that the documentation guarantees, as make long does:
 //
 //	go test ./e2e -run Outage -outage 10m -timeout 30m
 //	go test ./e2e -run KillLoses -kills 50 -timeout 30m
@@ -17,15 +15,13 @@
 //	go test ./e2e -run OtelReload -reloads 200 -quiet
 //	DIVVY_LONG=1 go test ./e2e -run TwentyNodes -restarts 10 -timeout 30m
 //
-// A cluster is several processes in one world. Its tests ask of every slot of
-// every target who served it, as the targets saw it. Where the network is to
-// fail each process has a network namespace of its own; that needs root and
-// iproute2.
+// A cluster is several processes in one world. Its tests use the targets' records to check which
+// node served each slot. In tests of network faults each process has its own network namespace,
+// which requires root and iproute2.
 //
-// TestKubernetes… runs nodes before a real Kubernetes API server,
-// with the rights of deploy/kubernetes. Pods are addresses of loopback; which
-// node scraped one is told by the way that its samples came.
+// TestKubernetes… runs nodes against a real Kubernetes API server, with the permissions in
+// deploy/kubernetes. Pods are loopback addresses. Each node writes to its own URL, which shows
+// which node scraped a pod.
 //
-// Invariant: a test counts scrapes by the number that each carries, never by
-// what divvy says of itself.
+// Invariant: tests count scrapes by their sequence numbers, never by divvy's own reports.
 package e2e

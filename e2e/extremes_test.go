@@ -38,8 +38,8 @@ func TestEveryValidExtremeValueRuns(t *testing.T) {
 	}
 }
 
-// generateExtremes returns the valid variants. Those with the smallest duration are apart, because
-// an interval of 1 ms keeps a process busy by design.
+// generateExtremes returns the valid variants. Variants with the smallest duration are returned
+// separately, because an interval of 1 ms keeps a process busy by design.
 func generateExtremes(t *testing.T, f *variantFactory) (usual, busy []variant) {
 	f.visitArguments(f.kinds, func(kind component.Kind, g configgen.Generator, a reference.Argument) {
 		values, before := configgen.ListExtremes(a), len(usual)+len(busy)
@@ -136,7 +136,7 @@ func (r *extremeRun) exerciseBatch(p *sandboxProcess, batch []variant) error {
 	return err
 }
 
-// checkCoverage reports the arguments with which no component could be built, whatever the value.
+// checkCoverage reports the arguments for which no value produced a running component.
 func (r *extremeRun) checkCoverage(variants []variant) {
 	reasons := map[string]string{}
 	for _, v := range variants {

@@ -16,7 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/simulate"
 )
 
-// runFleet runs divvy fleet against d and returns what it says and its exit code.
+// runFleet runs divvy fleet against d and returns its output and exit code.
 func (d *divvy) runFleet(args ...string) (text string, code int) {
 	d.w.t.Helper()
 	cmd := exec.Command(*binary, append([]string{"fleet"}, args...)...)
@@ -29,8 +29,8 @@ func (d *divvy) runFleet(args ...string) (text string, code int) {
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// checkFleetOutput fails the test unless divvy fleet ends with code and says what matches
-// each pattern.
+// checkFleetOutput fails the test unless divvy fleet exits with code and its output matches each
+// pattern.
 func (d *divvy) checkFleetOutput(code int, args string, patterns ...string) (text string) {
 	d.w.t.Helper()
 	text, got := d.runFleet(strings.Fields(args)...)
@@ -39,13 +39,13 @@ func (d *divvy) checkFleetOutput(code int, args string, patterns ...string) (tex
 	}
 	for _, p := range patterns {
 		if !regexp.MustCompile("(?m)" + p).MatchString(text) {
-			d.w.t.Errorf("fleet %s does not say %s:\n%s", args, p, text)
+			d.w.t.Errorf("fleet %s does not print %s:\n%s", args, p, text)
 		}
 	}
 	return text
 }
 
-// decodeFleetOutput reads what divvy fleet says with --json into v.
+// decodeFleetOutput runs divvy fleet with --json and decodes the output into v.
 func (d *divvy) decodeFleetOutput(v any, args ...string) {
 	d.w.t.Helper()
 	text, _ := d.runFleet(append(args, "--json")...)
@@ -54,7 +54,7 @@ func (d *divvy) decodeFleetOutput(v any, args ...string) {
 	}
 }
 
-// fetchShares returns how many targets each node owns, as d says.
+// fetchShares returns how many targets each node owns, according to d.
 func (d *divvy) fetchShares() map[string]int {
 	d.w.t.Helper()
 	var page report.Page
@@ -66,9 +66,8 @@ func (d *divvy) fetchShares() map[string]int {
 	return shares
 }
 
-// Whoever is asked, the command line says the same of all nodes, and what it
-// says of owners is what the targets have seen. What simulate foretells of a kill
-// comes true.
+// divvy fleet gives the same report through every node, and its owners match the targets' records.
+// simulate correctly predicts the effect of a kill.
 func TestCommandLineReportsTheWholeFleet(t *testing.T) {
 	c, _ := startCluster(t, "a", "b", "c")
 	c.wait(slotInterval)
@@ -80,7 +79,7 @@ func TestCommandLineReportsTheWholeFleet(t *testing.T) {
 		d.checkFleetOutput(0, "coverage", fmt.Sprintf(`^prometheus\.scrape\.fleet +%d +0 +0$`, clusterTargets))
 		d.checkFleetOutput(0, "targets --limit 1", fmt.Sprintf(`^%d targets; the first 1 are shown`, clusterTargets))
 		if got, want := d.fetchShares(), countOwned(scraped, "a"); got["a"] != want || got["a"]+got["b"]+got["c"] != clusterTargets {
-			t.Errorf("%s says that nodes own %v; the targets have seen a at %d of them", name, got, want)
+			t.Errorf("%s reports the shares %v, but a scraped %d targets", name, got, want)
 		}
 	}
 	a := c.node("a")
@@ -96,7 +95,7 @@ func TestCommandLineReportsTheWholeFleet(t *testing.T) {
 	b := c.node("b")
 	b.kill()
 	b.checkFleetOutput(2, "status", "connection refused; start divvy there")
-	c.waitUntil(10*time.Second, "only the death of b is wrong", func() bool {
+	c.waitUntil(10*time.Second, "the death of b is the only problem", func() bool {
 		text, code := a.runFleet("status")
 		return code == 1 && strings.HasPrefix(text, "1 thing is wrong:") && strings.Contains(text, "b died")
 	})
@@ -104,13 +103,13 @@ func TestCommandLineReportsTheWholeFleet(t *testing.T) {
 	for _, s := range predicted.Steps[0].After.Shares {
 		after[s.Name] = s.Targets
 	}
-	c.waitUntil(5*time.Second, fmt.Sprintf("nodes own what was foretold, %v", after), func() bool {
+	c.waitUntil(5*time.Second, fmt.Sprintf("the shares match the prediction %v", after), func() bool {
 		return maps.Equal(a.fetchShares(), after)
 	})
 
 	c.node("c").signal(syscall.SIGSTOP)
 	silent := regexp.MustCompile(`^\d+ things? (is|are) wrong:\n(?s:.*)\nc +silent\n$`)
-	c.waitUntil(5*time.Second, "c is named, which gives no answer", func() bool {
+	c.waitUntil(5*time.Second, "c is reported as unresponsive", func() bool {
 		text, code := a.runFleet("status")
 		return code == 1 && silent.MatchString(text)
 	})

@@ -10,16 +10,14 @@ import (
 	"time"
 )
 
-// flooding is how long and with how many attempts a second a stranger tries to
-// join.
+// The duration of the flood, and its join attempts per second.
 const (
 	floodFor  = 10 * time.Second
 	floodRate = 10_000
 )
 
-// A stranger that tries to join ten thousand times a second keeps nobody from
-// anything: by letters of another cluster, and by packets and streams of a
-// gossip that is none.
+// Ten thousand join attempts a second by a non-member do not disturb the cluster. The attempts are
+// messages for another cluster, and invalid gossip packets and streams.
 func TestAFloodOfJoinsCostsNoSlot(t *testing.T) {
 	c := newCluster(t, 3) // not in parallel: the flood uses all cores
 	from := c.startAndWarmUp("a", "b", "c")
@@ -47,7 +45,7 @@ func TestAFloodOfJoinsCostsNoSlot(t *testing.T) {
 	for range 64 {
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				// No faster than the rate; a machine that cannot is let off.
+				// The rate is an upper limit; a slow machine may stay below it.
 				if i := sent.Load(); float64(i) < floodRate*time.Since(begin).Seconds() {
 					attempt(i)
 				} else {
@@ -60,7 +58,7 @@ func TestAFloodOfJoinsCostsNoSlot(t *testing.T) {
 	t.Logf("%d attempts in %s", sent.Load(), time.Since(begin))
 	c.wait(2 * slotInterval)
 	if admitted.Load() > 0 {
-		t.Errorf("%d letters of a stranger were admitted", admitted.Load())
+		t.Errorf("%d messages from a non-member were accepted", admitted.Load())
 	}
 	if !c.hasConverged("a", "b", "c") {
 		t.Error("the nodes do not agree any more")

@@ -8,9 +8,8 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// requireSlotGroup fails a test that counts slots outside the group of such
-// tests. make selects this group by the word Slot in the name of the test
-// function, and runs nothing beside it.
+// requireSlotGroup fails a test that counts slots outside the group of such tests. make selects
+// this group by the word Slot in the name of the test function, and runs it alone.
 func requireSlotGroup(t *testing.T) {
 	t.Helper()
 	if name, _, _ := strings.Cut(t.Name(), "/"); !strings.Contains(name, "Slot") {

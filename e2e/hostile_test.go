@@ -11,8 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// Targets that answer anything but an exposition are down, and their
-// neighbours do not notice.
+// Targets with invalid responses are down, and other targets are unaffected.
 func TestHostileTargetsDoNotAffectOthers(t *testing.T) {
 	w := newWorld(t, testbed.FleetConfig{Targets: 20, Series: 100})
 	hostile := []testbed.Mode{
@@ -30,7 +29,7 @@ func TestHostileTargetsDoNotAffectOthers(t *testing.T) {
 	peak := d.readPeakMemory()
 	t.Logf("memory rose to %d MiB", peak)
 	if peak > 300 && !*racy { // the race detector multiplies it
-		t.Error("that is too much")
+		t.Error("peak memory exceeds 300 MiB")
 	}
 	d.stop()
 	w.checkComplete(100)
@@ -53,7 +52,7 @@ func TestHostileTargetsDoNotAffectOthers(t *testing.T) {
 	}
 }
 
-// readPeakMemory returns the most memory that the process had, in MiB.
+// readPeakMemory returns the peak resident memory of the process, in MiB.
 func (d *divvy) readPeakMemory() int {
 	d.w.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.cmd.Process.Pid))

@@ -15,11 +15,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// A scrapeCounter takes remote write and counts scrapes of exporters by their instance, and of a
-// database that they share.
+// A scrapeCounter receives remote write and counts the scrapes of exporters by instance. It also
+// serves the metrics of a shared database and counts its scrapes.
 type scrapeCounter struct {
 	mu     sync.Mutex
-	hosts  map[string]map[int64]int // by instance: how often the sample of a moment came
+	hosts  map[string]map[int64]int // number of samples, by instance and timestamp
 	shared int
 }
 
@@ -55,8 +55,7 @@ func (c *scrapeCounter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// countAndReset returns how many scrapes of each host and of the database there were since the last
-// call, and forgets them.
+// countAndReset returns the number of scrapes of each host and of the database since the last call.
 func (c *scrapeCounter) countAndReset() (hosts map[string]int, shared int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +107,7 @@ func TestSlotsOfHostsAndADatabaseAreScrapedOnce(t *testing.T) {
 		scrapes.countAndReset()
 		c.wait(time.Duration(seconds) * time.Second)
 		hosts, shared := scrapes.countAndReset()
-		near := func(n int) bool { return n >= seconds-2 && n <= seconds+1 } // some are on their way at both ends
+		near := func(n int) bool { return n >= seconds-2 && n <= seconds+1 } // scrapes are in flight at both ends
 		for _, name := range names {
 			if !near(hosts["host-"+name]) {
 				t.Errorf("host %s was scraped %d times in %d s", name, hosts["host-"+name], seconds)

@@ -22,14 +22,14 @@ type blobDescriptor struct {
 	Platform    struct{ Architecture string }
 }
 
-// A unpackedImage image is what a container runtime makes of one.
+// An unpackedImage is the root file system and configuration of an image.
 type unpackedImage struct {
 	root                 string // its files
 	User                 string
 	Entrypoint, Cmd, Env []string
 }
 
-// unpackImage reads the image whose name ends as given from the archive.
+// unpackImage extracts the image with the given name suffix from the archive.
 func unpackImage(t *testing.T, archive, suffix string) unpackedImage {
 	t.Helper()
 	if archive == "" {

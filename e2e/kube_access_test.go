@@ -21,7 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubetest"
 )
 
-// readManifests are the files that users apply, in their order.
+// readManifests concatenates the named files of deploy/kubernetes.
 func readManifests(t *testing.T, names ...string) (text string) {
 	t.Helper()
 	for _, name := range names {
@@ -34,8 +34,7 @@ func readManifests(t *testing.T, names ...string) (text string) {
 	return text
 }
 
-// installManifests applies the manifests, all of which the API server takes as they
-// are, and returns a token of the account in them.
+// installManifests applies the unmodified manifests and returns a token of their service account.
 func installManifests(t *testing.T, api *kubetest.Server) (token string) {
 	t.Helper()
 	api.InstallMonitors()
@@ -50,7 +49,7 @@ func grantPermissions(t *testing.T, api *kubetest.Server) {
 	api.Apply(readManifests(t, "namespace.yaml", "rbac.yaml"))
 }
 
-// listAllowed returns what the roles of the manifests allow, each as "verb resource".
+// listAllowed returns the permissions that the manifests grant, each as "verb resource".
 func listAllowed(t *testing.T) (out []string) {
 	t.Helper()
 	all, err := kubetest.Parse([]byte(readManifests(t, "rbac.yaml")))
@@ -77,9 +76,9 @@ func listAllowed(t *testing.T) (out []string) {
 	return out
 }
 
-// An account without roles learns from each component which verb on which
-// resource it is denied, and that is what the manifests allow: all of it, and
-// nothing else. Once it is allowed, everything works without a restart.
+// With an account that has no roles, components report the permissions that they lack. These are
+// exactly the permissions in the manifests. Once they are granted, all components recover without a
+// restart.
 func rolesMatchRequiredPermissions(t *testing.T, api *kubetest.Server) {
 	w := newWorld(t, clusterFleet)
 	api = api.With(t)
@@ -98,7 +97,7 @@ func rolesMatchRequiredPermissions(t *testing.T, api *kubetest.Server) {
 			t.Logf("denied: %q\n%s", denied, d.describeUnhealthy())
 		}
 	}()
-	w.waitUntil(20*time.Second, "every component says what it is denied", func() bool {
+	w.waitUntil(20*time.Second, "every component reports its missing permissions", func() bool {
 		denied = d.listDenied()
 		return slices.Equal(denied, omitWatchVerbs(listAllowed(t)))
 	})
@@ -108,7 +107,7 @@ func rolesMatchRequiredPermissions(t *testing.T, api *kubetest.Server) {
 	}
 	api.SetSecret("nobody", "one", map[string]string{"x": "plain"})
 	api.Apply("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: nobody, name: one}, data: {x: plain}}")
-	w.waitUntil(time.Minute, "every component is well", func() bool { return d.describeUnhealthy() == "" })
+	w.waitUntil(time.Minute, "every component is healthy", func() bool { return d.describeUnhealthy() == "" })
 }
 
 // experimentalFlags lets nodes run every component.
@@ -127,7 +126,7 @@ func startEmptyRuler(t *testing.T) string {
 	return srv.URL
 }
 
-// formatKubeComponents configures what asks the API server for something.
+// formatKubeComponents returns a configuration with the components that use the API server.
 func formatKubeComponents(namespace, ruler string) string {
 	var b strings.Builder
 	client := "client {\n kubeconfig_file = sys.env(\"KUBECONFIG\")\n }\n"
@@ -155,7 +154,7 @@ func formatKubeComponents(namespace, ruler string) string {
 	return b.String()
 }
 
-// omitWatchVerbs returns the resources of rights, once each, with the verb that is tried
+// omitWatchVerbs removes the watch permissions, leaving for each resource the verb that is tried
 // first.
 func omitWatchVerbs(rights []string) (out []string) {
 	for _, r := range rights {
@@ -166,8 +165,8 @@ func omitWatchVerbs(rights []string) (out []string) {
 	return out
 }
 
-// listDenied returns what the components of d say that they are denied, each as
-// "verb resource", once.
+// listDenied returns the distinct permissions that the components of d report as denied, each as
+// "verb resource".
 func (d *divvy) listDenied() (out []string) {
 	for _, c := range d.fetchComponents() {
 		for _, line := range strings.Split(c.Health.Message, "\n") {
@@ -182,7 +181,7 @@ func (d *divvy) listDenied() (out []string) {
 	return slices.Compact(out)
 }
 
-// describeUnhealthy returns what the components that are not healthy say.
+// describeUnhealthy returns the health messages of the components that are not healthy.
 func (d *divvy) describeUnhealthy() (text string) {
 	for _, c := range d.fetchComponents() {
 		if c.Health.State != "healthy" {
@@ -192,7 +191,7 @@ func (d *divvy) describeUnhealthy() (text string) {
 	return text
 }
 
-// A componentState is what the API says of a component.
+// A componentState is a component as the API describes it.
 type componentState struct {
 	LocalID   string `json:"localID"`
 	Health    struct{ State, Message string }
@@ -200,7 +199,6 @@ type componentState struct {
 	DebugInfo json.RawMessage
 }
 
-// fetchComponents returns what d says of its components.
 func (d *divvy) fetchComponents() (all []componentState) {
 	d.w.t.Helper()
 	_, body := d.get("/api/v0/web/components")
@@ -210,7 +208,6 @@ func (d *divvy) fetchComponents() (all []componentState) {
 	return all
 }
 
-// fetchComponent returns what d says of one component.
 func (d *divvy) fetchComponent(id string) (c componentState) {
 	d.w.t.Helper()
 	_, body := d.get("/api/v0/web/components/" + id)
@@ -220,8 +217,7 @@ func (d *divvy) fetchComponent(id string) (c componentState) {
 	return c
 }
 
-// Every role finds its objects, those that are selected, with the labels of what
-// belongs to them.
+// Every role discovers the selected objects, with the labels of related objects.
 func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 	w := newWorld(t, clusterFleet)
 	api = api.With(t)
@@ -246,12 +242,12 @@ func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 				t.Logf("%s exports %.3000s", id, got)
 			}
 		}()
-		w.waitUntil(20*time.Second, id+" finds what is there", func() bool {
+		w.waitUntil(20*time.Second, id+" finds its objects", func() bool {
 			got = string(d.fetchComponent(id).Exports)
 			return !slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(got, s+`"`) })
 		})
 		if strings.Contains(got, "10.0.0.2") {
-			t.Errorf("%s finds what is not selected", id)
+			t.Errorf("%s finds an object that is not selected", id)
 		}
 	}
 	f("discovery.kubernetes.pod", "10.0.0.1:80", "web", "__meta_kubernetes_node_label_zone", "z1", "__meta_kubernetes_namespace_label_team", "shop")
@@ -266,7 +262,7 @@ func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 		return strings.Contains(got, `"password"`) && !strings.Contains(got, "hush")
 	})
 	api.DeletePod(namespace, "web")
-	w.waitUntil(20*time.Second, "what is gone is forgotten", func() bool {
+	w.waitUntil(20*time.Second, "the deleted pod is no longer exported", func() bool {
 		return !strings.Contains(string(d.fetchComponent("discovery.kubernetes.pod").Exports), "10.0.0.1")
 	})
 	if unhealthy := d.describeUnhealthy(); unhealthy != "" {
@@ -295,8 +291,7 @@ func addObjects(t *testing.T, api *kubetest.Server, namespace string) {
 		}}},
 	}}, opts)
 	check(t, err)
-	// The kind is on its way out, and still what the default of the operator's
-	// kinds discovers.
+	// Endpoints is deprecated, but the operator components still discover it by default.
 	api.Apply(fmt.Sprintf("{apiVersion: v1, kind: Endpoints, metadata: {namespace: %s, name: front}, "+
 		"subsets: [{addresses: [{ip: 10.0.0.3}], ports: [{port: 81}]}]}", namespace))
 	api.Apply(fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: %s, name: one}, data: {x: plain}}", namespace))
@@ -310,8 +305,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// formatSelectorConfig configures every component for Kubernetes, for one namespace, and
-// for what is labelled app=web where that can be.
+// formatSelectorConfig is formatKubeComponents limited to one namespace, and to pods with the label
+// app=web.
 func formatSelectorConfig(t *testing.T, namespace string) string {
 	text := formatKubeComponents(namespace, startEmptyRuler(t))
 	for _, role := range []string{"pod", "service", "endpoints", "endpointslice", "ingress"} {

@@ -10,9 +10,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// The receiver is away for longer than it lets a line be behind the newest one of its
-// stream, while logs move: nodes are restarted, and one joins that has nothing old. Nothing
-// is refused when it is back, for what is oldest goes first, whichever node has it.
+// An outage lasts longer than the receiver's out-of-order window while logs change owners: one node
+// restarts, and one without a backlog joins. The receiver rejects no line afterwards, because the
+// oldest lines in the cluster are sent first.
 func TestKubernetesLogsOfAnOutageArriveInOrder(t *testing.T) {
 	t.Parallel()
 	const window = 20 * time.Second
@@ -35,8 +35,8 @@ func TestKubernetesLogsOfAnOutageArriveInOrder(t *testing.T) {
 	s.receiver.Fault(nil)
 	s.wait(5 * time.Second)
 	stop()
-	s.checkLines(s.countWritten()) // other tests count what comes twice
+	s.checkLines(s.countWritten()) // other tests count duplicates
 	if n := s.receiver.Refused(loki.TooFarBehind); n > 0 {
-		t.Errorf("%d lines were refused, since newer ones of their streams had arrived before", n)
+		t.Errorf("%d lines were rejected, since newer ones of their streams had arrived before", n)
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A node of Alloy's kind takes part: e2e/ckit runs the library that Alloy's clusters are made
-// of. Each log has one reader then, and divvy leaves that node its share.
+// A node of e2e/ckit, which runs Alloy's cluster library, participates. Each log has one reader,
+// and divvy does not read that node's share.
 func TestKubernetesLogsAreSharedWithAlloysNodes(t *testing.T) {
 	t.Parallel()
 	s := newPodLogSetup(t, 40, "a", "b")
@@ -27,7 +27,7 @@ func TestKubernetesLogsAreSharedWithAlloysNodes(t *testing.T) {
 	s.waitUntil(30*time.Second, "all nodes take part", func() bool {
 		return slices.Contains(s.node("a").listParticipants(), "z") && slices.Contains(s.node("b").listParticipants(), "z")
 	})
-	s.wait(10 * time.Second) // its switch is not dated
+	s.wait(10 * time.Second) // ckit's changes have no effective time
 	var keys strings.Builder
 	for _, p := range s.pods {
 		own := p.Labels()
@@ -55,10 +55,10 @@ func TestKubernetesLogsAreSharedWithAlloysNodes(t *testing.T) {
 	}
 	t.Logf("of %d logs z has %d", len(s.pods), len(s.pods)-len(want))
 	if len(want) == 0 || len(want) == len(s.pods) {
-		t.Error("that is no share")
+		t.Error("z owns all logs or none")
 	}
 	s.waitUntil(20*time.Second, "divvy's share arrives", func() bool { return len(s.receiver.Lines()) >= len(want) })
-	s.wait(3 * time.Second) // for what comes too often
+	s.wait(3 * time.Second) // for duplicates
 	got := map[string]int{}
 	for _, l := range s.receiver.Lines() {
 		_, name, _ := strings.Cut(l.Labels, `pod="`)

@@ -19,9 +19,9 @@ import (
 // eventNamespaces is how many namespaces the nodes share.
 const eventNamespaces = 8
 
-// Three nodes read the events of some namespaces with the rights of the manifests, while nodes
-// leave, join and are killed. Each event arrives once; what was sent shortly before a node was
-// killed comes again at most, as the same line.
+// Three nodes read the events of several namespaces with the permissions of the manifests, while
+// nodes leave, join and are killed. Each event arrives once. Only events sent shortly before a kill
+// may be repeated, as identical lines.
 func eventsArriveOnce(t *testing.T, api *kubetest.Server) {
 	names := []string{"a", "b", "c"}
 	c := &cluster{world: newWorld(t, testbed.FleetConfig{Targets: 1}), nodes: map[string]*divvy{}}
@@ -62,7 +62,7 @@ loki.write "out" {
 	}
 
 	created := 0
-	create := func(d time.Duration) { // for so long, and three of one second at a time
+	create := func(d time.Duration) { // creates events for d, three at a time within one second
 		t.Helper()
 		for end := time.Now().Add(d); time.Now().Before(end); c.wait(100 * time.Millisecond) {
 			for range 3 {
@@ -79,7 +79,7 @@ loki.write "out" {
 			}
 		}
 	}
-	create(time.Second) // before there is anybody
+	create(time.Second) // before any node runs
 	c.node("a").start()
 	c.start(names...)
 	create(5 * time.Second)
@@ -90,7 +90,7 @@ loki.write "out" {
 	create(8 * time.Second)
 	duplicates := receiver.Doubles()
 	if duplicates > 0 {
-		t.Errorf("%d lines came again while nodes left and joined", duplicates)
+		t.Errorf("%d lines were duplicated while nodes left and joined", duplicates)
 	}
 	c.node("c").kill()
 	create(8 * time.Second)
@@ -118,13 +118,13 @@ loki.write "out" {
 	for _, s := range namespaces {
 		readers[findEventsReader(c.node("b"), s)] = true
 	}
-	t.Logf("%d events; %d lines came again after two nodes were killed; read by %v", created, receiver.Doubles(), readers)
+	t.Logf("%d events; %d lines were duplicated after two nodes were killed; read by %v", created, receiver.Doubles(), readers)
 	if readers[""] || !slices.Contains([]int{1, 2}, len(readers)) {
 		t.Errorf("read by %v", readers)
 	}
 }
 
-// findEventsReader returns the node that reads a namespace, as d says.
+// findEventsReader returns the node that reads a namespace, according to d.
 func findEventsReader(d *divvy, namespace string) string {
 	info := string(d.fetchComponent("loki.source.kubernetes_events.all").DebugInfo)
 	_, rest, _ := strings.Cut(info, `"`+namespace+`"`)

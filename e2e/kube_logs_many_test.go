@@ -24,11 +24,11 @@ var (
 	logLines      = flag.Int("log-lines", 20_000, "how many lines are counted in TestKubernetesLogsAreTheSameFromFiles; docs/kubernetes.md tells of 200000")
 )
 
-// followTimeout is by when the logs of all containers are followed after a start.
+// followTimeout is the time after a start within which all container logs must be followed.
 const followTimeout = 30 * time.Second
 
-// readWatcherLimit returns how many logs one kubelet can follow here: each takes an inotify instance,
-// of which the tests leave some to others.
+// readWatcherLimit returns how many logs one kubelet can follow on this machine. Each needs an
+// inotify instance, and a tenth of the instances is left to other processes.
 func readWatcherLimit(t *testing.T) int {
 	t.Helper()
 	text, err := os.ReadFile("/proc/sys/fs/inotify/max_user_instances")
@@ -55,7 +55,7 @@ func TestKubernetesManyLogsAreFollowedSoon(t *testing.T) {
 	s.node("a").start()
 	s.waitUntil(10*followTimeout, "all logs are read", func() bool { return len(s.receiver.Lines()) == n })
 	took := time.Since(began)
-	t.Logf("%d logs are followed after %s; that took %s of processor time, and %s of the API server", n, took.Round(10*time.Millisecond), s.node("a").readCPUTime(), s.api.CPU())
+	t.Logf("%d logs are followed after %s; that took %s of CPU time, and %s of the API server", n, took.Round(10*time.Millisecond), s.node("a").readCPUTime(), s.api.CPU())
 	if took > followTimeout {
 		t.Errorf("%d logs took %s; want at most %s", n, took, followTimeout)
 	}
@@ -66,8 +66,8 @@ func TestKubernetesManyLogsAreFollowedSoon(t *testing.T) {
 	s.checkLines(0)
 }
 
-// The same in greater numbers, over an API server in memory: it has no limits of its own, and
-// there is no discovery, so what divvy takes is for the logs alone.
+// A node follows more containers through an in-memory API server, which has no limits. There is no
+// discovery, so the measured resources are for the logs alone.
 func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	t.Parallel()
 	n := *logContainers
@@ -78,7 +78,7 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	web := httptest.NewUnstartedServer(api)
 	web.EnableHTTP2 = true
 	web.StartTLS()
-	t.Cleanup(web.Close) // when divvy has ended
+	t.Cleanup(web.Close) // after divvy has exited
 	var targets strings.Builder
 	var list []*kubeletfake.Container
 	for i := range n {
@@ -108,7 +108,7 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	idle, since := d.readCPUTime(), time.Now()
 	w.wait(10 * time.Second)
 	used, memory := d.readCPUTime()-idle, d.readAnonymousMemory()-before
-	t.Logf("%d logs are followed after %s and %s of processor time; each takes %.1f kB of memory, and %.1f µs of processor time a second while nothing is written",
+	t.Logf("%d logs are followed after %s and %s of CPU time; each takes %.1f kB of memory, and %.1f µs of CPU time a second while nothing is written",
 		n, took.Round(10*time.Millisecond), start, float64(memory)/float64(n)/1000, used.Seconds()/time.Since(since).Seconds()/float64(n)*1e6)
 	if took > followTimeout {
 		t.Errorf("%d logs took %s; want at most %s", n, took, followTimeout)
@@ -118,7 +118,7 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	}
 	w.waitUntil(followTimeout, "the next lines arrive", func() bool { return len(receiver.Lines()) == 2*n })
 	if again := receiver.Doubles(); again > 0 {
-		t.Errorf("%d lines came twice", again)
+		t.Errorf("%d lines arrived twice", again)
 	}
 }
 
@@ -142,15 +142,15 @@ loki.write "out" {
 }
 `
 
-// readAnonymousMemory returns the memory of the process in bytes, without that of its program and what
-// is garbage.
+// readAnonymousMemory returns the resident anonymous memory of the process in bytes, after garbage
+// collection.
 func (d *divvy) readAnonymousMemory() int {
 	d.w.t.Helper()
 	for range 2 {
 		if status, _ := d.get("/debug/pprof/heap?gc=1"); status != http.StatusOK {
 			d.w.t.Fatalf("the heap is not collected: %d", status)
 		}
-		d.w.wait(3 * time.Second) // until the system has it back
+		d.w.wait(3 * time.Second) // until the memory is returned to the kernel
 	}
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.cmd.Process.Pid))
 	if err != nil {
@@ -164,8 +164,8 @@ func (d *divvy) readAnonymousMemory() int {
 	return kib << 10
 }
 
-// Two nodes read the same logs as the examples say, one over the API and one from files. All
-// lines arrive at both receivers, with the same times and labels.
+// Two nodes read the same logs with the example configurations, one through the API and one from
+// files. All lines arrive at both receivers, with the same times and labels.
 func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 	t.Parallel()
 	const pods, live = 50, 0.3 // the part of the lines that is written while they are followed
@@ -208,7 +208,7 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 			x.d.w.waitUntil(10*time.Minute, x.name+": all lines arrive", func() bool { return len(x.receiver.Lines()) >= number })
 		}
 	}
-	// measure tells what the lines have cost that act has written or had read.
+	// measure runs act, waits for the lines, and logs the CPU time per line.
 	measure := func(what string, lines int, act func()) {
 		t.Helper()
 		servers := [2]time.Duration{api.CPU(), kubelet.CPU()}
@@ -257,7 +257,8 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 	}
 }
 
-// adaptExample returns an example as it is in a cluster whose logs are in a directory.
+// adaptExample returns an example configuration that uses KUBECONFIG and reads pod logs from the
+// directory logs.
 func adaptExample(t *testing.T, name, logs string) string {
 	t.Helper()
 	text, err := os.ReadFile("../examples/" + name + ".alloy")

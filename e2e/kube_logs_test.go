@@ -18,8 +18,8 @@ import (
 
 var logPods = flag.Int("log-pods", 30, "how many pods write logs in TestKubernetesLogs…")
 
-// A podLogSetup is pods that write numbered lines, nodes that read them over a real API server,
-// and the receiver at which the lines are counted.
+// A podLogSetup has pods that write numbered lines, nodes that read them through a real API server,
+// and a receiver that counts them.
 type podLogSetup struct {
 	*cluster
 	api       *kubetest.Server
@@ -40,7 +40,7 @@ func newPodLogSetup(t *testing.T, pods int, nodes ...string) *podLogSetup {
 	return newPodLogSetupAt(t, api, api.StartKubelet("n1"), "logs", pods, nodes...)
 }
 
-// newPodLogSetupAt is newPodLogSetup with an API server that others use too, and a namespace.
+// newPodLogSetupAt is newPodLogSetup in one namespace of a shared API server.
 func newPodLogSetupAt(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet, namespace string, pods int, nodes ...string) *podLogSetup {
 	t.Helper()
 	s := &podLogSetup{
@@ -138,15 +138,15 @@ func (s *podLogSetup) countWritten() (n int) {
 	return n
 }
 
-// arrived waits until as many lines have arrived as were written, and fails the test if one
-// has not, or if more than most came twice.
+// checkLines waits for all written lines. It fails the test if a line is missing or more than
+// maxDuplicates arrived twice.
 func (s *podLogSetup) checkLines(maxDuplicates int) {
 	s.t.Helper()
 	want := s.countWritten()
 	for end := time.Now().Add(60 * time.Second); len(s.receiver.Lines()) < want && time.Now().Before(end); {
 		s.wait(200 * time.Millisecond)
 	}
-	s.wait(3 * time.Second) // for those that come twice
+	s.wait(3 * time.Second) // for duplicates
 	got := map[string][]int{}
 	for _, l := range s.receiver.Lines() {
 		n, err := strconv.Atoi(strings.TrimPrefix(l.Text, "n="))
@@ -161,7 +161,7 @@ func (s *podLogSetup) checkLines(maxDuplicates int) {
 		once := slices.Compact(slices.Clone(list))
 		lines += len(once)
 		if len(once) < len(list) {
-			s.t.Errorf("%s: %d lines came twice with another time", labels, len(list)-len(once))
+			s.t.Errorf("%s: %d lines arrived twice with another time", labels, len(list)-len(once))
 		}
 	}
 	s.t.Logf("%d lines written, %d lost, %d doubled", want, want-lines, duplicates)
@@ -184,7 +184,7 @@ func TestKubernetesLogsMoveWithoutLossOrDuplicates(t *testing.T) {
 	for _, name := range []string{"a", "c", "d"} {
 		s.node(name).signal(syscall.SIGTERM)
 		if code := s.node(name).awaitExit(30 * time.Second); code != 0 {
-			t.Errorf("%s ended with code %d", name, code)
+			t.Errorf("%s exited with code %d", name, code)
 		}
 		s.node(name).start()
 	}
@@ -217,7 +217,7 @@ func TestKubernetesLogsSurviveUpgradeAndRollback(t *testing.T) {
 	s.checkLines(0)
 }
 
-// A killed node costs no line, and doubles what was read since positions were spread.
+// A kill loses no line. It duplicates only the lines read since the positions were last replicated.
 func TestKubernetesLogsSurviveKills(t *testing.T) {
 	t.Parallel()
 	s := newPodLogSetup(t, *logPods, "a", "b", "c")

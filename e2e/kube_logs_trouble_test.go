@@ -20,7 +20,7 @@ import (
 
 var longTrouble = flag.Bool("long-trouble", false, "in TestKubernetesLogs…, the API server is away for 60 s, a balancer cuts every 20 s, a label changes every 10 s and a container crashes for 10 minutes")
 
-// pickDuration returns the first of two, or the second with -long-trouble.
+// pickDuration returns long with -long-trouble, and otherwise short.
 func pickDuration(short, long time.Duration) time.Duration {
 	if *longTrouble {
 		return long
@@ -28,7 +28,7 @@ func pickDuration(short, long time.Duration) time.Duration {
 	return short
 }
 
-// A loadBalancer passes connections on to an API server, and cuts all of them now and then.
+// A loadBalancer proxies connections to an API server, and periodically closes all of them.
 type loadBalancer struct {
 	net.Listener
 	to   string
@@ -39,7 +39,7 @@ type loadBalancer struct {
 	cuts int
 }
 
-// startLoadBalancer starts a balancer that ends with the test.
+// startLoadBalancer starts a load balancer that stops with the test.
 func startLoadBalancer(t *testing.T, to string, every time.Duration) *loadBalancer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -116,7 +116,6 @@ func (b *loadBalancer) routeNode(d *divvy, url string) {
 	d.env[last] = "KUBECONFIG=" + b.rewriteKubeconfig(d.w.t, strings.TrimPrefix(d.env[last], "KUBECONFIG="), url)
 }
 
-// closeConns ends all connections.
 func (b *loadBalancer) closeConns() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -142,8 +141,8 @@ func (b *loadBalancer) rewriteKubeconfig(t *testing.T, kubeconfig, url string) s
 	return path
 }
 
-// A balancer cuts all answers again and again, pods get other labels all the time, and the API
-// server is away for a while: each line arrives once.
+// A load balancer repeatedly closes all connections, pod labels keep changing, and the API server
+// has an outage. Each line arrives once.
 func TestKubernetesLogsSurviveCutsAndOutages(t *testing.T) {
 	t.Parallel()
 	s := newPodLogSetup(t, 10, "a", "b")
@@ -185,11 +184,11 @@ func TestKubernetesLogsSurviveCutsAndOutages(t *testing.T) {
 	}
 	t.Logf("%d cuts, %d changes of labels, %d streams", b.cuts, notes, len(labels))
 	if b.cuts < 3 || len(labels) < 2*len(s.pods) {
-		t.Error("that was too little trouble")
+		t.Error("too few disconnects or label changes occurred")
 	}
 }
 
-// What reads the logs of one namespace, with a kubelet of its own.
+// The subtests share a kubelet, and each reads the logs of its own namespace.
 func TestKubernetesContainers(t *testing.T) {
 	t.Parallel()
 	api := kubetest.Start(t)
@@ -200,14 +199,14 @@ func TestKubernetesContainers(t *testing.T) {
 		t.Parallel()
 		missedRotation(t, api, kubelet)
 	})
-	t.Run("PodLogs objects choose what is read", func(t *testing.T) {
+	t.Run("PodLogs objects select the containers", func(t *testing.T) {
 		t.Parallel()
 		podLogsObjects(t, api, kubelet)
 	})
 }
 
-// Files are rotated while the kubelet still sends older lines. It stays in the old file then,
-// and says nothing more. Each line arrives once.
+// Files are rotated while the kubelet is still sending older lines. It then stays on the old file
+// and sends no new lines. Each line must still arrive once.
 func missedRotation(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet) {
 	s := newPodLogSetupAt(t, api.With(t), kubelet, "rotated", 3, "a")
 	write := func(n int) {

@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubetest"
 )
 
-// readManifestFlags returns what the StatefulSet of the manifests gives a node whose peers
-// are at addrs, without what says where the node is and what it runs.
+// readManifestFlags returns the StatefulSet's flags for a node whose peers are at addrs. It omits
+// the command, listen address, storage path and configuration file.
 func readManifestFlags(t *testing.T, self string, addrs []string) (out []string) {
 	t.Helper()
 	set, _ := readStatefulSet(t)
@@ -51,9 +51,8 @@ func readStatefulSet(t *testing.T) (set apps.StatefulSet, budget policy.PodDisru
 	return set, budget
 }
 
-// The numbers of the manifests depend on each other: a node that leaves has the time it
-// needs, those that an eviction or an update leaves are enough to go on, and what is not
-// delivered outlives the pod.
+// The manifests are consistent: a leaving node has enough time, enough nodes remain during an
+// eviction or update, and the queues outlive the pod.
 func TestManifestsFitTogether(t *testing.T) {
 	set, budget := readStatefulSet(t)
 	spec := set.Spec.Template.Spec
@@ -71,7 +70,7 @@ func TestManifestsFitTogether(t *testing.T) {
 	drain, err := time.ParseDuration(value("--feature.component-shutdown-deadline"))
 	check(t, err)
 	if grace := time.Duration(*spec.TerminationGracePeriodSeconds) * time.Second; grace < leaving+drain {
-		t.Errorf("%s of grace are too few to leave and to deliver for %s", grace, drain)
+		t.Errorf("a grace period of %s is too short to leave and to deliver for %s", grace, drain)
 	}
 	replicas := int(*set.Spec.Replicas)
 	if size, err := strconv.Atoi(value("--cluster.wait-for-size")); err != nil || size != replicas/2+1 {
@@ -91,8 +90,8 @@ func TestManifestsFitTogether(t *testing.T) {
 	}
 }
 
-// wrapInPod wraps a command such that it finds an account where pods do, and nobody
-// else sees it there.
+// wrapInPod returns a command prefix that mounts a service account at the usual path of a pod, in a
+// private mount namespace.
 func wrapInPod(mount string) []string {
 	script := `mount -t tmpfs none /run && to=/run/secrets/kubernetes.io/serviceaccount && mkdir -p $to && cp "$0"/* $to && exec "$@"`
 	return []string{"unshare", "--mount", "sh", "-c", script, mount}
@@ -106,8 +105,8 @@ func requireMountNamespaces(t *testing.T) {
 	}
 }
 
-// createService makes a Service of pods. The API server takes no loopback addresses
-// for it, so that rules have to lead to those of the pods.
+// createService creates a Service for pods. The API server rejects loopback endpoints, so
+// relabelling rules must restore the pods' addresses.
 func (k *kubeCluster) createService(pods ...int) {
 	k.t.Helper()
 	var all []kubetest.Pod
@@ -119,8 +118,8 @@ func (k *kubeCluster) createService(pods ...int) {
 	k.api.SetService(k.namespace, "web", map[string]string{"tier": "front"}, all...)
 }
 
-// Three nodes with the account, the flags and the configuration of the manifests,
-// as pods have them, scrape what three kinds of objects ask for.
+// Three nodes run as in pods, with the account, flags and configuration of the manifests. They
+// scrape the targets of a PodMonitor, a ServiceMonitor and a Probe.
 func TestKubernetesManifestsScrapeEverySlot(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -14,10 +14,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// denialTimeout is by when a component names a right that it lacks.
+// denialTimeout is how long a component may take to report a missing permission.
 const denialTimeout = 5 * time.Second
 
-// podLogsRole allows what loki.source.podlogs needs besides the roles of the manifests.
+// podLogsRole grants the permissions that loki.source.podlogs needs in addition to the manifests.
 const podLogsRole = `
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -34,8 +34,8 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: divvy-po
 subjects: [{kind: ServiceAccount, name: divvy, namespace: divvy}]
 `
 
-// Objects are made, changed and removed while pods write. What they choose is read, with the
-// labels that they say, and no line comes twice.
+// PodLogs objects are created, changed and deleted while pods write. The selected logs are read
+// with the configured labels, and no line arrives twice.
 func podLogsObjects(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet) {
 	api = api.With(t)
 	api.InstallPodLogs()
@@ -66,7 +66,8 @@ loki.write "out" {
 `, w.host))
 	health := func() string { return d.fetchComponent("loki.source.podlogs.all").Health.Message }
 	number := 0
-	// write has a container write a line, which is to arrive with these labels; "": not at all.
+	// write makes a container write a line, which must arrive with these labels. If labels is
+	// empty, it must not arrive.
 	write := func(c *kubetest.Writer, labels string) {
 		t.Helper()
 		number++
@@ -89,7 +90,7 @@ loki.write "out" {
 			t.Errorf("%s has the labels %s; want %s", text, got, labels)
 		}
 	}
-	// apply makes the object choose by spec, and waits until that many logs are read.
+	// apply sets the object's spec, and waits until that many logs are read.
 	apply := func(logs int, spec string) {
 		t.Helper()
 		api.Apply("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: all}, spec: " + spec + "}")
@@ -100,7 +101,7 @@ loki.write "out" {
 
 	writeAlloyPositions(t, d, pods["web"])
 	d.start()
-	w.waitUntil(denialTimeout, "the right that is missing is named", func() bool { return strings.Contains(health(), "list podlogs") })
+	w.waitUntil(denialTimeout, "the missing permission is reported", func() bool { return strings.Contains(health(), "list podlogs") })
 	api.Apply(podLogsRole)
 	const container = `namespaceSelector: {matchLabels: {env: prod}}, relabelings: [{sourceLabels: [__meta_kubernetes_pod_container_name], targetLabel: container}`
 	apply(1, `{selector: {matchLabels: {app: web}}, `+container+`]}`)
@@ -113,7 +114,7 @@ loki.write "out" {
 	write(debugger, `{container="debugger", instance="shop/web:debugger", job="shop/all", team="shop"}`)
 
 	api.Apply("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: wrong}, spec: {selector: {}, relabelings: [{regex: '('}]}}")
-	w.waitUntil(20*time.Second, "the object that is wrong is named", func() bool { return strings.Contains(health(), "wrong PodLogs: shop/wrong") })
+	w.waitUntil(20*time.Second, "the invalid object is reported", func() bool { return strings.Contains(health(), "wrong PodLogs: shop/wrong") })
 	write(pods["db"], `{container="app", instance="shop/db:app", job="shop/all", team="shop"}`)
 	apply(1, `{selector: {}, `+container+`, {sourceLabels: [__meta_kubernetes_pod_container_ephemeral], regex: "true", action: keep}]}`)
 	write(debugger, `{container="debugger", instance="shop/web:debugger", job="shop/all"}`)
@@ -122,7 +123,7 @@ loki.write "out" {
 	w.wait(6 * time.Second) // a pod that was deleted may have last lines
 	write(pods["db"], "")
 	if n := receiver.Doubles(); n > 0 {
-		t.Errorf("%d lines came twice", n)
+		t.Errorf("%d lines arrived twice", n)
 	}
 	var old []string
 	for _, l := range receiver.Lines() {
@@ -131,12 +132,12 @@ loki.write "out" {
 		}
 	}
 	if !slices.Equal(old, []string{"old, which Alloy has not sent"}) {
-		t.Errorf("what was written before the start came as %q", old)
+		t.Errorf("lines written before the start arrived as %q", old)
 	}
 }
 
-// writeAlloyPositions has the pod shop/web write two lines, of which Alloy has sent the first by what it has
-// left in the storage of d.
+// writeAlloyPositions makes the pod shop/web write two lines, and leaves an Alloy positions file in
+// the storage of d that marks the first as sent.
 func writeAlloyPositions(t *testing.T, d *divvy, web *kubetest.Writer) {
 	t.Helper()
 	at := time.Now()

@@ -19,12 +19,11 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// watchDelay is how long nodes may take to learn what the API server knows.
+// watchDelay is how long a change in the API server may take to reach the nodes.
 const watchDelay = 7 * time.Second
 
-// A kubeCluster is a cluster of divvies whose targets are pods in a namespace of its
-// own. Pod n is target n of the fleet, at an address of its own, and shows its
-// metrics there as /metrics at one of its three ports.
+// A kubeCluster is a cluster whose targets are pods in a dedicated namespace. Pod n is target n of
+// the fleet. It has its own address, and serves /metrics on one of its three ports.
 type kubeCluster struct {
 	*cluster
 	api       *kubetest.Server
@@ -33,18 +32,17 @@ type kubeCluster struct {
 	// endpointName makes nodes order their backlogs although each has its own URL; empty: they do not.
 	endpointName string
 
-	port          int32                        // at which pods answer; they have two more
+	port          int32                        // serves the metrics; pods declare two more ports
 	ips           []string                     // of pod n
 	lifetimes     []podLifetime                // of pod n
-	password      *atomic.Pointer[string]      // that pods ask for; nil: none
-	nodeReceivers map[string]*testbed.Receiver // what each node has sent
-	writeURLs     map[string]string            // where each node sends it
+	password      *atomic.Pointer[string]      // required by the pods; nil: none
+	nodeReceivers map[string]*testbed.Receiver // the samples that each node has sent
+	writeURLs     map[string]string            // by node
 }
 
-// A podLifetime is when a pod was there.
-type podLifetime struct{ created, deleted time.Time } // died is zero while it lives
+// A podLifetime is the period in which a pod existed.
+type podLifetime struct{ created, deleted time.Time } // deleted is zero while it exists
 
-// isRunning reports whether the pod lives.
 func (l podLifetime) isRunning() bool { return !l.created.IsZero() && l.deleted.IsZero() }
 
 // newKubeCluster prepares that many pods and nodes, none of which exists yet.
@@ -58,7 +56,7 @@ func newKubeCluster(t *testing.T, api *kubetest.Server, pods, nodes int) *kubeCl
 		api: api.With(t), lifetimes: make([]podLifetime, pods),
 		password: &atomic.Pointer[string]{}, nodeReceivers: map[string]*testbed.Receiver{}, writeURLs: map[string]string{},
 	}
-	// Pods of all tests are at the same addresses: the port tells them apart.
+	// The pods of all tests share addresses and differ by port.
 	server, err := testbed.Serve("", 1000, http.HandlerFunc(k.servePod))
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +76,7 @@ func newKubeCluster(t *testing.T, api *kubetest.Server, pods, nodes int) *kubeCl
 	return k
 }
 
-// servePod answers as the pod whose address was asked.
+// servePod responds as the pod whose address received the request.
 func (k *kubeCluster) servePod(w http.ResponseWriter, r *http.Request) {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	n := slices.Index(k.ips, local.IP.String())
@@ -100,8 +98,8 @@ func (k *kubeCluster) servePod(w http.ResponseWriter, r *http.Request) {
 	k.fleet.ServeHTTP(w, r)
 }
 
-// startNodeReceiver opens a way to the receiver for a node, which is remembered as the way
-// that its samples came.
+// startNodeReceiver serves a remote write URL for one node. It records the node's samples and
+// forwards them to the shared receiver.
 func (k *kubeCluster) startNodeReceiver(node, addr string) {
 	k.t.Helper()
 	own := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
@@ -120,9 +118,8 @@ func (k *kubeCluster) startNodeReceiver(node, addr string) {
 	k.nodeReceivers[node], k.writeURLs[node] = own, "http://"+addr+"/api/v1/write"
 }
 
-// configureNodes writes the configuration of nodes that find targets as the text
-// says. They have the rights that the manifests give; sys.env("KUBECONFIG") is
-// their kubeconfig file.
+// configureNodes configures nodes with text and a prometheus.remote_write. They have the
+// permissions of the manifests; sys.env("KUBECONFIG") is their kubeconfig file.
 func (k *kubeCluster) configureNodes(text string, nodes ...string) {
 	k.t.Helper()
 	kubeconfig := k.api.Kubeconfig(k.api.Token("divvy", "divvy"))
@@ -143,13 +140,13 @@ func (k *kubeCluster) pod(n int) kubetest.Pod {
 	}
 }
 
-// createPods makes the pods [from, to) exist.
+// createPods creates the pods [from, to).
 func (k *kubeCluster) createPods(from, to int) {
 	k.t.Helper()
 	k.createPodsWith(from, to, func(*kubetest.Pod) {})
 }
 
-// createPodsWith is bear for pods that are changed before.
+// createPodsWith is like createPods, but first applies change to each pod.
 func (k *kubeCluster) createPodsWith(from, to int, change func(*kubetest.Pod)) {
 	k.t.Helper()
 	var pods []kubetest.Pod
@@ -173,7 +170,7 @@ func (k *kubeCluster) deletePods(from, to int) {
 	}
 }
 
-// awaitPodsScraped waits until every living pod of [from, to) was scraped after now.
+// awaitPodsScraped waits for a new scrape of every running pod in [from, to).
 func (k *kubeCluster) awaitPodsScraped(limit time.Duration, from, to int) {
 	k.t.Helper()
 	now := time.Now()
@@ -187,9 +184,8 @@ func (k *kubeCluster) awaitPodsScraped(limit time.Duration, from, to int) {
 	})
 }
 
-// checkPodSlots fails the test unless every pod was scraped just once in each of its
-// slots, from its first scrape until it died, but for those slots that are
-// excused.
+// checkPodSlots fails the test unless every pod was scraped exactly once in each slot from its
+// first scrape until its deletion, except for tolerated slots.
 func (k *kubeCluster) checkPodSlots(tolerated ...func(testbed.Slip) bool) {
 	k.t.Helper()
 	requireSlotGroup(k.t)
@@ -206,7 +202,7 @@ func (k *kubeCluster) checkPodSlots(tolerated ...func(testbed.Slip) bool) {
 	slips := slices.DeleteFunc(slots.Slips, func(s testbed.Slip) bool {
 		return slices.ContainsFunc(tolerated, func(ok func(testbed.Slip) bool) bool { return ok(s) })
 	})
-	k.t.Logf("%d slots served, longest hole %s, %d slips of %d not excused", slots.Served, slots.Hole, len(slips), len(slots.Slips))
+	k.t.Logf("%d slots served, longest gap %s, %d of %d bad slots not tolerated", slots.Served, slots.Hole, len(slips), len(slots.Slips))
 	for _, s := range slips[:min(len(slips), 8)] {
 		k.t.Errorf("%s was scraped %d times at %s, by %q", s.Target, s.Scrapes, s.Slot.Format("15:04:05.000"), s.By)
 	}
@@ -218,8 +214,8 @@ func (k *kubeCluster) checkPodSlots(tolerated ...func(testbed.Slip) bool) {
 	}
 }
 
-// tolerateCrash excuses what the death of a node, at a time, may cost: a slot of each of
-// its targets that is missed, or served again by the heir.
+// tolerateCrash returns a filter that tolerates one missed or doubled slot per target around a
+// node's crash at the given time.
 func tolerateCrash(at time.Time) func(testbed.Slip) bool {
 	tolerated := map[string]int{}
 	return func(s testbed.Slip) bool {
@@ -231,7 +227,7 @@ func tolerateCrash(at time.Time) func(testbed.Slip) bool {
 	}
 }
 
-// instance returns what pod n is called in series.
+// instance returns the instance label of pod n.
 func (k *kubeCluster) instance(n int) string { return fmt.Sprintf("%s:%d", k.ips[n], k.port) }
 
 // groupByInstance returns the samples of the series of that name by instance, as they
@@ -249,13 +245,11 @@ func groupByInstance(r *testbed.Receiver, name string) map[string][]testbed.Poin
 	return all
 }
 
-// checkStaleMarkers fails the test unless the series of pods that died were marked as
-// ended, once, within two intervals and the time that nodes took to learn of it,
-// and those of no other pod.
+// checkStaleMarkers fails the test unless each series of a deleted pod got one staleness marker
+// within two intervals plus delay, and no other series got any.
 //
-// Deaths at the given times are excused if nobody marked them: there a node left,
-// and with it the memory of its pods that died before the next owner's first
-// scrape of them.
+// Markers may be missing for pods deleted around the times in left. A node left then, and its
+// scrape cache of such pods was lost before the new owner's first scrape.
 func (k *kubeCluster) checkStaleMarkers(delay time.Duration, left ...time.Time) {
 	k.t.Helper()
 	tolerated, wrong := 0, 0
@@ -269,7 +263,7 @@ func (k *kubeCluster) checkStaleMarkers(delay time.Duration, left ...time.Time) 
 				tolerated++
 			default:
 				if wrong++; wrong <= 5 {
-					k.t.Errorf("%s of %s (born %s, died %s): %s", name, k.pod(n).Name,
+					k.t.Errorf("%s of %s (created %s, deleted %s): %s", name, k.pod(n).Name,
 						l.created.Format("15:04:05.000"), l.deleted.Format("15:04:05.000"), why)
 				}
 			}
@@ -279,19 +273,18 @@ func (k *kubeCluster) checkStaleMarkers(delay time.Duration, left ...time.Time) 
 		k.t.Errorf("and %d more", wrong-5)
 	}
 	if tolerated > 0 {
-		k.t.Logf("%d series of pods that died while their node left were not marked", tolerated)
+		k.t.Logf("%d series of pods deleted while their node left were not marked", tolerated)
 	}
 }
 
-// isDeletedDuringHandover reports whether a pod died when a node that was told to leave at a time
-// could take its memory along: when it served no more, and the first slot of
-// whoever came after it had not come yet.
+// isDeletedDuringHandover reports whether the pod was deleted between the last slot of a node that
+// received SIGTERM at left and the first slot of its successor.
 func (l podLifetime) isDeletedDuringHandover(left time.Time) bool {
 	return l.deleted.After(left.Add(leadTime-time.Second)) && l.deleted.Before(left.Add(leadTime+slotInterval+time.Second))
 }
 
-// findMarkerError says what is wrong with the markers of a series of a pod, and whether
-// it is that there is none.
+// findMarkerError describes an error in the staleness markers of a pod's series, or returns "".
+// unmarked is true if the marker is missing.
 func (l podLifetime) findMarkerError(list []testbed.Point, limit time.Duration) (why string, unmarked bool) {
 	var at []time.Time
 	for _, p := range list {
@@ -301,21 +294,20 @@ func (l podLifetime) findMarkerError(list []testbed.Point, limit time.Duration) 
 	}
 	switch {
 	case l.deleted.IsZero() && len(at) > 0:
-		return fmt.Sprintf("living, and marked as ended at %s", at[0].Format("15:04:05.000")), false
+		return fmt.Sprintf("running, but marked stale at %s", at[0].Format("15:04:05.000")), false
 	case l.deleted.IsZero() || len(list) == 0:
 		return "", false
 	case len(at) != 1:
-		return fmt.Sprintf("marked as ended %d times", len(at)), len(at) == 0
+		return fmt.Sprintf("marked stale %d times", len(at)), len(at) == 0
 	case at[0].Sub(l.deleted) > limit:
-		return fmt.Sprintf("marked as ended %s after its death", at[0].Sub(l.deleted)), false
+		return fmt.Sprintf("marked stale %s after its deletion", at[0].Sub(l.deleted)), false
 	case !list[len(list)-1].Stale():
 		return "a sample came after the marker", false
 	}
 	return "", false
 }
 
-// findPodOwners returns who sent the newest sample of each living pod, by name of the
-// pod.
+// findPodOwners returns the node that sent the newest sample of each running pod, by pod name.
 func (k *kubeCluster) findPodOwners() map[string]string {
 	newest, out := map[string]int64{}, map[string]string{}
 	for node, r := range k.nodeReceivers {
@@ -332,8 +324,8 @@ func (k *kubeCluster) findPodOwners() map[string]string {
 	return out
 }
 
-// checkPodScrapesDelivered waits until all that pods have answered so far has arrived, except
-// what nodes that died had not yet stored.
+// checkPodScrapesDelivered waits until all scrapes so far have arrived, except for scrapes that
+// crashed nodes had not yet committed.
 func (k *kubeCluster) checkPodScrapesDelivered(crashes ...time.Time) {
 	k.t.Helper()
 	now := time.Now()

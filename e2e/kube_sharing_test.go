@@ -134,8 +134,8 @@ func (k *kubeCluster) leaveAndCrash() {
 	k.checkPodScrapesDelivered(at)
 }
 
-// The nodes find their zones, and scrape the pods of a PodMonitor on their own hosts or in their zones.
-// A restart and a reload during an outage of the receiver lose nothing.
+// The nodes find their zones, and scrape the pods of a PodMonitor on their own hosts or in their
+// zones. A restart and a reload during an outage of the receiver lose no samples.
 func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 	k := newSharedKube(t, api, "host")
 	k.endpointName = "sink"
@@ -155,7 +155,7 @@ func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 		}
 	}
 	k.receiver.SetFault(testbed.Fault{Status: http.StatusServiceUnavailable})
-	// No peer takes the backlog of another URL. If a peer's is older, a waits for it until its drain ends.
+	// No peer accepts the backlog of another URL. If a peer's is older, a waits for it until its drain ends.
 	const drain = 30 * time.Second
 	if k.node("a").signal(syscall.SIGTERM); k.node("a").awaitExit(leadTime+slotInterval+drain+maxSchedulingDelay) != 0 {
 		t.Error("a has ended with an error")

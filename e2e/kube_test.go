@@ -10,10 +10,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubetest"
 )
 
-// Rights, discovery and events, with a real Kubernetes API server.
+// Permissions, discovery and events work with a real Kubernetes API server.
 func TestKubernetes(t *testing.T) {
 	f := shareAPIServer(t)
-	f("roles are what is needed", rolesMatchRequiredPermissions)
+	f("roles match the required permissions", rolesMatchRequiredPermissions)
 	f("every role finds its objects", everyRoleFindsItsObjects)
 	f("a rotated secret is used", rotatedSecretIsUsed)
 	f("events arrive once", eventsArriveOnce)
@@ -22,9 +22,9 @@ func TestKubernetes(t *testing.T) {
 // Pods are scraped once in each slot while objects and nodes change.
 func TestKubernetesChangesCostNoSlot(t *testing.T) {
 	f := shareAPIServer(t)
-	f("rolling restarts end no living series", rollingRestarts)
+	f("rolling restarts mark no active series stale", rollingRestarts)
 	f("pods with many ports are scraped once", podsWithManyPorts)
-	f("wrong objects harm themselves alone", invalidObjectsDoNotAffectOthers)
+	f("invalid objects do not affect others", invalidObjectsDoNotAffectOthers)
 	f("a removal during a move ends series once", removalDuringMoveEndsSeriesOnce)
 	f("pods deleted before a join are marked", podsDeletedBeforeJoinAreMarked)
 	f("many objects cost little", manyObjectsCostLittle)
@@ -52,8 +52,8 @@ func shareAPIServer(t *testing.T) func(name string, test func(*testing.T, *kubet
 	}
 }
 
-// A pod with three ports whose rules lead to one of them is one target, whoever
-// comes and goes.
+// A pod whose three ports are relabelled to one address remains one target while nodes join and
+// leave.
 func podsWithManyPorts(t *testing.T, api *kubetest.Server) {
 	k := newKubeCluster(t, api, 30, 4)
 	k.configureNodes(formatPodMonitorsConfig(k.namespace), "a", "b", "c", "d")
@@ -77,8 +77,8 @@ func podsWithManyPorts(t *testing.T, api *kubetest.Server) {
 	}
 }
 
-// All pods and then all nodes are replaced, and the pods meanwhile once more. No
-// living pod's series is ended, and only nodes that come and go move targets.
+// Pods are replaced before and during a rolling restart of all nodes. No series of a running pod is
+// marked stale, and only membership changes move targets.
 func rollingRestarts(t *testing.T, api *kubetest.Server) {
 	n := *podCount
 	k := newKubeCluster(t, api, 3*n, 3)
@@ -99,7 +99,7 @@ func rollingRestarts(t *testing.T, api *kubetest.Server) {
 		}
 	}
 	if moved > 0 {
-		t.Errorf("%d pods moved because others came and went", moved)
+		t.Errorf("%d pods moved because other pods were replaced", moved)
 	}
 
 	var left []time.Time
@@ -108,7 +108,7 @@ func rollingRestarts(t *testing.T, api *kubetest.Server) {
 		k.node(name).signal(syscall.SIGTERM)
 		k.replacePods(n/2+i*n/3, n/2+(i+1)*n/3)
 		if code := k.node(name).awaitExit(30 * time.Second); code != 0 {
-			t.Errorf("%s ended with code %d", name, code)
+			t.Errorf("%s exited with code %d", name, code)
 		}
 		k.node(name).start()
 	}
@@ -117,7 +117,7 @@ func rollingRestarts(t *testing.T, api *kubetest.Server) {
 	k.wait(slotInterval + watchDelay)
 	k.checkPodSlots()
 	k.checkStaleMarkers(watchDelay, left...)
-	t.Logf("pods were scraped for %s after their death at most", k.measureDeletionLag())
+	t.Logf("pods were scraped for %s after their deletion at most", k.measureDeletionLag())
 	k.checkPodScrapesDelivered()
 }
 
@@ -168,8 +168,8 @@ func (k *kubeCluster) awaitMarkers(deadline time.Time) {
 	}
 }
 
-// replacePods makes a new pod for each of [from, to), n further on, and then removes
-// the old one, a few at a time.
+// replacePods replaces each pod i in [from, to) with pod i+podCount, a few at a time. It creates
+// the new pods first.
 func (k *kubeCluster) replacePods(from, to int) {
 	k.t.Helper()
 	const step = 10
@@ -180,9 +180,9 @@ func (k *kubeCluster) replacePods(from, to int) {
 	}
 }
 
-// Nodes go on with what they know while the API server is away. One that is
-// started meanwhile takes nothing that it cannot see, and all catch up
-// afterwards without asking for everything at once.
+// Nodes keep scraping their known targets during an API server outage. A node that starts during
+// the outage takes over no targets, because it cannot discover them. All nodes catch up afterwards
+// without a burst of requests.
 func TestKubernetesOutageCostsNoSlot(t *testing.T) {
 	t.Parallel()
 	api := kubetest.Start(t)
@@ -210,12 +210,12 @@ func TestKubernetesOutageCostsNoSlot(t *testing.T) {
 	k.awaitPodsScraped(catchUpTimeout, n, n+10)
 	t.Logf("new pods were scraped %s after the API server was back", time.Since(up))
 	k.waitUntil(catchUpTimeout, "the restarted node takes part", func() bool { return k.hasConverged("a", "b", "c") })
-	// A list and a stream for monitors and for pods, of each node, and as much
-	// again for what the first moments refuse.
+	// Each node lists and watches monitors and pods. The limit is doubled for requests that the
+	// starting server rejects.
 	if n := api.Asked("podmonitors", "pods"); n > 3*2*2*2 {
-		t.Errorf("nodes asked %d times for lists and streams after the API server was back", n)
+		t.Errorf("nodes sent %d list and watch requests after the API server was back", n)
 	}
-	k.waitUntil(catchUpTimeout, "dead pods are scraped no more", func() bool { return k.hasNoRecentScrapes(0, 10) })
+	k.waitUntil(catchUpTimeout, "deleted pods are no longer scraped", func() bool { return k.hasNoRecentScrapes(0, 10) })
 	// A pod that has moved to c is not scraped even before a and b learn of its deletion.
 	k.awaitMarkers(up.Add(catchUpTimeout + 2*slotInterval))
 	k.wait(slotInterval)
@@ -224,7 +224,7 @@ func TestKubernetesOutageCostsNoSlot(t *testing.T) {
 	k.checkPodScrapesDelivered()
 }
 
-// measureDeletionLag returns how long after its death a pod was scraped at most.
+// measureDeletionLag returns the longest time for which a pod was scraped after its deletion.
 func (k *kubeCluster) measureDeletionLag() (longest time.Duration) {
 	for n, l := range k.lifetimes {
 		if s := k.fleet.Scrapes(n); !l.deleted.IsZero() && len(s) > 0 {
@@ -244,6 +244,5 @@ func (k *kubeCluster) hasNoRecentScrapes(from, to int) bool {
 	return true
 }
 
-// catchUpTimeout is how long nodes may take to learn what changed while the API server
-// was away.
+// catchUpTimeout is how long nodes may take to apply changes after an API server outage.
 const catchUpTimeout = 30 * time.Second

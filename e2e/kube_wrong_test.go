@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubetest"
 )
 
-// formatPodMonitorsConfig finds pods by the PodMonitors of namespaces.
+// formatPodMonitorsConfig returns a component that scrapes the PodMonitors in namespaces.
 func formatPodMonitorsConfig(namespaces ...string) string {
 	return fmt.Sprintf(`
 prometheus.operator.podmonitors "pods" {
@@ -29,8 +29,7 @@ prometheus.operator.podmonitors "pods" {
 `, strings.Join(namespaces, `", "`))
 }
 
-// toOnePort are the relabelings of a monitor that lead all ports of a pod to
-// one.
+// toOnePort relabels all ports of a pod to one address.
 const toOnePort = `
     relabelings:
     - sourceLabels: [__address__, __meta_kubernetes_pod_annotation_example_org_port]
@@ -39,8 +38,8 @@ const toOnePort = `
       targetLabel: __address__
 `
 
-// applyPodMonitor makes a PodMonitor select the pods with the label app, with more
-// fields of its endpoint, indented by four.
+// applyPodMonitor applies a PodMonitor that selects pods by the label app. more has extra endpoint
+// fields, indented by four spaces.
 func (k *kubeCluster) applyPodMonitor(name, app, more string) {
 	k.t.Helper()
 	k.api.Apply(fmt.Sprintf(`
@@ -55,14 +54,14 @@ spec:
 %s`, k.namespace, name, app, more))
 }
 
-// A crdStatus is what a node says of an object.
+// A crdStatus is the status of a custom resource as a node reports it.
 type crdStatus struct {
 	Namespace, Name string
 	ReconcileError  string `json:"reconcile_error"`
 }
 
-// fetchReconcileError returns what d says is wrong with an object; ok says whether it knows
-// the object.
+// fetchReconcileError returns the error that d reports for an object. ok is false if d does not
+// list the object.
 func (d *divvy) fetchReconcileError(name string) (text string, ok bool) {
 	info := string(d.fetchComponent("prometheus.operator.podmonitors.pods").DebugInfo)
 	for _, c := range parseCRDStatuses(d.w.t, info) {
@@ -73,7 +72,7 @@ func (d *divvy) fetchReconcileError(name string) (text string, ok bool) {
 	return "", false
 }
 
-// parseCRDStatuses reads the blocks crds of what a component says of itself.
+// parseCRDStatuses parses the crds blocks in a component's debug information.
 func parseCRDStatuses(t *testing.T, info string) (all []crdStatus) {
 	t.Helper()
 	var blocks []struct {
@@ -106,7 +105,7 @@ func parseCRDStatuses(t *testing.T, info string) (all []crdStatus) {
 	return all
 }
 
-// Objects that are wrong, or become so, harm themselves alone, and say why.
+// Invalid objects are reported with the reason, and do not affect other objects.
 func invalidObjectsDoNotAffectOthers(t *testing.T, api *kubetest.Server) {
 	k := newKubeCluster(t, api, 20, 3)
 	k.configureNodes(formatPodMonitorsConfig(k.namespace), "a", "b", "c")
@@ -126,20 +125,20 @@ func invalidObjectsDoNotAffectOthers(t *testing.T, api *kubetest.Server) {
 		t.Helper()
 		for _, node := range []string{"a", "b", "c"} {
 			var text string
-			k.waitUntil(watchDelay, node+" says what is wrong with "+name, func() bool {
+			k.waitUntil(watchDelay, node+" reports an error for "+name, func() bool {
 				text, _ = k.node(node).fetchReconcileError(name)
 				return text != ""
 			})
 			t.Logf("%s of %s: %s", node, name, text)
 			if slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(text, s) }) {
-				t.Errorf("%s says of %s: %s; want %q", node, name, text, want)
+				t.Errorf("%s reports for %s: %s; want %q", node, name, text, want)
 			}
 		}
 	}
 	f("regex", "regex", "relabel")
 	f("secretless", "nothing", "basicAuth")
 	if text, ok := k.node("a").fetchReconcileError("good"); text != "" || !ok {
-		t.Errorf("what is right is said to be %q, %v", text, ok)
+		t.Errorf("the valid object has the error %q (listed: %v)", text, ok)
 	}
 	k.api.SetSecret(k.namespace, "nothing", map[string]string{"user": "u", "password": "p"})
 	k.waitUntil(secretRefreshTimeout, "the secret is found", func() bool {
@@ -152,12 +151,12 @@ func invalidObjectsDoNotAffectOthers(t *testing.T, api *kubetest.Server) {
 	k.checkPodScrapesDelivered()
 }
 
-// secretRefreshTimeout is how long nodes may take to learn that a secret is another: they
-// ask for it every half minute.
+// secretRefreshTimeout is how long nodes may take to apply a changed secret. They poll it every 30
+// seconds.
 const secretRefreshTimeout = 45 * time.Second
 
-// A password that is changed where the targets and the secret have it is used
-// from the next time that the secret is read.
+// A password that is changed in the targets and in the secret is used after the next poll of the
+// secret.
 func rotatedSecretIsUsed(t *testing.T, api *kubetest.Server) {
 	k := newKubeCluster(t, api, 12, 2)
 	k.configureNodes(formatPodMonitorsConfig(k.namespace), "a", "b")
@@ -186,8 +185,8 @@ func rotatedSecretIsUsed(t *testing.T, api *kubetest.Server) {
 	k.checkPodScrapesDelivered()
 }
 
-// A monitor that is removed while its targets move, and a namespace that is,
-// end their series once, and no others.
+// Deleting a monitor or a namespace while its targets move marks their series stale once, and no
+// other series.
 func removalDuringMoveEndsSeriesOnce(t *testing.T, api *kubetest.Server) {
 	k := newKubeCluster(t, api, 60, 3)
 	other := *k
@@ -215,14 +214,14 @@ func removalDuringMoveEndsSeriesOnce(t *testing.T, api *kubetest.Server) {
 	k.api.DeleteNamespace(other.namespace)
 	deletion := time.Since(deleted) // seconds, if other tests keep the API server busy
 	k.node("c").awaitReady()
-	k.waitUntil(watchDelay+2*slotInterval, "what is gone is scraped no more", func() bool { return k.hasNoRecentScrapes(20, 60) })
+	k.waitUntil(watchDelay+2*slotInterval, "removed targets are no longer scraped", func() bool { return k.hasNoRecentScrapes(20, 60) })
 	k.wait(2 * slotInterval)
 	k.checkPodSlots()
 	k.checkStaleMarkers(deletion)
 	k.checkPodScrapesDelivered()
 }
 
-// Thousands of objects that are no targets cost little.
+// Thousands of objects that are not targets need little memory.
 func manyObjectsCostLittle(t *testing.T, api *kubetest.Server) {
 	k := newKubeCluster(t, api, 10, 1)
 	k.configureNodes(formatPodMonitorsConfig(k.namespace), "a")
@@ -244,18 +243,18 @@ spec: {containers: [{name: app, image: "example.org/app:1", ports: [{containerPo
 	began = time.Now()
 	k.deletePods(0, 1)
 	k.waitUntil(watchDelay+3*slotInterval, "the node has caught up", func() bool { return k.hasNoRecentScrapes(0, 1) })
-	t.Logf("a death was known and two intervals had passed after %s", time.Since(began).Round(time.Second))
+	t.Logf("a deletion was applied and two intervals had passed after %s", time.Since(began).Round(time.Second))
 	k.wait(slotInterval)
 	after := k.node("a").readResidentMemory(t)
 	t.Logf("%d KiB resident before, %d after: %d bytes each", before>>10, after>>10, (after-before)/n)
 	if limit := before + n*30_000 + 100<<20; after > limit {
-		t.Errorf("that is too much")
+		t.Errorf("the objects need too much memory")
 	}
 	k.checkPodSlots()
 	k.checkStaleMarkers(0)
 }
 
-// readResidentMemory returns the bytes of memory that d has.
+// readResidentMemory returns the resident memory of the process in bytes.
 func (d *divvy) readResidentMemory(t *testing.T) int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", d.cmd.Process.Pid))

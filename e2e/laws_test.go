@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// maxGap is how long a target is not scraped at most when its node dies:
-	// its interval, five seconds, and what a shared machine adds.
+	// maxGap is the longest allowed time between two scrapes of a target whose node dies: one
+	// interval, five seconds, and a margin for a shared machine.
 	maxGap = slotInterval + 5*time.Second + 250*time.Millisecond
 
-	// maxSilence is how long a node gives no sign of life while it lives.
+	// maxSilence is the longest time between two heartbeats of a live node.
 	maxSilence = 2 * time.Second
 
-	// mergeTimeout is how long nodes may take to see one cluster again.
+	// mergeTimeout is how long nodes may take to form one cluster again.
 	mergeTimeout = 30 * time.Second
 )
 
@@ -32,8 +32,8 @@ func (c *cluster) findOwnersAt(at time.Time) map[string]string {
 	return owners
 }
 
-// checkExactlyOnce fails the test unless every slot since from was served once, in
-// time, and what the scrapes brought has arrived.
+// checkExactlyOnce fails the test unless every slot since from was served once and on time, and all
+// scrapes were delivered.
 func (c *cluster) checkExactlyOnce(from time.Time) {
 	c.t.Helper()
 	t := c.collectSlotStats(from, time.Now(), anyScrape)
@@ -42,13 +42,13 @@ func (c *cluster) checkExactlyOnce(from time.Time) {
 	c.checkNoSlots("doubled", t.doubled)
 	c.checkNoSlots("late", t.late)
 	if t.slots < clusterTargets {
-		c.t.Error("that is too few")
+		c.t.Error("there are fewer slots than targets")
 	}
 	c.checkNoStaleMarkers()
 	c.checkDelivered()
 }
 
-// checkNoSlots fails the test if there are such slots.
+// checkNoSlots fails the test unless slots is empty.
 func (c *cluster) checkNoSlots(what string, slots []slot) {
 	c.t.Helper()
 	if len(slots) > 0 {
@@ -59,13 +59,13 @@ func (c *cluster) checkNoSlots(what string, slots []slot) {
 	}
 }
 
-// checkNoStaleMarkers fails the test if any series was marked as ended: all targets live.
+// checkNoStaleMarkers fails the test if any series was marked stale.
 func (c *cluster) checkNoStaleMarkers() {
 	c.t.Helper()
 	for name, points := range c.receiver.Series() {
 		for _, p := range points {
 			if p.Stale() {
-				c.t.Errorf("living series were marked as ended: %d times, e.g. %s at %s",
+				c.t.Errorf("active series were marked stale: %d times, e.g. %s at %s",
 					c.receiver.Report().Stale, name, time.UnixMilli(p.T).Format("15:04:05.000"))
 				return
 			}
@@ -73,9 +73,8 @@ func (c *cluster) checkNoStaleMarkers() {
 	}
 }
 
-// checkDelivered waits until every scrape has arrived that was answered until now, and
-// fails the test if one does not or did twice. Scrapes that were made just
-// before one of the crashes may be lost, or come again after a restart.
+// checkDelivered waits until every scrape so far has arrived, and fails the test if one is lost or
+// duplicated. Scrapes just before one of the crashes may be lost, or sent again after a restart.
 func (c *cluster) checkDelivered(crashes ...time.Time) {
 	c.t.Helper()
 	var lost []testbed.Scrape
@@ -101,9 +100,9 @@ func (c *cluster) checkDelivered(crashes ...time.Time) {
 	}
 }
 
-// checkFailover fails the test unless the death of a node, at a time, cost only its
-// own targets something, of each at most one slot, and no more than a hole of
-// maxGap. What follows until now has to be flawless.
+// checkFailover fails the test unless the death of victim at the given time affected only its own
+// targets, each with at most one bad slot and a gap of at most maxGap. All later slots must be
+// served once and on time.
 func (c *cluster) checkFailover(victim string, at time.Time) {
 	c.t.Helper()
 	before, now := c.findOwnersAt(at), time.Now()
@@ -120,8 +119,7 @@ func (c *cluster) checkFailover(victim string, at time.Time) {
 	hit := func(s slot) bool { return before[s.target] == victim && s.at.Before(at.Add(maxGap)) }
 	c.checkNoSlots("missed without a reason", slices.DeleteFunc(t.missed, hit))
 	c.checkNoSlots("late without a reason", slices.DeleteFunc(t.late, hit))
-	// The dead node may have served a slot and not have given a sign of life
-	// since then.
+	// The dead node may have served a slot after its last heartbeat.
 	c.checkNoSlots("doubled without a reason", slices.DeleteFunc(t.doubled, func(s slot) bool {
 		return hit(s) && s.at.After(at.Add(-maxSilence)) && len(s.scrapes) == 2 && s.scrapes[0].By == victim
 	}))
@@ -142,9 +140,9 @@ func countOwned(owners map[string]string, node string) (n int) {
 	return n
 }
 
-// checkPartitionSide fails the test unless these nodes served all targets between a split
-// and its end, at first after as long as a death takes to be known. Where they
-// still heard the others for a moment, those served in it.
+// checkPartitionSide fails the test unless the nodes that ours selects served all targets during a
+// partition, after the time needed to detect a death. In the first moment, while messages may still
+// arrive, scrapes by the other side count too.
 func (c *cluster) checkPartitionSide(what string, at, until time.Time, ours func(testbed.Scrape) bool) {
 	c.t.Helper()
 	t := c.collectSlotStats(at, until, func(s testbed.Scrape) bool {
@@ -166,22 +164,21 @@ func (c *cluster) checkSlotStats(what string, t slotStats) {
 	c.checkNoSlots("late by "+what, t.late)
 }
 
-// checkMerge waits until a, b and c see one cluster again, and fails the test
-// unless they do in time, no slot since from was missed, and every one is
-// served once from then on.
+// checkMerge waits until a, b and c form one cluster again. It fails the test if they exceed
+// mergeTimeout, a slot since from was missed, or a slot after the merge is not served exactly once.
 func (c *cluster) checkMerge(from, restored time.Time) {
 	c.t.Helper()
 	c.waitUntil(mergeTimeout, "all nodes take part", func() bool { return c.hasConverged("a", "b", "c") })
-	c.t.Logf("all nodes took part %s after the network was mended", time.Since(restored))
+	c.t.Logf("all nodes took part %s after the network was restored", time.Since(restored))
 	c.wait(3 * slotInterval)
 	t := c.collectSlotStats(from, time.Now(), anyScrape)
 	c.t.Logf("all: %s", t)
 	c.checkNoSlots("missed", t.missed)
 	if took := t.lastDoubledAt.Sub(restored); took > mergeTimeout {
-		c.t.Errorf("slots were doubled until %s after the network was mended", took)
+		c.t.Errorf("slots were doubled until %s after the network was restored", took)
 		forbidRepeat(c.t)
 	} else if took > 0 {
-		c.t.Logf("slots were doubled until %s after the network was mended", took)
+		c.t.Logf("slots were doubled until %s after the network was restored", took)
 	}
 	now := time.Now()
 	c.checkSlotStats("all", c.collectSlotStats(now.Add(-2*slotInterval), now, anyScrape))

@@ -20,20 +20,20 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// A lenderNode is a node in this process. It takes part and lends, and scrapes nothing.
+// A lenderNode is an in-process cluster member. It lends keys but does not scrape.
 type lenderNode struct {
 	*member.Node
 	addr string
 }
 
-// A peerLink is what two lenders have between them.
+// A peerLink holds the connections between two lenders, so that a test can cut them.
 type peerLink struct {
 	mu    sync.Mutex // guards the fields below
 	cut   bool
 	conns []net.Conn
 }
 
-// newDialer returns how one end connects; other is the address of the other end.
+// newDialer returns the dial function for one end; other is the address of the other end.
 func (l *peerLink) newDialer(other string) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, addr)
@@ -51,7 +51,7 @@ func (l *peerLink) newDialer(other string) func(context.Context, string, string)
 	}
 }
 
-// setCut cuts the link or mends it.
+// setCut cuts or restores the link.
 func (l *peerLink) setCut(cut bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,8 +64,7 @@ func (l *peerLink) setCut(cut bool) {
 	}
 }
 
-// startLender starts one at the address of the node of that name, which is linked to
-// another one.
+// startLender starts a lender at the address of the named node. It connects to other through l.
 func (c *cluster) startLender(name, other string, l *peerLink) *lenderNode {
 	c.t.Helper()
 	addr := c.addrs[name[0]-'a']
@@ -110,8 +109,8 @@ func (c *cluster) listFetchKeys() (keys []owner.Key) {
 	return keys
 }
 
-// checkOwnedSlots fails the test unless a node scraped, since from, each slot that is its
-// own by the views of the lenders, once, and no other.
+// checkOwnedSlots fails the test unless, since from, the named node scraped exactly the slots that
+// the lenders' Views assign to it, each once.
 func (c *cluster) checkOwnedSlots(name string, from time.Time, lenders ...*lenderNode) {
 	c.t.Helper()
 	requireSlotGroup(c.t)
@@ -139,7 +138,6 @@ func (c *cluster) checkOwnedSlots(name string, from time.Time, lenders ...*lende
 	}
 }
 
-// countActiveLoans returns how many loans count at the moment.
 func (l *lenderNode) countActiveLoans() (n int) {
 	now := time.Now()
 	for _, x := range l.View().Load().Loans() {
@@ -150,9 +148,9 @@ func (l *lenderNode) countActiveLoans() (n int) {
 	return n
 }
 
-// A node of the first version that people have joins two that lend keys, and is then
-// the only one that both can talk to. It knows no loans and passes on none. From its
-// date on no loan counts, and each slot has one owner throughout.
+// A node of the first release joins two lenders, and then becomes the only peer that both can
+// reach. It neither applies nor forwards loans. All loans end at the effective time of its join,
+// and each slot has one owner throughout.
 func TestNodeOfTheFirstVersionEndsLoansAndCostsNoSlot(t *testing.T) {
 	long.Require(t)
 	old := buildRelease(t, "0358601")
@@ -187,18 +185,18 @@ func TestNodeOfTheFirstVersionEndsLoansAndCostsNoSlot(t *testing.T) {
 	c.checkOwnedSlots("a", from, lenders...)
 	for _, l := range lenders {
 		if n, reply := l.countActiveLoans(), l.Lend(time.Now().Add(2*leadTime), c.listFetchKeys()[:1], nil); n != 0 || reply != roster.Unfit {
-			t.Errorf("%s: %d loans count, and another one is %s", l.addr, n, reply)
+			t.Errorf("%s: %d loans are active, and another one is %s", l.addr, n, reply)
 		}
 		for _, e := range l.Entries() {
 			if slices.ContainsFunc(e.Loans.List, func(l roster.Loan) bool { return l.Until.IsZero() }) {
-				t.Errorf("%s: loans of %s are not over for good", l.addr, e.Name)
+				t.Errorf("%s: loans of %s have no end time", l.addr, e.Name)
 			}
 		}
 	}
 	if _, metrics := a.get("/metrics"); !strings.Contains(metrics, "\ndivvy_cluster_unconverged_seconds{cluster_name=\"\"} 0\n") {
-		t.Error("it sees another cluster than its peers")
+		t.Error("the old node has not converged with its peers")
 	}
 	a.stop()
-	c.waitUntil(leadTime, "it has left", serving(2))
+	c.waitUntil(leadTime, "the old node has left", serving(2))
 	c.checkOwnedSlots("a", from, lenders...)
 }

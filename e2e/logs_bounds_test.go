@@ -27,8 +27,8 @@ func (d *divvy) readCPUTime() time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond
 }
 
-// Lines without an end, parts of lines that never end and a label with another value for each
-// line come whole or in pieces, and take no more memory than others.
+// Unterminated lines, partial lines that are never completed, and a label with a new value in every
+// line are delivered, whole or split, with bounded memory.
 func TestMemoryIsBoundedForExtremeLines(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{MaxLine: 4 << 20, Streams: 1 << 30, Rate: 1 << 30, Burst: 1 << 30})
@@ -81,7 +81,7 @@ func TestMemoryIsBoundedForExtremeLines(t *testing.T) {
 	}
 }
 
-// Ten thousand files in which nothing happens cost less than a hundredth of a core.
+// Ten thousand idle files use less than 1% of a core.
 func TestIdleFilesUseLittleCPU(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{Streams: 1 << 30})
@@ -96,11 +96,11 @@ func TestIdleFilesUseLittleCPU(t *testing.T) {
 	l.start()
 	l.waitUntil(60*time.Second, "all are read", func() bool { return len(l.loki.Lines()) == files })
 	least := time.Hour
-	for range 6 { // at first it still tidies up after the start
+	for range 6 { // the first rounds may include start-up work
 		before, begin := l.readCPUTime(), time.Now()
 		l.wait(10 * time.Second)
 		used := l.readCPUTime() - before
-		t.Logf("%s of processor time in %s, %d MiB", used, time.Since(begin).Round(time.Second), l.readPeakMemory())
+		t.Logf("%s of CPU time in %s, %d MiB", used, time.Since(begin).Round(time.Second), l.readPeakMemory())
 		if least = min(least, used); least < time.Since(begin)/100 {
 			return
 		}
@@ -108,8 +108,8 @@ func TestIdleFilesUseLittleCPU(t *testing.T) {
 	t.Errorf("idle files take %s in ten seconds", least)
 }
 
-// The disk of divvy fills up while the receiver is away, and divvy is killed then. Lines wait
-// in their files.
+// divvy's disk fills up while the receiver is down, and divvy is then killed. The lines wait in
+// their files.
 func TestFullDiskLosesNoLine(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{Rate: 1 << 30, Burst: 1 << 30})

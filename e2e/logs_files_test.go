@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// gzipFile does what gzip does.
+// gzipFile replaces a file with a compressed copy, as gzip does.
 func (l *logWorld) gzipFile(name string) {
 	l.world.t.Helper()
 	from, err := os.Open(l.path(name))
@@ -28,8 +28,8 @@ func (l *logWorld) gzipFile(name string) {
 	l.must(os.Remove(l.path(name)))
 }
 
-// Each log is rotated in another way, also while no divvy runs. Another component unpacks what
-// is packed.
+// Each log is rotated in a different way, also while divvy is stopped. A second component reads the
+// compressed files.
 func TestRotatedLogsArriveOnce(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
@@ -62,7 +62,7 @@ loki.source.file "packed" {
 		"renamed": func(c *countingWriter) {
 			shift("renamed.log", "")
 			l.must(os.Rename(l.path("renamed.log"), l.path("renamed.log.1")))
-			c.writeLines("renamed.log.1", 3) // the program goes on
+			c.writeLines("renamed.log.1", 3) // the program keeps writing to the old file
 		},
 		"copied": func(*countingWriter) {
 			shift("copied.log", "")
@@ -78,7 +78,7 @@ loki.source.file "packed" {
 		},
 	}
 	var programs []*countingWriter
-	for name := range logs { // a file that is rotated unseen is a stream of its own
+	for name := range logs { // a file that is rotated before its discovery is a separate stream
 		programs = append(programs, &countingWriter{l: l, name: name, unordered: true})
 	}
 	for step := range 40 {
@@ -104,7 +104,8 @@ loki.source.file "packed" {
 	l.checkEachLineOnce(programs...)
 }
 
-// What is in a file is read, however it got there, and whatever was there before.
+// A file is read completely after it is replaced or overwritten, regardless of its previous
+// content.
 func TestReplacedFilesAreReadWhole(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})

@@ -15,9 +15,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A program writes numbered lines to a log that is rotated,
-// while the receiver is away, answers are lost and divvy is killed. Every line arrives, in
-// order, and none twice but where an answer was lost: then with the same time.
+// A program writes numbered lines to a rotating log while the receiver has outages, responses are
+// lost and divvy is killed. Every line arrives in order. A line is repeated only after a lost
+// response, with the same timestamp.
 func TestLogLinesArriveThroughKillsRotationsAndOutages(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1})
@@ -115,6 +115,6 @@ loki.write "out" {
 		t.Errorf("%d of %d lines arrived", got, written)
 	}
 	if again := len(receiver.Lines()) - got; again > 0 {
-		t.Errorf("%d lines came again in %d kills", again, kills)
+		t.Errorf("%d lines were duplicated in %d kills", again, kills)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// A receiver that takes no line which is two seconds behind the newest of its stream, as Loki
-// does with an hour, refuses nothing after an outage in which divvy was killed and restarted.
+// The receiver rejects lines that are two seconds older than the newest of their stream; Loki's
+// limit is an hour. It rejects no line after an outage in which divvy was killed and restarted.
 func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{MaxBehind: 2 * time.Second})
@@ -42,12 +42,12 @@ func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 	write(2 * time.Second)
 	l.checkEachLineOnce(programs...)
 	if n := l.loki.Refused(loki.TooFarBehind); n != 0 {
-		t.Errorf("%d lines were refused for being late", n)
+		t.Errorf("%d lines were rejected for being late", n)
 	}
 }
 
-// A tenant that is limited, an endpoint that hangs, a line that is too long and a label that
-// Loki cannot read cost nobody else anything.
+// A rate-limited tenant, a hanging endpoint, an overlong line and an invalid label name do not
+// affect other lines.
 func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
@@ -104,12 +104,12 @@ func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 		t.Errorf("lines of the other tenant were up to %s late", late)
 	}
 	if n := l.loki.Refused(loki.TooLong); n != 1 {
-		t.Errorf("%d lines were refused for their length; want 1", n)
+		t.Errorf("%d lines were rejected for their length; want 1", n)
 	}
 }
 
-// A stack trace and a line in parts come whole, and the lines around them once, though divvy is
-// restarted, reloaded and killed between their beginning and their end.
+// A stack trace and a partial line arrive complete, and the surrounding lines once, although divvy
+// is restarted, reloaded and killed in the middle of them.
 func TestUnfinishedLinesSurvive(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
@@ -127,7 +127,7 @@ func TestUnfinishedLinesSurvive(t *testing.T) {
 	pass := func() {
 		put("stderr", "F", fmt.Sprint("aside ", aside))
 		aside++
-		if aside > 1 { // the one before has ended
+		if aside > 1 { // the previous entry is complete
 			before := fmt.Sprint("aside ", aside-2)
 			l.waitUntil(20*time.Second, before+" arrives", func() bool { return l.hasLine(before) })
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// A victoriaLogs is a VictoriaLogs that can be unreachable. It stores a repeated line
+// A victoriaLogs is a VictoriaLogs server behind a proxy that can fail. It stores a repeated line
 // twice, so duplicates can be counted.
 type victoriaLogs struct {
 	l    *logWorld
@@ -37,7 +37,7 @@ func startVictoriaLogs(l *logWorld) *victoriaLogs {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
-	l.waitUntil(30*time.Second, "VictoriaLogs answers", func() bool {
+	l.waitUntil(30*time.Second, "VictoriaLogs is ready", func() bool {
 		_, err := v.get("/health")
 		return err == nil
 	})
@@ -58,7 +58,7 @@ func startVictoriaLogs(l *logWorld) *victoriaLogs {
 
 func (v *victoriaLogs) get(path string) ([]byte, error) { return fetchBody(v.url + path) }
 
-// fetchBody returns what a server answers, or an error if that is not 200.
+// fetchBody returns the response body, or an error if the status is not 200.
 func fetchBody(url string) ([]byte, error) {
 	client := http.Client{Transport: directTransport, Timeout: time.Minute} // a count of distinct lines takes seconds of CPU time
 	resp, err := client.Get(url)
@@ -73,7 +73,7 @@ func fetchBody(url string) ([]byte, error) {
 	return body, err
 }
 
-// countLines returns how many lines there are, and how many of them differ.
+// countLines returns the total and distinct numbers of stored lines.
 func (v *victoriaLogs) countLines() (lines, different int) {
 	return v.queryCounts("count() lines, count_uniq(_msg) different")
 }

@@ -20,7 +20,7 @@ type logWorld struct {
 	*world
 	*divvy
 	loki *loki.Loki
-	logs string // folder of the files
+	logs string // directory of the log files
 }
 
 // newLogWorld returns a world whose receiver has these limits. Its divvy does not run yet.
@@ -33,8 +33,8 @@ func newLogWorld(t *testing.T, cfg loki.Config) *logWorld {
 	return l
 }
 
-// configureTailing configures divvy to send files of the folder that match a pattern, with more
-// blocks of loki.write, and stages on the way.
+// configureTailing configures divvy to send the files that match pattern through stages. more has
+// extra blocks of loki.write.
 func (l *logWorld) configureTailing(pattern, stages, more string) {
 	l.world.t.Helper()
 	l.configure(fmt.Sprintf(`
@@ -70,7 +70,7 @@ func (l *logWorld) must(err error) {
 	}
 }
 
-// appendToFile appends text to a file, which it makes if need be.
+// appendToFile appends text to a file, and creates the file if necessary.
 func (l *logWorld) appendToFile(name, text string) {
 	l.world.t.Helper()
 	f, err := os.OpenFile(l.path(name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -85,13 +85,13 @@ func (l *logWorld) hasLine(text string) bool {
 	return slices.ContainsFunc(l.loki.Lines(), func(line loki.Line) bool { return line.Text == text })
 }
 
-// A countingWriter program writes lines "NAME N", with N counted from 0, or "NAME N MORE".
+// A countingWriter writes lines "NAME N" or "NAME N MORE", with N counted from 0.
 type countingWriter struct {
 	l         *logWorld
 	name      string
-	more      func() string // nil: there is no more
+	more      func() string // returns MORE; may be nil
 	written   int
-	unordered bool // read by two components: only the order of each is certain
+	unordered bool // two components read the lines, so there is no overall order
 }
 
 // writeLines writes n lines to a file.
@@ -112,7 +112,7 @@ func (c *countingWriter) writeLines(file string, n int) {
 // lastLine returns the text of the line that was written last.
 func (c *countingWriter) lastLine() string { return fmt.Sprintf("%s %d", c.name, c.written-1) }
 
-// listLineNumbers returns the numbers that have arrived of each program, in their order.
+// listLineNumbers returns the received line numbers by writer, in order of arrival.
 func (l *logWorld) listLineNumbers() map[string][]int {
 	l.world.t.Helper()
 	out := map[string][]int{}
@@ -134,7 +134,7 @@ func (l *logWorld) checkEachLineOnce(programs ...*countingWriter) {
 		got := l.listLineNumbers()
 		return !slices.ContainsFunc(programs, func(c *countingWriter) bool { return len(got[c.name]) < c.written })
 	})
-	l.wait(time.Second) // for what comes too often
+	l.wait(time.Second) // for duplicates
 	got := l.listLineNumbers()
 	for _, c := range programs {
 		if c.unordered {
@@ -142,7 +142,7 @@ func (l *logWorld) checkEachLineOnce(programs ...*countingWriter) {
 		}
 		for i, n := range got[c.name] {
 			if i != n {
-				l.world.t.Errorf("%s: of %d lines %d came; number %d is at place %d", c.name, c.written, len(got[c.name]), n, i)
+				l.world.t.Errorf("%s: of %d lines %d came; number %d is at index %d", c.name, c.written, len(got[c.name]), n, i)
 				break
 			}
 		}

@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// Whatever alerts, rules and dashboards ask for is exposed by a running cluster:
-// every metric, every label, and every value that a matcher names.
+// A running cluster exposes every metric, label and matcher value that the alerts, rules and
+// dashboards use.
 func TestMixinQueriesOnlyExposedMetrics(t *testing.T) {
 	t.Parallel()
 	c, names := newCluster(t, 3), []string{"a", "b", "c"}
@@ -94,7 +94,7 @@ pyroscope.write "out" {
 }
 `
 
-// mixinLogs reads logs from everything that there is, and sends those of one file.
+// mixinLogs configures several types of log source, and sends the lines of one file.
 const mixinLogs = `
 loki.source.file "logs" {
   targets    = [{__path__ = %q, job = "logs"}]

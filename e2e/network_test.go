@@ -16,20 +16,19 @@ import (
 //	           │            ├── b .3
 //	                        └── c .4
 //
-// What a node sends to another one is cut off by giving it a wrong hardware
-// address for it: the switch drops such frames, in that direction only, and
-// nobody is told.
+// Traffic from one node to another is cut by giving the sender a wrong hardware address for the
+// destination. The switch silently drops such frames, in that direction only.
 type testNetwork struct {
 	t      *testing.T
 	prefix string // of the names of namespaces and links
-	subnet string // of four; the last number of an address follows
-	first  int    // number of the world
+	subnet string // the first three octets
+	first  int    // last octet of the world's address
 }
 
 // networkCount numbers the networks of this process.
 var networkCount atomic.Int32
 
-// unusedMAC is a hardware address that nobody has.
+// unusedMAC is a hardware address that no interface has.
 const unusedMAC = "02:00:00:00:00:99"
 
 // switchAddress is the hardware address of the world. A bridge without an address of
@@ -84,22 +83,23 @@ func (n *testNetwork) namespace(i int) string { return fmt.Sprintf("%s%c", n.pre
 // addr returns the address of a node; -1 is the world.
 func (n *testNetwork) addr(i int) string { return fmt.Sprintf("%s%d", n.subnet, n.first+1+i) }
 
-// cutLink drops what node from sends to node to.
+// cutLink drops the packets that node from sends to node to.
 func (n *testNetwork) cutLink(from, to int) {
 	n.t.Helper()
 	n.runIP("-n", n.namespace(from), "neigh", "replace", n.addr(to), "lladdr", unusedMAC, "dev", "eth0", "nud", "permanent")
 }
 
-// restoreLink ends a cut.
+// restoreLink undoes cutLink.
 func (n *testNetwork) restoreLink(from, to int) {
 	n.t.Helper()
 	n.runIP("-n", n.namespace(from), "neigh", "del", n.addr(to), "dev", "eth0")
 }
 
-// unusedIndex is the index of an address in the network that nobody has.
+// unusedIndex is the index of an unassigned address in the network.
 const unusedIndex = 12
 
-// blockPort drops what node from sends to one TCP port of node to, and returns a function that ends this.
+// blockPort drops the packets that node from sends to one TCP port of node to, until unblock is
+// called.
 func (n *testNetwork) blockPort(from, to int, port string) (unblock func()) {
 	n.t.Helper()
 	namespace := n.namespace(from)

@@ -17,17 +17,17 @@ const (
 	// clusterTargets is the number of targets that a cluster shares.
 	clusterTargets = 120
 
-	// leadTime is how far ahead nodes announce that they come and go.
+	// leadTime is how far ahead nodes announce a join or leave.
 	leadTime = 5 * time.Second
 )
 
-// A cluster is a world in which several divvies share the targets. Each of them
-// names itself in its scrapes.
+// A cluster is a world in which several nodes share the targets. Each node sends its name in a
+// header of its scrapes.
 type cluster struct {
 	*world
 	nodes map[string]*divvy
-	addrs []string     // of all nodes that there ever are
-	net   *testNetwork // that the nodes are in; nil: loopback
+	addrs []string     // of all nodes, running or not
+	net   *testNetwork // nil: loopback
 }
 
 // newCluster prepares a world on loopback for that many nodes.
@@ -87,7 +87,7 @@ func (c *cluster) node(name string) *divvy {
 		"--cluster.enabled", "--cluster.node-name=" + name, "--cluster.advertise-address=" + d.addr,
 		"--cluster.join-addresses=" + strings.Join(c.addrs, ","),
 	}
-	d.currentArgs = []string{"--cluster.balance=advise"} // these tests say why each target moves
+	d.currentArgs = []string{"--cluster.balance=advise"} // these tests account for every move
 	d.env = []string{"NODE=" + name}
 	if c.net != nil {
 		d.wrap = []string{"ip", "netns", "exec", c.net.namespace(int(name[0] - 'a'))}
@@ -101,8 +101,8 @@ func (c *cluster) node(name string) *divvy {
 	return d
 }
 
-// start starts those nodes that were never started, the first by itself if it
-// is the first of all, and waits until the nodes see each other.
+// start starts the named nodes that have never run, and waits until all named nodes converge. The
+// first node of a new cluster starts alone.
 func (c *cluster) start(names ...string) {
 	c.t.Helper()
 	if len(c.nodes) == 0 {
@@ -121,8 +121,8 @@ func (c *cluster) start(names ...string) {
 	c.waitUntil(leadTime, "all nodes take part", func() bool { return c.hasConverged(names...) })
 }
 
-// startCluster returns a cluster on loopback that has served for an interval, and
-// when it began to be complete.
+// startCluster returns a cluster on loopback that has served for an interval, and the time at which
+// it converged.
 func startCluster(t *testing.T, names ...string) (*cluster, time.Time) {
 	t.Helper()
 	t.Parallel()
@@ -130,8 +130,8 @@ func startCluster(t *testing.T, names ...string) (*cluster, time.Time) {
 	return c, c.startAndWarmUp(names...)
 }
 
-// startAndWarmUp starts the nodes and lets them serve for an interval. It returns when
-// they began to be complete.
+// startAndWarmUp starts the nodes and lets them serve for an interval. It returns the time at which
+// they converged.
 func (c *cluster) startAndWarmUp(names ...string) (from time.Time) {
 	c.t.Helper()
 	c.start(names...)
@@ -140,7 +140,7 @@ func (c *cluster) startAndWarmUp(names ...string) (from time.Time) {
 	return from
 }
 
-// hasConverged reports whether each of the nodes sees just these taking part.
+// hasConverged reports whether each named node lists exactly the named nodes as participants.
 func (c *cluster) hasConverged(names ...string) bool {
 	for _, name := range names {
 		if !slices.Equal(c.node(name).listParticipants(), names) {
@@ -150,7 +150,7 @@ func (c *cluster) hasConverged(names ...string) bool {
 	return true
 }
 
-// listParticipants returns the names of the nodes that take part, as d sees it.
+// listParticipants returns the sorted names of the participants, according to d.
 func (d *divvy) listParticipants() (names []string) {
 	var list []struct{ Name, State string }
 	_, body := d.get("/api/v0/web/peers")
@@ -190,8 +190,8 @@ func (d *divvy) listPeers() (lines []string) {
 	return lines
 }
 
-// partitionNetwork cuts what nodes send to others, from and to, for as long as the flag
-// says.
+// partitionNetwork cuts links, given as pairs of sender and destination, for the duration of
+// -split.
 func (c *cluster) partitionNetwork(cuts ...[2]int) (at, restored time.Time) {
 	c.t.Helper()
 	at = time.Now()

@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// sendSpans sends n spans, each until it is taken.
+// sendSpans sends n spans, retrying each until it is accepted.
 func (s *spanSender) sendSpans(ctx context.Context, n int) {
 	for range n {
 		s.send(ctx)
 	}
 }
 
-// The receiver is away, and divvy is killed again and again. What a sender was told is taken
-// arrives, also behind a processor that makes batches.
+// The receiver is down, and divvy is killed repeatedly. Acknowledged spans arrive, even through a
+// batch processor.
 func TestOtelKillsWithoutReceiverLoseNothing(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
@@ -40,7 +40,7 @@ otelcol.processor.batch "slow" {
 		o.kill()
 	}
 	if list := o.backend.listNames(); len(list) > 0 {
-		t.Fatalf("%d spans arrived at a receiver that is away", len(list))
+		t.Fatalf("%d spans arrived at a receiver that is down", len(list))
 	}
 	o.backend.listen()
 	o.start()
@@ -48,7 +48,7 @@ otelcol.processor.batch "slow" {
 	o.stop()
 }
 
-// No endpoint answers, or none is there: programs do not notice.
+// Clients are unaffected when all endpoints hang or are unreachable.
 func TestOtelDeadReceiversDoNotBlockClients(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
@@ -114,7 +114,7 @@ loki.write "dead" {
 			}
 			resp.Body.Close()
 			if resp.StatusCode != http.StatusOK {
-				t.Fatalf("%s are refused: %s", signal, resp.Status)
+				t.Fatalf("%s are rejected: %s", signal, resp.Status)
 			}
 			took[signal] = append(took[signal], time.Since(begin))
 		}
@@ -122,21 +122,20 @@ loki.write "dead" {
 	took["traces"] = spans.latencies
 	http.DefaultClient.CloseIdleConnections()
 	if spans.lastErr != nil {
-		t.Errorf("spans are refused: %v", spans.lastErr)
+		t.Errorf("spans are rejected: %v", spans.lastErr)
 	}
 	for signal, list := range took {
 		slices.Sort(list)
 		t.Logf("%s: 99 of 100 requests were answered within %s, half of them within %s", signal, list[98], list[50])
 		if *quiet && list[98] > 50*time.Millisecond {
-			t.Error("that is too long")
+			t.Error("clients waited too long")
 		}
 	}
 	o.backend.setHanging(false)
 	o.awaitItems(spans.accepted)
 }
 
-// What a processor holds when divvy is told to end is delivered, or on disk for the next
-// process.
+// Data that a processor holds at shutdown is delivered, or queued on disk for the next process.
 func TestOtelOpenBatchesSurviveShutdown(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
@@ -168,8 +167,8 @@ otelcol.processor.batch "slow" {
 	o.stop()
 }
 
-// A port that another process has is taken over when it is free; meanwhile everything else
-// works, and the health says what is wrong.
+// A port that another process uses is bound once it is free. Until then the other components work,
+// and the health message reports the error.
 func TestOtelBusyPortIsReportedAndRetried(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
@@ -185,7 +184,7 @@ func TestOtelBusyPortIsReportedAndRetried(t *testing.T) {
 		return strings.Contains(body, "otelcol.receiver.otlp.in")
 	})
 	if _, body := o.get("/api/v0/web/components/otelcol.receiver.otlp.in"); !strings.Contains(body, o.host+":4317: bind: address already in use") {
-		t.Errorf("the component says %s", body)
+		t.Errorf("the component reports %s", body)
 	}
 	other.Close()
 	a := o.newGRPCSender("a")
@@ -214,9 +213,9 @@ func TestOtelPortMovesBetweenComponents(t *testing.T) {
 		o.reload()
 	}
 	a.sendSpans(t.Context(), 5)
-	t.Logf("refused for %s at most: %v", a.maxRetryTime, a.lastErr)
+	t.Logf("rejected for %s at most: %v", a.maxRetryTime, a.lastErr)
 	if a.maxRetryTime > maxSchedulingDelay {
-		t.Error("that is too long")
+		t.Error("clients waited too long")
 	}
 	o.awaitItems(a.accepted)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// What a program with the SDK sends arrives at Prometheus and VictoriaLogs, over OTLP and over
-// the protocols of metrics and logs. Prometheus stores the same series both ways.
+// Data from the OpenTelemetry SDK arrives at Prometheus and VictoriaLogs over OTLP, remote write
+// and the Loki push API. Prometheus stores the same series with both protocols.
 func TestOtelSDKToPrometheusAndVictoriaLogs(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
@@ -95,7 +95,7 @@ loki.write "out" {
 	l.stop()
 }
 
-// A promServer is a Prometheus, which takes remote write and OTLP.
+// A promServer is a Prometheus server that accepts remote write and OTLP.
 type promServer struct {
 	l   *logWorld
 	url string
@@ -116,7 +116,7 @@ func newPrometheus(l *logWorld) *promServer {
 		_ = cmd.Wait()
 	})
 	p := &promServer{l: l, url: "http://" + l.host + ":9090"}
-	l.waitUntil(30*time.Second, "Prometheus answers", func() bool {
+	l.waitUntil(30*time.Second, "Prometheus is ready", func() bool {
 		_, err := fetchBody(p.url + "/-/ready")
 		return err == nil
 	})

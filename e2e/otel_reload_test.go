@@ -25,8 +25,8 @@ func (o *otelWorld) reload() time.Duration {
 	return time.Since(begin)
 }
 
-// A reload adds or removes a processor, or changes the receiver's arguments, while programs
-// send. No port stays closed, and nothing that was taken is lost.
+// Reloads add or remove a processor, or change the receiver's arguments, while clients send. No
+// port stays closed, and no accepted span is lost.
 func TestOtelReloadsUnderLoad(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
@@ -66,16 +66,16 @@ otelcol.processor.batch "more" {
 	o.stop()
 	t.Logf("the longest of %d reloads took %s", len(took), slices.Max(took))
 	if slices.Max(took) > 5*time.Second {
-		t.Error("that is too long")
+		t.Error("a reload took more than 5 s")
 	}
 	longest := 100 * time.Millisecond
 	if !*quiet {
 		longest = maxSchedulingDelay
 	}
 	for _, s := range senders {
-		t.Logf("%s: %d requests were taken, the slowest after %s; refused for %s at most: %v", s.name, len(s.accepted), slices.Max(s.latencies), s.maxRetryTime, s.lastErr)
+		t.Logf("%s: %d requests were accepted, the slowest after %s; rejected for %s at most: %v", s.name, len(s.accepted), slices.Max(s.latencies), s.maxRetryTime, s.lastErr)
 		if s.maxRetryTime > longest || len(s.accepted) < *reloads {
-			t.Errorf("%s was refused for too long", s.name)
+			t.Errorf("%s was rejected for too long", s.name)
 		}
 		o.awaitItems(s.accepted)
 	}

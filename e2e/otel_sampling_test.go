@@ -13,7 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// keepAllSampling is what each node runs. It keeps every trace, and adds its name to those of the spans.
+// keepAllSampling is the configuration of each node. It keeps every trace, and appends the node's
+// name to the span names.
 const keepAllSampling = `
 otelcol.receiver.otlp "in" {
   http { endpoint = sys.env("HOST") + ":4318" }
@@ -41,8 +42,8 @@ otelcol.processor.transform "sign" {
 }
 `
 
-// sendTraces sends traces of three spans, each to a random host that takes it, until ctx is
-// done. It returns how many. A span is named by the numbers of its trace and of itself.
+// sendTraces sends traces of three spans until ctx is done, and returns their number. Each span is
+// sent to random hosts until one accepts it. Its name consists of the trace and span numbers.
 func sendTraces(ctx context.Context, hosts []string) (traces int) {
 	c, rnd := &http.Client{Transport: &http.Transport{}, Timeout: 10 * time.Second}, rand.New(rand.NewPCG(1, 2))
 	defer c.CloseIdleConnections()

@@ -184,7 +184,7 @@ func postSpan(client *http.Client, host, body string) (accepted bool) {
 	return resp.StatusCode == http.StatusOK
 }
 
-// A samplingResult lists traces by what the receiver has of them.
+// A samplingResult groups traces by their outcome at the receiver.
 type samplingResult struct {
 	wanted   int           // traces with an error in a punctual span
 	split    []sourceTrace // some of the spans have arrived

@@ -23,8 +23,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// A program with the SDK of OpenTelemetry sends to a divvy, which sends to another one. That
-// one passes spans on, metrics to a receiver of remote write, and logs to one of Loki's.
+// The OpenTelemetry SDK sends to one divvy, which forwards to a second. The second sends spans over
+// OTLP, metrics over remote write, and logs to Loki.
 func TestOtelSDKThroughTwoNodes(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
@@ -89,7 +89,7 @@ loki.write "out" {
 	second.stop()
 }
 
-// sendWithSDK is the one with the SDK: it makes a span, a metric and a line, and ends.
+// sendWithSDK emits a span, a metric and a log record through the SDK, and shuts the SDK down.
 func (o *otelWorld) sendWithSDK() {
 	t := o.world.t
 	t.Helper()
@@ -117,6 +117,6 @@ func (o *otelWorld) sendWithSDK() {
 	r.SetBody(log.StringValue("sold"))
 	logging.Logger("shop").Emit(ctx, r)
 	if err := errors.Join(tracing.Shutdown(ctx), metering.Shutdown(ctx), logging.Shutdown(ctx)); err != nil {
-		t.Errorf("what the program had was not taken: %v", err)
+		t.Errorf("flush the SDK: %v", err)
 	}
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// An otelWorld is a world with a receiver of OTLP, and a divvy that takes OTLP: gRPC at
-// port 4317, HTTP at 4318.
+// An otelWorld is a world with an OTLP backend, and a divvy that receives OTLP: gRPC on port 4317,
+// HTTP on 4318.
 type otelWorld struct {
 	*world
 	*divvy
@@ -42,7 +42,7 @@ func newOtelWorld(t *testing.T) *otelWorld {
 	return o
 }
 
-// formatExporter is the component otelcol.exporter.otlp.inbox, which sends to the receiver.
+// formatExporter returns the component otelcol.exporter.otlp.inbox, which sends to the backend.
 func (o *otelWorld) formatExporter() string {
 	return fmt.Sprintf(`
 otelcol.exporter.otlp "inbox" {
@@ -62,8 +62,8 @@ otelcol.exporter.otlp "inbox" {
 `, o.backend.addr)
 }
 
-// formatReceiver is the component otelcol.receiver.otlp.in with more arguments of the block http,
-// which sends spans to the component that is named.
+// formatReceiver returns the component otelcol.receiver.otlp.in, which forwards spans to next. more
+// has extra arguments of its http block.
 func (o *otelWorld) formatReceiver(more, next string) string {
 	return fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
@@ -83,18 +83,18 @@ otelcol.receiver.otlp "in" {
 `, o.host, more, next)
 }
 
-// An otlpBackend is a receiver of OTLP that notes the names of what it has taken.
+// An otlpBackend is an OTLP server that records the names of the items it accepts.
 type otlpBackend struct {
 	t    *testing.T
 	addr string
 
 	mu     sync.Mutex
-	names  map[string]int // how often each came
-	hang   bool           // requests are not answered
+	names  map[string]int // number of arrivals
+	hang   bool           // requests get no response
 	server *grpc.Server
 }
 
-// listen lets it listen.
+// listen starts the server.
 func (b *otlpBackend) listen() {
 	b.t.Helper()
 	l, err := testbed.Listen(b.addr)
@@ -111,7 +111,7 @@ func (b *otlpBackend) listen() {
 	go func() { _ = server.Serve(l) }()
 }
 
-// close lets connections be refused.
+// close stops the server, so that connections are refused.
 func (b *otlpBackend) close() {
 	b.mu.Lock()
 	server := b.server
@@ -122,14 +122,14 @@ func (b *otlpBackend) close() {
 	}
 }
 
-// setHanging says whether requests get no answer from now on.
+// setHanging sets whether new requests hang.
 func (b *otlpBackend) setHanging(yes bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.hang = yes
 }
 
-// recordNames notes names, unless it hangs.
+// recordNames counts names. If the backend hangs, it blocks until ctx is done instead.
 func (b *otlpBackend) recordNames(ctx context.Context, names []string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -145,7 +145,7 @@ func (b *otlpBackend) recordNames(ctx context.Context, names []string) error {
 	return nil
 }
 
-// listNames returns what has arrived, each once.
+// listNames returns the distinct received names, sorted.
 func (b *otlpBackend) listNames() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -230,15 +230,15 @@ func (s *logServer) Export(ctx context.Context, r plogotlp.ExportRequest) (plogo
 	return plogotlp.NewExportResponse(), s.b.recordNames(ctx, names)
 }
 
-// A spanSender is a program that sends spans, one a request. What is not taken it sends again.
+// A spanSender is a client that sends one span per request, and retries failed requests.
 type spanSender struct {
 	name string
 	post func(context.Context, ptraceotlp.ExportRequest) error
 
 	accepted     []string
-	latencies    []time.Duration // each request that was taken
-	maxRetryTime time.Duration   // the longest time from a refusal until a request was taken
-	lastErr      error           // that it met
+	latencies    []time.Duration // of the accepted requests
+	maxRetryTime time.Duration   // the longest time from a failure to the next success
+	lastErr      error
 }
 
 // newSpanRequest returns a request with one span.
@@ -266,7 +266,7 @@ func (o *otelWorld) newGRPCSender(name string) *spanSender {
 	}}
 }
 
-// newHTTPSender returns a sender that uses HTTP, with a connection that it keeps.
+// newHTTPSender returns a sender that uses a persistent HTTP connection.
 func (o *otelWorld) newHTTPSender(name string) *spanSender {
 	transport := &http.Transport{}
 	o.world.t.Cleanup(transport.CloseIdleConnections)
@@ -293,7 +293,7 @@ func (o *otelWorld) newHTTPSender(name string) *spanSender {
 	}}
 }
 
-// send sends one more span until it is taken, or ctx is done.
+// send sends the next span, retrying until it is accepted or ctx is done.
 func (s *spanSender) send(ctx context.Context) {
 	name := fmt.Sprintf("%s %d", s.name, len(s.accepted))
 	var rejected time.Time
@@ -319,13 +319,13 @@ func (s *spanSender) send(ctx context.Context) {
 	}
 }
 
-// sendFirstSpan sends a span to a divvy that has just started, and may not listen yet.
+// sendFirstSpan sends a span to a divvy that may not be listening yet, and discards the errors.
 func (s *spanSender) sendFirstSpan(ctx context.Context) {
 	s.send(ctx)
 	s.maxRetryTime, s.lastErr = 0, nil
 }
 
-// sendContinuously sends all the time until ctx is done.
+// sendContinuously sends spans until ctx is done.
 func (s *spanSender) sendContinuously(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.send(ctx)
@@ -333,7 +333,7 @@ func (s *spanSender) sendContinuously(ctx context.Context) {
 	}
 }
 
-// sleepContext lets d pass, or less if ctx is done.
+// sleepContext sleeps for d, or until ctx is done.
 func sleepContext(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):

@@ -144,13 +144,13 @@ func (o *overloadRun) run(ctx context.Context, nodes []senders.Node) {
 				for range 100 {
 					o.send(ctx, in, node, "new series", items(500), "", 2)
 				}
-				o.send(ctx, in, node, "packed", member.Bytes(), "", 200)
+				o.send(ctx, in, node, "compressed", member.Bytes(), "", 200)
 				continue
 			}
 			o.send(ctx, in, node, "150 MiB", endless, "", 8)
 			o.send(ctx, in, node, "new series", items(20_000), "", 1)
 			if in.Transport != senders.TCP {
-				o.send(ctx, in, node, "1 GiB packed", bomb, "gzip", 8)
+				o.send(ctx, in, node, "1 GiB compressed", bomb, "gzip", 8)
 				o.send(ctx, in, node, "many at once", items(5_000), "", 20)
 				o.send(ctx, in, node, "many items", items(200_000), "", 2)
 			}

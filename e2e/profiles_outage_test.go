@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// While the server is away, profiles that others push do not make the process
-// grow; kill -9 loses none of those that were taken; and each arrives once.
+// During a server outage, pushed profiles do not accumulate in memory. Accepted profiles survive
+// kill -9, and each arrives once.
 func TestPushedProfilesSurviveOutageAndKill(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1})

@@ -18,23 +18,22 @@ import (
 
 const (
 	profiledCount      = 20
-	profileInterval    = 3 * time.Second // interval
-	cpuProfileDuration = 2 * time.Second // of the CPU
+	profileInterval    = 3 * time.Second
+	cpuProfileDuration = 2 * time.Second
 )
 
-// A profiledProcess is a process whose profiles are taken.
+// A profiledProcess is a running e2e/profiled.
 type profiledProcess struct {
 	name, addr string
-	initial    profiledState // when the test began to count
+	initial    profiledState // at the start of the measurement
 }
 
-// profiledState is what the process says of itself.
+// profiledState has the totals that the process reports.
 type profiledState struct {
 	Memory   []struct{ TimeNanos, Bytes int64 }
 	CPUNanos int64
 }
 
-// fetchState asks the process.
 func (p *profiledProcess) fetchState(t *testing.T) (s profiledState) {
 	t.Helper()
 	resp, err := (&http.Client{Transport: directTransport, Timeout: 30 * time.Second}).Get("http://" + p.addr + "/told")
@@ -67,8 +66,8 @@ func (c *cluster) runProfiled() (list []*profiledProcess) {
 	return list
 }
 
-// configureProfiles lets the node take profiles of the processes and push them
-// to port 4040, with its name as a label.
+// configureProfiles configures the node to scrape profiles of the processes and push them to port
+// 4040, with its name as a label.
 func (c *cluster) configureProfiles(node string, list []*profiledProcess) {
 	c.t.Helper()
 	var b strings.Builder
@@ -101,16 +100,15 @@ pyroscope.write "server" {
 	c.node(node).configure(b.String())
 }
 
-// A profileSummary is what one profile counts: from is when the profile before was
-// made, or when this one began.
+// A profileSummary is the period and total value of one profile. Only CPU profiles set from.
 type profileSummary struct {
 	from, to time.Time
 	value    int64
 	node     string
 }
 
-// summariseProfiles returns what was pushed of each process, by type, in order. Profiles
-// that came twice, with the same ID, count once.
+// summariseProfiles returns the pushed profiles by process and type, in time order. Duplicates with
+// the same ID count once.
 func summariseProfiles(t *testing.T, pushes []profileserver.Push) map[string][]profileSummary {
 	t.Helper()
 	out, seen := map[string][]profileSummary{}, map[string]bool{}
@@ -143,7 +141,8 @@ func summariseProfiles(t *testing.T, pushes []profileserver.Push) map[string][]p
 	return out
 }
 
-// sumValues sums up the values of a type where function is the innermost; empty: all.
+// sumValues sums one sample type over the samples whose leaf is function, or over all samples if
+// function is empty.
 func sumValues(p *profile.Profile, kind, function string) (sum int64) {
 	i := slices.IndexFunc(p.SampleType, func(t *profile.ValueType) bool { return t.Type == kind })
 	for _, s := range p.Sample {
@@ -154,10 +153,9 @@ func sumValues(p *profile.Profile, kind, function string) (sum int64) {
 	return sum
 }
 
-// What the processes allocated is in their profiles, each byte once, whoever
-// takes them: across a join, a leave and a restart nothing is missing, and
-// across kill -9 no more than what one hole may cost. Of their time on the CPU
-// no moment is counted twice either.
+// The profiles count each allocated byte once, regardless of the scraping node. A join, a leave and
+// a restart lose no allocations, and kill -9 causes at most one gap. No CPU time is counted twice
+// either.
 func TestProfilesAddUpDuringMembershipChanges(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -184,10 +182,10 @@ func TestProfilesAddUpDuringMembershipChanges(t *testing.T) {
 	c.wait(profileInterval + time.Second)
 	died := c.node("a").kill()
 	c.wait(profileInterval + 5*time.Second)
-	c.node("a").start() // delivers what it had
+	c.node("a").start() // delivers its queue
 	c.wait(profileInterval + time.Second)
 	for _, name := range []string{"a", "c"} {
-		c.node(name).stop() // and delivers what is left
+		c.node(name).stop() // drains its queue
 	}
 	ended, pushes := time.Now(), server.Pushes()
 	states := map[*profiledProcess]profiledState{}
@@ -206,22 +204,21 @@ func TestProfilesAddUpDuringMembershipChanges(t *testing.T) {
 	}
 	share := float64(all.duration) / float64(ended.Sub(start)*profiledCount)
 	expect := time.Duration(float64(used) * share)
-	t.Logf("%d pushes; %d profiles of the CPU, %d slots without, cover %.0f %% of the time and count %s of about %s",
+	t.Logf("%d pushes; %d CPU profiles, %d slots without, cover %.0f %% of the time and count %s of about %s",
 		len(pushes), all.profiles, all.missed, 100*share, all.counted, expect)
 	if off := float64(all.counted)/float64(expect) - 1; off < -0.3 || off > 0.3 {
-		t.Errorf("profiles of the CPU count %s; the processes used about %s", all.counted, expect)
+		t.Errorf("CPU profiles count %s; the processes used about %s", all.counted, expect)
 	}
 	if all.missed > all.profiles/20 {
-		t.Errorf("%d slots are without a profile of the CPU; %d have one", all.missed, all.profiles)
+		t.Errorf("%d slots are without a CPU profile; %d have one", all.missed, all.profiles)
 	}
 }
 
-// checkMemory checks that each delta is the difference of what the process told
-// at two times, and that one begins where the one before ended, but for the
-// hole after kill -9.
+// checkMemory checks that each delta is the difference between two served profiles, and starts
+// where the previous one ended, except for the gap after kill -9.
 func (c *cluster) checkMemory(p *profiledProcess, state profiledState, list []profileSummary, died time.Time) {
 	c.t.Helper()
-	at := map[int64]int{} // of what was told, by time
+	at := map[int64]int{} // index into state.Memory, by time
 	for i, served := range state.Memory {
 		at[served.TimeNanos] = i
 	}
@@ -229,14 +226,14 @@ func (c *cluster) checkMemory(p *profiledProcess, state profiledState, list []pr
 	for _, s := range list {
 		end, known := at[s.to.UnixNano()]
 		if !known {
-			c.t.Fatalf("%s: a profile of %s, when it told none", p.name, s.to)
+			c.t.Fatalf("%s: a profile of %s, when the process served none", p.name, s.to)
 		}
 		start := end - 1
 		for start >= 0 && state.Memory[end].Bytes-state.Memory[start].Bytes < s.value {
 			start--
 		}
 		if start < 0 || state.Memory[end].Bytes-state.Memory[start].Bytes != s.value {
-			c.t.Errorf("%s: a delta of %d bytes by %s, which the process never told", p.name, s.value, s.node)
+			c.t.Errorf("%s: a delta of %d bytes by %s, which matches no served profiles", p.name, s.value, s.node)
 			continue
 		}
 		switch from := time.Unix(0, state.Memory[start].TimeNanos); {
@@ -246,28 +243,28 @@ func (c *cluster) checkMemory(p *profiledProcess, state profiledState, list []pr
 			gap := time.Unix(0, state.Memory[last].TimeNanos)
 			gaps++
 			if gap.After(died) || from.Before(died) || from.Sub(gap) > 2*profileInterval+5*time.Second {
-				c.t.Errorf("%s: a hole from %s to %s; the node died at %s", p.name, gap, from, died)
+				c.t.Errorf("%s: a gap from %s to %s; the node died at %s", p.name, gap, from, died)
 			}
 		}
 		last = end
 	}
 	if len(list) < 5 || gaps > 1 {
-		c.t.Errorf("%s: %d deltas, %d holes", p.name, len(list), gaps)
+		c.t.Errorf("%s: %d deltas, %d gaps", p.name, len(list), gaps)
 	}
 	if n := len(state.Memory); last >= 0 && n-last > 2 {
-		c.t.Errorf("%s: the last %d profiles that it told were not counted", p.name, n-last-1)
+		c.t.Errorf("%s: the last %d served profiles were not counted", p.name, n-last-1)
 	}
 }
 
-// A cpuCount sums up profiles of the CPU since begun.
+// A cpuCount sums the CPU profiles since start.
 type cpuCount struct {
 	start, died       time.Time
 	profiles, missed  int // missed: slots that a machine under load left out
 	duration, counted time.Duration
 }
 
-// checkCPU checks that profiles of the CPU do not overlap and that no hole is
-// longer than an interval and five seconds, and adds them up.
+// checkCPU checks that CPU profiles do not overlap and that no gap exceeds an interval, a profile's
+// duration and five seconds. It adds the profiles to all.
 func (c *cluster) checkCPU(p *profiledProcess, list []profileSummary, all *cpuCount) {
 	c.t.Helper()
 	for i, s := range list {
@@ -286,7 +283,7 @@ func (c *cluster) checkCPU(p *profiledProcess, list []profileSummary, all *cpuCo
 		case gap < 0:
 			c.t.Errorf("%s: the CPU is counted twice from %s, by %s and %s", p.name, s.from, before.node, s.node)
 		case gap > profileInterval+cpuProfileDuration+5*time.Second:
-			c.t.Errorf("%s: no profile of the CPU from %s to %s, by %s and %s", p.name, before.to, s.from, before.node, s.node)
+			c.t.Errorf("%s: no CPU profile from %s to %s, by %s and %s", p.name, before.to, s.from, before.node, s.node)
 		case !crossed && gap > profileInterval:
 			all.missed++
 		}

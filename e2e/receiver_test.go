@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A receiver that refuses connections costs nothing but time.
+// A receiver that refuses connections only delays the samples.
 func TestOutageLosesNothing(t *testing.T) {
 	t.Parallel()
 	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 20, Series: 200})
@@ -19,8 +19,7 @@ func TestOutageLosesNothing(t *testing.T) {
 	w.checkComplete(int64(20 * (outage.Seconds() - 1)))
 }
 
-// Whatever a receiver does instead of taking requests, everything arrives once
-// it takes them again, once and in order.
+// After each kind of receiver fault, all samples arrive once and in order.
 func TestFaultsLoseNothing(t *testing.T) {
 	t.Parallel()
 	f := func(name string, fault testbed.Fault, duplicates bool) {
@@ -48,11 +47,11 @@ func TestFaultsLoseNothing(t *testing.T) {
 	f("hang", testbed.Fault{Hang: true}, false)
 	f("reset", testbed.Fault{Reset: true}, false)
 	f("slow", testbed.Fault{Latency: 700 * time.Millisecond}, false)
-	// The receiver has taken what the sender must repeat: at least once.
-	f("answer lost", testbed.Fault{Reset: true, Taken: true}, true)
+	// The sender must repeat requests that the receiver accepted: delivery is at least once.
+	f("response lost", testbed.Fault{Reset: true, Taken: true}, true)
 }
 
-// A receiver that says when to come back is not asked before.
+// No request is retried before the time in Retry-After.
 func TestRetryAfterIsHonoured(t *testing.T) {
 	t.Parallel()
 	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 4, Series: 50})
@@ -61,15 +60,15 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 	w.wait(9 * time.Second)
 	rejected := w.receiver.Report().Refused - before
 	w.receiver.SetFault(testbed.Fault{})
-	// Every sender may come back at 0, 3, 6 and 9 s.
+	// Every sender may retry at 0, 3, 6 and 9 s.
 	if rejected == 0 || rejected > 4*8 {
-		t.Errorf("asked %d times in 9 s", rejected)
+		t.Errorf("%d requests in 9 s", rejected)
 	}
 	d.stop()
 	w.checkComplete(30)
 }
 
-// One series in ten thousand that the receiver refuses costs that series.
+// If the receiver rejects one series in ten thousand, only that series is lost.
 func TestOnlyTheRejectedSeriesIsDropped(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 1000, Defective: 1})
@@ -88,7 +87,7 @@ func TestOnlyTheRejectedSeriesIsDropped(t *testing.T) {
 	}
 }
 
-// Remote write 2.0 carries the same.
+// Remote write 2.0 delivers the same samples, with metadata.
 func TestRemoteWrite2(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 5, Series: 100})
@@ -104,7 +103,7 @@ func TestRemoteWrite2(t *testing.T) {
 	}
 }
 
-// An endpoint that is down keeps nothing from another, and gets it all later.
+// An endpoint that is down does not block another one, and receives all samples later.
 func TestEndpointsDoNotWaitForEachOther(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 5, Series: 100})

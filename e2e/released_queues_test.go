@@ -177,8 +177,8 @@ func writeLokiTenantQueue(s *storageWorld) {
 	s.stop()
 }
 
-// writeLokiQuarantine quarantines two streams. The later one is delivered afterwards, and only
-// a record in the quarantine says so, because the cursor cannot pass the earlier stream.
+// writeLokiQuarantine quarantines two streams. The later one is then delivered. Only a record in
+// the quarantine marks that delivery, because the cursor cannot pass the earlier stream.
 func writeLokiQuarantine(s *storageWorld) {
 	s.configure(lokiAPIConfig + lokiWriteConfig("out"))
 	s.start()

@@ -210,7 +210,7 @@ func (s *storageWorld) checkDelivery(c storageCase, program string) {
 	s.waitForItems(c.want.countItems())
 	s.stop() // the queues are drained, so duplicates have arrived too
 
-	// A second run finds nothing to deliver, unless the first one has left the old data unchanged.
+	// A second run has no data to deliver, unless the first one has left the old data unchanged.
 	s.start()
 	s.stop()
 }

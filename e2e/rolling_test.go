@@ -12,9 +12,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/profileserver"
 )
 
-// A cluster is upgraded from a released build, one node after the other, and is
-// then rolled back. Targets move between old and new nodes in both directions, and
-// nothing is missed or doubled, neither of metrics nor of profiles.
+// A cluster is upgraded from a released build node by node, and then rolled back. Targets move
+// between old and new nodes in both directions, and no scrape of metrics or profiles is missed or
+// doubled.
 func TestRollingUpgradeAndBackCostsNoSlot(t *testing.T) {
 	upgradeAndRollBack(t, buildRelease(t, "c98868d"))
 }
@@ -100,7 +100,7 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 	awaitAll()
 	t.Logf("%d nodes have formed a cluster after %s", nodes, time.Since(launched).Round(time.Second))
 	if time.Since(launched) > time.Minute {
-		t.Error("that is more than a minute")
+		t.Error("forming the cluster took more than a minute")
 	}
 	c.wait(slotInterval)
 	from, unordered := time.Now(), c.receiver.Report().OutOfOrder // the first nodes may each start alone
@@ -111,7 +111,7 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 			}
 			for _, name := range batch {
 				if code := c.node(name).awaitExit(30 * time.Second); code != 0 {
-					t.Errorf("%s ended with code %d", name, code)
+					t.Errorf("%s exited with code %d", name, code)
 				}
 				c.node(name).launch()
 			}
@@ -128,8 +128,8 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 	}
 }
 
-// checkNoExpiredHolds fails the test if a node has waited in vain for what the former owner of
-// a target was to say.
+// checkNoExpiredHolds fails the test if a node timed out waiting for the handover message from a
+// target's previous owner.
 func (c *cluster) checkNoExpiredHolds(d *divvy) {
 	c.t.Helper()
 	_, metrics := d.get("/metrics")

@@ -257,8 +257,8 @@ func forEach[T any](items []T, limit int, f func(T)) {
 
 var rejectedFile = regexp.MustCompile(`(\w+)\.alloy:\d+:\d+: `)
 
-// loadFiles reloads the process with those of the files that it accepts. It returns the errors of
-// the other files by name.
+// loadFiles reloads the process with the files that it accepts. It returns the errors of the other
+// files by name.
 func (p *sandboxProcess) loadFiles(files map[string]string) (rejected map[string]string, err error) {
 	files, rejected = maps.Clone(files), map[string]string{}
 	for {

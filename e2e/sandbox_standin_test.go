@@ -119,7 +119,7 @@ func (s *standIn) issueCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate
 
 const targetList = `[{"targets": ["10.0.0.5:9100"], "labels": {"hostname": "a"}}]`
 
-// createFiles writes the files of the machine, and those that configurations name.
+// createFiles writes the system files, and the files that configurations refer to.
 func (s *standIn) createFiles(t *testing.T) {
 	const account = "/run/secrets/kubernetes.io/serviceaccount/"
 	for text, paths := range map[string][]string{

@@ -145,8 +145,8 @@ func (f *variantFactory) validate(v variant) error {
 // needsTag reports whether an error is about a component that is only in builds with a tag.
 func needsTag(message string) bool { return strings.Contains(message, "build divvy with the tag") }
 
-// loadVariants runs the variants in p. It returns those that were built, and the errors of the
-// others by label.
+// loadVariants runs the variants in p. It returns the variants that were built, and the errors of
+// the others by label.
 func loadVariants(p *sandboxProcess, variants []variant, root string) (loaded []variant, rejected map[string]string, err error) {
 	files := map[string]string{"root": root}
 	for _, v := range variants {

@@ -183,7 +183,7 @@ type secretMarkers struct {
 	origins []string // by the number in the marker
 
 	mu    sync.Mutex
-	leaks map[string]map[string]string // by place and output: the text around the marker
+	leaks map[string]map[string]string // by origin and output: the text around the marker
 }
 
 var (
@@ -192,9 +192,9 @@ var (
 	base64Pattern = regexp.MustCompile(`[\w+/-]{14,}`)
 )
 
-// plantSecrets replaces each placeholder with a secret of its own. $SECRET starts with characters that
+// plantSecrets replaces each placeholder with a unique secret. $SECRET starts with characters that
 // URLs, JSON and HTML escape, and $URLSECRET is its escaped form. The marker at its end is the same
-// in all those spellings. $HEXSECRET is a marker of 12 hexadecimal digits.
+// in every encoding. $HEXSECRET is a marker of 12 hexadecimal digits.
 func (m *secretMarkers) plantSecrets(text, origin string) string {
 	return placeholder.ReplaceAllStringFunc(text, func(name string) string {
 		m.origins = append(m.origins, origin)
@@ -203,7 +203,7 @@ func (m *secretMarkers) plantSecrets(text, origin string) string {
 	})
 }
 
-// findLeaks records the markers in an output, also those in base64.
+// findLeaks records the markers in an output, including base64-encoded ones.
 func (m *secretMarkers) findLeaks(output, text string) {
 	record := func(number string, start, end int) {
 		n, _ := strconv.Atoi(number)

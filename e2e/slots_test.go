@@ -16,21 +16,20 @@ const (
 	// slotInterval is the scrape interval of a cluster's targets.
 	slotInterval = 5 * time.Second
 
-	// slotEarly and slotLate are how far from its slot a scrape may come in:
-	// clocks of one machine differ by nothing, and sharing two cores with other
-	// tests costs some.
+	// slotEarly and slotLate bound the time between a slot and its scrape. There is no clock skew
+	// on one machine, but sharing two cores with other tests causes delays.
 	slotEarly = 50 * time.Millisecond
 	slotLate  = time.Second
 )
 
-// A slot is what a target saw in one of its slots.
+// A slot holds the scrapes that a target served in one of its slots.
 type slot struct {
 	target  string // t0007
 	at      time.Time
 	scrapes []testbed.Scrape
 }
 
-// What is wrong with a slot, at most one of these.
+// At most one of these predicates is true for a slot.
 func (s slot) isMissed() bool  { return len(s.scrapes) == 0 }
 func (s slot) isDoubled() bool { return len(s.scrapes) > 1 }
 func (s slot) isLate() bool    { return len(s.scrapes) == 1 && s.scrapes[0].Time.Sub(s.at) > slotLate }
@@ -43,7 +42,7 @@ func (s slot) String() string {
 	return text
 }
 
-// A slotStats is how the slots of a period went.
+// slotStats summarises the slots of a period.
 type slotStats struct {
 	slots                 int
 	missed, doubled, late []slot
@@ -53,8 +52,8 @@ type slotStats struct {
 	lastDoubledAt         time.Time
 }
 
-// collectSlotStats counts the slots that begin in (from, to-slotLate], and the holes that
-// end after from, looking at the scrapes that ok accepts.
+// collectSlotStats counts the slots that start in (from, to-slotLate], and the gaps that end after
+// from. It uses only the scrapes that ok accepts.
 func (w *world) collectSlotStats(from, to time.Time, ok func(testbed.Scrape) bool) slotStats {
 	w.t.Helper()
 	requireSlotGroup(w.t)
@@ -98,7 +97,7 @@ func (t *slotStats) addSlot(s slot) {
 	}
 }
 
-// recordGaps looks for the longest time without a scrape that ends in (from, to].
+// recordGaps records the longest time without a scrape that ends in (from, to].
 func (t *slotStats) recordGaps(target string, seen []testbed.Scrape, from, to time.Time) {
 	last := from
 	for _, s := range append(seen, testbed.Scrape{Time: to}) {
@@ -110,11 +109,11 @@ func (t *slotStats) recordGaps(target string, seen []testbed.Scrape, from, to ti
 }
 
 func (t slotStats) String() string {
-	return fmt.Sprintf("%d slots: %d missed, %d doubled, %d late, longest hole %s (%s)",
+	return fmt.Sprintf("%d slots: %d missed, %d doubled, %d late, longest gap %s (%s)",
 		t.slots, len(t.missed), len(t.doubled), len(t.late), t.gap.Round(10*time.Millisecond), t.gapTarget)
 }
 
-// formatSlots names the first few of some slots.
+// formatSlots describes the first few slots.
 func formatSlots(slots []slot) string {
 	var b strings.Builder
 	for _, s := range slots[:min(len(slots), 8)] {

@@ -39,8 +39,8 @@ var soakReceivers = []struct {
 	{"mimir", receivers.Mimir, false, ""},
 }
 
-// Whatever happens to requests, to other series and to the process, every sample that
-// the receiver would have taken arrives.
+// Every sample that the receiver would accept arrives, despite failed requests, rejected series and
+// kills.
 func TestSoakLosesNoAcceptableSamples(t *testing.T) {
 	for i, to := range soakReceivers {
 		t.Run(to.name, func(t *testing.T) {
@@ -78,17 +78,17 @@ func TestSoakSteadyRejectionCostsFewRequests(t *testing.T) {
 				s.checkAllSamples()
 			}
 			want, got := plain.receiver.Requests(from, until), rejecting.receiver.Requests(from, until)
-			t.Logf("%d requests in %s, and %d where nothing is refused; by minute %v and %v", got,
+			t.Logf("%d requests in %s, and %d without rejections; by minute %v and %v", got,
 				until.Sub(from).Round(time.Second), want, rejecting.receiver.PerMinute(), plain.receiver.PerMinute())
 			if want == 0 || got*2 > want*3 {
-				t.Errorf("%d requests, and %d where nothing is refused: more than half as many again", got, want)
+				t.Errorf("%d requests, and %d without rejections: more than half as many again", got, want)
 			}
 		})
 	}
 }
 
-// A soakRun is a divvy between targets that count what they show and a receiver that
-// knows what it would have taken.
+// A soakRun has a divvy, targets that record their scrapes, and a receiver that tracks which
+// samples it would accept.
 type soakRun struct {
 	*world
 	d        *divvy
@@ -99,7 +99,7 @@ type soakRun struct {
 	killed   []killWindow
 }
 
-// A killWindow is the time around a kill whose scrapes may be lost.
+// A killWindow is the period around a kill in which scrapes may be lost.
 type killWindow struct{ from, until time.Time }
 
 const (
@@ -107,11 +107,11 @@ const (
 	soakSeries  = 250
 )
 
-// smallRequests makes the backlog of some seconds one of several requests, each with several
-// scrapes, as that of an hour is by default.
+// smallRequests splits a backlog of seconds into several requests with several scrapes each, as the
+// defaults do with a backlog of an hour.
 const smallRequests = "    queue_config {\n      max_samples_per_send = 1500\n    }\n"
 
-// newSoak prepares a soak with the i-th of soakReceivers, which refuses nothing yet.
+// newSoak prepares a soak with soakReceivers[i], which initially accepts all series.
 func newSoak(t *testing.T, i int) *soakRun {
 	t.Helper()
 	to := soakReceivers[i]
@@ -160,8 +160,8 @@ func (s *soakRun) startTarget(n int) string {
 `, c.name, server.Addr(), c.name, 1+n%2)
 }
 
-// selectSeries returns a set of that many of a hundred series, which seed decides. The series
-// by which scrapes are told apart is never among them.
+// selectSeries returns a predicate for a percentage of the series, chosen by seed. It never selects
+// the series that identifies scrapes.
 func selectSeries(seed uint64, percent int) func(series string) bool {
 	return func(series string) bool {
 		h := fnv.New64a()
@@ -170,9 +170,9 @@ func selectSeries(seed uint64, percent int) func(series string) bool {
 	}
 }
 
-// planRejections returns which series are refused, and when, in a soak that begins now: some
-// always, others for a sixth to a third of a minute or of the soak, and one for which the
-// receiver fails as a whole for a while.
+// planRejections returns the rejections for a soak that starts now. Some series are always
+// rejected, others for a sixth to a third of the soak, and one series temporarily makes whole
+// requests fail.
 func planRejections(rnd *rand.Rand) (list []receivers.Refusal) {
 	causes := []receivers.Cause{"", receivers.Duplicate}
 	for i := range 2 + int(*soak/time.Minute) {
@@ -189,14 +189,14 @@ func planRejections(rnd *rand.Rand) (list []receivers.Refusal) {
 		Series: func(series string) bool { return strings.Contains(series, poison) && strings.Contains(series, `"t0"`) }})
 }
 
-// isFaultEnabled reports whether such things go wrong.
+// isFaultEnabled reports whether -soak-with lists a type of fault.
 func isFaultEnabled(what string) bool { return slices.Contains(strings.Split(*soakWith, ","), what) }
 
-// injectFaults lets happen what seed decides: outages, refusals and kills. It returns when the
-// receiver is well.
+// injectFaults runs the outages, rejections and kills that seed determines. It returns when the
+// receiver is healthy again.
 func (s *soakRun) injectFaults(seed uint64) {
 	s.t.Helper()
-	s.t.Logf("the same again: -soak-seed=%d -soak=%s -soak-with=%s", seed, *soak, *soakWith)
+	s.t.Logf("to reproduce: -soak-seed=%d -soak=%s -soak-with=%s", seed, *soak, *soakWith)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	start := time.Now()
 	for _, f := range planRejections(rnd) {
@@ -205,7 +205,7 @@ func (s *soakRun) injectFaults(seed uint64) {
 			if !f.From.IsZero() {
 				when = f.From.Format("15:04:05.000") + " until " + f.Until.Format("15:04:05.000")
 			}
-			s.t.Logf("%s some series are refused, cause: %s", when, cmp.Or(f.Cause, "what is usual"))
+			s.t.Logf("%s some series are rejected, cause: %s", when, cmp.Or(f.Cause, "default"))
 			s.receiver.Refuse(f)
 		}
 	}
@@ -231,7 +231,7 @@ func (s *soakRun) injectFaults(seed uint64) {
 	}
 }
 
-// planKills returns when the process is killed: twice, and twice more in each minute.
+// planKills returns the sorted kill times: two, plus two per minute.
 func (s *soakRun) planKills(start time.Time, rnd *rand.Rand) (list []time.Time) {
 	if !isFaultEnabled("kills") {
 		return nil
@@ -243,12 +243,12 @@ func (s *soakRun) planKills(start time.Time, rnd *rand.Rand) (list []time.Time) 
 	return list
 }
 
-// progressTimeout is how long nothing may arrive before a soak is taken to be over: a sender
-// may ask only now and then for a series that was refused.
+// progressTimeout is how long a soak waits without progress. It is long because a sender may retry
+// a rejected series only rarely.
 const progressTimeout = 90 * time.Second
 
-// awaitBacklog waits until all that is owed has arrived, except for the latest, or until
-// nothing comes any more of what is missing.
+// awaitBacklog waits until all acceptable samples served so far have arrived, or until
+// progressTimeout passes without progress.
 func (s *soakRun) awaitBacklog() {
 	s.t.Helper()
 	before := time.Now()
@@ -262,16 +262,16 @@ func (s *soakRun) awaitBacklog() {
 	s.t.Logf("%s after the last fault %d samples are missing", time.Since(before).Round(time.Second), least)
 }
 
-// A lostSample is a sample that a target showed and the receiver would have taken.
+// A lostSample is a missing sample that a target served and the receiver would accept.
 type lostSample struct {
 	target, series string
 	seq            int
-	at             time.Time // when it was shown
-	t              int64     // its time, Unix ms
+	at             time.Time // when it was served
+	t              int64     // timestamp in Unix milliseconds
 }
 
-// findLostSamples returns the samples that targets showed before a time and the receiver would
-// have taken, and has not. Scrapes are left out that a kill or a timeout cost.
+// findLostSamples returns the acceptable samples served before the given time that the receiver
+// lacks. It omits scrapes lost to a kill or a timeout.
 func (s *soakRun) findLostSamples(before time.Time) (lost []lostSample) {
 	for _, c := range s.targets {
 		times := s.findScrapeTimes(c, 1)
@@ -281,7 +281,7 @@ func (s *soakRun) findLostSamples(before time.Time) (lost []lostSample) {
 				c.markResolved(scrape.seq)
 				continue
 			}
-			if !offered { // or was it, without the series that is asked first?
+			if !offered { // the scrape may have been sent without its first series
 				times = s.findScrapeTimes(c, len(c.series))
 				if t, offered = times[scrape.seq]; !offered {
 					t = scrape.at.UnixMilli()
@@ -301,8 +301,8 @@ func (s *soakRun) findLostSamples(before time.Time) (lost []lostSample) {
 	return lost
 }
 
-// findScrapeTimes returns the time of each scrape of c of which something was offered, as the
-// first n series of c have it.
+// findScrapeTimes returns the timestamps of the scrapes that were sent to the receiver, by sequence
+// number. It reads the first n series of c.
 func (s *soakRun) findScrapeTimes(c *countingTarget, n int) map[int]int64 {
 	times := map[int]int64{}
 	for _, series := range c.series[:n] {
@@ -313,8 +313,8 @@ func (s *soakRun) findScrapeTimes(c *countingTarget, n int) map[int]int64 {
 	return times
 }
 
-// isLossTolerated reports whether nothing need have come of what c showed at a time: the process
-// was killed, or it got the answer too late, and an up of 0 has come in its place.
+// isLossTolerated reports whether the scrape that c served at the given time may be missing: the
+// process was killed, or the scrape timed out and an up of 0 arrived instead.
 func (s *soakRun) isLossTolerated(c *countingTarget, at time.Time) bool {
 	if slices.ContainsFunc(s.killed, func(k killWindow) bool { return at.After(k.from) && at.Before(k.until) }) {
 		return true
@@ -323,14 +323,14 @@ func (s *soakRun) isLossTolerated(c *countingTarget, at time.Time) bool {
 	for _, p := range s.receiver.Samples(up) {
 		late := at.Sub(time.UnixMilli(p.T))
 		if p.V == 0 && late > -100*time.Millisecond && late < maxSchedulingDelay && !c.late[p.T] {
-			c.late[p.T] = true // it stands for one
+			c.late[p.T] = true // each up of 0 accounts for one scrape
 			return true
 		}
 	}
 	return false
 }
 
-// checkAllSamples fails the test if anything is missing, and logs what it took.
+// checkAllSamples fails the test if a sample is missing, and logs the totals.
 func (s *soakRun) checkAllSamples() {
 	s.t.Helper()
 	lost := s.findLostSamples(time.Now())
@@ -344,13 +344,13 @@ func (s *soakRun) checkAllSamples() {
 			}
 		}
 	}
-	s.t.Logf("%d samples shown, %d written, %d of them again; requests by minute %v, answers %v; %d kills",
+	s.t.Logf("%d samples served, %d written, %d of them again; requests by minute %v, responses %v; %d kills",
 		served, written, repeated, s.receiver.PerMinute(), s.receiver.Answers(), len(s.killed))
 	if served == 0 || written == 0 {
-		s.t.Error("nothing was scraped or nothing arrived: the test shows nothing")
+		s.t.Error("no samples were scraped or received, so the test is ineffective")
 	}
 	if len(lost) > 0 {
-		s.t.Errorf("%d samples are missing that the receiver would have taken: %s", len(lost), s.describeLosses(lost))
+		s.t.Errorf("%d samples are missing that the receiver would accept: %s", len(lost), s.describeLosses(lost))
 	}
 	if s.db != nil {
 		s.checkDatabase(written)
@@ -375,7 +375,7 @@ func (s *soakRun) checkDatabase(written int) {
 	}
 }
 
-// describeLosses names the scrapes of which something is missing, the first of them.
+// describeLosses describes the first few incomplete scrapes.
 func (s *soakRun) describeLosses(lost []lostSample) string {
 	slices.SortStableFunc(lost, func(a, b lostSample) int { return a.at.Compare(b.at) })
 	type scrape struct{ missing, sent int }
@@ -398,21 +398,20 @@ func (s *soakRun) describeLosses(lost []lostSample) string {
 	return text + "\nthe first is " + lost[0].series
 }
 
-// A countingTarget is a target whose series all show how often it was scraped. It may be used
-// by any number of goroutines.
+// A countingTarget is a target whose series all have the number of the scrape as their value. It is
+// safe for concurrent use.
 type countingTarget struct {
 	name   string
-	series []string // by the text of their labels at the receiver; the first is never refused
+	series []string // label sets as the receiver formats them; the first is never rejected
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	seq      int
 	served   []servedScrape
-	resolved map[int]bool // scrapes of which nothing is missing
+	resolved map[int]bool // scrapes that need no further check
 
-	late map[int64]bool // times at which an up of 0 excuses a scrape; the test's
+	late map[int64]bool // timestamps of the up = 0 samples already counted; test goroutine only
 }
 
-// A servedScrape is a scrape that a target has answered.
 type servedScrape struct {
 	seq int
 	at  time.Time
@@ -427,7 +426,7 @@ func newCountingTarget(name string) *countingTarget {
 	return c
 }
 
-// ServeHTTP answers a scrape.
+// ServeHTTP serves a scrape.
 func (c *countingTarget) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	c.mu.Lock()
 	c.seq++
@@ -447,7 +446,7 @@ func (c *countingTarget) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	c.served = append(c.served, servedScrape{seq, time.Now()})
 }
 
-// listUnresolved returns the scrapes before a time of which something may be missing.
+// listUnresolved returns the scrapes before the given time that may be incomplete.
 func (c *countingTarget) listUnresolved(before time.Time) (list []servedScrape) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -459,7 +458,7 @@ func (c *countingTarget) listUnresolved(before time.Time) (list []servedScrape) 
 	return list
 }
 
-// markResolved notes that nothing is missing of a scrape.
+// markResolved excludes a scrape from further checks.
 func (c *countingTarget) markResolved(seq int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

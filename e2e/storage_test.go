@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// mountStorage puts a small file system of its own at d.storage. It needs root.
+// mountStorage mounts a tmpfs at d.storage. It requires root.
 func (d *divvy) mountStorage(options string) {
 	d.w.t.Helper()
 	if os.Getuid() != 0 {
@@ -31,8 +31,7 @@ func (d *divvy) mountStorage(options string) {
 	})
 }
 
-// With a disk that is full from the start, memory carries the samples, over a
-// short outage too.
+// If the disk is full from the start, samples are buffered in memory, even during a short outage.
 func TestFullDiskLosesNothingWhileMemoryLasts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
@@ -40,7 +39,7 @@ func TestFullDiskLosesNothingWhileMemoryLasts(t *testing.T) {
 	d.mountStorage("size=256k")
 	ballast := make([]byte, 1<<20)
 	if err := os.WriteFile(filepath.Join(d.storage, "ballast"), ballast, 0o644); err == nil {
-		t.Fatal("the disk took a megabyte")
+		t.Fatal("the disk is not full")
 	}
 	d.start()
 	w.awaitReceived(20)
@@ -55,7 +54,7 @@ func TestFullDiskLosesNothingWhileMemoryLasts(t *testing.T) {
 	}
 }
 
-// A disk that fills up during an outage and is freed again loses nothing.
+// No sample is lost when the disk fills up during an outage and is freed again.
 func TestDiskThatFillsUpLosesNothingWhileMemoryLasts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 1000})
@@ -72,7 +71,7 @@ func TestDiskThatFillsUpLosesNothingWhileMemoryLasts(t *testing.T) {
 	w.checkComplete(100)
 }
 
-// On storage that cannot be written, divvy says so and delivers.
+// With read-only storage, divvy logs the problem and still delivers.
 func TestReadOnlyStorageDelivers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
@@ -87,8 +86,7 @@ func TestReadOnlyStorageDelivers(t *testing.T) {
 	}
 }
 
-// A second process on the same storage ends at once and says why; the first
-// does not notice.
+// A second process on the same storage exits at once and logs the reason. The first is unaffected.
 func TestStorageIsNotShared(t *testing.T) {
 	t.Parallel()
 	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
@@ -97,17 +95,17 @@ func TestStorageIsNotShared(t *testing.T) {
 	other.addr = w.host + ":12346"
 	other.launch()
 	if code := other.awaitExit(10e9); code == 0 {
-		t.Error("the second process ended with code 0")
+		t.Error("the second process exited with code 0")
 	}
 	if log := other.readLogTail(); !strings.Contains(log, d.storage) || !strings.Contains(log, "another") {
-		t.Errorf("the second process says: %s", log)
+		t.Errorf("the second process logged: %s", log)
 	}
 	w.awaitScrapes(10)
 	d.stop()
 	w.checkComplete(10)
 }
 
-// Bytes of the log that were overwritten by hand cost the records they are in.
+// Overwriting bytes in the queue loses only the records that contain them.
 func TestDamagedQueueLosesOnlyDamagedRecords(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
@@ -132,8 +130,7 @@ func TestDamagedQueueLosesOnlyDamagedRecords(t *testing.T) {
 
 	lost, _ := w.findLostScrapes(time.Now())
 	t.Logf("%d of %d scrapes lost", len(lost), w.fleet.Answered())
-	// One record holds what was scraped within 250 ms, in a lane; the kill
-	// itself costs as much again.
+	// One record holds 250 ms of one lane's scrapes; the kill loses as much again.
 	if len(lost) == 0 || len(lost) > 25 {
 		t.Errorf("%d scrapes were lost by one damaged record and a kill: %s", len(lost), describeScrapes(lost))
 	}
@@ -141,7 +138,7 @@ func TestDamagedQueueLosesOnlyDamagedRecords(t *testing.T) {
 		t.Errorf("%d scrapes arrived out of order", n)
 	}
 	if !strings.Contains(d.readLogTail(), "damage") {
-		t.Error("divvy does not say that there is damage")
+		t.Error("divvy does not log the damage")
 	}
 	if st, err := os.Stat(strings.TrimSuffix(name, ".log") + ".damaged"); err != nil || st.Size() != size {
 		t.Errorf("the damaged file was not kept as it was: %v", err)

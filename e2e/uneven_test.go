@@ -25,18 +25,18 @@ import (
 )
 
 const (
-	// unevenTargets is how many targets an uneven cluster shares, and unevenLargest
-	// the series of the largest: half a share of five nodes.
+	// unevenTargets is the number of targets in an unevenCluster. unevenLargest is the number of
+	// series of the largest: half of a node's share with five nodes.
 	unevenTargets = 300
 	unevenLargest = 2000
 
-	// unevenInterval is their interval. It is so long that a scrape is of its slot even
-	// where a machine is short of CPU.
+	// unevenInterval is their scrape interval. It is long enough for a scrape to stay within its
+	// slot on a busy machine.
 	unevenInterval = 10 * time.Second
 )
 
-// A unevenCluster is a cluster whose targets differ in size. Its slots are counted by the
-// times of the samples that arrive, and the load of a node by how many it has sent.
+// An unevenCluster is a cluster whose targets differ in size. Slots are counted by the timestamps
+// of received samples, and a node's load by the number of samples it sends.
 type unevenCluster struct {
 	*cluster
 	keys    map[string]owner.Key // of each target, by instance
@@ -61,7 +61,7 @@ func newUnevenCluster(t *testing.T, nodes int) *unevenCluster {
 	return u
 }
 
-// serveUnevenTarget answers a scrape of the target /t<n>.
+// serveUnevenTarget serves a scrape of the target /t<n>.
 func serveUnevenTarget(w http.ResponseWriter, r *http.Request) {
 	var n int
 	if _, err := fmt.Sscanf(r.URL.Path, "/t%d", &n); err != nil || n < 0 || n >= unevenTargets {
@@ -110,7 +110,6 @@ func (u *unevenCluster) chooseKeys(names []string) string {
 	}
 }
 
-// configureNodes gives nodes their configuration.
 func (u *unevenCluster) configureNodes(names []string) {
 	u.t.Helper()
 	var targets strings.Builder
@@ -119,7 +118,7 @@ func (u *unevenCluster) configureNodes(names []string) {
 		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:9101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\", \"__param_salt\" = %q},\n", u.host, n, n, salt)
 	}
 	for _, name := range names {
-		u.node(name).currentArgs = nil // the default balances
+		u.node(name).currentArgs = nil // balancing is on by default
 		u.node(name).configure(fmt.Sprintf(`prometheus.scrape "uneven" {
   targets = [
 %s  ]
@@ -141,11 +140,11 @@ prometheus.remote_write "sink" {
 	}
 }
 
-// membershipTimeout is how long nodes may take to come, go and agree: none of it is measured here.
+// membershipTimeout bounds joins, leaves and convergence where their duration is not under test.
 const membershipTimeout = 3 * time.Minute
 
-// join starts nodes that were prepared, the first of all by itself, and returns when all
-// that run agreed.
+// join starts configured nodes one by one, and returns the time at which all running nodes
+// converged.
 func (u *unevenCluster) join(names ...string) time.Time {
 	u.t.Helper()
 	for _, name := range names {
@@ -168,7 +167,7 @@ func (u *unevenCluster) listRunning() (names []string) {
 	return names
 }
 
-// restart ends a node as a service is ended, and starts it as another program.
+// restart stops a node gracefully, and starts it again with program.
 func (u *unevenCluster) restart(name, program string) {
 	u.t.Helper()
 	u.leave(name)
@@ -176,12 +175,12 @@ func (u *unevenCluster) restart(name, program string) {
 	u.join(name)
 }
 
-// leave ends a node as a service is ended.
+// leave stops a node with SIGTERM.
 func (u *unevenCluster) leave(name string) {
 	u.t.Helper()
 	u.node(name).signal(syscall.SIGTERM)
 	if code := u.node(name).awaitExit(membershipTimeout); code != 0 {
-		u.t.Errorf("%s ended with code %d", name, code)
+		u.t.Errorf("%s exited with code %d", name, code)
 	}
 }
 
@@ -200,7 +199,7 @@ func (u *unevenCluster) awaitEvenLoad(names ...string) {
 }
 
 // waitForEvenLoans waits for loans, and then until the load is even. Without loans it can look even
-// for a moment, while targets move to a new node. The names must be those of prepare.
+// for a moment, while targets move to a new node. names must be the same as for configureNodes.
 func (u *unevenCluster) waitForEvenLoans(names ...string) {
 	u.t.Helper()
 	u.waitUntil(10*time.Minute, "there are loans", func() bool {
@@ -210,19 +209,19 @@ func (u *unevenCluster) waitForEvenLoans(names ...string) {
 	u.awaitEvenLoad(names...)
 }
 
-// measureImbalance returns what the busiest node has, over the mean.
+// measureImbalance returns the load of the busiest node divided by the mean.
 func (u *unevenCluster) measureImbalance(names ...string) float64 {
 	loads, sum, most := u.backend.measureLoads(time.Now()), 0, 0
 	for _, load := range loads {
 		sum, most = sum+load, max(most, load)
 	}
 	if !slices.Equal(slices.Sorted(maps.Keys(loads)), names) {
-		return math.Inf(1) // some have not sent anything yet, or some that are gone have
+		return math.Inf(1) // a node has not sent samples yet, or a stopped node still counts
 	}
 	return float64(most*len(names)) / float64(sum)
 }
 
-// fetchPauseReason returns why nothing moves, as the adviser says.
+// fetchPauseReason returns the reason why the balancer is paused, or "".
 func (u *unevenCluster) fetchPauseReason(names ...string) string {
 	for _, name := range names {
 		var node struct{ Balance *struct{ Paused string } }
@@ -299,14 +298,13 @@ func (u *unevenCluster) countSlots(from, to time.Time, ours func(owner.Key) bool
 	return c
 }
 
-// joinFirstFew names the first few of a list.
+// joinFirstFew joins the first ten elements of list.
 func joinFirstFew(list []string) string { return strings.Join(list[:min(len(list), 10)], ", ") }
 
 // anyKey accepts every key.
 func anyKey(owner.Key) bool { return true }
 
-// findLongestGap returns the longest time between two samples of a target of which the later one
-// is after from.
+// findLongestGap returns the longest gap between two samples of a target that ends after from.
 func (u *unevenCluster) findLongestGap(from time.Time) (longest time.Duration, target string) {
 	for name := range u.keys {
 		sent := u.backend.listArrivals(name)
@@ -320,10 +318,10 @@ func (u *unevenCluster) findLongestGap(from time.Time) (longest time.Duration, t
 	return longest, target
 }
 
-// An arrivalBackend has what arrived of each scrape of each target, and from whom.
+// An arrivalBackend is a remote write receiver that records the sender and size of each scrape.
 type arrivalBackend struct {
 	mu     sync.Mutex
-	series map[string]map[arrival]int // of the target's own, by instance
+	series map[string]map[arrival]int // number of exposed series, by instance
 }
 
 // An arrival is a scrape that a node has sent.
@@ -334,7 +332,7 @@ type arrival struct {
 
 func (a arrival) String() string { return a.by + " " + a.at.Format("15:04:05.000") }
 
-// filterArrivals returns those of a list in [from, to).
+// filterArrivals returns the arrivals in [from, to).
 func filterArrivals(list []arrival, from, to time.Time) (some []arrival) {
 	for _, a := range list {
 		if !a.at.Before(from) && a.at.Before(to) {
@@ -351,7 +349,7 @@ func (b *arrivalBackend) listArrivals(instance string) []arrival {
 	return slices.SortedFunc(maps.Keys(b.series[instance]), func(a, b arrival) int { return a.at.Compare(b.at) })
 }
 
-// measureLoads returns how many series of all targets came from each node lately.
+// measureLoads sums the series of each target's latest complete scrape, by node.
 func (b *arrivalBackend) measureLoads(now time.Time) map[string]int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -370,7 +368,7 @@ func (b *arrivalBackend) measureLoads(now time.Time) map[string]int {
 	return loads
 }
 
-// ServeHTTP takes a request of remote write from the node that its path names.
+// ServeHTTP accepts a remote write request. The path is the name of the sending node.
 func (b *arrivalBackend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err == nil {
@@ -405,7 +403,8 @@ func (b *arrivalBackend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// recordSample notes a sample, which may be of the target's own. It needs mu.
+// recordSample records the scrape of a sample, and counts the sample if the target exposed it. The
+// caller must hold mu.
 func (b *arrivalBackend) recordSample(instance string, a arrival, isExposed bool) {
 	if b.series == nil {
 		b.series = map[string]map[arrival]int{}

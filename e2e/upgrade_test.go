@@ -23,8 +23,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// What waits in testdata/storage-0358601: samples and metadata for each endpoint
-// of remote write, profiles for their server.
+// The queued data in testdata/storage-0358601: samples and metadata for each remote write endpoint,
+// and profiles.
 var (
 	storedSamples = []string{
 		`{__name__="order_items", instance="shop-1", job="shop"} {count:2, sum:5, (0.5,1]:1, (2,4]:1} @1797617463700`,
@@ -57,9 +57,8 @@ var (
 	}
 )
 
-// What an older version has stored is delivered whole by this one: each sample,
-// exemplar, histogram, description and profile, once, and nothing that the
-// older one had acknowledged.
+// The queues of an older version are delivered completely: each sample, exemplar, histogram,
+// metadata entry and profile once. Data that was already acknowledged is not sent again.
 func TestStorageOfOlderVersionIsDelivered(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 1})
@@ -99,7 +98,7 @@ pyroscope.write "shop" {
 		all := len(storedSamples) + len(storedMetadata)
 		return len(metrics.listLines("/one")) >= all && len(metrics.listLines("/two")) >= all && len(profiles.Pushes()) >= len(storedProfiles)
 	})
-	d.stop() // a repeat would come until here
+	d.stop() // a duplicate would arrive by now
 
 	same := func(what string, want, got []string) {
 		t.Helper()
@@ -127,9 +126,9 @@ func describeProfiles(t *testing.T, list []profileserver.Push) (lines []string) 
 	return lines
 }
 
-// A writeRecorder takes remote write of both versions, decoded by Prometheus' own
-// code, and keeps a line for all that it is sent, by the path of the request.
-// Metadata, which version 2.0 repeats in each request, is kept once.
+// A writeRecorder decodes both versions of remote write with Prometheus' own code, and records a
+// line for each item, by request path. Metadata, which version 2.0 repeats in each request, is
+// recorded once.
 type writeRecorder struct {
 	mu    sync.Mutex
 	lines map[string][]string
@@ -142,7 +141,7 @@ func (r *writeRecorder) listLines(path string) []string {
 	return slices.Clone(r.lines[path])
 }
 
-// ServeHTTP takes a request whole or not at all.
+// ServeHTTP accepts or rejects a request as a whole.
 func (r *writeRecorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, err := io.ReadAll(req.Body)
 	if err == nil {

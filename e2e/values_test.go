@@ -20,8 +20,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// Every sample of every scrape arrives with the value that the target showed in
-// that scrape, under the target's labels, at the scrape's time.
+// Every sample arrives with the value that the target exposed, the target's labels, and the time of
+// the scrape.
 func TestValuesArriveAsExposed(t *testing.T) {
 	t.Parallel()
 	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 3, Series: 300})
@@ -48,7 +48,7 @@ func TestValuesArriveAsExposed(t *testing.T) {
 	}
 }
 
-// indexValues returns the values that arrived, without markers.
+// indexValues returns the values by series and timestamp, without staleness markers.
 func indexValues(all map[string][]testbed.Point) map[string]map[int64]float64 {
 	values := map[string]map[int64]float64{}
 	for name, points := range all {
@@ -89,8 +89,8 @@ func parseExposition(t *testing.T, text []byte, target string) map[string]float6
 	}
 }
 
-// Divvy and the Prometheus agent, on the same targets, deliver the same series
-// and mark the same ones stale, whatever the targets do.
+// On the same targets, divvy and the Prometheus agent deliver the same series and mark the same
+// ones stale, also when targets misbehave.
 func TestSameSeriesAndMarkersAsPrometheus(t *testing.T) {
 	program := buildProgram(t, prometheusProgram)
 	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 6, Series: 60})
@@ -123,7 +123,8 @@ func hasUpAfter(r *testbed.Receiver, at time.Time) bool {
 	return true
 }
 
-// summariseMarkers says of each series how its samples up to the given time end.
+// summariseMarkers returns, for each series, the number of trailing staleness markers up to the
+// given time.
 func summariseMarkers(r *testbed.Receiver, until time.Time) []string {
 	var list []string
 	for name, points := range r.Series() {
@@ -143,7 +144,7 @@ func summariseMarkers(r *testbed.Receiver, until time.Time) []string {
 	return list
 }
 
-// startPrometheus runs the agent on the world's fleet and returns what ends it.
+// startPrometheus runs the agent on the world's fleet and returns a function that stops it.
 func (w *world) startPrometheus(program, url string) (end func()) {
 	w.t.Helper()
 	dir := w.t.TempDir()
@@ -152,7 +153,7 @@ func (w *world) startPrometheus(program, url string) (end func()) {
 	for _, g := range w.fleet.Groups(w.targets.Addr()) {
 		groups = append(groups, object{"targets": g.Targets, "labels": g.Labels})
 	}
-	// YAML reads JSON.
+	// JSON is valid YAML.
 	text, err := json.Marshal(object{
 		"scrape_configs": []object{{
 			"job_name": "fleet", "scrape_interval": "1s", "scrape_timeout": "900ms", "static_configs": groups,

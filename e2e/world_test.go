@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A world is what a divvy of one test lives in.
+// A world is the environment of one test: a fleet of targets and a receiver.
 type world struct {
 	t        *testing.T
 	fleet    *testbed.Fleet
@@ -66,7 +66,6 @@ func (w *world) serve(addr string, h http.Handler) *testbed.Server {
 	return s
 }
 
-// startReceiver lets the receiver listen.
 func (w *world) startReceiver() { w.sink = w.serve(w.host+":9009", w.receiver) }
 
 // stopReceiver closes the receiver's port: connections are refused.
@@ -77,7 +76,7 @@ func (w *world) stopReceiver() {
 	w.sink = nil
 }
 
-// wait lets d pass.
+// wait sleeps for d, and fails the test if it is interrupted.
 func (w *world) wait(d time.Duration) {
 	w.t.Helper()
 	select {
@@ -110,11 +109,11 @@ func (w *world) awaitReceived(n int64) {
 	})
 }
 
-// maxSchedulingDelay is how long things may take that take no time, on a machine that is
-// short of CPU: a request lies with its target, a scrape is on its way.
+// maxSchedulingDelay is how long a busy machine may delay a step that is normally instant, such as
+// serving or forwarding a scrape.
 const maxSchedulingDelay = 5 * time.Second
 
-// awaitDelivery waits until nothing is missing but the latest.
+// awaitDelivery waits until all scrapes older than maxSchedulingDelay have arrived.
 func (w *world) awaitDelivery(limit time.Duration) {
 	w.t.Helper()
 	var lost []testbed.Scrape
@@ -129,7 +128,7 @@ func (w *world) awaitDelivery(limit time.Duration) {
 	})
 }
 
-// awaitScrapes waits until the targets have answered n more scrapes.
+// awaitScrapes waits until the targets have served n more scrapes.
 func (w *world) awaitScrapes(n int64) {
 	w.t.Helper()
 	have := w.fleet.Answered()
@@ -138,9 +137,9 @@ func (w *world) awaitScrapes(n int64) {
 	})
 }
 
-// findLostScrapes returns the scrapes that were answered before the given time and have
-// not arrived. A scrape whose answer came too late for divvy is none: an up of
-// 0 has arrived in its place. On a machine that is short of CPU there are a few.
+// findLostScrapes returns the scrapes that were served before the given time and have not arrived.
+// A scrape that timed out counts as late instead, because an up of 0 arrived for it. A busy machine
+// causes a few timeouts.
 func (w *world) findLostScrapes(before time.Time) (lost []testbed.Scrape, late int) {
 	all := testbed.Check(w.fleet, w.receiver, before).Lost
 	down := w.listDownTimes()
@@ -152,12 +151,12 @@ func (w *world) findLostScrapes(before time.Time) (lost []testbed.Scrape, late i
 			lost = append(lost, s)
 			continue
 		}
-		down[s.Target] = slices.Delete(down[s.Target], i, i+1) // it stands for one
+		down[s.Target] = slices.Delete(down[s.Target], i, i+1) // each up of 0 accounts for one scrape
 	}
 	return lost, len(all) - len(lost)
 }
 
-// listDownTimes returns when each target was down, as up says.
+// listDownTimes returns the times at which up was 0, by target.
 func (w *world) listDownTimes() map[string][]time.Time {
 	down := map[string][]time.Time{}
 	for instance, points := range w.listUpSamples() {
@@ -186,7 +185,7 @@ func (w *world) listUpSamples() map[string][]testbed.Point {
 func (w *world) checkComplete(atLeast int64) {
 	w.t.Helper()
 	r := w.receiver.Report()
-	w.t.Logf("%d scrapes answered, %+v", w.fleet.Answered(), r)
+	w.t.Logf("%d scrapes served, %+v", w.fleet.Answered(), r)
 	if n := w.fleet.Answered(); n < atLeast {
 		w.t.Errorf("only %d scrapes were made; want at least %d", n, atLeast)
 	}
@@ -199,7 +198,7 @@ func (w *world) checkComplete(atLeast int64) {
 	}
 }
 
-// checkNoLoss fails the test unless everything arrived, in order, once or more.
+// checkNoLoss fails the test unless all scrapes arrived in order, at least once.
 func (w *world) checkNoLoss() {
 	w.t.Helper()
 	lost, late := w.findLostScrapes(time.Now())
@@ -207,17 +206,17 @@ func (w *world) checkNoLoss() {
 		w.t.Errorf("%d scrapes were lost, the first: %s", len(lost), describeScrapes(lost))
 	}
 	if late > 0 {
-		w.t.Logf("%d scrapes were answered too late", late)
+		w.t.Logf("%d scrapes timed out", late)
 	}
 	if int64(late)*10 > w.fleet.Answered() {
-		w.t.Error("that is too many")
+		w.t.Error("more than a tenth of the scrapes timed out")
 	}
 	if n := w.receiver.Report().OutOfOrder; n != 0 {
 		w.t.Errorf("%d scrapes arrived out of order", n)
 	}
 }
 
-// describeScrapes names the first few of a list of scrapes.
+// describeScrapes describes the first few scrapes in list.
 func describeScrapes(list []testbed.Scrape) (text string) {
 	for _, s := range list[:min(len(list), 5)] {
 		text += fmt.Sprintf("%s/%d at %s ", s.Target, s.Seq, s.Time.Format("15:04:05.000"))

@@ -1,15 +1,14 @@
-// Command profiled is a process for tests of profiles. It allocates memory and
-// burns time at a steady pace, answers as net/http/pprof does, and remembers
-// what it has told:
+// Command profiled is a target for tests of profiling. It allocates memory and uses CPU time at a
+// steady rate, serves profiles as net/http/pprof does, and records their totals:
 //
 //	profiled host:port
 //
 //	GET /debug/pprof/allocs, /debug/pprof/profile?seconds=N
-//	GET /told    what each profile of memory said, and the time on the CPU, in JSON
+//	GET /told    the total of each served memory profile, and the CPU time, as JSON
 //
-// Sums are exact: each of its allocations is in the profile, being so much larger
-// than the rate at which the runtime takes its samples. The others mostly are
-// not, which keeps the profile small and the process cheap.
+// The totals are exact: the deliberate allocations are so much larger than the runtime's sampling
+// rate that all of them are sampled. Most other allocations are not, which keeps the profile small
+// and the process cheap.
 package main
 
 import (
@@ -27,13 +26,13 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// A Told is what one profile of memory said.
+// A MemoryTotal is the total of one served memory profile.
 type Told struct {
 	TimeNanos int64 // of the profile
 	Bytes     int64 // that allocate has allocated so far
 }
 
-// State is the answer of /told.
+// State is the response of /told.
 type State struct {
 	Memory   []Told
 	CPUNanos int64 // that the process has used so far
@@ -56,8 +55,8 @@ type process struct {
 	kept   []byte
 }
 
-// generateLoad does a little of everything until the process ends. The collector runs
-// often, for a profile is as old as its last cycle.
+// generateLoad allocates memory and uses CPU time until the process exits. It collects garbage
+// often, because a memory profile reflects the last collection.
 func (p *process) generateLoad() {
 	for round := 0; ; round++ {
 		for range 4 {
@@ -80,7 +79,7 @@ func burnCPU(d time.Duration) {
 	}
 }
 
-// serveAllocs answers with the profile of memory and remembers what it says.
+// serveAllocs serves the memory profile and records its total.
 func (p *process) serveAllocs(w http.ResponseWriter, _ *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +97,7 @@ func (p *process) serveAllocs(w http.ResponseWriter, _ *http.Request) {
 	_, _ = w.Write(b.Bytes())
 }
 
-// sumAllocated sums up what allocate has allocated.
+// sumAllocated returns the bytes that p attributes to allocate.
 func sumAllocated(p *profile.Profile) (sum int64) {
 	for _, s := range p.Sample {
 		if f := s.Location[0].Line[0].Function; f.Name == "main.allocate" {
@@ -108,7 +107,7 @@ func sumAllocated(p *profile.Profile) (sum int64) {
 	return sum
 }
 
-// serveState answers with what was told.
+// serveState responds with the State.
 func (p *process) serveState(w http.ResponseWriter, _ *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
