@@ -22,37 +22,37 @@ const (
 // when the drain begins, after RetryNow, and when another lane reaches the receiver.
 func (e *Endpoint) waitBackoff(ctx context.Context, a Answer, attempt int) error {
 	e.load.retried.Add(1)
-	streak, lasting, tell := e.health.fail(a)
-	if tell {
+	streak, elapsed, shouldLog := e.health.recordFailure(a)
+	if shouldLog {
 		e.logFailure(a)
 	}
-	ending, well := e.drain.begun, e.health.wellAgain()
+	draining, recovered := e.drain.started, e.health.watchRecovery()
 	_, retry := e.control.retries.Get()
 	select {
-	case <-ending:
-		if streak >= maxDrainFailures && lasting >= drainFailureTime {
-			signal(e.drain.abandoned)
+	case <-draining:
+		if streak >= maxDrainFailures && elapsed >= drainFailureTime {
+			notify(e.drain.abandoned)
 			return errDrainAbandoned
 		}
-		ending, attempt = nil, min(attempt, streak-1)
+		draining, attempt = nil, min(attempt, streak-1)
 	default:
 	}
 	if !a.Unheard {
-		well = nil // the response may be about this batch
+		recovered = nil // the response may be about this batch
 	}
 	if a.RetryAfter > 0 {
-		ending, retry = nil, nil
+		draining, retry = nil, nil
 	}
 	wait := computeBackoff(*e.settings.Load(), a, attempt)
-	e.health.noteBackoff(wait)
+	e.health.recordBackoff(wait)
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
-	defer func(begin time.Time) { e.load.busy.Add(int64(time.Since(begin))) }(time.Now())
+	defer func(start time.Time) { e.load.busy.Add(int64(time.Since(start))) }(time.Now())
 	select {
 	case <-timer.C:
-	case <-well:
+	case <-recovered:
 	case <-retry:
-	case <-ending:
+	case <-draining:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -72,8 +72,8 @@ func (e *Endpoint) logFailure(a Answer) {
 }
 
 const (
-	longestProbe = 30 * time.Second // maximum backoff without a response
-	longestBar   = time.Minute      // the backoff grows at least to this after Barred
+	maxUnreachableBackoff = 30 * time.Second // maximum backoff without a response
+	maxBarredBackoff      = time.Minute      // the backoff grows at least to this after Barred
 )
 
 // computeBackoff returns the wait after a failed attempt: Retry-After, or else a doubling duration.
@@ -84,9 +84,9 @@ func computeBackoff(s Settings, a Answer, attempt int) time.Duration {
 	longest := s.MaxBackoff
 	switch {
 	case a.Outcome == Barred:
-		longest = max(longest, longestBar)
+		longest = max(longest, maxBarredBackoff)
 	case a.Unheard:
-		longest = min(longest, max(s.MinBackoff, longestProbe))
+		longest = min(longest, max(s.MinBackoff, maxUnreachableBackoff))
 	}
 	return backoff.Delay(s.MinBackoff, longest, attempt)
 }

@@ -6,17 +6,17 @@ import (
 )
 
 // What was granted is there once; what comes back is never more than the budget.
-func TestBudgetIsSpentAndComesBack(t *testing.T) {
+func TestBudgetIsSpentAndRefilled(t *testing.T) {
 	now := time.Now()
 	b := budget{full: 3}
-	f := func(what string, want int) {
+	f := func(name string, want int) {
 		t.Helper()
 		n := 0
 		for b.spend(now) {
 			n++
 		}
 		if n != want {
-			t.Errorf("%s: %d requests; want %d", what, n, want)
+			t.Errorf("%s: %d requests; want %d", name, n, want)
 		}
 	}
 	b.grant(10)

@@ -19,9 +19,9 @@ const (
 	widespreadGroups = 100
 )
 
-// conflicts are the groups of series that have a second writer, such as the targets that both sides
+// conflictSet are the groups of series that have a second writer, such as the targets that both sides
 // of a network split scrape. It is safe for concurrent use.
-type conflicts struct {
+type conflictSet struct {
 	mu      sync.Mutex
 	byGroup map[uint64]conflict
 	ongoing int
@@ -34,7 +34,7 @@ type conflicts struct {
 	steadyLimiter  *rate.Limiter // of those probes while seriesLimiter allows none
 }
 
-func (c *conflicts) init() {
+func (c *conflictSet) init() {
 	c.probeLimiter, c.canaryLimiter = rate.NewLimiter(10, 50), rate.NewLimiter(100, 5000)
 	c.examineLimiter, c.seriesLimiter = rate.NewLimiter(examineRate, examineBurst), rate.NewLimiter(probeRate, probeBurst)
 	c.steadyLimiter = rate.NewLimiter(steadyRate, steadyBurst)
@@ -49,7 +49,7 @@ type conflict struct {
 }
 
 // countOngoing returns the number of groups in conflict. It also forgets old conflicts.
-func (c *conflicts) countOngoing() int {
+func (c *conflictSet) countOngoing() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.byGroup) > 0 && time.Since(c.swept) > conflictTTL/4 {
@@ -65,8 +65,8 @@ func (c *conflicts) countOngoing() int {
 	return c.ongoing
 }
 
-// update changes the conflict of a group.
-func (c *conflicts) update(group uint64, change func(*conflict)) {
+// updateGroup changes the conflict of a group.
+func (c *conflictSet) updateGroup(group uint64, change func(*conflict)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	x := c.byGroup[group]
@@ -82,39 +82,39 @@ func (c *conflicts) update(group uint64, change func(*conflict)) {
 	c.byGroup[group] = x
 }
 
-// confirm records that the group of q is in conflict. It reports whether that is new.
-func (c *conflicts) confirm(q Piece) (isNew bool) {
-	c.update(q.Group, func(x *conflict) {
+// confirmGroup records that the group of q is in conflict. It reports whether that is new.
+func (c *conflictSet) confirmGroup(q Piece) (isNew bool) {
+	c.updateGroup(q.Group, func(x *conflict) {
 		isNew = x.confirmed.IsZero()
 		x.ongoing, x.until, x.confirmed = true, max(x.until, q.Time), time.Now()
 	})
 	return isNew
 }
 
-// end records that the groups of p have one writer again.
-func (c *conflicts) end(p []Piece) {
+// endGroups records that the groups of p have one writer again.
+func (c *conflictSet) endGroups(p []Piece) {
 	for _, group := range splitByGroup(p) {
-		c.update(group[0].Group, func(x *conflict) { x.ongoing = false })
+		c.updateGroup(group[0].Group, func(x *conflict) { x.ongoing = false })
 	}
 }
 
 // findEnd returns the time up to which the samples of a group are in conflict.
-func (c *conflicts) findEnd(group uint64) (until int64, known bool) {
+func (c *conflictSet) findEnd(group uint64) (until int64, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	x, known := c.byGroup[group]
 	return x.until, known
 }
 
-// partition returns the pieces of groups in conflict, and the others.
-func (c *conflicts) partition(p []Piece) (conflicting, others []Piece) {
+// partitionOngoing returns the pieces of groups in conflict, and the others.
+func (c *conflictSet) partitionOngoing(p []Piece) (conflicting, others []Piece) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return partition(p, func(q Piece) bool { return c.byGroup[q.Group].ongoing })
 }
 
 // sortByProbe sorts groups so that the least recently probed is first.
-func (c *conflicts) sortByProbe(groups [][]Piece) {
+func (c *conflictSet) sortByProbe(groups [][]Piece) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	slices.SortStableFunc(groups, func(a, b []Piece) int { return c.byGroup[a[0].Group].probed.Compare(c.byGroup[b[0].Group].probed) })

@@ -28,23 +28,23 @@ const (
 const maxUntried = 3
 
 // examineConflicts searches until no piece is left to examine. It reports whether there were any.
-func (x *apart) examineConflicts(ctx context.Context) (found bool) {
+func (x *sideQueue) examineConflicts(ctx context.Context) (found bool) {
 	for round := 0; ctx.Err() == nil && x.e.Failures() == 0; round++ {
-		x.read()
-		unexamined, suspected := x.listUntried(x.held, x.e.limit())
+		x.fillBuffer()
+		unexamined, suspected := x.listUntried(x.buffer, x.e.maxRequestItems())
 		p := slices.Concat(unexamined, suspected)
 		if len(p) == 0 {
 			break
 		}
-		s, _ := x.e.newSearch(ctx, &responseStreak{lost: true, ends: x.ends(p)})
-		s.spend = x.e.conflicts.examineLimiter.Allow
-		s.try(unexamined)
+		s, _ := x.e.newSearch(ctx, &responseStreak{lost: true, ends: x.possibleEnds(p)})
+		s.trySpend = x.e.conflicts.examineLimiter.Allow
+		s.tryPieces(unexamined)
 		if len(suspected) > 0 { // the first series is also sent alone, so they take turns
 			first := round % len(suspected)
 			s.catchUp(slices.Concat(suspected[first:], suspected[:first]))
 		}
 		x.finishExamination(p, s, suspected...)
-		if found = true; len(s.left) > 0 {
+		if found = true; len(s.unsettled) > 0 {
 			break
 		}
 	}
@@ -53,33 +53,33 @@ func (x *apart) examineConflicts(ctx context.Context) (found bool) {
 
 // finishExamination applies the result of s for p, which has the oldest pieces of some series.
 // Those in walked were not rejected alone.
-func (x *apart) finishExamination(p []Piece, s *search, walked ...Piece) {
+func (x *sideQueue) finishExamination(p []Piece, s *search, walked ...Piece) {
 	if len(p) == 0 {
 		return
 	}
-	x.e.giveUp(s)
+	x.e.dropRejected(s)
 	x.settleExamined(p, s, seriesOf(walked), time.Now())
-	x.held.drop(p)
-	x.giveBack(p, append(s.left, s.failing...))
+	x.buffer.removeOldest(p)
+	x.ackSettled(p, append(s.unsettled, s.failing...))
 }
 
 // requestExamination marks the series of p that are set apart as possibly in conflict.
-func (x *marks) requestExamination(p []Piece) {
+func (x *seriesTracker) requestExamination(p []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, q := range p {
-		if m := x.of[q.Series]; m != nil && m.apart && !m.conflict.suspected {
+		if m := x.states[q.Series]; m != nil && m.diverted && !m.conflict.suspected {
 			m.conflict.unexamined = true
 		}
 	}
 }
 
 // listUntried returns the oldest piece of up to limit series that examineConflicts has to send.
-func (x *marks) listUntried(h held, limit int) (unexamined, suspected []Piece) {
+func (x *seriesTracker) listUntried(h pieceBuffer, limit int) (unexamined, suspected []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for series, p := range h.of {
-		m := x.of[series]
+	for series, p := range h.series {
+		m := x.states[series]
 		switch c := &m.conflict; {
 		case c.unexamined:
 			unexamined = append(unexamined, p[0])
@@ -98,17 +98,17 @@ func (x *marks) listUntried(h held, limit int) (unexamined, suspected []Piece) {
 }
 
 // settleExamined updates the marks for finishExamination.
-func (x *marks) settleExamined(p []Piece, s *search, walked map[uint64]bool, now time.Time) {
-	x.settle(p, s, now)
+func (x *seriesTracker) settleExamined(p []Piece, s *search, walked map[uint64]bool, now time.Time) {
+	x.applySearch(p, s, now)
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for _, r := range s.refused {
+	for _, r := range s.rejected {
 		for _, q := range r.pieces {
-			m, ends := x.of[q.Series], s.ends[q.Series]
+			m, ends := x.states[q.Series], s.ends[q.Series]
 			c := &m.conflict
-			isInherited := q.Time < x.started && !c.suspected && m.behind < steps
-			switch mayBeOwn := r.answer.Blame == OutOfOrder && (isInherited || len(ends) > 0 && slices.Max(ends) > q.Time); {
-			case !r.answer.Conflict:
+			isInherited := q.Time < x.started && !c.suspected && m.outOfOrder < secondWriterThreshold
+			switch mayBeOwn := r.response.Blame == OutOfOrder && (isInherited || len(ends) > 0 && slices.Max(ends) > q.Time); {
+			case !r.response.Conflict:
 				c.unexamined, c.suspected = false, false
 			case mayBeOwn: // this node's own request may be the cause of the rejection
 				m.ends = ends
@@ -118,11 +118,11 @@ func (x *marks) settleExamined(p []Piece, s *search, walked map[uint64]bool, now
 			c.walked = c.untried && m.waiting > 0
 		}
 	}
-	for series := range seriesOf(append(s.good, s.failing)...) {
-		m := x.of[series]
-		m.conflict, m.next = seriesConflict{}, now
+	for series := range seriesOf(append(s.accepted, s.failing)...) {
+		m := x.states[series]
+		m.conflict, m.retryAt = seriesConflict{}, now
 	}
-	for series := range seriesOf(s.good...) {
-		x.of[series].strikes = 0 // its other pieces need no budget
+	for series := range seriesOf(s.accepted...) {
+		x.states[series].rejections = 0 // its other pieces need no budget
 	}
 }

@@ -20,19 +20,19 @@ func (e *Endpoint) findConflicts(s *search, p []Piece, a Answer) (rest []Piece, 
 	if len(canaries) == 0 {
 		return e.findConflictsByWitnesses(s, p, a)
 	}
-	defer func(spend func() bool) { s.spend = spend }(s.spend)
-	s.spend = e.conflicts.canaryLimiter.Allow // the search for single series may have spent its budget
-	s.try(canaries)
-	rejections := findCanaryRejections(s.refused, canaries)
-	if len(rejections) == 0 && len(s.left) == 0 {
+	defer func(spend func() bool) { s.trySpend = spend }(s.trySpend)
+	s.trySpend = e.conflicts.canaryLimiter.Allow // the search for single series may have spent its budget
+	s.tryPieces(canaries)
+	rejections := findCanaryRejections(s.rejected, canaries)
+	if len(rejections) == 0 && len(s.unsettled) == 0 {
 		return rest, false
 	}
-	accepted, unexamined := seriesOf(append(s.good, s.known)...), map[uint64]bool{}
+	accepted, unexamined := seriesOf(append(s.accepted, s.alreadyStored)...), map[uint64]bool{}
 	if e.conflicts.countOngoing()+len(rejections) >= widespreadGroups {
-		for _, canary := range s.left {
+		for _, canary := range s.unsettled {
 			unexamined[canary.Group] = true
 		}
-		rest, s.left, s.unasked = append(rest, s.left...), nil, nil
+		rest, s.unsettled, s.unsent = append(rest, s.unsettled...), nil, nil
 	}
 	groups := splitByGroup(rest)
 	rest = nil
@@ -42,7 +42,7 @@ func (e *Endpoint) findConflicts(s *search, p []Piece, a Answer) (rest []Piece, 
 		switch {
 		case unexamined[group[0].Group]:
 			e.confirmConflict(findNewest(group), a)
-			s.refuse(group, a)
+			s.recordRejected(group, a)
 		case suspected:
 			rest = append(rest, e.settleSuspect(s, group, r, accepted[r.pieces[0].Series])...)
 		default:
@@ -57,16 +57,16 @@ func (e *Endpoint) findConflicts(s *search, p []Piece, a Answer) (rest []Piece, 
 
 // findCanaryRejections returns the newest canary of each group that was rejected with a conflict.
 // It leaves out a canary with a twin, which belongs to another target with the same labels.
-func findCanaryRejections(refused []refusal, canaries []Piece) map[uint64]refusal {
-	count, newest := map[[2]uint64]int{}, map[uint64]refusal{}
+func findCanaryRejections(rejected []rejection, canaries []Piece) map[uint64]rejection {
+	count, newest := map[[2]uint64]int{}, map[uint64]rejection{}
 	for _, q := range canaries {
 		count[[2]uint64{q.Series, uint64(q.Time)}]++
 	}
-	for _, r := range refused {
+	for _, r := range rejected {
 		for _, q := range r.pieces {
 			last, known := newest[q.Group]
-			if r.answer.Conflict && count[[2]uint64{q.Series, uint64(q.Time)}] == 1 && (!known || q.Time > last.pieces[0].Time) {
-				newest[q.Group] = refusal{[]Piece{q}, r.answer}
+			if r.response.Conflict && count[[2]uint64{q.Series, uint64(q.Time)}] == 1 && (!known || q.Time > last.pieces[0].Time) {
+				newest[q.Group] = rejection{[]Piece{q}, r.response}
 			}
 		}
 	}
@@ -75,21 +75,21 @@ func findCanaryRejections(refused []refusal, canaries []Piece) map[uint64]refusa
 
 // settleSuspect settles a group up to the time of its rejected canary, if the group has a second
 // writer. ended is true if a later canary was accepted. It returns the unsettled pieces.
-func (e *Endpoint) settleSuspect(s *search, group []Piece, r refusal, ended bool) []Piece {
+func (e *Endpoint) settleSuspect(s *search, group []Piece, r rejection, ended bool) []Piece {
 	canary := r.pieces[0]
 	old, young := splitAt(group, canary.Time)
-	old, confirmed := e.verifyConflict(s, old, r.answer)
+	old, confirmed := e.verifyConflict(s, old, r.response)
 	switch {
 	case !confirmed:
 		return append(old, young...)
-	case ended && r.answer.Blame == OutOfOrder:
+	case ended && r.response.Blame == OutOfOrder:
 		// The receiver has stored the valid part of the request, or another writer's samples.
-		s.known = append(s.known, old...)
+		s.alreadyStored = append(s.alreadyStored, old...)
 		return young
 	case !ended:
-		e.confirmConflict(canary, r.answer)
+		e.confirmConflict(canary, r.response)
 	}
-	s.refuse(old, r.answer)
+	s.recordRejected(old, r.response)
 	return young
 }
 
@@ -103,29 +103,29 @@ func (e *Endpoint) verifyConflict(s *search, p []Piece, a Answer) (rest []Piece,
 	if a.Blame != OutOfOrder {
 		// At the same time only the series with other values are rejected. The tail of a large
 		// target may have none, while earlier requests have had many.
-		first, later := frontier(others)
-		if len(first) < many && e.apart.any() {
+		first, later := splitOldest(others)
+		if len(first) < manySeries && e.side.hasDiverted() {
 			return p, true
 		}
-		if s.stop() || !s.spend() {
+		if s.shouldStop() || !s.trySpend() {
 			return p, false
 		}
-		b := s.ask(first)
+		b := s.send(first)
 		if b.Outcome != Taken && b.Outcome != Stored {
 			return p, b.Conflict
 		}
-		s.take(first)
+		s.recordAccepted(first)
 		return append(later, reports...), false
 	}
-	witnesses, _ := frontier(others)
+	witnesses, _ := splitOldest(others)
 	sortBySeries(witnesses)
 	for _, w := range witnesses[:min(canaryWitnesses, len(witnesses))] {
-		if s.stop() || !s.spend() {
+		if s.shouldStop() || !s.trySpend() {
 			return p, false
 		}
-		if b := s.ask([]Piece{w}); b.Outcome == Taken || b.Outcome == Stored {
-			s.take([]Piece{w})
-			return without(p, w), false
+		if b := s.send([]Piece{w}); b.Outcome == Taken || b.Outcome == Stored {
+			s.recordAccepted([]Piece{w})
+			return withoutPiece(p, w), false
 		} else if !b.Conflict {
 			return p, false
 		}
@@ -137,7 +137,7 @@ func (e *Endpoint) verifyConflict(s *search, p []Piece, a Answer) (rest []Piece,
 func (e *Endpoint) findConflictsByWitnesses(s *search, p []Piece, a Answer) (rest []Piece, changed bool) {
 	settled, conflicting := map[uint64]bool{}, map[uint64]bool{}
 	for _, group := range splitByGroup(p) {
-		witnesses := bySeries(group)
+		witnesses := splitBySeries(group)
 		if group[0].Group == 0 || len(witnesses) < minWitnesses {
 			continue
 		}
@@ -145,14 +145,14 @@ func (e *Endpoint) findConflictsByWitnesses(s *search, p []Piece, a Answer) (res
 		slices.SortFunc(witnesses, func(a, b []Piece) int { return cmp.Compare(a[0].Series, b[0].Series) })
 		all := true
 		for _, series := range witnesses[:min(groupWitnesses, len(witnesses))] {
-			if s.stop() {
+			if s.shouldStop() {
 				all = e.conflicts.countOngoing() >= widespreadGroups
 				break
 			}
-			refused := len(s.refused)
-			s.try(series)
+			rejected := len(s.rejected)
+			s.tryPieces(series)
 			settled[series[0].Series] = true
-			if all = countConflicts(s.refused[refused:]) == len(series); !all {
+			if all = countConflicts(s.rejected[rejected:]) == len(series); !all {
 				break
 			}
 		}
@@ -163,14 +163,14 @@ func (e *Endpoint) findConflictsByWitnesses(s *search, p []Piece, a Answer) (res
 	}
 	_, rest = partition(p, func(q Piece) bool { return settled[q.Series] })
 	rejected, rest := partition(rest, func(q Piece) bool { return conflicting[q.Group] })
-	s.refuse(rejected, a)
-	return rest, len(rejected) > 0 || len(s.refused) > 0
+	s.recordRejected(rejected, a)
+	return rest, len(rejected) > 0 || len(s.rejected) > 0
 }
 
 // countConflicts returns the number of pieces that were rejected with a conflict.
-func countConflicts(list []refusal) (n int) {
+func countConflicts(list []rejection) (n int) {
 	for _, r := range list {
-		if r.answer.Conflict {
+		if r.response.Conflict {
 			n += len(r.pieces)
 		}
 	}
@@ -179,17 +179,17 @@ func countConflicts(list []refusal) (n int) {
 
 // confirmConflict records that the group of q has a second writer, and logs a new conflict.
 func (e *Endpoint) confirmConflict(q Piece, a Answer) {
-	if e.conflicts.confirm(q) {
-		e.refusals.tell(e.cfg.Log, e.cfg.Items, []string{e.signal.Name(q) + " and the other series of its target"}, a.Text)
+	if e.conflicts.confirmGroup(q) {
+		e.rejections.logSeries(e.cfg.Log, e.cfg.Items, []string{e.signal.Name(q) + " and the other series of its target"}, a.Text)
 	}
 }
 
 // evictConflicts drops the obsolete pieces: those that were set apart before the second writer of
 // their group was found, and those that a newer piece has passed. The later pieces of these series
 // are sent at once. The result reports whether there were any.
-func (x *apart) evictConflicts() bool {
+func (x *sideQueue) evictConflicts() bool {
 	var obsolete []Piece
-	for series, p := range x.held.of {
+	for series, p := range x.buffer.series {
 		until, _ := x.e.conflicts.findEnd(p[0].Group)
 		if until = max(until, x.findObsolete(series)); until > 0 && p[0].Time <= until {
 			old, _ := splitAt(p, until)
@@ -199,14 +199,14 @@ func (x *apart) evictConflicts() bool {
 	if len(obsolete) == 0 {
 		return false
 	}
-	x.e.signal.Dropped(x.records(obsolete, x.laneOf), "http_400")
-	x.held.drop(obsolete)
-	x.release(obsolete)
+	x.e.signal.Dropped(x.joinBySeries(obsolete, x.laneOf), "http_400")
+	x.buffer.removeOldest(obsolete)
+	x.releaseSeries(obsolete)
 	var open []Piece // in the same records
 	for series := range seriesOf(obsolete) {
-		open = append(open, x.held.of[series]...)
+		open = append(open, x.buffer.series[series]...)
 	}
-	x.held.drop(open)
-	x.giveBack(slices.Concat(obsolete, open), open)
+	x.buffer.removeOldest(open)
+	x.ackSettled(slices.Concat(obsolete, open), open)
 	return true
 }

@@ -36,15 +36,15 @@ const (
 )
 
 // probeSuspects probes the series that are due. It reports whether one has recovered.
-func (x *apart) probeSuspects(ctx context.Context) (recovered bool) {
+func (x *sideQueue) probeSuspects(ctx context.Context) (recovered bool) {
 	if x.e.Failures() > 0 || !x.hasProbeCredit() {
 		return false
 	}
 	s, _ := x.e.newSearch(ctx, &responseStreak{lost: true})
 	limiter, paid := x.e.conflicts.seriesLimiter, 0
-	s.spend = func() bool {
+	s.trySpend = func() bool {
 		switch {
-		case len(s.good) > 0:
+		case len(s.accepted) > 0:
 			return x.e.conflicts.examineLimiter.Allow()
 		case !x.spendProbeCredit():
 			return false
@@ -54,14 +54,14 @@ func (x *apart) probeSuspects(ctx context.Context) (recovered bool) {
 		}
 		return x.e.conflicts.steadyLimiter.Allow()
 	}
-	ask, asked := s.ask, 0
-	s.ask = func(p []Piece) Answer { asked++; return ask(p) }
-	p := s.probeSeries(x.listSuspects(x.held))
-	if asked > paid && len(s.good) == 0 { // later probes make up for these requests
-		limiter.ReserveN(time.Now(), min(asked-paid, probeBurst))
+	send, requests := s.send, 0
+	s.send = func(p []Piece) Answer { requests++; return send(p) }
+	p := s.probeSeries(x.listSuspects(x.buffer))
+	if requests > paid && len(s.accepted) == 0 { // later probes make up for these requests
+		limiter.ReserveN(time.Now(), min(requests-paid, probeBurst))
 	}
 	x.finishExamination(p, s)
-	return len(s.good) > 0
+	return len(s.accepted) > 0
 }
 
 // probeSeries probes the waiting pieces of each series in turn, and returns those that it has handled.
@@ -70,48 +70,48 @@ func (s *search) probeSeries(list [][]Piece) (handled []Piece) {
 	var conflict Answer
 	jumps := 0
 	for _, p := range list {
-		if last := len(p) - 1; len(s.good) > 0 && (last == 0 || jumps >= enoughJumps) {
+		if last := len(p) - 1; len(s.accepted) > 0 && (last == 0 || jumps >= enoughJumps) {
 			newest, older = append(newest, p[last]), append(older, p[:last]...)
-		} else if s.stop() || !s.spend() {
+		} else if s.shouldStop() || !s.trySpend() {
 			break
-		} else if a, jumped := s.probe(p); jumped {
+		} else if a, jumped := s.probeOneSeries(p); jumped {
 			conflict = a
 			jumps++
 		}
 		handled = append(handled, p...)
 	}
-	s.try(newest)
-	open := seriesOf(s.left, s.failing)
+	s.tryPieces(newest)
+	open := seriesOf(s.unsettled, s.failing)
 	left, obsolete := partition(older, func(q Piece) bool { return open[q.Series] })
-	s.refuse(obsolete, conflict)
-	s.left = append(s.left, left...)
-	sortByTime(s.left)
+	s.recordRejected(obsolete, conflict)
+	s.unsettled = append(s.unsettled, left...)
+	sortByTime(s.unsettled)
 	return handled
 }
 
-// probe sends the oldest piece of the series p, and after a conflict its newest one. It returns the
+// probeOneSeries sends the oldest piece of the series p, and after a conflict its newest one. It returns the
 // first response. jumped is true if only the second request was accepted.
-func (s *search) probe(p []Piece) (a Answer, jumped bool) {
+func (s *search) probeOneSeries(p []Piece) (a Answer, jumped bool) {
 	last := len(p) - 1
-	switch a = s.ask(p[:1]); {
+	switch a = s.send(p[:1]); {
 	case a.Outcome == Failed || a.Outcome == Barred:
-		s.left = append(s.left, p...)
+		s.unsettled = append(s.unsettled, p...)
 	case !a.Conflict:
-		s.settle(p[:1], a)
-		s.left = append(s.left, p[1:]...)
-	case last == 0, last == 1 && len(s.good) == 0: // one request stands for two scrapes
-		s.refuse(p, a)
+		s.handleResponse(p[:1], a)
+		s.unsettled = append(s.unsettled, p[1:]...)
+	case last == 0, last == 1 && len(s.accepted) == 0: // one request stands for two scrapes
+		s.recordRejected(p, a)
 	default:
-		switch b := s.ask(p[last:]); {
+		switch b := s.send(p[last:]); {
 		case b.Conflict:
-			s.refuse(p, b)
+			s.recordRejected(p, b)
 		case b.Outcome == Taken || b.Outcome == Stored:
-			s.refuse(p[:last], a)
-			s.take(p[last:])
+			s.recordRejected(p[:last], a)
+			s.recordAccepted(p[last:])
 			return a, true
 		default:
-			s.refuse(p[:1], a)
-			s.left = append(s.left, p[1:]...)
+			s.recordRejected(p[:1], a)
+			s.unsettled = append(s.unsettled, p[1:]...)
 		}
 	}
 	return a, false
@@ -119,28 +119,28 @@ func (s *search) probe(p []Piece) (a Answer, jumped bool) {
 
 // listSuspects returns the waiting pieces of the suspected series, the least recently rejected first.
 // It leaves out a series for which this node's own request may be the cause of a rejection.
-func (x *marks) listSuspects(h held) (list [][]Piece) {
+func (x *seriesTracker) listSuspects(h pieceBuffer) (list [][]Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for series, p := range h.of {
-		if m := x.of[series]; m.conflict.suspected && !m.conflict.untried && len(m.ends) == 0 {
+	for series, p := range h.series {
+		if m := x.states[series]; m.conflict.suspected && !m.conflict.untried && len(m.ends) == 0 {
 			list = append(list, p)
 		}
 	}
 	slices.SortFunc(list, func(p, q []Piece) int {
 		a, b := p[0].Series, q[0].Series
-		return cmp.Or(cmp.Compare(x.of[a].conflict.rejected, x.of[b].conflict.rejected), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(x.states[a].conflict.rejected, x.states[b].conflict.rejected), cmp.Compare(a, b))
 	})
 	return list
 }
 
 // earnProbeCredit allows probes for p, which was rejected with a conflict.
-func (x *marks) earnProbeCredit(p []Piece, now time.Time) {
+func (x *seriesTracker) earnProbeCredit(p []Piece, now time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	n := 0
 	for _, q := range p {
-		c := &x.markLocked(q.Series).conflict
+		c := &x.ensureStateLocked(q.Series).conflict
 		if c.since = cmp.Or(c.since, now.UnixMilli()); now.Sub(time.UnixMilli(c.since)) >= probeDelay {
 			n++
 		}
@@ -148,13 +148,13 @@ func (x *marks) earnProbeCredit(p []Piece, now time.Time) {
 	x.probeCredit = min(probeBurst, x.probeCredit+max((n+1)/2, min(n, minProbes)))
 }
 
-func (x *marks) hasProbeCredit() bool {
+func (x *seriesTracker) hasProbeCredit() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.probeCredit > 0
 }
 
-func (x *marks) spendProbeCredit() bool {
+func (x *seriesTracker) spendProbeCredit() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	had := x.probeCredit > 0

@@ -29,7 +29,7 @@ func (e *Endpoint) deliverGroups(ctx context.Context, b batch, j job) (whole boo
 	if e.conflicts.countOngoing() == 0 {
 		return e.deliver(ctx, b, j)
 	}
-	conflicting, others := e.conflicts.partition(e.cut(b))
+	conflicting, others := e.conflicts.partitionOngoing(e.cutBatch(b))
 	if len(conflicting) == 0 {
 		return e.deliver(ctx, b, j)
 	}
@@ -37,13 +37,13 @@ func (e *Endpoint) deliverGroups(ctx context.Context, b batch, j job) (whole boo
 		return false, err
 	}
 	// The conflict may end between two samples of a series, so these are sent one at a time.
-	for p := e.cut(e.sift(batch{pieces: conflicting})); len(p) > 0; {
-		first, rest := frontier(p)
+	for p := e.cutBatch(e.filterBatch(batch{pieces: conflicting})); len(p) > 0; {
+		first, rest := splitOldest(p)
 		recovered, err := e.sendConflicting(ctx, first, j.forPart())
 		if err != nil {
 			return false, err
 		}
-		p, rest = e.conflicts.partition(rest)
+		p, rest = e.conflicts.partitionOngoing(rest)
 		if rest = append(recovered, rest...); len(rest) > 0 {
 			if _, err := e.deliver(ctx, batch{pieces: rest}, j.forPart()); err != nil {
 				return false, err
@@ -61,7 +61,7 @@ func (e *Endpoint) sendConflicting(ctx context.Context, p []Piece, j job) (recov
 		return nil, err
 	}
 	if !a.Conflict {
-		e.conflicts.end(p)
+		e.conflicts.endGroups(p)
 		if a.Outcome == Taken || a.Outcome == Stored {
 			return nil, nil
 		}
@@ -78,28 +78,28 @@ func (e *Endpoint) sendConflicting(ctx context.Context, p []Piece, j job) (recov
 		b := a
 		// A probe is free after one that has found a recovered group.
 		if len(probe) < len(p) && (allowed || e.conflicts.probeLimiter.Allow()) {
-			e.conflicts.update(group[0].Group, func(x *conflict) { x.probed = time.Now() })
+			e.conflicts.updateGroup(group[0].Group, func(x *conflict) { x.probed = time.Now() })
 			if b, err = e.postUntilAnswered(ctx, probe, j); err != nil {
 				return nil, err
 			}
 		}
 		if allowed = !b.Conflict; allowed {
-			e.conflicts.end(group)
+			e.conflicts.endGroups(group)
 			if recovered = append(recovered, rest...); b.Outcome != Taken && b.Outcome != Stored {
 				recovered = append(recovered, probe...)
 			}
 			continue
 		}
 		if rejected = append(rejected, group...); slices.ContainsFunc(group, isCanary) {
-			e.conflicts.confirm(findNewest(group))
+			e.conflicts.confirmGroup(findNewest(group))
 		} else {
-			e.conflicts.update(group[0].Group, func(x *conflict) { x.until = max(x.until, findNewest(group).Time) })
+			e.conflicts.updateGroup(group[0].Group, func(x *conflict) { x.until = max(x.until, findNewest(group).Time) })
 		}
 	}
 	if len(rejected) > 0 {
-		e.signal.Dropped(e.whole(batch{pieces: rejected}), a.Code)
-		if !e.health.takes() {
-			e.health.refuse(a)
+		e.signal.Dropped(e.joinBatch(batch{pieces: rejected}), a.Code)
+		if !e.health.hasAcceptedRecently() {
+			e.health.recordRejection(a)
 		}
 	}
 	return recovered, nil
@@ -108,7 +108,7 @@ func (e *Endpoint) sendConflicting(ctx context.Context, p []Piece, j job) (recov
 // postUntilAnswered sends p until the response may be about its content.
 func (e *Endpoint) postUntilAnswered(ctx context.Context, p []Piece, j job) (Answer, error) {
 	for try := (Try{Since: time.Now()}); ; try.Before++ {
-		a, err := e.postInTurn(ctx, batch{pieces: p}, j, try)
+		a, err := e.postGated(ctx, batch{pieces: p}, j, try)
 		if err != nil || a.Outcome != Failed && a.Outcome != Barred {
 			return a, err
 		}

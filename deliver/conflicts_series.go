@@ -28,11 +28,11 @@ type seriesConflict struct {
 // trySuspectedSeries sends the new samples of series that are set apart because of a conflict.
 // It returns b without them. found is false if there were none.
 func (e *Endpoint) trySuspectedSeries(ctx context.Context, b batch, j job) (rest batch, found bool, err error) {
-	if !e.apart.mayHaveSuspects() {
+	if !e.side.mayHaveSuspects() {
 		return b, false, nil
 	}
 	b = e.dropExpired(b)
-	fresh, others := e.apart.partitionSuspected(e.cut(b))
+	fresh, others := e.side.partitionSuspected(e.cutBatch(b))
 	if len(fresh) == 0 {
 		return b, false, nil
 	}
@@ -41,15 +41,15 @@ func (e *Endpoint) trySuspectedSeries(ctx context.Context, b batch, j job) (rest
 	case err != nil:
 		return b, false, err
 	case a.Outcome == Taken:
-		e.apart.endConflicts(fresh)
+		e.side.endConflicts(fresh)
 	case a.Outcome == Stored:
 	case a.Partial:
 		err = e.dropPartlyStored(ctx, fresh, j.forPart(), a)
 	default:
 		if a.Conflict && len(fresh) > 1 {
-			e.apart.earnProbeCredit(fresh, time.Now())
+			e.side.earnProbeCredit(fresh, time.Now())
 		}
-		others = append(others, e.apart.divertTried(fresh, a.Conflict)...)
+		others = append(others, e.side.divertTried(fresh, a.Conflict)...)
 	}
 	return batch{pieces: others}, true, err
 }
@@ -58,94 +58,94 @@ func (e *Endpoint) trySuspectedSeries(ctx context.Context, b batch, j job) (rest
 // them is sent alone now and then, which ends its conflict if it is accepted again.
 func (e *Endpoint) dropPartlyStored(ctx context.Context, p []Piece, j job, a Answer) error {
 	if now := time.Now(); len(p) > 1 {
-		if i := e.apart.findDue(p, now); i >= 0 && e.apart.budget.spend(now) {
-			e.apart.postpone(p[i].Series, now)
+		if i := e.side.findDue(p, now); i >= 0 && e.side.budget.trySpend(now) {
+			e.side.postponeRetry(p[i].Series, now)
 			b, err := e.postUntilAnswered(ctx, p[i:i+1], j)
 			if err != nil {
 				return err
 			}
 			if b.Outcome == Taken {
-				e.apart.endConflicts(p[i : i+1])
+				e.side.endConflicts(p[i : i+1])
 				p = slices.Delete(p, i, i+1)
 			}
 		}
 	}
-	e.signal.Dropped(e.whole(batch{pieces: p}), a.Code)
+	e.signal.Dropped(e.joinBatch(batch{pieces: p}), a.Code)
 	return nil
 }
 
 // findDue returns the index of the piece whose series has been due for the longest time, or -1.
-func (x *marks) findDue(p []Piece, now time.Time) int {
+func (x *seriesTracker) findDue(p []Piece, now time.Time) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	index := -1
 	for i, q := range p {
-		if m := x.of[q.Series]; m != nil && m.waiting == 0 && !m.next.After(now) {
-			index, now = i, m.next
+		if m := x.states[q.Series]; m != nil && m.waiting == 0 && !m.retryAt.After(now) {
+			index, now = i, m.retryAt
 		}
 	}
 	return index
 }
 
-// postpone doubles the time until a series is due again.
-func (x *marks) postpone(series uint64, now time.Time) {
+// postponeRetry doubles the time until a series is due again.
+func (x *seriesTracker) postponeRetry(series uint64, now time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	m := x.markLocked(series)
-	m.wait = min(2*m.wait, lastAsk)
-	m.next = now.Add(m.wait)
+	m := x.ensureStateLocked(series)
+	m.backoff = min(2*m.backoff, maxSeriesBackoff)
+	m.retryAt = now.Add(m.backoff)
 }
 
-// noteCause records whether the latest rejection of a series has shown a second writer.
-func (x *marks) noteCause(series uint64, conflict bool) {
+// recordCause records whether the latest rejection of a series has shown a second writer.
+func (x *seriesTracker) recordCause(series uint64, conflict bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if m := x.of[series]; m != nil {
+	if m := x.states[series]; m != nil {
 		m.conflict.suspected, m.conflict.unexamined, x.suspects = conflict, false, x.suspects || conflict
 	}
 }
 
 // mayHaveSuspects is a cheap check before records are decoded.
-func (x *marks) mayHaveSuspects() bool {
+func (x *seriesTracker) mayHaveSuspects() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.suspects = x.suspects && x.many > 0
+	x.suspects = x.suspects && x.numDiverted > 0
 	return x.suspects
 }
 
 // partitionSuspected returns the pieces that may pass the waiting ones of their series, and the
 // others. Several pieces of a series may not, because a rejection would not concern them all.
-func (x *marks) partitionSuspected(p []Piece) (fresh, others []Piece) {
+func (x *seriesTracker) partitionSuspected(p []Piece) (fresh, others []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	fresh, others = partition(p, func(q Piece) bool {
-		m := x.of[q.Series]
+		m := x.states[q.Series]
 		if m != nil && m.waiting == 0 {
 			m.conflict.untried = false
 		}
-		return m != nil && m.apart && m.conflict.suspected && !m.conflict.untried
+		return m != nil && m.diverted && m.conflict.suspected && !m.conflict.untried
 	})
-	count := piecesOf(fresh)
+	count := countBySeries(fresh)
 	fresh, repeated := partition(fresh, func(q Piece) bool { return count[q.Series] == 1 })
 	return fresh, append(others, repeated...)
 }
 
 // endConflicts records that the receiver has accepted p ahead of the waiting pieces.
-func (x *marks) endConflicts(p []Piece) {
+func (x *seriesTracker) endConflicts(p []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, q := range p {
-		m := x.markLocked(q.Series)
-		if m.conflict.obsolete = q.Time; m.apart && m.waiting == 0 {
-			m.apart, m.strikes = false, 0
-			x.many--
+		m := x.ensureStateLocked(q.Series)
+		if m.conflict.obsolete = q.Time; m.diverted && m.waiting == 0 {
+			m.diverted, m.rejections = false, 0
+			x.numDiverted--
 		}
 	}
 }
 
 // findObsolete returns the time up to which the waiting pieces of a series are obsolete, or 0.
-func (x *marks) findObsolete(series uint64) int64 {
+func (x *seriesTracker) findObsolete(series uint64) int64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.of[series].conflict.obsolete
+	return x.states[series].conflict.obsolete
 }

@@ -13,7 +13,7 @@ import (
 // earlier dispatch has left, then those of the queue. When the number of lanes changes, all
 // earlier records are delivered first, because a series may move to another lane.
 func (e *Endpoint) dispatch(ctx context.Context) {
-	d := &dispatcher{Endpoint: e, replay: e.pending.list(), room: newRoom(e.cfg.MaxFlight)}
+	d := &dispatcher{Endpoint: e, replay: e.pending.list(), limiter: newByteLimiter(e.cfg.MaxFlight)}
 	next, ok := d.readRecord(ctx)
 	for ok {
 		next, ok = d.runLanes(ctx, next)
@@ -23,8 +23,8 @@ func (e *Endpoint) dispatch(ctx context.Context) {
 // A dispatcher is the state of one call of dispatch.
 type dispatcher struct {
 	*Endpoint
-	replay []queuedRecord
-	room   room
+	replay  []queuedRecord
+	limiter byteLimiter
 }
 
 // countLanes returns the number of lanes at the time when p was written.
@@ -36,22 +36,22 @@ func (d *dispatcher) readRecord(ctx context.Context) (p queuedRecord, ok bool) {
 		p, d.replay, ok = d.replay[0], d.replay[1:], true
 	}
 	for !ok {
-		entry, err := d.log.Next(ctx)
+		entry, err := d.queue.Next(ctx)
 		if err != nil {
 			return queuedRecord{}, false
 		}
-		p, ok = d.admit(entry)
+		p, ok = d.admitRecord(entry)
 	}
-	return p, d.room.take(ctx, len(p.Payload))
+	return p, d.limiter.acquire(ctx, len(p.Payload))
 }
 
-// admit makes a record pending. It drops an unreadable record and returns false.
-func (e *Endpoint) admit(entry queue.Entry) (queuedRecord, bool) {
+// admitRecord makes a record pending. It drops an unreadable record and returns false.
+func (e *Endpoint) admitRecord(entry queue.Entry) (queuedRecord, bool) {
 	items, err := e.signal.Open(entry.Record)
 	if err != nil {
 		e.cfg.Log.Error("discard a record of the log", "err", err, "kind", entry.Kind, "bytes", len(entry.Payload))
 		e.signal.Dropped([]queue.Record{entry.Record}, UnreadableReason)
-		e.log.Ack(entry.Seq)
+		e.queue.Ack(entry.Seq)
 		return queuedRecord{}, false
 	}
 	p, written := queuedRecord{Entry: entry, items: items}, int64(0)
@@ -61,21 +61,21 @@ func (e *Endpoint) admit(entry queue.Entry) (queuedRecord, bool) {
 	if e.cfg.Tenant != nil {
 		p.tenant = e.cfg.Tenant(entry.Record)
 	}
-	if e.cfg.Wait != nil && entry.Seq >= e.begin {
+	if e.cfg.Wait != nil && entry.Seq >= e.firstSeq {
 		p.due = time.Now().Add(e.cfg.Wait(entry.Record))
 	}
 	return e.pending.add(p, written), true
 }
 
-// acknowledge removes records from the queue. With exported, they have moved to another node.
-func (e *Endpoint) acknowledge(list []queuedRecord, exported bool) {
+// ackRecords removes records from the queue. With exported, they have moved to another node.
+func (e *Endpoint) ackRecords(list []queuedRecord, exported bool) {
 	seqs := make([]uint64, len(list))
 	for i, p := range list {
 		seqs[i] = p.Seq
 	}
 	e.pending.remove(list, exported)
-	e.log.Ack(seqs...)
-	signal(e.drain.acked)
+	e.queue.Ack(seqs...)
+	notify(e.drain.acked)
 }
 
 // runLanes delivers first and the following records with the same number of lanes.
@@ -87,7 +87,7 @@ func (d *dispatcher) runLanes(ctx context.Context, first queuedRecord) (_ queued
 	defer func() {
 		for _, ln := range lanes {
 			if ln != nil {
-				ln.end()
+				ln.closeInput()
 			}
 		}
 	}()
@@ -117,42 +117,42 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 	resent := true
 	for {
 		if d.cfg.Wait != nil {
-			ln.gather(ctx, d.limit(), d.drain.begun)
+			ln.waitForBatch(ctx, d.maxRequestItems(), d.drain.started)
 		}
-		list := ln.take(ctx, d.newMergeRule)
+		list := ln.nextBatch(ctx, d.newMergeRule)
 		if len(list) == 0 {
 			return nil
 		}
 		resent = resent && list[0].Seq < d.resentBelow
 		readMore := func() []queue.Record {
-			more, _ := ln.tryTake(d.newMergeRule(), &list[0])
+			more, _ := ln.tryNextBatch(d.newMergeRule(), &list[0])
 			list = slices.Concat(list, more)
-			return records(more)
+			return toRecords(more)
 		}
 		isFull := func() bool {
 			items := 0
 			for _, p := range list {
 				items += p.items
 			}
-			return items >= d.limit()
+			return items >= d.maxRequestItems()
 		}
 		j := job{position: list[0].position, resent: resent, readMore: readMore, isFull: isFull}
-		whole, err := d.deliverBatch(ctx, batch{records: records(list)}, j)
+		whole, err := d.deliverBatch(ctx, batch{records: toRecords(list)}, j)
 		if err != nil {
 			return err
 		}
 		if resent && whole && len(list) > 1 {
-			resent = !repeats(d.cut(batch{records: records(list)})) // else some of it would have been out of order
+			resent = !hasRepeatedSeries(d.cutBatch(batch{records: toRecords(list)})) // else some of it would have been out of order
 		}
 		for _, p := range list {
-			d.room.give(len(p.Payload))
+			d.limiter.release(len(p.Payload))
 		}
-		d.acknowledge(list, false)
+		d.ackRecords(list, false)
 		clear(list) // the lane still has the array
 	}
 }
 
 // newMergeRule returns the rule for the next request.
 func (e *Endpoint) newMergeRule() mergeRule {
-	return mergeRule{kind: e.cfg.Merges, items: e.limit(), written: e.gate.loadLimit().written}
+	return mergeRule{kind: e.cfg.Merges, items: e.maxRequestItems(), written: e.gate.loadLimit().written}
 }

@@ -9,16 +9,16 @@ import (
 // logDrainAfter is the duration from which a drain is logged.
 const logDrainAfter = time.Second
 
-// A drain is the state of the delivery before the end.
-type drain struct {
+// A drainState is the state of the delivery before the end.
+type drainState struct {
 	once      sync.Once
-	begun     chan struct{} // closed when the first drain begins
+	started   chan struct{} // closed when the first drain begins
 	acked     chan struct{} // signal: more records are acknowledged
 	abandoned chan struct{} // signal: the receiver keeps failing
 }
 
-func (d *drain) init() {
-	d.begun, d.acked, d.abandoned = make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1)
+func (d *drainState) init() {
+	d.started, d.acked, d.abandoned = make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1)
 }
 
 // Drain waits until all records are delivered, for Config.Drain at most, and not while the receiver
@@ -28,8 +28,8 @@ func (e *Endpoint) Drain(flush func() error) { e.DrainFor(context.Background(), 
 // DrainFor is like Drain with another time limit, and also ends with ctx. It may be called again.
 func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func() error) {
 	e.drain.once.Do(func() {
-		e.health.restart() // earlier failures say nothing about the drain
-		close(e.drain.begun)
+		e.health.resetStreak() // earlier failures say nothing about the drain
+		close(e.drain.started)
 	})
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -38,24 +38,24 @@ func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func
 		if err := flush(); err != nil {
 			return
 		}
-		if e.log.Stats().Records == 0 {
+		if e.queue.Stats().Records == 0 {
 			break
 		}
 		select {
 		case <-e.drain.acked:
 		case <-slow:
 			e.cfg.Log.Info("delivering what is left before the end; what the receiver does not take by then goes to a peer or stays on disk",
-				e.cfg.Items, e.log.Stats().Items, "until", time.Now().Add(limit-logDrainAfter).Round(time.Second))
+				e.cfg.Items, e.queue.Stats().Items, "until", time.Now().Add(limit-logDrainAfter).Round(time.Second))
 		case <-e.drain.abandoned:
-			signal(e.drain.abandoned) // for a further drain
+			notify(e.drain.abandoned) // for a further drain
 			return
 		case <-deadline:
 			return
 		}
 	}
-	e.apart.beginLastRound()
+	e.side.startLastRound()
 	select {
-	case <-e.apart.asked:
+	case <-e.side.done:
 	case <-deadline:
 	}
 }

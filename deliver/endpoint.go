@@ -68,31 +68,31 @@ type Endpoint struct {
 	signal   Signal
 	settings atomic.Pointer[Settings]
 
-	opened chan struct{} // closed once log is set
-	log    *queue.Log
-	begin  uint64 // number of the first record that this process has written
+	opened   chan struct{} // closed once log is set
+	queue    *queue.Log
+	firstSeq uint64 // number of the first record that this process has written
 
-	health   health
-	budget   budget
-	old      atomic.Int64 // see search
-	apart    apart
-	gate     gate
-	pending  pending
-	load     workload
-	size     size
-	refusals ledger
-	past     status.Hour
+	health       health
+	budget       budget
+	tooOldStreak atomic.Int64 // see search
+	side         sideQueue
+	gate         gate
+	pending      pendingRecords
+	load         senderStats
+	size         sizeLimit
+	rejections   rejectionLogger
+	history      status.Hour
 
-	conflicts conflicts
+	conflicts conflictSet
 	control   senderControl
-	drain     drain
+	drain     drainState
 
 	resentBelow uint64 // earlier records may have been sent already
 }
 
-// openEvery is the time between attempts to open a log that another process
+// openRetryInterval is the time between attempts to open a log that another process
 // holds.
-const openEvery = time.Second
+const openRetryInterval = time.Second
 
 // New returns an Endpoint that does nothing yet.
 func New(cfg Config, signal Signal, s Settings) *Endpoint {
@@ -100,13 +100,13 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		cfg:    cfg,
 		signal: signal,
 		opened: make(chan struct{}),
-		budget: budget{full: 2000},
-		health: health{healthy: time.Now(), well: make(chan struct{})},
+		budget: budget{capacity: 2000},
+		health: health{healthySince: time.Now(), recovered: make(chan struct{})},
 	}
 	e.conflicts.init()
 	e.control.init()
 	e.drain.init()
-	e.apart.init(e)
+	e.side.init(e)
 	e.gate.init()
 	e.pending.init()
 	e.Configure(s)
@@ -116,7 +116,7 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 // Configure replaces the settings.
 func (e *Endpoint) Configure(s Settings) {
 	e.settings.Store(&s)
-	e.size.forget()
+	e.size.reset()
 }
 
 // Open opens the log, again and again while another process holds it. It returns
@@ -125,18 +125,18 @@ func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 	for {
 		log, err := queue.Open(queue.Config{FS: e.cfg.FS, Dir: e.cfg.Dir(e.cfg.Root), MaxBytes: e.cfg.MaxBytes, Budget: e.cfg.Budget, Log: e.cfg.Log})
 		if err == nil {
-			e.log, e.begin = log, log.End()
-			if e.resentBelow = e.begin; e.cfg.Resent {
-				e.begin, e.resentBelow = math.MaxUint64, math.MaxUint64
+			e.queue, e.firstSeq = log, log.End()
+			if e.resentBelow = e.firstSeq; e.cfg.Resent {
+				e.firstSeq, e.resentBelow = math.MaxUint64, math.MaxUint64
 			}
-			e.apart.recover()
+			e.side.restoreState()
 			close(e.opened)
 			e.Disk(nil)
 			return log
 		}
 		e.Disk(fmt.Errorf("open the log: %w", err))
 		select {
-		case <-time.After(openEvery):
+		case <-time.After(openRetryInterval):
 		case <-ctx.Done():
 			return nil
 		}
@@ -146,24 +146,24 @@ func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 // Append writes records to the log, which must be open: see queue.Log.Append.
 func (e *Endpoint) Append(recs ...queue.Record) error {
 	e.noteAppend(recs)
-	return e.log.Append(recs...)
+	return e.queue.Append(recs...)
 }
 
 // AppendToDisk is like Append, but keeps nothing in memory: see queue.Log.AppendToDisk.
 func (e *Endpoint) AppendToDisk(recs ...queue.Record) error {
 	e.noteAppend(recs)
-	return e.log.AppendToDisk(recs...)
+	return e.queue.AppendToDisk(recs...)
 }
 
 // noteAppend keeps Head accurate until the first of recs is read.
 func (e *Endpoint) noteAppend(recs []queue.Record) {
-	if e.cfg.Came != nil && len(recs) > 0 && e.log.Stats().Records == 0 {
+	if e.cfg.Came != nil && len(recs) > 0 && e.queue.Stats().Records == 0 {
 		e.pending.noteAppend(recs[0])
 	}
 }
 
 // Sync returns nil once the appended records survive a power cut.
-func (e *Endpoint) Sync() error { return e.log.Sync() }
+func (e *Endpoint) Sync() error { return e.queue.Sync() }
 
 // Opened is closed once the log is open.
 func (e *Endpoint) Opened() <-chan struct{} { return e.opened }
@@ -181,10 +181,10 @@ func (e *Endpoint) IsOpen() bool {
 
 // Disk notes whether the log takes records, and logs when that changes.
 func (e *Endpoint) Disk(err error) {
-	switch news := e.health.disk(err); {
-	case news && err != nil:
+	switch changed := e.health.setQueueError(err); {
+	case changed && err != nil:
 		e.cfg.Log.Error("cannot write to the log on disk; "+e.cfg.Items+" wait in memory as far as it goes", "err", err)
-	case news:
+	case changed:
 		e.cfg.Log.Info("the log on disk takes " + e.cfg.Items + " again")
 	}
 }
@@ -194,27 +194,27 @@ func (e *Endpoint) Stats() queue.Stats {
 	if !e.IsOpen() {
 		return queue.Stats{}
 	}
-	return e.log.Stats()
+	return e.queue.Stats()
 }
 
 // Apart returns those of the log that has what waits of refused series.
-func (e *Endpoint) Apart() queue.Stats { return e.apart.stats() }
+func (e *Endpoint) Apart() queue.Stats { return e.side.stats() }
 
 // Run keeps the log and delivers what is in it and what comes, until ctx is done.
 func (e *Endpoint) Run(ctx context.Context) {
 	wg := supervise.NewGroup(ctx)
-	wg.Go(func() { e.log.Run(ctx) })
-	wg.Go(func() { e.apart.maintain(ctx) })
-	wg.Go(func() { e.apart.run(supervise.FromContext(ctx)) })
+	wg.Go(func() { e.queue.Run(ctx) })
+	wg.Go(func() { e.side.maintainQueue(ctx) })
+	wg.Go(func() { e.side.run(supervise.FromContext(ctx)) })
 	defer wg.Wait()
-	defer e.apart.stop()
+	defer e.side.stop()
 	e.runSenders(ctx)
 }
 
 // Close gives the logs back. Run must have returned.
 func (e *Endpoint) Close() {
-	left := e.log.Stats()
-	err := errors.Join(e.log.Close(), e.apart.close())
+	left := e.queue.Stats()
+	err := errors.Join(e.queue.Close(), e.side.close())
 	if err != nil {
 		e.cfg.Log.Error(e.cfg.Items+" may be lost: the log could not be closed", "err", err)
 	}
@@ -225,26 +225,26 @@ func (e *Endpoint) Close() {
 }
 
 // End returns the number that the next record will have.
-func (e *Endpoint) End() uint64 { return e.log.End() }
+func (e *Endpoint) End() uint64 { return e.queue.End() }
 
 // Kept reports whether the records below end are on disk, delivered or given up: the process
 // may be killed without losing them. Only a disk that refuses makes that take long.
 func (e *Endpoint) Kept(end uint64) bool {
-	s := e.log.Stats()
+	s := e.queue.Stats()
 	return s.MemoryBytes == 0 || s.Watermark >= end
 }
 
-// settleEvery is how often it is looked whether a backlog has been delivered.
-const settleEvery = 20 * time.Millisecond
+// settlePollInterval is how often it is looked whether a backlog has been delivered.
+const settlePollInterval = 20 * time.Millisecond
 
 // Settled waits until everything that was appended before has been delivered or
 // given up, but for series that are set apart.
 func (e *Endpoint) Settled(ctx context.Context) error {
-	look := time.NewTicker(settleEvery)
-	defer look.Stop()
-	for end := e.log.End(); e.log.Stats().Watermark < end; {
+	ticker := time.NewTicker(settlePollInterval)
+	defer ticker.Stop()
+	for end := e.queue.End(); e.queue.Stats().Watermark < end; {
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return ctx.Err()
 		}

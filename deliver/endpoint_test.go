@@ -14,16 +14,16 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A failing receiver takes nothing, unless it is well.
-type failing struct {
+// A failingSignal receiver takes nothing, unless it is well.
+type failingSignal struct {
 	Signal
-	well atomic.Bool
+	healthy atomic.Bool
 }
 
-func (*failing) Open(queue.Record) (int, error) { return 1, nil }
+func (*failingSignal) Open(queue.Record) (int, error) { return 1, nil }
 
-func (f *failing) Post(context.Context, []queue.Record, Try) Answer {
-	if f.well.Load() {
+func (f *failingSignal) Post(context.Context, []queue.Record, Try) Answer {
+	if f.healthy.Load() {
 		return Answer{Outcome: Taken}
 	}
 	return Answer{Outcome: Failed, Unheard: true}
@@ -31,9 +31,9 @@ func (f *failing) Post(context.Context, []queue.Record, Try) Answer {
 
 // What the disk refuses is not safe before the disk has it, or the receiver.
 func TestRecordsAreSafeOnceOnDiskOrDelivered(t *testing.T) {
-	for _, what := range []string{"the disk", "the receiver"} {
+	for _, name := range []string{"the disk", "the receiver"} {
 		synctest.Test(t, func(t *testing.T) {
-			disk, receiver := vfs.NewMem(), &failing{}
+			disk, receiver := vfs.NewMem(), &failingSignal{}
 			e := New(Config{Place: Place{URL: "http://a"}, Root: "log", FS: disk, Log: slog.New(slog.DiscardHandler), Items: "lines"}, receiver, Settings{Capacity: 9, MaxItems: 9, MinBackoff: time.Second, MaxBackoff: time.Second})
 			ctx, cancel := context.WithCancel(t.Context())
 			if e.Open(ctx) == nil {
@@ -47,7 +47,7 @@ func TestRecordsAreSafeOnceOnDiskOrDelivered(t *testing.T) {
 					t.Fatal(err)
 				}
 				if got := e.Kept(e.End()); got != want {
-					t.Errorf("%s: safe: %v; want %v", what, got, want)
+					t.Errorf("%s: safe: %v; want %v", name, got, want)
 				}
 			}
 			add(true)
@@ -60,16 +60,16 @@ func TestRecordsAreSafeOnceOnDiskOrDelivered(t *testing.T) {
 			add(false)
 			time.Sleep(time.Minute)
 			if e.Kept(e.End()) {
-				t.Errorf("%s: safe after a minute in memory", what)
+				t.Errorf("%s: safe after a minute in memory", name)
 			}
-			if what == "the disk" {
+			if name == "the disk" {
 				disk.Intercept(nil)
 			} else {
-				receiver.well.Store(true)
+				receiver.healthy.Store(true)
 			}
 			time.Sleep(5 * time.Second)
 			if !e.Kept(e.End()) {
-				t.Errorf("%s has it, and it is not safe", what)
+				t.Errorf("%s has it, and it is not safe", name)
 			}
 			cancel()
 			<-done

@@ -46,7 +46,7 @@ func (e *Endpoint) Suspend() (resume func()) {
 type suspension struct{ stopped, resumed chan struct{} }
 
 // Interrupt cancels the requests in progress and sends their records again at once.
-func (e *Endpoint) Interrupt() { signal(e.control.interrupts) }
+func (e *Endpoint) Interrupt() { notify(e.control.interrupts) }
 
 // runSenders runs dispatch until ctx is done, and restarts it after Interrupt and Suspend.
 func (e *Endpoint) runSenders(ctx context.Context) {
@@ -107,14 +107,14 @@ func (e *Endpoint) Export(store func([]queue.Record) error) error {
 		if n == 0 {
 			return nil
 		}
-		recs := records(list[:n])
+		recs := toRecords(list[:n])
 		for i := range recs {
 			recs[i].Written = list[i].written
 		}
 		if err := store(recs); err != nil {
 			return err
 		}
-		e.acknowledge(list[:n], true)
+		e.ackRecords(list[:n], true)
 		list = list[n:]
 	}
 }
@@ -122,11 +122,11 @@ func (e *Endpoint) Export(store func([]queue.Record) error) error {
 // tryRead returns the next readable record of the queue, if there is one.
 func (e *Endpoint) tryRead() (queuedRecord, bool) {
 	for {
-		entry, ok := e.log.TryNext()
+		entry, ok := e.queue.TryNext()
 		if !ok {
 			return queuedRecord{}, false
 		}
-		if p, ok := e.admit(entry); ok {
+		if p, ok := e.admitRecord(entry); ok {
 			return p, true
 		}
 	}
@@ -135,27 +135,27 @@ func (e *Endpoint) tryRead() (queuedRecord, bool) {
 // ExportApart is like Export for the series that are set apart. It ends their delivery for good,
 // so it is for the shutdown only. The records get the given write time.
 func (e *Endpoint) ExportApart(written time.Time, store func([]queue.Record) error) error {
-	e.apart.stop()
-	<-e.apart.asked
-	x := &e.apart
+	e.side.stop()
+	<-e.side.done
+	x := &e.side
 	for {
-		x.read()
+		x.fillBuffer()
 		var all []Piece
-		for _, p := range x.held.of {
+		for _, p := range x.buffer.series {
 			all = append(all, p...)
 		}
 		if len(all) == 0 {
 			return nil
 		}
-		recs := x.records(all, func(uint64) uint16 { return 0 })
+		recs := x.joinBySeries(all, func(uint64) uint16 { return 0 })
 		for i := range recs {
 			recs[i].Written = written.UnixMilli()
 		}
 		if err := store(recs); err != nil {
 			return err
 		}
-		x.held = held{}
-		x.lose(all)
-		x.log.Load().Ack(wholly(all, nil)...)
+		x.buffer = pieceBuffer{}
+		x.removeWaiting(all)
+		x.queue.Load().Ack(listSettledRecords(all, nil)...)
 	}
 }

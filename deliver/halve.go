@@ -37,9 +37,9 @@ func mayBeTooLarge(a Answer, before int) bool {
 // deliverHalves sends b in two parts after the failure a. A single large item is isolated
 // instead. If done is false, b is unchanged and must be retried.
 func (e *Endpoint) deliverHalves(ctx context.Context, b batch, j job, a Answer, attempt int) (done bool, err error) {
-	p := e.cut(b)
+	p := e.cutBatch(b)
 	if len(p) < 2 {
-		return len(p) == 0 || a.Throttled && a.Size > largeItem && attempt-j.attempts >= 5 && e.isolate(p[0]), nil
+		return len(p) == 0 || a.Throttled && a.Size > largeItem && attempt-j.attempts >= 5 && e.isolatePiece(p[0]), nil
 	}
 	if a.RetryAfter > 0 || a.Size <= largeRequest {
 		if err := e.waitBackoff(ctx, a, attempt); err != nil {

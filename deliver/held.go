@@ -5,35 +5,35 @@ import (
 	"slices"
 )
 
-// held are the pieces that were read from the log of refused series and are not settled:
+// pieceBuffer are the pieces that were read from the log of refused series and are not settled:
 // those of each series in order of time. What is asked for costs no more than its own
 // series, however much waits of others.
-type held struct {
-	of map[uint64][]Piece
-	n  int // pieces of all series
+type pieceBuffer struct {
+	series map[uint64][]Piece
+	n      int // pieces of all series
 }
 
 // add puts p to the pieces that are there.
-func (h *held) add(p []Piece) {
-	if h.of == nil {
-		h.of = map[uint64][]Piece{}
+func (h *pieceBuffer) add(p []Piece) {
+	if h.series == nil {
+		h.series = map[uint64][]Piece{}
 	}
 	h.n += len(p)
-	for _, one := range bySeries(p) {
-		all := append(h.of[one[0].Series], one...)
+	for _, one := range splitBySeries(p) {
+		all := append(h.series[one[0].Series], one...)
 		sortByTime(all)
-		h.of[one[0].Series] = all
+		h.series[one[0].Series] = all
 	}
 }
 
-// drop takes p out, which has the oldest pieces of some series.
-func (h *held) drop(p []Piece) {
+// removeOldest takes p out, which has the oldest pieces of some series.
+func (h *pieceBuffer) removeOldest(p []Piece) {
 	h.n -= len(p)
-	for series, n := range piecesOf(p) {
-		if rest := h.of[series][n:]; len(rest) > 0 {
-			h.of[series] = rest
+	for series, n := range countBySeries(p) {
+		if rest := h.series[series][n:]; len(rest) > 0 {
+			h.series[series] = rest
 		} else {
-			delete(h.of, series)
+			delete(h.series, series)
 		}
 	}
 }

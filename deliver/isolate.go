@@ -14,12 +14,12 @@ import (
 // Without later items a batch that fails cannot be told from an outage, so it takes more records
 // from its lane now and then.
 const (
-	lookaheadEvery = 10 * time.Second
-	maxLookaheads  = 4 // of a full batch
+	lookaheadInterval = 10 * time.Second
+	maxLookaheads     = 4 // of a full batch
 )
 
-// isolate passes a piece to Config.Isolate and reports whether that has stored it.
-func (e *Endpoint) isolate(p Piece) bool {
+// isolatePiece passes a piece to Config.Isolate and reports whether that has stored it.
+func (e *Endpoint) isolatePiece(p Piece) bool {
 	return e.cfg.Isolate != nil && e.cfg.Isolate(e.signal.Join([]Piece{p})) == nil
 }
 
@@ -28,21 +28,21 @@ func (e *Endpoint) newIsolator() func(Piece) bool {
 	if e.cfg.Isolate == nil {
 		return nil
 	}
-	return e.isolate
+	return e.isolatePiece
 }
 
 // extendBatch adds the next records of the lane to b if they can help to isolate an item, and
 // reports whether it has.
 func (e *Endpoint) extendBatch(b *batch, j job, a Answer, v *responseStreak) bool {
-	if e.cfg.Isolate == nil || !a.Broken || j.readMore == nil || v.answers < failuresBeforeSearch ||
-		time.Since(v.extended) < lookaheadEvery || v.lookaheads >= maxLookaheads {
+	if e.cfg.Isolate == nil || !a.Broken || j.readMore == nil || v.responses < failuresBeforeSearch ||
+		time.Since(v.extended) < lookaheadInterval || v.lookaheads >= maxLookaheads {
 		return false
 	}
 	more := j.readMore()
 	if len(more) == 0 {
 		return false
 	}
-	*b = batch{pieces: slices.Concat(e.cut(*b), e.cut(e.sift(batch{records: more})))}
+	*b = batch{pieces: slices.Concat(e.cutBatch(*b), e.cutBatch(e.filterBatch(batch{records: more})))}
 	if v.extended = time.Now(); j.isFull() {
 		v.lookaheads++
 	}
@@ -67,11 +67,11 @@ func listWitnesses(p []Piece, series uint64) []int {
 // piece from p and returns true.
 func (e *Endpoint) probeLaterPieces(ctx context.Context, s *search, p *[]Piece, series uint64) bool {
 	for _, i := range listWitnesses(*p, series) {
-		if s.stop() || !s.spend() {
+		if s.shouldStop() || !s.trySpend() {
 			return false
 		}
 		one := []Piece{(*p)[i]}
-		if a := e.post(ctx, batch{pieces: one}, Try{Since: time.Now()}); a.Outcome == Taken || a.Outcome == Stored {
+		if a := e.postBatch(ctx, batch{pieces: one}, Try{Since: time.Now()}); a.Outcome == Taken || a.Outcome == Stored {
 			s.acceptWitness(one)
 			*p = slices.Delete(slices.Clone(*p), i, i+1)
 			return true
@@ -86,7 +86,7 @@ func (s *search) acceptWitness(one []Piece) {
 		s.working = map[uint64]bool{}
 	}
 	s.working[one[0].Series] = true
-	s.take(one)
+	s.recordAccepted(one)
 }
 
 // settleFailure settles p, which is of one series and makes the receiver fail.
@@ -94,14 +94,14 @@ func (s *search) settleFailure(p []Piece, a Answer) {
 	series := p[0].Series
 	switch {
 	case s.isolate == nil || !a.Broken:
-		s.fail(p)
+		s.recordFailing(p)
 	case s.working[series] && len(p) > 1:
 		s.tryParts(p)
 	case s.working[series] && s.isolate(p[0]):
-		s.series++
-		s.bad++
+		s.settledSeries++
+		s.badSeries++
 	case len(p) == 1:
-		s.fail(p)
+		s.recordFailing(p)
 	default:
 		s.findWitness(p)
 	}
@@ -111,15 +111,15 @@ func (s *search) settleFailure(p []Piece, a Answer) {
 // searched for the items to isolate.
 func (s *search) findWitness(p []Piece) {
 	for _, i := range append([]int{0}, listWitnesses(p, p[0].Series)...) {
-		if s.stop() || !s.spend() {
+		if s.shouldStop() || !s.trySpend() {
 			break
 		}
 		one := []Piece{p[i]}
-		if a := s.ask(one); a.Outcome == Taken || a.Outcome == Stored {
+		if a := s.send(one); a.Outcome == Taken || a.Outcome == Stored {
 			s.acceptWitness(one)
-			s.try(slices.Delete(slices.Clone(p), i, i+1))
+			s.tryPieces(slices.Delete(slices.Clone(p), i, i+1))
 			return
 		}
 	}
-	s.fail(p)
+	s.recordFailing(p)
 }

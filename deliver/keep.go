@@ -26,7 +26,7 @@ func Keep[E comparable](ctx context.Context, wanted *cell.Cell[[]E], run func(co
 		}
 	}()
 	for {
-		want, news := wanted.Get()
+		want, updated := wanted.Get()
 		for _, e := range slices.Collect(maps.Keys(stops)) {
 			if !slices.Contains(want, e) {
 				stops[e]()
@@ -35,10 +35,10 @@ func Keep[E comparable](ctx context.Context, wanted *cell.Cell[[]E], run func(co
 		}
 		for _, e := range want {
 			if stops[e] == nil {
-				life, stop := context.WithCancel(ctx)
+				runCtx, stop := context.WithCancel(ctx)
 				stops[e] = stop
 				wg.Go(func() {
-					run(life, e)
+					run(runCtx, e)
 					if ctx.Err() == nil {
 						changed()
 					}
@@ -46,7 +46,7 @@ func Keep[E comparable](ctx context.Context, wanted *cell.Cell[[]E], run func(co
 			}
 		}
 		select {
-		case <-news:
+		case <-updated:
 		case <-ctx.Done():
 			return
 		}

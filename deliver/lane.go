@@ -24,19 +24,19 @@ type lane struct {
 	waiting []queuedRecord
 	items   int
 	due     time.Time // the earliest of those that came since it was empty
-	ended   bool
+	closed  bool
 
 	filled chan struct{} // signal to take: there is something, or the end
-	drawn  chan struct{} // signal to put: there is room again
+	freed  chan struct{} // signal to put: there is room again
 }
 
 // newLane returns a lane in which nothing waits.
 func newLane() *lane {
-	return &lane{filled: make(chan struct{}, 1), drawn: make(chan struct{}, 1)}
+	return &lane{filled: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 }
 
-// signal wakes the other side, at the latest when it looks again.
-func signal(c chan struct{}) {
+// notify wakes the other side, at the latest when it looks again.
+func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
@@ -48,12 +48,12 @@ func signal(c chan struct{}) {
 func (ln *lane) put(ctx context.Context, p queuedRecord, capacity int) bool {
 	for !ln.tryPut(p, capacity) {
 		select {
-		case <-ln.drawn:
+		case <-ln.freed:
 		case <-ctx.Done():
 			return false
 		}
 	}
-	signal(ln.filled)
+	notify(ln.filled)
 	return true
 }
 
@@ -73,20 +73,20 @@ func (ln *lane) tryPut(p queuedRecord, capacity int) bool {
 	return true
 }
 
-// end says that nothing more is put.
-func (ln *lane) end() {
+// closeInput says that nothing more is put.
+func (ln *lane) closeInput() {
 	ln.mu.Lock()
-	ln.ended = true
+	ln.closed = true
 	ln.mu.Unlock()
-	signal(ln.filled)
+	notify(ln.filled)
 }
 
-// gather waits until a record is due or limit items wait; no longer than until the lane has
+// waitForBatch waits until a record is due or limit items wait; no longer than until the lane has
 // ended, hurry is closed or ctx is done.
-func (ln *lane) gather(ctx context.Context, limit int, hurry <-chan struct{}) {
+func (ln *lane) waitForBatch(ctx context.Context, limit int, draining <-chan struct{}) {
 	for {
 		ln.mu.Lock()
-		empty, done, wait := len(ln.waiting) == 0, ln.ended || ln.items >= limit, time.Until(ln.due)
+		empty, done, wait := len(ln.waiting) == 0, ln.closed || ln.items >= limit, time.Until(ln.due)
 		ln.mu.Unlock()
 		if done || !empty && wait <= 0 {
 			return
@@ -98,7 +98,7 @@ func (ln *lane) gather(ctx context.Context, limit int, hurry <-chan struct{}) {
 		select {
 		case <-ln.filled:
 		case <-due:
-		case <-hurry:
+		case <-draining:
 			return
 		case <-ctx.Done():
 			return
@@ -113,16 +113,16 @@ type mergeRule struct {
 	written int64 // later records are held back
 }
 
-// joins reports whether p may follow first in a request. A request never spans a barrier.
-func (r mergeRule) joins(first, p queuedRecord) bool {
+// canMerge reports whether p may follow first in a request. A request never spans a barrier.
+func (r mergeRule) canMerge(first, p queuedRecord) bool {
 	return first.Kind == r.kind && p.Kind == r.kind && p.tenant == first.tenant && p.barrier == first.barrier && p.written <= r.written
 }
 
-// take returns the records of the next request, or none when the lane has ended or ctx is done.
-func (ln *lane) take(ctx context.Context, rule func() mergeRule) []queuedRecord {
+// nextBatch returns the records of the next request, or none when the lane has ended or ctx is done.
+func (ln *lane) nextBatch(ctx context.Context, rule func() mergeRule) []queuedRecord {
 	for {
-		list, ended := ln.tryTake(rule(), nil)
-		if len(list) > 0 || ended {
+		list, closed := ln.tryNextBatch(rule(), nil)
+		if len(list) > 0 || closed {
 			return list
 		}
 		select {
@@ -133,21 +133,21 @@ func (ln *lane) take(ctx context.Context, rule func() mergeRule) []queuedRecord 
 	}
 }
 
-// tryTake is like take, but does not wait. If behind is not nil, the records must be able to
+// tryNextBatch is like take, but does not wait. If behind is not nil, the records must be able to
 // follow it in a request.
-func (ln *lane) tryTake(rule mergeRule, behind *queuedRecord) (list []queuedRecord, ended bool) {
+func (ln *lane) tryNextBatch(rule mergeRule, behind *queuedRecord) (list []queuedRecord, closed bool) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	if len(ln.waiting) == 0 || behind != nil && !rule.joins(*behind, ln.waiting[0]) {
-		return nil, ln.ended
+	if len(ln.waiting) == 0 || behind != nil && !rule.canMerge(*behind, ln.waiting[0]) {
+		return nil, ln.closed
 	}
 	n, items := 1, ln.waiting[0].items
-	for ; n < len(ln.waiting) && rule.joins(ln.waiting[0], ln.waiting[n]) && items+ln.waiting[n].items <= rule.items; n++ {
+	for ; n < len(ln.waiting) && rule.canMerge(ln.waiting[0], ln.waiting[n]) && items+ln.waiting[n].items <= rule.items; n++ {
 		items += ln.waiting[n].items
 	}
 	list = ln.waiting[:n:n]
 	ln.waiting = ln.waiting[n:]
 	ln.items -= items
-	signal(ln.drawn)
+	notify(ln.freed)
 	return list, false
 }

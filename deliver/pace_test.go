@@ -2,7 +2,7 @@ package deliver
 
 import "testing"
 
-func TestLanesFollowTheLoad(t *testing.T) {
+func TestLanesScaleWithLoad(t *testing.T) {
 	f := func(p pace, want int) {
 		t.Helper()
 		p.Min, p.Max, p.Capacity = 1, 50, 1000

@@ -11,9 +11,9 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// pending holds the records that were read from the queue and are not acknowledged.
+// pendingRecords holds the records that were read from the queue and are not acknowledged.
 // It is safe for concurrent use.
-type pending struct {
+type pendingRecords struct {
 	mu      sync.Mutex
 	records map[uint64]queuedRecord // by sequence number
 	first   uint64                  // the lowest sequence number, if it is still in records
@@ -22,11 +22,11 @@ type pending struct {
 	unread  int64                   // lower bound of the write times of unread records, Unix ms
 }
 
-func (p *pending) init() { p.records, p.gap, p.unread = map[uint64]queuedRecord{}, true, 1 }
+func (p *pendingRecords) init() { p.records, p.gap, p.unread = map[uint64]queuedRecord{}, true, 1 }
 
 // add assigns a position to a record that was just read, and remembers the record. The first
 // record after a gap is a barrier. A record of unknown age takes the time of its predecessor.
-func (p *pending) add(rec queuedRecord, written int64) queuedRecord {
+func (p *pendingRecords) add(rec queuedRecord, written int64) queuedRecord {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	rec.position = position{cmp.Or(written, p.last.written), max(rec.Barrier, p.last.barrier)}
@@ -41,7 +41,7 @@ func (p *pending) add(rec queuedRecord, written int64) queuedRecord {
 }
 
 // remove forgets acknowledged records. With exported, they have moved to another node.
-func (p *pending) remove(list []queuedRecord, exported bool) {
+func (p *pendingRecords) remove(list []queuedRecord, exported bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, rec := range list {
@@ -58,14 +58,14 @@ func (p *pending) remove(list []queuedRecord, exported bool) {
 }
 
 // list returns the records in the order of the queue.
-func (p *pending) list() []queuedRecord {
+func (p *pendingRecords) list() []queuedRecord {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.SortedFunc(maps.Values(p.records), func(a, b queuedRecord) int { return cmp.Compare(a.Seq, b.Seq) })
 }
 
 // findFirst returns the position of the oldest record.
-func (p *pending) findFirst() (first position, ok bool) {
+func (p *pendingRecords) findFirst() (first position, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, ok := p.records[p.first]; !ok && len(p.records) > 0 {
@@ -79,7 +79,7 @@ func (p *pending) findFirst() (first position, ok bool) {
 }
 
 // noteAppend raises the bound of unread records before rec is appended to an empty queue.
-func (p *pending) noteAppend(rec queue.Record) {
+func (p *pendingRecords) noteAppend(rec queue.Record) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.unread = max(1, rec.Written)

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// witnesses is how many series are asked for before a receiver that does not say
+	// maxProbes is how many series are asked for before a receiver that does not say
 	// why it refuses is taken for one that takes nothing.
-	witnesses = 5
+	maxProbes = 5
 
 	// maxFailures is how many requests of a search may fail one after the other
 	// before that is taken for an outage.
@@ -27,47 +27,47 @@ const (
 // endpoint. interrupted reports whether an outage or ctx has ended the search.
 func (e *Endpoint) newSearch(ctx context.Context, v *responseStreak) (s *search, interrupted func() bool) {
 	s = &search{
-		now: time.Now().UnixMilli(), old: int(e.old.Load()), isolate: e.newIsolator(),
+		now: time.Now().UnixMilli(), tooOldStreak: int(e.tooOldStreak.Load()), isolate: e.newIsolator(),
 		uneven: v.resent, certain: !v.resent && !v.lost, ends: v.ends,
 	}
-	failed, away, spent := 0, false, false
-	s.ask = func(q []Piece) (x Answer) {
-		if x = e.insist(ctx, s, q); x.Outcome != Failed && x.Outcome != Barred {
+	failed, unavailable, spent := 0, false, false
+	s.send = func(q []Piece) (x Answer) {
+		if x = e.postWithRetries(ctx, s, q); x.Outcome != Failed && x.Outcome != Barred {
 			failed = 0
 			return x
 		}
 		failed++
-		away = x.Unheard || x.RetryAfter > 0
+		unavailable = x.Unheard || x.RetryAfter > 0
 		return x
 	}
-	s.stop = func() bool { return away || spent || failed > maxFailures || ctx.Err() != nil }
-	s.spend = func() bool {
-		spent = !e.budget.spend(time.Now())
+	s.shouldStop = func() bool { return unavailable || spent || failed > maxFailures || ctx.Err() != nil }
+	s.trySpend = func() bool {
+		spent = !e.budget.trySpend(time.Now())
 		return !spent
 	}
-	return s, func() bool { return away || ctx.Err() != nil }
+	return s, func() bool { return unavailable || ctx.Err() != nil }
 }
 
-// searchInTurn waits at the gate and settles b, which has got the response a, in parts. Pieces
+// searchGated waits at the gate and settles b, which has got the response a, in parts. Pieces
 // that are rejected alone are dropped. Series that make the receiver fail are set apart, and so
 // is the rest when the budget ends. The result must be sent again after a pause, because the
 // receiver accepts nothing now.
-func (e *Endpoint) searchInTurn(ctx context.Context, b batch, j job, a Answer, v *responseStreak) (again batch, err error) {
+func (e *Endpoint) searchGated(ctx context.Context, b batch, j job, a Answer, v *responseStreak) (again batch, err error) {
 	if err := e.gate.enter(ctx, j.position); err != nil {
 		return b, err
 	}
 	defer e.gate.leave()
-	return e.search(ctx, e.cut(b), a, v), nil
+	return e.runSearch(ctx, e.cutBatch(b), a, v), nil
 }
 
-// search does the work of searchInTurn.
-func (e *Endpoint) search(ctx context.Context, p []Piece, a Answer, v *responseStreak) (again batch) {
+// runSearch does the work of searchGated.
+func (e *Endpoint) runSearch(ctx context.Context, p []Piece, a Answer, v *responseStreak) (again batch) {
 	s, interrupted := e.newSearch(ctx, v)
 	defer func() { v.ends = s.ends }()
 	if !v.resent {
-		s.mayHave(p)
+		s.recordPossibleEnds(p)
 	}
-	if !e.alive(ctx, s, &p, a, v.searches) {
+	if !e.probeReceiver(ctx, s, &p, a, v.searches) {
 		v.searches++
 		return batch{pieces: p}
 	}
@@ -75,50 +75,50 @@ func (e *Endpoint) search(ctx context.Context, p []Piece, a Answer, v *responseS
 	if a.Conflict && s.certain {
 		var changed bool
 		if p, changed = e.findConflicts(s, p, a); changed && len(p) > 0 {
-			a = s.ask(p)
+			a = s.send(p)
 		}
 	}
 	switch {
 	case len(p) == 0:
-	case !v.resent && a.Outcome == Refused && repeats(p) && s.storedGood(&p):
-		s.newestOnly(p)
+	case !v.resent && a.Outcome == Refused && hasRepeatedSeries(p) && s.probePartialWrite(&p):
+		s.settleByNewest(p)
 	default:
-		s.settle(p, a)
+		s.handleResponse(p, a)
 	}
 	if stored { // the receiver has the valid part, and will never accept the rest
-		s.known, s.left = append(s.known, s.left...), nil
+		s.alreadyStored, s.unsettled = append(s.alreadyStored, s.unsettled...), nil
 	}
-	e.old.Store(int64(s.old))
-	e.giveUp(s)
-	e.apart.take(s.failing, s)
+	e.tooOldStreak.Store(int64(s.tooOldStreak))
+	e.dropRejected(s)
+	e.side.addSeries(s.failing, s)
 	if interrupted() {
-		return batch{pieces: s.left}
+		return batch{pieces: s.unsettled}
 	}
 	if conflict {
-		e.apart.set(s.left, s, time.Now())
-		e.apart.requestExamination(s.left)
-		for _, r := range s.refused {
-			e.apart.requestExamination(r.pieces)
+		e.side.setDiverted(s.unsettled, s, time.Now())
+		e.side.requestExamination(s.unsettled)
+		for _, r := range s.rejected {
+			e.side.requestExamination(r.pieces)
 		}
 	}
-	e.apart.take(s.left, s)
+	e.side.addSeries(s.unsettled, s)
 	return batch{}
 }
 
-// insist sends p for s until the receiver says whether it takes it, or has failed several
+// postWithRetries sends p for s until the receiver says whether it takes it, or has failed several
 // times: what it does with the next request depends on what it has of this one.
-func (e *Endpoint) insist(ctx context.Context, s *search, p []Piece) (a Answer) {
-	const most = 4
+func (e *Endpoint) postWithRetries(ctx context.Context, s *search, p []Piece) (a Answer) {
+	const maxRetries = 4
 	for try := (Try{Since: time.Now()}); ; try.Before++ {
-		a = e.post(ctx, batch{pieces: p}, try)
+		a = e.postBatch(ctx, batch{pieces: p}, try)
 		if a.Outcome != Failed && a.Outcome != Barred {
-			s.heard(p, a)
+			s.clearEnds(p, a)
 			return a
 		}
 		if s.certain = false; !s.uneven {
-			s.mayHave(p)
+			s.recordPossibleEnds(p)
 		}
-		if a.RetryAfter > 0 || a.Broken && try.Before > 0 || try.Before == most {
+		if a.RetryAfter > 0 || a.Broken && try.Before > 0 || try.Before == maxRetries {
 			return a
 		}
 		select {
@@ -129,30 +129,30 @@ func (e *Endpoint) insist(ctx context.Context, s *search, p []Piece) (a Answer) 
 	}
 }
 
-// alive reports whether the receiver, which answered a to all of p, may take parts of
+// probeReceiver reports whether the receiver, which answered a to all of p, may take parts of
 // it: it asks for the oldest pieces of some series. What it takes is removed from p.
 // before counts the searches that found nothing: each asks for others.
-func (e *Endpoint) alive(ctx context.Context, s *search, p *[]Piece, a Answer, before int) bool {
-	series, tries := countSeries(*p), witnesses
+func (e *Endpoint) probeReceiver(ctx context.Context, s *search, p *[]Piece, a Answer, before int) bool {
+	series, tries := countSeries(*p), maxProbes
 	isolates := a.Broken && s.isolate != nil
 	switch {
 	case a.Outcome != Refused && series < 2:
-		return a.Broken && e.health.takes() || isolates && series == 1 && e.probeLaterPieces(ctx, s, p, (*p)[0].Series)
+		return a.Broken && e.health.hasAcceptedRecently() || isolates && series == 1 && e.probeLaterPieces(ctx, s, p, (*p)[0].Series)
 	case a.Outcome != Refused:
 		tries = 2 // in an outage that is all there is to ask
-	case a.Blame != Unnamed || series <= witnesses:
+	case a.Blame != Unnamed || series <= maxProbes:
 		return true
 	}
-	first, _ := frontier(*p)
+	first, _ := splitOldest(*p)
 	for i := range tries {
-		if s.stop() || !s.spend() {
+		if s.shouldStop() || !s.trySpend() {
 			return false
 		}
 		one := first[(before*tries+i)*(len(first)/tries+1)%len(first)]
-		switch b := e.post(ctx, batch{pieces: []Piece{one}}, Try{Since: time.Now()}); {
+		switch b := e.postBatch(ctx, batch{pieces: []Piece{one}}, Try{Since: time.Now()}); {
 		case b.Outcome == Taken:
-			s.take([]Piece{one})
-			*p = without(*p, one)
+			s.recordAccepted([]Piece{one})
+			*p = withoutPiece(*p, one)
 			return true
 		case b.Outcome != a.Outcome || b.Blame != a.Blame, isolates && e.probeLaterPieces(ctx, s, p, one.Series):
 			return true
@@ -161,66 +161,66 @@ func (e *Endpoint) alive(ctx context.Context, s *search, p *[]Piece, a Answer, b
 	return false
 }
 
-// giveUp drops what the receiver has refused in a search, and remembers whose it
+// dropRejected drops what the receiver has refused in a search, and remembers whose it
 // was. Nothing is held against a series of which it took something, or that is not
 // settled yet.
-func (e *Endpoint) giveUp(s *search) {
-	if len(s.known) > 0 {
-		e.signal.Dropped([]queue.Record{e.signal.Join(s.known)}, KnownReason)
+func (e *Endpoint) dropRejected(s *search) {
+	if len(s.alreadyStored) > 0 {
+		e.signal.Dropped([]queue.Record{e.signal.Join(s.alreadyStored)}, KnownReason)
 	}
-	if len(s.refused) == 0 {
+	if len(s.rejected) == 0 {
 		return
 	}
-	well := seriesOf(append(s.good, s.left, s.failing)...)
-	struck := map[uint64]bool{}
+	exempt := seriesOf(append(s.accepted, s.unsettled, s.failing)...)
+	recorded := map[uint64]bool{}
 	var names []string
-	for _, r := range s.refused {
-		e.signal.Dropped([]queue.Record{e.signal.Join(r.pieces)}, r.answer.Code)
+	for _, r := range s.rejected {
+		e.signal.Dropped([]queue.Record{e.signal.Join(r.pieces)}, r.response.Code)
 		for _, p := range r.pieces {
-			if r.answer.Outcome != Refused || struck[p.Series] || well[p.Series] {
+			if r.response.Outcome != Refused || recorded[p.Series] || exempt[p.Series] {
 				continue
 			}
-			struck[p.Series] = true
-			if until, known := e.conflicts.findEnd(p.Group); known && p.Time <= until && r.answer.Conflict {
+			recorded[p.Series] = true
+			if until, known := e.conflicts.findEnd(p.Group); known && p.Time <= until && r.response.Conflict {
 				continue
 			}
-			if e.apart.strike(p.Series, r.answer.Blame, s.certain && s.bad >= manyRejected, time.Now()) {
+			if e.side.recordRejection(p.Series, r.response.Blame, s.certain && s.badSeries >= manyRejected, time.Now()) {
 				names = append(names, e.signal.Name(p))
 			}
-			if s.certain || !r.answer.Conflict { // otherwise this node's own request may be the cause
-				e.apart.noteCause(p.Series, r.answer.Conflict)
+			if s.certain || !r.response.Conflict { // otherwise this node's own request may be the cause
+				e.side.recordCause(p.Series, r.response.Conflict)
 			}
 		}
 	}
-	if s.certain && s.bad >= manyRejected {
-		e.apart.budget.keepOnly(witnesses) // the search has just examined them; a few show whether they recover
+	if s.certain && s.badSeries >= manyRejected {
+		e.side.budget.keepOnly(maxProbes) // the search has just examined them; a few show whether they recover
 	}
-	last := s.refused[len(s.refused)-1].answer
-	if s.taken == 0 && !(last.Conflict && e.health.takes()) {
-		e.health.refuse(last)
+	last := s.rejected[len(s.rejected)-1].response
+	if s.numAccepted == 0 && !(last.Conflict && e.health.hasAcceptedRecently()) {
+		e.health.recordRejection(last)
 	}
 	switch {
 	case len(names) > 0:
-		e.refusals.tell(e.cfg.Log, e.cfg.Items, names, last.Text)
+		e.rejections.logSeries(e.cfg.Log, e.cfg.Items, names, last.Text)
 	case last.Outcome == Rejected:
-		e.refusals.tellWhole(e.cfg.Log, e.cfg.Items, last.Text)
+		e.rejections.logRequest(e.cfg.Log, e.cfg.Items, last.Text)
 	}
 }
 
-// A ledger names series that were refused in the log: each once, and few lines
+// A rejectionLogger names series that were refused in the log: each once, and few lines
 // at a time.
-type ledger struct {
-	mu    sync.Mutex
-	names []string // that were not logged yet
-	more  int      // series without a place in names
-	last  time.Time
-	whole time.Time // when the log last said that whole requests are refused
+type rejectionLogger struct {
+	mu              sync.Mutex
+	names           []string // that were not logged yet
+	more            int      // series without a place in names
+	seriesLoggedAt  time.Time
+	requestLoggedAt time.Time // when the log last said that whole requests are refused
 }
 
 const maxNames = 20 // in one line of the log
 
-// tell logs that series were refused, now or with the next ones.
-func (l *ledger) tell(log *slog.Logger, items string, names []string, why string) {
+// logSeries logs that series were refused, now or with the next ones.
+func (l *rejectionLogger) logSeries(log *slog.Logger, items string, names []string, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, name := range names {
@@ -230,18 +230,18 @@ func (l *ledger) tell(log *slog.Logger, items string, names []string, why string
 			l.more++
 		}
 	}
-	if now := time.Now(); now.Sub(l.last) >= quiet {
-		log.Warn("the receiver rejects "+items+"; they are discarded", "reason", why, "series", l.names, "more_series", l.more)
-		l.names, l.more, l.last = nil, 0, now
+	if now := time.Now(); now.Sub(l.seriesLoggedAt) >= quietPeriod {
+		log.Warn("the receiver rejects "+items+"; they are discarded", "reason", reason, "series", l.names, "more_series", l.more)
+		l.names, l.more, l.seriesLoggedAt = nil, 0, now
 	}
 }
 
-// tellWhole logs that whole requests are refused, once a minute.
-func (l *ledger) tellWhole(log *slog.Logger, items, why string) {
+// logRequest logs that whole requests are refused, once a minute.
+func (l *rejectionLogger) logRequest(log *slog.Logger, items, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now := time.Now(); now.Sub(l.whole) >= time.Minute {
-		log.Warn("the receiver rejects whole requests; their "+items+" are discarded", "reason", why)
-		l.whole = now
+	if now := time.Now(); now.Sub(l.requestLoggedAt) >= time.Minute {
+		log.Warn("the receiver rejects whole requests; their "+items+" are discarded", "reason", reason)
+		l.requestLoggedAt = now
 	}
 }

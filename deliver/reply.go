@@ -24,7 +24,7 @@ type Reply struct {
 
 // Post sends a request and reads what is of interest in the answer. seen is given
 // its header, if there is one; it may be nil.
-func Post(client *http.Client, req *http.Request, seen func(http.Header)) Reply {
+func Post(client *http.Client, req *http.Request, onHeader func(http.Header)) Reply {
 	resp, err := client.Do(req)
 	if err != nil {
 		return Reply{Err: err}
@@ -35,8 +35,8 @@ func Post(client *http.Client, req *http.Request, seen func(http.Header)) Reply 
 		// has answered 200 there, it was not given the content.
 		return Reply{Err: fmt.Errorf("redirected to %s as %s: set url to where the receiver is", resp.Request.URL.Redacted(), method)}
 	}
-	if seen != nil {
-		seen(resp.Header)
+	if onHeader != nil {
+		onHeader(resp.Header)
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, MaxText))
 	// The rest is read so that the connection can be used again, but not more
@@ -148,25 +148,25 @@ func Reason(code int, text string, err error) string {
 	if err != nil {
 		return status.HidePasswords(err.Error())
 	}
-	said := strings.TrimSpace(fmt.Sprintf("%d %s", code, http.StatusText(code)))
+	statusLine := strings.TrimSpace(fmt.Sprintf("%d %s", code, http.StatusText(code)))
 	if text == "" {
-		return said
+		return statusLine
 	}
-	return said + ": " + text
+	return statusLine + ": " + text
 }
 
-// longestRetryAfter bounds what a receiver may ask for: a date that is wrong by
+// maxRetryAfter bounds what a receiver may ask for: a date that is wrong by
 // a year must not silence the sender for a year.
-const longestRetryAfter = time.Hour
+const maxRetryAfter = time.Hour
 
 // RetryAfter returns the wait that a header Retry-After asks for, as a number of
 // seconds or as a date; 0 if it asks for none.
 func RetryAfter(value string, now time.Time) time.Duration {
 	wait := time.Duration(0)
 	if seconds, err := strconv.Atoi(value); err == nil {
-		wait = time.Duration(min(seconds, int(longestRetryAfter/time.Second))) * time.Second
+		wait = time.Duration(min(seconds, int(maxRetryAfter/time.Second))) * time.Second
 	} else if date, err := http.ParseTime(value); err == nil {
 		wait = date.Sub(now)
 	}
-	return max(0, min(wait, longestRetryAfter))
+	return max(0, min(wait, maxRetryAfter))
 }

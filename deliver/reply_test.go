@@ -27,7 +27,7 @@ func TestRetryAfterIsReadAndBounded(t *testing.T) {
 	f(now.AddDate(1, 0, 0).Format(http.TimeFormat), time.Hour)
 }
 
-func TestWebPagesAndTLSPortsSettleNothing(t *testing.T) {
+func TestMisdirectedRequestsAreRetried(t *testing.T) {
 	f := func(status int, text string, want Outcome) {
 		t.Helper()
 		if got := (Reply{Status: status, Text: text}).Outcome(); got != want {

@@ -5,21 +5,23 @@ import (
 	"sync"
 )
 
-// A room bounds the bytes of records that wait in lanes. One goroutine takes, any
+// A byteLimiter bounds the bytes of records that wait in lanes. One goroutine takes, any
 // number gives back.
-type room struct {
+type byteLimiter struct {
 	mu    sync.Mutex
-	taken int64
+	used  int64
 	limit int64         // 0: none
 	freed chan struct{} // signal to take
 }
 
-func newRoom(limit int64) room { return room{limit: limit, freed: make(chan struct{}, 1)} }
+func newByteLimiter(limit int64) byteLimiter {
+	return byteLimiter{limit: limit, freed: make(chan struct{}, 1)}
+}
 
-// take waits until there is room for n bytes; what is larger than the room is
+// acquire waits until there is room for n bytes; what is larger than the room is
 // let in alone. It returns false if ctx is done before that.
-func (r *room) take(ctx context.Context, n int) bool {
-	for !r.tryTake(int64(n)) {
+func (r *byteLimiter) acquire(ctx context.Context, n int) bool {
+	for !r.tryAcquire(int64(n)) {
 		select {
 		case <-r.freed:
 		case <-ctx.Done():
@@ -29,20 +31,20 @@ func (r *room) take(ctx context.Context, n int) bool {
 	return true
 }
 
-func (r *room) tryTake(n int64) bool {
+func (r *byteLimiter) tryAcquire(n int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.limit > 0 && r.taken > 0 && r.taken+n > r.limit {
+	if r.limit > 0 && r.used > 0 && r.used+n > r.limit {
 		return false
 	}
-	r.taken += n
+	r.used += n
 	return true
 }
 
-// give gives n bytes back.
-func (r *room) give(n int) {
+// release gives n bytes back.
+func (r *byteLimiter) release(n int) {
 	r.mu.Lock()
-	r.taken -= int64(n)
+	r.used -= int64(n)
 	r.mu.Unlock()
-	signal(r.freed)
+	notify(r.freed)
 }

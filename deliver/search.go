@@ -16,7 +16,7 @@ import (
 // refused piece, and no search can do better unless it knows more. Two reasons
 // say more, because they are about time:
 //
-//   - A piece is too old: so is everything that is not newer (tooOld).
+//   - A piece is too old: so is everything that is not newer (settleTooOld).
 //   - A piece is out of order: the receiver has newer ones of the series, mostly
 //     because it has stored this very request before and the answer was lost.
 //     Then it has the pieces that follow up to one moment, which is the same for
@@ -24,88 +24,88 @@ import (
 //
 // It decides and does no I/O: ask does.
 type search struct {
-	ask   func([]Piece) Answer // sends pieces in one request
-	stop  func() bool          // whether to leave the rest unsettled
-	spend func() bool          // takes one more request from the budget, if there is any left
+	send       func([]Piece) Answer // sends pieces in one request
+	shouldStop func() bool          // whether to leave the rest unsettled
+	trySpend   func() bool          // takes one more request from the budget, if there is any left
 
 	isolate func(Piece) bool // stores a piece outside its series; nil: series keep their order
 	working map[uint64]bool  // failing series of which a piece was accepted
 
-	certain bool           // the receiver cannot have had the pieces before
-	now     int64          // Unix ms
-	uneven  bool           // an earlier process may have sent some series further than others
-	behind  map[uint64]int // how many pieces of a series were out of order before, if many
+	certain          bool           // the receiver cannot have had the pieces before
+	now              int64          // Unix ms
+	uneven           bool           // an earlier process may have sent some series further than others
+	outOfOrderCounts map[uint64]int // how many pieces of a series were out of order before, if many
 
 	// ends are where what the receiver has of a series may end: with a request whose
 	// answer was lost, or in which something else was refused; or before all of them.
 	ends map[uint64][]int64 // Unix ms, rising
 
-	taken   int             // pieces that the receiver has now
-	good    [][]Piece       // which these are
-	bad     int             // series that were refused alone
-	misses  int             // of them, one after the other
-	series  int             // series that were settled
-	refused []refusal       // pieces that are given up
-	known   []Piece         // pieces that the receiver had before
-	failing []Piece         // pieces that make the receiver fail, whole series
-	left    []Piece         // pieces that are not settled, in order
-	unasked []Piece         // those of left that the receiver was not asked for
-	alone   map[uint64]int  // pieces of a series that were refused alone
-	old     int             // how often everything of an age was too old, since it last was not
-	stuck   map[uint64]bool // series in failing
+	numAccepted    int             // pieces that the receiver has now
+	accepted       [][]Piece       // which these are
+	badSeries      int             // series that were refused alone
+	badStreak      int             // of them, one after the other
+	settledSeries  int             // series that were settled
+	rejected       []rejection     // pieces that are given up
+	alreadyStored  []Piece         // pieces that the receiver had before
+	failing        []Piece         // pieces that make the receiver fail, whole series
+	unsettled      []Piece         // pieces that are not settled, in order
+	unsent         []Piece         // those of left that the receiver was not asked for
+	loneRejections map[uint64]int  // pieces of a series that were refused alone
+	tooOldStreak   int             // how often everything of an age was too old, since it last was not
+	failingSeries  map[uint64]bool // series in failing
 }
 
-// A refusal is what the receiver refused alone, and why.
-type refusal struct {
-	pieces []Piece
-	answer Answer
+// A rejection is what the receiver refused alone, and why.
+type rejection struct {
+	pieces   []Piece
+	response Answer
 }
 
-// surely is after how many pieces that were refused alone the rest of a series,
+// maxLoneRejections is after how many pieces that were refused alone the rest of a series,
 // which is refused together, is given up with them.
-const surely = 3
+const maxLoneRejections = 3
 
-// settle finds out about p, which was sent and answered with a.
-func (s *search) settle(p []Piece, a Answer) {
-	one := oneSeries(p)
+// handleResponse finds out about p, which was sent and answered with a.
+func (s *search) handleResponse(p []Piece, a Answer) {
+	one := isOneSeries(p)
 	switch {
 	case a.Outcome == Taken, a.Outcome == Stored:
-		s.take(p)
+		s.recordAccepted(p)
 	case (a.Outcome == Failed || a.Outcome == Barred) && one:
 		s.settleFailure(p, a)
 	case len(p) == 1, a.Outcome == Rejected,
-		one && a.Outcome == Refused && (a.Blame == OfSeries || a.Blame == Unnamed && s.alone[p[0].Series] >= surely):
-		s.refuse(p, a)
-	case a.Blame == OutOfOrder && one && s.behind[p[0].Series] > 0:
-		s.stillBehind(p, a)
+		one && a.Outcome == Refused && (a.Blame == OfSeries || a.Blame == Unnamed && s.loneRejections[p[0].Series] >= maxLoneRejections):
+		s.recordRejected(p, a)
+	case a.Blame == OutOfOrder && one && s.outOfOrderCounts[p[0].Series] > 0:
+		s.skipOutOfOrder(p, a)
 	case a.Blame == TooOld:
-		s.tooOld(p, a)
-	case a.Blame == OutOfOrder && repeats(p):
-		s.outOfOrder(p)
+		s.settleTooOld(p, a)
+	case a.Blame == OutOfOrder && hasRepeatedSeries(p):
+		s.settleOutOfOrder(p)
 	default:
 		s.tryParts(p)
 	}
 }
 
-// try asks for p and settles it.
-func (s *search) try(p []Piece) {
-	if len(s.stuck) > 0 {
-		p = s.follow(p)
+// tryPieces asks for p and settles it.
+func (s *search) tryPieces(p []Piece) {
+	if len(s.failingSeries) > 0 {
+		p = s.skipFailing(p)
 	}
 	switch {
 	case len(p) == 0:
-	case s.stop() || !s.spend():
-		s.left, s.unasked = append(s.left, p...), append(s.unasked, p...)
+	case s.shouldStop() || !s.trySpend():
+		s.unsettled, s.unsent = append(s.unsettled, p...), append(s.unsent, p...)
 	default:
-		s.settle(p, s.ask(p))
+		s.handleResponse(p, s.send(p))
 	}
 }
 
-// follow puts the pieces of series that make the receiver fail behind their older ones,
+// skipFailing puts the pieces of series that make the receiver fail behind their older ones,
 // and returns the others.
-func (s *search) follow(p []Piece) (others []Piece) {
+func (s *search) skipFailing(p []Piece) (others []Piece) {
 	for _, q := range p {
-		if s.stuck[q.Series] {
+		if s.failingSeries[q.Series] {
 			s.failing = append(s.failing, q)
 		} else {
 			others = append(others, q)
@@ -117,49 +117,49 @@ func (s *search) follow(p []Piece) (others []Piece) {
 // tryParts settles p, most likely not all good, by asking for parts of it.
 func (s *search) tryParts(p []Piece) {
 	for len(p) > 1 {
-		head, tail := s.divide(p)
-		refused, stuck := len(s.refused), len(s.failing)
-		s.try(head)
+		head, tail := s.splitInTwo(p)
+		rejected, stuck := len(s.rejected), len(s.failing)
+		s.tryPieces(head)
 		p = tail
-		good := len(s.refused) == refused && len(s.failing) == stuck
-		if !good && s.mayBeGood(p) {
+		good := len(s.rejected) == rejected && len(s.failing) == stuck
+		if !good && s.mayBeAccepted(p) {
 			break
 		}
 	}
-	s.try(p)
+	s.tryPieces(p)
 }
 
-// mayBeGood reports whether it is worth a request to send p whole, given the share of series
+// mayBeAccepted reports whether it is worth a request to send p whole, given the share of series
 // that were rejected so far.
-func (s *search) mayBeGood(p []Piece) bool {
-	if s.misses >= 4 { // a run of rejected series may end at any time
-		return s.misses%16 == 0
+func (s *search) mayBeAccepted(p []Piece) bool {
+	if s.badStreak >= 4 { // a run of rejected series may end at any time
+		return s.badStreak%16 == 0
 	}
-	return s.bad < 3 || s.bad%16 == 0 || s.bad*countSeries(p) <= s.series
+	return s.badSeries < 3 || s.badSeries%16 == 0 || s.badSeries*countSeries(p) <= s.settledSeries
 }
 
-// take notes that the receiver has p.
-func (s *search) take(p []Piece) {
-	s.taken += len(p)
-	s.misses = 0
-	s.good = append(s.good, p)
-	s.series += countSeries(p)
+// recordAccepted notes that the receiver has p.
+func (s *search) recordAccepted(p []Piece) {
+	s.numAccepted += len(p)
+	s.badStreak = 0
+	s.accepted = append(s.accepted, p)
+	s.settledSeries += countSeries(p)
 }
 
-// fail notes that the receiver fails because of p, which is of one series.
-func (s *search) fail(p []Piece) {
-	if s.stuck == nil {
-		s.stuck = map[uint64]bool{}
+// recordFailing notes that the receiver fails because of p, which is of one series.
+func (s *search) recordFailing(p []Piece) {
+	if s.failingSeries == nil {
+		s.failingSeries = map[uint64]bool{}
 	}
-	s.stuck[p[0].Series] = true
+	s.failingSeries[p[0].Series] = true
 	s.failing = append(s.failing, p...)
-	s.series++
-	s.bad++
+	s.settledSeries++
+	s.badSeries++
 }
 
-// mayHave notes that the receiver may have p: the answer was lost, or p was refused with
+// recordPossibleEnds notes that the receiver may have p: the answer was lost, or p was refused with
 // something else in it.
-func (s *search) mayHave(p []Piece) {
+func (s *search) recordPossibleEnds(p []Piece) {
 	newest := map[uint64]int64{}
 	for _, q := range p {
 		newest[q.Series] = q.Time
@@ -180,58 +180,58 @@ func withEnd(ends []int64, t int64) []int64 {
 	return ends
 }
 
-// pass notes that q is settled: what the receiver has does not end there, or nobody needs
+// discardEnd notes that q is settled: what the receiver has does not end there, or nobody needs
 // to know.
-func (s *search) pass(q Piece) {
+func (s *search) discardEnd(q Piece) {
 	if ends := s.ends[q.Series]; len(ends) > 0 && ends[0] <= q.Time {
 		s.ends[q.Series] = ends[1:]
 	}
 }
 
-// heard notes that the receiver has answered a to p. What was lost before is settled with
+// clearEnds notes that the receiver has answered a to p. What was lost before is settled with
 // that, unless p is out of order.
-func (s *search) heard(p []Piece, a Answer) {
-	if len(s.ends) > 0 && (a.Outcome == Taken || a.Blame != OutOfOrder && oneSeries(p)) {
+func (s *search) clearEnds(p []Piece, a Answer) {
+	if len(s.ends) > 0 && (a.Outcome == Taken || a.Blame != OutOfOrder && isOneSeries(p)) {
 		for _, q := range p {
 			delete(s.ends, q.Series)
 		}
 	}
 }
 
-// refuse gives p up.
-func (s *search) refuse(p []Piece, a Answer) {
+// recordRejected gives p up.
+func (s *search) recordRejected(p []Piece, a Answer) {
 	if len(p) == 0 {
 		return
 	}
-	s.refused = append(s.refused, refusal{p, a})
-	s.series++
-	s.bad++
-	s.misses++
+	s.rejected = append(s.rejected, rejection{p, a})
+	s.settledSeries++
+	s.badSeries++
+	s.badStreak++
 	if len(p) == 1 {
-		if s.alone == nil {
-			s.alone = map[uint64]int{}
+		if s.loneRejections == nil {
+			s.loneRejections = map[uint64]int{}
 		}
-		s.alone[p[0].Series]++
+		s.loneRejections[p[0].Series]++
 	}
 }
 
-// tooOld settles p, of which something is older than the receiver takes. It asks
+// settleTooOld settles p, of which something is older than the receiver takes. It asks
 // for the oldest pieces of some series. If each is too old, so is everything that is
 // not newer than they are.
-func (s *search) tooOld(p []Piece, a Answer) {
-	first, _ := frontier(p)
+func (s *search) settleTooOld(p []Piece, a Answer) {
+	first, _ := splitOldest(p)
 	first = slices.DeleteFunc(first, func(q Piece) bool { return q.Time > s.now }) // refused with the same words
-	probes, newest := spread(first, s.witnesses()), int64(math.MinInt64)
+	probes, newest := sampleEvenly(first, s.countAgeProbes()), int64(math.MinInt64)
 	for _, probe := range probes {
-		if s.stop() {
-			s.left = append(s.left, p...)
+		if s.shouldStop() {
+			s.unsettled = append(s.unsettled, p...)
 			return
 		}
-		b := s.ask([]Piece{probe})
+		b := s.send([]Piece{probe})
 		if b.Outcome != Refused || b.Blame != TooOld {
-			s.old = 0
-			s.settle([]Piece{probe}, b)
-			s.tryParts(without(p, probe))
+			s.tooOldStreak = 0
+			s.handleResponse([]Piece{probe}, b)
+			s.tryParts(withoutPiece(p, probe))
 			return
 		}
 		newest = max(newest, probe.Time)
@@ -240,27 +240,27 @@ func (s *search) tooOld(p []Piece, a Answer) {
 		s.tryParts(p)
 		return
 	}
-	s.old++
+	s.tooOldStreak++
 	old, young := splitAt(p, newest)
-	s.refuse(old, a)
-	if repeats(young) && !oneSeries(young) {
-		s.tooOld(young, a) // most likely some of it is too old as well
+	s.recordRejected(old, a)
+	if hasRepeatedSeries(young) && !isOneSeries(young) {
+		s.settleTooOld(young, a) // most likely some of it is too old as well
 	} else {
-		s.try(young)
+		s.tryPieces(young)
 	}
 }
 
-// witnesses returns how many series are asked for before everything of an age is
+// countAgeProbes returns how many series are asked for before everything of an age is
 // taken to be too old: many the first time, for the words may mean something else.
-func (s *search) witnesses() int {
-	if s.old == 0 {
+func (s *search) countAgeProbes() int {
+	if s.tooOldStreak == 0 {
 		return 12
 	}
 	return 3
 }
 
-// spread returns n pieces of p, or all, from its whole length.
-func spread(p []Piece, n int) (list []Piece) {
+// sampleEvenly returns n pieces of p, or all, from its whole length.
+func sampleEvenly(p []Piece, n int) (list []Piece) {
 	n = min(n, len(p))
 	for i := range n {
 		list = append(list, p[(i+1)*len(p)/n-1])
@@ -268,84 +268,84 @@ func spread(p []Piece, n int) (list []Piece) {
 	return list
 }
 
-// many is from how many series on it pays to find out first whether the receiver has
+// manySeries is from how many series on it pays to find out first whether the receiver has
 // stored the good part of what it refused.
-const many = 100
+const manySeries = 100
 
-// storedGood reports whether the receiver has stored the good part of p, which it was
+// probePartialWrite reports whether the receiver has stored the good part of p, which it was
 // sent just now and has refused. Then the oldest pieces of series are out of order,
 // because there are newer ones in p. A piece that is taken is removed from p.
-func (s *search) storedGood(all *[]Piece) bool {
+func (s *search) probePartialWrite(all *[]Piece) bool {
 	p := *all
-	if countSeries(p) < many {
+	if countSeries(p) < manySeries {
 		return false
 	}
-	_, rest := frontier(p)
+	_, rest := splitOldest(p)
 	repeated := seriesOf(rest)
-	first, _ := frontier(p)
+	first, _ := splitOldest(p)
 	first = slices.DeleteFunc(first, func(q Piece) bool { return !repeated[q.Series] })
 	behind := 0
-	for _, probe := range spread(first, many/3) {
-		if s.stop() || !s.spend() {
+	for _, probe := range sampleEvenly(first, manySeries/3) {
+		if s.shouldStop() || !s.trySpend() {
 			return false
 		}
-		switch a := s.ask([]Piece{probe}); {
+		switch a := s.send([]Piece{probe}); {
 		case a.Outcome == Taken:
-			s.take([]Piece{probe})
-			*all = without(p, probe)
+			s.recordAccepted([]Piece{probe})
+			*all = withoutPiece(p, probe)
 			return false
 		case a.Blame == OutOfOrder:
 			behind++
 		}
 	}
-	return behind >= many/6
+	return behind >= manySeries/6
 }
 
-// newestOnly settles p, of which the receiver has stored the good part. It asks for the
+// settleByNewest settles p, of which the receiver has stored the good part. It asks for the
 // newest piece of each series, which is taken once more where the series is good.
-func (s *search) newestOnly(p []Piece) {
+func (s *search) settleByNewest(p []Piece) {
 	older := slices.Clone(p)
 	slices.Reverse(older)
-	newest, older := frontier(older)
+	newest, older := splitOldest(older)
 	slices.Reverse(newest)
 	slices.Reverse(older)
-	refused, left, failing := len(s.refused), len(s.left), len(s.failing)
+	rejected, left, failing := len(s.rejected), len(s.unsettled), len(s.failing)
 	s.tryParts(newest)
-	open := seriesOf(s.left[left:], s.failing[failing:])
+	open := seriesOf(s.unsettled[left:], s.failing[failing:])
 	bad := map[uint64]Answer{}
-	for _, r := range s.refused[refused:] {
+	for _, r := range s.rejected[rejected:] {
 		for _, q := range r.pieces {
-			bad[q.Series] = r.answer
+			bad[q.Series] = r.response
 		}
 	}
 	for _, q := range older {
-		a, refused := bad[q.Series]
+		a, rejected := bad[q.Series]
 		switch {
-		case refused:
-			s.refused = append(s.refused, refusal{[]Piece{q}, a})
+		case rejected:
+			s.rejected = append(s.rejected, rejection{[]Piece{q}, a})
 		case open[q.Series]:
-			s.left = append(s.left, q)
+			s.unsettled = append(s.unsettled, q)
 		default:
-			s.known = append(s.known, q)
+			s.alreadyStored = append(s.alreadyStored, q)
 		}
 	}
-	sortByTime(s.left)
+	sortByTime(s.unsettled)
 }
 
-// outOfOrder settles p, which has several pieces of a series. It finds out which
+// settleOutOfOrder settles p, which has several pieces of a series. It finds out which
 // series are affected by the oldest piece of each; the others go on at once. Of those
 // that are, the receiver has what it was sent when an answer was lost, or when it refused
 // something else in the same request.
-func (s *search) outOfOrder(p []Piece) {
-	first, rest := frontier(p)
-	refused, left, failing := len(s.refused), len(s.left), len(s.failing)
+func (s *search) settleOutOfOrder(p []Piece) {
+	first, rest := splitOldest(p)
+	rejected, left, failing := len(s.rejected), len(s.unsettled), len(s.failing)
 	s.tryParts(first)
-	unsettled := seriesOf(s.left[left:], s.failing[failing:])
+	unsettled := seriesOf(s.unsettled[left:], s.failing[failing:])
 	behind := map[uint64]bool{}
-	for _, r := range s.refused[refused:] {
+	for _, r := range s.rejected[rejected:] {
 		for _, q := range r.pieces {
-			behind[q.Series] = r.answer.Blame == OutOfOrder
-			s.pass(q)
+			behind[q.Series] = r.response.Blame == OutOfOrder
+			s.discardEnd(q)
 		}
 	}
 	last := map[uint64]int64{}
@@ -356,7 +356,7 @@ func (s *search) outOfOrder(p []Piece) {
 	for _, q := range rest {
 		switch ends := s.ends[q.Series]; {
 		case unsettled[q.Series]:
-			s.left = append(s.left, q)
+			s.unsettled = append(s.unsettled, q)
 		case !behind[q.Series]:
 			others = append(others, q)
 		case len(ends) == 0:
@@ -370,16 +370,16 @@ func (s *search) outOfOrder(p []Piece) {
 		}
 	}
 	if len(stored) > 0 {
-		s.take(stored)
+		s.recordAccepted(stored)
 	}
 	for _, q := range stored {
-		s.pass(q)
+		s.discardEnd(q)
 	}
 	if len(all) > 0 {
-		s.newestOnly(all)
+		s.settleByNewest(all)
 	}
-	s.try(others)
-	s.try(young)
+	s.tryPieces(others)
+	s.tryPieces(young)
 	s.catchUp(late)
 }
 
@@ -387,70 +387,70 @@ func (s *search) outOfOrder(p []Piece) {
 // on from one piece of each to the next until the receiver takes them.
 func (s *search) catchUp(p []Piece) {
 	for i := 0; len(p) > 0; i++ {
-		if s.stop() {
-			s.left = append(s.left, p...)
+		if s.shouldStop() {
+			s.unsettled = append(s.unsettled, p...)
 			return
 		}
 		if s.uneven {
-			s.outOfOrder(p)
+			s.settleOutOfOrder(p)
 			return
 		}
-		first, rest := frontier(p)
-		a := s.ask(first)
+		first, rest := splitOldest(p)
+		a := s.send(first)
 		if a.Outcome == Refused && a.Blame == OutOfOrder {
 			if len(first) > 1 {
 				probe := first[i%len(first)]
-				if b := s.ask([]Piece{probe}); b.Outcome == Taken { // its series has caught up, others have not
-					s.take([]Piece{probe})
-					s.tryParts(without(p, probe))
+				if b := s.send([]Piece{probe}); b.Outcome == Taken { // its series has caught up, others have not
+					s.recordAccepted([]Piece{probe})
+					s.tryParts(withoutPiece(p, probe))
 					return
 				}
 			}
-			s.refuse(first, a)
+			s.recordRejected(first, a)
 			p = rest
 			continue
 		}
-		s.settle(first, a)
-		s.try(rest)
+		s.handleResponse(first, a)
+		s.tryPieces(rest)
 		return
 	}
 }
 
-// steps is how many pieces of a series have to be out of order, one after the other,
+// secondWriterThreshold is how many pieces of a series have to be out of order, one after the other,
 // before several are given up at a time.
-const steps = 10
+const secondWriterThreshold = 10
 
-// stillBehind settles p, which is of one series that somebody else writes, too, and is out
+// skipOutOfOrder settles p, which is of one series that somebody else writes, too, and is out
 // of order again. It asks for later and later pieces: if one is out of order, so are all
 // before it. As many are passed over as were refused before, so little is lost when the
 // other one stops.
-func (s *search) stillBehind(p []Piece, a Answer) {
-	for refused := s.behind[p[0].Series]; ; {
-		if s.stop() || !s.spend() {
-			s.left = append(s.left, p...)
+func (s *search) skipOutOfOrder(p []Piece, a Answer) {
+	for rejected := s.outOfOrderCounts[p[0].Series]; ; {
+		if s.shouldStop() || !s.trySpend() {
+			s.unsettled = append(s.unsettled, p...)
 			return
 		}
-		n := min(refused, len(p))
+		n := min(rejected, len(p))
 		last := p[n-1 : n]
-		if b := s.ask(last); b.Outcome != Refused || b.Blame != OutOfOrder {
-			s.refuse(p[:n-1], a)
-			s.settle(last, b)
-			s.try(p[n:])
+		if b := s.send(last); b.Outcome != Refused || b.Blame != OutOfOrder {
+			s.recordRejected(p[:n-1], a)
+			s.handleResponse(last, b)
+			s.tryPieces(p[n:])
 			return
 		}
-		s.refuse(p[:n], a)
+		s.recordRejected(p[:n], a)
 		if p = p[n:]; len(p) == 0 {
 			return
 		}
-		refused += n
+		rejected += n
 	}
 }
 
-// outOfOrderPieces returns how many pieces of each series were refused as out of order.
-func (s *search) outOfOrderPieces() map[uint64]int {
+// countOutOfOrder returns how many pieces of each series were refused as out of order.
+func (s *search) countOutOfOrder() map[uint64]int {
 	n := map[uint64]int{}
-	for _, r := range s.refused {
-		if r.answer.Blame == OutOfOrder {
+	for _, r := range s.rejected {
+		if r.response.Blame == OutOfOrder {
 			for _, q := range r.pieces {
 				n[q.Series]++
 			}
@@ -459,23 +459,23 @@ func (s *search) outOfOrderPieces() map[uint64]int {
 	return n
 }
 
-// divide returns p in two parts that can be asked for one after the other. The
+// splitInTwo returns p in two parts that can be asked for one after the other. The
 // first has as many series as are likely to be all good, by what was found so
 // far; of a single series it has the older half.
-func (s *search) divide(p []Piece) (head, tail []Piece) {
+func (s *search) splitInTwo(p []Piece) (head, tail []Piece) {
 	n := countSeries(p)
 	if n == 1 {
 		return p[:len(p)/2], p[len(p)/2:]
 	}
 	most := n / 2
-	if s.bad > 0 {
-		most = min(most, max(1, 7*s.series/(10*s.bad)))
+	if s.badSeries > 0 {
+		most = min(most, max(1, 7*s.settledSeries/(10*s.badSeries)))
 	}
-	return firstSeries(p, most)
+	return splitAfterSeries(p, most)
 }
 
-// firstSeries returns the pieces of the first n series, and the others.
-func firstSeries(p []Piece, n int) (head, tail []Piece) {
+// splitAfterSeries returns the pieces of the first n series, and the others.
+func splitAfterSeries(p []Piece, n int) (head, tail []Piece) {
 	in := map[uint64]bool{}
 	for _, q := range p {
 		if in[q.Series] || len(in) < n {
@@ -488,8 +488,8 @@ func firstSeries(p []Piece, n int) (head, tail []Piece) {
 	return head, tail
 }
 
-// frontier returns the first piece of each series, and the others.
-func frontier(p []Piece) (first, rest []Piece) {
+// splitOldest returns the first piece of each series, and the others.
+func splitOldest(p []Piece) (first, rest []Piece) {
 	seen := make(map[uint64]bool, len(p))
 	for _, q := range p {
 		if seen[q.Series] {
@@ -514,8 +514,8 @@ func splitAt(p []Piece, t int64) (old, young []Piece) {
 	return old, young
 }
 
-// without returns p without the first piece of the series of one.
-func without(p []Piece, one Piece) []Piece {
+// withoutPiece returns p without the first piece of the series of one.
+func withoutPiece(p []Piece, one Piece) []Piece {
 	i := slices.IndexFunc(p, func(q Piece) bool { return q.Series == one.Series })
 	return slices.Delete(slices.Clone(p), i, i+1)
 }
@@ -531,8 +531,8 @@ func seriesOf(lists ...[]Piece) map[uint64]bool {
 	return in
 }
 
-// bySeries returns the pieces of each series.
-func bySeries(p []Piece) [][]Piece { return splitBy(p, func(q Piece) uint64 { return q.Series }) }
+// splitBySeries returns the pieces of each series.
+func splitBySeries(p []Piece) [][]Piece { return splitBy(p, func(q Piece) uint64 { return q.Series }) }
 
 // splitBy returns the pieces with each key, in the order in which the keys first occur.
 func splitBy(p []Piece, key func(Piece) uint64) (lists [][]Piece) {
@@ -551,10 +551,10 @@ func splitBy(p []Piece, key func(Piece) uint64) (lists [][]Piece) {
 
 func countSeries(p []Piece) int { return len(seriesOf(p)) }
 
-// oneSeries reports whether all of p is of one series.
-func oneSeries(p []Piece) bool {
+// isOneSeries reports whether all of p is of one series.
+func isOneSeries(p []Piece) bool {
 	return !slices.ContainsFunc(p, func(q Piece) bool { return q.Series != p[0].Series })
 }
 
-// repeats reports whether p has several pieces of a series.
-func repeats(p []Piece) bool { return countSeries(p) < len(p) }
+// hasRepeatedSeries reports whether p has several pieces of a series.
+func hasRepeatedSeries(p []Piece) bool { return countSeries(p) < len(p) }

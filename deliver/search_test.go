@@ -8,44 +8,44 @@ import (
 	"testing"
 )
 
-// A shelf is a receiver with Prometheus' rules: a series only grows, nothing
+// A fakeReceiver is a receiver with Prometheus' rules: a series only grows, nothing
 // older than a moment is taken, and some series are refused as they are. What it
 // has already is taken again if it is the newest of its series.
-type shelf struct {
-	partial bool             // stores the good part of a refused request
-	mute    bool             // does not say why it refuses
-	liar    Blame            // what it says in the place of OfSeries; 0: the truth
-	bad     map[uint64]bool  // series that are refused
-	poison  map[uint64]bool  // series that make it fail
-	oldest  int64            // what is older is refused
-	newest  map[uint64]int64 // of each series
-	has     map[uint64]map[int64]bool
-	asked   int
+type fakeReceiver struct {
+	partial    bool             // stores the good part of a refused request
+	omitsBlame bool             // does not say why it refuses
+	wrongBlame Blame            // what it says in the place of OfSeries; 0: the truth
+	bad        map[uint64]bool  // series that are refused
+	poison     map[uint64]bool  // series that make it fail
+	oldest     int64            // what is older is refused
+	newest     map[uint64]int64 // of each series
+	stored     map[uint64]map[int64]bool
+	requests   int
 }
 
-func newShelf() *shelf {
-	return &shelf{bad: map[uint64]bool{}, poison: map[uint64]bool{}, newest: map[uint64]int64{}, has: map[uint64]map[int64]bool{}}
+func newFakeReceiver() *fakeReceiver {
+	return &fakeReceiver{bad: map[uint64]bool{}, poison: map[uint64]bool{}, newest: map[uint64]int64{}, stored: map[uint64]map[int64]bool{}}
 }
 
-func (r *shelf) clone() *shelf {
+func (r *fakeReceiver) clone() *fakeReceiver {
 	c := *r
-	c.newest, c.has = maps.Clone(r.newest), map[uint64]map[int64]bool{}
-	for s, times := range r.has {
-		c.has[s] = maps.Clone(times)
+	c.newest, c.stored = maps.Clone(r.newest), map[uint64]map[int64]bool{}
+	for s, times := range r.stored {
+		c.stored[s] = maps.Clone(times)
 	}
 	return &c
 }
 
-// check says what is wrong with one piece.
-func (r *shelf) check(p Piece) Answer {
+// checkPiece says what is wrong with one piece.
+func (r *fakeReceiver) checkPiece(p Piece) Answer {
 	a := Answer{Outcome: Refused}
 	switch newest, known := r.newest[p.Series]; {
 	case r.poison[p.Series]:
 		return Answer{Outcome: Failed}
 	case r.bad[p.Series]:
 		a.Blame = OfSeries
-		if r.liar != 0 {
-			a.Blame = r.liar
+		if r.wrongBlame != 0 {
+			a.Blame = r.wrongBlame
 		}
 	case p.Time < r.oldest:
 		a.Blame = TooOld
@@ -54,19 +54,19 @@ func (r *shelf) check(p Piece) Answer {
 	default:
 		return Answer{}
 	}
-	if r.mute {
+	if r.omitsBlame {
 		a.Blame = Unnamed
 	}
 	return a
 }
 
-// ask answers a request.
-func (r *shelf) ask(list []Piece) Answer {
-	r.asked++
+// handleRequest answers a request.
+func (r *fakeReceiver) handleRequest(list []Piece) Answer {
+	r.requests++
 	var first Answer
 	var good []Piece
 	for _, p := range list { // checked against what there was before the request
-		if a := r.check(p); a.Outcome == Taken {
+		if a := r.checkPiece(p); a.Outcome == Taken {
 			good = append(good, p)
 		} else if first.Outcome == Taken {
 			first = a
@@ -80,16 +80,16 @@ func (r *shelf) ask(list []Piece) Answer {
 	return first
 }
 
-func (r *shelf) store(p Piece) {
-	if r.has[p.Series] == nil {
-		r.has[p.Series] = map[int64]bool{}
+func (r *fakeReceiver) store(p Piece) {
+	if r.stored[p.Series] == nil {
+		r.stored[p.Series] = map[int64]bool{}
 	}
-	r.has[p.Series][p.Time] = true
+	r.stored[p.Series][p.Time] = true
 	r.newest[p.Series] = max(r.newest[p.Series], p.Time)
 }
 
-// grid returns the pieces of series at times 1 to n, in the order of time.
-func grid(series, n int) (list []Piece) {
+// makePieces returns the pieces of series at times 1 to n, in the order of time.
+func makePieces(series, n int) (list []Piece) {
 	for t := range n {
 		for s := range series {
 			list = append(list, Piece{Series: uint64(s + 1), Time: int64(t + 1)})
@@ -98,10 +98,10 @@ func grid(series, n int) (list []Piece) {
 	return list
 }
 
-// resolve sends list, and looks for what is refused.
-func resolve(r *shelf, list []Piece, requests int) *search {
-	s := &search{now: 1 << 40, ask: r.ask,
-		stop: func() bool { return r.asked > requests }, spend: func() bool { return true }}
+// sendAndSearch sends list, and looks for what is refused.
+func sendAndSearch(r *fakeReceiver, list []Piece, requests int) *search {
+	s := &search{now: 1 << 40, ask: r.handleRequest,
+		stop: func() bool { return r.requests > requests }, spend: func() bool { return true }}
 	if r.partial {
 		s.mayHave(list) // once it was refused
 	}
@@ -109,16 +109,16 @@ func resolve(r *shelf, list []Piece, requests int) *search {
 	return s
 }
 
-// missing returns how many pieces r lacks that it would have taken if each had
+// countMissing returns how many pieces r lacks that it would have taken if each had
 // come alone and in order, before anything else.
-func missing(before, r *shelf, list []Piece) (n int) {
+func countMissing(before, r *fakeReceiver, list []Piece) (n int) {
 	alone := before.clone()
 	for _, p := range list {
-		alone.ask([]Piece{p})
+		alone.handleRequest([]Piece{p})
 	}
-	for s, times := range alone.has {
+	for s, times := range alone.stored {
 		for t := range times {
-			if !r.has[s][t] {
+			if !r.stored[s][t] {
 				n++
 			}
 		}
@@ -128,7 +128,7 @@ func missing(before, r *shelf, list []Piece) (n int) {
 
 // Whatever is refused, and whether or not the receiver says why, everything
 // arrives that it would take alone.
-func TestSearchLosesNothingGood(t *testing.T) {
+func TestSearchDeliversAllValidPieces(t *testing.T) {
 	seeds := uint64(1000)
 	if testing.Short() {
 		seeds = 200
@@ -136,8 +136,8 @@ func TestSearchLosesNothingGood(t *testing.T) {
 	for seed := range seeds {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		series, times := 1+rnd.IntN(60), 1+rnd.IntN(12)
-		list := grid(series, times)
-		r := newShelf()
+		list := makePieces(series, times)
+		r := newFakeReceiver()
 		r.partial = rnd.IntN(2) == 0
 		share := rnd.Float64() / 2
 		for s := range series {
@@ -149,7 +149,7 @@ func TestSearchLosesNothingGood(t *testing.T) {
 		case 1: // it has the first part of this, but its answer was lost
 			before := list[:rnd.IntN(times+1)*series]
 			for _, p := range before {
-				r.ask([]Piece{p})
+				r.handleRequest([]Piece{p})
 			}
 		case 2: // some targets have moved to another node, which is ahead
 			for s := range series {
@@ -158,13 +158,13 @@ func TestSearchLosesNothingGood(t *testing.T) {
 				}
 			}
 		case 3:
-			r.mute = true
+			r.omitsBlame = true
 		case 4: // the words that it has for a bad series mean something else mostly
-			r.liar = [...]Blame{TooOld, OutOfOrder, OfValue}[rnd.IntN(3)]
+			r.wrongBlame = [...]Blame{TooOld, OutOfOrder, OfValue}[rnd.IntN(3)]
 		}
 		before := r.clone()
-		s := resolve(r, list, 1<<30)
-		if n := missing(before, r, list); n > 0 {
+		s := sendAndSearch(r, list, 1<<30)
+		if n := countMissing(before, r, list); n > 0 {
 			t.Errorf("seed %d: %d of %d pieces are lost", seed, n, len(list))
 		}
 		if len(s.left)+len(s.failing) > 0 {
@@ -175,11 +175,11 @@ func TestSearchLosesNothingGood(t *testing.T) {
 
 // What is not settled when the search is stopped is left in order, and nothing
 // is given up that was not refused.
-func TestAStoppedSearchLeavesTheRest(t *testing.T) {
+func TestStoppedSearchKeepsUnsettledPieces(t *testing.T) {
 	for seed := range uint64(500) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
-		list := grid(1+rnd.IntN(60), 1+rnd.IntN(8))
-		r := newShelf()
+		list := makePieces(1+rnd.IntN(60), 1+rnd.IntN(8))
+		r := newFakeReceiver()
 		r.partial = seed%2 == 0
 		for s := range 60 {
 			r.bad[uint64(s+1)] = rnd.IntN(3) == 0
@@ -188,7 +188,7 @@ func TestAStoppedSearchLeavesTheRest(t *testing.T) {
 		before := r.clone()
 		left := list
 		for round := 0; len(left) > 0 && round < 1000; round++ {
-			s := resolve(r, left, r.asked+rnd.IntN(20))
+			s := sendAndSearch(r, left, r.requests+rnd.IntN(20))
 			for _, q := range s.failing {
 				if !r.poison[q.Series] {
 					t.Fatalf("seed %d: series %d is said to make the receiver fail", seed, q.Series)
@@ -204,7 +204,7 @@ func TestAStoppedSearchLeavesTheRest(t *testing.T) {
 				t.Fatalf("seed %d: what is left is out of order", seed)
 			}
 		}
-		if n := missing(before, r, list); n > 0 || len(left) > 0 {
+		if n := countMissing(before, r, list); n > 0 || len(left) > 0 {
 			t.Errorf("seed %d: %d pieces are lost and %d left", seed, n, len(left))
 		}
 	}
@@ -213,30 +213,30 @@ func TestAStoppedSearchLeavesTheRest(t *testing.T) {
 // A search costs few requests where few are refused, or for one reason that
 // concerns all.
 func TestSearchIsCheap(t *testing.T) {
-	f := func(what string, most int, list []Piece, edit func(r *shelf)) {
+	f := func(name string, maxRequests int, list []Piece, edit func(r *fakeReceiver)) {
 		t.Helper()
-		r := newShelf()
+		r := newFakeReceiver()
 		edit(r)
-		resolve(r, list, 1<<30)
-		t.Logf("%s: %d requests", what, r.asked)
-		if r.asked > most {
-			t.Errorf("%s: %d requests; want at most %d", what, r.asked, most)
+		sendAndSearch(r, list, 1<<30)
+		t.Logf("%s: %d requests", name, r.requests)
+		if r.requests > maxRequests {
+			t.Errorf("%s: %d requests; want at most %d", name, r.requests, maxRequests)
 		}
 	}
-	f("one bad series of 2,000", 25, grid(2000, 1), func(r *shelf) { r.bad[777] = true })
-	f("one bad series in a backlog", 20, grid(50, 40), func(r *shelf) { r.bad[7] = true })
-	f("a fifth of 1,000", 1100, grid(1000, 1), func(r *shelf) {
+	f("one bad series of 2,000", 25, makePieces(2000, 1), func(r *fakeReceiver) { r.bad[777] = true })
+	f("one bad series in a backlog", 20, makePieces(50, 40), func(r *fakeReceiver) { r.bad[7] = true })
+	f("a fifth of 1,000", 1100, makePieces(1000, 1), func(r *fakeReceiver) {
 		for i := range 200 {
 			r.bad[uint64(5*i+1)] = true
 		}
 	})
-	f("half of a backlog is too old", 150, grid(50, 40), func(r *shelf) { r.oldest = 20 })
-	f("all was stored before", 200, grid(50, 40), func(r *shelf) {
-		for _, p := range grid(50, 40) {
+	f("half of a backlog is too old", 150, makePieces(50, 40), func(r *fakeReceiver) { r.oldest = 20 })
+	f("all was stored before", 200, makePieces(50, 40), func(r *fakeReceiver) {
+		for _, p := range makePieces(50, 40) {
 			r.store(p)
 		}
 	})
-	f("all was stored before, by a receiver that stores the good part", 300, grid(50, 40), func(r *shelf) {
+	f("all was stored before, by a receiver that stores the good part", 300, makePieces(50, 40), func(r *fakeReceiver) {
 		r.partial = true
 		r.bad[7] = true
 	})
@@ -244,12 +244,12 @@ func TestSearchIsCheap(t *testing.T) {
 
 // Where answers were lost, what a series has ends with one of those requests. Then it
 // costs a few requests to find out with which, however much waits.
-func TestLostAnswersSayWhereASeriesMayEnd(t *testing.T) {
+func TestPossibleEndsShortenSearchAfterLostResponses(t *testing.T) {
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
 		series, times := 1+rnd.IntN(5), 300
-		list, r := grid(series, times), newShelf()
-		s := &search{now: 1 << 40, ask: r.ask, ends: map[uint64][]int64{},
+		list, r := makePieces(series, times), newFakeReceiver()
+		s := &search{now: 1 << 40, ask: r.handleRequest, ends: map[uint64][]int64{},
 			stop: func() bool { return false }, spend: func() bool { return true }}
 		for i := range series {
 			of, end := uint64(i+1), int64(0)
@@ -264,23 +264,23 @@ func TestLostAnswersSayWhereASeriesMayEnd(t *testing.T) {
 			}
 		}
 		s.try(list)
-		for of, has := range r.has {
+		for of, has := range r.stored {
 			if len(has) != times {
 				t.Errorf("seed %d: series %d has %d of %d pieces", seed, of, len(has), times)
 			}
 		}
-		if most := 20 * series; r.asked > most {
-			t.Errorf("seed %d: %d requests for %d series; want at most %d", seed, r.asked, series, most)
+		if maxRequests := 20 * series; r.requests > maxRequests {
+			t.Errorf("seed %d: %d requests for %d series; want at most %d", seed, r.requests, series, maxRequests)
 		}
 	}
 }
 
 // What a search has no requests for is left, older pieces too.
-func TestNewestOnlyLeavesWhatItCannotAskFor(t *testing.T) {
-	r := newShelf()
-	s := &search{ask: r.ask, stop: func() bool { return r.asked > 0 }, spend: func() bool { return true }}
+func TestSettleByNewestKeepsUnsentPieces(t *testing.T) {
+	r := newFakeReceiver()
+	s := &search{ask: r.handleRequest, stop: func() bool { return r.requests > 0 }, spend: func() bool { return true }}
 	r.bad[1] = true
-	list := grid(3, 4)
+	list := makePieces(3, 4)
 	s.newestOnly(list)
 	n := len(s.left) + len(s.known) + s.taken
 	for _, r := range s.refused {

@@ -29,8 +29,8 @@ type job struct {
 // forPart returns the job of a part of the batch.
 func (j job) forPart() job { return job{position: j.position, resent: j.resent, depth: j.depth} }
 
-// records returns the records of a list.
-func records(list []queuedRecord) []queue.Record {
+// toRecords returns the records of a list.
+func toRecords(list []queuedRecord) []queue.Record {
 	recs := make([]queue.Record, len(list))
 	for i, p := range list {
 		recs[i] = p.Record
@@ -38,34 +38,34 @@ func records(list []queuedRecord) []queue.Record {
 	return recs
 }
 
-func (b batch) empty() bool { return len(b.records)+len(b.pieces) == 0 }
+func (b batch) isEmpty() bool { return len(b.records)+len(b.pieces) == 0 }
 
 // countItems returns the number of pieces that b can be cut into, or less.
 func (b batch) countItems() int {
 	if b.records == nil {
 		return len(b.pieces)
 	}
-	return int(itemsOf(b.records))
+	return int(sumItems(b.records))
 }
 
-// itemsOf returns the number of items in recs.
-func itemsOf(recs []queue.Record) (n int64) {
+// sumItems returns the number of items in recs.
+func sumItems(recs []queue.Record) (n int64) {
 	for _, r := range recs {
 		n += int64(r.Items)
 	}
 	return n
 }
 
-// whole returns b as records.
-func (e *Endpoint) whole(b batch) []queue.Record {
+// joinBatch returns b as records.
+func (e *Endpoint) joinBatch(b batch) []queue.Record {
 	if b.records != nil || len(b.pieces) == 0 {
 		return b.records
 	}
 	return []queue.Record{e.signal.Join(b.pieces)}
 }
 
-// cut returns b in pieces. Unreadable records are dropped.
-func (e *Endpoint) cut(b batch) []Piece {
+// cutBatch returns b in pieces. Unreadable records are dropped.
+func (e *Endpoint) cutBatch(b batch) []Piece {
 	if b.records == nil {
 		return b.pieces
 	}
@@ -81,17 +81,17 @@ func (e *Endpoint) cut(b batch) []Piece {
 // the first request with a response was accepted. An error means that ctx is done or that the
 // drain has ended; b is then sent again later.
 func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err error) {
-	v, begin := responseStreak{resent: j.resent}, time.Now()
+	v, start := responseStreak{resent: j.resent}, time.Now()
 	whole = true
 	for attempt := j.attempts; ; attempt++ {
-		if b = e.sift(b); b.empty() {
-			e.apart.budget.spare()
+		if b = e.filterBatch(b); b.isEmpty() {
+			e.side.budget.creditSkipped()
 			return false, nil
 		}
-		if e.size.exceeded(b.countItems()) {
-			return false, e.deliverInParts(ctx, e.cut(b), j)
+		if e.size.isExceeded(b.countItems()) {
+			return false, e.deliverInParts(ctx, e.cutBatch(b), j)
 		}
-		a, err := e.postInTurn(ctx, b, j, Try{attempt, begin})
+		a, err := e.postGated(ctx, b, j, Try{attempt, start})
 		if err != nil {
 			return false, err
 		}
@@ -100,20 +100,20 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err
 				e.size.shrink(n, growAfter)
 				continue
 			}
-			attempt = max(attempt, e.health.failures())
+			attempt = max(attempt, e.health.countFailures())
 		}
 		switch last := v.add(a); {
-		case a.Outcome == TooLarge && (e.size.isAlone() || v.answers >= triesOfOne):
-			e.apart.take(e.cut(b), &search{})
+		case a.Outcome == TooLarge && (e.size.recordOversizeItem() || v.responses >= maxOversizeAttempts):
+			e.side.addSeries(e.cutBatch(b), &search{})
 			return false, nil
 		case a.Outcome == Taken, a.Outcome == Stored:
 			return whole, nil
 		case a.Outcome == Kept:
 			return false, nil
 		case a.Outcome == Divide:
-			return false, e.deliverEach(ctx, e.cut(b), j)
+			return false, e.deliverEach(ctx, e.cutBatch(b), j)
 		case a.Outcome == Rejected, last:
-			e.giveUp(&search{refused: []refusal{{e.cut(b), a}}})
+			e.dropRejected(&search{rejected: []rejection{{e.cutBatch(b), a}}})
 			return false, nil
 		case mayBeTooLarge(a, attempt-j.attempts):
 			if done, err := e.deliverHalves(ctx, b, j, a, attempt); done {
@@ -121,7 +121,7 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err
 			}
 		case !a.Unheard && !a.Throttled && !e.cfg.NoSearch && (e.extendBatch(&b, j, a, &v) || v.searchIsDue()):
 			whole = false
-			if b, err = e.searchInTurn(ctx, b, j, a, &v); b.empty() || err != nil {
+			if b, err = e.searchGated(ctx, b, j, a, &v); b.isEmpty() || err != nil {
 				return false, err
 			}
 		}
@@ -131,15 +131,15 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err
 	}
 }
 
-// triesOfOne is the number of attempts with a single piece that is too large before its series
+// maxOversizeAttempts is the number of attempts with a single piece that is too large before its series
 // is set apart, if other pieces were too large as well: some receivers say that of everything
 // for a while.
-const triesOfOne = 3
+const maxOversizeAttempts = 3
 
 // deliverInParts sends p in requests of the size that the receiver accepts.
 func (e *Endpoint) deliverInParts(ctx context.Context, p []Piece, j job) error {
 	for len(p) > 0 {
-		n := min(len(p), e.limit())
+		n := min(len(p), e.maxRequestItems())
 		if _, err := e.deliver(ctx, batch{pieces: p[:n:n]}, j.forPart()); err != nil {
 			return err
 		}
@@ -151,7 +151,7 @@ func (e *Endpoint) deliverInParts(ctx context.Context, p []Piece, j job) error {
 // deliverEach sends each piece as a record of its own, which may be cut again.
 func (e *Endpoint) deliverEach(ctx context.Context, p []Piece, j job) error {
 	for one := range slices.Chunk(p, 1) {
-		if _, err := e.deliver(ctx, batch{records: e.whole(batch{pieces: one})}, job{position: j.position}); err != nil {
+		if _, err := e.deliver(ctx, batch{records: e.joinBatch(batch{pieces: one})}, job{position: j.position}); err != nil {
 			return err
 		}
 	}
@@ -160,11 +160,11 @@ func (e *Endpoint) deliverEach(ctx context.Context, p []Piece, j job) error {
 
 // A responseStreak counts the consecutive responses with the same outcome to one batch.
 type responseStreak struct {
-	resent   bool // see job
-	lost     bool // a request has failed, so the receiver may have stored it
-	outcome  Outcome
-	answers  int
-	searches int // that found nothing that the receiver accepts
+	resent    bool // see job
+	lost      bool // a request has failed, so the receiver may have stored it
+	outcome   Outcome
+	responses int
+	searches  int // that found nothing that the receiver accepts
 
 	extended   time.Time // see extendBatch
 	lookaheads int
@@ -179,9 +179,9 @@ func (v *responseStreak) add(a Answer) (last bool) {
 	}
 	v.lost = v.lost || a.Outcome == Failed
 	if !a.Unheard {
-		v.answers++
+		v.responses++
 	}
-	return a.Tries > 0 && v.answers > a.Tries
+	return a.Tries > 0 && v.responses > a.Tries
 }
 
 const failuresBeforeSearch = 5
@@ -189,48 +189,48 @@ const failuresBeforeSearch = 5
 // searchIsDue reports whether to look for the pieces that the receiver does not accept: at the
 // first rejection, or after some failures, and then less and less often.
 func (v *responseStreak) searchIsDue() bool {
-	return v.outcome == Refused && v.searches == 0 || v.answers >= failuresBeforeSearch<<min(v.searches, 20)
+	return v.outcome == Refused && v.searches == 0 || v.responses >= failuresBeforeSearch<<min(v.searches, 20)
 }
 
-// postInTurn waits at the gate and sends b once. The error is that of ctx.
-func (e *Endpoint) postInTurn(ctx context.Context, b batch, j job, try Try) (Answer, error) {
+// postGated waits at the gate and sends b once. The error is that of ctx.
+func (e *Endpoint) postGated(ctx context.Context, b batch, j job, try Try) (Answer, error) {
 	if err := e.gate.enter(ctx, j.position); err != nil {
 		return Answer{}, err
 	}
 	defer e.gate.leave()
-	a := e.post(ctx, b, try)
+	a := e.postBatch(ctx, b, try)
 	if a.Unheard && ctx.Err() != nil {
 		return a, ctx.Err()
 	}
 	return a, nil
 }
 
-// post sends b once and records the result.
-func (e *Endpoint) post(ctx context.Context, b batch, try Try) Answer {
-	begin := time.Now()
-	recs := e.whole(b)
+// postBatch sends b once and records the result.
+func (e *Endpoint) postBatch(ctx context.Context, b batch, try Try) Answer {
+	start := time.Now()
+	recs := e.joinBatch(b)
 	a := e.signal.Post(ctx, recs, try)
-	e.load.busy.Add(int64(time.Since(begin)))
+	e.load.busy.Add(int64(time.Since(start)))
 	switch a.Outcome {
 	case Taken, Stored:
-		e.size.fits()
-		e.load.delivered.Add(itemsOf(recs))
-		e.budget.earn()
-		e.apart.budget.give(apartPerTaken)
-		if e.health.take() {
+		e.size.recordAccept()
+		e.load.delivered.Add(sumItems(recs))
+		e.budget.creditAccepted()
+		e.side.budget.addCredit(sideCreditPerAccept)
+		if e.health.recordAccept() {
 			e.cfg.Log.Info("the receiver takes " + e.cfg.Items + " again")
 		}
 	case Refused, TooLarge, Rejected, Divide, Kept:
-		e.load.refused.Add(1)
+		e.load.rejected.Add(1)
 	}
 	return a
 }
 
-// sift returns b without the items that are too old and the series that are set apart.
-func (e *Endpoint) sift(b batch) batch {
-	if b = e.dropExpired(b); !b.empty() && e.apart.any() {
-		p := e.cut(b)
-		if rest := e.apart.divert(p); len(rest) < len(p) {
+// filterBatch returns b without the items that are too old and the series that are set apart.
+func (e *Endpoint) filterBatch(b batch) batch {
+	if b = e.dropExpired(b); !b.isEmpty() && e.side.hasDiverted() {
+		p := e.cutBatch(b)
+		if rest := e.side.divertPieces(p); len(rest) < len(p) {
 			b = batch{pieces: rest}
 		}
 	}
@@ -247,7 +247,7 @@ func (e *Endpoint) dropExpired(b batch) batch {
 	if b.records != nil && !slices.ContainsFunc(b.records, func(r queue.Record) bool { return r.MinTime < cutoff }) {
 		return b
 	}
-	old, young := splitAt(e.cut(b), cutoff-1)
+	old, young := splitAt(e.cutBatch(b), cutoff-1)
 	if len(old) > 0 {
 		e.signal.Dropped([]queue.Record{e.signal.Join(old)}, TooOldReason)
 	}

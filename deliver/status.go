@@ -27,36 +27,36 @@ type Status struct {
 
 // Status returns the state of the endpoint.
 func (e *Endpoint) Status(t Totals, now time.Time) Status {
-	log, apart := e.Stats(), e.apart.stats()
+	stats, side := e.Stats(), e.side.stats()
 	s := Status{Endpoint: status.Endpoint{
 		Name: e.cfg.Key(), URL: e.cfg.Redacted(), Unit: e.cfg.Items,
-		Backlog: log.Items, Bytes: log.Bytes, Apart: apart.Items,
+		Backlog: stats.Items, Bytes: stats.Bytes, Apart: side.Items,
 		Sent: t.Sent, SentBytes: t.SentBytes, Dropped: map[string]int64{}, Retried: e.load.retried.Load(),
 	}}
-	s.Rejected = e.load.refused.Load()
+	s.Rejected = e.load.rejected.Load()
 	maps.Copy(s.Dropped, t.Dropped)
-	s.Dropped[FullReason] += log.DroppedItems + apart.DroppedItems
+	s.Dropped[FullReason] += stats.DroppedItems + side.DroppedItems
 	maps.DeleteFunc(s.Dropped, func(_ string, n int64) bool { return n == 0 })
-	for _, t := range []int64{log.OldestTime, apart.OldestTime} {
+	for _, t := range []int64{stats.OldestTime, side.OldestTime} {
 		if oldest := time.UnixMilli(t); t != 0 && (s.Oldest.IsZero() || oldest.Before(s.Oldest)) {
 			s.Oldest, s.Lag = oldest, max(0, now.Sub(oldest))
 		}
 	}
-	if log.Degraded != nil {
-		s.Err = log.Degraded.Error()
+	if stats.Degraded != nil {
+		s.Err = stats.Degraded.Error()
 	}
 	h := &e.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s.LastError = status.HidePasswords(h.last)
-	if !h.trouble.IsZero() {
-		s.FailingSince, s.Err, s.Refused = h.trouble, s.LastError, h.refusing
+	s.LastError = status.HidePasswords(h.lastError)
+	if !h.failingSince.IsZero() {
+		s.FailingSince, s.Err, s.Refused = h.failingSince, s.LastError, h.rejecting
 		if h.retryAt.After(now) {
 			s.NextAttempt = h.retryAt
 		}
 	}
-	if h.noLog != "" {
-		s.Err = h.noLog
+	if h.queueError != "" {
+		s.Err = h.queueError
 	}
 	return s
 }
@@ -99,11 +99,13 @@ func (e *Endpoint) Remember(s Status, now time.Time) {
 	for _, n := range s.Dropped {
 		p.Dropped += n
 	}
-	e.past.Add(p)
+	e.history.Add(p)
 }
 
 // Trouble says why the endpoint does not do its work, or "", and since when that is so.
-func (e *Endpoint) Trouble() (why string, since time.Time) { return e.health.why(e, time.Now()) }
+func (e *Endpoint) Trouble() (reason string, since time.Time) {
+	return e.health.describeProblem(e, time.Now())
+}
 
 // The endpoints of one component answer together.
 type Endpoints []*Endpoint
@@ -113,7 +115,7 @@ type Endpoints []*Endpoint
 func (list Endpoints) History(key string) []status.Point {
 	for _, e := range list {
 		if e.cfg.Key() == key {
-			return e.past.Points()
+			return e.history.Points()
 		}
 	}
 	return nil
@@ -129,9 +131,9 @@ func (list Endpoints) Opened() bool {
 // when that is so; zero if there are none.
 func (list Endpoints) Health() (since time.Time, err error) {
 	for _, e := range list {
-		why, at := e.Trouble()
-		if why != "" {
-			return at, fmt.Errorf("endpoint %s: %s", e.cfg.Key(), why)
+		reason, at := e.Trouble()
+		if reason != "" {
+			return at, fmt.Errorf("endpoint %s: %s", e.cfg.Key(), reason)
 		}
 		if at.After(since) {
 			since = at

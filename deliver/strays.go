@@ -12,25 +12,25 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A stray is a log that no endpoint uses: its URL was changed, or it was taken out
+// An orphanedQueue is a log that no endpoint uses: its URL was changed, or it was taken out
 // of the configuration.
-type stray struct {
+type orphanedQueue struct {
 	dir   string
 	items int64 // that were never delivered
 }
 
-// strays returns the logs below root that still hold something and are not in
+// findOrphanedQueues returns the logs below root that still hold something and are not in
 // used. Logs that are in use by somebody else, or that cannot be read, are left
 // out.
-func strays(disk vfs.FS, root string, used []string) []stray {
+func findOrphanedQueues(disk vfs.FS, root string, used []string) []orphanedQueue {
 	entries, err := os.ReadDir(root)
 	if err != nil {
 		return nil
 	}
-	var list []stray
+	var list []orphanedQueue
 	for _, entry := range entries {
 		dir := path.Join(root, entry.Name())
-		name := strings.TrimSuffix(dir, apartSuffix)
+		name := strings.TrimSuffix(dir, sideQueueSuffix)
 		if !entry.IsDir() || slices.Contains(used, name) || strings.Contains(path.Base(name), ".") {
 			continue
 		}
@@ -39,7 +39,7 @@ func strays(disk vfs.FS, root string, used []string) []stray {
 			continue
 		}
 		if n := q.Stats().Items; n > 0 {
-			list = append(list, stray{dir: dir, items: n})
+			list = append(list, orphanedQueue{dir: dir, items: n})
 		}
 		// Nothing was taken out, so there is nothing that closing could lose.
 		_ = q.Close()
@@ -54,16 +54,16 @@ func TellOfStrays(disk vfs.FS, root string, used []Place, log *slog.Logger, item
 	for i, p := range used {
 		dirs[i] = p.Dir(root)
 	}
-	for _, s := range strays(disk, root, dirs) {
+	for _, s := range findOrphanedQueues(disk, root, dirs) {
 		log.Warn(items+" wait on disk for an endpoint whose url or name was changed, or that was removed; "+
 			"write this name in the endpoint that is to get them, or delete the directory",
-			"name", s.name(), "dir", s.dir, items, s.items)
+			"name", s.endpointName(), "dir", s.dir, items, s.items)
 	}
 }
 
-// name is that of an endpoint that has the log.
-func (s stray) name() string {
-	name := strings.TrimSuffix(path.Base(s.dir), apartSuffix)
+// endpointName is that of an endpoint that has the log.
+func (s orphanedQueue) endpointName() string {
+	name := strings.TrimSuffix(path.Base(s.dir), sideQueueSuffix)
 	if plain, err := url.PathUnescape(name); err == nil {
 		return plain
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // A log that no endpoint uses is told of if it holds samples, and only then.
-func TestSamplesWithoutAnEndpointAreToldOf(t *testing.T) {
+func TestOrphanedQueuesAreFound(t *testing.T) {
 	root := t.TempDir()
 	fill := func(name string, items ...uint32) {
 		q, err := queue.Open(queue.Config{FS: vfs.OS(), Dir: filepath.Join(root, name)})

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// readWhole reads a whole answer with its body; the error is ErrUnusual, or
+// readResponse reads a whole answer with its body; the error is ErrUnusual, or
 // io.ErrUnexpectedEOF if there is more to come.
-func readWhole(b []byte, fields http.Header) (h Head, body []byte, err error) {
+func readResponse(b []byte, fields http.Header) (h Head, body []byte, err error) {
 	h, n, err := ParseHead(b, func(name, val []byte) { fields.Add(string(name), string(val)) })
 	if n == 0 || err != nil {
 		return h, nil, errors.Join(err, io.ErrUnexpectedEOF)
@@ -31,18 +31,18 @@ func readWhole(b []byte, fields http.Header) (h Head, body []byte, err error) {
 	return h, b[n:end], err
 }
 
-func TestHeadsSayWhereAnswersEnd(t *testing.T) {
-	f := func(answer string, want Head) {
+func TestParseHeadReturnsFraming(t *testing.T) {
+	f := func(response string, want Head) {
 		t.Helper()
-		answer = strings.ReplaceAll(answer, "\n", "\r\n")
-		for cut := range len(answer) {
-			if h, n, err := ParseHead([]byte(answer[:cut]), nil); n != 0 || err != nil {
-				t.Fatalf("%q: %+v, %d, %v; want more", answer[:cut], h, n, err)
+		response = strings.ReplaceAll(response, "\n", "\r\n")
+		for cut := range len(response) {
+			if h, n, err := ParseHead([]byte(response[:cut]), nil); n != 0 || err != nil {
+				t.Fatalf("%q: %+v, %d, %v; want more", response[:cut], h, n, err)
 			}
 		}
-		h, n, err := ParseHead([]byte(answer+"body"), func(_, _ []byte) {})
-		if h != want || n != len(answer) || err != nil {
-			t.Errorf("%q: %+v, %d, %v; want %+v", answer, h, n, err, want)
+		h, n, err := ParseHead([]byte(response+"body"), func(_, _ []byte) {})
+		if h != want || n != len(response) || err != nil {
+			t.Errorf("%q: %+v, %d, %v; want %+v", response, h, n, err, want)
 		}
 	}
 	f("HTTP/1.1 200 OK\nContent-Length: 4\n\n", Head{Code: 200, Length: 4})
@@ -51,12 +51,12 @@ func TestHeadsSayWhereAnswersEnd(t *testing.T) {
 	f("HTTP/1.1 503 Not now\nConnection: close\ncontent-length:0\n\n", Head{Code: 503, Status: "503 Not now", Last: true})
 }
 
-func TestWhatCanBeReadInTwoWaysIsUnusual(t *testing.T) {
-	f := func(answer string) {
+func TestAmbiguousResponsesAreUnusual(t *testing.T) {
+	f := func(response string) {
 		t.Helper()
-		b := []byte(strings.ReplaceAll(answer, "\n", "\r\n"))
-		if _, _, err := readWhole(b, http.Header{}); !errors.Is(err, ErrUnusual) {
-			t.Errorf("%q: %v; want ErrUnusual", answer, err)
+		b := []byte(strings.ReplaceAll(response, "\n", "\r\n"))
+		if _, _, err := readResponse(b, http.Header{}); !errors.Is(err, ErrUnusual) {
+			t.Errorf("%q: %v; want ErrUnusual", response, err)
 		}
 	}
 	f("HTTP/1.0 200 OK\nContent-Length: 0\n\n")
@@ -74,7 +74,7 @@ func TestWhatCanBeReadInTwoWaysIsUnusual(t *testing.T) {
 }
 
 // A reader that waits for the end of a head in other lines would wait for ever.
-func TestHeadsOfScriptsAreUnusualFromTheirFirstLine(t *testing.T) {
+func TestBareNewlinesAreUnusualAtOnce(t *testing.T) {
 	f := func(b string) {
 		t.Helper()
 		if _, n, err := ParseHead([]byte(b), nil); n != 0 || !errors.Is(err, ErrUnusual) {
@@ -93,23 +93,23 @@ func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"))
 	f.Add([]byte("HTTP/1.1 204 No Content\r\nRetry-After: 3\r\n\r\n"))
 	f.Add([]byte("HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\nHTTP/1.1"))
-	f.Fuzz(func(t *testing.T, answer []byte) {
+	f.Fuzz(func(t *testing.T, response []byte) {
 		fields := http.Header{}
-		h, body, err := readWhole(bytes.Clone(answer), fields)
+		h, body, err := readResponse(bytes.Clone(response), fields)
 		if err != nil {
 			return
 		}
-		resp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(answer)), &http.Request{Method: http.MethodPost})
+		resp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(response)), &http.Request{Method: http.MethodPost})
 		if err != nil {
-			t.Fatalf("%q is taken; the library says %v", answer, err)
+			t.Fatalf("%q is taken; the library says %v", response, err)
 		}
 		want, err := io.ReadAll(resp.Body)
 		if err != nil || !bytes.Equal(body, want) || h.Code != resp.StatusCode || resp.Close && !h.Last {
-			t.Fatalf("%q gives %+v, %q; the library reads %+v, %q, %v", answer, h, body, resp, want, err)
+			t.Fatalf("%q gives %+v, %q; the library reads %+v, %q, %v", response, h, body, resp, want, err)
 		}
 		for name := range fields {
 			if fields.Get(name) != resp.Header.Get(name) {
-				t.Fatalf("%q: field %s is %q; the library's is %q", answer, name, fields.Get(name), resp.Header.Get(name))
+				t.Fatalf("%q: field %s is %q; the library's is %q", response, name, fields.Get(name), resp.Header.Get(name))
 			}
 		}
 	})

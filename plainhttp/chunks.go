@@ -18,7 +18,7 @@ func (c *Chunks) Done() bool { return c.done }
 func (c *Chunks) Decode(b []byte, to, from int) (newTo, newFrom int, err error) {
 	for !c.done && from < len(b) {
 		if c.left == 0 {
-			size, n, err := chunkSize(b[from:])
+			size, n, err := parseChunkSize(b[from:])
 			if n == 0 || err != nil {
 				return to, from, err
 			}
@@ -51,9 +51,9 @@ func (c *Chunks) Decode(b []byte, to, from int) (newTo, newFrom int, err error) 
 	return to, from, nil
 }
 
-// chunkSize reads the line with a chunk's size. n is the length of the line, 0
+// parseChunkSize reads the line with a chunk's size. n is the length of the line, 0
 // if it is not complete.
-func chunkSize(b []byte) (size int64, n int, err error) {
+func parseChunkSize(b []byte) (size int64, n int, err error) {
 	for i, c := range b {
 		switch {
 		case c == '\r' && i > 0:

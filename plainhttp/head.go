@@ -18,8 +18,8 @@ const maxHead = 32 << 10
 // Chunked is the Length of a body that comes in chunks.
 const Chunked = -1
 
-// unknown is the length of a body before a field has said it.
-const unknown = -2
+// unknownLength is the length of a body before a field has said it.
+const unknownLength = -2
 
 // A Head is what the status line of an answer says, and what its fields say
 // about where it ends.
@@ -34,7 +34,7 @@ type Head struct {
 // nothing about its length; name and val are parts of b. n is the length of the
 // head with the empty line, or 0 if b does not have all of it yet. The error is
 // ErrUnusual.
-func ParseHead(b []byte, see func(name, val []byte)) (h Head, n int, err error) {
+func ParseHead(b []byte, onField func(name, val []byte)) (h Head, n int, err error) {
 	end := bytes.Index(b, []byte("\r\n\r\n"))
 	if end < 0 {
 		if len(b) > maxHead || hasBareNewline(b) {
@@ -56,13 +56,13 @@ func ParseHead(b []byte, see func(name, val []byte)) (h Head, n int, err error) 
 			return Head{}, 0, ErrUnusual
 		}
 		val = bytes.Trim(val, " \t")
-		if length, err := h.field(name, val); err != nil {
+		if isFraming, err := h.parseFramingField(name, val); err != nil {
 			return Head{}, 0, err
-		} else if !length {
-			see(name, val)
+		} else if !isFraming {
+			onField(name, val)
 		}
 	}
-	if err := h.endOfFields(); err != nil {
+	if err := h.checkLength(); err != nil {
 		return Head{}, 0, err
 	}
 	return h, end + 4, nil
@@ -79,24 +79,24 @@ func parseStatus(line []byte) (h Head, err error) {
 	if err != nil || code < 200 || code >= 300 && code < 400 || code == http.StatusResetContent {
 		return Head{}, ErrUnusual
 	}
-	h = Head{Code: code, Length: unknown}
+	h = Head{Code: code, Length: unknownLength}
 	if code != http.StatusOK {
 		h.Status = string(text)
 	}
 	return h, nil
 }
 
-// field takes notice of one field, and reports whether it is about the length.
-func (h *Head) field(name, val []byte) (length bool, err error) {
+// parseFramingField takes notice of one field, and reports whether it is about the length.
+func (h *Head) parseFramingField(name, val []byte) (isFraming bool, err error) {
 	switch {
 	case Is(name, "Content-Length"):
 		n, err := strconv.ParseUint(string(val), 10, 62)
-		if h.Length != unknown || err != nil {
+		if h.Length != unknownLength || err != nil {
 			return true, ErrUnusual
 		}
 		h.Length = int64(n)
 	case Is(name, "Transfer-Encoding"):
-		if h.Length != unknown || !Is(val, "chunked") {
+		if h.Length != unknownLength || !Is(val, "chunked") {
 			return true, ErrUnusual
 		}
 		h.Length = Chunked
@@ -110,15 +110,15 @@ func (h *Head) field(name, val []byte) (length bool, err error) {
 	return true, nil
 }
 
-// endOfFields checks that the length is known now. 204 says it itself.
-func (h *Head) endOfFields() error {
+// checkLength checks that the length is known now. 204 says it itself.
+func (h *Head) checkLength() error {
 	if h.Code == http.StatusNoContent {
-		if h.Length != unknown && h.Length != 0 {
+		if h.Length != unknownLength && h.Length != 0 {
 			return ErrUnusual
 		}
 		h.Length = 0
 	}
-	if h.Length == unknown {
+	if h.Length == unknownLength {
 		return ErrUnusual
 	}
 	return nil

@@ -18,8 +18,8 @@ import (
 // ErrUnusual says that there is an answer which this package does not read.
 var ErrUnusual = plainhttp.ErrUnusual
 
-// maxIdle is how long a connection may be idle before it is closed.
-const maxIdle = 5 * time.Minute
+// idleTimeout is how long a connection may be idle before it is closed.
+const idleTimeout = 5 * time.Minute
 
 // Dial connects to an address, like net.Dialer.DialContext.
 type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -78,9 +78,9 @@ func Plain(u *url.URL) bool { return u.Scheme == "http" && Supports(u) }
 
 // Supports reports whether a Client can post to u, whose parts it writes without escaping.
 func Supports(u *url.URL) bool {
-	odd := func(r rune) bool { return r <= ' ' || r >= 0x7F || strings.ContainsRune(`%"<>\^{|}`+"`", r) }
+	needsEscape := func(r rune) bool { return r <= ' ' || r >= 0x7F || strings.ContainsRune(`%"<>\^{|}`+"`", r) }
 	return (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.User == nil && u.Opaque == "" &&
-		!strings.ContainsFunc(u.Host, odd) && !strings.HasSuffix(u.Host, ":") &&
+		!strings.ContainsFunc(u.Host, needsEscape) && !strings.HasSuffix(u.Host, ":") &&
 		!strings.ContainsFunc(u.RequestURI(), func(r rune) bool { return r <= ' ' || r == 0x7F })
 }
 
@@ -112,15 +112,15 @@ func (c *Client) Post(ctx context.Context, r Request) (Answer, error) {
 	if r.TLS = cmp.Or(r.TLS, defaultTLS); !c.secure {
 		r.TLS = nil
 	}
-	k := c.take()
+	k := c.getIdle()
 	if k != nil && k.config != r.TLS { // the certificates have changed
 		_ = k.Close()
 		c.Renew()
 		k = nil
 	}
-	a, err := c.post(ctx, &r, deadline, k)
-	if errors.Is(err, errDead) {
-		a, err = c.post(ctx, &r, deadline, nil)
+	a, err := c.postOnce(ctx, &r, deadline, k)
+	if errors.Is(err, errServerClosed) {
+		a, err = c.postOnce(ctx, &r, deadline, nil)
 	}
 	switch {
 	case err == nil:
@@ -132,8 +132,8 @@ func (c *Client) Post(ctx context.Context, r Request) (Answer, error) {
 	return a, err
 }
 
-// post makes one attempt, over k or a new connection.
-func (c *Client) post(ctx context.Context, r *Request, deadline time.Time, k *conn) (a Answer, err error) {
+// postOnce makes one attempt, over k or a new connection.
+func (c *Client) postOnce(ctx context.Context, r *Request, deadline time.Time, k *conn) (a Answer, err error) {
 	if k == nil {
 		if k, err = c.connect(ctx, deadline, r.TLS); err != nil {
 			return Answer{}, err
@@ -145,9 +145,9 @@ func (c *Client) post(ctx context.Context, r *Request, deadline time.Time, k *co
 	if r.URI != "" {
 		head = c.formatHead(r.URI)
 	}
-	a, keep, err := k.exchange(ctx, head, r)
+	a, keep, err := k.roundTrip(ctx, head, r)
 	if stop() && keep {
-		c.put(k)
+		c.putIdle(k)
 	} else {
 		_ = k.Close() // what went wrong is known by now
 	}
@@ -172,12 +172,12 @@ func (c *Client) connect(ctx context.Context, deadline time.Time, config *tls.Co
 	return k, err
 }
 
-// take returns an idle connection, or nil.
-func (c *Client) take() *conn {
+// getIdle returns an idle connection, or nil.
+func (c *Client) getIdle() *conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := len(c.idle)
-	if n == 0 || time.Since(c.idle[n-1].since) >= maxIdle {
+	if n == 0 || time.Since(c.idle[n-1].idleSince) >= idleTimeout {
 		return nil
 	}
 	k := c.idle[n-1]
@@ -187,16 +187,16 @@ func (c *Client) take() *conn {
 	return k
 }
 
-// put keeps k for the next request, and closes those that were idle for long.
-func (c *Client) put(k *conn) {
-	k.since = time.Now()
+// putIdle keeps k for the next request, and closes those that were idle for long.
+func (c *Client) putIdle(k *conn) {
+	k.idleSince = time.Now()
 	c.mu.Lock()
 	var old []*conn
 	if c.closed {
 		old = []*conn{k}
 	} else {
 		n := 0
-		for n < len(c.idle) && k.since.Sub(c.idle[n].since) >= maxIdle {
+		for n < len(c.idle) && k.idleSince.Sub(c.idle[n].idleSince) >= idleTimeout {
 			n++
 		}
 		old = append(old, c.idle[:n]...)

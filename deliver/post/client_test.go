@@ -19,8 +19,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testcert"
 )
 
-// A rig is a client with a server to send to.
-type rig struct {
+// A testClient is a client with a server to send to.
+type testClient struct {
 	*Client
 	t     *testing.T
 	tls   *tls.Config
@@ -38,27 +38,27 @@ func mustParse(t *testing.T, addr string) *url.URL {
 	return u
 }
 
-// newRig returns a client over TCP.
-func newRig(t *testing.T, scheme string, serve http.HandlerFunc) *rig {
+// newTestClient returns a client over TCP.
+func newTestClient(t *testing.T, scheme string, serve http.HandlerFunc) *testClient {
 	t.Helper()
-	g := &rig{t: t, test: "1"}
+	client := &testClient{t: t, test: "1"}
 	srv := httptest.NewUnstartedServer(serve)
 	srv.Config.ConnState = func(_ net.Conn, s http.ConnState) {
 		if s == http.StateNew {
-			g.conns.Add(1)
+			client.conns.Add(1)
 		}
 	}
-	g.tls = testcert.New("a").Start(srv, scheme).NewClientConfig()
-	g.Client = New(mustParse(t, srv.URL+"/push?a=b"), (&net.Dialer{}).DialContext)
-	t.Cleanup(func() { g.Close(); srv.Close() })
-	return g
+	client.tls = testcert.New("a").Start(srv, scheme).NewClientConfig()
+	client.Client = New(mustParse(t, srv.URL+"/push?a=b"), (&net.Dialer{}).DialContext)
+	t.Cleanup(func() { client.Close(); srv.Close() })
+	return client
 }
 
 // send posts body and returns status, field X-Test and text of the answer.
-func (g *rig) send(body string, timeout time.Duration) (what string, err error) {
+func (client *testClient) send(body string, timeout time.Duration) (summary string, err error) {
 	test := ""
-	a, err := g.Post(g.t.Context(), Request{
-		TLS: g.tls, Fields: "X-Test: " + g.test + "\r\n", Body: []byte(body), Timeout: timeout,
+	a, err := client.Post(client.t.Context(), Request{
+		TLS: client.tls, Fields: "X-Test: " + client.test + "\r\n", Body: []byte(body), Timeout: timeout,
 		See: func(name, val []byte) {
 			if string(name) == "X-Test" {
 				test = string(val)
@@ -68,8 +68,8 @@ func (g *rig) send(body string, timeout time.Duration) (what string, err error) 
 	return fmt.Sprintf("%d %s %s", a.Code, test, a.Body), err
 }
 
-// echo answers with the request as it came.
-func echo(w http.ResponseWriter, r *http.Request) {
+// serveEcho answers with the request as it came.
+func serveEcho(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil || r.Method != http.MethodPost || r.ContentLength != int64(len(body)) {
 		http.Error(w, "bad request", http.StatusBadRequest)
@@ -81,12 +81,12 @@ func echo(w http.ResponseWriter, r *http.Request) {
 
 func TestBodiesOfAnySizeArriveOverKeptConnections(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
-		g := newRig(t, scheme, echo)
+		client := newTestClient(t, scheme, serveEcho)
 		var wg sync.WaitGroup
 		for range 4 {
 			wg.Go(func() {
 				for size := 1; size < 20<<20; size *= 7 {
-					got, err := g.send(strings.Repeat("a", size-1), 10*time.Second)
+					got, err := client.send(strings.Repeat("a", size-1), 10*time.Second)
 					if want := fmt.Sprint("200 /push?a=b1 ", size-1); got != want || err != nil {
 						t.Errorf("%s, %v; want %s", got, err, want)
 					}
@@ -94,16 +94,16 @@ func TestBodiesOfAnySizeArriveOverKeptConnections(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if n := g.conns.Load(); n > 4 {
+		if n := client.conns.Load(); n > 4 {
 			t.Errorf("%d connections for 4 senders", n)
 		}
 	})
 }
 
-func TestAnswersAreToldAndTheNextRequestWorks(t *testing.T) {
+func TestClientRecoversAfterAbnormalResponses(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		release := make(chan struct{})
-		g := newRig(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+		client := newTestClient(t, scheme, func(w http.ResponseWriter, r *http.Request) {
 			switch r.Header.Get("X-Test") {
 			case "hang":
 				select {
@@ -137,26 +137,26 @@ func TestAnswersAreToldAndTheNextRequestWorks(t *testing.T) {
 			case "moved":
 				http.Redirect(w, r, "/", http.StatusTemporaryRedirect)
 			default:
-				echo(w, r)
+				serveEcho(w, r)
 			}
 		})
 		defer close(release)
 		f := func(how, want, wantErr string) {
 			t.Helper()
-			g.test = how
+			client.test = how
 			timeout := 10 * time.Second
 			if how == "hang" {
 				timeout = 50 * time.Millisecond
 			}
-			got, err := g.send("12345", timeout)
+			got, err := client.send("12345", timeout)
 			if len(got) > 100 {
 				got = got[:8]
 			}
 			if got != want || !strings.HasSuffix(fmt.Sprint(err), wantErr) {
 				t.Errorf("%s: %q, %v; want %q, %s", how, got, err, want, wantErr)
 			}
-			g.test = "1"
-			if got, err := g.send("12345", 10*time.Second); err != nil || got != "200 /push?a=b1 5" {
+			client.test = "1"
+			if got, err := client.send("12345", 10*time.Second); err != nil || got != "200 /push?a=b1 5" {
 				t.Errorf("after %s: %s, %v", how, got, err)
 			}
 		}
@@ -172,10 +172,10 @@ func TestAnswersAreToldAndTheNextRequestWorks(t *testing.T) {
 
 // A server may close a connection while it is idle, or the moment that a
 // request is on its way. Neither fails a request.
-func TestConnectionsThatDiedAreMadeAnew(t *testing.T) {
+func TestClosedConnectionsAreRedialled(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		served := make(chan net.Conn, 16)
-		g := newRig(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+		client := newTestClient(t, scheme, func(w http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 			c, _, err := http.NewResponseController(w).Hijack()
 			if err != nil {
@@ -186,7 +186,7 @@ func TestConnectionsThatDiedAreMadeAnew(t *testing.T) {
 			served <- c
 		})
 		for i := range 20 {
-			got, err := g.send("1", 10*time.Second)
+			got, err := client.send("1", 10*time.Second)
 			if err != nil || got != "200 a ok" {
 				t.Fatalf("request %d: %s, %v", i, got, err)
 			}
@@ -203,10 +203,10 @@ func TestConnectionsThatDiedAreMadeAnew(t *testing.T) {
 }
 
 // A server need not read what it refuses.
-func TestEarlyAnswersEndTheSending(t *testing.T) {
+func TestEarlyResponseStopsSending(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		ends := make(chan struct{})
-		g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+		client := newTestClient(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
 			c, _, err := http.NewResponseController(w).Hijack()
 			if err != nil {
 				t.Error(err)
@@ -217,10 +217,10 @@ func TestEarlyAnswersEndTheSending(t *testing.T) {
 			c.Close()
 		})
 		defer close(ends)
-		if got, err := g.send(strings.Repeat("a", 50<<20), 10*time.Second); err != nil || got != "413  no" {
+		if got, err := client.send(strings.Repeat("a", 50<<20), 10*time.Second); err != nil || got != "413  no" {
 			t.Errorf("%s, %v", got, err)
 		}
-		if len(g.idle) != 0 {
+		if len(client.idle) != 0 {
 			t.Error("a connection with half a request is kept")
 		}
 	})
@@ -228,23 +228,23 @@ func TestEarlyAnswersEndTheSending(t *testing.T) {
 
 func TestCancellingEndsTheWait(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
-		asked := make(chan struct{})
-		g := newRig(t, scheme, func(_ http.ResponseWriter, r *http.Request) {
-			close(asked)
+		received := make(chan struct{})
+		client := newTestClient(t, scheme, func(_ http.ResponseWriter, r *http.Request) {
+			close(received)
 			<-r.Context().Done()
 		})
 		ctx, cancel := context.WithCancel(t.Context())
-		go func() { <-asked; cancel() }()
-		if _, err := g.Post(ctx, Request{TLS: g.tls, Timeout: time.Minute}); !errors.Is(err, context.Canceled) {
+		go func() { <-received; cancel() }()
+		if _, err := client.Post(ctx, Request{TLS: client.tls, Timeout: time.Minute}); !errors.Is(err, context.Canceled) {
 			t.Errorf("%v; want %v", err, context.Canceled)
 		}
-		if _, err := g.Post(ctx, Request{TLS: g.tls, Timeout: time.Minute}); !errors.Is(err, context.Canceled) {
+		if _, err := client.Post(ctx, Request{TLS: client.tls, Timeout: time.Minute}); !errors.Is(err, context.Canceled) {
 			t.Errorf("%v; want %v", err, context.Canceled)
 		}
 	})
 }
 
-func TestOnlyPlainAddressesAreTaken(t *testing.T) {
+func TestOnlyPlainAddressesAreAccepted(t *testing.T) {
 	f := func(addr string, want bool) {
 		t.Helper()
 		if got := Plain(mustParse(t, addr)); got != want {
@@ -264,15 +264,15 @@ func TestOnlyPlainAddressesAreTaken(t *testing.T) {
 
 func TestAfterCloseNoConnectionIsKept(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
-		g := newRig(t, scheme, echo)
+		client := newTestClient(t, scheme, serveEcho)
 		for range 3 {
-			if _, err := g.send("1", 10*time.Second); err != nil {
+			if _, err := client.send("1", 10*time.Second); err != nil {
 				t.Error(err)
 			}
-			g.Close()
+			client.Close()
 		}
-		if n := g.conns.Load(); n != 3 || len(g.idle) != 0 {
-			t.Errorf("%d connections, %d kept; want 3, 0", n, len(g.idle))
+		if n := client.conns.Load(); n != 3 || len(client.idle) != 0 {
+			t.Errorf("%d connections, %d kept; want 3, 0", n, len(client.idle))
 		}
 	})
 }

@@ -22,15 +22,15 @@ func Authorization(h config.HTTPClientConfig) (value string, constant bool) {
 		return "Basic " + base64.StdEncoding.EncodeToString([]byte(plain)),
 			b.UsernameFile == "" && b.UsernameRef == "" && b.PasswordFile == "" && b.PasswordRef == ""
 	case a != nil:
-		return scheme(a) + " " + string(a.Credentials), a.CredentialsFile == "" && a.CredentialsRef == ""
+		return authScheme(a) + " " + string(a.Credentials), a.CredentialsFile == "" && a.CredentialsRef == ""
 	case h.BearerToken != "":
 		return "Bearer " + string(h.BearerToken), true
 	}
 	return "", true
 }
 
-// scheme returns the first word of the header.
-func scheme(a *config.Authorization) string {
+// authScheme returns the first word of the header.
+func authScheme(a *config.Authorization) string {
 	if a.Type == "" {
 		return "Bearer"
 	}

@@ -47,7 +47,7 @@ func (s *socket) write(out *[2][]byte, wait bool) error {
 	s.out, s.wait, s.err = out, wait, nil
 	err := s.raw.Write(s.tryWrite)
 	s.out = nil
-	return s.failure("write", err)
+	return s.wrapError("write", err)
 }
 
 // read reads at least a byte into in. n is 0 at the end of the connection.
@@ -55,27 +55,27 @@ func (s *socket) read(in []byte) (n int, err error) {
 	s.in, s.n, s.err = in, 0, nil
 	err = s.raw.Read(s.tryRead)
 	s.in = nil
-	return s.n, s.failure("read", err)
+	return s.n, s.wrapError("read", err)
 }
 
-// heard reports whether there is something to read, or an end, or a deadline.
-func (s *socket) heard() bool {
+// isReadable reports whether there is something to read, or an end, or a deadline.
+func (s *socket) isReadable() bool {
 	s.n, s.err = 0, nil
 	err := s.raw.Read(s.tryPeek)
 	return err != nil || s.err != syscall.EAGAIN
 }
 
-// acknowledge tells the server at once that what it has sent has come. Some write
+// sendQuickAck tells the server at once that what it has sent has come. Some write
 // head and body of an answer one after the other, and their kernel keeps the second
 // back until then; ours would wait for 40 ms.
-func (s *socket) acknowledge() {
+func (s *socket) sendQuickAck() {
 	_ = s.raw.Control(func(fd uintptr) { // without it the answer only comes later
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1)
 	})
 }
 
-// failure returns the error of a call: err of the poller, or that of the kernel.
-func (s *socket) failure(op string, err error) error {
+// wrapError returns the error of a call: err of the poller, or that of the kernel.
+func (s *socket) wrapError(op string, err error) error {
 	if err == nil && s.err != nil {
 		err = os.NewSyscallError(op, s.err)
 	}

@@ -31,7 +31,7 @@ func (t *transport) Read(b []byte) (int, error) {
 	if t.socket == nil {
 		return t.Conn.Read(b)
 	}
-	if t.polling && !t.socket.heard() {
+	if t.polling && !t.socket.isReadable() {
 		return 0, tlsclient.ErrWouldBlock
 	}
 	n, err := t.socket.read(b)
@@ -81,7 +81,7 @@ func (k *conn) sendEncrypted(ctx context.Context, body []byte) error {
 		if k.out, t.records = [2][]byte{t.records}, nil; err != nil {
 			return err
 		}
-		if err := k.send(ctx); err != nil {
+		if err := k.writeOut(ctx); err != nil {
 			return err
 		}
 	}
@@ -93,7 +93,7 @@ func (k *conn) sendEncrypted(ctx context.Context, body []byte) error {
 func (k *conn) pollTLS() bool {
 	k.transport.polling = true
 	defer func() { k.transport.polling = false }()
-	return !errors.Is(k.fill(), tlsclient.ErrWouldBlock)
+	return !errors.Is(k.fillBuffer(), tlsclient.ErrWouldBlock)
 }
 
 // mayRequireHTTP2 reports whether the protocol may be the cause of a failed request.

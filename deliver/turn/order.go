@@ -29,21 +29,21 @@ package turn
 import "time"
 
 const (
-	// forget is how long a peer counts after its last word: it may be starting again, with
+	// peerTTL is how long a peer counts after its last word: it may be starting again, with
 	// what it had.
-	forget = 2 * time.Minute
+	peerTTL = 2 * time.Minute
 
-	// listen is how long a process waits at first with what one before it has left: the
+	// startupDelay is how long a process waits at first with what one before it has left: the
 	// others have to say where they are.
-	listen = 10 * time.Second
+	startupDelay = 10 * time.Second
 
-	// tellEvery is the time between two words of a node that does not get on.
-	tellEvery = 5 * time.Second
+	// announceInterval is the time between two words of a node that does not get on.
+	announceInterval = 5 * time.Second
 
-	// suspect is how long a peer that is waited for may not get on before the receiver is
-	// asked whether it answers, and askEvery the time between two such questions.
-	suspect  = 30 * time.Second
-	askEvery = 30 * time.Second
+	// stallTimeout is how long a peer that is waited for may not get on before the receiver is
+	// asked whether it answers, and probeInterval the time between two such questions.
+	stallTimeout  = 30 * time.Second
+	probeInterval = 30 * time.Second
 )
 
 // An Order is what a node knows of the others. Begun and Window are set before its use.
@@ -59,27 +59,27 @@ type Order struct {
 	// answers.
 	Patience time.Duration
 
-	peers    map[string]*peer
-	asked    time.Time // when the receiver was asked last
-	told     time.Time // when the others were told last
-	toldHead time.Time // what they were told; zero: nothing waits
+	peers         map[string]*peer
+	probedAt      time.Time // when the receiver was asked last
+	announcedAt   time.Time // when the others were told last
+	announcedHead time.Time // what they were told; zero: nothing waits
 }
 
 // A peer is a node that is behind.
 type peer struct {
-	head   time.Time
-	heard  time.Time     // when it said so
-	lag    time.Duration // how far it was behind at best, since it is waited for
-	moved  time.Time     // when that was
-	passed bool          // it does not catch up, and is not waited for before it has
+	head       time.Time
+	receivedAt time.Time     // when it said so
+	lag        time.Duration // how far it was behind at best, since it is waited for
+	progressAt time.Time     // when that was
+	skipped    bool          // it does not catch up, and is not waited for before it has
 }
 
-// ahead is how much later than the head of another node something may have come. It leaves
+// maxLead is how much later than the head of another node something may have come. It leaves
 // room for what was read late.
-func (o *Order) ahead() time.Duration { return o.Window / 4 }
+func (o *Order) maxLead() time.Duration { return o.Window / 4 }
 
-// behind is from how old a head on the others are told of it.
-func (o *Order) behind() time.Duration { return o.Window / 12 }
+// announceThreshold is from how old a head on the others are told of it.
+func (o *Order) announceThreshold() time.Duration { return o.Window / 12 }
 
 // Hear notes what a peer has said: when the oldest came that waits there; zero: nothing waits
 // for long.
@@ -96,13 +96,13 @@ func (o *Order) Hear(name string, head, now time.Time) {
 		p = &peer{}
 		o.peers[name] = p
 	}
-	p.head, p.heard = head, now
+	p.head, p.receivedAt = head, now
 	lag := now.Sub(head)
-	if p.moved.IsZero() || lag < p.lag {
-		p.lag, p.moved = lag, now
+	if p.progressAt.IsZero() || lag < p.lag {
+		p.lag, p.progressAt = lag, now
 	}
-	if lag < o.ahead() {
-		p.passed = false
+	if lag < o.maxLead() {
+		p.skipped = false
 	}
 }
 
@@ -125,81 +125,81 @@ type Step struct {
 
 // Look returns what to do next. head is when the oldest came that waits here; zero: nothing does.
 func (o *Order) Look(head, now time.Time) (s Step) {
-	o.tell(&s, head, now)
+	o.planAnnouncement(&s, head, now)
 	if o.Window <= 0 {
 		return s
 	}
-	if !head.IsZero() && head.Before(o.Begun.Add(-o.behind())) && now.Before(o.Begun.Add(listen)) {
+	if !head.IsZero() && head.Before(o.Begun.Add(-o.announceThreshold())) && now.Before(o.Begun.Add(startupDelay)) {
 		s.Until = head.Add(-time.Millisecond)
 		return s
 	}
 	for name, p := range o.peers {
-		if now.Sub(p.heard) > forget {
+		if now.Sub(p.receivedAt) > peerTTL {
 			delete(o.peers, name)
 		}
 	}
-	first := o.first()
-	if p := o.peers[first]; p != nil && o.waits(head, p) && now.Sub(p.moved) >= o.Patience {
-		p.passed = true
-		first = o.first()
+	first := o.findOldestPeer()
+	if p := o.peers[first]; p != nil && o.mustWait(head, p) && now.Sub(p.progressAt) >= o.Patience {
+		p.skipped = true
+		first = o.findOldestPeer()
 	}
 	if p := o.peers[first]; p != nil {
-		s.Until = p.head.Add(o.ahead())
-		if o.waits(head, p) {
+		s.Until = p.head.Add(o.maxLead())
+		if o.mustWait(head, p) {
 			s.For = first
-			s.Ask = now.Sub(p.moved) >= suspect && now.Sub(o.asked) >= askEvery
+			s.Ask = now.Sub(p.progressAt) >= stallTimeout && now.Sub(o.probedAt) >= probeInterval
 		}
 	}
 	if s.Ask {
-		o.asked = now
+		o.probedAt = now
 	}
 	for name, p := range o.peers { // who is not the first may itself be waiting
 		if name != s.For {
-			p.excuse(now)
+			p.resetProgress(now)
 		}
 	}
 	return s
 }
 
-// waits reports whether what came at head waits for a peer.
-func (o *Order) waits(head time.Time, p *peer) bool { return head.After(p.head.Add(o.ahead())) }
+// mustWait reports whether what came at head waits for a peer.
+func (o *Order) mustWait(head time.Time, p *peer) bool { return head.After(p.head.Add(o.maxLead())) }
 
-// first returns the peer with the first head; empty: nobody is waited for.
-func (o *Order) first() (name string) {
+// findOldestPeer returns the peer with the first head; empty: nobody is waited for.
+func (o *Order) findOldestPeer() (name string) {
 	for n, p := range o.peers {
-		if !p.passed && (name == "" || p.head.Before(o.peers[name].head)) {
+		if !p.skipped && (name == "" || p.head.Before(o.peers[name].head)) {
 			name = n
 		}
 	}
 	return name
 }
 
-// tell decides whether the others are to hear from this node: now and then while it is
+// planAnnouncement decides whether the others are to hear from this node: now and then while it is
 // behind, at once when it has come far, and once when it has caught up.
-func (o *Order) tell(s *Step, head, now time.Time) {
-	s.Behind = o.Window > 0 && !head.IsZero() && now.Sub(head) > o.behind()
+func (o *Order) planAnnouncement(s *Step, head, now time.Time) {
+	s.Behind = o.Window > 0 && !head.IsZero() && now.Sub(head) > o.announceThreshold()
 	switch {
 	case !s.Behind:
-		s.Tell = !o.toldHead.IsZero()
+		s.Tell = !o.announcedHead.IsZero()
 		head = time.Time{}
 	default:
-		s.Tell = now.Sub(o.told) >= tellEvery || head.Sub(o.toldHead).Abs() > o.ahead()/3
+		s.Tell = now.Sub(o.announcedAt) >= announceInterval || head.Sub(o.announcedHead).Abs() > o.maxLead()/3
 	}
 	if s.Tell {
-		o.told, o.toldHead = now, head
+		o.announcedAt, o.announcedHead = now, head
 	}
 }
 
 // Answered notes whether the receiver answers requests of this node. If it does not, nobody
 // is to blame for standing still.
-func (o *Order) Answered(well bool, now time.Time) {
-	if well {
+func (o *Order) Answered(healthy bool, now time.Time) {
+	if healthy {
 		return
 	}
 	for _, p := range o.peers {
-		p.excuse(now)
+		p.resetProgress(now)
 	}
 }
 
-// excuse begins anew to watch whether a peer catches up.
-func (p *peer) excuse(now time.Time) { p.lag, p.moved = p.heard.Sub(p.head), now }
+// resetProgress begins anew to watch whether a peer catches up.
+func (p *peer) resetProgress(now time.Time) { p.lag, p.progressAt = p.receivedAt.Sub(p.head), now }

@@ -13,8 +13,8 @@ func newOrder() *Order {
 }
 
 // What came first goes first, and not much may overtake it.
-func TestNobodyIsFarAheadOfTheFirstHead(t *testing.T) {
-	f := func(what string, head time.Duration, peers map[string]time.Duration, until time.Duration, waits string) {
+func TestLeadOverOldestHeadIsBounded(t *testing.T) {
+	f := func(desc string, head time.Duration, peers map[string]time.Duration, until time.Duration, waits string) {
 		t.Helper()
 		o := newOrder()
 		for name, age := range peers {
@@ -22,7 +22,7 @@ func TestNobodyIsFarAheadOfTheFirstHead(t *testing.T) {
 		}
 		s := o.Look(noon.Add(-head), noon)
 		if s.For != waits || until == 0 != s.Until.IsZero() || until != 0 && !s.Until.Equal(noon.Add(-until)) {
-			t.Errorf("%s: up to %s, for %q; want %s, for %q", what, s.Until, s.For, noon.Add(-until), waits)
+			t.Errorf("%s: up to %s, for %q; want %s, for %q", desc, s.Until, s.For, noon.Add(-until), waits)
 		}
 	}
 	type heads = map[string]time.Duration
@@ -34,13 +34,13 @@ func TestNobodyIsFarAheadOfTheFirstHead(t *testing.T) {
 }
 
 // Who is behind says so: now and then, at once when it has come far, and when it is over.
-func TestOthersHearOfAHeadThatIsOld(t *testing.T) {
+func TestOldHeadIsAnnounced(t *testing.T) {
 	o := newOrder()
-	f := func(what string, after, age time.Duration, tells, behind bool) {
+	f := func(desc string, after, age time.Duration, announces, behind bool) {
 		t.Helper()
 		now := noon.Add(after)
-		if s := o.Look(now.Add(-age), now); s.Tell != tells || s.Behind != behind {
-			t.Errorf("%s: %+v", what, s)
+		if s := o.Look(now.Add(-age), now); s.Tell != announces || s.Behind != behind {
+			t.Errorf("%s: %+v", desc, s)
 		}
 	}
 	f("it is up to date", 0, time.Minute, false, false)
@@ -58,28 +58,28 @@ func TestOthersHearOfAHeadThatIsOld(t *testing.T) {
 
 // A peer is waited for while it catches up, however long that takes. One that does not is
 // passed after a while, but not while the receiver answers nobody.
-func TestOnlyWhoCatchesUpIsWaitedFor(t *testing.T) {
-	f := func(what string, waits time.Duration, lag func(after time.Duration) time.Duration, well func(after time.Duration) bool) {
+func TestStalledPeerIsSkipped(t *testing.T) {
+	f := func(desc string, waits time.Duration, lag func(after time.Duration) time.Duration, healthy func(after time.Duration) bool) {
 		t.Helper()
 		o := newOrder()
 		for after := time.Duration(0); after < 6*time.Hour; after += time.Second {
 			now := noon.Add(after)
-			if after%tellEvery == 0 {
+			if after%announceInterval == 0 {
 				o.Hear("a", now.Add(-lag(after)), now)
 			}
 			s := o.Look(now, now)
 			if s.Ask {
-				o.Answered(well(after), now)
+				o.Answered(healthy(after), now)
 			}
 			if s.For == "" {
 				if after.Round(time.Minute) != waits {
-					t.Errorf("%s: waited for %s; want %s", what, after, waits)
+					t.Errorf("%s: waited for %s; want %s", desc, after, waits)
 				}
 				return
 			}
 		}
 		if waits != 6*time.Hour {
-			t.Errorf("%s: waited for ever; want %s", what, waits)
+			t.Errorf("%s: waited for ever; want %s", desc, waits)
 		}
 	}
 	always := func(time.Duration) bool { return true }
@@ -92,7 +92,7 @@ func TestOnlyWhoCatchesUpIsWaitedFor(t *testing.T) {
 }
 
 // Who was passed is waited for again once it has caught up; who is silent is forgotten.
-func TestPeersComeAndGo(t *testing.T) {
+func TestPeersRecoverAndExpire(t *testing.T) {
 	o := newOrder()
 	at := func(after time.Duration) time.Time { return noon.Add(after) }
 	o.Hear("a", at(-3*time.Hour), noon)
@@ -120,7 +120,7 @@ func TestPeersComeAndGo(t *testing.T) {
 
 // Two that are behind wait for each other at no time, and the third is not to blame that it
 // waits for the first.
-func TestWhoWaitsIsNotPassed(t *testing.T) {
+func TestWaitingPeerIsNotSkipped(t *testing.T) {
 	o := newOrder()
 	for after := time.Duration(0); after < time.Hour; after += time.Second {
 		now := noon.Add(after)
@@ -136,22 +136,22 @@ func TestWhoWaitsIsNotPassed(t *testing.T) {
 }
 
 // What an earlier process has left waits until the others had time to speak; a little does not.
-func TestProcessThatBeginsBehindListensFirst(t *testing.T) {
-	f := func(what string, age, after time.Duration, free bool) {
+func TestInheritedBacklogWaitsAtStartup(t *testing.T) {
+	f := func(desc string, age, after time.Duration, free bool) {
 		t.Helper()
 		o := newOrder()
 		o.Begun = noon
 		head := noon.Add(-age)
 		if s := o.Look(head, noon.Add(after)); s.Until.IsZero() != free || !free && !s.Until.Before(head) {
-			t.Errorf("%s: up to %s", what, s.Until)
+			t.Errorf("%s: up to %s", desc, s.Until)
 		}
 	}
 	f("hours", 3*time.Hour, time.Second, false)
-	f("hours, later", 3*time.Hour, listen, true)
+	f("hours, later", 3*time.Hour, startupDelay, true)
 	f("a moment", time.Second, time.Second, true)
 }
 
-func TestWithoutAWindowNobodyWaits(t *testing.T) {
+func TestZeroWindowDisablesOrdering(t *testing.T) {
 	o := &Order{Begun: noon}
 	o.Hear("a", noon.Add(-3*time.Hour), noon)
 	if s := o.Look(noon.Add(-time.Hour), noon); s != (Step{}) {
@@ -163,8 +163,8 @@ func FuzzWordIsReadOrRefused(f *testing.F) {
 	f.Add(Encode(Word{Log: "out", Head: noon}))
 	f.Add(Encode(Word{Log: "out"}))
 	f.Add([]byte{0x08, 1, 0x1a, 1, 0})
-	f.Fuzz(func(t *testing.T, note []byte) {
-		w, err := Decode(note)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		w, err := Decode(data)
 		if err != nil {
 			return
 		}

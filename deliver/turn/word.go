@@ -31,28 +31,28 @@ func Encode(w Word) []byte {
 }
 
 // Decode is the inverse of Encode.
-func Decode(note []byte) (w Word, err error) {
-	for len(note) > 0 {
-		number, kind, n := protowire.ConsumeTag(note)
+func Decode(data []byte) (w Word, err error) {
+	for len(data) > 0 {
+		number, kind, n := protowire.ConsumeTag(data)
 		if n < 0 {
 			return Word{}, fmt.Errorf("read a word: %w", protowire.ParseError(n))
 		}
-		note = note[n:]
+		data = data[n:]
 		switch {
 		case number == fieldLog && kind == protowire.BytesType:
-			w.Log, n = protowire.ConsumeString(note)
+			w.Log, n = protowire.ConsumeString(data)
 		case number == fieldHead && kind == protowire.VarintType:
 			var ms uint64
-			if ms, n = protowire.ConsumeVarint(note); n >= 0 {
+			if ms, n = protowire.ConsumeVarint(data); n >= 0 {
 				w.Head = time.UnixMilli(int64(ms))
 			}
 		default:
-			n = protowire.ConsumeFieldValue(number, kind, note)
+			n = protowire.ConsumeFieldValue(number, kind, data)
 		}
 		if n < 0 {
 			return Word{}, fmt.Errorf("read a word: %w", protowire.ParseError(n))
 		}
-		note = note[n:]
+		data = data[n:]
 	}
 	return w, nil
 }
