@@ -11,18 +11,18 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// sideQueue holds series that the receiver refuses again and again, or that make it fail,
-// so that they do not hold up the others. What comes of them is kept in a log of its
-// own, beside the endpoint's, and asked for now and then, as far as the budget goes.
+// A sideQueue holds the series that the receiver rejects repeatedly, or that make it fail, so that
+// they do not delay the others. The pieces of these diverted series are stored in a separate
+// on-disk queue and retried periodically, within a request budget.
 //
-//	lane ─divert─► log ─► held ─ask─► taken: the series is well again
-//	                                  refused alone: given up; the series stays here
+//	lane ─► queue ─► buffer ─retry──► accepted: the series returns to its lane
+//	                                  rejected alone: dropped; the series stays here
 //
-// The log's own cursor cannot pass a series that waits for long. So what is settled
-// behind it is written down as well: the next process does not ask for it again.
+// The queue's cursor cannot pass a series that waits for a long time. Markers therefore record the
+// settled pieces after the cursor, so that the next process does not resend them.
 //
-// Invariant: while anything of a series is here, nothing of it is sent by a lane, except
-// to find the end of a conflict (conflicts_series.go).
+// Invariant: while the side queue has pieces of a series, no lane sends that series, except to find
+// the end of a conflict (conflicts_series.go).
 type sideQueue struct {
 	seriesTracker
 	e      *Endpoint
@@ -31,56 +31,58 @@ type sideQueue struct {
 	dir     string
 	opening sync.Mutex
 	queue   atomic.Pointer[queue.Log] // nil until it is needed
-	opened  chan struct{}             // closed when log is set
+	opened  chan struct{}             // closed when queue is set
 
-	diverting sync.RWMutex // held for reading while pieces are on their way to the log
-	dropped   int64        // records that the log has lost to its cap, as far as marks know it
+	diverting sync.RWMutex // held for reading while pieces are being appended to the queue
+	dropped   int64        // records lost to the queue's size limit, as of the last recount
 
-	freeRequests int           // requests that series may take now that were never refused
-	compactedAt  time.Time     // when the log was last written anew
-	retryAt      time.Time     // when to ask again although nobody answers
-	buffer       pieceBuffer   // what was read from log and is not settled; run's alone
-	arrived      chan struct{} // signal: pieces were set apart that may be of a suspected series
-	lastRound    chan struct{} // closed when everything is to be asked for once more
-	done         chan struct{} // closed when that is done
+	freeRequests int           // requests left in this round for series that were never rejected
+	compactedAt  time.Time     // time of the last compaction
+	retryAt      time.Time     // earliest retry while the receiver fails
+	buffer       pieceBuffer   // unsettled pieces that were read from queue; owned by run
+	arrived      chan struct{} // signal: newly diverted pieces may belong to a suspected series
+	lastRound    chan struct{} // closed to retry all series one last time
+	done         chan struct{} // closed when run returns
 
 	ctx            context.Context // of run
 	stop           func()
-	startLastRound func() // closes last
+	startLastRound func() // closes lastRound
 }
 
 const (
-	sideQueueBytes = 64 << 20 // cap of the log
+	sideQueueBytes = 64 << 20 // size limit of the queue
 	maxBuffered    = 50_000   // pieces that are in memory at a time
 	sideBudget     = 30       // requests
 
-	// sideCreditPerAccept is the requests that come back for each accepted one. With the refunds, series
-	// that are always rejected add less than half to the number of requests.
+	// sideCreditPerAccept is the budget, in requests, that each accepted request earns. With the
+	// refunds, series that are always rejected add less than half to the number of requests.
 	sideCreditPerAccept = 0.2
 
-	// creditPerRestoredSeries is how many requests there are in addition for each series that an earlier
-	// process has left here: it takes some to find out how far it has sent them.
+	// creditPerRestoredSeries is the number of extra requests for each series that an earlier
+	// process left in the side queue. They are needed to find out how far it was sent.
 	creditPerRestoredSeries = 4
 
-	// While draining everything is asked for once more.
+	// A drain retries all series one last time, within these limits.
 	lastRoundBudget  = 500 // requests
 	lastRoundTimeout = 10 * time.Second
 
-	// sideQueueSuffix is that of the log's directory. No endpoint has a name with a dot.
+	// sideQueueSuffix ends the name of the side queue's directory. No endpoint's directory name
+	// contains a dot.
 	sideQueueSuffix = ".apart"
 )
 
-// Lanes of the log say why a series is here, so that the next process knows it.
+// The lane of a record in the side queue is a bit set. It preserves the reason for the diversion
+// across restarts.
 const (
-	rejectedLane     = 1 << iota // the receiver has refused something of it
-	unsureLane                   // the receiver may have more of it than we know
-	secondWriterLane             // somebody else writes it, too: much of it was out of order
-	markerLane                   // the piece is no piece to send, but a note
+	rejectedLane     = 1 << iota // the receiver has rejected a piece of the series
+	unsureLane                   // the receiver may have more pieces than are known to be sent
+	secondWriterLane             // many pieces were out of order, so the series has a second writer
+	markerLane                   // the piece is a marker, and is not sent
 	conflictLane                 // it may be in conflict: see conflicts_examine.go
 	suspectLane                  // the examination has shown a second writer
 
-	settledLane = markerLane                // what there is of the series up to this piece is settled
-	sentLane    = markerLane | rejectedLane // the series was sent up to this piece
+	settledLane = markerLane                // marker: the series is settled up to this piece
+	sentLane    = markerLane | rejectedLane // marker: the series was sent up to this piece
 )
 
 func (x *sideQueue) init(e *Endpoint) {
@@ -93,7 +95,7 @@ func (x *sideQueue) init(e *Endpoint) {
 	x.startLastRound = sync.OnceFunc(func() { close(x.lastRound) })
 }
 
-// addSeries sets the series of p apart, with p, which s has not settled.
+// addSeries diverts the series of p and stores p, which s has not settled.
 func (x *sideQueue) addSeries(p []Piece, s *search) {
 	if len(p) > 0 {
 		x.setDiverted(p, s, time.Now())
@@ -102,10 +104,10 @@ func (x *sideQueue) addSeries(p []Piece, s *search) {
 	}
 }
 
-// divertPieces keeps the pieces of p whose series are set apart, and returns the others.
+// divertPieces stores the pieces of p that belong to diverted series, and returns the others.
 func (x *sideQueue) divertPieces(p []Piece) (others []Piece) { return x.divertTried(p, false) }
 
-// divertTried is like divert. tried is true if p was rejected with a conflict.
+// divertTried is like divertPieces. tried is true if p was rejected with a conflict.
 func (x *sideQueue) divertTried(p []Piece, tried bool) (others []Piece) {
 	x.diverting.RLock()
 	defer x.diverting.RUnlock()
@@ -131,7 +133,7 @@ func (x *sideQueue) run(s *supervise.Supervisor) {
 				x.compactQueue(now)
 				x.expireStates(now)
 			}
-			x.fillBuffer() // notes would count as waiting items until they are read
+			x.fillBuffer() // markers would count as waiting items until they are read
 		case <-x.arrived:
 			if x.resolveConflicts(ctx) {
 				x.retryDue(ctx, time.Now())
@@ -159,7 +161,7 @@ func (x *sideQueue) resolveConflicts(ctx context.Context) bool {
 	return x.probeSuspects(ctx) || examined
 }
 
-// maintainQueue syncs the log from its creation until ctx is done.
+// maintainQueue syncs the queue from its creation until ctx is done.
 func (x *sideQueue) maintainQueue(ctx context.Context) {
 	select {
 	case <-x.opened:
@@ -168,9 +170,9 @@ func (x *sideQueue) maintainQueue(ctx context.Context) {
 	}
 }
 
-// retryDue sends what is held and due at a time, as far as the budget goes: one series, and
-// more at a time as long as they are taken, for what was refused for one reason is often
-// taken again at one time.
+// retryDue sends the buffered series that are due at now, within the budget. It starts with one
+// series and doubles the number while they are accepted, because series that were rejected for the
+// same reason often recover together.
 func (x *sideQueue) retryDue(ctx context.Context, now time.Time) {
 	if x.e.Failures() > 0 && now.Before(x.retryAt) {
 		return // the lanes notice first when the receiver is back
@@ -189,13 +191,13 @@ func (x *sideQueue) retryDue(ctx context.Context, now time.Time) {
 }
 
 var (
-	errNoneDue        = errors.New("nothing is due, or the budget is spent")
-	errUnavailable    = errors.New("nobody answers")
-	errPartlyAccepted = errors.New("some of it was not taken")
+	errNoneDue        = errors.New("no series is due, or the budget is spent")
+	errUnavailable    = errors.New("the receiver is unavailable")
+	errPartlyAccepted = errors.New("some pieces were not accepted")
 )
 
-// allowRequest takes a request for p from what there is for series that were never refused, or
-// from the budget.
+// allowRequest reports whether a request for p may be sent. It charges the request to freeRequests
+// if no series of p was ever rejected, and otherwise to the budget.
 func (x *sideQueue) allowRequest(p []Piece) bool {
 	if x.freeRequests > 0 && x.isNeverRejected(p) {
 		x.freeRequests--
@@ -204,7 +206,7 @@ func (x *sideQueue) allowRequest(p []Piece) bool {
 	return x.budget.trySpend(time.Now())
 }
 
-// retrySeries sends what is due at a time, of so many series.
+// retrySeries sends up to the given number of series that are due at now.
 func (x *sideQueue) retrySeries(ctx context.Context, series int, now time.Time) error {
 	p := x.listDue(x.buffer, series, x.e.maxRequestItems(), now)
 	if len(p) == 0 || ctx.Err() != nil || !x.allowRequest(p) {
@@ -229,13 +231,13 @@ func (x *sideQueue) retrySeries(ctx context.Context, series int, now time.Time) 
 }
 
 const (
-	freeRequestsPerRound = 200 // requests at a time for series that were never refused
-	maxRequestsPerSeries = 8   // requests that a series may take before it is the turn of the next
-	minPiecesForRefund   = 100 // pieces that make up for a request if it settles them, taken or not
+	freeRequestsPerRound = 200 // for series that were never rejected
+	maxRequestsPerSeries = 8   // before the next series gets its turn
+	minPiecesForRefund   = 100 // a request that settles this many pieces is refunded, even if rejected
 )
 
-// sendAndSearch sends p. If that is refused, and p is of a single series, it finds out what of it
-// the receiver takes.
+// sendAndSearch sends p. If p is rejected and belongs to a single series, it searches for the
+// pieces that the receiver accepts.
 func (x *sideQueue) sendAndSearch(ctx context.Context, p []Piece) (*search, error) {
 	s := &search{now: time.Now().UnixMilli(), outOfOrderCounts: x.outOfOrderCounts(p), ends: x.possibleEnds(p), isolate: x.e.newIsolator()}
 	spent := 0
@@ -249,7 +251,7 @@ func (x *sideQueue) sendAndSearch(ctx context.Context, p []Piece) (*search, erro
 		return x.budget.trySpend(time.Now())
 	}
 	a, one := s.send(p), isOneSeries(p)
-	ambiguous := a.Outcome == Failed || a.Outcome == TooLarge // about p, or about everything
+	ambiguous := a.Outcome == Failed || a.Outcome == TooLarge // the cause may be p or the receiver
 	switch {
 	case a.Unheard, a.RetryAfter > 0, a.Outcome == Barred, ambiguous && one && !x.e.health.hasAcceptedRecently() && !(a.Broken && s.isolate != nil):
 		s.unsettled = p
@@ -259,7 +261,7 @@ func (x *sideQueue) sendAndSearch(ctx context.Context, p []Piece) (*search, erro
 		s.unsettled, s.unsent = p, p
 	default:
 		if a.Outcome == Refused {
-			s.recordPossibleEnds(p) // it may have stored the good part
+			s.recordPossibleEnds(p) // the receiver may have stored the valid part
 		}
 		s.handleResponse(p, a)
 	}

@@ -7,20 +7,20 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// restoreState reads what an earlier process has left, all of it: the lanes must know whose
-// pieces are here.
+// restoreState reads the whole side queue of an earlier process, because the lanes need the
+// complete set of diverted series.
 func (x *sideQueue) restoreState() {
 	if names, err := x.e.cfg.FS.List(x.dir); err != nil || len(names) == 0 {
 		return
 	}
 	log, err := x.openQueue()
 	if err != nil {
-		x.e.cfg.Log.Error("cannot open the log of series that were refused", "err", err)
+		x.e.cfg.Log.Error("cannot open the side queue of rejected series", "err", err)
 		return
 	}
-	settled := map[uint64]Piece{} // the newest piece of each series that is
+	settled := map[uint64]Piece{} // the newest settled piece of each series
 	ends := map[uint64][]int64{}  // see search
-	lanes := map[uint64]uint16{}  // of records
+	lanes := map[uint64]uint16{}  // by sequence number of the record
 	var all []Piece
 	var done []uint64
 	for entry, ok := x.nextRecord(); ok; entry, ok = x.nextRecord() {
@@ -52,7 +52,8 @@ func (x *sideQueue) restoreState() {
 	log.Ack(append(done, listSettledRecords(all, unsettled)...)...)
 }
 
-// listSettledRecords returns the records of settled pieces that have no piece in open.
+// listSettledRecords returns the sequence numbers of the records that have a piece in settled and
+// none in unsettled.
 func listSettledRecords(settled, unsettled []Piece) (seqs []uint64) {
 	left := map[uint64]bool{}
 	for _, q := range unsettled {
@@ -67,7 +68,7 @@ func listSettledRecords(settled, unsettled []Piece) (seqs []uint64) {
 	return seqs
 }
 
-// nextRecord returns the next record of the log, if there is one.
+// nextRecord returns the next record of the queue, if there is one.
 func (x *sideQueue) nextRecord() (queue.Entry, bool) {
 	log := x.queue.Load()
 	if log == nil {
@@ -76,7 +77,7 @@ func (x *sideQueue) nextRecord() (queue.Entry, bool) {
 	return log.TryNext()
 }
 
-// cutRecord returns what is in a record of the log.
+// cutRecord returns the pieces of a record, tagged with its sequence number.
 func (x *sideQueue) cutRecord(entry queue.Entry) []Piece {
 	p := x.e.cutBatch(batch{records: []queue.Record{entry.Record}})
 	for i := range p {
@@ -85,7 +86,7 @@ func (x *sideQueue) cutRecord(entry queue.Entry) []Piece {
 	return p
 }
 
-// openQueue returns the log, which it opens the first time.
+// openQueue returns the queue, which it opens on first use.
 func (x *sideQueue) openQueue() (*queue.Log, error) {
 	x.opening.Lock()
 	defer x.opening.Unlock()
@@ -100,7 +101,7 @@ func (x *sideQueue) openQueue() (*queue.Log, error) {
 	return log, err
 }
 
-// close gives the log back.
+// close closes the queue if it is open.
 func (x *sideQueue) close() error {
 	if log := x.queue.Load(); log != nil {
 		return log.Close()
@@ -108,7 +109,7 @@ func (x *sideQueue) close() error {
 	return nil
 }
 
-// stats returns those of the log; zeros if there is none.
+// stats returns the statistics of the queue, or zeros if it is not open.
 func (x *sideQueue) stats() queue.Stats {
 	if log := x.queue.Load(); log != nil {
 		return log.Stats()
@@ -116,7 +117,7 @@ func (x *sideQueue) stats() queue.Stats {
 	return queue.Stats{}
 }
 
-// appendPieces appends p to the log, for read to find.
+// appendPieces appends p to the queue, or drops p if that fails.
 func (x *sideQueue) appendPieces(p []Piece) {
 	if len(p) == 0 {
 		return
@@ -127,14 +128,14 @@ func (x *sideQueue) appendPieces(p []Piece) {
 		err = log.Append(recs...)
 	}
 	if err != nil {
-		x.e.cfg.Log.Error("discard "+x.e.cfg.Items+" of series that were refused: their log does not take them", "err", err)
+		x.e.cfg.Log.Error("discard "+x.e.cfg.Items+" of rejected series: cannot write to the side queue", "err", err)
 		x.e.signal.Dropped(recs, FullReason)
 		x.removeWaiting(p)
 	}
 }
 
-// joinBySeries returns p with a record for each series, so that it can be given back when the
-// series is settled.
+// joinBySeries returns one record for each series of p, so that a record can be acknowledged as
+// soon as its series is settled.
 func (x *sideQueue) joinBySeries(p []Piece, lane func(series uint64) uint16) (recs []queue.Record) {
 	for _, one := range splitBySeries(p) {
 		rec := x.e.signal.Join(one)
@@ -144,7 +145,7 @@ func (x *sideQueue) joinBySeries(p []Piece, lane func(series uint64) uint16) (re
 	return recs
 }
 
-// fillBuffer takes what there is from the log, as far as memory goes.
+// fillBuffer reads the queue until it ends or maxBuffered pieces are in memory.
 func (x *sideQueue) fillBuffer() {
 	for x.buffer.n < maxBuffered {
 		entry, ok := x.nextRecord()
@@ -160,8 +161,8 @@ func (x *sideQueue) fillBuffer() {
 	}
 }
 
-// recountAfterDrops corrects how much waits of each series after the log has lost records to
-// its cap. All that is left has been read.
+// recountAfterDrops corrects the number of waiting pieces of each series after the queue has lost
+// records to its size limit. All remaining records must have been read.
 func (x *sideQueue) recountAfterDrops() {
 	log := x.queue.Load()
 	if log == nil || log.Stats().DroppedRecords == x.dropped {
@@ -175,7 +176,8 @@ func (x *sideQueue) recountAfterDrops() {
 	}
 }
 
-// ackSettled notes that p is settled but for what is open, which is held on.
+// ackSettled records that p is settled, except for the pieces in unsettled, which return to the
+// buffer.
 func (x *sideQueue) ackSettled(p, unsettled []Piece) {
 	x.buffer.add(unsettled)
 	until := map[uint64]int64{}
@@ -196,15 +198,15 @@ func (x *sideQueue) ackSettled(p, unsettled []Piece) {
 		}
 	}
 	log, done := x.queue.Load(), listSettledRecords(p, unsettled)
-	if log.Stats().Records > int64(len(done)) { // else the cursor says it all
+	if log.Stats().Records > int64(len(done)) { // otherwise the cursor suffices
 		x.appendMarkers(settledLane, newest)
 	}
 	log.Ack(done...)
 }
 
-// markSent notes how far the series of p are about to be sent: if the process is killed
-// before the answer comes, the next one knows where what the receiver has may end. Of a
-// single piece that says nothing.
+// markSent records how far the series of p are about to be sent. If the process is killed before
+// the response, the markers show the next process where the receiver's data may end. A series with
+// a single piece needs no marker.
 func (x *sideQueue) markSent(p []Piece) {
 	var newest []Piece
 	for _, one := range splitBySeries(p) {
@@ -215,7 +217,7 @@ func (x *sideQueue) markSent(p []Piece) {
 	x.appendMarkers(sentLane, x.advanceMarkers(newest))
 }
 
-// markEnds notes which pieces of p are ends.
+// markEnds appends a marker for each piece of p whose time is in ends.
 func (x *sideQueue) markEnds(p []Piece, ends map[uint64][]int64) {
 	var list []Piece
 	for _, q := range p {
@@ -226,19 +228,19 @@ func (x *sideQueue) markEnds(p []Piece, ends map[uint64][]int64) {
 	x.appendMarkers(sentLane, list)
 }
 
-// appendMarkers appends pieces as notes to the log.
+// appendMarkers appends p to the queue as markers of the given lane.
 func (x *sideQueue) appendMarkers(lane uint16, p []Piece) {
 	log := x.queue.Load()
 	if len(p) == 0 || log == nil {
 		return
 	}
 	if err := log.Append(x.joinBySeries(p, func(uint64) uint16 { return lane })...); err != nil {
-		x.e.cfg.Log.Warn("cannot note what was sent of series that were refused; it may be sent again", "err", err)
+		x.e.cfg.Log.Warn("cannot record the progress of the side queue; its data may be sent again", "err", err)
 	}
 }
 
-// compactQueue writes what is held to the end of the log when the log has become large, so that
-// what is settled makes room.
+// compactQueue rewrites the buffered pieces at the end of a large queue, so that the space of
+// settled records is freed.
 func (x *sideQueue) compactQueue(now time.Time) {
 	if log := x.queue.Load(); log == nil || log.Stats().Bytes < sideQueueBytes/2 || now.Sub(x.compactedAt) < time.Minute {
 		return

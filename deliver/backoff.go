@@ -18,8 +18,8 @@ const (
 	drainFailureTime = 3 * time.Second
 )
 
-// waitBackoff waits before the next attempt. Unless the receiver has asked for the wait, it ends early
-// when the drain begins, after RetryNow, and when another lane reaches the receiver.
+// waitBackoff waits before the next attempt. Unless the receiver has requested the delay, it ends
+// early when the drain starts, after RetryNow, and when another lane reaches the receiver.
 func (e *Endpoint) waitBackoff(ctx context.Context, a Answer, attempt int) error {
 	e.load.retried.Add(1)
 	streak, elapsed, shouldLog := e.health.recordFailure(a)
@@ -59,7 +59,7 @@ func (e *Endpoint) waitBackoff(ctx context.Context, a Answer, attempt int) error
 	return nil
 }
 
-// RetryNow ends the backoff of all lanes, except waits that the receiver has asked for.
+// RetryNow ends the backoff of all lanes, except delays that the receiver has requested.
 func (e *Endpoint) RetryNow() { e.control.retries.Set(struct{}{}) }
 
 // logFailure logs that the receiver fails.

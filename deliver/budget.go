@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// A budget is how many requests may be made to find out what a receiver refuses.
-// It is large enough for one thorough search, and grows with what is delivered,
-// so that searches never make up more than a part of all requests for long.
+// A budget limits the requests that search for rejected pieces. It is large enough for one thorough
+// search and is refilled by accepted requests, so that in the long run searches are only a fraction
+// of all requests.
 type budget struct {
 	capacity   float64 // requests
 	mu         sync.Mutex
-	spent      float64   // of full; below 0: there is more for once
-	refilledAt time.Time // when something came back by itself
+	spent      float64   // requests; negative after grantExtra
+	refilledAt time.Time // time of the last refill by creditPerMinute
 }
 
 const (
-	creditPerAccept = 0.4 // requests that come back for each one that was taken
-	creditPerMinute = 0.3 // requests that come back with time
+	creditPerAccept = 0.4 // requests earned by each accepted request
+	creditPerMinute = 0.3 // requests earned per minute
 )
 
 // trySpend takes one request from the budget, or returns false.
@@ -35,30 +35,31 @@ func (b *budget) trySpend(now time.Time) bool {
 	return true
 }
 
-// creditAccepted gives back a part for a request that was taken.
+// creditAccepted adds the credit for an accepted request.
 func (b *budget) creditAccepted() { b.addCredit(creditPerAccept) }
 
-// creditSkipped gives back a request that a lane need not make, because all of it is set apart.
+// creditSkipped adds the credit for a request that a lane skips because all its pieces were
+// diverted.
 func (b *budget) creditSkipped() { b.addCredit(1 + creditPerAccept) }
 
-// refundRequest gives back what was spent for one request.
+// refundRequest returns one request to the budget.
 func (b *budget) refundRequest() { b.addCredit(1) }
 
-// reset gives the whole budget back, and makes it larger.
+// reset refills the budget and sets its capacity.
 func (b *budget) reset(capacity float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.capacity, b.spent = capacity, 0
 }
 
-// keepOnly spends all but some requests.
+// keepOnly reduces the remaining budget to at most the given number of requests.
 func (b *budget) keepOnly(requests float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.spent = max(b.spent, b.capacity-requests)
 }
 
-// grantExtra adds requests that do not come back once they are spent.
+// grantExtra adds requests that are not refilled once they are spent.
 func (b *budget) grantExtra(requests float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -71,7 +72,7 @@ func (b *budget) addCredit(requests float64) {
 	b.addCreditLocked(requests)
 }
 
-// addCreditLocked gives back what was spent, and no more than that. b.mu is held.
+// addCreditLocked refills the budget, at most to its capacity. The caller must hold b.mu.
 func (b *budget) addCreditLocked(requests float64) {
 	if b.spent > 0 {
 		b.spent = max(0, b.spent-requests)

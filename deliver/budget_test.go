@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// What was granted is there once; what comes back is never more than the budget.
+// Extra requests are available once, and a refill never exceeds the capacity.
 func TestBudgetIsSpentAndRefilled(t *testing.T) {
 	now := time.Now()
 	b := budget{full: 3}
@@ -24,7 +24,7 @@ func TestBudgetIsSpentAndRefilled(t *testing.T) {
 	f("at first, with a grant", 13)
 	f("at once again", 0)
 	b.refund()
-	f("after one that was worth it", 1)
+	f("after a refund", 1)
 	now = now.Add(24 * time.Hour)
 	f("a day later", 3)
 }

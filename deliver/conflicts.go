@@ -19,8 +19,8 @@ const (
 	widespreadGroups = 100
 )
 
-// conflictSet are the groups of series that have a second writer, such as the targets that both sides
-// of a network split scrape. It is safe for concurrent use.
+// A conflictSet holds the groups of series that have a second writer, such as the targets that both
+// sides of a network split scrape. It is safe for concurrent use.
 type conflictSet struct {
 	mu      sync.Mutex
 	byGroup map[uint64]conflict
@@ -31,7 +31,7 @@ type conflictSet struct {
 	canaryLimiter  *rate.Limiter // of requests with canaries, which is about one per group
 	examineLimiter *rate.Limiter // of the search for single series in the side queue
 	seriesLimiter  *rate.Limiter // of the probes of single series
-	steadyLimiter  *rate.Limiter // of those probes while seriesLimiter allows none
+	steadyLimiter  *rate.Limiter // of the same probes while seriesLimiter allows none
 }
 
 func (c *conflictSet) init() {

@@ -9,7 +9,7 @@ import (
 // A lane's search for single series in conflict has a small budget, because all series of the lane
 // wait for it. The side queue continues the search with the oldest waiting piece of each series:
 //
-//	unexamined ─┬─ accepted alone or with others ──► sent like any series that is set apart
+//	unexamined ─┬─ accepted alone or with others ──► sent like any diverted series
 //	            └─ rejected alone ──► suspected ──► untried pieces: one request for each scrape
 //
 // The series in such a request lose their pieces together. That is only done for pieces that are
@@ -51,8 +51,8 @@ func (x *sideQueue) examineConflicts(ctx context.Context) (found bool) {
 	return found
 }
 
-// finishExamination applies the result of s for p, which has the oldest pieces of some series.
-// Those in walked were not rejected alone.
+// finishExamination applies the result of s for p, which has the oldest pieces of some series. The
+// pieces in walked were not rejected alone.
 func (x *sideQueue) finishExamination(p []Piece, s *search, walked ...Piece) {
 	if len(p) == 0 {
 		return
@@ -63,7 +63,7 @@ func (x *sideQueue) finishExamination(p []Piece, s *search, walked ...Piece) {
 	x.ackSettled(p, append(s.unsettled, s.failing...))
 }
 
-// requestExamination marks the series of p that are set apart as possibly in conflict.
+// requestExamination marks the diverted series of p as possibly in conflict.
 func (x *seriesTracker) requestExamination(p []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -97,7 +97,7 @@ func (x *seriesTracker) listUntried(h pieceBuffer, limit int) (unexamined, suspe
 	return unexamined[:min(limit, len(unexamined))], suspected[:min(limit, len(suspected))]
 }
 
-// settleExamined updates the marks for finishExamination.
+// settleExamined updates the series states for finishExamination.
 func (x *seriesTracker) settleExamined(p []Piece, s *search, walked map[uint64]bool, now time.Time) {
 	x.applySearch(p, s, now)
 	x.mu.Lock()

@@ -184,9 +184,9 @@ func (e *Endpoint) confirmConflict(q Piece, a Answer) {
 	}
 }
 
-// evictConflicts drops the obsolete pieces: those that were set apart before the second writer of
-// their group was found, and those that a newer piece has passed. The later pieces of these series
-// are sent at once. The result reports whether there were any.
+// evictConflicts drops obsolete pieces, which were diverted before the second writer of their group
+// was found, or were overtaken by a newer piece. The later pieces of these series are sent at once.
+// The result reports whether any piece was dropped.
 func (x *sideQueue) evictConflicts() bool {
 	var obsolete []Piece
 	for series, p := range x.buffer.series {

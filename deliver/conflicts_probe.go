@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// Prometheus rejects a request whole, so one series in conflict hides those that have recovered.
-// The side queue therefore probes suspected series alone, with a request for about every second
-// sample. A limit spares the receiver if many series stay in conflict. Conflicts tend to end
+// Prometheus rejects a request whole, so one series in conflict hides the series that have
+// recovered. The side queue therefore probes suspected series alone, with a request for about every
+// second sample. A limit spares the receiver if many series stay in conflict. Conflicts tend to end
 // together, so all series are probed as soon as one has recovered.
 //
-// A probe begins with the oldest waiting piece, because nothing is lost if that is accepted.
+// A probe starts with the oldest waiting piece, because no data is lost if that is accepted.
 
 const (
 	probeRate  = 5 // requests per second
@@ -64,7 +64,8 @@ func (x *sideQueue) probeSuspects(ctx context.Context) (recovered bool) {
 	return len(s.accepted) > 0
 }
 
-// probeSeries probes the waiting pieces of each series in turn, and returns those that it has handled.
+// probeSeries probes the waiting pieces of each series in turn, and returns the pieces that it has
+// handled.
 func (s *search) probeSeries(list [][]Piece) (handled []Piece) {
 	var newest, older []Piece
 	var conflict Answer

@@ -11,7 +11,7 @@ import (
 // after the other series, and dropped if that request is rejected. So the first samples after the
 // end of a conflict arrive with one request, however many series there are.
 //
-// A rejection does not say whether some groups of the request have recovered, so groups are also
+// A rejection does not show whether some groups of the request have recovered, so groups are also
 // probed one by one.
 
 // deliverBatch is like deliver, but sends series and groups in conflict in requests of their own.

@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// Single series of a group may have a second writer too. They are set apart like other rejected
-// series, where their new samples would wait behind the rejected ones. So a lane first tries the
-// new samples of all such series in one request. If that is rejected, they are set apart and probed
-// (conflicts_probe.go). If it is accepted, the conflict has ended, and the samples that still wait
-// are obsolete. If the receiver stores the valid part of a rejected request, nothing needs to wait.
+// Single series of a group may have a second writer too. They are diverted like other rejected
+// series, so their new samples would wait behind the rejected ones. A lane therefore first tries
+// the new samples of all such series in one request. If that is rejected, they are diverted and
+// probed (conflicts_probe.go). If it is accepted, the conflict has ended, and the samples that
+// still wait are obsolete. If the receiver stores the valid part of a rejected request, no sample
+// needs to wait.
 //
 // Invariant: only samples that were in a rejected request become obsolete, or up to maxUntried.
 
@@ -20,13 +21,13 @@ type seriesConflict struct {
 	suspected  bool
 	untried    bool  // a waiting piece has not been in any request
 	walked     bool  // some of the untried pieces were rejected, and others still wait
-	obsolete   int64 // the receiver has a newer piece than those up to this time
-	since      int64 // when a new piece was first rejected with those of other suspects, Unix ms
+	obsolete   int64 // pieces up to this time are older than the receiver's newest
+	since      int64 // when a new piece was first rejected together with other suspects, Unix ms
 	rejected   int64 // when a piece was last rejected alone, Unix ms
 }
 
-// trySuspectedSeries sends the new samples of series that are set apart because of a conflict.
-// It returns b without them. found is false if there were none.
+// trySuspectedSeries sends the new samples of series that were diverted because of a conflict. It
+// returns b without them. found is false if there were none.
 func (e *Endpoint) trySuspectedSeries(ctx context.Context, b batch, j job) (rest batch, found bool, err error) {
 	if !e.side.mayHaveSuspects() {
 		return b, false, nil

@@ -9,9 +9,9 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// dispatch passes each record to the sender of its lane until ctx is done: first those that an
-// earlier dispatch has left, then those of the queue. When the number of lanes changes, all
-// earlier records are delivered first, because a series may move to another lane.
+// dispatch passes each record to the sender of its lane until ctx is done: first the pending
+// records of an earlier dispatch, then the records of the queue. When the number of lanes changes,
+// all earlier records are delivered first, because a series may move to another lane.
 func (e *Endpoint) dispatch(ctx context.Context) {
 	d := &dispatcher{Endpoint: e, replay: e.pending.list(), limiter: newByteLimiter(e.cfg.MaxFlight)}
 	next, ok := d.readRecord(ctx)
@@ -49,7 +49,7 @@ func (d *dispatcher) readRecord(ctx context.Context) (p queuedRecord, ok bool) {
 func (e *Endpoint) admitRecord(entry queue.Entry) (queuedRecord, bool) {
 	items, err := e.signal.Open(entry.Record)
 	if err != nil {
-		e.cfg.Log.Error("discard a record of the log", "err", err, "kind", entry.Kind, "bytes", len(entry.Payload))
+		e.cfg.Log.Error("discard an unreadable record of the queue", "err", err, "kind", entry.Kind, "bytes", len(entry.Payload))
 		e.signal.Dropped([]queue.Record{entry.Record}, UnreadableReason)
 		e.queue.Ack(entry.Seq)
 		return queuedRecord{}, false
@@ -98,7 +98,7 @@ func (d *dispatcher) runLanes(ctx context.Context, first queuedRecord) (_ queued
 			lanes[i] = newLane()
 			senders.Go(func() {
 				if d.serveLane(ctx, lanes[i]) != nil {
-					<-ctx.Done() // later records must not overtake those of this lane
+					<-ctx.Done() // later records must not overtake this lane
 				}
 			})
 		}
@@ -142,7 +142,7 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 			return err
 		}
 		if resent && whole && len(list) > 1 {
-			resent = !hasRepeatedSeries(d.cutBatch(batch{records: toRecords(list)})) // else some of it would have been out of order
+			resent = !hasRepeatedSeries(d.cutBatch(batch{records: toRecords(list)})) // a repeated request would have been out of order
 		}
 		for _, p := range list {
 			d.limiter.release(len(p.Payload))

@@ -9,10 +9,10 @@ import (
 // logDrainAfter is the duration from which a drain is logged.
 const logDrainAfter = time.Second
 
-// A drainState is the state of the delivery before the end.
+// A drainState is the state of the final delivery at shutdown.
 type drainState struct {
 	once      sync.Once
-	started   chan struct{} // closed when the first drain begins
+	started   chan struct{} // closed when the first drain starts
 	acked     chan struct{} // signal: more records are acknowledged
 	abandoned chan struct{} // signal: the receiver keeps failing
 }
@@ -21,14 +21,15 @@ func (d *drainState) init() {
 	d.started, d.acked, d.abandoned = make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1)
 }
 
-// Drain waits until all records are delivered, for Config.Drain at most, and not while the receiver
-// only fails. It calls flush before each check. Series that are set apart are sent once more.
+// Drain waits until all records are delivered, for Config.Drain at most. It returns early if the
+// receiver keeps failing. It calls flush before each check. The series in the side queue are
+// retried one last time.
 func (e *Endpoint) Drain(flush func() error) { e.DrainFor(context.Background(), e.cfg.Drain, flush) }
 
 // DrainFor is like Drain with another time limit, and also ends with ctx. It may be called again.
 func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func() error) {
 	e.drain.once.Do(func() {
-		e.health.resetStreak() // earlier failures say nothing about the drain
+		e.health.resetStreak() // earlier failures do not count against the drain
 		close(e.drain.started)
 	})
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -44,7 +45,7 @@ func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func
 		select {
 		case <-e.drain.acked:
 		case <-slow:
-			e.cfg.Log.Info("delivering what is left before the end; what the receiver does not take by then goes to a peer or stays on disk",
+			e.cfg.Log.Info("draining the queue before stopping; data that the receiver does not accept in time goes to a peer or stays on disk",
 				e.cfg.Items, e.queue.Stats().Items, "until", time.Now().Add(limit-logDrainAfter).Round(time.Second))
 		case <-e.drain.abandoned:
 			notify(e.drain.abandoned) // for a further drain

@@ -15,27 +15,27 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Config is what does not change while an Endpoint lives.
+// Config holds the options that are fixed for the lifetime of an Endpoint.
 type Config struct {
 	Place
-	Root      string       // the log is in a directory below
-	FS        vfs.FS       // the disk
-	Log       *slog.Logger // where to tell people what happens
-	Items     string       // what is delivered, in the plural: "samples"
-	Merges    uint8        // kind of records of which several go into one request; 0: none do
+	Root      string       // parent of the queue's directory
+	FS        vfs.FS       // file system of the queue
+	Log       *slog.Logger // receives log messages
+	Items     string       // name of the delivered items, in the plural: "samples"
+	Merges    uint8        // kind of records that may share a request; 0: none
 	MaxFlight int64        // bytes of records that wait in lanes; 0: only Settings.Capacity counts
 	Drain     time.Duration
 
-	// Came returns when a record was appended, Unix ms; 0: nobody knows. Nil: it does not
-	// matter. With it, Until has what came later wait.
+	// Came returns the time at which a record was appended, in Unix ms, or 0 if it is unknown.
+	// Until holds back records by this time. Came may be nil.
 	Came func(queue.Record) int64
 
-	// Wait returns how long a record may wait from now on for others to fill its request. Nil:
-	// none does. Nor do those of an earlier process.
+	// Wait returns how long from now a record may wait for others to fill its request. If it is
+	// nil, no record waits. Records of an earlier process never wait.
 	Wait func(queue.Record) time.Duration
 
-	// NoSearch leaves it to the Signal when a request is taken apart: see Divide. A search
-	// would double items at a receiver that stores whatever it gets again.
+	// NoSearch lets the Signal decide when a request is split: see Divide. A search would duplicate
+	// items at a receiver that does not deduplicate.
 	NoSearch bool
 
 	// Tenant returns the tenant of a record. A request has records of one tenant. It may be nil.
@@ -49,26 +49,26 @@ type Config struct {
 	Resent bool          // another node may have sent the records before
 }
 
-// Settings are what may be changed while an Endpoint runs.
+// Settings are the options that may change while an Endpoint runs.
 type Settings struct {
 	Capacity   int           // items read ahead for each lane
 	MaxItems   int           // of one request, unless a single record has more
 	MinBackoff time.Duration // wait before the first retry, doubled with each
-	MaxBackoff time.Duration // longest wait that the receiver did not ask for
-	MaxAge     time.Duration // older items are dropped when it is their turn; 0: none are
+	MaxBackoff time.Duration // longest backoff, unless the receiver requests more
+	MaxAge     time.Duration // older items are dropped instead of being sent; 0: no limit
 }
 
-// An Endpoint delivers the records of one log to one receiver. Its life is
+// An Endpoint delivers the records of one queue to one receiver. Its life cycle is
 //
 //	New ─► Open ─► Run … Drain … Run's ctx is done ─► Close
 //
-// Settings may be replaced at any time, and any goroutine may ask how it is.
+// Settings may be replaced at any time, and any goroutine may query the status.
 type Endpoint struct {
 	cfg      Config
 	signal   Signal
 	settings atomic.Pointer[Settings]
 
-	opened   chan struct{} // closed once log is set
+	opened   chan struct{} // closed once queue is set
 	queue    *queue.Log
 	firstSeq uint64 // number of the first record that this process has written
 
@@ -90,11 +90,10 @@ type Endpoint struct {
 	resentBelow uint64 // earlier records may have been sent already
 }
 
-// openRetryInterval is the time between attempts to open a log that another process
-// holds.
+// openRetryInterval is the time between attempts to open a queue that another process has locked.
 const openRetryInterval = time.Second
 
-// New returns an Endpoint that does nothing yet.
+// New returns an Endpoint that is not yet open.
 func New(cfg Config, signal Signal, s Settings) *Endpoint {
 	e := &Endpoint{
 		cfg:    cfg,
@@ -119,8 +118,8 @@ func (e *Endpoint) Configure(s Settings) {
 	e.size.reset()
 }
 
-// Open opens the log, again and again while another process holds it. It returns
-// nil if ctx is done before that.
+// Open opens the queue, and retries while another process has locked it. It returns nil if ctx is
+// done first.
 func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 	for {
 		log, err := queue.Open(queue.Config{FS: e.cfg.FS, Dir: e.cfg.Dir(e.cfg.Root), MaxBytes: e.cfg.MaxBytes, Budget: e.cfg.Budget, Log: e.cfg.Log})
@@ -134,7 +133,7 @@ func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 			e.Disk(nil)
 			return log
 		}
-		e.Disk(fmt.Errorf("open the log: %w", err))
+		e.Disk(fmt.Errorf("open the queue: %w", err))
 		select {
 		case <-time.After(openRetryInterval):
 		case <-ctx.Done():
@@ -143,13 +142,13 @@ func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 	}
 }
 
-// Append writes records to the log, which must be open: see queue.Log.Append.
+// Append writes records to the queue, which must be open: see queue.Log.Append.
 func (e *Endpoint) Append(recs ...queue.Record) error {
 	e.noteAppend(recs)
 	return e.queue.Append(recs...)
 }
 
-// AppendToDisk is like Append, but keeps nothing in memory: see queue.Log.AppendToDisk.
+// AppendToDisk is like Append, but never buffers in memory: see queue.Log.AppendToDisk.
 func (e *Endpoint) AppendToDisk(recs ...queue.Record) error {
 	e.noteAppend(recs)
 	return e.queue.AppendToDisk(recs...)
@@ -165,11 +164,10 @@ func (e *Endpoint) noteAppend(recs []queue.Record) {
 // Sync returns nil once the appended records survive a power cut.
 func (e *Endpoint) Sync() error { return e.queue.Sync() }
 
-// Opened is closed once the log is open.
+// Opened returns a channel that is closed once the queue is open.
 func (e *Endpoint) Opened() <-chan struct{} { return e.opened }
 
-// IsOpen reports whether the log is open: what is appended from now on survives
-// a crash.
+// IsOpen reports whether the queue is open, so that appended records survive a crash.
 func (e *Endpoint) IsOpen() bool {
 	select {
 	case <-e.opened:
@@ -179,17 +177,17 @@ func (e *Endpoint) IsOpen() bool {
 	}
 }
 
-// Disk notes whether the log takes records, and logs when that changes.
+// Disk records the result of a write to the queue. It logs when writes start or stop failing.
 func (e *Endpoint) Disk(err error) {
 	switch changed := e.health.setQueueError(err); {
 	case changed && err != nil:
-		e.cfg.Log.Error("cannot write to the log on disk; "+e.cfg.Items+" wait in memory as far as it goes", "err", err)
+		e.cfg.Log.Error("cannot write to the queue on disk; "+e.cfg.Items+" wait in memory until the buffer is full", "err", err)
 	case changed:
-		e.cfg.Log.Info("the log on disk takes " + e.cfg.Items + " again")
+		e.cfg.Log.Info("the queue on disk accepts " + e.cfg.Items + " again")
 	}
 }
 
-// Stats returns those of the log; zeros before it is open.
+// Stats returns the statistics of the queue, or zeros before it is open.
 func (e *Endpoint) Stats() queue.Stats {
 	if !e.IsOpen() {
 		return queue.Stats{}
@@ -197,10 +195,10 @@ func (e *Endpoint) Stats() queue.Stats {
 	return e.queue.Stats()
 }
 
-// Apart returns those of the log that has what waits of refused series.
+// Apart returns the statistics of the side queue, which holds rejected series.
 func (e *Endpoint) Apart() queue.Stats { return e.side.stats() }
 
-// Run keeps the log and delivers what is in it and what comes, until ctx is done.
+// Run maintains the queue and delivers its records until ctx is done.
 func (e *Endpoint) Run(ctx context.Context) {
 	wg := supervise.NewGroup(ctx)
 	wg.Go(func() { e.queue.Run(ctx) })
@@ -211,12 +209,12 @@ func (e *Endpoint) Run(ctx context.Context) {
 	e.runSenders(ctx)
 }
 
-// Close gives the logs back. Run must have returned.
+// Close closes the queue and the side queue. Run must have returned.
 func (e *Endpoint) Close() {
 	left := e.queue.Stats()
 	err := errors.Join(e.queue.Close(), e.side.close())
 	if err != nil {
-		e.cfg.Log.Error(e.cfg.Items+" may be lost: the log could not be closed", "err", err)
+		e.cfg.Log.Error(e.cfg.Items+" may be lost: the queue could not be closed", "err", err)
 	}
 	if left.Records > 0 {
 		e.cfg.Log.Warn("stopped before everything was delivered; the rest stays on disk and is sent when the endpoint runs again",
@@ -227,18 +225,17 @@ func (e *Endpoint) Close() {
 // End returns the number that the next record will have.
 func (e *Endpoint) End() uint64 { return e.queue.End() }
 
-// Kept reports whether the records below end are on disk, delivered or given up: the process
-// may be killed without losing them. Only a disk that refuses makes that take long.
+// Kept reports whether the records below end are on disk, delivered or dropped, so that a crash
+// cannot lose them. That takes long only while disk writes fail.
 func (e *Endpoint) Kept(end uint64) bool {
 	s := e.queue.Stats()
 	return s.MemoryBytes == 0 || s.Watermark >= end
 }
 
-// settlePollInterval is how often it is looked whether a backlog has been delivered.
+// settlePollInterval is the interval at which Settled checks the backlog.
 const settlePollInterval = 20 * time.Millisecond
 
-// Settled waits until everything that was appended before has been delivered or
-// given up, but for series that are set apart.
+// Settled waits until all previously appended records are delivered, dropped or in the side queue.
 func (e *Endpoint) Settled(ctx context.Context) error {
 	ticker := time.NewTicker(settlePollInterval)
 	defer ticker.Stop()

@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A failingSignal receiver takes nothing, unless it is well.
+// A failingSignal fails every request until healthy is set.
 type failingSignal struct {
 	Signal
 	healthy atomic.Bool
@@ -29,7 +29,7 @@ func (f *failingSignal) Post(context.Context, []queue.Record, Try) Answer {
 	return Answer{Outcome: Failed, Unheard: true}
 }
 
-// What the disk refuses is not safe before the disk has it, or the receiver.
+// After a failed disk write, a record is not safe until it is written or delivered.
 func TestRecordsAreSafeOnceOnDiskOrDelivered(t *testing.T) {
 	for _, name := range []string{"the disk", "the receiver"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -37,7 +37,7 @@ func TestRecordsAreSafeOnceOnDiskOrDelivered(t *testing.T) {
 			e := New(Config{Place: Place{URL: "http://a"}, Root: "log", FS: disk, Log: slog.New(slog.DiscardHandler), Items: "lines"}, receiver, Settings{Capacity: 9, MaxItems: 9, MinBackoff: time.Second, MaxBackoff: time.Second})
 			ctx, cancel := context.WithCancel(t.Context())
 			if e.Open(ctx) == nil {
-				t.Fatal("it is not open")
+				t.Fatal("the queue is not open")
 			}
 			done := make(chan struct{})
 			go func() { defer close(done); e.Run(ctx) }()
@@ -69,7 +69,7 @@ func TestRecordsAreSafeOnceOnDiskOrDelivered(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second)
 			if !e.Kept(e.End()) {
-				t.Errorf("%s has it, and it is not safe", name)
+				t.Errorf("%s has the record, but Kept returns false", name)
 			}
 			cancel()
 			<-done

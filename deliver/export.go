@@ -132,8 +132,8 @@ func (e *Endpoint) tryRead() (queuedRecord, bool) {
 	}
 }
 
-// ExportApart is like Export for the series that are set apart. It ends their delivery for good,
-// so it is for the shutdown only. The records get the given write time.
+// ExportApart is like Export for the side queue. It stops the side queue permanently, so it is for
+// the shutdown only. The records get the given write time.
 func (e *Endpoint) ExportApart(written time.Time, store func([]queue.Record) error) error {
 	e.side.stop()
 	<-e.side.done

@@ -81,7 +81,8 @@ func (g *gate) leave() {
 	}
 }
 
-// closeAndWait stops new attempts. It waits for those in progress until they are as old as grace.
+// closeAndWait stops new attempts. It waits for the attempts in progress until they are as old as
+// grace.
 func (g *gate) closeAndWait(grace time.Duration) {
 	g.mu.Lock()
 	g.closed = true

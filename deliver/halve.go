@@ -7,15 +7,15 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A receiver does not always say that a request is too large. Loki and Mimir answer 429 above
+// A receiver does not always report that a request is too large. Loki and Mimir return 429 above
 // their burst size, gRPC servers use many wordings, and proxies close the connection. So a request
-// that keeps failing is halved, whatever the text of the response.
+// that keeps failing is halved, regardless of the text of the response.
 const (
 	largeRequest = 2 << 20  // bytes; gRPC accepts 4 MiB by default
 	largeItem    = 64 << 10 // bytes; a smaller item fits any burst size
 
-	// maxLearnedDepth bounds the halvings from which a limit is learned. More of them suggest
-	// an outage, which says nothing about sizes.
+	// maxLearnedDepth bounds the halvings from which a limit is learned. More of them suggest an
+	// outage rather than a size limit.
 	maxLearnedDepth = 4
 
 	// growAfterThrottling is the lifetime of a limit that was learned from a rate limit.

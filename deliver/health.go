@@ -7,38 +7,37 @@ import (
 )
 
 const (
-	unhealthyAfter = time.Minute      // how long a receiver may take nothing before health says so
-	quietPeriod    = 10 * time.Second // shortest time between two log lines about the same trouble
+	unhealthyAfter = time.Minute      // time without an accepted request until the endpoint is unhealthy
+	quietPeriod    = 10 * time.Second // shortest time between two log lines about the same problem
 )
 
-// health is the trouble that an endpoint is in.
+// health tracks the errors of an endpoint's receiver and queue.
 //
-//	          failure            refusal
-//	well ──────────────► failing ────────► refusing ──► …
+//	          failure           rejection
+//	healthy ───────────► failing ────────► rejecting ──► …
 //	  ▲                     ◄──────────────   │
-//	  └───── the receiver takes something ────┘
+//	  └──────── a request is accepted ────────┘
 type health struct {
 	mu              sync.Mutex
-	streak          int           // failures since the receiver last answered otherwise
-	streakStart     time.Time     // of the first failure in the streak
-	acceptedAt      time.Time     // when the receiver last took something
-	failingSince    time.Time     // since when nothing was taken; zero: the last request was
+	streak          int           // consecutive failures
+	streakStart     time.Time     // time of the first failure in the streak
+	acceptedAt      time.Time     // time of the last accepted request
+	failingSince    time.Time     // first error since then; zero: the last request was accepted
 	retryAt         time.Time     // the end of the backoff that began last
-	rejecting       bool          // the last answer was a refusal
-	barred          bool          // the receiver does not let us in
-	lastError       string        // why the last request failed or was refused
+	rejecting       bool          // the last response was a rejection
+	barred          bool          // the receiver denies access
+	lastError       string        // why the last request failed or was rejected
 	loggedAt        time.Time     // when a streak was last logged
 	logged          bool          // this streak was logged
-	queueError      string        // why the log does not take records; empty: it does
-	queueErrorSince time.Time     // since when
-	degraded        bool          // the disk refused when last looked
-	healthySince    time.Time     // since when nothing is wrong, if nothing is
+	queueError      string        // why the queue is not writable; empty: it is
+	queueErrorSince time.Time     // start of queueError
+	degraded        bool          // disk writes were failing at the last check
+	healthySince    time.Time     // valid while the endpoint is healthy
 	recovered       chan struct{} // closed, and replaced, when a streak ends
 }
 
-// recordFailure notes a failed request. It returns the length of the streak, how long it
-// lasts, and whether to log it: a receiver that fails now and then is told of
-// once in a while.
+// recordFailure records a failed request. It returns the length and duration of the streak, and
+// whether to log it. Intermittent failures are logged at most once per quietPeriod.
 func (h *health) recordFailure(a Answer) (streak int, elapsed time.Duration, shouldLog bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -60,7 +59,7 @@ func (h *health) recordBackoff(d time.Duration) {
 	h.retryAt = time.Now().Add(d).Round(0)
 }
 
-// recordRejection notes that the receiver answers, and refuses what it was sent.
+// recordRejection records that the receiver is reachable but has rejected a request.
 func (h *health) recordRejection(a Answer) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -76,7 +75,7 @@ func (h *health) recordErrorLocked(a Answer, now time.Time) {
 	h.lastError, h.barred = a.Text, a.Outcome == Barred
 }
 
-// endStreakLocked ends the streak and wakes those who wait for that.
+// endStreakLocked ends the streak and wakes the lanes that wait for its end.
 func (h *health) endStreakLocked() {
 	if h.streak > 0 {
 		h.streak = 0
@@ -85,8 +84,8 @@ func (h *health) endStreakLocked() {
 	}
 }
 
-// recordAccept notes that the receiver took something, which ends all trouble with it.
-// It reports whether that was logged.
+// recordAccept records an accepted request, which clears all errors of the receiver. It reports
+// whether the errors had been logged.
 func (h *health) recordAccept() (wasLogged bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -104,27 +103,27 @@ func (h *health) recordAccept() (wasLogged bool) {
 	return wasLogged
 }
 
-// hasAcceptedRecently reports whether the receiver has taken something lately.
+// hasAcceptedRecently reports whether the receiver has accepted a request within quietPeriod.
 func (h *health) hasAcceptedRecently() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return time.Since(h.acceptedAt) < quietPeriod
 }
 
-// isUnhealthyLocked reports whether nothing was taken for so long that health says
-// so. A receiver that does not let us in will not change that by itself.
+// isUnhealthyLocked reports whether requests have been unsuccessful for longer than unhealthyAfter.
+// Denied access counts at once, because it does not end by itself.
 func (h *health) isUnhealthyLocked(now time.Time) bool {
 	return !h.failingSince.IsZero() && (h.barred || now.Sub(h.failingSince) > unhealthyAfter)
 }
 
-// watchRecovery returns what is closed when the streak ends.
+// watchRecovery returns a channel that is closed when the streak ends.
 func (h *health) watchRecovery() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.recovered
 }
 
-// resetStreak counts the streak anew, for draining.
+// resetStreak resets the failure count at the start of a drain.
 func (h *health) resetStreak() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -141,8 +140,8 @@ func (h *health) countFailures() int {
 	return h.streak
 }
 
-// setQueueError notes why the log does not take records; nil: it does. It reports whether
-// that is news.
+// setQueueError records why the queue is not writable, or nil if it is. It reports whether that
+// state has changed.
 func (h *health) setQueueError(err error) (changed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -160,8 +159,8 @@ func (h *health) setQueueError(err error) (changed bool) {
 	return was != (err != nil)
 }
 
-// describeProblem says what is wrong with e, whose health h is, and since when; empty if nothing
-// is, and since when.
+// describeProblem returns the reason why e is unhealthy, or "" if it is healthy, and the start of
+// that state. h must belong to e.
 func (h *health) describeProblem(e *Endpoint, now time.Time) (reason string, since time.Time) {
 	stats := e.Stats()
 	h.mu.Lock()
@@ -181,5 +180,5 @@ func (h *health) describeProblem(e *Endpoint, now time.Time) (reason string, sin
 	case h.rejecting:
 		return fmt.Sprintf("the receiver rejects %s since %s: %s", e.cfg.Items, at, h.lastError), h.failingSince
 	}
-	return fmt.Sprintf("the receiver has taken no %s since %s; they wait on disk: %s", e.cfg.Items, at, h.lastError), h.failingSince
+	return fmt.Sprintf("the receiver has accepted no %s since %s; they wait on disk: %s", e.cfg.Items, at, h.lastError), h.failingSince
 }

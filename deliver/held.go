@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// pieceBuffer are the pieces that were read from the log of refused series and are not settled:
-// those of each series in order of time. What is asked for costs no more than its own
-// series, however much waits of others.
+// A pieceBuffer holds the unsettled pieces that were read from the side queue, by series and in
+// time order. The cost of retrying a series is therefore independent of the backlog of other
+// series.
 type pieceBuffer struct {
 	series map[uint64][]Piece
 	n      int // pieces of all series
 }
 
-// add puts p to the pieces that are there.
+// add inserts p in time order.
 func (h *pieceBuffer) add(p []Piece) {
 	if h.series == nil {
 		h.series = map[uint64][]Piece{}
@@ -26,7 +26,7 @@ func (h *pieceBuffer) add(p []Piece) {
 	}
 }
 
-// removeOldest takes p out, which has the oldest pieces of some series.
+// removeOldest removes p, which must be the oldest pieces of their series.
 func (h *pieceBuffer) removeOldest(p []Piece) {
 	h.n -= len(p)
 	for series, n := range countBySeries(p) {
@@ -38,7 +38,7 @@ func (h *pieceBuffer) removeOldest(p []Piece) {
 	}
 }
 
-// sortByTime sorts pieces by time; those of one moment stay as they are.
+// sortByTime sorts pieces by time. The sort is stable.
 func sortByTime(p []Piece) {
 	slices.SortStableFunc(p, func(a, b Piece) int { return cmp.Compare(a.Time, b.Time) })
 }

@@ -7,12 +7,12 @@ import (
 )
 
 // One item can make a receiver fail, such as a line with a metadata name that Loki cannot
-// normalize. With Config.Isolate such an item leaves its series, and the series continues. The
-// evidence is that the item fails alone while a later one of its series is accepted. A series
-// that fails as a whole is set apart and keeps its order.
+// normalise. With Config.Isolate such an item leaves its series, and the series continues. The
+// evidence is that the item fails alone while a later one of its series is accepted. A series that
+// fails as a whole is diverted to the side queue and keeps its order.
 
-// Without later items a batch that fails cannot be told from an outage, so it takes more records
-// from its lane now and then.
+// Without later items a failing batch is indistinguishable from an outage, so it is periodically
+// extended with more records from its lane.
 const (
 	lookaheadInterval = 10 * time.Second
 	maxLookaheads     = 4 // of a full batch

@@ -9,9 +9,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Keep runs every endpoint that is wanted, each until it is not wanted any more or
-// ctx is done. It returns when all have returned. At the start, and when an endpoint has
-// returned that is not wanted any more, it calls changed, unless that is nil.
+// Keep runs each endpoint in wanted until it is removed or ctx is done. It returns when all runs
+// have returned. It calls changed, unless that is nil, at the start and after a removed endpoint
+// has stopped.
 func Keep[E comparable](ctx context.Context, wanted *cell.Cell[[]E], run func(context.Context, E), changed func()) {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()

@@ -17,25 +17,24 @@ type queuedRecord struct {
 	due    time.Time // see Config.Wait
 }
 
-// A lane is what waits for one sender: records in the order of the log. One
-// goroutine puts, another takes.
+// A lane buffers the records for one sender, in queue order. It has one producer and one consumer.
 type lane struct {
 	mu      sync.Mutex
 	waiting []queuedRecord
 	items   int
-	due     time.Time // the earliest of those that came since it was empty
+	due     time.Time // the earliest due time since the lane was last empty
 	closed  bool
 
-	filled chan struct{} // signal to take: there is something, or the end
-	freed  chan struct{} // signal to put: there is room again
+	filled chan struct{} // wakes the consumer: a record was added, or the lane was closed
+	freed  chan struct{} // wakes the producer: there is space again
 }
 
-// newLane returns a lane in which nothing waits.
+// newLane returns an empty lane.
 func newLane() *lane {
 	return &lane{filled: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 }
 
-// notify wakes the other side, at the latest when it looks again.
+// notify signals c without blocking. The signal stays pending until it is received.
 func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -57,8 +56,7 @@ func (ln *lane) put(ctx context.Context, p queuedRecord, capacity int) bool {
 	return true
 }
 
-// tryPut adds p unless capacity items wait already. A single record of more than
-// that is taken where nothing waits.
+// tryPut adds p unless capacity items wait already. An empty lane accepts a record of any size.
 func (ln *lane) tryPut(p queuedRecord, capacity int) bool {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
@@ -73,7 +71,7 @@ func (ln *lane) tryPut(p queuedRecord, capacity int) bool {
 	return true
 }
 
-// closeInput says that nothing more is put.
+// closeInput signals that no more records will be added.
 func (ln *lane) closeInput() {
 	ln.mu.Lock()
 	ln.closed = true
@@ -81,8 +79,8 @@ func (ln *lane) closeInput() {
 	notify(ln.filled)
 }
 
-// waitForBatch waits until a record is due or limit items wait; no longer than until the lane has
-// ended, hurry is closed or ctx is done.
+// waitForBatch waits until a record is due or limit items wait. It returns early when the lane or
+// draining is closed, or ctx is done.
 func (ln *lane) waitForBatch(ctx context.Context, limit int, draining <-chan struct{}) {
 	for {
 		ln.mu.Lock()
@@ -106,7 +104,7 @@ func (ln *lane) waitForBatch(ctx context.Context, limit int, draining <-chan str
 	}
 }
 
-// A mergeRule says which records go into one request.
+// A mergeRule determines which records go into one request.
 type mergeRule struct {
 	kind    uint8 // records of other kinds are sent alone
 	items   int   // maximum of a request with several records
@@ -118,7 +116,8 @@ func (r mergeRule) canMerge(first, p queuedRecord) bool {
 	return first.Kind == r.kind && p.Kind == r.kind && p.tenant == first.tenant && p.barrier == first.barrier && p.written <= r.written
 }
 
-// nextBatch returns the records of the next request, or none when the lane has ended or ctx is done.
+// nextBatch removes and returns the records of the next request. It returns none when the lane is
+// closed and empty, or ctx is done.
 func (ln *lane) nextBatch(ctx context.Context, rule func() mergeRule) []queuedRecord {
 	for {
 		list, closed := ln.tryNextBatch(rule(), nil)
@@ -133,8 +132,8 @@ func (ln *lane) nextBatch(ctx context.Context, rule func() mergeRule) []queuedRe
 	}
 }
 
-// tryNextBatch is like take, but does not wait. If behind is not nil, the records must be able to
-// follow it in a request.
+// tryNextBatch is like nextBatch, but does not wait. If behind is not nil, the records must be able
+// to follow it in a request.
 func (ln *lane) tryNextBatch(rule mergeRule, behind *queuedRecord) (list []queuedRecord, closed bool) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()

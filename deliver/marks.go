@@ -8,74 +8,74 @@ import (
 	"time"
 )
 
-// seriesTracker are what an endpoint remembers of series that the receiver refused, or that
-// made it fail. Any number of goroutines may use them.
+// A seriesTracker holds the state of the series that the receiver rejected, or that made it fail.
+// It is safe for concurrent use.
 //
-//	refused once ──again──► apart ──something is taken, and nothing waits──► well
+//	rejected once ─again─► diverted ──a piece is accepted, and none waits──► healthy
 //	                          │ ▲
-//	                          └─┘ asked for in vain: the next time after twice as long
+//	                          └─┘ a retry fails: the backoff doubles
 type seriesTracker struct {
 	mu          sync.Mutex
 	states      map[uint64]*seriesState // by series
-	numDiverted int                     // series that are set apart
+	numDiverted int                     // number of diverted series
 
-	candidates []uint64 // the series that due returns next, in the current round
-	suspects   bool     // some of the series that are set apart may have a second writer
+	candidates []uint64 // the series that listDue returns next, in the current round
+	suspects   bool     // some diverted series may have a second writer
 
 	probeCredit int   // series that probeSuspects may probe
 	started     int64 // Unix ms; an earlier process may have sent older pieces
 }
 
-// A seriesState is that of one series.
+// A seriesState is the rejection history and retry schedule of one series.
 type seriesState struct {
-	rejections int       // requests in which it was refused alone
-	rejectedAt time.Time // of them
+	rejections int       // requests in which the series was rejected alone
+	rejectedAt time.Time // time of the last such request
 	diverted   bool
-	waiting    int           // pieces that were set apart and are not settled
-	retryAt    time.Time     // when it is to be asked for
-	backoff    time.Duration // before that
+	waiting    int           // unsettled pieces in the side queue
+	retryAt    time.Time     // time of the next retry
+	backoff    time.Duration // delay before retryAt
 
-	// The receiver may have newer pieces than we know of: an earlier process or
-	// somebody else has sent them.
+	// unsure is set if the receiver may have newer pieces than this process has sent, from an
+	// earlier process or another writer.
 	unsure bool
 
-	// ends are those of a search. What is asked for next ends there, too, so that
-	// there are few.
+	// ends is search.ends for this series. The next request stops at the last of them, which keeps
+	// the list short.
 	ends      []int64
-	markedEnd int64 // the last of them that was noted in the log
+	markedEnd int64 // time of the last marker from markSent
 
-	outOfOrder int // pieces that were out of order, one after the other
+	outOfOrder int // consecutive pieces that were out of order
 
 	conflict seriesConflict
 }
 
 const (
-	seriesStateTTL   = time.Hour       // after the last refusal of a series
-	maxTrackedSeries = 100_000         // series that are remembered
-	minSeriesBackoff = 5 * time.Second // wait after a series was set apart
-	maxSeriesBackoff = time.Minute     // longest wait
+	seriesStateTTL   = time.Hour       // after the last rejection of a series
+	maxTrackedSeries = 100_000         // limit for recordRejection
+	minSeriesBackoff = 5 * time.Second // first delay after a series is diverted
+	maxSeriesBackoff = time.Minute     // longest delay between retries
 )
 
-// divertThreshold returns after how many refusals a series is set apart.
+// divertThreshold returns the number of rejections after which a series is diverted.
 func divertThreshold(b Blame) int {
 	switch b {
 	case OfSeries:
 		return 1
 	case TooOld:
-		return 1 << 30 // says nothing about what comes
+		return 1 << 30 // later pieces are not affected
 	}
 	return 2
 }
 
-// hasDiverted reports whether some series is set apart.
+// hasDiverted reports whether any series is diverted.
 func (x *seriesTracker) hasDiverted() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.numDiverted > 0
 }
 
-// releaseSeries notes that p was dropped because of a conflict that concerns no single series. Its
-// series continue in their lanes, or as soon as their later pieces are sent.
+// releaseSeries records that p was dropped because of a conflict that concerns no single series.
+// Its series return to their lanes, at once or when their later pieces are sent.
 func (x *seriesTracker) releaseSeries(p []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -89,7 +89,7 @@ func (x *seriesTracker) releaseSeries(p []Piece) {
 	}
 }
 
-// ensureStateLocked returns the mark of a series.
+// ensureStateLocked returns the state of a series, which it creates if necessary.
 func (x *seriesTracker) ensureStateLocked(series uint64) *seriesState {
 	m := x.states[series]
 	if m == nil {
@@ -99,7 +99,7 @@ func (x *seriesTracker) ensureStateLocked(series uint64) *seriesState {
 	return m
 }
 
-// setDivertedLocked sets a series apart.
+// setDivertedLocked marks a series as diverted and schedules its first retry.
 func (x *seriesTracker) setDivertedLocked(m *seriesState, now time.Time) {
 	if !m.diverted {
 		m.diverted, m.backoff, m.retryAt, m.conflict = true, minSeriesBackoff, now.Add(minSeriesBackoff), seriesConflict{}
@@ -107,8 +107,9 @@ func (x *seriesTracker) setDivertedLocked(m *seriesState, now time.Time) {
 	}
 }
 
-// recordRejection remembers that pieces of a series were refused alone. It reports whether that
-// is news. With atOnce the series is set apart without a second rejection.
+// recordRejection records that pieces of a series were rejected alone. It reports whether this is
+// the first rejection within seriesStateTTL. With atOnce the series is diverted without a second
+// rejection.
 func (x *seriesTracker) recordRejection(series uint64, b Blame, atOnce bool, now time.Time) (isNew bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -117,7 +118,7 @@ func (x *seriesTracker) recordRejection(series uint64, b Blame, atOnce bool, now
 	}
 	m := x.ensureStateLocked(series)
 	if b == OutOfOrder && m.diverted && m.sendsSingly() {
-		return false // an earlier process has sent it, as was to be expected
+		return false // expected: an earlier process has sent the piece
 	}
 	if isNew = now.Sub(m.rejectedAt) > seriesStateTTL; isNew {
 		m.rejections = 0
@@ -130,7 +131,7 @@ func (x *seriesTracker) recordRejection(series uint64, b Blame, atOnce bool, now
 	return isNew
 }
 
-// setDiverted sets the series of p apart. s is the search that did not settle them.
+// setDiverted marks the series of p as diverted. s is the search that did not settle them.
 func (x *seriesTracker) setDiverted(p []Piece, s *search, now time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -141,14 +142,14 @@ func (x *seriesTracker) setDiverted(p []Piece, s *search, now time.Time) {
 	}
 }
 
-// restorePiece takes over a piece that an earlier process has set apart.
+// restorePiece accounts for a piece that an earlier process has diverted.
 func (x *seriesTracker) restorePiece(q Piece, lane uint16, ends []int64, now time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	m := x.ensureStateLocked(q.Series)
 	m.waiting++
 	x.setDivertedLocked(m, now)
-	// Whoever sent several pieces was sure of what there was before.
+	// An end shows that several pieces were sent at once, so the series was not unsure then.
 	m.ends, m.unsure = ends, len(ends) == 0 && (m.unsure || lane&unsureLane != 0)
 	if lane&secondWriterLane != 0 {
 		m.outOfOrder = secondWriterThreshold
@@ -161,8 +162,8 @@ func (x *seriesTracker) restorePiece(q Piece, lane uint16, ends []int64, now tim
 	}
 }
 
-// partitionDiverted returns the pieces of p whose series are set apart, and which wait from now
-// on, and the others. tried is true if p was rejected with a conflict.
+// partitionDiverted returns the pieces of diverted series, which it counts as waiting, and the
+// others. tried is true if p was rejected with a conflict.
 func (x *seriesTracker) partitionDiverted(p []Piece, tried bool) (diverted, others []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -201,7 +202,8 @@ func (x *seriesTracker) laneOf(series uint64) (lane uint16) {
 	return lane
 }
 
-// advanceMarkers returns the pieces of p, one of each series, that are not the last to be noted.
+// advanceMarkers sets markedEnd from p, which has one piece of each series. It returns the pieces
+// that changed it and so need a marker.
 func (x *seriesTracker) advanceMarkers(p []Piece) (list []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -214,10 +216,9 @@ func (x *seriesTracker) advanceMarkers(p []Piece) (list []Piece) {
 	return list
 }
 
-// listDue returns the pieces of h that are to be asked for. They are of as many series as most
-// says, whose time has come, or of fewer if those have limit pieces.
-// Series that were never refused alone come first: they are here because others made the
-// receiver fail, or because a search had to end.
+// listDue returns the pieces of h to retry now. They belong to at most maxSeries due series, or
+// fewer once limit pieces are reached. Series that were never rejected alone come first: they were
+// diverted only because others made the receiver fail, or because a search ended early.
 func (x *seriesTracker) listDue(h pieceBuffer, maxSeries, limit int, now time.Time) (p []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -247,9 +248,9 @@ func (x *seriesTracker) listDue(h pieceBuffer, maxSeries, limit int, now time.Ti
 	return p
 }
 
-// canSend reports whether q may be sent after n pieces of its series in one request. Where
-// the receiver may have more than we know, one is sent at a time until one is taken: if
-// the answer to many is lost, nobody knows where they end.
+// canSend reports whether q may follow n pieces of its series in one request. While the series is
+// unsure, pieces are sent singly until one is accepted: if the response to several were lost, the
+// end of the receiver's data could not be determined.
 func (m *seriesState) canSend(q Piece, n int) bool {
 	return n == 0 || !m.sendsSingly() && (len(m.ends) == 0 || q.Time <= m.ends[len(m.ends)-1])
 }
@@ -257,7 +258,7 @@ func (m *seriesState) canSend(q Piece, n int) bool {
 // sendsSingly reports whether pieces of the series are sent one by one.
 func (m *seriesState) sendsSingly() bool { return m.unsure && m.outOfOrder < secondWriterThreshold }
 
-// isNeverRejected reports whether none of the series in p was ever refused alone.
+// isNeverRejected reports whether none of the series in p was ever rejected alone.
 func (x *seriesTracker) isNeverRejected(p []Piece) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -273,8 +274,8 @@ func countBySeries(p []Piece) map[uint64]int {
 	return n
 }
 
-// outOfOrderCounts returns how many pieces were out of order one after the other, of series in p of
-// which there were many: somebody else writes them, too.
+// outOfOrderCounts returns the number of consecutive out-of-order pieces for each series of p that
+// has enough of them to indicate a second writer.
 func (x *seriesTracker) outOfOrderCounts(p []Piece) map[uint64]int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -287,7 +288,7 @@ func (x *seriesTracker) outOfOrderCounts(p []Piece) map[uint64]int {
 	return outOfOrder
 }
 
-// possibleEnds returns where what the receiver has of each series in p may end.
+// possibleEnds returns, for each series in p, the times at which the receiver's data may end.
 func (x *seriesTracker) possibleEnds(p []Piece) map[uint64][]int64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -300,15 +301,14 @@ func (x *seriesTracker) possibleEnds(p []Piece) map[uint64][]int64 {
 	return ends
 }
 
-// applySearch notes what became of p. A series of which something was taken and nothing
-// waits is well again. One that has not come further is asked for later, unless there was
-// no time for it.
+// applySearch records the result of s for p. A series with an accepted piece and no waiting pieces
+// returns to its lane. A series without progress backs off, unless the search did not reach it.
 func (x *seriesTracker) applySearch(p []Piece, s *search, now time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, q := range s.failing {
 		m := x.states[q.Series]
-		m.rejections = max(1, m.rejections) // it is not innocent
+		m.rejections = max(1, m.rejections) // a failure counts as a rejection
 	}
 	accepted, unsent, outOfOrder := seriesOf(s.accepted...), seriesOf(s.unsent), s.countOutOfOrder()
 	open := countBySeries(append(s.unsettled[:len(s.unsettled):len(s.unsettled)], s.failing...))
@@ -343,7 +343,7 @@ func (x *seriesTracker) applySearch(p []Piece, s *search, now time.Time) {
 	}
 }
 
-// recountWaiting notes that nothing waits but h.
+// recountWaiting sets the numbers of waiting pieces from h, which must hold all of them.
 func (x *seriesTracker) recountWaiting(h pieceBuffer) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -352,7 +352,7 @@ func (x *seriesTracker) recountWaiting(h pieceBuffer) {
 	}
 }
 
-// removeWaiting notes that p does not wait any more.
+// removeWaiting stops counting p as waiting.
 func (x *seriesTracker) removeWaiting(p []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -361,7 +361,7 @@ func (x *seriesTracker) removeWaiting(p []Piece) {
 	}
 }
 
-// expireStates drops the marks of series of which nothing was refused for long.
+// expireStates removes the idle series that have had no rejection for seriesStateTTL.
 func (x *seriesTracker) expireStates(now time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -6,26 +6,25 @@ import (
 	"time"
 )
 
-// A senderStats is what the senders of an endpoint did, mostly since the last look.
+// senderStats are the counters of an endpoint's senders. Lanes resets busy and delivered.
 type senderStats struct {
-	busy      atomic.Int64 // nanoseconds that they spent on requests, and waiting to make them again
-	delivered atomic.Int64 // items that were taken
+	busy      atomic.Int64 // nanoseconds spent on requests and backoff
+	delivered atomic.Int64 // accepted items
 	senders   atomic.Int64 // lanes that are being delivered
 
 	// These are totals.
-	retried  atomic.Int64 // requests that failed and were to be made again
-	rejected atomic.Int64 // requests that were refused
+	retried  atomic.Int64 // failed requests that were scheduled for a retry
+	rejected atomic.Int64 // rejected requests
 }
 
-// LookEvery is how often Lanes is to be asked.
+// LookEvery is the interval at which Lanes must be called.
 const LookEvery = 10 * time.Second
 
 // Senders returns the number of lanes that are being delivered.
 func (e *Endpoint) Senders() int { return int(e.load.senders.Load()) }
 
-// Lanes returns how many lanes to write records for from now on. lanes is how
-// many it is now, least and most bound it, and before is the backlog that the last
-// call returned.
+// Lanes returns the number of lanes for new records, between minLanes and maxLanes. lanes is the
+// current number, and before is the backlog that the last call returned.
 func (e *Endpoint) Lanes(lanes, minLanes, maxLanes int, before int64) (next int, backlog int64) {
 	backlog = e.queue.Stats().Items
 	senders, delivered := max(1, e.Senders()), e.load.delivered.Swap(0)
@@ -43,26 +42,24 @@ func (e *Endpoint) Lanes(lanes, minLanes, maxLanes int, before int64) (next int,
 	}), backlog
 }
 
-// A scalingInput is what the number of lanes is decided from.
+// A scalingInput holds the measurements that determine the number of lanes.
 type scalingInput struct {
 	Lanes, Min, Max int     // lanes that items are written for, and its bounds
 	Senders         int     // lanes that are being delivered; they lag behind a change
-	Backlog, Before int64   // items that wait, now and at the last look
-	Delivered       int64   // items since the last look
+	Backlog, Before int64   // waiting items, now and at the last check
+	Delivered       int64   // items since the last check
 	Capacity        int64   // items that one lane reads ahead
-	Busy            float64 // part of the time that the senders spent sending or waiting to send again, 0 to 1
-	Failing         bool    // the receiver takes nothing
+	Busy            float64 // fraction of time that the senders spent on requests and backoff, 0 to 1
+	Failing         bool    // the receiver accepts no requests
 }
 
-// headroom is how much faster than what comes the senders are to be, so that a
-// backlog gets smaller.
+// headroom is the desired ratio of send rate to incoming rate. It lets a backlog shrink.
 const headroom = 1.25
 
-// nextLanes returns the number of lanes to write from now on. More senders help
-// where those there are have no time left and yet the backlog grows: then it is as
-// many as what comes needs at the rate of each. A receiver that fails is not asked
-// by more of them. Fewer do where they idle: every lane has blocks of its own, and
-// small blocks compress badly.
+// nextLanes returns the number of lanes for new records. If the senders are saturated and the
+// backlog still grows, it scales up to match the incoming rate, unless the receiver is failing. It
+// scales down if the senders are idle, because each lane has its own blocks and small blocks
+// compress badly.
 func nextLanes(p scalingInput) int {
 	n := p.Lanes
 	switch {

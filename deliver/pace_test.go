@@ -11,14 +11,14 @@ func TestLanesScaleWithLoad(t *testing.T) {
 		}
 	}
 	f(pace{Lanes: 1}, 1)
-	f(pace{Lanes: 1, Senders: 1, Busy: 1, Backlog: 5000, Before: 4000, Delivered: 1000}, 3)  // twice as much comes
-	f(pace{Lanes: 3, Senders: 1, Busy: 1, Backlog: 5000, Before: 4000, Delivered: 1000}, 3)  // the change has not come through yet
+	f(pace{Lanes: 1, Senders: 1, Busy: 1, Backlog: 5000, Before: 4000, Delivered: 1000}, 3)  // twice the delivered rate comes in
+	f(pace{Lanes: 3, Senders: 1, Busy: 1, Backlog: 5000, Before: 4000, Delivered: 1000}, 3)  // the change is not yet effective
 	f(pace{Lanes: 1, Senders: 1, Busy: 1, Backlog: 99_000, Before: 0, Delivered: 100}, 50)   // at most the maximum
-	f(pace{Lanes: 4, Senders: 4, Busy: 1, Backlog: 5000, Before: 5000, Delivered: 1000}, 5)  // it does not shrink
-	f(pace{Lanes: 4, Senders: 4, Busy: 1, Backlog: 5000, Before: 9000, Delivered: 1000}, 4)  // it shrinks: enough
-	f(pace{Lanes: 4, Senders: 4, Busy: 1, Backlog: 500, Before: 100, Delivered: 1000}, 4)    // it fits what is read ahead
-	f(pace{Lanes: 4, Senders: 4, Busy: 0.5, Backlog: 5000, Before: 0, Delivered: 1000}, 4)   // they have time left
-	f(pace{Lanes: 4, Senders: 4, Busy: 1, Backlog: 5000, Before: 0, Delivered: 0}, 4)        // nothing to reckon with
+	f(pace{Lanes: 4, Senders: 4, Busy: 1, Backlog: 5000, Before: 5000, Delivered: 1000}, 5)  // the backlog does not shrink
+	f(pace{Lanes: 4, Senders: 4, Busy: 1, Backlog: 5000, Before: 9000, Delivered: 1000}, 4)  // the backlog shrinks
+	f(pace{Lanes: 4, Senders: 4, Busy: 1, Backlog: 500, Before: 100, Delivered: 1000}, 4)    // the backlog fits the read-ahead
+	f(pace{Lanes: 4, Senders: 4, Busy: 0.5, Backlog: 5000, Before: 0, Delivered: 1000}, 4)   // the senders are not saturated
+	f(pace{Lanes: 4, Senders: 4, Busy: 1, Backlog: 5000, Before: 0, Delivered: 0}, 4)        // the send rate is unknown
 	f(pace{Lanes: 4, Senders: 4, Busy: 1, Backlog: 5000, Delivered: 1000, Failing: true}, 4) // more would not help
 	f(pace{Lanes: 4, Senders: 4, Busy: 0.1, Backlog: 10}, 2)
 	f(pace{Lanes: 4, Senders: 4, Busy: 0.1, Backlog: 5000, Before: 9000}, 4)

@@ -15,13 +15,12 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A Place is what makes an endpoint the same after its configuration has changed.
-// One that has moved to another URL, or whose log has another cap, is another
-// endpoint, which takes over the log once the first has let go of it.
+// A Place identifies an endpoint across configuration changes. A different URL or size limit makes
+// a new endpoint, which takes over the queue once the old one has closed it.
 type Place struct {
-	Name     string // of metrics and of the log's directory; empty: a hash of URL
+	Name     string // names the metrics and the queue's directory; empty: a hash of URL
 	URL      string
-	MaxBytes int64 // cap of the log on disk; 0: the default of package queue
+	MaxBytes int64 // size limit of the queue; 0: the default of package queue
 
 	AllowDefects bool // CheckPlaces accepts an unusable URL
 }
@@ -36,13 +35,13 @@ func (p Place) Key() string {
 	return fmt.Sprintf("%016x", h.Sum64())[:6]
 }
 
-// Dir is the directory of the endpoint's log below root. Every key has one of its
-// own, whatever characters it is made of.
+// Dir returns the directory of the endpoint's queue below root. The key is escaped, so that each
+// key has its own directory.
 func (p Place) Dir(root string) string {
 	return path.Join(root, strings.ReplaceAll(url.PathEscape(p.Key()), ".", "%2E"))
 }
 
-// Title is how a user recognises the endpoint.
+// Title returns the name of the endpoint in messages.
 func (p Place) Title() string {
 	if p.Name != "" {
 		return p.Name
@@ -50,7 +49,7 @@ func (p Place) Title() string {
 	return p.Redacted()
 }
 
-// Redacted is the URL without what is secret in it.
+// Redacted returns the URL without its secrets.
 func (p Place) Redacted() string { return status.HideURL(p.URL) }
 
 // HasUsableURL reports whether requests can be sent. Otherwise all data stays in the queue.
@@ -65,7 +64,7 @@ func NamePlaceholder(index, endpoints int) string {
 	return fmt.Sprintf("without-url-%d-of-%d", index+1, endpoints)
 }
 
-// CheckPlaces reports places that cannot be told apart, and unusable URLs.
+// CheckPlaces reports duplicate keys and unusable URLs.
 func CheckPlaces(list []Place) (errs []error) {
 	seen := map[string]bool{}
 	for _, p := range list {
@@ -80,8 +79,7 @@ func CheckPlaces(list []Place) (errs []error) {
 	return errs
 }
 
-// CheckHeaders reports headers that cannot be sent, and those of reserved, which
-// the sender sets itself.
+// CheckHeaders reports invalid headers and reserved ones, which the sender sets itself.
 func CheckHeaders(headers map[string]string, reserved ...string) error {
 	var errs []error
 	for name, value := range headers {

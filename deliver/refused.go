@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// maxProbes is how many series are asked for before a receiver that does not say
-	// why it refuses is taken for one that takes nothing.
+	// maxProbes is the number of series that are probed after a rejection without a reason, before
+	// the receiver is assumed to reject all data.
 	maxProbes = 5
 
-	// maxFailures is how many requests of a search may fail one after the other
-	// before that is taken for an outage.
+	// maxFailures is the number of consecutive failed requests after which a search assumes an
+	// outage.
 	maxFailures = 20
 
-	// manyRejected is the number of series from which a second search would cost too many
-	// requests, so that they are set apart at their first rejection.
+	// manyRejected is the number of series from which a second search would cost too many requests,
+	// so that they are diverted at their first rejection.
 	manyRejected = 10
 )
 
@@ -48,10 +48,10 @@ func (e *Endpoint) newSearch(ctx context.Context, v *responseStreak) (s *search,
 	return s, func() bool { return unavailable || ctx.Err() != nil }
 }
 
-// searchGated waits at the gate and settles b, which has got the response a, in parts. Pieces
-// that are rejected alone are dropped. Series that make the receiver fail are set apart, and so
-// is the rest when the budget ends. The result must be sent again after a pause, because the
-// receiver accepts nothing now.
+// searchGated waits at the gate and settles b, which has got the response a, in parts. Pieces that
+// are rejected alone are dropped. Series that make the receiver fail are diverted, and so is the
+// rest when the budget is spent. The result must be retried after a backoff, because the receiver
+// currently accepts no data.
 func (e *Endpoint) searchGated(ctx context.Context, b batch, j job, a Answer, v *responseStreak) (again batch, err error) {
 	if err := e.gate.enter(ctx, j.position); err != nil {
 		return b, err
@@ -105,8 +105,9 @@ func (e *Endpoint) runSearch(ctx context.Context, p []Piece, a Answer, v *respon
 	return batch{}
 }
 
-// postWithRetries sends p for s until the receiver says whether it takes it, or has failed several
-// times: what it does with the next request depends on what it has of this one.
+// postWithRetries sends p for s until the receiver accepts or rejects it, or has failed several
+// times. The search needs a definite result, because the next response depends on whether p was
+// stored.
 func (e *Endpoint) postWithRetries(ctx context.Context, s *search, p []Piece) (a Answer) {
 	const maxRetries = 4
 	for try := (Try{Since: time.Now()}); ; try.Before++ {
@@ -129,9 +130,9 @@ func (e *Endpoint) postWithRetries(ctx context.Context, s *search, p []Piece) (a
 	}
 }
 
-// probeReceiver reports whether the receiver, which answered a to all of p, may take parts of
-// it: it asks for the oldest pieces of some series. What it takes is removed from p.
-// before counts the searches that found nothing: each asks for others.
+// probeReceiver reports whether the receiver, whose response to all of p was a, may accept parts of
+// p. It sends the oldest pieces of some series, and removes an accepted piece from p. before is the
+// number of earlier unsuccessful searches; each one probes different series.
 func (e *Endpoint) probeReceiver(ctx context.Context, s *search, p *[]Piece, a Answer, before int) bool {
 	series, tries := countSeries(*p), maxProbes
 	isolates := a.Broken && s.isolate != nil
@@ -139,7 +140,7 @@ func (e *Endpoint) probeReceiver(ctx context.Context, s *search, p *[]Piece, a A
 	case a.Outcome != Refused && series < 2:
 		return a.Broken && e.health.hasAcceptedRecently() || isolates && series == 1 && e.probeLaterPieces(ctx, s, p, (*p)[0].Series)
 	case a.Outcome != Refused:
-		tries = 2 // in an outage that is all there is to ask
+		tries = 2 // keeps the number of requests low in an outage
 	case a.Blame != Unnamed || series <= maxProbes:
 		return true
 	}
@@ -161,9 +162,8 @@ func (e *Endpoint) probeReceiver(ctx context.Context, s *search, p *[]Piece, a A
 	return false
 }
 
-// dropRejected drops what the receiver has refused in a search, and remembers whose it
-// was. Nothing is held against a series of which it took something, or that is not
-// settled yet.
+// dropRejected drops the pieces that were rejected in a search, and records a rejection for their
+// series. Series with accepted or unsettled pieces are exempt.
 func (e *Endpoint) dropRejected(s *search) {
 	if len(s.alreadyStored) > 0 {
 		e.signal.Dropped([]queue.Record{e.signal.Join(s.alreadyStored)}, KnownReason)
@@ -207,19 +207,18 @@ func (e *Endpoint) dropRejected(s *search) {
 	}
 }
 
-// A rejectionLogger names series that were refused in the log: each once, and few lines
-// at a time.
+// A rejectionLogger logs the names of rejected series, each once and at a limited rate.
 type rejectionLogger struct {
 	mu              sync.Mutex
-	names           []string // that were not logged yet
-	more            int      // series without a place in names
+	names           []string // not yet logged
+	more            int      // series that did not fit into names
 	seriesLoggedAt  time.Time
-	requestLoggedAt time.Time // when the log last said that whole requests are refused
+	requestLoggedAt time.Time // when logRequest last logged
 }
 
-const maxNames = 20 // in one line of the log
+const maxNames = 20 // per log line
 
-// logSeries logs that series were refused, now or with the next ones.
+// logSeries logs rejected series, or saves their names for the next line.
 func (l *rejectionLogger) logSeries(log *slog.Logger, items string, names []string, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -236,7 +235,7 @@ func (l *rejectionLogger) logSeries(log *slog.Logger, items string, names []stri
 	}
 }
 
-// logRequest logs that whole requests are refused, once a minute.
+// logRequest logs that whole requests are rejected, at most once a minute.
 func (l *rejectionLogger) logRequest(log *slog.Logger, items, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,16 +14,16 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A Reply is what came back from one HTTP request, or Err if nothing did.
+// A Reply is the response to one HTTP request. Err is set if there was no response.
 type Reply struct {
 	Status     int
 	Err        error
 	Text       string        // beginning of the body
-	RetryAfter time.Duration // wait that the receiver asks for; 0: none
+	RetryAfter time.Duration // delay that the receiver requests; 0: none
 }
 
-// Post sends a request and reads what is of interest in the answer. seen is given
-// its header, if there is one; it may be nil.
+// Post sends a request and reads the response. It passes the response header to onHeader, which may
+// be nil.
 func Post(client *http.Client, req *http.Request, onHeader func(http.Header)) Reply {
 	resp, err := client.Do(req)
 	if err != nil {
@@ -31,16 +31,15 @@ func Post(client *http.Client, req *http.Request, onHeader func(http.Header)) Re
 	}
 	defer resp.Body.Close()
 	if method := resp.Request.Method; method != http.MethodPost {
-		// The client has followed a redirect that turns POST into GET: whatever
-		// has answered 200 there, it was not given the content.
+		// The client has followed a redirect that turns POST into GET, so the server has not
+		// received the body even if it returns 200.
 		return Reply{Err: fmt.Errorf("redirected to %s as %s: set url to where the receiver is", resp.Request.URL.Redacted(), method)}
 	}
 	if onHeader != nil {
 		onHeader(resp.Header)
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, MaxText))
-	// The rest is read so that the connection can be used again, but not more
-	// than a well-meaning receiver would send.
+	// A bounded remainder is read so that the connection can be reused.
 	_, _ = io.CopyN(io.Discard, resp.Body, 64<<10)
 	return Reply{
 		Status:     resp.StatusCode,
@@ -49,11 +48,10 @@ func Post(client *http.Client, req *http.Request, onHeader func(http.Header)) Re
 	}
 }
 
-// Outcome returns what the status says. A signal may know better by the text.
+// Outcome classifies the reply by its status. A signal may refine the result from the text.
 //
-// A status that speaks about the sender or the address (a wrong password, a wrong
-// path, a receiver that is switched off) says nothing about what was sent: that
-// waits until somebody has put it right.
+// A status that concerns the sender or the address (a wrong password, a wrong path, a disabled
+// receiver) does not reject the data, which stays queued until the problem is fixed.
 func (r Reply) Outcome() Outcome {
 	if r.Err != nil {
 		return Failed
@@ -86,7 +84,7 @@ var htmlTags = []string{"<!doctype html", "<html", "<head", "<body", "<title", "
 var tlsPortTexts = []string{"client sent an http request to an https server", "this combination of host and port requires tls"}
 
 // IsMisdirected reports whether the request has not reached a receiver, although the status would
-// settle its content: the response is a web page, or says that the port needs TLS. The content
+// settle its content: the response is a web page, or reports that the port needs TLS. The content
 // type does not decide, because some frameworks label a plain "OK" as HTML.
 func (r Reply) IsMisdirected() bool {
 	if r.Text == "" || r.Status/100 != 2 && r.Status != http.StatusBadRequest {
@@ -106,10 +104,10 @@ func (r Reply) describeMisdirection() string {
 	if r.Status == http.StatusBadRequest && (strings.Contains(text, "https") || strings.Contains(text, "tls") || strings.Contains(text, "ssl")) {
 		return status + ": plain HTTP was sent to a TLS port: use https:// in the URL"
 	}
-	return status + " with a web page, which is no receipt: check the URL's path, and any proxy or login portal: " + Text([]byte(r.Text[:min(len(r.Text), 200)]))
+	return status + " with a web page instead of an acknowledgement: check the URL's path, and any proxy or login portal: " + Text([]byte(r.Text[:min(len(r.Text), 200)]))
 }
 
-// Answer returns r as the engine wants it.
+// Answer converts r to an Answer with the given outcome and blame.
 func (r Reply) Answer(o Outcome, b Blame) Answer {
 	a := Answer{Outcome: o, Blame: b, Unheard: r.Err != nil, Broken: r.Status == http.StatusInternalServerError}
 	if o == Taken {
@@ -134,16 +132,16 @@ func UserAgent() string {
 	return "divvy/" + strings.TrimPrefix(version.Version, "v")
 }
 
-// MaxText is how much of a receiver's refusal is kept, in bytes.
+// MaxText is the number of bytes that are kept of a response body.
 const MaxText = 512
 
-// Text returns the text of a refusal as it can be logged.
+// Text returns a response body as valid UTF-8 for logging.
 func Text(body []byte) string {
 	return strings.ToValidUTF8(strings.TrimSpace(string(body)), "\uFFFD")
 }
 
-// Reason says in a few words why a request failed: with err, if that is not nil,
-// else with a status and the text of the answer.
+// Reason briefly describes why a request failed: by err if that is not nil, and otherwise by the
+// status code and response text.
 func Reason(code int, text string, err error) string {
 	if err != nil {
 		return status.HidePasswords(err.Error())
@@ -155,12 +153,11 @@ func Reason(code int, text string, err error) string {
 	return statusLine + ": " + text
 }
 
-// maxRetryAfter bounds what a receiver may ask for: a date that is wrong by
-// a year must not silence the sender for a year.
+// maxRetryAfter bounds Retry-After, so that a wrong date cannot stop delivery for a year.
 const maxRetryAfter = time.Hour
 
-// RetryAfter returns the wait that a header Retry-After asks for, as a number of
-// seconds or as a date; 0 if it asks for none.
+// RetryAfter parses a Retry-After header, which is a number of seconds or a date. It returns 0 if
+// the header requests no delay.
 func RetryAfter(value string, now time.Time) time.Duration {
 	wait := time.Duration(0)
 	if seconds, err := strconv.Atoi(value); err == nil {

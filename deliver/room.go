@@ -5,21 +5,21 @@ import (
 	"sync"
 )
 
-// A byteLimiter bounds the bytes of records that wait in lanes. One goroutine takes, any
-// number gives back.
+// A byteLimiter bounds the bytes of records that wait in lanes. Only one goroutine may call
+// acquire; any may call release.
 type byteLimiter struct {
 	mu    sync.Mutex
 	used  int64
 	limit int64         // 0: none
-	freed chan struct{} // signal to take
+	freed chan struct{} // wakes acquire
 }
 
 func newByteLimiter(limit int64) byteLimiter {
 	return byteLimiter{limit: limit, freed: make(chan struct{}, 1)}
 }
 
-// acquire waits until there is room for n bytes; what is larger than the room is
-// let in alone. It returns false if ctx is done before that.
+// acquire waits until n bytes are available. A record larger than the limit is admitted alone. It
+// returns false if ctx is done first.
 func (r *byteLimiter) acquire(ctx context.Context, n int) bool {
 	for !r.tryAcquire(int64(n)) {
 		select {
@@ -41,7 +41,7 @@ func (r *byteLimiter) tryAcquire(n int64) bool {
 	return true
 }
 
-// release gives n bytes back.
+// release frees n bytes.
 func (r *byteLimiter) release(n int) {
 	r.mu.Lock()
 	r.used -= int64(n)

@@ -5,24 +5,24 @@ import (
 	"slices"
 )
 
-// A search finds out which pieces of a refused request the receiver takes.
+// A search finds the pieces of a rejected request that the receiver accepts. A piece is settled
+// once it is known to be stored or rejected.
 //
-// It sends the request again in parts, down to single pieces. What is taken has
-// arrived, what is refused alone is given up, and nothing else is. Parts are cut
-// between series, so that they do not depend on each other, and a series is sent
-// from its oldest piece on.
+// The search resends the request in parts, down to single pieces. Only pieces that are rejected
+// alone are dropped. Parts are cut between series, so that they are independent, and each series is
+// sent oldest piece first.
 //
-// Receivers that store nothing of a refused request cost one request for each
-// refused piece, and no search can do better unless it knows more. Two reasons
-// say more, because they are about time:
+// A receiver that stores no part of a rejected request costs one request for each rejected piece,
+// which is the minimum without further information. Two reasons for a rejection concern time, and
+// allow shortcuts:
 //
 //   - A piece is too old: so is everything that is not newer (settleTooOld).
 //   - A piece is out of order: the receiver has newer ones of the series, mostly
-//     because it has stored this very request before and the answer was lost.
+//     because it has stored this very request before and the response was lost.
 //     Then it has the pieces that follow up to one moment, which is the same for
 //     the series that were sent together (catchUp).
 //
-// It decides and does no I/O: ask does.
+// A search does I/O only through its callbacks.
 type search struct {
 	send       func([]Piece) Answer // sends pieces in one request
 	shouldStop func() bool          // whether to leave the rest unsettled
@@ -34,38 +34,39 @@ type search struct {
 	certain          bool           // the receiver cannot have had the pieces before
 	now              int64          // Unix ms
 	uneven           bool           // an earlier process may have sent some series further than others
-	outOfOrderCounts map[uint64]int // how many pieces of a series were out of order before, if many
+	outOfOrderCounts map[uint64]int // earlier out-of-order pieces of the series that had many
 
-	// ends are where what the receiver has of a series may end: with a request whose
-	// answer was lost, or in which something else was refused; or before all of them.
-	ends map[uint64][]int64 // Unix ms, rising
+	// ends holds, for each series, the times at which the receiver's data may end. Each is the end
+	// of a request whose response was lost, or that was rejected because of other pieces. The data
+	// may also end before all of them.
+	ends map[uint64][]int64 // Unix ms, ascending
 
-	numAccepted    int             // pieces that the receiver has now
-	accepted       [][]Piece       // which these are
-	badSeries      int             // series that were refused alone
-	badStreak      int             // of them, one after the other
+	numAccepted    int             // number of pieces in accepted
+	accepted       [][]Piece       // pieces that the receiver has now
+	badSeries      int             // series that were rejected alone
+	badStreak      int             // consecutive series that were rejected alone
 	settledSeries  int             // series that were settled
-	rejected       []rejection     // pieces that are given up
+	rejected       []rejection     // pieces to drop
 	alreadyStored  []Piece         // pieces that the receiver had before
 	failing        []Piece         // pieces that make the receiver fail, whole series
 	unsettled      []Piece         // pieces that are not settled, in order
-	unsent         []Piece         // those of left that the receiver was not asked for
-	loneRejections map[uint64]int  // pieces of a series that were refused alone
-	tooOldStreak   int             // how often everything of an age was too old, since it last was not
+	unsent         []Piece         // the part of unsettled that was not sent
+	loneRejections map[uint64]int  // pieces of each series that were rejected alone
+	tooOldStreak   int             // consecutive rounds in which all probes were too old
 	failingSeries  map[uint64]bool // series in failing
 }
 
-// A rejection is what the receiver refused alone, and why.
+// A rejection holds rejected pieces and the response that rejected them.
 type rejection struct {
 	pieces   []Piece
 	response Answer
 }
 
-// maxLoneRejections is after how many pieces that were refused alone the rest of a series,
-// which is refused together, is given up with them.
+// maxLoneRejections is the number of pieces of a series that must be rejected alone before the rest
+// of the series is dropped on a single rejection.
 const maxLoneRejections = 3
 
-// handleResponse finds out about p, which was sent and answered with a.
+// handleResponse settles p, whose request got the response a. It may send further requests.
 func (s *search) handleResponse(p []Piece, a Answer) {
 	one := isOneSeries(p)
 	switch {
@@ -87,7 +88,7 @@ func (s *search) handleResponse(p []Piece, a Answer) {
 	}
 }
 
-// tryPieces asks for p and settles it.
+// tryPieces sends p and settles it, unless the search has to stop.
 func (s *search) tryPieces(p []Piece) {
 	if len(s.failingSeries) > 0 {
 		p = s.skipFailing(p)
@@ -101,8 +102,7 @@ func (s *search) tryPieces(p []Piece) {
 	}
 }
 
-// skipFailing puts the pieces of series that make the receiver fail behind their older ones,
-// and returns the others.
+// skipFailing appends the pieces of failing series to s.failing, and returns the others.
 func (s *search) skipFailing(p []Piece) (others []Piece) {
 	for _, q := range p {
 		if s.failingSeries[q.Series] {
@@ -114,7 +114,7 @@ func (s *search) skipFailing(p []Piece) (others []Piece) {
 	return others
 }
 
-// tryParts settles p, most likely not all good, by asking for parts of it.
+// tryParts settles p, which probably has invalid pieces, by sending it in parts.
 func (s *search) tryParts(p []Piece) {
 	for len(p) > 1 {
 		head, tail := s.splitInTwo(p)
@@ -138,7 +138,7 @@ func (s *search) mayBeAccepted(p []Piece) bool {
 	return s.badSeries < 3 || s.badSeries%16 == 0 || s.badSeries*countSeries(p) <= s.settledSeries
 }
 
-// recordAccepted notes that the receiver has p.
+// recordAccepted records that the receiver has stored p.
 func (s *search) recordAccepted(p []Piece) {
 	s.numAccepted += len(p)
 	s.badStreak = 0
@@ -146,7 +146,7 @@ func (s *search) recordAccepted(p []Piece) {
 	s.settledSeries += countSeries(p)
 }
 
-// recordFailing notes that the receiver fails because of p, which is of one series.
+// recordFailing records that p, which belongs to one series, makes the receiver fail.
 func (s *search) recordFailing(p []Piece) {
 	if s.failingSeries == nil {
 		s.failingSeries = map[uint64]bool{}
@@ -157,8 +157,8 @@ func (s *search) recordFailing(p []Piece) {
 	s.badSeries++
 }
 
-// recordPossibleEnds notes that the receiver may have p: the answer was lost, or p was refused with
-// something else in it.
+// recordPossibleEnds records that the receiver may have stored p: the response was lost, or the
+// request was rejected because of other pieces.
 func (s *search) recordPossibleEnds(p []Piece) {
 	newest := map[uint64]int64{}
 	for _, q := range p {
@@ -180,16 +180,16 @@ func withEnd(ends []int64, t int64) []int64 {
 	return ends
 }
 
-// discardEnd notes that q is settled: what the receiver has does not end there, or nobody needs
-// to know.
+// discardEnd removes the first possible end of q's series unless it is after q. q is settled, so
+// that end is ruled out or no longer matters.
 func (s *search) discardEnd(q Piece) {
 	if ends := s.ends[q.Series]; len(ends) > 0 && ends[0] <= q.Time {
 		s.ends[q.Series] = ends[1:]
 	}
 }
 
-// clearEnds notes that the receiver has answered a to p. What was lost before is settled with
-// that, unless p is out of order.
+// clearEnds removes the possible ends of the series in p if the response a makes earlier lost
+// responses irrelevant. An out-of-order rejection does not.
 func (s *search) clearEnds(p []Piece, a Answer) {
 	if len(s.ends) > 0 && (a.Outcome == Taken || a.Blame != OutOfOrder && isOneSeries(p)) {
 		for _, q := range p {
@@ -198,7 +198,7 @@ func (s *search) clearEnds(p []Piece, a Answer) {
 	}
 }
 
-// recordRejected gives p up.
+// recordRejected marks p to be dropped.
 func (s *search) recordRejected(p []Piece, a Answer) {
 	if len(p) == 0 {
 		return
@@ -215,12 +215,11 @@ func (s *search) recordRejected(p []Piece, a Answer) {
 	}
 }
 
-// settleTooOld settles p, of which something is older than the receiver takes. It asks
-// for the oldest pieces of some series. If each is too old, so is everything that is
-// not newer than they are.
+// settleTooOld settles p, in which some piece is too old for the receiver. It probes the oldest
+// pieces of some series. If all probes are too old, so is every piece that is not newer.
 func (s *search) settleTooOld(p []Piece, a Answer) {
 	first, _ := splitOldest(p)
-	first = slices.DeleteFunc(first, func(q Piece) bool { return q.Time > s.now }) // refused with the same words
+	first = slices.DeleteFunc(first, func(q Piece) bool { return q.Time > s.now }) // future timestamps get the same error text
 	probes, newest := sampleEvenly(first, s.countAgeProbes()), int64(math.MinInt64)
 	for _, probe := range probes {
 		if s.shouldStop() {
@@ -250,8 +249,8 @@ func (s *search) settleTooOld(p []Piece, a Answer) {
 	}
 }
 
-// countAgeProbes returns how many series are asked for before everything of an age is
-// taken to be too old: many the first time, for the words may mean something else.
+// countAgeProbes returns the number of series to probe before all pieces of an age are assumed to
+// be too old. The first round uses more, because the error text may be misleading.
 func (s *search) countAgeProbes() int {
 	if s.tooOldStreak == 0 {
 		return 12
@@ -259,7 +258,7 @@ func (s *search) countAgeProbes() int {
 	return 3
 }
 
-// sampleEvenly returns n pieces of p, or all, from its whole length.
+// sampleEvenly returns up to n evenly spaced pieces of p.
 func sampleEvenly(p []Piece, n int) (list []Piece) {
 	n = min(n, len(p))
 	for i := range n {
@@ -268,13 +267,13 @@ func sampleEvenly(p []Piece, n int) (list []Piece) {
 	return list
 }
 
-// manySeries is from how many series on it pays to find out first whether the receiver has
-// stored the good part of what it refused.
+// manySeries is the number of series from which it pays to check first whether the receiver has
+// stored the valid part of a rejected request.
 const manySeries = 100
 
-// probePartialWrite reports whether the receiver has stored the good part of p, which it was
-// sent just now and has refused. Then the oldest pieces of series are out of order,
-// because there are newer ones in p. A piece that is taken is removed from p.
+// probePartialWrite reports whether the receiver has stored the valid part of all, which it has
+// just rejected. In that case the oldest piece of a series is now out of order, because the request
+// had newer ones. An accepted probe is removed from all.
 func (s *search) probePartialWrite(all *[]Piece) bool {
 	p := *all
 	if countSeries(p) < manySeries {
@@ -301,8 +300,8 @@ func (s *search) probePartialWrite(all *[]Piece) bool {
 	return behind >= manySeries/6
 }
 
-// settleByNewest settles p, of which the receiver has stored the good part. It asks for the
-// newest piece of each series, which is taken once more where the series is good.
+// settleByNewest settles p, whose valid part the receiver has stored. It resends the newest piece
+// of each series, which is accepted again if the series is valid.
 func (s *search) settleByNewest(p []Piece) {
 	older := slices.Clone(p)
 	slices.Reverse(older)
@@ -332,10 +331,10 @@ func (s *search) settleByNewest(p []Piece) {
 	sortByTime(s.unsettled)
 }
 
-// settleOutOfOrder settles p, which has several pieces of a series. It finds out which
-// series are affected by the oldest piece of each; the others go on at once. Of those
-// that are, the receiver has what it was sent when an answer was lost, or when it refused
-// something else in the same request.
+// settleOutOfOrder settles p, which has several pieces of a series. It finds the affected series by
+// sending the oldest piece of each; the others continue at once. For an affected series, the
+// receiver has stored an earlier request whose response was lost, or that was rejected because of
+// other pieces.
 func (s *search) settleOutOfOrder(p []Piece) {
 	first, rest := splitOldest(p)
 	rejected, left, failing := len(s.rejected), len(s.unsettled), len(s.failing)
@@ -383,8 +382,8 @@ func (s *search) settleOutOfOrder(p []Piece) {
 	s.catchUp(late)
 }
 
-// catchUp settles p, whose series are all out of order up to some moment. It goes
-// on from one piece of each to the next until the receiver takes them.
+// catchUp settles p, whose series are all out of order up to some time. It advances by one piece of
+// each series until the receiver accepts them.
 func (s *search) catchUp(p []Piece) {
 	for i := 0; len(p) > 0; i++ {
 		if s.shouldStop() {
@@ -416,14 +415,13 @@ func (s *search) catchUp(p []Piece) {
 	}
 }
 
-// secondWriterThreshold is how many pieces of a series have to be out of order, one after the other,
-// before several are given up at a time.
+// secondWriterThreshold is the number of consecutive out-of-order pieces of a series after which
+// several are dropped at a time.
 const secondWriterThreshold = 10
 
-// skipOutOfOrder settles p, which is of one series that somebody else writes, too, and is out
-// of order again. It asks for later and later pieces: if one is out of order, so are all
-// before it. As many are passed over as were refused before, so little is lost when the
-// other one stops.
+// skipOutOfOrder settles p, which belongs to one series with a second writer and is out of order
+// again. It probes increasingly late pieces: if one is out of order, so are all earlier ones. Each
+// step skips as many pieces as were rejected so far, so few are lost when the other writer stops.
 func (s *search) skipOutOfOrder(p []Piece, a Answer) {
 	for rejected := s.outOfOrderCounts[p[0].Series]; ; {
 		if s.shouldStop() || !s.trySpend() {
@@ -446,7 +444,7 @@ func (s *search) skipOutOfOrder(p []Piece, a Answer) {
 	}
 }
 
-// countOutOfOrder returns how many pieces of each series were refused as out of order.
+// countOutOfOrder returns the number of pieces of each series that were rejected as out of order.
 func (s *search) countOutOfOrder() map[uint64]int {
 	n := map[uint64]int{}
 	for _, r := range s.rejected {
@@ -459,9 +457,8 @@ func (s *search) countOutOfOrder() map[uint64]int {
 	return n
 }
 
-// splitInTwo returns p in two parts that can be asked for one after the other. The
-// first has as many series as are likely to be all good, by what was found so
-// far; of a single series it has the older half.
+// splitInTwo splits p into parts that can be sent consecutively. head has as many series as are
+// likely to be all valid, given the results so far. For a single series, head is the older half.
 func (s *search) splitInTwo(p []Piece) (head, tail []Piece) {
 	n := countSeries(p)
 	if n == 1 {
@@ -502,7 +499,7 @@ func splitOldest(p []Piece) (first, rest []Piece) {
 	return first, rest
 }
 
-// splitAt returns what is not newer than a time, and what is.
+// splitAt returns the pieces up to and including time t, and the later ones.
 func splitAt(p []Piece, t int64) (old, young []Piece) {
 	for _, q := range p {
 		if q.Time <= t {
@@ -520,7 +517,7 @@ func withoutPiece(p []Piece, one Piece) []Piece {
 	return slices.Delete(slices.Clone(p), i, i+1)
 }
 
-// seriesOf returns which series lists have pieces of.
+// seriesOf returns the set of series in lists.
 func seriesOf(lists ...[]Piece) map[uint64]bool {
 	in := map[uint64]bool{}
 	for _, p := range lists {

@@ -8,16 +8,15 @@ import (
 	"testing"
 )
 
-// A fakeReceiver is a receiver with Prometheus' rules: a series only grows, nothing
-// older than a moment is taken, and some series are refused as they are. What it
-// has already is taken again if it is the newest of its series.
+// A fakeReceiver follows Prometheus' rules: it rejects pieces that are out of order or too old, and
+// some series entirely. It accepts a duplicate of the newest piece of a series.
 type fakeReceiver struct {
-	partial    bool             // stores the good part of a refused request
-	omitsBlame bool             // does not say why it refuses
-	wrongBlame Blame            // what it says in the place of OfSeries; 0: the truth
-	bad        map[uint64]bool  // series that are refused
+	partial    bool             // stores the valid part of a rejected request
+	omitsBlame bool             // gives no cause for a rejection
+	wrongBlame Blame            // reported instead of OfSeries, unless 0
+	bad        map[uint64]bool  // series that are rejected
 	poison     map[uint64]bool  // series that make it fail
-	oldest     int64            // what is older is refused
+	oldest     int64            // older pieces are rejected
 	newest     map[uint64]int64 // of each series
 	stored     map[uint64]map[int64]bool
 	requests   int
@@ -36,7 +35,7 @@ func (r *fakeReceiver) clone() *fakeReceiver {
 	return &c
 }
 
-// checkPiece says what is wrong with one piece.
+// checkPiece returns the response to a single piece.
 func (r *fakeReceiver) checkPiece(p Piece) Answer {
 	a := Answer{Outcome: Refused}
 	switch newest, known := r.newest[p.Series]; {
@@ -60,12 +59,11 @@ func (r *fakeReceiver) checkPiece(p Piece) Answer {
 	return a
 }
 
-// handleRequest answers a request.
 func (r *fakeReceiver) handleRequest(list []Piece) Answer {
 	r.requests++
 	var first Answer
 	var good []Piece
-	for _, p := range list { // checked against what there was before the request
+	for _, p := range list { // checked against the state before the request
 		if a := r.checkPiece(p); a.Outcome == Taken {
 			good = append(good, p)
 		} else if first.Outcome == Taken {
@@ -98,19 +96,19 @@ func makePieces(series, n int) (list []Piece) {
 	return list
 }
 
-// sendAndSearch sends list, and looks for what is refused.
+// sendAndSearch sends list and searches for the rejected pieces.
 func sendAndSearch(r *fakeReceiver, list []Piece, requests int) *search {
 	s := &search{now: 1 << 40, ask: r.handleRequest,
 		stop: func() bool { return r.requests > requests }, spend: func() bool { return true }}
 	if r.partial {
-		s.mayHave(list) // once it was refused
+		s.mayHave(list) // as after a rejection
 	}
 	s.try(list)
 	return s
 }
 
-// countMissing returns how many pieces r lacks that it would have taken if each had
-// come alone and in order, before anything else.
+// countMissing returns the number of pieces that r lacks, although before would have accepted them
+// singly and in order.
 func countMissing(before, r *fakeReceiver, list []Piece) (n int) {
 	alone := before.clone()
 	for _, p := range list {
@@ -126,8 +124,8 @@ func countMissing(before, r *fakeReceiver, list []Piece) (n int) {
 	return n
 }
 
-// Whatever is refused, and whether or not the receiver says why, everything
-// arrives that it would take alone.
+// Every piece that is acceptable alone arrives, whether or not the receiver gives a cause for its
+// rejections.
 func TestSearchDeliversAllValidPieces(t *testing.T) {
 	seeds := uint64(1000)
 	if testing.Short() {
@@ -144,9 +142,9 @@ func TestSearchDeliversAllValidPieces(t *testing.T) {
 			r.bad[uint64(s+1)] = rnd.Float64() < share
 		}
 		switch rnd.IntN(5) {
-		case 0: // the receiver was away for longer than it takes
+		case 0: // an outage has outlasted the receiver's time window
 			r.oldest = int64(rnd.IntN(times + 2))
-		case 1: // it has the first part of this, but its answer was lost
+		case 1: // the receiver has stored the first part, but the response was lost
 			before := list[:rnd.IntN(times+1)*series]
 			for _, p := range before {
 				r.handleRequest([]Piece{p})
@@ -159,7 +157,7 @@ func TestSearchDeliversAllValidPieces(t *testing.T) {
 			}
 		case 3:
 			r.omitsBlame = true
-		case 4: // the words that it has for a bad series mean something else mostly
+		case 4: // the error for an invalid series is misleading
 			r.wrongBlame = [...]Blame{TooOld, OutOfOrder, OfValue}[rnd.IntN(3)]
 		}
 		before := r.clone()
@@ -173,8 +171,7 @@ func TestSearchDeliversAllValidPieces(t *testing.T) {
 	}
 }
 
-// What is not settled when the search is stopped is left in order, and nothing
-// is given up that was not refused.
+// A stopped search keeps the unsettled pieces in order, and drops only rejected ones.
 func TestStoppedSearchKeepsUnsettledPieces(t *testing.T) {
 	for seed := range uint64(500) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
@@ -191,7 +188,7 @@ func TestStoppedSearchKeepsUnsettledPieces(t *testing.T) {
 			s := sendAndSearch(r, left, r.requests+rnd.IntN(20))
 			for _, q := range s.failing {
 				if !r.poison[q.Series] {
-					t.Fatalf("seed %d: series %d is said to make the receiver fail", seed, q.Series)
+					t.Fatalf("seed %d: series %d is wrongly marked as failing", seed, q.Series)
 				}
 			}
 			left = s.left
@@ -201,7 +198,7 @@ func TestStoppedSearchKeepsUnsettledPieces(t *testing.T) {
 				}
 				return cmp.Compare(a.Time, b.Time)
 			}) {
-				t.Fatalf("seed %d: what is left is out of order", seed)
+				t.Fatalf("seed %d: the unsettled pieces are out of order", seed)
 			}
 		}
 		if n := countMissing(before, r, list); n > 0 || len(left) > 0 {
@@ -210,8 +207,7 @@ func TestStoppedSearchKeepsUnsettledPieces(t *testing.T) {
 	}
 }
 
-// A search costs few requests where few are refused, or for one reason that
-// concerns all.
+// A search costs few requests if few pieces are rejected, or all for the same reason.
 func TestSearchIsCheap(t *testing.T) {
 	f := func(name string, maxRequests int, list []Piece, edit func(r *fakeReceiver)) {
 		t.Helper()
@@ -242,8 +238,8 @@ func TestSearchIsCheap(t *testing.T) {
 	})
 }
 
-// Where answers were lost, what a series has ends with one of those requests. Then it
-// costs a few requests to find out with which, however much waits.
+// After lost responses, the stored data of a series ends with one of the affected requests. Finding
+// that request is cheap, regardless of the backlog.
 func TestPossibleEndsShortenSearchAfterLostResponses(t *testing.T) {
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
@@ -275,7 +271,7 @@ func TestPossibleEndsShortenSearchAfterLostResponses(t *testing.T) {
 	}
 }
 
-// What a search has no requests for is left, older pieces too.
+// Series that the search cannot send stay unsettled, including their older pieces.
 func TestSettleByNewestKeepsUnsentPieces(t *testing.T) {
 	r := newFakeReceiver()
 	s := &search{ask: r.handleRequest, stop: func() bool { return r.requests > 0 }, spend: func() bool { return true }}
@@ -290,6 +286,6 @@ func TestSettleByNewestKeepsUnsentPieces(t *testing.T) {
 		t.Errorf("%d of %d pieces are accounted for, %d are left", n, len(list), len(s.left))
 	}
 	if !slices.IsSortedFunc(s.left, func(a, b Piece) int { return cmp.Compare(a.Time, b.Time) }) {
-		t.Error("what is left is out of order")
+		t.Error("the unsettled pieces are out of order")
 	}
 }

@@ -71,15 +71,15 @@ func (e *Endpoint) cutBatch(b batch) []Piece {
 	}
 	p, err := e.signal.Cut(b.records)
 	if err != nil {
-		e.cfg.Log.Error("discard records of the log", "err", err)
+		e.cfg.Log.Error("discard unreadable records of the queue", "err", err)
 		e.signal.Dropped(b.records, UnreadableReason)
 	}
 	return p
 }
 
-// deliver sends b until each of its pieces is accepted, rejected or set apart. whole reports that
-// the first request with a response was accepted. An error means that ctx is done or that the
-// drain has ended; b is then sent again later.
+// deliver sends b until each of its pieces is accepted, rejected or diverted. whole reports that
+// the first request with a response was accepted. An error means that ctx is done or that the drain
+// has ended; b is then sent again later.
 func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err error) {
 	v, start := responseStreak{resent: j.resent}, time.Now()
 	whole = true
@@ -131,9 +131,9 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err
 	}
 }
 
-// maxOversizeAttempts is the number of attempts with a single piece that is too large before its series
-// is set apart, if other pieces were too large as well: some receivers say that of everything
-// for a while.
+// maxOversizeAttempts is the number of attempts with a single piece that is too large before its
+// series is diverted, if other pieces were too large as well. Some receivers temporarily reject all
+// requests as too large.
 const maxOversizeAttempts = 3
 
 // deliverInParts sends p in requests of the size that the receiver accepts.
@@ -164,12 +164,12 @@ type responseStreak struct {
 	lost      bool // a request has failed, so the receiver may have stored it
 	outcome   Outcome
 	responses int
-	searches  int // that found nothing that the receiver accepts
+	searches  int // searches that found no acceptable piece
 
 	extended   time.Time // see extendBatch
 	lookaheads int
 
-	ends map[uint64][]int64 // as the last search knew them
+	ends map[uint64][]int64 // search.ends of the last search
 }
 
 // add counts a response. It reports whether that was the last attempt.
@@ -218,7 +218,7 @@ func (e *Endpoint) postBatch(ctx context.Context, b batch, try Try) Answer {
 		e.budget.creditAccepted()
 		e.side.budget.addCredit(sideCreditPerAccept)
 		if e.health.recordAccept() {
-			e.cfg.Log.Info("the receiver takes " + e.cfg.Items + " again")
+			e.cfg.Log.Info("the receiver accepts " + e.cfg.Items + " again")
 		}
 	case Refused, TooLarge, Rejected, Divide, Kept:
 		e.load.rejected.Add(1)
@@ -226,7 +226,8 @@ func (e *Endpoint) postBatch(ctx context.Context, b batch, try Try) Answer {
 	return a
 }
 
-// filterBatch returns b without the items that are too old and the series that are set apart.
+// filterBatch drops expired items, moves diverted series to the side queue, and returns the rest of
+// b.
 func (e *Endpoint) filterBatch(b batch) batch {
 	if b = e.dropExpired(b); !b.isEmpty() && e.side.hasDiverted() {
 		p := e.cutBatch(b)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A sizeLimit is how many items the receiver takes in one request, as far as it has
-// refused some for being too large. The zero size is no limit.
+// A sizeLimit is the number of items that the receiver accepts in one request, learned from
+// requests that were too large. The zero value is no limit.
 type sizeLimit struct {
 	mu             sync.Mutex
 	maxItems       int           // 0: no limit
@@ -19,7 +19,7 @@ type sizeLimit struct {
 // growAfter is how long a limit holds before twice as much is tried.
 const growAfter = 30 * time.Minute
 
-// shrink notes that a request of n items was too large. The limit doubles after each hold.
+// shrink records that a request of n items was too large. The limit doubles after each ttl.
 func (s *sizeLimit) shrink(n int, ttl time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -28,8 +28,8 @@ func (s *sizeLimit) shrink(n int, ttl time.Duration) {
 	}
 }
 
-// recordOversizeItem notes that a single item was too large. It reports whether that is about the
-// item: said of many in a row, it is about the receiver.
+// recordOversizeItem records that a single item was too large. It reports whether the item is the
+// likely cause; many such items in a row indicate a problem of the receiver.
 func (s *sizeLimit) recordOversizeItem() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -37,8 +37,8 @@ func (s *sizeLimit) recordOversizeItem() bool {
 	return s.oversizeStreak <= maxProbes
 }
 
-// recordAccept notes that the receiver has taken a request. If single items were too large
-// before, what they taught about the size is forgotten.
+// recordAccept records an accepted request. It removes a limit that resulted from single oversize
+// items.
 func (s *sizeLimit) recordAccept() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +63,7 @@ func (s *sizeLimit) isExceeded(n int) bool {
 	return maxItems > 0 && n > maxItems
 }
 
-// reset takes the limit back.
+// reset removes the limit.
 func (s *sizeLimit) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

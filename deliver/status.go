@@ -10,19 +10,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Totals are what a signal has counted since the start of the process.
+// Totals are a signal's counters since the start of the process.
 type Totals struct {
 	Sent, SentBytes int64
-	Dropped         map[string]int64 // by reason; without what the logs have lost
+	Dropped         map[string]int64 // by reason; excludes items lost to the size limit of a queue
 }
 
-// A Status is what there is to know about an endpoint.
+// A Status is a snapshot of the state of an endpoint.
 type Status struct {
-	status.Endpoint           // but for its Component
-	Oldest          time.Time // item that is not delivered; zero: all are
+	status.Endpoint           // Component is not set
+	Oldest          time.Time // time of the oldest undelivered item; zero: none
 	LastError       string    // of the last failed request
 	Rejected        int64     // requests that were not retried
-	Lanes           int       // that items are written for; 0: the signal has no choice
+	Lanes           int       // lanes for new items; 0: the signal does not scale them
 }
 
 // Status returns the state of the endpoint.
@@ -61,7 +61,7 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 	return s
 }
 
-// Plus returns the state of two endpoints that people see as one, under the name of s.
+// Plus merges the states of two endpoints that users see as one, under the name of s.
 func (s Status) Plus(o Status) Status {
 	s.Backlog, s.Bytes, s.Apart = s.Backlog+o.Backlog, s.Bytes+o.Bytes, s.Apart+o.Apart
 	s.Sent, s.SentBytes, s.Retried = s.Sent+o.Sent, s.SentBytes+o.SentBytes, s.Retried+o.Retried
@@ -89,8 +89,7 @@ func (s Status) Plus(o Status) Status {
 	return s
 }
 
-// Remember adds a point to the endpoint's past, to be called each
-// status.PointEvery with its state.
+// Remember adds s to the endpoint's history. It must be called every status.PointEvery.
 func (e *Endpoint) Remember(s Status, now time.Time) {
 	p := status.Point{
 		At: now.Round(0), Lag: s.Lag, Backlog: s.Backlog, Bytes: s.Bytes,
@@ -102,16 +101,16 @@ func (e *Endpoint) Remember(s Status, now time.Time) {
 	e.history.Add(p)
 }
 
-// Trouble says why the endpoint does not do its work, or "", and since when that is so.
+// Trouble returns the reason why the endpoint is unhealthy, or "", and the start of that state.
 func (e *Endpoint) Trouble() (reason string, since time.Time) {
 	return e.health.describeProblem(e, time.Now())
 }
 
-// The endpoints of one component answer together.
+// Endpoints reports the combined state of the endpoints of one component.
 type Endpoints []*Endpoint
 
-// History returns the last hour of the endpoint with a key, the oldest point first.
-// It begins when the log is open.
+// History returns the last hour of the endpoint with the given key, oldest point first. The history
+// starts when the queue is opened.
 func (list Endpoints) History(key string) []status.Point {
 	for _, e := range list {
 		if e.cfg.Key() == key {
@@ -121,14 +120,13 @@ func (list Endpoints) History(key string) []status.Point {
 	return nil
 }
 
-// Opened reports whether all logs are open: what is appended from now on survives a
-// crash.
+// Opened reports whether all queues are open, so that appended records survive a crash.
 func (list Endpoints) Opened() bool {
 	return !slices.ContainsFunc(list, func(e *Endpoint) bool { return !e.IsOpen() })
 }
 
-// Health returns the reason why an endpoint does not do its work, or nil, and since
-// when that is so; zero if there are none.
+// Health returns the error of the first unhealthy endpoint, or nil, and the start of that state.
+// since is zero for an empty list.
 func (list Endpoints) Health() (since time.Time, err error) {
 	for _, e := range list {
 		reason, at := e.Trouble()

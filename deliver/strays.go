@@ -12,16 +12,15 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// An orphanedQueue is a log that no endpoint uses: its URL was changed, or it was taken out
-// of the configuration.
+// An orphanedQueue is a queue whose endpoint has changed its URL or was removed from the
+// configuration.
 type orphanedQueue struct {
 	dir   string
-	items int64 // that were never delivered
+	items int64 // undelivered items
 }
 
-// findOrphanedQueues returns the logs below root that still hold something and are not in
-// used. Logs that are in use by somebody else, or that cannot be read, are left
-// out.
+// findOrphanedQueues returns the non-empty queues below root that are not in used. It skips locked
+// and unreadable queues.
 func findOrphanedQueues(disk vfs.FS, root string, used []string) []orphanedQueue {
 	entries, err := os.ReadDir(root)
 	if err != nil {
@@ -41,14 +40,14 @@ func findOrphanedQueues(disk vfs.FS, root string, used []string) []orphanedQueue
 		if n := q.Stats().Items; n > 0 {
 			list = append(list, orphanedQueue{dir: dir, items: n})
 		}
-		// Nothing was taken out, so there is nothing that closing could lose.
+		// The queue is unchanged, so a failed Close loses no data.
 		_ = q.Close()
 	}
 	return list
 }
 
-// TellOfStrays warns of items below root that nobody will deliver as things are.
-// used are the places that endpoints have.
+// TellOfStrays logs a warning for each non-empty queue below root that belongs to none of the
+// endpoints in used.
 func TellOfStrays(disk vfs.FS, root string, used []Place, log *slog.Logger, items string) {
 	dirs := make([]string, len(used))
 	for i, p := range used {
@@ -56,12 +55,12 @@ func TellOfStrays(disk vfs.FS, root string, used []Place, log *slog.Logger, item
 	}
 	for _, s := range findOrphanedQueues(disk, root, dirs) {
 		log.Warn(items+" wait on disk for an endpoint whose url or name was changed, or that was removed; "+
-			"write this name in the endpoint that is to get them, or delete the directory",
+			"set this name on the endpoint that should send them, or delete the directory",
 			"name", s.endpointName(), "dir", s.dir, items, s.items)
 	}
 }
 
-// endpointName is that of an endpoint that has the log.
+// endpointName returns the name that an endpoint needs to adopt the queue.
 func (s orphanedQueue) endpointName() string {
 	name := strings.TrimSuffix(path.Base(s.dir), sideQueueSuffix)
 	if plain, err := url.PathUnescape(name); err == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A log that no endpoint uses is told of if it holds samples, and only then.
+// An unused queue is reported only if it holds samples.
 func TestOrphanedQueuesAreFound(t *testing.T) {
 	root := t.TempDir()
 	fill := func(name string, items ...uint32) {
@@ -31,6 +31,6 @@ func TestOrphanedQueuesAreFound(t *testing.T) {
 	fill("empty")
 	got := strays(vfs.OS(), root, []string{filepath.Join(root, "wanted")})
 	if len(got) != 1 || got[0].dir != filepath.Join(root, "stray") || got[0].items != 7 {
-		t.Errorf("strays are %+v; want 7 samples in stray", got)
+		t.Errorf("orphaned queues are %+v; want 7 samples in stray", got)
 	}
 }

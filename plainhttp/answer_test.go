@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// readResponse reads a whole answer with its body; the error is ErrUnusual, or
-// io.ErrUnexpectedEOF if there is more to come.
+// readResponse parses a response with its body. The error is ErrUnusual, or io.ErrUnexpectedEOF if
+// b is incomplete.
 func readResponse(b []byte, fields http.Header) (h Head, body []byte, err error) {
 	h, n, err := ParseHead(b, func(name, val []byte) { fields.Add(string(name), string(val)) })
 	if n == 0 || err != nil {
@@ -73,7 +73,7 @@ func TestAmbiguousResponsesAreUnusual(t *testing.T) {
 	f(strings.Repeat("a", maxHead+1))
 }
 
-// A reader that waits for the end of a head in other lines would wait for ever.
+// A parser that waited for CRLF in such a head would wait for ever.
 func TestBareNewlinesAreUnusualAtOnce(t *testing.T) {
 	f := func(b string) {
 		t.Helper()
@@ -88,7 +88,7 @@ func TestBareNewlinesAreUnusualAtOnce(t *testing.T) {
 	f("HTTP/1.1 200 OK\nContent-Length: 6\n\n\r\n\r\nok")
 }
 
-// What is read here is what net/http reads; the other way round is not wanted.
+// net/http parses every accepted response identically. The converse is not required.
 func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"))
 	f.Add([]byte("HTTP/1.1 204 No Content\r\nRetry-After: 3\r\n\r\n"))
@@ -101,15 +101,15 @@ func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
 		}
 		resp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(response)), &http.Request{Method: http.MethodPost})
 		if err != nil {
-			t.Fatalf("%q is taken; the library says %v", response, err)
+			t.Fatalf("%q is accepted; net/http returns %v", response, err)
 		}
 		want, err := io.ReadAll(resp.Body)
 		if err != nil || !bytes.Equal(body, want) || h.Code != resp.StatusCode || resp.Close && !h.Last {
-			t.Fatalf("%q gives %+v, %q; the library reads %+v, %q, %v", response, h, body, resp, want, err)
+			t.Fatalf("%q gives %+v, %q; net/http reads %+v, %q, %v", response, h, body, resp, want, err)
 		}
 		for name := range fields {
 			if fields.Get(name) != resp.Header.Get(name) {
-				t.Fatalf("%q: field %s is %q; the library's is %q", response, name, fields.Get(name), resp.Header.Get(name))
+				t.Fatalf("%q: field %s is %q; net/http gives %q", response, name, fields.Get(name), resp.Header.Get(name))
 			}
 		}
 	})

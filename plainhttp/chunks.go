@@ -1,20 +1,18 @@
 package plainhttp
 
-// Chunks takes the body out of a chunked answer, in place. The zero Chunks
-// awaits the first chunk.
+// Chunks decodes a chunked body in place. The zero value expects the first chunk.
 //
 //	| size in hex | CRLF | … | CRLF | size … | 0 | CRLF | CRLF |
 type Chunks struct {
-	left int64 // bytes of the chunk that is being read, with the CRLF behind it; 0: a size comes
+	left int64 // remaining bytes of the current chunk, including its CRLF; 0: a size line follows
 	done bool
 }
 
 // Done reports whether the end of the body has been decoded.
 func (c *Chunks) Done() bool { return c.done }
 
-// Decode moves the body's bytes in b[from:] down to b[to:] and returns where
-// both ended: what is behind from is incomplete or, once Done, of no chunk. The
-// error is ErrUnusual.
+// Decode moves the body's bytes in b[from:] down to b[to:] and returns the new offsets. The bytes
+// after newFrom are incomplete or, once Done, not part of the body. The error is ErrUnusual.
 func (c *Chunks) Decode(b []byte, to, from int) (newTo, newFrom int, err error) {
 	for !c.done && from < len(b) {
 		if c.left == 0 {

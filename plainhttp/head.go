@@ -8,32 +8,29 @@ import (
 	"strings"
 )
 
-// ErrUnusual says that an answer is one that this package does not read. It may
-// be a good answer all the same.
-var ErrUnusual = errors.New("answer is not plain HTTP/1.1 with a length or chunks")
+// ErrUnusual means that this package does not support a response, which may still be valid.
+var ErrUnusual = errors.New("response is not plain HTTP/1.1 with a length or chunks")
 
-// maxHead bounds the head of an answer, in bytes.
+// maxHead bounds the head of a response, in bytes.
 const maxHead = 32 << 10
 
 // Chunked is the Length of a body that comes in chunks.
 const Chunked = -1
 
-// unknownLength is the length of a body before a field has said it.
+// unknownLength is the Length until a header field sets it.
 const unknownLength = -2
 
-// A Head is what the status line of an answer says, and what its fields say
-// about where it ends.
+// A Head holds the status and the framing of a response.
 type Head struct {
 	Code   int    // 200 to 299, or 400 and more
 	Status string // code and text; empty: 200
 	Length int64  // of the body in bytes, or Chunked
-	Last   bool   // the connection ends with this answer
+	Last   bool   // the connection closes after this response
 }
 
-// ParseHead reads the head of an answer and tells see each field that says
-// nothing about its length; name and val are parts of b. n is the length of the
-// head with the empty line, or 0 if b does not have all of it yet. The error is
-// ErrUnusual.
+// ParseHead parses the head of a response and calls onField for each field that does not concern
+// framing; name and val are slices of b. n is the length of the head including the empty line, or 0
+// if the head is incomplete. The error is ErrUnusual.
 func ParseHead(b []byte, onField func(name, val []byte)) (h Head, n int, err error) {
 	end := bytes.Index(b, []byte("\r\n\r\n"))
 	if end < 0 {
@@ -68,8 +65,7 @@ func ParseHead(b []byte, onField func(name, val []byte)) (h Head, n int, err err
 	return h, end + 4, nil
 }
 
-// parseStatus reads the status line. Answers that come before another one, or
-// that point elsewhere, are unusual.
+// parseStatus parses the status line. Informational responses and redirects are unusual.
 func parseStatus(line []byte) (h Head, err error) {
 	text, ok := bytes.CutPrefix(line, []byte("HTTP/1.1 "))
 	if !ok || len(text) < 3 || len(text) > 3 && text[3] != ' ' {
@@ -86,7 +82,8 @@ func parseStatus(line []byte) (h Head, err error) {
 	return h, nil
 }
 
-// parseFramingField takes notice of one field, and reports whether it is about the length.
+// parseFramingField applies a header field to h if it concerns framing, and reports whether it
+// does.
 func (h *Head) parseFramingField(name, val []byte) (isFraming bool, err error) {
 	switch {
 	case Is(name, "Content-Length"):
@@ -110,7 +107,7 @@ func (h *Head) parseFramingField(name, val []byte) (isFraming bool, err error) {
 	return true, nil
 }
 
-// checkLength checks that the length is known now. 204 says it itself.
+// checkLength checks that the length is known after the last field. Status 204 implies length 0.
 func (h *Head) checkLength() error {
 	if h.Code == http.StatusNoContent {
 		if h.Length != unknownLength && h.Length != 0 {
@@ -124,11 +121,11 @@ func (h *Head) checkLength() error {
 	return nil
 }
 
-// Is reports whether b is s, whatever the case of its letters.
+// Is reports whether b equals s, ignoring case.
 func Is(b []byte, s string) bool { return len(b) == len(s) && strings.EqualFold(string(b), s) }
 
-// hasBareNewline reports whether a line ends without a carriage return. Scripts
-// write such heads, and net/http reads them; here their end would never come.
+// hasBareNewline reports whether a line ends without a carriage return. Scripts write such heads
+// and net/http accepts them, but ParseHead would never find their end.
 func hasBareNewline(b []byte) bool {
 	for at := 0; ; at++ {
 		i := bytes.IndexByte(b[at:], '\n')
@@ -141,8 +138,8 @@ func hasBareNewline(b []byte) bool {
 	}
 }
 
-// hasControls reports whether b has a control character other than a tab, an
-// end of line that others would see among them.
+// hasControls reports whether b has a control character other than a tab. That includes characters
+// that other parsers treat as the end of a line.
 func hasControls(b []byte) bool {
 	return bytes.ContainsFunc(b, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7F })
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A scriptedConn is a connection that answers whatever it is told.
+// A scriptedConn returns a fixed response, step bytes at a time.
 type scriptedConn struct {
 	net.Conn
 	response []byte
@@ -24,7 +24,7 @@ func (s *scriptedConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// What is read here is what net/http reads; the other way round is not wanted.
+// net/http parses every accepted response identically. The converse is not required.
 func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"), uint8(3))
 	f.Add([]byte("HTTP/1.1 204 No Content\r\nRetry-After: 3\r\n\r\n"), uint8(200))
@@ -39,14 +39,14 @@ func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
 		}
 		resp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(response)), &http.Request{Method: http.MethodPost})
 		if err != nil {
-			t.Fatalf("%q is taken; the library says %v", response, err)
+			t.Fatalf("%q is accepted; net/http returns %v", response, err)
 		}
 		want, err := io.ReadAll(resp.Body)
 		if a.Code != resp.StatusCode || fields.Get("Retry-After") != resp.Header.Get("Retry-After") {
-			t.Fatalf("%q gives %+v with %v; the library's is %+v", response, a, fields, resp)
+			t.Fatalf("%q gives %+v with %v; net/http gives %+v", response, a, fields, resp)
 		}
 		if !bytes.HasPrefix(want, a.Body) || keep && (err != nil || resp.Close || len(a.Body) != len(want)) {
-			t.Fatalf("%q gives %q, %t; the library reads %q, %v", response, a.Body, keep, want, err)
+			t.Fatalf("%q gives %q, %t; net/http reads %q, %v", response, a.Body, keep, want, err)
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/plainhttp"
 )
 
-// ErrUnusual says that there is an answer which this package does not read.
+// ErrUnusual means that the response is in a form that this package does not support.
 var ErrUnusual = plainhttp.ErrUnusual
 
 // idleTimeout is how long a connection may be idle before it is closed.
@@ -24,35 +24,35 @@ const idleTimeout = 5 * time.Minute
 // Dial connects to an address, like net.Dialer.DialContext.
 type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// A Request is what is sent. It is not kept.
+// A Request is a POST request. The Client does not retain it.
 type Request struct {
 	Fields  string // header lines, each with its CRLF; without Host and Content-Length
 	Body    []byte
-	Timeout time.Duration // for everything, until the end of the answer
+	Timeout time.Duration // for the whole request, until the end of the response
 	URI     string        // escaped; replaces path and query of the Client's URL unless it is empty
 	TLS     *tls.Config   // for https; a connection is reused only with the same pointer
 
-	// See is told each field of the answer that says nothing about its length.
-	// The slices are valid during the call.
+	// See is called for each response header that does not concern framing. The slices are valid
+	// only during the call.
 	See func(name, val []byte)
 }
 
-// An Answer is what came back.
+// An Answer is an HTTP response.
 type Answer struct {
 	Code int    // 200 to 299, or 400 and more
-	Body []byte // its beginning, as far as it came: up to 64 KiB and a little
+	Body []byte // the received prefix of the body: up to about 64 KiB
 }
 
-// A Client posts to one address. Any number of goroutines may use it.
+// A Client posts to one address. It is safe for concurrent use.
 type Client struct {
 	addr   string // host:port
 	host   string // as in the header
-	head   string // the first lines
+	head   string // request line and Host header
 	secure bool
 	dial   Dial
 
 	mu     sync.Mutex
-	idle   []*conn // the one used last at the end
+	idle   []*conn // most recently used last
 	closed bool    // no connection is kept any more
 }
 
@@ -103,10 +103,10 @@ func (c *Client) Close() {
 	closeAll(idle)
 }
 
-// Post sends r and waits for the answer, for r.Timeout or until ctx is done. The
-// error is ErrUnusual, context.DeadlineExceeded, that of ctx, or one of the
-// network. With ErrUnusual, the Answer has a Code if the response could be read nevertheless;
-// the request must not be sent again then.
+// Post sends r and waits for the response, for r.Timeout or until ctx is done. The error is
+// ErrUnusual, context.DeadlineExceeded, the error of ctx, or a network error. With ErrUnusual, the
+// Answer has a Code if the response could be read nevertheless; the request must not be sent again
+// then.
 func (c *Client) Post(ctx context.Context, r Request) (Answer, error) {
 	deadline := time.Now().Add(r.Timeout)
 	if r.TLS = cmp.Or(r.TLS, defaultTLS); !c.secure {
@@ -149,7 +149,7 @@ func (c *Client) postOnce(ctx context.Context, r *Request, deadline time.Time, k
 	if stop() && keep {
 		c.putIdle(k)
 	} else {
-		_ = k.Close() // what went wrong is known by now
+		_ = k.Close() // err already has any relevant error
 	}
 	return a, err
 }
@@ -187,7 +187,7 @@ func (c *Client) getIdle() *conn {
 	return k
 }
 
-// putIdle keeps k for the next request, and closes those that were idle for long.
+// putIdle keeps k for the next request, and closes connections that have exceeded idleTimeout.
 func (c *Client) putIdle(k *conn) {
 	k.idleSince = time.Now()
 	c.mu.Lock()
@@ -206,7 +206,7 @@ func (c *Client) putIdle(k *conn) {
 	closeAll(old)
 }
 
-// closeAll closes idle connections, of which nothing more is to be heard.
+// closeAll closes idle connections and ignores errors.
 func closeAll(list []*conn) {
 	for _, k := range list {
 		_ = k.Close()

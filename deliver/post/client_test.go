@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testcert"
 )
 
-// A testClient is a client with a server to send to.
+// A testClient is a Client with a test server.
 type testClient struct {
 	*Client
 	t     *testing.T
@@ -28,7 +28,6 @@ type testClient struct {
 	test  string       // field X-Test of requests
 }
 
-// mustParse returns an address that is known to be one.
 func mustParse(t *testing.T, addr string) *url.URL {
 	t.Helper()
 	u, err := url.Parse(addr)
@@ -54,7 +53,7 @@ func newTestClient(t *testing.T, scheme string, serve http.HandlerFunc) *testCli
 	return client
 }
 
-// send posts body and returns status, field X-Test and text of the answer.
+// send posts body and returns the status, X-Test header and body of the response.
 func (client *testClient) send(body string, timeout time.Duration) (summary string, err error) {
 	test := ""
 	a, err := client.Post(client.t.Context(), Request{
@@ -68,7 +67,7 @@ func (client *testClient) send(body string, timeout time.Duration) (summary stri
 	return fmt.Sprintf("%d %s %s", a.Code, test, a.Body), err
 }
 
-// serveEcho answers with the request as it came.
+// serveEcho responds with the URI, X-Test header and body length of the request.
 func serveEcho(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil || r.Method != http.MethodPost || r.ContentLength != int64(len(body)) {
@@ -170,8 +169,8 @@ func TestClientRecoversAfterAbnormalResponses(t *testing.T) {
 	})
 }
 
-// A server may close a connection while it is idle, or the moment that a
-// request is on its way. Neither fails a request.
+// A server may close a connection while it is idle, or just as a request is sent. Neither fails the
+// request.
 func TestClosedConnectionsAreRedialled(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		served := make(chan net.Conn, 16)
@@ -195,14 +194,14 @@ func TestClosedConnectionsAreRedialled(t *testing.T) {
 				if secure, ok := c.(*tls.Conn); ok {
 					c = secure.NetConn()
 				}
-				c.(*net.TCPConn).SetLinger(0) // a reset instead of an end
+				c.(*net.TCPConn).SetLinger(0) // RST instead of FIN
 			}
 			c.Close()
 		}
 	})
 }
 
-// A server need not read what it refuses.
+// A server may reject a request without reading it.
 func TestEarlyResponseStopsSending(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		ends := make(chan struct{})

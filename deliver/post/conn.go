@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	initialBufferSize = 4 << 10  // for an answer: as a rule it is a head of a few lines
-	maxBodyBytes      = 64 << 10 // of a body are read, so that its connection can be kept
+	initialBufferSize = 4 << 10  // a response is usually a head of a few lines
+	maxBodyBytes      = 64 << 10 // a body is read up to this size, so that its connection can be reused
 )
 
-// A conn is one connection, with what belongs to the request on its way.
+// A conn is a connection with the state of its current request.
 type conn struct {
 	net.Conn
-	socket    *socket // nil: it is something else than a socket
+	socket    *socket // nil if raw socket access is unavailable
 	used      bool    // it has had a request before
 	idleSince time.Time
 
@@ -33,7 +33,7 @@ type conn struct {
 
 	head []byte // of the request
 	out  [2][]byte
-	buf  []byte // of the answer so far
+	buf  []byte // the response so far
 }
 
 // newConn returns nc as a connection that had no request yet.
@@ -41,12 +41,11 @@ func newConn(nc net.Conn) *conn {
 	return &conn{Conn: nc, socket: newSocket(nc), buf: make([]byte, 0, initialBufferSize)}
 }
 
-// errServerClosed says that a connection that was used before ended without a byte of
-// an answer: the server had closed it, or was about to.
+// errServerClosed means that a reused connection ended before the first byte of a response: the
+// server had closed it, or was about to.
 var errServerClosed = errors.New("connection was closed by the server")
 
-// roundTrip sends r and reads the answer. keep says that the connection can be
-// used again.
+// roundTrip sends r and reads the response. keep reports whether the connection can be reused.
 func (k *conn) roundTrip(ctx context.Context, first string, r *Request) (a Answer, keep bool, err error) {
 	if k.buf = k.buf[:0]; k.used && k.isReadable() {
 		return Answer{}, false, errServerClosed
@@ -81,13 +80,13 @@ func appendHead(b []byte, first string, r *Request) []byte {
 	return append(b, "\r\n\r\n"...)
 }
 
-// earlyResponseInterval is how often it is looked, while the server does not take what is
-// sent, whether it has answered already: it need not read what it refuses.
+// earlyResponseInterval is the interval of checks for a response while a write is blocked. A server
+// may reject a request without reading it.
 const earlyResponseInterval = 200 * time.Millisecond
 
-// errEarlyResponse says that the server has answered, or ended the connection,
-// before it was sent everything.
-var errEarlyResponse = errors.New("server answered before it had read the request")
+// errEarlyResponse means that the server responded, or closed the connection, before the whole
+// request was sent.
+var errEarlyResponse = errors.New("server responded before it had read the request")
 
 // sendRequest sends the head and a body.
 func (k *conn) sendRequest(ctx context.Context, body []byte) error {
@@ -99,7 +98,7 @@ func (k *conn) sendRequest(ctx context.Context, body []byte) error {
 	return k.writeOut(ctx)
 }
 
-// writeOut writes what is in out.
+// writeOut writes k.out to the connection.
 func (k *conn) writeOut(ctx context.Context) error {
 	if k.socket == nil {
 		_, err := (*net.Buffers)(&[][]byte{k.out[0], k.out[1]}).WriteTo(k.Conn)
@@ -107,7 +106,7 @@ func (k *conn) writeOut(ctx context.Context) error {
 	}
 	err := k.socket.write(&k.out, false)
 	if errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil {
-		err = nil // the deadline of an earlier part; heard reports that of the request
+		err = nil // the deadline of an earlier part; isReadable detects that of the request
 	}
 	for err == nil && len(k.out[0])+len(k.out[1]) > 0 {
 		if k.isReadable() {
@@ -122,8 +121,8 @@ func (k *conn) writeOut(ctx context.Context) error {
 	return err
 }
 
-// isReadable reports whether something has come from the server, or its end, or the
-// deadline. Of what is no socket it reports false.
+// isReadable reports whether a read would return at once, with data, EOF or a timeout. It returns
+// false without a socket.
 func (k *conn) isReadable() bool {
 	if k.tls != nil && k.socket != nil {
 		return k.pollTLS()
@@ -131,7 +130,7 @@ func (k *conn) isReadable() bool {
 	return k.socket != nil && k.socket.isReadable()
 }
 
-// fillBuffer reads what has come, at least a byte, into buf.
+// fillBuffer reads at least one byte into buf.
 func (k *conn) fillBuffer() error {
 	if len(k.buf) == cap(k.buf) {
 		k.buf = append(k.buf, make([]byte, cap(k.buf))...)[:len(k.buf)]
@@ -156,8 +155,8 @@ func (k *conn) fillBuffer() error {
 	return err
 }
 
-// readResponse reads an answer. Once its head has come it counts, whatever becomes of
-// the rest; err is then nil.
+// readResponse reads a response. Once the head is complete, err is nil even if the body cannot be
+// read.
 func (k *conn) readResponse(r *Request) (a Answer, keep bool, err error) {
 	h, body, err := plainhttp.ParseHead(k.buf, r.visitHeader)
 	for body == 0 && err == nil {
@@ -175,7 +174,7 @@ func (k *conn) readResponse(r *Request) (a Answer, keep bool, err error) {
 	a = Answer{Code: h.Code, Body: bytes.Clone(k.buf[body:b.end])}
 	keep = b.complete && b.end == len(k.buf) && !h.Last
 	if cap(k.buf) > initialBufferSize {
-		k.buf = make([]byte, 0, initialBufferSize) // most answers are small
+		k.buf = make([]byte, 0, initialBufferSize) // most responses are small
 	}
 	return a, keep, nil
 }
@@ -197,14 +196,14 @@ func (k *conn) readUnusual(r *Request) Answer {
 	return Answer{Code: resp.StatusCode, Body: body}
 }
 
-// visitHeader tells the caller of a field.
+// visitHeader calls r.See if it is set.
 func (r *Request) visitHeader(name, val []byte) {
 	if r.See != nil {
 		r.See(name, val)
 	}
 }
 
-// convertEOF returns the error of a connection that ended in the head of an answer.
+// convertEOF turns io.EOF within the head of a response into io.ErrUnexpectedEOF.
 func convertEOF(k *conn, err error) error {
 	if errors.Is(err, io.EOF) && len(k.buf) > 0 {
 		return io.ErrUnexpectedEOF
@@ -212,16 +211,16 @@ func convertEOF(k *conn, err error) error {
 	return err
 }
 
-// A responseBody is the body of an answer in the buffer of its connection.
+// A responseBody locates the body of a response in the buffer of its connection.
 type responseBody struct {
 	length     int64 // or plainhttp.Chunked
-	start, end int   // in the buffer, as far as it has come
+	start, end int   // offsets of the received part in the buffer
 	chunks     plainhttp.Chunks
-	complete   bool // it has come to its end
+	complete   bool // the whole body was received
 }
 
-// consumeBuffer takes notice of what has come. It reports whether no more is to be read:
-// that was all, or there is too much of it, or it is not understood.
+// consumeBuffer processes newly received bytes. It reports whether reading should stop, because the
+// body is complete, too large or malformed.
 func (b *responseBody) consumeBuffer(k *conn) (done bool) {
 	if b.length != plainhttp.Chunked {
 		b.end = b.start + int(min(int64(len(k.buf)-b.start), b.length))
@@ -232,7 +231,7 @@ func (b *responseBody) consumeBuffer(k *conn) (done bool) {
 	if err != nil {
 		return true
 	}
-	rest := copy(k.buf[end:], k.buf[from:]) // so that what is not decoded follows the body
+	rest := copy(k.buf[end:], k.buf[from:]) // the undecoded bytes must follow the body
 	b.end, k.buf = end, k.buf[:end+rest]
 	b.complete = b.chunks.Done()
 	return b.complete || b.end-b.start >= maxBodyBytes

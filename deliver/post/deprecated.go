@@ -7,9 +7,8 @@ import (
 	"github.com/prometheus/common/config"
 )
 
-// Authorization returns the value of the header of that name, if a Client can do what h
-// asks for. constant is false if it cannot: the value is not known in advance, or there is
-// more to do than to set a header.
+// Authorization returns the value of the Authorization header for h. constant is false if a Client
+// cannot implement h, because the value is not known in advance or h needs more than a header.
 //
 // Deprecated: divvy reads credentials for each request.
 func Authorization(h config.HTTPClientConfig) (value string, constant bool) {

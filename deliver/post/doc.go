@@ -1,28 +1,29 @@
 // Package post sends requests over HTTP/1.1, with or without TLS, from the calling
 // goroutine.
 //
-// net/http hands each request to a goroutine that writes and each answer to one
-// that reads, and copies the body through a buffer. A sender of remote write
-// has one request at a time and waits for the answer, so it can write and read
-// by itself: one call for head and body, and one for the answer.
+// net/http passes each request to a writer goroutine and each response to a reader goroutine, and
+// copies the body through a buffer. A remote write sender has one request at a time and waits for
+// the response, so it can do the I/O itself: one system call for head and body, and one for the
+// response.
 //
-//	Post ─► idle connection, or dial ─► write head and body ─► read the answer
+//	Post ─► idle connection, or dial ─► write head and body ─► read the response
 //	                                          │                    │
-//	                                          └ socket full:       └ nothing yet:
+//	                                          └ socket full:       └ no data yet:
 //	                                            the runtime's poller waits
 //
-// On Linux the calls are made without telling the scheduler, as in
-// metrics/scrape/fetch and for the same reason: they never block, and each would
-// wake the runtime's monitor thread.
+// On Linux the system calls bypass the scheduler, as in metrics/scrape/fetch and for the same
+// reason: they never block, and each would wake the runtime's monitor thread.
 //
-// It is for addresses that are known in advance and need no more than a fixed
-// head: no proxy, no redirects, no HTTP/2. An answer that plainhttp does
-// not read is ErrUnusual, and the caller uses net/http from then on. It repeats the request
-// only after a redirect, a response that cannot be parsed, or a rejection of HTTP/1.1.
+// The package is for addresses that are known in advance and need only a fixed head: no proxy, no
+// redirects, no HTTP/2. A response that plainhttp does not support yields ErrUnusual, and the
+// caller uses net/http from then on. The caller repeats the request only after a redirect, a
+// response that cannot be parsed, or a rejection of HTTP/1.1.
 //
-// Invariant: a connection has one request at a time, and is kept only if its
-// answer was read to the exact end.
-// Invariant: a request is repeated at most once by Post, and only if its
-// connection had been used before and no byte of an answer has come.
+// Invariant: a connection has one request at a time, and is kept only if its response was read to
+// the exact end.
+//
+// Invariant: Post repeats a request at most once, and only if its connection was reused and no byte
+// of a response has arrived.
+//
 // Invariant: no goroutine outlives Post, and no connection is kept after Close.
 package post

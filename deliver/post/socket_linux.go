@@ -9,14 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A socket is read and written without telling the scheduler, since no call
-// blocks; the runtime's poller does the waiting. The methods stop at the
-// connection's deadlines.
+// A socket makes raw system calls that bypass the scheduler, since none of them blocks; the
+// runtime's poller does the waiting. The methods respect the connection's deadlines.
 type socket struct {
 	conn net.Conn
 	raw  syscall.RawConn
 
-	// Of the call that is being made:
+	// State of the current call:
 	out  *[2][]byte
 	in   []byte
 	wait bool
@@ -26,7 +25,7 @@ type socket struct {
 	tryWrite, tryRead, tryPeek func(fd uintptr) bool
 }
 
-// newSocket returns the socket of nc, or nil if nc is none.
+// newSocket returns the socket of nc, or nil if nc is not a TCP connection.
 func newSocket(nc net.Conn) *socket {
 	sc, ok := nc.(*net.TCPConn)
 	if !ok {
@@ -41,8 +40,8 @@ func newSocket(nc net.Conn) *socket {
 	return s
 }
 
-// write writes what is in out, and takes away what was written. If wait is not
-// set it returns once the socket takes no more.
+// write writes out and removes the written bytes from it. Unless wait is set, it returns once the
+// socket is full.
 func (s *socket) write(out *[2][]byte, wait bool) error {
 	s.out, s.wait, s.err = out, wait, nil
 	err := s.raw.Write(s.tryWrite)
@@ -58,23 +57,23 @@ func (s *socket) read(in []byte) (n int, err error) {
 	return s.n, s.wrapError("read", err)
 }
 
-// isReadable reports whether there is something to read, or an end, or a deadline.
+// isReadable reports whether a read would return at once, with data, EOF or a timeout.
 func (s *socket) isReadable() bool {
 	s.n, s.err = 0, nil
 	err := s.raw.Read(s.tryPeek)
 	return err != nil || s.err != syscall.EAGAIN
 }
 
-// sendQuickAck tells the server at once that what it has sent has come. Some write
-// head and body of an answer one after the other, and their kernel keeps the second
-// back until then; ours would wait for 40 ms.
+// sendQuickAck acknowledges received data immediately. Some servers write the head and body of a
+// response separately, and their kernel holds back the body until the ACK, which would be delayed
+// by 40 ms.
 func (s *socket) sendQuickAck() {
-	_ = s.raw.Control(func(fd uintptr) { // without it the answer only comes later
+	_ = s.raw.Control(func(fd uintptr) { // a failure only delays the response
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1)
 	})
 }
 
-// wrapError returns the error of a call: err of the poller, or that of the kernel.
+// wrapError wraps the poller's err, or else the error of the system call, in a net.OpError.
 func (s *socket) wrapError(op string, err error) error {
 	if err == nil && s.err != nil {
 		err = os.NewSyscallError(op, s.err)
@@ -85,8 +84,8 @@ func (s *socket) wrapError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: s.conn.LocalAddr(), Addr: s.conn.RemoteAddr(), Err: err}
 }
 
-// writeNow writes as much as the socket takes. It returns false to be called
-// again when the socket takes more.
+// writeNow writes until the socket is full. It returns false to be called again when the socket is
+// writable.
 func (s *socket) writeNow(fd uintptr) bool {
 	for len(s.out[0])+len(s.out[1]) > 0 {
 		n, errno := writev(fd, s.out)
@@ -107,7 +106,7 @@ func (s *socket) writeNow(fd uintptr) bool {
 	return true
 }
 
-// writev writes what is in out with one call.
+// writev writes out with one system call.
 func writev(fd uintptr, out *[2][]byte) (n int, errno syscall.Errno) {
 	var list [2]unix.Iovec
 	count := 0
@@ -122,8 +121,8 @@ func writev(fd uintptr, out *[2][]byte) (n int, errno syscall.Errno) {
 	return int(r), errno
 }
 
-// readNow reads what is there. It returns false to be called again when there
-// is something.
+// readNow reads the available bytes. It returns false to be called again when the socket is
+// readable.
 func (s *socket) readNow(fd uintptr) bool {
 	n, errno := recv(fd, s.in, 0)
 	if errno == syscall.EAGAIN {
@@ -134,7 +133,7 @@ func (s *socket) readNow(fd uintptr) bool {
 	return true
 }
 
-// peekNow looks whether something is there.
+// peekNow checks for data without consuming it.
 func (s *socket) peekNow(fd uintptr) bool {
 	var b [1]byte
 	_, errno := recv(fd, b[:], unix.MSG_PEEK)
@@ -142,7 +141,7 @@ func (s *socket) peekNow(fd uintptr) bool {
 	return true
 }
 
-// setError notes the error of a call, if it is one.
+// setError stores errno unless it is 0.
 func (s *socket) setError(errno syscall.Errno) {
 	if errno != 0 {
 		s.err = errno

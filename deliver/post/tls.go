@@ -17,8 +17,8 @@ const encryptBytes = 60 << 10
 
 var recordBuffers = sync.Pool{New: func() any { return new([64 << 10]byte) }}
 
-// A transport carries the records of a tls.Conn. After the handshake it collects those that are
-// written, so that the sender can watch for an early response while the socket is full.
+// A transport carries the records of a tls.Conn. After the handshake it buffers written records, so
+// that the sender can watch for an early response while the socket is full.
 type transport struct {
 	net.Conn
 	socket  *socket // nil: Conn is used directly
@@ -88,8 +88,8 @@ func (k *conn) sendEncrypted(ctx context.Context, body []byte) error {
 	return nil
 }
 
-// pollTLS is like socket.heard, but ignores messages of TLS itself, such as session tickets. The
-// bytes of a response are added to buf.
+// pollTLS is like socket.isReadable, but ignores messages of TLS itself, such as session tickets.
+// The bytes of a response are added to buf.
 func (k *conn) pollTLS() bool {
 	k.transport.polling = true
 	defer func() { k.transport.polling = false }()

@@ -1,26 +1,27 @@
-// Package turn decides whose turn it is where several nodes of a cluster have something
-// that waits for the same receiver: what came first goes first, whichever node has it.
+// Package turn orders delivery when several nodes of a cluster have a backlog for the same
+// receiver: the oldest data is sent first, whichever node has it.
 //
-// A series that moves from one node to another has its older part in the log of the one and
-// its newer part in that of the other. Receivers refuse what is much older than what they
-// have. So after an outage the older part must not be overtaken by far:
+// A series that moves between nodes has its older part in the previous owner's queue and its newer
+// part in the new owner's. Receivers reject data that is much older than their newest. So after an
+// outage the older part must not be overtaken by far:
 //
-//	a's head ├───────── may go ─────────┤ Ahead
+//	a's head ├───────── may go ─────────┤ maxLead
 //	                  b's head ├─── may go ────┤─ waits ──►
-//	─────────────────────────────────────────────────────► when it came
+//	─────────────────────────────────────────────────────► write time
 //
-// The head of a node is when the oldest came that waits in its log. Each node that is behind
-// tells it to the others, and sends nothing that came more than Ahead after the head of
-// another. When something moves, the old owner has written down what it has before the new
-// one begins. So the order in which things came is that of each series, also of one that was
-// read again from long ago.
+// The head of a node is the write time of the oldest record in its queue. Each node that is behind
+// announces its head, and sends no record that was written more than maxLead after the head of a
+// peer. In a handover, the previous owner writes its data before the new one starts. So write times
+// follow the order of each series, even if old data is read again.
 //
-// An Order is what one node knows of the others, for one log. It is told what happened, and
-// says what to do next; it reads no clock and sends nothing.
+// An Order holds one node's state of its peers, for one queue. It is a state machine that receives
+// events and returns the next step; it reads no clock and does no I/O.
 //
-// Invariant: the node with the first head of all waits for nobody.
-// Invariant: a peer is waited for only while it catches up, or while the receiver takes
-// nothing from this node either.
+// Invariant: the node with the oldest head never waits for a peer.
+//
+// Invariant: a node waits for a peer only while that peer catches up, or while the receiver fails
+// for this node too.
+//
 // Invariant: an Order is used by one goroutine at a time.
 //
 // Deprecated: nodes order their backlogs with an internal package, which also reads and writes Word.
@@ -29,60 +30,59 @@ package turn
 import "time"
 
 const (
-	// peerTTL is how long a peer counts after its last word: it may be starting again, with
-	// what it had.
+	// peerTTL is how long a peer counts after its last message. It may be restarting with its
+	// backlog.
 	peerTTL = 2 * time.Minute
 
-	// startupDelay is how long a process waits at first with what one before it has left: the
-	// others have to say where they are.
+	// startupDelay is how long a new process holds back an inherited backlog, so that the peers can
+	// announce their heads.
 	startupDelay = 10 * time.Second
 
-	// announceInterval is the time between two words of a node that does not get on.
+	// announceInterval is the time between two messages of a node that makes no progress.
 	announceInterval = 5 * time.Second
 
-	// stallTimeout is how long a peer that is waited for may not get on before the receiver is
-	// asked whether it answers, and probeInterval the time between two such questions.
+	// stallTimeout is how long an awaited peer may make no progress before the receiver is probed.
+	// probeInterval is the time between two probes.
 	stallTimeout  = 30 * time.Second
 	probeInterval = 30 * time.Second
 )
 
-// An Order is what a node knows of the others. Begun and Window are set before its use.
+// An Order tracks the heads of a node's peers. Begun and Window must be set before use.
 type Order struct {
 	// Begun is when this process began to deliver.
 	Begun time.Time
 
-	// Window is how much older than the newest of its series something may be for the
-	// receiver; 0: it does not matter, and nobody is waited for.
+	// Window is the receiver's out-of-order time window. If it is 0, order does not matter and the
+	// node never waits.
 	Window time.Duration
 
-	// Patience is how long a peer that does not catch up is waited for, while the receiver
-	// answers.
+	// Patience is how long to wait for a peer that does not catch up while the receiver is healthy.
 	Patience time.Duration
 
 	peers         map[string]*peer
-	probedAt      time.Time // when the receiver was asked last
-	announcedAt   time.Time // when the others were told last
-	announcedHead time.Time // what they were told; zero: nothing waits
+	probedAt      time.Time // time of the last probe of the receiver
+	announcedAt   time.Time // time of the last announcement
+	announcedHead time.Time // zero: no backlog
 }
 
 // A peer is a node that is behind.
 type peer struct {
 	head       time.Time
-	receivedAt time.Time     // when it said so
-	lag        time.Duration // how far it was behind at best, since it is waited for
-	progressAt time.Time     // when that was
-	skipped    bool          // it does not catch up, and is not waited for before it has
+	receivedAt time.Time     // when head was received
+	lag        time.Duration // the smallest lag since this node started to wait for the peer
+	progressAt time.Time     // when lag was set
+	skipped    bool          // the peer has stalled, and is ignored until it has caught up
 }
 
-// maxLead is how much later than the head of another node something may have come. It leaves
-// room for what was read late.
+// maxLead returns how far past the head of a peer this node may send. It leaves a margin for data
+// that was read late.
 func (o *Order) maxLead() time.Duration { return o.Window / 4 }
 
-// announceThreshold is from how old a head on the others are told of it.
+// announceThreshold returns the age from which a head is announced.
 func (o *Order) announceThreshold() time.Duration { return o.Window / 12 }
 
-// Hear notes what a peer has said: when the oldest came that waits there; zero: nothing waits
-// for long.
+// Hear records the head that a peer has announced. A zero head means that the peer has no
+// significant backlog.
 func (o *Order) Hear(name string, head, now time.Time) {
 	if head.IsZero() {
 		delete(o.peers, name)
@@ -106,7 +106,7 @@ func (o *Order) Hear(name string, head, now time.Time) {
 	}
 }
 
-// Peers returns who has said something.
+// Peers returns the names of the peers that have announced a backlog.
 func (o *Order) Peers() (names []string) {
 	for name := range o.peers {
 		names = append(names, name)
@@ -114,16 +114,17 @@ func (o *Order) Peers() (names []string) {
 	return names
 }
 
-// A Step is what to do next.
+// A Step holds the caller's next actions.
 type Step struct {
-	Until  time.Time // what came later waits; zero: nothing does
+	Until  time.Time // hold back records written after this time; zero: none
 	For    string    // the peer that is waited for; empty: this node does not wait
-	Tell   bool      // tell the others the head; if Behind is false, that nothing waits for long
+	Tell   bool      // announce the head, or the end of the backlog if Behind is false
 	Behind bool
-	Ask    bool // ask whether the receiver answers, and say so by Answered
+	Ask    bool // probe the receiver and pass the result to Answered
 }
 
-// Look returns what to do next. head is when the oldest came that waits here; zero: nothing does.
+// Look returns the next step. head is the write time of the oldest local record, or zero if there
+// is none.
 func (o *Order) Look(head, now time.Time) (s Step) {
 	o.planAnnouncement(&s, head, now)
 	if o.Window <= 0 {
@@ -153,7 +154,7 @@ func (o *Order) Look(head, now time.Time) (s Step) {
 	if s.Ask {
 		o.probedAt = now
 	}
-	for name, p := range o.peers { // who is not the first may itself be waiting
+	for name, p := range o.peers { // the other peers may be waiting themselves
 		if name != s.For {
 			p.resetProgress(now)
 		}
@@ -161,10 +162,10 @@ func (o *Order) Look(head, now time.Time) (s Step) {
 	return s
 }
 
-// mustWait reports whether what came at head waits for a peer.
+// mustWait reports whether a record written at head must wait for p.
 func (o *Order) mustWait(head time.Time, p *peer) bool { return head.After(p.head.Add(o.maxLead())) }
 
-// findOldestPeer returns the peer with the first head; empty: nobody is waited for.
+// findOldestPeer returns the peer with the oldest head that is not skipped, or "".
 func (o *Order) findOldestPeer() (name string) {
 	for n, p := range o.peers {
 		if !p.skipped && (name == "" || p.head.Before(o.peers[name].head)) {
@@ -174,8 +175,8 @@ func (o *Order) findOldestPeer() (name string) {
 	return name
 }
 
-// planAnnouncement decides whether the others are to hear from this node: now and then while it is
-// behind, at once when it has come far, and once when it has caught up.
+// planAnnouncement decides whether to announce the head: periodically while this node is behind, at
+// once when the head has moved far, and once when the node has caught up.
 func (o *Order) planAnnouncement(s *Step, head, now time.Time) {
 	s.Behind = o.Window > 0 && !head.IsZero() && now.Sub(head) > o.announceThreshold()
 	switch {
@@ -190,8 +191,8 @@ func (o *Order) planAnnouncement(s *Step, head, now time.Time) {
 	}
 }
 
-// Answered notes whether the receiver answers requests of this node. If it does not, nobody
-// is to blame for standing still.
+// Answered records whether the receiver responds to this node. If it does not, no peer counts as
+// stalled.
 func (o *Order) Answered(healthy bool, now time.Time) {
 	if healthy {
 		return
@@ -201,5 +202,5 @@ func (o *Order) Answered(healthy bool, now time.Time) {
 	}
 }
 
-// resetProgress begins anew to watch whether a peer catches up.
+// resetProgress restarts the measurement of the peer's progress.
 func (p *peer) resetProgress(now time.Time) { p.lag, p.progressAt = p.receivedAt.Sub(p.head), now }

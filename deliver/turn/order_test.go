@@ -7,12 +7,12 @@ import (
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// newOrder returns that of a process that has been running for long.
+// newOrder returns the Order of a long-running process.
 func newOrder() *Order {
 	return &Order{Begun: noon.Add(-24 * time.Hour), Window: time.Hour, Patience: 10 * time.Minute}
 }
 
-// What came first goes first, and not much may overtake it.
+// The oldest data is sent first, and is overtaken by maxLead at most.
 func TestLeadOverOldestHeadIsBounded(t *testing.T) {
 	f := func(desc string, head time.Duration, peers map[string]time.Duration, until time.Duration, waits string) {
 		t.Helper()
@@ -26,14 +26,15 @@ func TestLeadOverOldestHeadIsBounded(t *testing.T) {
 		}
 	}
 	type heads = map[string]time.Duration
-	f("nobody else is behind", 3*time.Hour, nil, 0, "")
+	f("no peer is behind", 3*time.Hour, nil, 0, "")
 	f("another one is far behind", time.Minute, heads{"a": 3 * time.Hour}, 165*time.Minute, "a")
 	f("another one is a little behind", 2*time.Hour, heads{"a": 130 * time.Minute}, 115*time.Minute, "")
 	f("this one is the last", 3*time.Hour, heads{"a": time.Hour}, 45*time.Minute, "")
 	f("two are behind", time.Minute, heads{"a": time.Hour, "b": 2 * time.Hour}, 105*time.Minute, "b")
 }
 
-// Who is behind says so: now and then, at once when it has come far, and when it is over.
+// A node that is behind announces its head periodically, after a large move, and when it has caught
+// up.
 func TestOldHeadIsAnnounced(t *testing.T) {
 	o := newOrder()
 	f := func(desc string, after, age time.Duration, announces, behind bool) {
@@ -47,17 +48,17 @@ func TestOldHeadIsAnnounced(t *testing.T) {
 	f("it falls behind", time.Second, 6*time.Minute, true, true)
 	f("it stands still", 2*time.Second, 6*time.Minute+time.Second, false, true)
 	f("it stands still for long", 6*time.Second, 6*time.Minute+5*time.Second, true, true)
-	f("it comes far", 7*time.Second, 10*time.Minute+30*time.Second, false, true)
-	f("it reads something old", 8*time.Second, time.Hour, true, true)
+	f("the head moves", 7*time.Second, 10*time.Minute+30*time.Second, false, true)
+	f("it reads old data", 8*time.Second, time.Hour, true, true)
 	f("it has caught up", 9*time.Second, 0, true, false)
-	f("it was said", 10*time.Second, 0, false, false)
+	f("already announced", 10*time.Second, 0, false, false)
 	if s := newOrder().Look(time.Time{}, noon); s != (Step{}) {
-		t.Errorf("nothing waits anywhere: %+v", s)
+		t.Errorf("without any backlog: %+v", s)
 	}
 }
 
-// A peer is waited for while it catches up, however long that takes. One that does not is
-// passed after a while, but not while the receiver answers nobody.
+// A node waits for a peer as long as the peer catches up. A stalled peer is skipped after a
+// timeout, but not while the receiver is down.
 func TestStalledPeerIsSkipped(t *testing.T) {
 	f := func(desc string, waits time.Duration, lag func(after time.Duration) time.Duration, healthy func(after time.Duration) bool) {
 		t.Helper()
@@ -87,11 +88,11 @@ func TestStalledPeerIsSkipped(t *testing.T) {
 	f("it does so slowly", 6*time.Hour, func(after time.Duration) time.Duration { return 3*time.Hour - after/10 }, always)
 	f("it stands still", 10*time.Minute, func(after time.Duration) time.Duration { return 3*time.Hour + after }, always)
 	f("it stays as far behind", 10*time.Minute, func(time.Duration) time.Duration { return 3 * time.Hour }, always)
-	f("the receiver is away for hours", 130*time.Minute, func(after time.Duration) time.Duration { return 3*time.Hour + after },
+	f("the receiver is down for hours", 130*time.Minute, func(after time.Duration) time.Duration { return 3*time.Hour + after },
 		func(after time.Duration) bool { return after > 2*time.Hour })
 }
 
-// Who was passed is waited for again once it has caught up; who is silent is forgotten.
+// A skipped peer counts again once it has caught up. A silent peer expires.
 func TestPeersRecoverAndExpire(t *testing.T) {
 	o := newOrder()
 	at := func(after time.Duration) time.Time { return noon.Add(after) }
@@ -99,27 +100,27 @@ func TestPeersRecoverAndExpire(t *testing.T) {
 	o.Look(noon, noon)
 	o.Hear("a", at(-3*time.Hour), at(11*time.Minute))
 	if s := o.Look(at(11*time.Minute), at(11*time.Minute)); s.For != "" {
-		t.Error("it waits for one that stands still")
+		t.Error("the node waits for a stalled peer")
 	}
 	o.Hear("a", at(5*time.Minute), at(12*time.Minute))
 	o.Hear("a", at(5*time.Minute), at(18*time.Minute))
 	o.Look(at(19*time.Minute), at(19*time.Minute))
 	o.Hear("a", at(5*time.Minute), at(21*time.Minute))
 	if s := o.Look(at(21*time.Minute), at(21*time.Minute)); s.For != "a" {
-		t.Error("it does not wait for one that had caught up before")
+		t.Error("the node does not wait for a peer that had caught up before")
 	}
 	if s := o.Look(at(24*time.Minute), at(24*time.Minute)); s.For != "" || len(o.Peers()) != 0 {
-		t.Error("it waits for one that is silent")
+		t.Error("the node waits for a silent peer")
 	}
 	o.Hear("a", at(0), at(40*time.Minute))
 	o.Hear("a", time.Time{}, at(41*time.Minute))
 	if s := o.Look(at(41*time.Minute), at(41*time.Minute)); s.For != "" {
-		t.Error("it waits for one that has nothing")
+		t.Error("the node waits for a peer without a backlog")
 	}
 }
 
-// Two that are behind wait for each other at no time, and the third is not to blame that it
-// waits for the first.
+// Two nodes never wait for each other, and a peer that waits for an older one does not count as
+// stalled.
 func TestWaitingPeerIsNotSkipped(t *testing.T) {
 	o := newOrder()
 	for after := time.Duration(0); after < time.Hour; after += time.Second {
@@ -135,7 +136,8 @@ func TestWaitingPeerIsNotSkipped(t *testing.T) {
 	}
 }
 
-// What an earlier process has left waits until the others had time to speak; a little does not.
+// An inherited backlog waits until the peers have had time to announce their heads, unless it is
+// recent.
 func TestInheritedBacklogWaitsAtStartup(t *testing.T) {
 	f := func(desc string, age, after time.Duration, free bool) {
 		t.Helper()

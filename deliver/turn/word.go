@@ -7,21 +7,21 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A Word is what a node tells the others about one log.
+// A Word is the message in which a node announces the head of one queue.
 type Word struct {
-	Log  string    // its name, which is the same on all nodes
-	Head time.Time // when the oldest came that waits in it; zero: nothing waits for long
+	Log  string    // name of the queue, which is the same on all nodes
+	Head time.Time // write time of its oldest record; zero: no significant backlog
 }
 
-// A word is in the protobuf wire format, so that what a newer version adds is skipped:
+// A message is in the protobuf wire format, so that fields of newer versions are skipped:
 //
-//	word = 1 log, 2 head (Unix ms; left out if zero)
+//	message = 1 queue, 2 head (Unix ms; left out if zero)
 const (
 	fieldLog  = 1
 	fieldHead = 2
 )
 
-// Encode returns w as a note.
+// Encode returns the wire format of w.
 func Encode(w Word) []byte {
 	b := protowire.AppendString(protowire.AppendTag(nil, fieldLog, protowire.BytesType), w.Log)
 	if !w.Head.IsZero() {
@@ -35,7 +35,7 @@ func Decode(data []byte) (w Word, err error) {
 	for len(data) > 0 {
 		number, kind, n := protowire.ConsumeTag(data)
 		if n < 0 {
-			return Word{}, fmt.Errorf("read a word: %w", protowire.ParseError(n))
+			return Word{}, fmt.Errorf("decode a backlog message: %w", protowire.ParseError(n))
 		}
 		data = data[n:]
 		switch {
@@ -50,7 +50,7 @@ func Decode(data []byte) (w Word, err error) {
 			n = protowire.ConsumeFieldValue(number, kind, data)
 		}
 		if n < 0 {
-			return Word{}, fmt.Errorf("read a word: %w", protowire.ParseError(n))
+			return Word{}, fmt.Errorf("decode a backlog message: %w", protowire.ParseError(n))
 		}
 		data = data[n:]
 	}
