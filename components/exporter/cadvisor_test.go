@@ -13,12 +13,12 @@ func TestCadvisorExportsCgroupMetrics(t *testing.T) {
 	const noRuntimes = `docker_host = "unix:///none"
 		containerd_host = "/none"
 		`
-	p := startExporter(t, Cadvisor(), noRuntimes)
-	p.scrape("", "machine_cpu_cores{", `container_cpu_usage_seconds_total{`, "container_memory_usage_bytes{")
-	p.update(noRuntimes + `enabled_metrics = ["memory"]`)
-	p.scrape("", "container_memory_usage_bytes{")
-	p.update(noRuntimes + `disabled_metrics = ["disk"]`) // enables resctrl
-	p.scrape("", "container_processes{")
-	p.update(noRuntimes + `docker_only = true`) // cAdvisor reads the first of its allowed prefixes then
-	p.scrape("", "container_last_seen{")
+	e := startExporter(t, Cadvisor(), noRuntimes)
+	e.scrape("", "machine_cpu_cores{", `container_cpu_usage_seconds_total{`, "container_memory_usage_bytes{")
+	e.update(noRuntimes + `enabled_metrics = ["memory"]`)
+	e.scrape("", "container_memory_usage_bytes{")
+	e.update(noRuntimes + `disabled_metrics = ["disk"]`) // enables resctrl
+	e.scrape("", "container_processes{")
+	e.update(noRuntimes + `docker_only = true`) // cAdvisor reads the first of its allowed prefixes then
+	e.scrape("", "container_last_seen{")
 }

@@ -38,14 +38,14 @@ func TestExporterExportsOneTarget(t *testing.T) {
 
 // The user's labels do not override the exporter's.
 func TestExporterExportsSeveralTargets(t *testing.T) {
-	p := startExporter(t, newKind("many", func(env component.Env, _ component.None) (*source, error) {
+	e := startExporter(t, newKind("many", func(env component.Env, _ component.None) (*source, error) {
 		return &source{instance: env.ID, targets: []target{{
 			name:   "one",
 			labels: map[string]string{"job": "mine", "team": "a"},
 			params: map[string]string{"target": "x:1", "module": ""},
 		}}}, nil
 	}), ``)
-	got := p.targets[0]
+	got := e.targets[0]
 	for name, want := range map[string]string{
 		"job": "integrations/many/one", "instance": "prometheus.exporter.many.a", "team": "a", "__param_target": "x:1", "__param_module": "",
 	} {
@@ -70,7 +70,7 @@ func TestSourcesRunOneAfterTheOther(t *testing.T) {
 			events = append(events, fmt.Sprintf(format, a...))
 		}
 		release := make(chan struct{})
-		p := startExporter(t, newKind("test", func(_ component.Env, a numberedArguments) (*source, error) {
+		e := startExporter(t, newKind("test", func(_ component.Env, a numberedArguments) (*source, error) {
 			return &source{
 				metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 					if a.N == 1 {
@@ -86,11 +86,11 @@ func TestSourcesRunOneAfterTheOther(t *testing.T) {
 			}, nil
 		}), `n = 1`)
 		synctest.Wait()
-		go p.get("")
+		go e.get("")
 		synctest.Wait()
-		p.update(`n = 2`)
-		p.update(`n = 3`)
-		p.get("")
+		e.update(`n = 2`)
+		e.update(`n = 3`)
+		e.get("")
 		synctest.Wait()
 		close(release)
 		synctest.Wait()
@@ -107,14 +107,14 @@ func TestHungSourceTimesOutAndBoundsGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
 		release := make(chan struct{})
-		p := startExporter(t, newKind("test", func(component.Env, component.None) (*source, error) {
+		e := startExporter(t, newKind("test", func(component.Env, component.None) (*source, error) {
 			return &source{metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 				calls.Add(1)
 				<-release
 			})}, nil
 		}), ``)
 		for range 10 {
-			if w := p.get(""); w.Code != http.StatusServiceUnavailable {
+			if w := e.get(""); w.Code != http.StatusServiceUnavailable {
 				t.Errorf("status %d", w.Code)
 			}
 		}
@@ -130,11 +130,11 @@ func TestUnixServesTextFiles(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "a.prom"), []byte("backup_done 1\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	p := startExporter(t, Unix(), fmt.Sprintf("set_collectors = [\"textfile\"]\ntextfile {\n directory = %q\n}", dir))
-	if job := p.targets[0]["job"]; job != "integrations/unix" {
+	e := startExporter(t, Unix(), fmt.Sprintf("set_collectors = [\"textfile\"]\ntextfile {\n directory = %q\n}", dir))
+	if job := e.targets[0]["job"]; job != "integrations/unix" {
 		t.Errorf("job %q", job)
 	}
-	p.scrape("", "backup_done 1", "node_exporter_build_info")
+	e.scrape("", "backup_done 1", "node_exporter_build_info")
 }
 
 func TestUnixCountsProcessesByDefault(t *testing.T) {
@@ -144,13 +144,13 @@ func TestUnixCountsProcessesByDefault(t *testing.T) {
 func TestReplacedSourcesAreFreed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sources []weak.Pointer[source]
-		p := startExporter(t, newKind("test", func(component.Env, struct{}) (*source, error) {
+		e := startExporter(t, newKind("test", func(component.Env, struct{}) (*source, error) {
 			s := &source{}
 			sources = append(sources, weak.Make(s))
 			return s, nil
 		}), "")
-		p.update("")
-		p.update("")
+		e.update("")
+		e.update("")
 		synctest.Wait()
 		runtime.GC()
 		if sources[0].Value() != nil || sources[1].Value() != nil || sources[2].Value() == nil {

@@ -26,9 +26,9 @@ func startFuzzedExporter(f *testing.F, kind component.Kind, arguments, want stri
 	}
 	server := fuzztest.StartServer(f, list...)
 	arguments = strings.NewReplacer("URL", fmt.Sprintf("%q", server.URL), "HOST", fmt.Sprintf("%q", strings.TrimPrefix(server.URL, "http://")), "; ", "\n").Replace(arguments)
-	p := startExporterWithLog(f, kind, arguments, slog.New(slog.DiscardHandler))
-	p.scrape("", want)
-	return fuzzedExporter{p, server, want}
+	e := startExporterWithLog(f, kind, arguments, slog.New(slog.DiscardHandler))
+	e.scrape("", want)
+	return fuzzedExporter{e, server, want}
 }
 
 // An invalid response may fail its scrape, but must not end the process or fail the next scrape.

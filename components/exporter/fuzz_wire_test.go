@@ -28,11 +28,11 @@ var discardLog = slog.New(slog.DiscardHandler)
 // startScriptedExporter runs a component. ADDRESS stands for the server in arguments and query.
 func startScriptedExporter(t testing.TB, server *fuzztest.ScriptedServer, kind component.Kind, arguments, query, want string) scriptedExporter {
 	expand := strings.NewReplacer("ADDRESS", server.Address, "; ", "\n").Replace
-	p := startExporterWithLog(t, kind, expand(arguments), discardLog)
+	e := startExporterWithLog(t, kind, expand(arguments), discardLog)
 	return scriptedExporter{server: server, want: want, scrape: func(replace func()) (page string) {
 		replace()
 		// divvy recovers from a panic in the goroutine of a request, and only that scrape fails.
-		if err := supervise.Catch(func() error { page = p.get(expand(query)).Body.String(); return nil }); err != nil {
+		if err := supervise.Catch(func() error { page = e.get(expand(query)).Body.String(); return nil }); err != nil {
 			return err.Error()
 		}
 		return page

@@ -29,11 +29,11 @@ func TestKafkaExportsTopics(t *testing.T) {
 		"ListGroupsRequest":     sarama.NewMockListGroupsResponse(t),
 		"DescribeGroupsRequest": sarama.NewMockDescribeGroupsResponse(t),
 	})
-	p := startExporter(t, Kafka(), fmt.Sprintf("kafka_uris = [%q]\nkafka_cluster_name = \"cluster=shop\"", broker.Addr()))
-	if got := p.targets[0]["instance"]; got != broker.Addr() {
+	e := startExporter(t, Kafka(), fmt.Sprintf("kafka_uris = [%q]\nkafka_cluster_name = \"cluster=shop\"", broker.Addr()))
+	if got := e.targets[0]["instance"]; got != broker.Addr() {
 		t.Errorf("instance %q", got)
 	}
-	p.scrape("", "kafka_exporter_build_info", `kafka_brokers{cluster="shop"} 1`, `kafka_topic_partition_current_offset{cluster="shop",partition="0",topic="orders"} 42`)
+	e.scrape("", "kafka_exporter_build_info", `kafka_brokers{cluster="shop"} 1`, `kafka_topic_partition_current_offset{cluster="shop",partition="0",topic="orders"} 42`)
 }
 
 // The guard must accept the responses that sarama encodes, in every version and over TLS.
@@ -58,8 +58,8 @@ func TestKafkaGuardAcceptsValidResponses(t *testing.T) {
 			"OffsetFetchRequest": sarama.NewMockOffsetFetchResponse(t).SetOffset("shop", "orders", 0, 40, "", sarama.ErrNoError),
 		})
 		t.Run(version, func(t *testing.T) {
-			p := startExporter(t, Kafka(), fmt.Sprintf("kafka_uris = [%q]\nkafka_version = %q\nuse_tls = true\ninsecure_skip_verify = true", broker.Addr(), version))
-			p.scrape("", `kafka_topic_partition_current_offset{partition="0",topic="orders"} 42`,
+			e := startExporter(t, Kafka(), fmt.Sprintf("kafka_uris = [%q]\nkafka_version = %q\nuse_tls = true\ninsecure_skip_verify = true", broker.Addr(), version))
+			e.scrape("", `kafka_topic_partition_current_offset{partition="0",topic="orders"} 42`,
 				`kafka_consumergroup_current_offset{consumergroup="shop",partition="0",topic="orders"} 40`)
 		})
 	}

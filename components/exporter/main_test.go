@@ -85,22 +85,22 @@ func startExporterWithLog(t testing.TB, kind component.Kind, body string, log *s
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &testExporter{t: t, kind: kind}
+	e := &testExporter{t: t, kind: kind}
 	env := newTestEnv(t)
 	env.Log = log
 	env.ID, env.HTTPPath = kind.Name+".a", "/api/v0/component/"+kind.Name+".a/"
 	env.Export = func(x any) {
-		p.targets = nil
+		e.targets = nil
 		for _, target := range x.(Exports).Targets {
-			p.targets = append(p.targets, target.Target.Map())
+			e.targets = append(e.targets, target.Target.Map())
 		}
 	}
-	if p.Running, err = kind.Build(env, a); err != nil {
+	if e.Running, err = kind.Build(env, a); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- p.Run(ctx) }()
+	go func() { done <- e.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
 		select {
@@ -112,38 +112,38 @@ func startExporterWithLog(t testing.TB, kind component.Kind, body string, log *s
 			t.Error("Run does not return when its context is cancelled")
 		}
 	})
-	return p
+	return e
 }
 
 // update changes the arguments.
-func (p *testExporter) update(body string) {
-	p.t.Helper()
-	a, err := decodeArguments(p.t, p.kind, body)
+func (e *testExporter) update(body string) {
+	e.t.Helper()
+	a, err := decodeArguments(e.t, e.kind, body)
 	if err == nil {
-		err = p.Update(a)
+		err = e.Update(a)
 	}
 	if err != nil {
-		p.t.Fatal(err)
+		e.t.Fatal(err)
 	}
 }
 
 // get returns the response to a scrape with the given query string.
-func (p *testExporter) get(query string) *httptest.ResponseRecorder {
+func (e *testExporter) get(query string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	r := httptest.NewRequest(http.MethodGet, "/metrics"+query, nil)
 	r.Header.Set("X-Prometheus-Scrape-Timeout-Seconds", fmt.Sprint(testTimeout.Seconds()))
-	p.Handler().ServeHTTP(w, r)
+	e.Handler().ServeHTTP(w, r)
 	return w
 }
 
 // scrape returns the response body, and checks that each of lines is the prefix of a line in it.
-func (p *testExporter) scrape(query string, lines ...string) string {
-	p.t.Helper()
-	w := p.get(query)
+func (e *testExporter) scrape(query string, lines ...string) string {
+	e.t.Helper()
+	w := e.get(query)
 	page := "\n" + w.Body.String()
 	for _, line := range lines {
 		if !strings.Contains(page, "\n"+line) {
-			p.t.Errorf("status %d, no line begins with %q", w.Code, line)
+			e.t.Errorf("status %d, no line begins with %q", w.Code, line)
 		}
 	}
 	return page

@@ -10,12 +10,12 @@ import (
 
 func TestUnreachableMSSQLIsDown(t *testing.T) {
 	address := "127.0.0.1:" + strconv.Itoa(testport.Reserve(t))
-	p := startExporter(t, MSSQL(), `connection_string = "sqlserver://me:hush@`+address+`?dial+timeout=1"
+	e := startExporter(t, MSSQL(), `connection_string = "sqlserver://me:hush@`+address+`?dial+timeout=1"
 		connection_name = "shop"`)
-	if got := p.targets[0]["instance"]; got != address {
+	if got := e.targets[0]["instance"]; got != address {
 		t.Errorf("instance %q; want %q", got, address)
 	}
-	p.scrape("", "mssql_build_info{", `up{target="shop"} 0`)
+	e.scrape("", "mssql_build_info{", `up{target="shop"} 0`)
 }
 
 func TestMSSQLErrorsOmitPasswords(t *testing.T) {

@@ -20,11 +20,11 @@ import (
 func TestDataSourceComesFromEnvironment(t *testing.T) {
 	address := "127.0.0.1:" + strconv.Itoa(testport.Reserve(t))
 	t.Setenv("MYSQLD_EXPORTER_DATA_SOURCE_NAME", "u:p@tcp("+address+")/")
-	p := startExporter(t, MySQL(), ``)
-	if instance := p.targets[0]["instance"]; !strings.Contains(instance, address) {
+	e := startExporter(t, MySQL(), ``)
+	if instance := e.targets[0]["instance"]; !strings.Contains(instance, address) {
 		t.Errorf("the instance is %q; want the address %s", instance, address)
 	}
-	p.scrape("", "mysql_up 0")
+	e.scrape("", "mysql_up 0")
 
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {
@@ -43,9 +43,9 @@ func TestRedisCountsScrapesOnlyOnRequest(t *testing.T) {
 	if page := startExporter(t, Redis(), address).scrape("", "redis_up 0"); strings.Contains(page, "promhttp_") {
 		t.Errorf("scrapes are counted by default:%s", page)
 	}
-	p := startExporter(t, Redis(), address+"\ninclude_exporter_metrics = true")
-	p.scrape("", "redis_up 0", "promhttp_metric_handler_requests_in_flight 1")
-	p.scrape("", `promhttp_metric_handler_requests_total{code="200"} 1`)
+	e := startExporter(t, Redis(), address+"\ninclude_exporter_metrics = true")
+	e.scrape("", "redis_up 0", "promhttp_metric_handler_requests_in_flight 1")
+	e.scrape("", `promhttp_metric_handler_requests_total{code="200"} 1`)
 }
 
 // startAsymmetricDevice starts an SNMP device that responds from a second port.
@@ -79,15 +79,15 @@ func startAsymmetricDevice(t *testing.T) (address string) {
 
 func TestUnconnectedSocketAcceptsResponseFromOtherPort(t *testing.T) {
 	const modules = "{auths: {public_v2: {version: 2}}, modules: {m: {get: [1.3.6.1.0], metrics: [{name: value, oid: 1.3.6.1, type: gauge, help: h}]}}}"
-	p := startExporter(t, SNMP(), fmt.Sprintf(`config = %q
+	e := startExporter(t, SNMP(), fmt.Sprintf(`config = %q
 		walk_param "connected" {
 			retries = 0
 			timeout = "200ms"
 		}
 		walk_param "unconnected" { use_unconnected_udp_socket = true }`, modules))
 	query := "?module=m&target=" + startAsymmetricDevice(t) + "&walk_params="
-	p.scrape(query+"unconnected", "value 7")
-	if w := p.get(query + "connected"); w.Code != http.StatusInternalServerError {
+	e.scrape(query+"unconnected", "value 7")
+	if w := e.get(query + "connected"); w.Code != http.StatusInternalServerError {
 		t.Errorf("a connected socket gives status %d", w.Code)
 	}
 }

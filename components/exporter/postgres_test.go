@@ -61,12 +61,12 @@ func TestPostgresExportsServerMetrics(t *testing.T) {
 	source := "postgresql://admin:se%2Fcret@127.0.0.1:" + port + "/postgres?sslmode=disable"
 	execStatements(t, "postgres", source, "CREATE DATABASE shop", "CREATE EXTENSION pg_stat_statements")
 
-	p := startExporter(t, Postgres(), fmt.Sprintf("data_source_names = [%q]", source))
-	if got, want := p.targets[0]["instance"], "postgresql://127.0.0.1:"+port+"/postgres"; got != want {
+	e := startExporter(t, Postgres(), fmt.Sprintf("data_source_names = [%q]", source))
+	if got, want := e.targets[0]["instance"], "postgresql://127.0.0.1:"+port+"/postgres"; got != want {
 		t.Errorf("instance %q; want %q", got, want)
 	}
 	t.Run("collectors", func(t *testing.T) { testPostgresCollectors(t, port) })
-	normal := p.scrape("", "postgres_exporter_build_info", "pg_up 1", `pg_database_size_bytes{datname="shop"}`, "pg_settings_max_connections",
+	normal := e.scrape("", "postgres_exporter_build_info", "pg_up 1", `pg_database_size_bytes{datname="shop"}`, "pg_settings_max_connections",
 		`pg_stat_activity_count{`, `pg_scrape_collector_success{collector="wal"} 1`, "pg_exporter_last_scrape_error 0")
 	if strings.Contains(normal, "pg_stat_statements_calls") {
 		t.Error("stat_statements is enabled by default")
@@ -88,7 +88,7 @@ func TestPostgresExportsServerMetrics(t *testing.T) {
 	if strings.Contains(page, "pg_settings") || strings.Contains(page, `{datname="shop"`) || strings.Contains(page, "pg_wal_") {
 		t.Error("excluded metrics are exported")
 	}
-	if again := p.scrape(""); !strings.Contains(again, `{datname="shop"`) || strings.Contains(again, "pg_stat_statements_calls") {
+	if again := e.scrape(""); !strings.Contains(again, `{datname="shop"`) || strings.Contains(again, "pg_stat_statements_calls") {
 		t.Error("one component has the settings of the other")
 	}
 
@@ -96,8 +96,8 @@ func TestPostgresExportsServerMetrics(t *testing.T) {
 	if err := os.WriteFile(queries, []byte("shop:\n  query: SELECT 7 AS orders\n  metrics:\n    - orders:\n        usage: GAUGE\n        description: x\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	p.update(fmt.Sprintf("data_source_names = [%q]\ndisable_default_metrics = true\ncustom_queries_config_path = %q", source, queries))
-	p.scrape("", `shop_orders{server="127.0.0.1:`+port+`"} 7`)
+	e.update(fmt.Sprintf("data_source_names = [%q]\ndisable_default_metrics = true\ncustom_queries_config_path = %q", source, queries))
+	e.scrape("", `shop_orders{server="127.0.0.1:`+port+`"} 7`)
 }
 
 // testPostgresCollectors checks that every collector can be created and has a logger, even if it
@@ -106,9 +106,9 @@ func testPostgresCollectors(t *testing.T, port string) {
 	names := "buffercache_summary database_wraparound locks long_running_transactions postmaster process_idle replication replication_slot roles" +
 		" stat_activity_autovacuum stat_bgwriter stat_checkpointer stat_database stat_progress_vacuum stat_user_tables stat_wal_receiver" +
 		" statio_user_indexes statio_user_tables wal xlog_location"
-	p := startExporter(t, Postgres(), fmt.Sprintf(`data_source_names = ["host=127.0.0.1 port=%s user=admin dbname=postgres sslmode=disable"]
+	e := startExporter(t, Postgres(), fmt.Sprintf(`data_source_names = ["host=127.0.0.1 port=%s user=admin dbname=postgres sslmode=disable"]
 		enabled_collectors = ["%s"]`, port, strings.ReplaceAll(names, " ", `","`)))
-	page := p.scrape("", "pg_up 1")
+	page := e.scrape("", "pg_up 1")
 	for name := range strings.FieldsSeq(names) {
 		if !strings.Contains(page, `pg_scrape_collector_success{collector="`+name+`"}`) {
 			t.Errorf("collector %s has no success metric", name)
@@ -117,6 +117,6 @@ func testPostgresCollectors(t *testing.T, port string) {
 }
 
 func TestUnreachablePostgresIsDown(t *testing.T) {
-	p := startExporter(t, Postgres(), `data_source_names = ["postgres://u:p@127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`/x?sslmode=disable"]`)
-	p.scrape("", "pg_up 0")
+	e := startExporter(t, Postgres(), `data_source_names = ["postgres://u:p@127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`/x?sslmode=disable"]`)
+	e.scrape("", "pg_up 0")
 }

@@ -35,7 +35,7 @@ func TestBlackboxProbesTargets(t *testing.T) {
 		}
 	}))
 	defer site.Close()
-	p := startExporter(t, Blackbox(), fmt.Sprintf(`config = "{modules: {http_2xx: {prober: http}, ping: {prober: tcp, timeout: 5s}}}"
+	e := startExporter(t, Blackbox(), fmt.Sprintf(`config = "{modules: {http_2xx: {prober: http}, ping: {prober: tcp, timeout: 5s}}}"
 		target {
 			name    = "up"
 			address = %[1]q
@@ -46,8 +46,8 @@ func TestBlackboxProbesTargets(t *testing.T) {
 			address = "%[1]s/nothing"
 			module  = "http_2xx"
 		}`, site.URL))
-	if len(p.targets) != 2 {
-		t.Fatalf("targets %v", p.targets)
+	if len(e.targets) != 2 {
+		t.Fatalf("targets %v", e.targets)
 	}
 	want := map[string]string{
 		"__address__":           "divvy.internal:12345",
@@ -60,21 +60,21 @@ func TestBlackboxProbesTargets(t *testing.T) {
 		"env":                   "dev",
 		"__param_target":        site.URL,
 	}
-	if diff := cmp.Diff(want, p.targets[0]); diff != "" {
+	if diff := cmp.Diff(want, e.targets[0]); diff != "" {
 		t.Error(diff)
 	}
-	p.scrape(buildQuery(p.targets[0]), "probe_success 1", "probe_http_status_code 200")
-	p.scrape(buildQuery(p.targets[1]), "probe_success 0", "probe_http_status_code 404")
+	e.scrape(buildQuery(e.targets[0]), "probe_success 1", "probe_http_status_code 200")
+	e.scrape(buildQuery(e.targets[1]), "probe_success 0", "probe_http_status_code 404")
 
-	p.update(fmt.Sprintf(`config = "{modules: {ping: {prober: tcp}}}"
+	e.update(fmt.Sprintf(`config = "{modules: {ping: {prober: tcp}}}"
 		targets = [{name = "a", address = %q, module = "ping", team = "b"}, {name = "c", __address__ = "x:1"}]`, site.Listener.Addr()))
-	if len(p.targets) != 2 || p.targets[0]["team"] != "b" || p.targets[1]["__param_target"] != "x:1" || p.targets[0]["name"] != "" {
-		t.Errorf("targets %v", p.targets)
+	if len(e.targets) != 2 || e.targets[0]["team"] != "b" || e.targets[1]["__param_target"] != "x:1" || e.targets[0]["name"] != "" {
+		t.Errorf("targets %v", e.targets)
 	}
-	p.scrape(buildQuery(p.targets[0]), "probe_success 1")
-	p.update(`config = "modules: {}"`)
-	if p.targets != nil {
-		t.Errorf("got targets %v; want none", p.targets)
+	e.scrape(buildQuery(e.targets[0]), "probe_success 1")
+	e.update(`config = "modules: {}"`)
+	if e.targets != nil {
+		t.Errorf("got targets %v; want none", e.targets)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestSNMPQueriesDevices(t *testing.T) {
 	address := c.LocalAddr().String()
 	c.Close()
 
-	p := startExporter(t, SNMP(), fmt.Sprintf(`config = "{auths: {own: {community: hush, version: 2}}}"
+	e := startExporter(t, SNMP(), fmt.Sprintf(`config = "{auths: {own: {community: hush, version: 2}}}"
 		config_merge_strategy = "merge"
 		target "device" {
 			address     = %[1]q
@@ -116,26 +116,26 @@ func TestSNMPQueriesDevices(t *testing.T) {
 			retries = 0
 			timeout = "1s"
 		}`, address))
-	device := p.targets[0]
+	device := e.targets[0]
 	if device["job"] != "integrations/snmp/device" || device["__param_target"] != address || device["site"] != "a" || device["__param_walk_params"] != "quick" {
 		t.Errorf("target %v", device)
 	}
-	if w := p.get(buildQuery(device)); w.Code != http.StatusInternalServerError {
+	if w := e.get(buildQuery(device)); w.Code != http.StatusInternalServerError {
 		t.Errorf("an unreachable device gives status %d", w.Code)
 	}
 	started := time.Now()
 	cmd := exec.Command(server, "-f", "-C", "-c", settings, "-Lo", "-I", "system_mib,ifTable,ifXTable", "udp:"+address)
 	cmd.Env = append(os.Environ(), "SNMP_PERSISTENT_DIR="+dir)
 	startServer(t, cmd, func() error {
-		if w := p.get(buildQuery(p.targets[1])); w.Code != http.StatusOK {
+		if w := e.get(buildQuery(e.targets[1])); w.Code != http.StatusOK {
 			return fmt.Errorf("status %d after %s: %s", w.Code, time.Since(started), w.Body)
 		}
 		return nil
 	})
-	p.scrape(buildQuery(device), "sysUpTime ", `snmp_collection_duration_seconds_count{module="system"} 1`, "snmp_packets_total ", "snmp_packet_retries_total 0",
+	e.scrape(buildQuery(device), "sysUpTime ", `snmp_collection_duration_seconds_count{module="system"} 1`, "snmp_packets_total ", "snmp_packet_retries_total 0",
 		`snmp_packet_duration_seconds_bucket{le="0.0001"}`, "snmp_request_in_flight 0", "snmp_unexpected_pdu_type_total 0",
 		`ifHCInOctets{ifAlias="",ifDescr="lo",ifIndex="1",ifName="lo"}`)
-	if w := p.get("?target=x&module=none"); w.Code != http.StatusBadRequest {
+	if w := e.get("?target=x&module=none"); w.Code != http.StatusBadRequest {
 		t.Errorf("an unknown module gives status %d", w.Code)
 	}
 }

@@ -23,7 +23,7 @@ func TestProcessExportsGroupMetrics(t *testing.T) {
 		defer cmd.Wait()
 		defer cmd.Process.Kill()
 	}
-	p := startExporter(t, Process(), `gather_smaps = false
+	e := startExporter(t, Process(), `gather_smaps = false
 	matcher {
 		exe = ["nap"]
 	}
@@ -35,7 +35,7 @@ func TestProcessExportsGroupMetrics(t *testing.T) {
 		name = "me"
 		exe  = ["exporter.test"]
 	}`)
-	p.scrape("", `namedprocess_namegroup_num_procs{groupname="nap"} 1`, `namedprocess_namegroup_num_procs{groupname="gr`,
+	e.scrape("", `namedprocess_namegroup_num_procs{groupname="nap"} 1`, `namedprocess_namegroup_num_procs{groupname="gr`,
 		`namedprocess_namegroup_memory_bytes{groupname="nap",memtype="resident"}`, `namedprocess_namegroup_thread_count{groupname="me",threadname="`,
 		`namedprocess_scrape_errors 0`, "process_exporter_build_info")
 }

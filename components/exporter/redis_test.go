@@ -46,7 +46,7 @@ func TestRedisExportsServerMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p := startExporter(t, Redis(), `redis_addr = "`+address+`"
+	e := startExporter(t, Redis(), `redis_addr = "`+address+`"
 		redis_password_file  = "`+password+`"
 		check_keys           = ["orders:*"]
 		check_single_streams = ["log"]
@@ -55,18 +55,18 @@ func TestRedisExportsServerMetrics(t *testing.T) {
 		export_client_list   = true
 		incl_system_metrics  = true
 		script_paths         = ["`+script+`"]`)
-	if got := p.targets[0]["instance"]; got != address {
+	if got := e.targets[0]["instance"]; got != address {
 		t.Errorf("instance %q", got)
 	}
-	p.scrape("", "redis_exporter_build_info{branch", "redis_up 1", `redis_key_value{db="db0",key="orders:1"} 7`, `redis_stream_length{db="db0",stream="log"} 1`,
+	e.scrape("", "redis_exporter_build_info{branch", "redis_up 1", `redis_key_value{db="db0",key="orders:1"} 7`, `redis_stream_length{db="db0",stream="log"} 1`,
 		`redis_key_group_count{db="db0",key_group="a,b"} 1`, `redis_keys_count{db="db0",key="orders:*"} 1`, "redis_connected_client_info{",
 		"redis_config_repl_backlog_size ", "redis_total_system_memory_bytes ", `redis_script_values{filename="`+script+`",key="answer"} 42`)
 
-	p.update(`redis_addr = "redis://:wrong@` + address + `"`)
-	if got := p.targets[0]["instance"]; got != "redis://"+address {
+	e.update(`redis_addr = "redis://:wrong@` + address + `"`)
+	if got := e.targets[0]["instance"]; got != "redis://"+address {
 		t.Errorf("a password is in a label: %q", got)
 	}
-	p.scrape("", "redis_up 0", `redis_exporter_last_scrape_error{err="WRONGPASS `)
+	e.scrape("", "redis_up 0", `redis_exporter_last_scrape_error{err="WRONGPASS `)
 }
 
 func TestRedisAcceptsEachFormOfAddressAndLogin(t *testing.T) {
@@ -129,12 +129,12 @@ func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
 		}
 	}
 	runRedisCommands(t, login+a, "SET b 1", "SET a 2") // in the slots 3300 and 15495
-	p := startExporter(t, Redis(), `redis_addr = "`+a+`"
+	e := startExporter(t, Redis(), `redis_addr = "`+a+`"
 		redis_password    = "hush"
 		is_cluster        = true
 		check_single_keys = ["a", "b"]`)
 	for range 2 {
-		p.scrape("", "redis_up 1", `redis_key_value{db="db0",key="b"} 1`, `redis_key_value{db="db0",key="a"} 2`)
+		e.scrape("", "redis_up 1", `redis_key_value{db="db0",key="b"} 1`, `redis_key_value{db="db0",key="a"} 2`)
 	}
 }
 
@@ -142,16 +142,16 @@ func TestMemcachedExportsServerMetrics(t *testing.T) {
 	server := findProgram(t, "memcached", "memcached")
 	port := strconv.Itoa(testport.Reserve(t))
 	startServer(t, exec.Command(server, "-p", port, "-l", "127.0.0.1", "-u", "nobody"), newDialCheck("tcp", "127.0.0.1:"+port))
-	p := startExporter(t, Memcached(), `address = "127.0.0.1:`+port+`"`)
-	if got := p.targets[0]["instance"]; got != "127.0.0.1:"+port {
+	e := startExporter(t, Memcached(), `address = "127.0.0.1:`+port+`"`)
+	if got := e.targets[0]["instance"]; got != "127.0.0.1:"+port {
 		t.Errorf("instance %q", got)
 	}
-	p.scrape("", "memcached_exporter_build_info", "memcached_up 1", "memcached_current_connections ")
+	e.scrape("", "memcached_exporter_build_info", "memcached_up 1", "memcached_current_connections ")
 }
 
 func TestStaticServesItsText(t *testing.T) {
-	p := startExporter(t, Static(), `text = "# TYPE a gauge\na{b=\"c\"} 1"`)
-	p.scrape("", `a{b="c"} 1`+"\n")
+	e := startExporter(t, Static(), `text = "# TYPE a gauge\na{b=\"c\"} 1"`)
+	e.scrape("", `a{b="c"} 1`+"\n")
 	if _, err := decodeArguments(t, Static(), `text = "a b c"`); err == nil {
 		t.Error("invalid text is accepted")
 	}

@@ -15,18 +15,18 @@ import (
 )
 
 // waitForLine scrapes every millisecond until a line has the given prefix.
-func (p *testExporter) waitForLine(line string) {
-	p.t.Helper()
+func (e *testExporter) waitForLine(line string) {
+	e.t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	deadline := time.Now().Add(testTimeout)
 	for range tick.C {
-		page := "\n" + p.get("").Body.String()
+		page := "\n" + e.get("").Body.String()
 		if strings.Contains(page, "\n"+line) {
 			return
 		}
 		if time.Now().After(deadline) {
-			p.t.Fatalf("no line ever begins with %q:%s", line, page)
+			e.t.Fatalf("no line ever begins with %q:%s", line, page)
 		}
 	}
 }
@@ -59,8 +59,8 @@ func TestStatsdLosesNoLinesDuringReloads(t *testing.T) {
 		return fmt.Sprintf("listen_udp = \"127.0.0.1:%s\"\nlisten_tcp = \"127.0.0.1:%[1]s\"\nlisten_unixgram = %q\nmapping_config_path = %q\ncache_size = %d",
 			port, socket, mapping, i%3)
 	}
-	p := startExporter(t, Statsd(), arguments(0))
-	if got := p.targets[0]["instance"]; got != "prometheus.exporter.statsd.a" {
+	e := startExporter(t, Statsd(), arguments(0))
+	if got := e.targets[0]["instance"]; got != "prometheus.exporter.statsd.a" {
 		t.Errorf("instance %q", got)
 	}
 	conns := []net.Conn{dialWithRetry(t, "tcp", "127.0.0.1:"+port), dialWithRetry(t, "unixgram", socket), dialWithRetry(t, "udp", "127.0.0.1:"+port)}
@@ -75,11 +75,11 @@ func TestStatsdLosesNoLinesDuringReloads(t *testing.T) {
 	}
 	for i := range 100 {
 		send()
-		p.update(arguments(i))
+		e.update(arguments(i))
 		send()
-		p.waitForLine(fmt.Sprintf("hits{site=%q} %d\n", "a", sent))
+		e.waitForLine(fmt.Sprintf("hits{site=%q} %d\n", "a", sent))
 	}
-	p.scrape("", "statsd_exporter_build_info", fmt.Sprintf("statsd_exporter_lines_total %d", sent))
+	e.scrape("", "statsd_exporter_build_info", fmt.Sprintf("statsd_exporter_lines_total %d", sent))
 }
 
 // A port that is in use is retried until it is free.
@@ -89,11 +89,11 @@ func TestStatsdWaitsForItsPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := occupied.LocalAddr().String()
-	p := startExporter(t, Statsd(), fmt.Sprintf("listen_udp = %q\nlisten_tcp = \"\"", address))
+	e := startExporter(t, Statsd(), fmt.Sprintf("listen_udp = %q\nlisten_tcp = \"\"", address))
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for deadline := time.Now().Add(testTimeout); ; <-tick.C {
-		if h, _ := p.Health(); h.State == component.Unhealthy && strings.Contains(h.Message, address) {
+		if h, _ := e.Health(); h.State == component.Unhealthy && strings.Contains(h.Message, address) {
 			break
 		}
 		if time.Now().After(deadline) {
@@ -102,7 +102,7 @@ func TestStatsdWaitsForItsPort(t *testing.T) {
 	}
 	occupied.Close()
 	for deadline := time.Now().Add(testTimeout); ; <-tick.C {
-		if h, _ := p.Health(); h.State == component.Healthy {
+		if h, _ := e.Health(); h.State == component.Healthy {
 			break
 		}
 		if time.Now().After(deadline) {
@@ -113,8 +113,8 @@ func TestStatsdWaitsForItsPort(t *testing.T) {
 	if _, err := c.Write([]byte("a:1|c|#team:x\nb:2|g\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	p.waitForLine(`a{team="x"} 1`)
-	p.scrape("", "b 2")
+	e.waitForLine(`a{team="x"} 1`)
+	e.scrape("", "b 2")
 }
 
 // Lines are relayed unchanged.
@@ -143,18 +143,18 @@ func TestStatsdRelaysLines(t *testing.T) {
 
 func TestStatsdCountsPacketsAndErrorsByTransport(t *testing.T) {
 	socket, address := filepath.Join(t.TempDir(), "s"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
-	p := startExporter(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = %q\nlisten_unixgram = %q", address, socket))
+	e := startExporter(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = %q\nlisten_unixgram = %q", address, socket))
 	fmt.Fprint(dialWithRetry(t, "unixgram", socket), "a:1|c")
-	p.waitForLine("a 1")
-	p.scrape("", "statsd_exporter_unixgram_packets_total 1", "statsd_exporter_udp_packets_total 0", "statsd_exporter_tcp_connection_errors_total 0",
+	e.waitForLine("a 1")
+	e.scrape("", "statsd_exporter_unixgram_packets_total 1", "statsd_exporter_udp_packets_total 0", "statsd_exporter_tcp_connection_errors_total 0",
 		"statsd_exporter_udp_packet_drops_total 0", "statsd_exporter_event_queue_flushed_total 1")
 
 	c := dialWithRetry(t, "tcp", address).(*net.TCPConn)
 	fmt.Fprintln(c, "b:1|c")
-	p.waitForLine("b 1")
+	e.waitForLine("b 1")
 	if err := c.SetLinger(0); err != nil { // Close then resets the connection
 		t.Fatal(err)
 	}
 	c.Close()
-	p.waitForLine("statsd_exporter_tcp_connection_errors_total 1")
+	e.waitForLine("statsd_exporter_tcp_connection_errors_total 1")
 }

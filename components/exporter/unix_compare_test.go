@@ -38,9 +38,9 @@ func TestUnixMatchesNodeExporter(t *testing.T) {
 
 	// Other tests create interfaces and mounts concurrently, so only the series that exist both
 	// before and after are compared.
-	p := startExporter(t, Unix(), "")
-	before := parseFamilies(t, strings.NewReader(p.scrape("")))
-	first, second := fetchFamilies(t, address), parseFamilies(t, strings.NewReader(p.scrape("")))
+	e := startExporter(t, Unix(), "")
+	before := parseFamilies(t, strings.NewReader(e.scrape("")))
+	first, second := fetchFamilies(t, address), parseFamilies(t, strings.NewReader(e.scrape("")))
 	last := fetchFamilies(t, address)
 	for name, theirs := range first {
 		if slices.ContainsFunc(notInUnix, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) || last[name] == nil {

@@ -44,24 +44,24 @@ SetHandler server-status
 </Location>
 `)
 	startServer(t, exec.Command(server, "-D", "FOREGROUND", "-f", file), newDialCheck("tcp", "127.0.0.1:"+port))
-	p := startExporter(t, Apache(), `scrape_uri = "http://127.0.0.1:`+port+`/server-status?auto"`)
-	if got := p.targets[0]["instance"]; got != "127.0.0.1:"+port {
+	e := startExporter(t, Apache(), `scrape_uri = "http://127.0.0.1:`+port+`/server-status?auto"`)
+	if got := e.targets[0]["instance"]; got != "127.0.0.1:"+port {
 		t.Errorf("instance %q", got)
 	}
-	p.scrape("", "apache_exporter_build_info", "apache_http_build_info", "apache_up 1", `apache_workers{state="busy"}`)
+	e.scrape("", "apache_exporter_build_info", "apache_http_build_info", "apache_up 1", `apache_workers{state="busy"}`)
 }
 
 func TestDnsmasqExportsServerMetrics(t *testing.T) {
 	server, port := findProgram(t, "dnsmasq", "dnsmasq-base"), strconv.Itoa(testport.Reserve(t))
 	dir, leases := writeConfigFile(t, "1700000000 aa:bb:cc:dd:ee:ff 10.0.0.7 printer *\n")
-	p := startExporter(t, Dnsmasq(), fmt.Sprintf("address = %q\nleases_file = %q\nexpose_leases = true", "127.0.0.1:"+port, leases))
+	e := startExporter(t, Dnsmasq(), fmt.Sprintf("address = %q\nleases_file = %q\nexpose_leases = true", "127.0.0.1:"+port, leases))
 	cmd := exec.Command(server, "--keep-in-foreground", "--port="+port, "--listen-address=127.0.0.1", "--bind-interfaces", "--no-resolv", "--no-hosts",
 		"--conf-file=/dev/null", "--log-facility=-", "--pid-file="+filepath.Join(dir, "pid"), "--user=nobody")
 	startServer(t, cmd, newDialCheck("tcp", "127.0.0.1:"+port))
-	if got := p.targets[0]["instance"]; got != "127.0.0.1:"+port {
+	if got := e.targets[0]["instance"]; got != "127.0.0.1:"+port {
 		t.Errorf("instance %q", got)
 	}
-	p.scrape("", "dnsmasq_exporter_build_info", "dnsmasq_cachesize 150", "dnsmasq_leases 1", `dnsmasq_lease_expiry{client_id="*",computer_name="printer"`)
+	e.scrape("", "dnsmasq_exporter_build_info", "dnsmasq_cachesize 150", "dnsmasq_leases 1", `dnsmasq_lease_expiry{client_id="*",computer_name="printer"`)
 }
 
 func TestSquidExportsServerMetrics(t *testing.T) {
@@ -106,11 +106,11 @@ func TestConsulExportsServerMetrics(t *testing.T) {
 		"/v1/health/service/web": `[{"Node": {"Node": "a"}, "Service": {"ID": "web1", "Service": "web", "Tags": ["x"]}, "Checks": []}]`,
 		"/v1/kv/conf":            `[{"Key": "conf/n", "Value": "Nw=="}]`,
 	})
-	p := startExporter(t, Consul(), fmt.Sprintf("server = %q\nkv_prefix = \"conf\"\ntimeout = \"10s\"", s.URL))
-	if got, want := p.targets[0]["instance"], s.Listener.Addr().String(); got != want {
+	e := startExporter(t, Consul(), fmt.Sprintf("server = %q\nkv_prefix = \"conf\"\ntimeout = \"10s\"", s.URL))
+	if got, want := e.targets[0]["instance"], s.Listener.Addr().String(); got != want {
 		t.Errorf("instance %q; want %q", got, want)
 	}
-	p.scrape("", "consul_up 1", "consul_raft_peers 1", `consul_catalog_service_node_healthy{node="a",service_id="web1",service_name="web"} 1`, `consul_catalog_kv{key="conf/n"} 7`)
+	e.scrape("", "consul_up 1", "consul_raft_peers 1", `consul_catalog_service_node_healthy{node="a",service_id="web1",service_name="web"} 1`, `consul_catalog_kv{key="conf/n"} 7`)
 }
 
 // The first scrape already has the cluster name.
@@ -124,11 +124,11 @@ func TestElasticsearchExportsServerMetrics(t *testing.T) {
 		"/_all/_stats":     `{"indices": {"web": {"primaries": {"docs": {"count": 7}}}}}`,
 		"/_cat/shards":     `[{"index": "web", "shard": "0", "state": "STARTED", "node": "n"}]`,
 	})
-	p := startExporter(t, Elasticsearch(), fmt.Sprintf("address = %q\nindices = true\nsnapshots = true\nslm = true\ncluster_settings = true", s.URL))
-	p.scrape("", "elasticsearch_exporter_build_info", `elasticsearch_cluster_health_number_of_nodes{cluster="logs"} 1`,
+	e := startExporter(t, Elasticsearch(), fmt.Sprintf("address = %q\nindices = true\nsnapshots = true\nslm = true\ncluster_settings = true", s.URL))
+	e.scrape("", "elasticsearch_exporter_build_info", `elasticsearch_cluster_health_number_of_nodes{cluster="logs"} 1`,
 		`elasticsearch_indices_docs_primary{cluster="logs",index="web"} 7`, `elasticsearch_version{`)
-	p.update(fmt.Sprintf("address = %q", s.URL))
-	if page := p.scrape("", "elasticsearch_cluster_health_status"); strings.Contains(page, "elasticsearch_indices_docs") {
+	e.update(fmt.Sprintf("address = %q", s.URL))
+	if page := e.scrape("", "elasticsearch_cluster_health_status"); strings.Contains(page, "elasticsearch_indices_docs") {
 		t.Error("index metrics are exported although they are disabled")
 	}
 }
@@ -145,11 +145,11 @@ func TestElasticsearchReportsTheStatusOfEachEndpoint(t *testing.T) {
 		"/_alias":              `{"web": {"aliases": {"current": {}}}}`,
 		"/_cat/shards":         `[]`,
 	})
-	p := startExporter(t, Elasticsearch(), fmt.Sprintf("address = %q\nindices = true", s.URL))
-	p.scrape("", "elasticsearch_cluster_health_up 1", "elasticsearch_cluster_health_json_parse_failures 0",
+	e := startExporter(t, Elasticsearch(), fmt.Sprintf("address = %q\nindices = true", s.URL))
+	e.scrape("", "elasticsearch_cluster_health_up 1", "elasticsearch_cluster_health_json_parse_failures 0",
 		"elasticsearch_node_stats_up 0", "elasticsearch_node_stats_json_parse_failures 1", `elasticsearch_indices_aliases{alias="current"`)
 	s.Close()
-	p.scrape("", "elasticsearch_cluster_health_up 0", "elasticsearch_cluster_health_json_parse_failures 0", "elasticsearch_cluster_health_total_scrapes 2")
+	e.scrape("", "elasticsearch_cluster_health_up 0", "elasticsearch_cluster_health_json_parse_failures 0", "elasticsearch_cluster_health_total_scrapes 2")
 }
 
 func TestGitHubExportsRepositoryMetrics(t *testing.T) {
@@ -167,6 +167,6 @@ func TestGitHubExportsRepositoryMetrics(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	p := startExporter(t, GitHub(), fmt.Sprintf("api_url = %q\nrepositories = [\"me/it\"]\napi_token = \"hush\"", s.URL))
-	p.scrape("", `github_repo_stars{`, "github_rate_remaining 60", "github_exporter_build_info")
+	e := startExporter(t, GitHub(), fmt.Sprintf("api_url = %q\nrepositories = [\"me/it\"]\napi_token = \"hush\"", s.URL))
+	e.scrape("", `github_repo_stars{`, "github_rate_remaining 60", "github_exporter_build_info")
 }
