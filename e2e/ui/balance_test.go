@@ -18,33 +18,33 @@ func TestFailuresAndVolumeLeadToTheirCause(t *testing.T) {
 		stage.json { expressions = {level = ""} }
 		stage.labels { values = {level = ""} }
 		forward_to = [loki.write.store.receiver]`, 1)
-	w.start("a", "b")
-	p := openTab(t, looks[0])
+	w.startNodes("a", "b")
+	p := openTab(t, displayModes[0])
 	check := func(name string, texts ...string) {
 		t.Helper()
 		for _, text := range texts {
-			p.sees(text)
+			p.awaitText(text)
 		}
-		for _, l := range looks {
-			p.look(l)
-			p.accessible()
-			p.fits()
-			p.shoot(name + "-" + l.name)
+		for _, mode := range displayModes {
+			p.setDisplayMode(mode)
+			p.checkAccessibility()
+			p.checkWidth()
+			p.saveScreenshot(name + "-" + mode.name)
 		}
 	}
-	follow := func(selector string) { p.visit(eval[string](p, "document.querySelector('"+selector+"').href")) }
+	follow := func(selector string) { p.openURL(eval[string](p, "document.querySelector('"+selector+"').href")) }
 
-	p.visit(w.nodes["a"].url("/"))
-	p.sees("stage 2 (json), had errors for 100 of 100 lines")
+	p.openURL(w.nodes["a"].url("/"))
+	p.awaitText("stage 2 (json), had errors for 100 of 100 lines")
 	follow(`#strip a[href$="loki.process.app"]`)
-	p.until("the history is drawn", `document.querySelector("#account-0 canvas") !== null`)
+	p.waitUntil("the history is drawn", `document.querySelector("#account-0 canvas") !== null`)
 	check("balance", "Sums of 2 nodes", "the text is not a JSON object", markup+" GET /")
-	p.visit(w.nodes["a"].url("/graph?window=300"))
+	p.openURL(w.nodes["a"].url("/graph?window=300"))
 	check("graph-lines", "lines/s")
-	p.visit(w.nodes["a"].url("/volume?by=filename"))
+	p.openURL(w.nodes["a"].url("/volume?by=filename"))
 	check("volume-lines", "100 lines", markup)
 	follow(`.volume a[href*="relabel"]`)
-	p.sees("dropped here")
-	p.visit(w.nodes["a"].url("/relabel?" + url.Values{"rules": {`stage.logfmt { mapping = {a = ""} }`}, "input": {"a=1 " + markup}}.Encode()))
+	p.awaitText("dropped here")
+	p.openURL(w.nodes["a"].url("/relabel?" + url.Values{"rules": {`stage.logfmt { mapping = {a = ""} }`}, "input": {"a=1 " + markup}}.Encode()))
 	check("try-stages", `1 stage.logfmt: a="1"`, markup)
 }

@@ -71,8 +71,8 @@ func TestFaroReceivesEverySignalOfTheWebSDK(t *testing.T) {
 	w := newWorld(t, 0)
 	_, port, _ := net.SplitHostPort(address)
 	w.config = fmt.Sprintf(faroConfig, port, site.URL)
-	w.start("a")
-	openTab(t, looks[0]).do(chromedp.Navigate(site.URL))
+	w.startNodes("a")
+	openTab(t, displayModes[0]).runActions(chromedp.Navigate(site.URL))
 
 	deadline := time.After(30 * time.Second)
 	for _, want := range []string{
@@ -83,7 +83,7 @@ func TestFaroReceivesEverySignalOfTheWebSDK(t *testing.T) {
 			select {
 			case <-time.After(100 * time.Millisecond):
 			case <-deadline:
-				t.Fatalf("no %s in\n%s\n%s", want, content, w.nodes["a"].said())
+				t.Fatalf("no %s in\n%s\n%s", want, content, w.nodes["a"].readLog())
 			}
 		}
 	}

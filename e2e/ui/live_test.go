@@ -11,25 +11,25 @@ import (
 func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 60)
-	w.start("a", "b", "c")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/clustering"))
-	p.until("all nodes serve", `["a", "b", "c"].every(n => document.querySelector("#node-" + n)?.innerText.includes("serving"))`)
-	p.shoot("alive")
+	w.startNodes("a", "b", "c")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/clustering"))
+	p.waitUntil("all nodes serve", `["a", "b", "c"].every(n => document.querySelector("#node-" + n)?.innerText.includes("serving"))`)
+	p.saveScreenshot("alive")
 	eval[bool](p, `window.same = true`)
 	began := time.Now()
 	w.nodes["c"].kill()
-	p.until("the death of c is told", `document.querySelector("#events").innerText.includes("died")`)
+	p.waitUntil("the death of c is told", `document.querySelector("#events").innerText.includes("died")`)
 	t.Logf("the page told the death %s after the kill", time.Since(began).Round(100*time.Millisecond))
-	p.until("its death stays a problem", `document.querySelector("#strip").innerText.includes("node c died at ")`)
-	p.until("c does not serve", `!document.querySelector("#node-c .badge")?.innerText.includes("serving")`)
+	p.waitUntil("its death stays a problem", `document.querySelector("#strip").innerText.includes("node c died at ")`)
+	p.waitUntil("c does not serve", `!document.querySelector("#node-c .badge")?.innerText.includes("serving")`)
 	if !eval[bool](p, `window.same === true`) {
 		t.Error("the page was loaded again")
 	}
-	p.accessible()
-	p.shoot("killed")
-	p.visit(w.nodes["a"].url("/targets?owner=c"))
-	p.sees("none matched of 52")
+	p.checkAccessibility()
+	p.saveScreenshot("killed")
+	p.openURL(w.nodes["a"].url("/targets?owner=c"))
+	p.awaitText("none matched of 52")
 }
 
 // Where a label differs from node to node every page says so, in red, and the
@@ -42,17 +42,17 @@ func TestBrokenCoverageIsShown(t *testing.T) {
     target_label = "collector"
     replacement  = sys.env("NODE")
   }`, 1)
-	w.start("a", "b", "c")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["b"].url("/"))
-	p.until("the strip is red", `document.querySelector("#strip.bad") !== null`)
-	p.visit(w.nodes["b"].url("/clustering"))
-	p.until("the label is named", `document.querySelector("#coverage").innerText.includes("collector")`)
-	for _, l := range looks {
-		p.look(l)
-		p.accessible()
-		p.fits()
-		p.shoot("broken-" + l.name)
+	w.startNodes("a", "b", "c")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["b"].url("/"))
+	p.waitUntil("the strip is red", `document.querySelector("#strip.bad") !== null`)
+	p.openURL(w.nodes["b"].url("/clustering"))
+	p.waitUntil("the label is named", `document.querySelector("#coverage").innerText.includes("collector")`)
+	for _, mode := range displayModes {
+		p.setDisplayMode(mode)
+		p.checkAccessibility()
+		p.checkWidth()
+		p.saveScreenshot("broken-" + mode.name)
 	}
 }
 
@@ -69,28 +69,28 @@ const (
 func TestTenThousandTargetsFitOnAPage(t *testing.T) {
 	w := newWorld(t, 11700) // a seventh is dropped by a rule
 	w.config = strings.Replace(w.config, `"2s"`, `"60s"`, 1)
-	w.start("a", "b", "c")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["b"].url("/targets"))
-	p.until("all targets are known", `document.querySelector("main").innerText.includes("of 10,0")`)
+	w.startNodes("a", "b", "c")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["b"].url("/targets"))
+	p.waitUntil("all targets are known", `document.querySelector("main").innerText.includes("of 10,0")`)
 	f := func(path string) {
 		t.Helper()
-		p.weigh(w.nodes["b"].url(path))
+		p.checkPageSize(w.nodes["b"].url(path))
 	}
 	f("/targets")
 	f("/targets?sort=-samples&offset=5000")
 	f("/targets?q=" + url.QueryEscape(`{shop="s3"}`))
 	f("/clustering")
-	f("/target?" + w.aTarget())
+	f("/target?" + w.fetchTargetQuery())
 	f("/component/prometheus.scrape.shops")
-	p.shoot("ten-thousand")
+	p.saveScreenshot("ten-thousand")
 }
 
-// weigh opens a URL, prints how long that takes, and fails the test if the page is too heavy.
-func (p *tab) weigh(url string) {
+// checkPageSize opens a URL, prints how long that takes, and fails the test if the page is too heavy.
+func (p *tab) checkPageSize(url string) {
 	p.t.Helper()
-	p.visit(url)
-	p.until("the page is painted", `performance.getEntriesByType("paint").length > 0 && performance.getEntriesByType("navigation")[0].loadEventEnd > 0`)
+	p.openURL(url)
+	p.waitUntil("the page is painted", `performance.getEntriesByType("paint").length > 0 && performance.getEntriesByType("navigation")[0].loadEventEnd > 0`)
 	const nav = `performance.getEntriesByType("navigation")[0]`
 	ms := eval[float64](p, `Math.max(`+nav+`.loadEventEnd, ...performance.getEntriesByType("paint").map(e => e.startTime))`)
 	elements, bytes := eval[int](p, `document.querySelectorAll("*").length`), eval[int](p, nav+`.decodedBodySize`)

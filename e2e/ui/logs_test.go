@@ -72,7 +72,7 @@ loki.write "dead" {
 func newLogsWorld(t *testing.T, dir string) *world {
 	w := newWorld(t, 1)
 	sink := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); bytes.Contains(body, []byte(oddSeries)) {
+		if body, _ := io.ReadAll(r.Body); bytes.Contains(body, []byte(rejectedSeries)) {
 			http.Error(rw, "max entry size '262144' bytes exceeded for stream '{}', total ignored: 2 out of 3", http.StatusBadRequest)
 			return
 		}
@@ -103,31 +103,31 @@ func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	writeLog(t, dir, "app/web/access.log", "GET /", "GET /healthz", "GET /healthz")
 	writeLog(t, dir, `app/<b onclick="alert(1)">&'.log`, "markup")
 	writeLog(t, dir, "app/"+strings.Repeat("a-folder-with-a-long-name/", 20)+strings.Repeat("x", 200)+".log", "deep")
-	writeLog(t, dir, "app/odd.log", "fine", oddSeries, oddSeries)
+	writeLog(t, dir, "app/odd.log", "fine", rejectedSeries, rejectedSeries)
 	writeLog(t, dir, "slow.log", strings.Split(strings.Repeat("a line that has to wait\n", 1000), "\n")...)
 	w := newLogsWorld(t, dir)
-	w.start("a", "b")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/logs"))
-	p.until("a file is behind", `[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("slow.log") && r.innerText.includes("behind"))`)
-	p.sees("it is a directory")
-	p.sees("dropped by a stage (drop_stage)")
-	p.sees("longer than the receiver takes")
-	p.sees("connection refused")
-	p.sees(`<b onclick="alert(1)">&'.log`)
-	for _, l := range looks {
-		p.look(l)
-		p.accessible()
-		p.fits()
-		p.shoot("logs-behind-" + l.name)
+	w.startNodes("a", "b")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/logs"))
+	p.waitUntil("a file is behind", `[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("slow.log") && r.innerText.includes("behind"))`)
+	p.awaitText("it is a directory")
+	p.awaitText("dropped by a stage (drop_stage)")
+	p.awaitText("longer than the receiver takes")
+	p.awaitText("connection refused")
+	p.awaitText(`<b onclick="alert(1)">&'.log`)
+	for _, mode := range displayModes {
+		p.setDisplayMode(mode)
+		p.checkAccessibility()
+		p.checkWidth()
+		p.saveScreenshot("logs-behind-" + mode.name)
 	}
 	if strings.Contains(eval[string](p, "document.documentElement.outerHTML"), "not-for-your-eyes") {
 		t.Error("the page holds a password")
 	}
-	p.visit(w.nodes["a"].url("/logs?q=SLOW&node=b"))
-	p.until("one source is left", `document.querySelectorAll('[aria-label="What is read"] tbody tr').length === 1`)
-	p.visit(w.nodes["a"].url("/component/loki.source.file.slow"))
-	p.sees("Logs")
+	p.openURL(w.nodes["a"].url("/logs?q=SLOW&node=b"))
+	p.waitUntil("one source is left", `document.querySelectorAll('[aria-label="What is read"] tbody tr').length === 1`)
+	p.openURL(w.nodes["a"].url("/component/loki.source.file.slow"))
+	p.awaitText("Logs")
 }
 
 // With ten thousand files the page is as light as with fifty, and what is behind is on top.
@@ -138,16 +138,16 @@ func TestTenThousandLogsFitOnAPage(t *testing.T) {
 	}
 	writeLog(t, dir, "slow.log", strings.Split(strings.Repeat("a line that has to wait\n", 1000), "\n")...)
 	w := newLogsWorld(t, dir)
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/logs"))
-	p.until("all files are found", `document.querySelector(".pager")?.innerText.includes("of 10,003")`)
-	p.until("all files are read", `document.querySelector("#counts").innerText.includes("10,001 current")`)
-	p.until("what is behind is first", `document.querySelectorAll("tbody tr")[1].innerText.includes("slow.log")`)
-	p.weigh(w.nodes["a"].url("/logs"))
-	p.weigh(w.nodes["a"].url("/logs?q=till-0777"))
-	p.weigh(w.nodes["a"].url("/logs?offset=5000"))
-	p.weigh(w.nodes["a"].url("/component/loki.source.file.app"))
-	p.visit(w.nodes["a"].url("/logs"))
-	p.shoot("logs-ten-thousand")
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/logs"))
+	p.waitUntil("all files are found", `document.querySelector(".pager")?.innerText.includes("of 10,003")`)
+	p.waitUntil("all files are read", `document.querySelector("#counts").innerText.includes("10,001 current")`)
+	p.waitUntil("what is behind is first", `document.querySelectorAll("tbody tr")[1].innerText.includes("slow.log")`)
+	p.checkPageSize(w.nodes["a"].url("/logs"))
+	p.checkPageSize(w.nodes["a"].url("/logs?q=till-0777"))
+	p.checkPageSize(w.nodes["a"].url("/logs?offset=5000"))
+	p.checkPageSize(w.nodes["a"].url("/component/loki.source.file.app"))
+	p.openURL(w.nodes["a"].url("/logs"))
+	p.saveScreenshot("logs-ten-thousand")
 }

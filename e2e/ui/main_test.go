@@ -33,7 +33,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	if err := prepare(dir); err != nil {
+	if err := setUpSuite(dir); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -50,8 +50,8 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// prepare builds divvy, if none was named, and makes the folder of pictures.
-func prepare(dir string) error {
+// setUpSuite builds divvy, if none was named, and makes the folder of pictures.
+func setUpSuite(dir string) error {
 	if err := os.MkdirAll(*shots, 0o755); err != nil {
 		return err
 	}

@@ -34,24 +34,24 @@ var routes = []route{
 
 // All pages of a cluster load without a complaint, can be used by everybody, fit
 // into a phone, and hold no secret.
-func TestEachPageLoadsForEverybody(t *testing.T) {
+func TestEachPageLoadsAndIsAccessible(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 60)
-	w.start("a", "b", "c")
-	for _, l := range looks {
-		t.Run(l.name, func(t *testing.T) {
+	w.startNodes("a", "b", "c")
+	for _, mode := range displayModes {
+		t.Run(mode.name, func(t *testing.T) {
 			t.Parallel()
 			for _, r := range routes {
 				t.Run(r.name, func(t *testing.T) {
-					p := openTab(t, l)
+					p := openTab(t, mode)
 					if r.name == "lost" {
-						p.excuse("404")
+						p.expectError("404")
 					}
-					p.visit(w.nodes["a"].url(strings.Replace(r.path, "TARGET", w.aTarget(), 1)))
-					p.sees(r.text)
-					p.accessible()
-					p.fits()
-					p.shoot(r.name + "-" + l.name)
+					p.openURL(w.nodes["a"].url(strings.Replace(r.path, "TARGET", w.fetchTargetQuery(), 1)))
+					p.awaitText(r.text)
+					p.checkAccessibility()
+					p.checkWidth()
+					p.saveScreenshot(r.name + "-" + mode.name)
 					if strings.Contains(eval[string](p, "document.documentElement.outerHTML"), "not-for-your-eyes") {
 						t.Error("the page holds a password")
 					}
@@ -61,8 +61,8 @@ func TestEachPageLoadsForEverybody(t *testing.T) {
 	}
 }
 
-// aTarget returns the query of the page of some target.
-func (w *world) aTarget() string {
+// fetchTargetQuery returns the query of the page of some target.
+func (w *world) fetchTargetQuery() string {
 	var page struct {
 		Targets []struct{ Component, Key string }
 	}

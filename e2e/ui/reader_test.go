@@ -8,27 +8,27 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// refreshed waits until the page has been brought up to date n times more.
-func (p *tab) refreshed(n int) {
+// awaitRefreshes waits until the page has been brought up to date n times more.
+func (p *tab) awaitRefreshes(n int) {
 	p.t.Helper()
 	eval[bool](p, `window.times = 0; document.addEventListener("refreshed", () => window.times++); true`)
 	for range n {
 		// Without a difference nothing is sent, and nothing morphs.
-		p.until("the page is brought up to date", "window.times > 0")
+		p.waitUntil("the page is brought up to date", "window.times > 0")
 		eval[bool](p, "window.times = 0; true")
 	}
 }
 
 // What a reader does to a page stays when the page is brought up to date: the
 // focus, opened details, scrolled panes, text that is typed but not applied.
-func TestUpdatesLeaveTheReaderAlone(t *testing.T) {
+func TestRefreshPreservesPageState(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 30)
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/component/prometheus.scrape.shops"))
-	p.sees("Debug information")
-	p.do(chromedp.Evaluate(`
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/component/prometheus.scrape.shops"))
+	p.awaitText("Debug information")
+	p.runActions(chromedp.Evaluate(`
 		window.opened = document.querySelector("main details");
 		opened.open = true;
 		window.link = document.querySelector("aside a");
@@ -36,20 +36,20 @@ func TestUpdatesLeaveTheReaderAlone(t *testing.T) {
 		window.scrollTo(0, 150);
 		window.places = [opened, link];
 	`, nil))
-	p.refreshed(2)
-	f := func(law, script string) {
+	p.awaitRefreshes(2)
+	f := func(condition, script string) {
 		t.Helper()
 		if !eval[bool](p, script) {
-			t.Errorf("%s: no", law)
+			t.Errorf("%s: no", condition)
 		}
 	}
 	f("the same elements are there", "places.every(e => e.isConnected)")
 	f("the opened details are open", "opened.open")
 	f("the focus is where it was", "document.activeElement === link")
 	f("the page is where it was", "Math.abs(scrollY - 150) < 2")
-	p.do(chromedp.Evaluate(`getSelection().selectAllChildren(document.querySelector("h1"))`, nil))
+	p.runActions(chromedp.Evaluate(`getSelection().selectAllChildren(document.querySelector("h1"))`, nil))
 	before := eval[string](p, "getSelection().toString()")
-	p.until("two more updates would have been", "(window.since ??= performance.now(), performance.now() - since > 4500)")
+	p.waitUntil("two more updates would have been", "(window.since ??= performance.now(), performance.now() - since > 4500)")
 	if after := eval[string](p, "getSelection().toString()"); after != before || before == "" {
 		t.Errorf("selected was %q and is %q", before, after)
 	}
@@ -59,19 +59,19 @@ func TestUpdatesLeaveTheReaderAlone(t *testing.T) {
 func TestFiltersApplyWhileTyped(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 5)
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/"))
-	p.sees("discovery.http.shops")
-	p.do(input.DispatchKeyEvent(input.KeyRawDown).WithKey("/"), input.InsertText("remote"))
-	p.until("one row is left", `document.querySelectorAll("tbody tr").length === 1`)
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/"))
+	p.awaitText("discovery.http.shops")
+	p.runActions(input.DispatchKeyEvent(input.KeyRawDown).WithKey("/"), input.InsertText("remote"))
+	p.waitUntil("one row is left", `document.querySelectorAll("tbody tr").length === 1`)
 	if url := eval[string](p, "location.href"); !strings.HasSuffix(url, "/?q=remote") {
 		t.Errorf("the URL is %s", url)
 	}
 	if typed := eval[string](p, "document.activeElement.value"); typed != "remote" {
 		t.Errorf("the field holds %q", typed)
 	}
-	p.do(chromedp.Reload(), chromedp.WaitReady("#main"))
+	p.runActions(chromedp.Reload(), chromedp.WaitReady("#main"))
 	if n := eval[int](p, `document.querySelectorAll("tbody tr").length`); n != 1 {
 		t.Errorf("after a reload there are %d rows", n)
 	}
@@ -81,14 +81,14 @@ func TestFiltersApplyWhileTyped(t *testing.T) {
 func TestRulesAreTriedWhileTyped(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 5)
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/relabel"))
-	p.do(chromedp.Focus(`[name="labels"]`), input.InsertText(`up{job=“api”}`), chromedp.Focus(`[name="rules"]`), input.InsertText("rule {\n  source_labels = [\"job\"]\n"))
-	p.until("half a rule is explained", `document.querySelector("#rules-fault") !== null`)
-	p.do(input.InsertText("  target_label = \"team\"\n}"))
-	p.until("the rule is tried", `document.querySelector("#result")?.innerText.includes('team="api"')`)
-	p.until("an update would have been", "(window.since ??= performance.now(), performance.now() - since > 2500)")
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/relabel"))
+	p.runActions(chromedp.Focus(`[name="labels"]`), input.InsertText(`up{job=“api”}`), chromedp.Focus(`[name="rules"]`), input.InsertText("rule {\n  source_labels = [\"job\"]\n"))
+	p.waitUntil("half a rule is explained", `document.querySelector("#rules-fault") !== null`)
+	p.runActions(input.InsertText("  target_label = \"team\"\n}"))
+	p.waitUntil("the rule is tried", `document.querySelector("#result")?.innerText.includes('team="api"')`)
+	p.waitUntil("an update would have been", "(window.since ??= performance.now(), performance.now() - since > 2500)")
 	if typed := eval[string](p, `document.querySelector('[name="rules"]').value`); !strings.HasSuffix(typed, "\"team\"\n}") {
 		t.Errorf("the field holds %q", typed)
 	}
@@ -98,40 +98,40 @@ func TestRulesAreTriedWhileTyped(t *testing.T) {
 func TestDownTargetsAreFoundFromEachPage(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 120) // of which one fails, and another is dropped
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/graph"))
-	p.until("the strip counts them", `document.querySelector("#strip").innerText.includes("1 of 103 targets down")`)
-	p.do(chromedp.Click(`#strip span a[href*="/targets"]`), chromedp.WaitVisible("#counts"))
-	p.until("only what is down is listed", `document.querySelectorAll("tbody tr").length === 1`)
-	p.sees("shop-0113")
-	p.sees("503")
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/graph"))
+	p.waitUntil("the strip counts them", `document.querySelector("#strip").innerText.includes("1 of 103 targets down")`)
+	p.runActions(chromedp.Click(`#strip span a[href*="/targets"]`), chromedp.WaitVisible("#counts"))
+	p.waitUntil("only what is down is listed", `document.querySelectorAll("tbody tr").length === 1`)
+	p.awaitText("shop-0113")
+	p.awaitText("503")
 }
 
 // The page about remote write says what becomes of series that the receiver rejects.
 func TestRejectedSeriesAreExplained(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 10)
-	w.odd = true
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/remote-write"))
-	p.sees("delivering; the receiver rejects some series")
-	p.sees("of rejected series wait")
-	p.sees("the receiver answered HTTP 400")
-	p.accessible()
-	p.shoot("remote-write-rejected-light")
+	w.hasRejectedSeries = true
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/remote-write"))
+	p.awaitText("delivering; the receiver rejects some series")
+	p.awaitText("of rejected series wait")
+	p.awaitText("the receiver answered HTTP 400")
+	p.checkAccessibility()
+	p.saveScreenshot("remote-write-rejected-light")
 }
 
 // What is healthy keeps the date since when it is.
-func TestHealthKeepsItsDate(t *testing.T) {
+func TestHealthKeepsItsTimestamp(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 5)
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/"))
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/"))
 	for _, id := range []string{"discovery.http.shops", "prometheus.scrape.shops"} {
-		p.until(id+" has been healthy for some seconds", `[...document.querySelectorAll("tbody tr")].some(r =>
+		p.waitUntil(id+" has been healthy for some seconds", `[...document.querySelectorAll("tbody tr")].some(r =>
 			r.innerText.includes("`+id+`") && /\b([6-9]|\d\d) s ago/.test(r.innerText))`)
 	}
 }
@@ -140,43 +140,43 @@ func TestHealthKeepsItsDate(t *testing.T) {
 func TestPauseAndThemeAreKept(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 5)
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/"))
-	p.do(chromedp.Click("#pause"), chromedp.Click("#theme"))
-	p.until("the page is dark", `document.documentElement.dataset.theme === "dark"`)
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/"))
+	p.runActions(chromedp.Click("#pause"), chromedp.Click("#theme"))
+	p.waitUntil("the page is dark", `document.documentElement.dataset.theme === "dark"`)
 	before := eval[string](p, "document.querySelector('main').innerHTML")
-	p.until("time passes", "(window.since ??= performance.now(), performance.now() - since > 4500)")
+	p.waitUntil("time passes", "(window.since ??= performance.now(), performance.now() - since > 4500)")
 	if eval[string](p, "document.querySelector('main').innerHTML") != before {
 		t.Error("a paused page has changed")
 	}
-	p.do(chromedp.Reload(), chromedp.WaitReady("#main"))
+	p.runActions(chromedp.Reload(), chromedp.WaitReady("#main"))
 	if !eval[bool](p, `document.documentElement.dataset.theme === "dark" && document.getElementById("pause").ariaPressed === "true"`) {
 		t.Error("after a reload the page is light, or not paused")
 	}
-	p.do(chromedp.Click("#theme"), chromedp.Click("#pause"))
+	p.runActions(chromedp.Click("#theme"), chromedp.Click("#pause"))
 }
 
 // Live data come as a stream that can be filtered, stopped and cleared.
 func TestLiveDataStream(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 30)
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/debug/prometheus.scrape.shops"))
-	p.until("lines come", `document.querySelectorAll("#stream pre").length > 5`)
-	p.shoot("debug-lines-light")
-	p.do(chromedp.Click(`[data-do="pause"]`))
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/debug/prometheus.scrape.shops"))
+	p.waitUntil("lines come", `document.querySelectorAll("#stream pre").length > 5`)
+	p.saveScreenshot("debug-lines-light")
+	p.runActions(chromedp.Click(`[data-do="pause"]`))
 	count := eval[int](p, `document.querySelectorAll("#stream pre").length`)
-	p.until("time passes", "(window.since ??= performance.now(), performance.now() - since > 3500)")
+	p.waitUntil("time passes", "(window.since ??= performance.now(), performance.now() - since > 3500)")
 	if now := eval[int](p, `document.querySelectorAll("#stream pre").length`); now > count+500 || eval[string](p, `document.querySelector('[data-do="pause"]').textContent`) != "Resume" {
 		t.Errorf("a paused stream went from %d to %d lines", count, now)
 	}
-	p.do(chromedp.Focus("[data-search]"), input.InsertText("no line has this"))
-	p.until("no line is left", `document.querySelectorAll("#stream pre").length === 0`)
-	p.accessible()
-	p.do(chromedp.Click(`[data-do="clear"]`))
-	p.until("the stream is empty", `document.getElementById("stream-state").textContent.startsWith("Paused at 0 lines")`)
+	p.runActions(chromedp.Focus("[data-search]"), input.InsertText("no line has this"))
+	p.waitUntil("no line is left", `document.querySelectorAll("#stream pre").length === 0`)
+	p.checkAccessibility()
+	p.runActions(chromedp.Click(`[data-do="clear"]`))
+	p.waitUntil("the stream is empty", `document.getElementById("stream-state").textContent.startsWith("Paused at 0 lines")`)
 	if url := eval[string](p, "location.search"); !strings.Contains(url, "q=no+line") {
 		t.Errorf("the query is %s", url)
 	}
@@ -187,17 +187,17 @@ func TestLiveDataStream(t *testing.T) {
 func TestGraphShowsRates(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 60)
-	w.start("a")
-	p := openTab(t, looks[0])
-	p.visit(w.nodes["a"].url("/graph"))
-	p.until("samples flow along both edges", `[...document.querySelectorAll(".rate")].filter(e => /^[1-9]/.test(e.textContent)).length === 2`)
-	p.shoot("graph-rates-light")
-	p.accessible()
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/graph"))
+	p.waitUntil("samples flow along both edges", `[...document.querySelectorAll(".rate")].filter(e => /^[1-9]/.test(e.textContent)).length === 2`)
+	p.saveScreenshot("graph-rates-light")
+	p.checkAccessibility()
 	width := eval[float64](p, `document.querySelector("svg.graph").getBoundingClientRect().width`)
-	p.do(chromedp.Click(`[data-zoom="1.25"]`))
-	p.refreshed(1)
+	p.runActions(chromedp.Click(`[data-zoom="1.25"]`))
+	p.awaitRefreshes(1)
 	if now := eval[float64](p, `document.querySelector("svg.graph").getBoundingClientRect().width`); now < width*1.2 {
 		t.Errorf("the picture is %g pixels wide after zooming in and an update; it was %g", now, width)
 	}
-	p.do(chromedp.Click(".graph .open"), chromedp.WaitVisible(`.crumbs [href="/component/till.first"]`))
+	p.runActions(chromedp.Click(".graph .open"), chromedp.WaitVisible(`.crumbs [href="/component/till.first"]`))
 }

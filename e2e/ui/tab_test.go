@@ -25,18 +25,18 @@ import (
 //go:embed testdata/axe.min.js
 var axe string
 
-// patience is how long a page may take to show what is waited for.
-const patience = time.Minute
+// pageTimeout is how long a page may take to show what is waited for.
+const pageTimeout = time.Minute
 
-// A look is how a page is shown.
-type look struct {
+// A displayMode is how a page is shown.
+type displayMode struct {
 	name          string
 	dark          bool
 	width, height int64
 }
 
-// looks are what each page is tried in.
-var looks = []look{
+// displayModes are what each page is tried in.
+var displayModes = []displayMode{
 	{"light", false, 1280, 900},
 	{"dark", true, 1280, 900},
 	{"phone", false, 360, 740},
@@ -47,14 +47,14 @@ type tab struct {
 	t   *testing.T
 	ctx context.Context
 
-	mu       sync.Mutex
-	excused  string // complaints with this text are expected
-	faults   []string
-	requests int
+	mu            sync.Mutex
+	expectedError string // complaints with this text are expected
+	faults        []string
+	requests      int
 }
 
 // openTab opens a tab, which is closed when the test ends.
-func openTab(t *testing.T, l look) *tab {
+func openTab(t *testing.T, mode displayMode) *tab {
 	t.Helper()
 	if browser == nil {
 		t.Skip("needs chromium in the PATH; .ci/install installs it")
@@ -62,31 +62,31 @@ func openTab(t *testing.T, l look) *tab {
 	ctx, cancel := chromedp.NewContext(browser)
 	p := &tab{t: t, ctx: ctx}
 	t.Cleanup(func() {
-		p.calm()
+		p.checkNoErrors()
 		cancel()
 	})
-	chromedp.ListenTarget(ctx, p.hear)
+	chromedp.ListenTarget(ctx, p.handleEvent)
 	// The tab lives as long as the context in which something is first done.
 	if err := chromedp.Run(ctx, log.Enable(), network.Enable(), emulation.SetFocusEmulationEnabled(true)); err != nil {
 		t.Fatalf("open a tab: %s", err)
 	}
-	p.look(l)
+	p.setDisplayMode(mode)
 	return p
 }
 
-// look shows what is open, and what comes, in another way.
-func (p *tab) look(l look) {
+// setDisplayMode shows what is open, and what comes, in another way.
+func (p *tab) setDisplayMode(mode displayMode) {
 	p.t.Helper()
 	scheme := "light"
-	if l.dark {
+	if mode.dark {
 		scheme = "dark"
 	}
-	p.do(emulation.SetDeviceMetricsOverride(l.width, l.height, 1, l.width < 500),
+	p.runActions(emulation.SetDeviceMetricsOverride(mode.width, mode.height, 1, mode.width < 500),
 		emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}))
 }
 
-// hear notes what the page complains of.
-func (p *tab) hear(event any) {
+// handleEvent notes what the page complains of.
+func (p *tab) handleEvent(event any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch e := event.(type) {
@@ -108,76 +108,76 @@ func (p *tab) hear(event any) {
 	}
 }
 
-// calm fails the test if the page has complained since it was asked last.
-func (p *tab) calm() {
+// checkNoErrors fails the test if the page has complained since it was asked last.
+func (p *tab) checkNoErrors() {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, fault := range p.faults {
-		if p.excused == "" || !strings.Contains(fault, p.excused) {
+		if p.expectedError == "" || !strings.Contains(fault, p.expectedError) {
 			p.t.Errorf("the page complains: %s", fault)
 		}
 	}
 	p.faults = nil
 }
 
-// excuse expects complaints with that text: of a node that the test ends.
-func (p *tab) excuse(text string) {
+// expectError expects complaints with that text: of a node that the test ends.
+func (p *tab) expectError(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.excused = text
+	p.expectedError = text
 }
 
-// do runs actions in the tab.
-func (p *tab) do(actions ...chromedp.Action) {
+// runActions runs actions in the tab.
+func (p *tab) runActions(actions ...chromedp.Action) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	ctx, cancel := context.WithTimeout(p.ctx, pageTimeout)
 	defer cancel()
 	if err := chromedp.Run(ctx, actions...); err != nil {
 		p.t.Fatalf("drive the browser: %s", err)
 	}
 }
 
-// visit opens a URL and waits until it is loaded.
-func (p *tab) visit(url string) {
+// openURL opens a URL and waits until it is loaded.
+func (p *tab) openURL(url string) {
 	p.t.Helper()
-	p.do(chromedp.Navigate(url), chromedp.WaitReady("#main"))
+	p.runActions(chromedp.Navigate(url), chromedp.WaitReady("#main"))
 }
 
 // eval returns the value of a script's last expression.
 func eval[T any](p *tab, script string) (value T) {
 	p.t.Helper()
-	p.do(chromedp.Evaluate(script, &value, func(e *runtime.EvaluateParams) *runtime.EvaluateParams {
+	p.runActions(chromedp.Evaluate(script, &value, func(e *runtime.EvaluateParams) *runtime.EvaluateParams {
 		return e.WithAwaitPromise(true)
 	}))
 	return value
 }
 
-// until waits until a condition in script holds, and says what was waited for
+// waitUntil waits until a condition in script holds, and says what was waited for
 // if it never does.
-func (p *tab) until(what, condition string) {
+func (p *tab) waitUntil(what, condition string) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	ctx, cancel := context.WithTimeout(p.ctx, pageTimeout)
 	defer cancel()
 	var holds bool
 	if err := chromedp.Run(ctx, chromedp.Poll(condition, &holds, chromedp.WithPollingInterval(50*time.Millisecond))); err != nil {
-		p.shoot("fault")
-		p.t.Fatalf("%s: not within %s; the page says:\n%s", what, patience, eval[string](p, "document.body.innerText"))
+		p.saveScreenshot("fault")
+		p.t.Fatalf("%s: not within %s; the page says:\n%s", what, pageTimeout, eval[string](p, "document.body.innerText"))
 	}
 }
 
-// sees waits until the page shows a text.
-func (p *tab) sees(text string) {
+// awaitText waits until the page shows a text.
+func (p *tab) awaitText(text string) {
 	p.t.Helper()
 	quoted, _ := json.Marshal(text)
-	p.until("the page shows "+text, fmt.Sprintf("document.body.innerText.includes(%s)", quoted))
+	p.waitUntil("the page shows "+text, fmt.Sprintf("document.body.innerText.includes(%s)", quoted))
 }
 
-// shoot keeps a picture of the whole page.
-func (p *tab) shoot(name string) {
+// saveScreenshot keeps a picture of the whole page.
+func (p *tab) saveScreenshot(name string) {
 	p.t.Helper()
 	var png []byte
-	p.do(chromedp.ActionFunc(func(ctx context.Context) (err error) {
+	p.runActions(chromedp.ActionFunc(func(ctx context.Context) (err error) {
 		png, err = page.CaptureScreenshot().WithCaptureBeyondViewport(true).Do(ctx)
 		return err
 	}))
@@ -186,9 +186,9 @@ func (p *tab) shoot(name string) {
 	}
 }
 
-// accessible fails the test for each thing on the page that keeps somebody from
+// checkAccessibility fails the test for each thing on the page that keeps somebody from
 // using it.
-func (p *tab) accessible() {
+func (p *tab) checkAccessibility() {
 	p.t.Helper()
 	found := eval[[]string](p, axe+`;
 		axe.run(document, {runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]})
@@ -198,8 +198,8 @@ func (p *tab) accessible() {
 	}
 }
 
-// fits fails the test if the page is wider than the window.
-func (p *tab) fits() {
+// checkWidth fails the test if the page is wider than the window.
+func (p *tab) checkWidth() {
 	p.t.Helper()
 	if over := eval[int](p, "document.documentElement.scrollWidth - innerWidth"); over > 0 {
 		p.t.Errorf("the page is %d pixels wider than the window; the widest:\n%s", over, eval[string](p, `

@@ -19,19 +19,19 @@ import (
 
 // A world is what nodes need: targets, a receiver, and a configuration.
 type world struct {
-	t       *testing.T
-	targets int
-	fleet   *httptest.Server // each path below / is a target
-	sink    *httptest.Server
-	addrs   []string // of the nodes that there may be
-	nodes   map[string]*node
-	config  string
-	odd     bool // targets have a series that the receiver rejects
+	t                 *testing.T
+	targets           int
+	fleet             *httptest.Server // each path below / is a target
+	sink              *httptest.Server
+	addrs             []string // of the nodes that there may be
+	nodes             map[string]*node
+	config            string
+	hasRejectedSeries bool // targets have a series that the receiver rejects
 }
 
-// oddSeries is one that the receiver rejects. Nothing in a request is like it, so that
+// rejectedSeries is one that the receiver rejects. Nothing in a request is like it, so that
 // its name is there in plain text although the request is compressed.
-const oddSeries = "QXZJKVW"
+const rejectedSeries = "QXZJKVW"
 
 // A node is a divvy that runs.
 type node struct {
@@ -50,9 +50,9 @@ type node struct {
 func newWorld(t *testing.T, targets int) *world {
 	t.Helper()
 	w := &world{t: t, targets: targets, nodes: map[string]*node{}, config: config}
-	w.fleet = httptest.NewServer(http.HandlerFunc(w.expose))
+	w.fleet = httptest.NewServer(http.HandlerFunc(w.serveTargets))
 	w.sink = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); bytes.Contains(body, []byte(oddSeries)) {
+		if body, _ := io.ReadAll(r.Body); bytes.Contains(body, []byte(rejectedSeries)) {
 			http.Error(w, "label value too long", http.StatusBadRequest)
 			return
 		}
@@ -80,9 +80,9 @@ func freeAddr(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// expose answers as a target: /metrics/N, of which every 40th fails. /sd lists
+// serveTargets answers as a target: /metrics/N, of which every 40th fails. /sd lists
 // all of them.
-func (w *world) expose(rw http.ResponseWriter, r *http.Request) {
+func (w *world) serveTargets(rw http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/sd" {
 		rw.Header().Set("Content-Type", "application/json")
 		fmt.Fprint(rw, "[")
@@ -100,8 +100,8 @@ func (w *world) expose(rw http.ResponseWriter, r *http.Request) {
 		http.Error(rw, "out of order", http.StatusServiceUnavailable)
 		return
 	}
-	if w.odd {
-		fmt.Fprintln(rw, oddSeries, 1)
+	if w.hasRejectedSeries {
+		fmt.Fprintln(rw, rejectedSeries, 1)
 	}
 	for i := range 20 {
 		fmt.Fprintf(rw, "sold_total{article=\"a%d\"} %d\n", i, time.Now().UnixMilli()/int64(i+100))
@@ -176,25 +176,25 @@ prometheus.remote_write "store" {
 }
 `
 
-// start starts nodes and waits until they see each other.
-func (w *world) start(names ...string) {
+// startNodes starts nodes and waits until they see each other.
+func (w *world) startNodes(names ...string) {
 	w.t.Helper()
 	for _, name := range names {
-		w.launch(name)
+		w.launchNode(name)
 	}
 	deadline := time.Now().Add(30 * time.Second)
 	for _, name := range names {
 		for n := w.nodes[name]; strings.Count(n.get("/api/v0/web/peers"), `"participant"`) != len(names); {
 			if time.Now().After(deadline) {
-				w.t.Fatalf("node %s does not see %v take part; it says:\n%s", name, names, n.said())
+				w.t.Fatalf("node %s does not see %v take part; it says:\n%s", name, names, n.readLog())
 			}
 			<-time.After(100 * time.Millisecond)
 		}
 	}
 }
 
-// launch starts a node.
-func (w *world) launch(name string) {
+// launchNode starts a node.
+func (w *world) launchNode(name string) {
 	w.t.Helper()
 	dir := w.t.TempDir()
 	text := strings.NewReplacer("SD", w.fleet.URL+"/sd", "SINK", w.sink.URL+"/write", "MORE", "").Replace(w.config)
@@ -227,8 +227,8 @@ func (n *node) Write(p []byte) (int, error) {
 	return n.log.Write(p)
 }
 
-// said returns what the node has printed.
-func (n *node) said() string {
+// readLog returns what the node has printed.
+func (n *node) readLog() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.log.String()
@@ -246,11 +246,11 @@ func (n *node) url(path string) string { return "http://" + n.addr + path }
 // get returns what the node answers, or "".
 func (n *node) get(path string) string {
 	client := http.Client{Timeout: 5 * time.Second}
-	answer, err := client.Get(n.url(path))
+	resp, err := client.Get(n.url(path))
 	if err != nil {
 		return ""
 	}
-	defer answer.Body.Close()
-	text, _ := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	text, _ := io.ReadAll(resp.Body)
 	return string(text)
 }
