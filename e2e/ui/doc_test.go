@@ -1,17 +1,16 @@
-// Package ui drives the pages of a real cluster in a real browser: Chromium,
-// without a window. It is a module of its own, because nothing else needs the
-// library that speaks to the browser.
+// Package ui tests the pages of a real cluster in headless Chromium. It is a separate module,
+// because no other package needs the library that controls the browser.
 //
-// A world is three nodes, each a process, that share the targets of a fake
-// fleet and send to a fake receiver. A tab is a page of the browser, which fails
-// its test if the page logs an error or asks for anything that is not there.
+// A world is the environment of a test: up to three processes that share fake targets and send to a
+// fake receiver. A tab is a browser page, which fails its test if the page logs an error or
+// requests a missing resource.
 //
 //	go test ./...                  builds divvy first
-//	go test ./... -binary=./divvy  takes this one
-//	go test ./... -shots=DIR       keeps the pictures of all pages there
+//	go test ./... -binary=./divvy  uses this binary
+//	go test ./... -shots=DIR       saves screenshots of all pages in DIR
 //
-// What an open page shows of a node that dies, of targets that nobody or several
-// scrape, and how long pages of a large fleet take, has a test of its own.
+// Separate tests cover how an open page shows a dead node and targets with no owner or several, and
+// the load time of pages in a large fleet.
 //
-// The tests are skipped, and say so, where there is no Chromium.
+// The tests are skipped if Chromium is not installed.
 package ui

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A page that is open shows that a node has died, without being loaded again.
+// An open page shows that a node has died, without a reload.
 func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 60)
@@ -19,8 +19,8 @@ func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	eval[bool](p, `window.same = true`)
 	began := time.Now()
 	w.nodes["c"].kill()
-	p.waitUntil("the death of c is told", `document.querySelector("#events").innerText.includes("died")`)
-	t.Logf("the page told the death %s after the kill", time.Since(began).Round(100*time.Millisecond))
+	p.waitUntil("the death of c is shown", `document.querySelector("#events").innerText.includes("died")`)
+	t.Logf("the page showed the death %s after the kill", time.Since(began).Round(100*time.Millisecond))
 	p.waitUntil("its death stays a problem", `document.querySelector("#strip").innerText.includes("node c died at ")`)
 	p.waitUntil("c does not serve", `!document.querySelector("#node-c .badge")?.innerText.includes("serving")`)
 	if !eval[bool](p, `window.same === true`) {
@@ -32,8 +32,8 @@ func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	p.awaitText("none matched of 52")
 }
 
-// Where a label differs from node to node every page says so, in red, and the
-// page Clustering names the label.
+// If a label differs between nodes, every page shows a red warning, and the Clustering page names
+// the label.
 func TestBrokenCoverageIsShown(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 30)
@@ -56,16 +56,15 @@ func TestBrokenCoverageIsShown(t *testing.T) {
 	}
 }
 
-// What a page may weigh, however large the fleet is. A page of a hundred rows
-// has half of that.
+// Size limits of a page, regardless of the size of the fleet. A page with a hundred rows uses half
+// of them.
 const (
 	maxElements = 3000
 	maxBytes    = 128 << 10
 )
 
-// With ten thousand targets no page is heavier than with a few hundred, which is
-// what makes each be there within a second. The times are printed, and not
-// judged: they are the machine's as well.
+// Pages are no larger with ten thousand targets than with a few hundred, so each loads within a
+// second. Load times are logged but not checked, because they depend on the machine.
 func TestTenThousandTargetsFitOnAPage(t *testing.T) {
 	w := newWorld(t, 11700) // a seventh is dropped by a rule
 	w.config = strings.Replace(w.config, `"2s"`, `"60s"`, 1)
@@ -86,7 +85,7 @@ func TestTenThousandTargetsFitOnAPage(t *testing.T) {
 	p.saveScreenshot("ten-thousand")
 }
 
-// checkPageSize opens a URL, prints how long that takes, and fails the test if the page is too heavy.
+// checkPageSize opens a URL, logs the load time, and fails the test if the page is too large.
 func (p *tab) checkPageSize(url string) {
 	p.t.Helper()
 	p.openURL(url)

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// logsConfig reads the files of a folder and sends their lines to three places: one takes
-// them slowly, one rejects some, and at one nobody listens. DIR and SINK are filled in.
+// logsConfig reads the files in a directory. Their lines go to a rate-limited stage, an endpoint
+// that rejects some, and an unreachable endpoint. DIR and SINK are placeholders.
 const logsConfig = `
 local.file_match "all" {
   path_targets = [{__path__ = "DIR/app/**/*.log", job = "app"}]
@@ -95,8 +95,8 @@ func writeLog(t *testing.T, dir, name string, lines ...string) {
 	}
 }
 
-// The page about logs says what is behind and why, what was not passed on, and how each
-// receiver does, whatever files are called.
+// The Logs page shows which sources are behind and why, the dropped lines, and the state of each
+// endpoint, even with unusual file names.
 func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -130,7 +130,7 @@ func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	p.awaitText("Logs")
 }
 
-// With ten thousand files the page is as light as with fifty, and what is behind is on top.
+// The page is as small with ten thousand files as with fifty, and lists lagging files first.
 func TestTenThousandLogsFitOnAPage(t *testing.T) {
 	dir := t.TempDir()
 	for i := range 10_000 {
@@ -143,7 +143,7 @@ func TestTenThousandLogsFitOnAPage(t *testing.T) {
 	p.openURL(w.nodes["a"].url("/logs"))
 	p.waitUntil("all files are found", `document.querySelector(".pager")?.innerText.includes("of 10,003")`)
 	p.waitUntil("all files are read", `document.querySelector("#counts").innerText.includes("10,001 current")`)
-	p.waitUntil("what is behind is first", `document.querySelectorAll("tbody tr")[1].innerText.includes("slow.log")`)
+	p.waitUntil("the lagging file is listed first", `document.querySelectorAll("tbody tr")[1].innerText.includes("slow.log")`)
 	p.checkPageSize(w.nodes["a"].url("/logs"))
 	p.checkPageSize(w.nodes["a"].url("/logs?q=till-0777"))
 	p.checkPageSize(w.nodes["a"].url("/logs?offset=5000"))

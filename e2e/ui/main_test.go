@@ -50,7 +50,7 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// setUpSuite builds divvy, if none was named, and makes the folder of pictures.
+// setUpSuite creates the screenshot directory, and builds divvy unless -binary is set.
 func setUpSuite(dir string) error {
 	if err := os.MkdirAll(*shots, 0o755); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A route is a page, and a text by which one knows that it has come.
+// A route is a page, and a text that shows that it has loaded.
 type route struct{ name, path, text string }
 
 // routes lists every kind of page. TARGET stands for the query of a target.
@@ -32,8 +32,8 @@ var routes = []route{
 	{"lost", "/nowhere", "There is no page"},
 }
 
-// All pages of a cluster load without a complaint, can be used by everybody, fit
-// into a phone, and hold no secret.
+// All pages of a cluster load without errors, are accessible, fit a phone screen, and contain no
+// secret.
 func TestEachPageLoadsAndIsAccessible(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 60)
@@ -61,7 +61,7 @@ func TestEachPageLoadsAndIsAccessible(t *testing.T) {
 	}
 }
 
-// fetchTargetQuery returns the query of the page of some target.
+// fetchTargetQuery returns the query string for the page of an arbitrary target.
 func (w *world) fetchTargetQuery() string {
 	var page struct {
 		Targets []struct{ Component, Key string }

@@ -8,19 +8,19 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// awaitRefreshes waits until the page has been brought up to date n times more.
+// awaitRefreshes waits until the page has been refreshed n more times.
 func (p *tab) awaitRefreshes(n int) {
 	p.t.Helper()
 	eval[bool](p, `window.times = 0; document.addEventListener("refreshed", () => window.times++); true`)
 	for range n {
-		// Without a difference nothing is sent, and nothing morphs.
-		p.waitUntil("the page is brought up to date", "window.times > 0")
+		// An unchanged page is neither sent nor morphed.
+		p.waitUntil("the page is refreshed", "window.times > 0")
 		eval[bool](p, "window.times = 0; true")
 	}
 }
 
-// What a reader does to a page stays when the page is brought up to date: the
-// focus, opened details, scrolled panes, text that is typed but not applied.
+// A refresh preserves the user's state: focus, open details, scroll positions, and text that is
+// typed but not applied.
 func TestRefreshPreservesPageState(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 30)
@@ -40,7 +40,7 @@ func TestRefreshPreservesPageState(t *testing.T) {
 	f := func(condition, script string) {
 		t.Helper()
 		if !eval[bool](p, script) {
-			t.Errorf("%s: no", condition)
+			t.Errorf("not true after a refresh: %s", condition)
 		}
 	}
 	f("the same elements are there", "places.every(e => e.isConnected)")
@@ -49,13 +49,13 @@ func TestRefreshPreservesPageState(t *testing.T) {
 	f("the page is where it was", "Math.abs(scrollY - 150) < 2")
 	p.runActions(chromedp.Evaluate(`getSelection().selectAllChildren(document.querySelector("h1"))`, nil))
 	before := eval[string](p, "getSelection().toString()")
-	p.waitUntil("two more updates would have been", "(window.since ??= performance.now(), performance.now() - since > 4500)")
+	p.waitUntil("two refresh intervals pass", "(window.since ??= performance.now(), performance.now() - since > 4500)")
 	if after := eval[string](p, "getSelection().toString()"); after != before || before == "" {
 		t.Errorf("selected was %q and is %q", before, after)
 	}
 }
 
-// Filters apply while they are typed, and stand in the URL.
+// Filters apply while they are typed, and appear in the URL.
 func TestFiltersApplyWhileTyped(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 5)
@@ -88,7 +88,7 @@ func TestRulesAreTriedWhileTyped(t *testing.T) {
 	p.waitUntil("half a rule is explained", `document.querySelector("#rules-fault") !== null`)
 	p.runActions(input.InsertText("  target_label = \"team\"\n}"))
 	p.waitUntil("the rule is tried", `document.querySelector("#result")?.innerText.includes('team="api"')`)
-	p.waitUntil("an update would have been", "(window.since ??= performance.now(), performance.now() - since > 2500)")
+	p.waitUntil("a refresh interval passes", "(window.since ??= performance.now(), performance.now() - since > 2500)")
 	if typed := eval[string](p, `document.querySelector('[name="rules"]').value`); !strings.HasSuffix(typed, "\"team\"\n}") {
 		t.Errorf("the field holds %q", typed)
 	}
@@ -103,12 +103,12 @@ func TestDownTargetsAreFoundFromEachPage(t *testing.T) {
 	p.openURL(w.nodes["a"].url("/graph"))
 	p.waitUntil("the strip counts them", `document.querySelector("#strip").innerText.includes("1 of 103 targets down")`)
 	p.runActions(chromedp.Click(`#strip span a[href*="/targets"]`), chromedp.WaitVisible("#counts"))
-	p.waitUntil("only what is down is listed", `document.querySelectorAll("tbody tr").length === 1`)
+	p.waitUntil("only the failing target is listed", `document.querySelectorAll("tbody tr").length === 1`)
 	p.awaitText("shop-0113")
 	p.awaitText("503")
 }
 
-// The page about remote write says what becomes of series that the receiver rejects.
+// The remote write page shows how rejected series are handled.
 func TestRejectedSeriesAreExplained(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 10)
@@ -123,7 +123,7 @@ func TestRejectedSeriesAreExplained(t *testing.T) {
 	p.saveScreenshot("remote-write-rejected-light")
 }
 
-// What is healthy keeps the date since when it is.
+// A healthy component keeps the time at which it became healthy.
 func TestHealthKeepsItsTimestamp(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 5)
@@ -157,7 +157,7 @@ func TestPauseAndThemeAreKept(t *testing.T) {
 	p.runActions(chromedp.Click("#theme"), chromedp.Click("#pause"))
 }
 
-// Live data come as a stream that can be filtered, stopped and cleared.
+// Live data arrives as a stream that can be filtered, paused and cleared.
 func TestLiveDataStream(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 30)
@@ -182,8 +182,7 @@ func TestLiveDataStream(t *testing.T) {
 	}
 }
 
-// The picture of the pipeline says how much flows along each edge, and can be
-// zoomed; zooming survives updates.
+// The pipeline graph shows the rate on each edge, and keeps its zoom level across refreshes.
 func TestGraphShowsRates(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 60)
@@ -197,7 +196,7 @@ func TestGraphShowsRates(t *testing.T) {
 	p.runActions(chromedp.Click(`[data-zoom="1.25"]`))
 	p.awaitRefreshes(1)
 	if now := eval[float64](p, `document.querySelector("svg.graph").getBoundingClientRect().width`); now < width*1.2 {
-		t.Errorf("the picture is %g pixels wide after zooming in and an update; it was %g", now, width)
+		t.Errorf("the graph is %g pixels wide after zooming in and an update; it was %g", now, width)
 	}
 	p.runActions(chromedp.Click(".graph .open"), chromedp.WaitVisible(`.crumbs [href="/component/till.first"]`))
 }

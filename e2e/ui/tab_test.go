@@ -20,35 +20,35 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// axe looks for what keeps people from using a page.
+// axe is the accessibility checker axe-core.
 //
 //go:embed testdata/axe.min.js
 var axe string
 
-// pageTimeout is how long a page may take to show what is waited for.
+// pageTimeout bounds each browser action and each wait for a condition.
 const pageTimeout = time.Minute
 
-// A displayMode is how a page is shown.
+// A displayMode is a colour scheme and a viewport size.
 type displayMode struct {
 	name          string
 	dark          bool
 	width, height int64
 }
 
-// displayModes are what each page is tried in.
+// displayModes lists the modes in which each page is tested.
 var displayModes = []displayMode{
 	{"light", false, 1280, 900},
 	{"dark", true, 1280, 900},
 	{"phone", false, 360, 740},
 }
 
-// A tab is a page of the browser. What it complains of fails the test.
+// A tab is a browser page. Its errors and warnings fail the test.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
 
 	mu            sync.Mutex
-	expectedError string // complaints with this text are expected
+	expectedError string // errors that contain this text are ignored
 	faults        []string
 	requests      int
 }
@@ -66,7 +66,7 @@ func openTab(t *testing.T, mode displayMode) *tab {
 		cancel()
 	})
 	chromedp.ListenTarget(ctx, p.handleEvent)
-	// The tab lives as long as the context in which something is first done.
+	// The tab lives as long as the context of its first Run.
 	if err := chromedp.Run(ctx, log.Enable(), network.Enable(), emulation.SetFocusEmulationEnabled(true)); err != nil {
 		t.Fatalf("open a tab: %s", err)
 	}
@@ -74,7 +74,7 @@ func openTab(t *testing.T, mode displayMode) *tab {
 	return p
 }
 
-// setDisplayMode shows what is open, and what comes, in another way.
+// setDisplayMode applies mode to the current page and later ones.
 func (p *tab) setDisplayMode(mode displayMode) {
 	p.t.Helper()
 	scheme := "light"
@@ -85,7 +85,7 @@ func (p *tab) setDisplayMode(mode displayMode) {
 		emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}))
 }
 
-// handleEvent notes what the page complains of.
+// handleEvent records the page's errors, warnings and external requests.
 func (p *tab) handleEvent(event any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,32 +103,31 @@ func (p *tab) handleEvent(event any) {
 	case *network.EventRequestWillBeSent:
 		p.requests++
 		if !strings.HasPrefix(e.Request.URL, "http://127.0.0.1:") && !strings.HasPrefix(e.Request.URL, "data:") {
-			p.faults = append(p.faults, "request to elsewhere: "+e.Request.URL)
+			p.faults = append(p.faults, "external request: "+e.Request.URL)
 		}
 	}
 }
 
-// checkNoErrors fails the test if the page has complained since it was asked last.
+// checkNoErrors fails the test if the page has had unexpected errors since the last call.
 func (p *tab) checkNoErrors() {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, fault := range p.faults {
 		if p.expectedError == "" || !strings.Contains(fault, p.expectedError) {
-			p.t.Errorf("the page complains: %s", fault)
+			p.t.Errorf("error on the page: %s", fault)
 		}
 	}
 	p.faults = nil
 }
 
-// expectError expects complaints with that text: of a node that the test ends.
+// expectError ignores errors that contain text.
 func (p *tab) expectError(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.expectedError = text
 }
 
-// runActions runs actions in the tab.
 func (p *tab) runActions(actions ...chromedp.Action) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, pageTimeout)
@@ -153,8 +152,8 @@ func eval[T any](p *tab, script string) (value T) {
 	return value
 }
 
-// waitUntil waits until a condition in script holds, and says what was waited for
-// if it never does.
+// waitUntil waits until a JavaScript condition is true, or fails the test with the text of the
+// page.
 func (p *tab) waitUntil(what, condition string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, pageTimeout)
@@ -162,7 +161,7 @@ func (p *tab) waitUntil(what, condition string) {
 	var holds bool
 	if err := chromedp.Run(ctx, chromedp.Poll(condition, &holds, chromedp.WithPollingInterval(50*time.Millisecond))); err != nil {
 		p.saveScreenshot("fault")
-		p.t.Fatalf("%s: not within %s; the page says:\n%s", what, pageTimeout, eval[string](p, "document.body.innerText"))
+		p.t.Fatalf("%s: not within %s; the page shows:\n%s", what, pageTimeout, eval[string](p, "document.body.innerText"))
 	}
 }
 
@@ -173,7 +172,7 @@ func (p *tab) awaitText(text string) {
 	p.waitUntil("the page shows "+text, fmt.Sprintf("document.body.innerText.includes(%s)", quoted))
 }
 
-// saveScreenshot keeps a picture of the whole page.
+// saveScreenshot saves a screenshot of the whole page.
 func (p *tab) saveScreenshot(name string) {
 	p.t.Helper()
 	var png []byte
@@ -186,8 +185,7 @@ func (p *tab) saveScreenshot(name string) {
 	}
 }
 
-// checkAccessibility fails the test for each thing on the page that keeps somebody from
-// using it.
+// checkAccessibility fails the test for each violation that axe finds.
 func (p *tab) checkAccessibility() {
 	p.t.Helper()
 	found := eval[[]string](p, axe+`;

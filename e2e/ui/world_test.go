@@ -17,23 +17,23 @@ import (
 	"time"
 )
 
-// A world is what nodes need: targets, a receiver, and a configuration.
+// A world is the environment of one test: targets, a receiver, and the nodes' configuration.
 type world struct {
 	t                 *testing.T
 	targets           int
 	fleet             *httptest.Server // each path below / is a target
 	sink              *httptest.Server
-	addrs             []string // of the nodes that there may be
+	addrs             []string // of all nodes, running or not
 	nodes             map[string]*node
 	config            string
-	hasRejectedSeries bool // targets have a series that the receiver rejects
+	hasRejectedSeries bool // targets expose rejectedSeries
 }
 
-// rejectedSeries is one that the receiver rejects. Nothing in a request is like it, so that
-// its name is there in plain text although the request is compressed.
+// rejectedSeries is a series that the receiver rejects. Its name resembles no other part of a
+// request, so it remains plain text after compression.
 const rejectedSeries = "QXZJKVW"
 
-// A node is a divvy that runs.
+// A node is a running divvy.
 type node struct {
 	t    *testing.T
 	name string
@@ -80,8 +80,8 @@ func freeAddr(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// serveTargets answers as a target: /metrics/N, of which every 40th fails. /sd lists
-// all of them.
+// serveTargets serves the targets at /metrics/N, and lists them at /sd. A target fails if N ends in
+// 13.
 func (w *world) serveTargets(rw http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/sd" {
 		rw.Header().Set("Content-Type", "application/json")
@@ -108,7 +108,7 @@ func (w *world) serveTargets(rw http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// config is what nodes run. SD, SINK and MORE are filled in.
+// config is the nodes' configuration. SD, SINK and MORE are placeholders.
 const config = `
 livedebugging {
   enabled = true
@@ -186,14 +186,13 @@ func (w *world) startNodes(names ...string) {
 	for _, name := range names {
 		for n := w.nodes[name]; strings.Count(n.get("/api/v0/web/peers"), `"participant"`) != len(names); {
 			if time.Now().After(deadline) {
-				w.t.Fatalf("node %s does not see %v take part; it says:\n%s", name, names, n.readLog())
+				w.t.Fatalf("node %s does not see %v as participants; its log:\n%s", name, names, n.readLog())
 			}
 			<-time.After(100 * time.Millisecond)
 		}
 	}
 }
 
-// launchNode starts a node.
 func (w *world) launchNode(name string) {
 	w.t.Helper()
 	dir := w.t.TempDir()
@@ -213,21 +212,21 @@ func (w *world) launchNode(name string) {
 		w.t.Fatal(err)
 	}
 	go func() {
-		_ = n.cmd.Wait() // how it ends is for the test to know
+		_ = n.cmd.Wait() // the exit status is irrelevant here
 		close(n.done)
 	}()
 	w.nodes[name] = n
 	w.t.Cleanup(n.kill)
 }
 
-// Write takes what the node prints.
+// Write records the node's output.
 func (n *node) Write(p []byte) (int, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.log.Write(p)
 }
 
-// readLog returns what the node has printed.
+// readLog returns the node's output so far.
 func (n *node) readLog() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -240,10 +239,10 @@ func (n *node) kill() {
 	<-n.done
 }
 
-// url returns where the node serves path.
+// url returns the URL of path on the node.
 func (n *node) url(path string) string { return "http://" + n.addr + path }
 
-// get returns what the node answers, or "".
+// get returns the response body, or "" if the request fails.
 func (n *node) get(path string) string {
 	client := http.Client{Timeout: 5 * time.Second}
 	resp, err := client.Get(n.url(path))
