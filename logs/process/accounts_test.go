@@ -62,11 +62,11 @@ func TestBalanceAgreesWithSourceAndSink(t *testing.T) {
 			} else if r.IntN(10) == 0 {
 				_ = p.Update(Config{Stages: drawStages(r, 0), Next: sink})
 			}
-			_ = p.Append(t.Context(), entries(stream, texts[r.IntN(len(texts))], texts[r.IntN(len(texts))]))
+			_ = p.Append(t.Context(), newEntries(stream, texts[r.IntN(len(texts))], texts[r.IntN(len(texts))]))
 			sent += 2
 		}
 		sink.err = nil
-		_ = p.finish(t.Context())
+		_ = p.drainBuffer(t.Context())
 		b := readBalance(flow)
 		if c := b.Totals[0].Counts; c.In()-c.Created != sent || c.Forwarded() != sink.lines || c.Held != 0 {
 			t.Fatalf("seed %d: %+v for %d lines sent and %d received", seed, c, sent, sink.lines)
@@ -81,13 +81,13 @@ func TestEachStageHasItsAccount(t *testing.T) {
 	flow := live.NewFlow()
 	p, err := New(Config{Flow: flow, Stages: []Stage{
 		Multiline{Firstline: `^\S`, MaxWaitTime: time.Hour},
-		Match{Selector: `{job="j"} |= "ts"`, Action: "keep", Stages: []Stage{parsed("ts"), Timestamp{Source: "ts", Format: "Unix", OnFailure: "skip", OnDuplicate: "keep"}}},
+		Match{Selector: `{job="j"} |= "ts"`, Action: "keep", Stages: []Stage{extractJSON("ts"), Timestamp{Source: "ts", Format: "Unix", OnFailure: "skip", OnDuplicate: "keep"}}},
 		Drop{Expression: "panic"},
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	appendAll(t, p, entries(streamOf("job", "j"), `{"ts":"1"}`, `{"ts":"noon"}`, "panic", " at main", "last"))
+	appendAll(t, p, newEntries(streamOf("job", "j"), `{"ts":"1"}`, `{"ts":"noon"}`, "panic", " at main", "last"))
 	want := map[string]accounting.Counts{
 		"stage 1 (multiline)": {Out: 4, Merged: 1, Held: 1}, "stage 2 (match)": {Out: 3}, "stage 2.1 (json)": {Out: 2},
 		"stage 2.2 (timestamp)": {Out: 2, Errors: 1}, "stage 3 (drop)": {Out: 2, Dropped: 1},

@@ -10,13 +10,13 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A nowhere takes lines and forgets them.
-type nowhere struct{}
+// A discardSink takes lines and forgets them.
+type discardSink struct{}
 
-func (nowhere) Append(context.Context, []logs.Entry) error { return nil }
+func (discardSink) Append(context.Context, []logs.Entry) error { return nil }
 
-// batch returns a thousand lines of a container, of about 200 bytes.
-func batch(prefix bool) []logs.Entry {
+// newContainerBatch returns a thousand lines of a container, of about 200 bytes.
+func newContainerBatch(prefix bool) []logs.Entry {
 	levels := []string{"info", "info", "info", "debug", "warn", "error"}
 	stream := streamOf("filename", "/var/log/pods/shop/0.log", "namespace", "shop", "pod", "shop-7d9f", "container", "shop", "node", "a", "job", "pods")
 	out := make([]logs.Entry, 1000)
@@ -26,16 +26,16 @@ func batch(prefix bool) []logs.Entry {
 		if prefix {
 			line = fmt.Sprintf("2026-12-18T15:%02d:%02d.%09dZ stdout F %s", i/60%60, i%60, i*1000, line)
 		}
-		out[i] = logs.Entry{Stream: stream, Line: []byte(line), Time: begin, Origin: &logs.Origin{}, At: int64(i) * 200}
+		out[i] = logs.Entry{Stream: stream, Line: []byte(line), Time: baseTime, Origin: &logs.Origin{}, At: int64(i) * 200}
 		out[i].Origin = out[0].Origin
 	}
 	return out
 }
 
-// perLine sends batches through stages and reports what a line costs.
-func perLine(b *testing.B, list []logs.Entry, stages ...Stage) {
+// benchmarkStages sends batches through stages and reports what a line costs.
+func benchmarkStages(b *testing.B, list []logs.Entry, stages ...Stage) {
 	b.Helper()
-	p, err := New(Config{Stages: stages, Next: nowhere{}})
+	p, err := New(Config{Stages: stages, Next: discardSink{}})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -52,38 +52,44 @@ func perLine(b *testing.B, list []logs.Entry, stages ...Stage) {
 
 // BenchmarkCRIJSONLabels is the way that most lines of clusters take.
 func BenchmarkCRIJSONLabels(b *testing.B) {
-	perLine(b, batch(true), CRI{MaxPartialLines: 100}, parsed("level", "status"), asLabels("level"))
+	benchmarkStages(b, newContainerBatch(true), CRI{MaxPartialLines: 100}, extractJSON("level", "status"), asLabels("level"))
 }
 
 func BenchmarkDropThreeWords(b *testing.B) {
-	perLine(b, batch(false), Drop{Expression: "healthz|readyz|livez"})
+	benchmarkStages(b, newContainerBatch(false), Drop{Expression: "healthz|readyz|livez"})
 }
 
-// looking returns n stages that look at a line and let it pass.
-func looking(n int) (out []Stage) {
+// newRegexDropStages returns n stages that look at a line and let it pass.
+func newRegexDropStages(n int) (out []Stage) {
 	for i := range n {
 		out = append(out, Drop{Expression: fmt.Sprintf("health%dz|ready%dz|live%dz", i, i, i)})
 	}
 	return out
 }
 
-func BenchmarkOneStageThatLooks(b *testing.B) { perLine(b, batch(false), looking(1)...) }
+func BenchmarkOneRegexDrop(b *testing.B) {
+	benchmarkStages(b, newContainerBatch(false), newRegexDropStages(1)...)
+}
 
-func BenchmarkTwentyStagesThatLook(b *testing.B) { perLine(b, batch(false), looking(20)...) }
+func BenchmarkTwentyRegexDrops(b *testing.B) {
+	benchmarkStages(b, newContainerBatch(false), newRegexDropStages(20)...)
+}
 
-// fieldsOf returns n stages that compare a field, behind one that reads it.
-func fieldsOf(n int) []Stage {
-	out := []Stage{parsed("level")}
+// newFieldDropStages returns n stages that compare a field, behind one that reads it.
+func newFieldDropStages(n int) []Stage {
+	out := []Stage{extractJSON("level")}
 	for i := range n {
 		out = append(out, Drop{Source: "level", Value: fmt.Sprint("level", i)})
 	}
 	return out
 }
 
-func BenchmarkOneStageThatLooksAtAField(b *testing.B) { perLine(b, batch(false), fieldsOf(1)...) }
+func BenchmarkOneFieldDrop(b *testing.B) {
+	benchmarkStages(b, newContainerBatch(false), newFieldDropStages(1)...)
+}
 
-func BenchmarkTwentyStagesThatLookAtAField(b *testing.B) {
-	perLine(b, batch(false), fieldsOf(20)...)
+func BenchmarkTwentyFieldDrops(b *testing.B) {
+	benchmarkStages(b, newContainerBatch(false), newFieldDropStages(20)...)
 }
 
 // BenchmarkWatched is the usual way while somebody watches, who gets what they can take.
@@ -91,11 +97,11 @@ func BenchmarkWatched(b *testing.B) {
 	feed := &live.Feed{}
 	w := feed.Watch(1)
 	defer w.Close()
-	p, err := New(Config{Live: feed, Next: nowhere{}, Stages: []Stage{CRI{MaxPartialLines: 100}, parsed("level", "status"), asLabels("level")}})
+	p, err := New(Config{Live: feed, Next: discardSink{}, Stages: []Stage{CRI{MaxPartialLines: 100}, extractJSON("level", "status"), asLabels("level")}})
 	if err != nil {
 		b.Fatal(err)
 	}
-	list, n := batch(true), 0
+	list, n := newContainerBatch(true), 0
 	for b.Loop() {
 		if err := p.Append(b.Context(), list); err != nil {
 			b.Fatal(err)

@@ -15,49 +15,49 @@ import (
 // Output replaces the line by a value, if there is one.
 type Output struct{ Source string }
 
-func (s Output) names(n *names) { n.reads(s.Source) }
+func (s Output) declareValues(n *valueUsage) { n.markRead(s.Source) }
 
 func (s Output) compile(b *builder) error {
 	if s.Source == "" {
 		return errors.New("source is empty: name the value that becomes the line")
 	}
-	b.add(&output{b.slot(s.Source)})
+	b.addStep(&outputStage{b.findSlot(s.Source)})
 	return nil
 }
 
-type output struct{ slot int }
+type outputStage struct{ slot int }
 
-func (o *output) do(l *line) verdict {
-	if t, ok := l.text(o.slot); ok {
+func (o *outputStage) processLine(l *line) verdict {
+	if t, ok := l.getText(o.slot); ok {
 		l.entry.Line = t
 	}
-	return next
+	return nextStep
 }
 
 // Template sets a value to what a template makes of the others: see package templates. An
 // empty result takes the value away; a template that fails changes nothing.
 type Template struct{ Source, Template string }
 
-func (s Template) names(n *names) {
-	n.writes(s.Source)
+func (s Template) declareValues(n *valueUsage) {
+	n.markWritten(s.Source)
 	if t, err := templates.Parse(s.Template); err == nil {
-		n.template(t, s.Source)
+		n.markTemplateReads(t, s.Source)
 	}
 }
 
-// template notes what a template reads. own is the value that it knows as Value.
-func (n *names) template(t *templates.Template, own string) {
+// markTemplateReads notes what a template reads. own is the value that it knows as Value.
+func (n *valueUsage) markTemplateReads(t *templates.Template, source string) {
 	list, all := t.Names()
-	n.all = n.all || all
+	n.readsAll = n.readsAll || all
 	for _, name := range list {
 		switch name {
 		case "Value":
-			if own != "" {
-				n.reads(own)
+			if source != "" {
+				n.markRead(source)
 			}
 		case "Entry":
 		default:
-			n.reads(name)
+			n.markRead(name)
 		}
 	}
 }
@@ -70,73 +70,73 @@ func (s Template) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("template: %w", err)
 	}
-	b.add(&fillTemplate{len(b.steps), b.slot(s.Source), t})
+	b.addStep(&templateStage{len(b.steps), b.findSlot(s.Source), t})
 	return nil
 }
 
-type fillTemplate struct {
+type templateStage struct {
 	step int
 	slot int
 	tmpl *templates.Template
 }
 
-func (f *fillTemplate) do(l *line) verdict {
-	if f.slot == nobody {
-		return next
+func (f *templateStage) processLine(l *line) verdict {
+	if f.slot == noSlot {
+		return nextStep
 	}
-	t, ok := l.filled(f.step, f.tmpl, *l.get(f.slot))
+	t, ok := l.executeTemplate(f.step, f.tmpl, *l.getValue(f.slot))
 	switch {
 	case !ok:
 	case len(t) == 0:
 		l.vals[f.slot] = value{}
 	default:
-		l.vals[f.slot] = value{kind: text, text: t}
+		l.vals[f.slot] = value{kind: kindString, text: t}
 	}
-	return next
+	return nextStep
 }
 
-// filled returns what a template makes of l; own is what it knows as Value.
-func (l *line) filled(step int, t *templates.Template, own value) ([]byte, bool) {
-	l.w.own = own
-	out, err := t.Execute(l.w.draft[:0], l)
+// executeTemplate returns what a template makes of l; own is what it knows as Value.
+func (l *line) executeTemplate(step int, t *templates.Template, v value) ([]byte, bool) {
+	l.w.templateValue = v
+	out, err := t.Execute(l.w.scratch[:0], l)
 	if err != nil {
 		l.countError(step, err.Error)
 		return nil, false
 	}
-	l.w.draft = out
-	return l.w.store(out), true
+	l.w.scratch = out
+	return l.w.copyText(out), true
 }
 
 // Value is part of templates.Values.
 func (l *line) Value(name string) ([]byte, bool) {
 	switch name {
 	case "Value":
-		return l.w.own.text, l.w.own.kind > null
+		return l.w.templateValue.text, l.w.templateValue.kind > kindNull
 	case "Entry":
 		return l.entry.Line, true
 	}
 	if slot, ok := l.w.prog.slots[name]; ok {
-		return l.text(slot)
+		return l.getText(slot)
 	}
-	v, _ := l.find([]byte(name))
-	return v.text, v.kind > null
+	v, _ := l.findValue([]byte(name))
+	return v.text, v.kind > kindNull
 }
 
 // Each is part of templates.Values.
 func (l *line) Each(f func(name string, text []byte)) {
 	for slot, name := range l.w.prog.values {
-		if t, ok := l.text(slot); ok {
+		if t, ok := l.getText(slot); ok {
 			f(name, t)
 		}
 	}
 	for _, e := range l.extra {
-		if e.kind > null {
+		if e.kind > kindNull {
 			f(e.name, e.text)
 		}
 	}
 	f("Entry", l.entry.Line)
-	if l.w.own.kind > null {
-		f("Value", l.w.own.text)
+	if l.w.templateValue.kind > kindNull {
+		f("Value", l.w.templateValue.text)
 	}
 }
 
@@ -149,16 +149,16 @@ type Replace struct {
 	Replace    string // a template; its Value is the text of the group
 }
 
-func (s Replace) names(n *names) {
+func (s Replace) declareValues(n *valueUsage) {
 	if s.Source != "" {
-		n.reads(s.Source)
-		n.writes(s.Source)
+		n.markRead(s.Source)
+		n.markWritten(s.Source)
 	}
 	if re, err := regex.Compile(s.Expression); err == nil {
-		n.writes(re.Names()...)
+		n.markWritten(re.Names()...)
 	}
 	if t, err := templates.Parse(s.Replace); err == nil {
-		n.template(t, "")
+		n.markTemplateReads(t, "")
 	}
 }
 
@@ -174,34 +174,34 @@ func (s Replace) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("replace: %w", err)
 	}
-	d := &replaceGroups{step: len(b.steps), source: b.source(s.Source), expr: re, with: t}
+	d := &replaceStage{step: len(b.steps), source: b.findSourceSlot(s.Source), expr: re, replacement: t}
 	for _, name := range re.Names() {
-		slot := nobody
+		slot := noSlot
 		if name != "" {
-			slot = b.slot(name)
+			slot = b.findSlot(name)
 		}
 		d.slots = append(d.slots, slot)
 	}
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-type replaceGroups struct {
-	step   int
-	source int
-	expr   *regex.Regexp
-	with   *templates.Template
-	slots  []int // of the groups
+type replaceStage struct {
+	step        int
+	source      int
+	expr        *regex.Regexp
+	replacement *templates.Template
+	slots       []int // of the groups
 }
 
-func (r *replaceGroups) do(l *line) verdict {
-	t, ok := l.text(r.source)
+func (r *replaceStage) processLine(l *line) verdict {
+	t, ok := l.getText(r.source)
 	if !ok {
-		return next
+		return nextStep
 	}
 	matches := r.expr.All(t)
 	if len(matches) == 0 {
-		return next
+		return nextStep
 	}
 	var out []byte
 	done := 0
@@ -210,17 +210,17 @@ func (r *replaceGroups) do(l *line) verdict {
 			if at[i] < done { // -1, or inside another one
 				continue
 			}
-			with, ok := l.filled(r.step, r.with, value{kind: text, text: t[at[i]:at[i+1]]})
+			replacement, ok := l.executeTemplate(r.step, r.replacement, value{kind: kindString, text: t[at[i]:at[i+1]]})
 			if !ok {
-				return next
+				return nextStep
 			}
-			out = append(append(out, t[done:at[i]]...), with...)
+			out = append(append(out, t[done:at[i]]...), replacement...)
 			done = at[i+1]
-			l.setValue(r.slots[i/2], value{kind: text, text: with})
+			l.setValue(r.slots[i/2], value{kind: kindString, text: replacement})
 		}
 	}
 	l.setText(r.source, append(out, t[done:]...))
-	return next
+	return nextStep
 }
 
 // Pack puts the line into a JSON object, together with labels, which leave the stream, and
@@ -230,29 +230,29 @@ type Pack struct {
 	IngestTimestamp bool // the line gets the time at which this is done
 }
 
-func (s Pack) names(n *names) { n.reads(s.Labels...) }
+func (s Pack) declareValues(n *valueUsage) { n.markRead(s.Labels...) }
 
 func (s Pack) compile(b *builder) error {
-	d := &pack{labels: slices.Compact(slices.Sorted(slices.Values(s.Labels))), now: s.IngestTimestamp}
-	d.drop = fixed{b.move(), func(lb *labels.Builder) { lb.Del(d.labels...) }}
+	d := &packStage{labels: slices.Compact(slices.Sorted(slices.Values(s.Labels))), ingestTimestamp: s.IngestTimestamp}
+	d.drop = staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Del(d.labels...) }}
 	for _, name := range d.labels {
-		d.slots = append(d.slots, b.slot(name))
+		d.slots = append(d.slots, b.findSlot(name))
 	}
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-type pack struct {
-	labels []string // sorted
-	slots  []int
-	now    bool
-	drop   fixed // takes the labels out of the stream
+type packStage struct {
+	labels          []string // sorted
+	slots           []int
+	ingestTimestamp bool
+	drop            staticRelabeler // takes the labels out of the stream
 }
 
-func (p *pack) do(l *line) verdict {
-	out := append(l.w.draft[:0], '{')
+func (p *packStage) processLine(l *line) verdict {
+	out := append(l.w.scratch[:0], '{')
 	for i, name := range p.labels {
-		t, ok := l.text(p.slots[i])
+		t, ok := l.getText(p.slots[i])
 		if v := l.set.stream.Labels.Get(name); v != "" {
 			t, ok = []byte(v), true
 		}
@@ -263,10 +263,10 @@ func (p *pack) do(l *line) verdict {
 		out = append(fields.Quote(out, t), ',')
 	}
 	out = append(fields.Quote(append(out, `"_entry":`...), l.entry.Line), '}')
-	l.w.draft = out
-	l.entry.Line = l.w.store(out)
-	if p.now {
-		l.entry.Time = l.w.stamp()
+	l.w.scratch = out
+	l.entry.Line = l.w.copyText(out)
+	if p.ingestTimestamp {
+		l.entry.Time = l.w.nextTimestamp()
 	}
-	return p.drop.do(l)
+	return p.drop.processLine(l)
 }

@@ -22,9 +22,9 @@ type Drop struct {
 	LongerThan int64         // bytes; 0: of any length
 }
 
-func (s Drop) names(n *names) {
+func (s Drop) declareValues(n *valueUsage) {
 	if s.Source != "" {
-		n.reads(strings.Split(s.Source, ",")...)
+		n.markRead(strings.Split(s.Source, ",")...)
 	}
 }
 
@@ -37,10 +37,10 @@ func (s Drop) compile(b *builder) error {
 	case s.Value != "" && s.Expression != "":
 		return errors.New("value and expression exclude each other: set one of them")
 	}
-	d := &drop{dropper: b.dropper(s.Reason), value: s.Value, separator: s.Separator, olderThan: s.OlderThan, longerThan: int(s.LongerThan)}
+	d := &dropStage{dropCounter: b.newDropCounter(s.Reason), value: s.Value, separator: s.Separator, olderThan: s.OlderThan, longerThan: int(s.LongerThan)}
 	if s.Source != "" {
 		for name := range strings.SplitSeq(s.Source, ",") {
-			d.slots = append(d.slots, b.slot(name))
+			d.slots = append(d.slots, b.findSlot(name))
 		}
 	}
 	if s.Expression != "" {
@@ -51,13 +51,13 @@ func (s Drop) compile(b *builder) error {
 		d.expr = re
 	}
 	d.simple = len(d.slots) == 1 && s.Value != "" && s.OlderThan == 0 && s.LongerThan == 0
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-// drop is Drop, compiled.
-type drop struct {
-	dropper
+// dropStage is Drop, compiled.
+type dropStage struct {
+	dropCounter
 	slots      []int
 	value      string
 	separator  string
@@ -67,55 +67,55 @@ type drop struct {
 	simple     bool // one value is compared, and nothing else
 }
 
-func (d *drop) do(l *line) verdict {
+func (d *dropStage) processLine(l *line) verdict {
 	if d.simple { // the usual case, without further questions
-		if v := l.get(d.slots[0]); v.kind <= null || string(v.text) != d.value {
-			return next
+		if v := l.getValue(d.slots[0]); v.kind <= kindNull || string(v.text) != d.value {
+			return nextStep
 		}
-		return d.drop()
+		return d.dropLine()
 	}
 	if d.longerThan > 0 && len(l.entry.Line) <= d.longerThan ||
 		d.olderThan > 0 && l.w.now().UnixNano()-l.entry.Time <= int64(d.olderThan) ||
-		!d.matches(l) {
-		return next
+		!d.matchesText(l) {
+		return nextStep
 	}
-	return d.drop()
+	return d.dropLine()
 }
 
-// matches reports whether the conditions for text hold.
-func (d *drop) matches(l *line) bool {
+// matchesText reports whether the conditions for text hold.
+func (d *dropStage) matchesText(l *line) bool {
 	switch {
 	case len(d.slots) == 0:
 		return d.expr == nil || d.expr.Match(l.entry.Line)
 	case d.expr == nil && d.value == "":
 		for _, slot := range d.slots {
-			if l.get(slot).kind == missing {
+			if l.getValue(slot).kind == kindMissing {
 				return false
 			}
 		}
 		return true
 	}
-	t, ok := d.joined(l)
+	t, ok := d.joinValues(l)
 	if d.expr != nil {
 		return ok && d.expr.Match(t)
 	}
 	return ok && string(t) == d.value
 }
 
-// joined returns the values that there are; false: one of them says nothing.
-func (d *drop) joined(l *line) ([]byte, bool) {
+// joinValues returns the values that there are; false: one of them says nothing.
+func (d *dropStage) joinValues(l *line) ([]byte, bool) {
 	if len(d.slots) == 1 {
-		v := l.get(d.slots[0])
-		return v.text, v.kind != null
+		v := l.getValue(d.slots[0])
+		return v.text, v.kind != kindNull
 	}
-	out := l.w.draft[:0]
+	out := l.w.scratch[:0]
 	first := true
 	for _, slot := range d.slots {
-		v := l.get(slot)
-		if v.kind == null {
+		v := l.getValue(slot)
+		if v.kind == kindNull {
 			return nil, false
 		}
-		if v.kind == missing {
+		if v.kind == kindMissing {
 			continue
 		}
 		if !first {
@@ -123,7 +123,7 @@ func (d *drop) joined(l *line) ([]byte, bool) {
 		}
 		out, first = append(out, v.text...), false
 	}
-	l.w.draft = out
+	l.w.scratch = out
 	return out, true
 }
 
@@ -136,9 +136,9 @@ type Match struct {
 	Stages   []Stage
 }
 
-func (s Match) names(n *names) {
+func (s Match) declareValues(n *valueUsage) {
 	for _, inner := range s.Stages {
-		inner.names(n)
+		inner.declareValues(n)
 	}
 }
 
@@ -150,7 +150,7 @@ func (s Match) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("selector: %w", err)
 	}
-	d := &match{dropper: b.dropper(s.Reason), sel: sel, step: len(b.steps), mark: b.marks, drops: s.Action == "drop"}
+	d := &matchStage{dropCounter: b.newDropCounter(s.Reason), sel: sel, step: len(b.steps), index: b.numSelectors, drops: s.Action == "drop"}
 	switch {
 	case s.Action != "keep" && s.Action != "drop":
 		return fmt.Errorf("action %q is unknown: use keep or drop", s.Action)
@@ -159,48 +159,48 @@ func (s Match) compile(b *builder) error {
 	case !d.drops && len(s.Stages) == 0:
 		return errors.New(`there are no stages for the lines that match: write some, or set action = "drop"`)
 	}
-	b.marks++
-	at := b.add(d)
-	if err := b.stages(s.Stages); err != nil {
+	b.numSelectors++
+	at := b.addStep(d)
+	if err := b.compileStages(s.Stages); err != nil {
 		return err
 	}
 	b.steps[at].after = len(b.steps)
 	return nil
 }
 
-// match is Match, compiled.
-type match struct {
-	dropper
+// matchStage is Match, compiled.
+type matchStage struct {
+	dropCounter
 	sel   *selector.Selector
 	step  int
-	mark  int // where label sets remember whether they are chosen
+	index int // where label sets remember whether they are chosen
 	drops bool
 }
 
 // What a label set remembers of a selector.
 const (
-	unknown int32 = iota
-	chosen
-	others
+	selectorUnknown int32 = iota
+	selectorMatched
+	selectorUnmatched
 )
 
-func (m *match) do(l *line) verdict {
-	mark := &l.set.marks[m.mark]
-	is := mark.Load()
-	if is == unknown {
-		if is = others; m.sel.Labels(l.set.stream.Labels) {
-			is = chosen
+func (m *matchStage) processLine(l *line) verdict {
+	cached := &l.set.selectorResults[m.index]
+	result := cached.Load()
+	if result == selectorUnknown {
+		if result = selectorUnmatched; m.sel.Labels(l.set.stream.Labels) {
+			result = selectorMatched
 		}
-		mark.Store(is)
+		cached.Store(result)
 	}
 	switch {
-	case is == others || !m.sel.Line(l.entry.Line):
-		return skip
+	case result == selectorUnmatched || !m.sel.Line(l.entry.Line):
+		return skipNested
 	case m.drops:
-		return m.drop()
+		return m.dropLine()
 	}
-	l.w.tally.steps[m.step].matched++
-	return next
+	l.w.counts.steps[m.step].matched++
+	return nextStep
 }
 
 // Sampling keeps a share of the lines, by chance.
@@ -209,24 +209,24 @@ type Sampling struct {
 	Reason string  // label of the metric that counts dropped lines
 }
 
-func (s Sampling) names(*names) {}
+func (s Sampling) declareValues(*valueUsage) {}
 
 func (s Sampling) compile(b *builder) error {
 	if !(s.Rate >= 0 && s.Rate <= 1) {
 		return fmt.Errorf("rate is %v: it is the share of lines to keep, from 0 to 1", s.Rate)
 	}
-	b.add(&sampling{b.dropper(s.Reason), s.Rate})
+	b.addStep(&samplingStage{b.newDropCounter(s.Reason), s.Rate})
 	return nil
 }
 
-type sampling struct {
-	dropper
+type samplingStage struct {
+	dropCounter
 	rate float64
 }
 
-func (s *sampling) do(*line) verdict {
+func (s *samplingStage) processLine(*line) verdict {
 	if rand.Float64() < s.rate {
-		return next
+		return nextStep
 	}
-	return s.drop()
+	return s.dropLine()
 }

@@ -13,21 +13,21 @@ import (
 // Decolorize takes out what steers terminals: colours, moves of the cursor and titles.
 type Decolorize struct{}
 
-func (Decolorize) names(*names) {}
+func (Decolorize) declareValues(*valueUsage) {}
 
 func (Decolorize) compile(b *builder) error {
-	b.add(decolorize{})
+	b.addStep(decolorizeStage{})
 	return nil
 }
 
-type decolorize struct{}
+type decolorizeStage struct{}
 
-func (decolorize) do(l *line) verdict {
+func (decolorizeStage) processLine(l *line) verdict {
 	if bytes.IndexByte(l.entry.Line, escape) >= 0 {
-		l.w.draft = uncoloured(l.w.draft[:0], l.entry.Line)
-		l.entry.Line = l.w.store(l.w.draft)
+		l.w.scratch = stripEscapes(l.w.scratch[:0], l.entry.Line)
+		l.entry.Line = l.w.copyText(l.w.scratch)
 	}
-	return next
+	return nextStep
 }
 
 const (
@@ -35,24 +35,24 @@ const (
 	bell   = 0x07
 )
 
-// uncoloured appends text without terminal sequences.
-func uncoloured(dst, text []byte) []byte {
+// stripEscapes appends text without terminal sequences.
+func stripEscapes(dst, text []byte) []byte {
 	for {
 		i := bytes.IndexByte(text, escape)
 		if i < 0 {
 			return append(dst, text...)
 		}
 		dst = append(dst, text[:i]...)
-		text = text[i+sequence(text[i:]):]
+		text = text[i+escapeSequenceLen(text[i:]):]
 	}
 }
 
-// sequence returns how long the terminal sequence at the beginning of text is:
+// escapeSequenceLen returns how long the terminal sequence at the beginning of text is:
 //
 //	ESC [ 0x30–0x3f … 0x20–0x2f … 0x40–0x7e    colours, the cursor
 //	ESC ] … BEL or ESC \                       titles, links
 //	ESC 0x20–0x2f … 0x30–0x7e                  everything else
-func sequence(text []byte) int {
+func escapeSequenceLen(text []byte) int {
 	if len(text) < 2 {
 		return len(text)
 	}
@@ -90,14 +90,14 @@ type Luhn struct {
 	SkipRegex   string // what matches it stays
 }
 
-func (s Luhn) names(n *names) {
+func (s Luhn) declareValues(n *valueUsage) {
 	if s.Source != "" {
-		n.reads(s.Source)
+		n.markRead(s.Source)
 	}
 }
 
 func (s Luhn) compile(b *builder) error {
-	d := &luhn{source: b.source(s.Source), with: s.Replacement, least: s.MinLength, between: s.Delimiters}
+	d := &luhnStage{source: b.findSourceSlot(s.Source), replacement: s.Replacement, minLength: s.MinLength, delimiters: s.Delimiters}
 	if s.SkipRegex != "" {
 		re, err := regex.Compile(s.SkipRegex)
 		if err != nil {
@@ -105,62 +105,62 @@ func (s Luhn) compile(b *builder) error {
 		}
 		d.skip = re
 	}
-	if d.least < 2 {
+	if d.minLength < 2 {
 		return errors.New("min_length must be at least 2: a single digit checks nothing")
 	}
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-type luhn struct {
-	source  int
-	with    string
-	least   int
-	between string
-	skip    *regex.Regexp // nil: nothing is left out
+type luhnStage struct {
+	source      int
+	replacement string
+	minLength   int
+	delimiters  string
+	skip        *regex.Regexp // nil: nothing is left out
 }
 
-func (f *luhn) do(l *line) verdict {
-	t, ok := l.text(f.source)
+func (f *luhnStage) processLine(l *line) verdict {
+	t, ok := l.getText(f.source)
 	if !ok {
-		return next
+		return nextStep
 	}
-	out := l.w.draft[:0]
+	out := l.w.scratch[:0]
 	rest := t
 	if f.skip != nil {
 		for _, at := range f.skip.All(t) {
 			done := len(t) - len(rest)
-			out = append(f.clean(out, t[done:at[0]]), t[at[0]:at[1]]...)
+			out = append(f.redactCards(out, t[done:at[0]]), t[at[0]:at[1]]...)
 			rest = t[at[1]:]
 		}
 	}
-	out = f.clean(out, rest)
-	l.w.draft = out
-	if bytes.Equal(out, t) && f.source == theLine {
-		return next
+	out = f.redactCards(out, rest)
+	l.w.scratch = out
+	if bytes.Equal(out, t) && f.source == lineSlot {
+		return nextStep
 	}
-	clean := l.w.store(out)
+	clean := l.w.copyText(out)
 	l.setText(f.source, clean)
 	l.entry.Line = clean
-	return next
+	return nextStep
 }
 
-// maxCard is how many digits the number of a card has, at most.
-const maxCard = 19
+// maxCardDigits is how many digits the number of a card has, at most.
+const maxCardDigits = 19
 
-// clean appends text without numbers of cards.
-func (f *luhn) clean(dst, text []byte) []byte {
+// redactCards appends text without numbers of cards.
+func (f *luhnStage) redactCards(dst, text []byte) []byte {
 	for i := 0; i < len(text); {
 		if text[i]-'0' >= 10 {
 			dst = append(dst, text[i])
 			i++
 			continue
 		}
-		end := f.run(text, i)
+		end := f.findDigitsEnd(text, i)
 		for i < end {
-			card := f.card(text[i:end])
+			card := f.cardNumberLen(text[i:end])
 			if card > 0 {
-				dst = append(dst, f.with...)
+				dst = append(dst, f.replacement...)
 				i += card
 				continue
 			}
@@ -174,22 +174,22 @@ func (f *luhn) clean(dst, text []byte) []byte {
 	return dst
 }
 
-// run returns where the digits that begin at i end, with single delimiters between them.
-func (f *luhn) run(text []byte, i int) int {
+// findDigitsEnd returns where the digits that begin at i end, with single delimiters between them.
+func (f *luhnStage) findDigitsEnd(text []byte, i int) int {
 	for i++; i < len(text); i++ {
 		if text[i]-'0' < 10 {
 			continue
 		}
-		if strings.IndexByte(f.between, text[i]) < 0 || i+1 == len(text) || text[i+1]-'0' >= 10 {
+		if strings.IndexByte(f.delimiters, text[i]) < 0 || i+1 == len(text) || text[i+1]-'0' >= 10 {
 			break
 		}
 	}
 	return i
 }
 
-// card returns how long the longest number of a card at the beginning of run is, which ends
+// cardNumberLen returns how long the longest number of a card at the beginning of run is, which ends
 // where a group of digits does; 0: there is none.
-func (f *luhn) card(run []byte) (length int) {
+func (f *luhnStage) cardNumberLen(run []byte) (length int) {
 	var odd, even, digits int // sums with every second digit doubled, from either side
 	for i, c := range run {
 		if c-'0' >= 10 {
@@ -201,7 +201,7 @@ func (f *luhn) card(run []byte) (length int) {
 		odd, even = even+d, odd+double
 		digits++
 		last := i+1 == len(run) || run[i+1]-'0' >= 10
-		if last && digits >= f.least && digits <= max(maxCard, f.least) && odd%10 == 0 {
+		if last && digits >= f.minLength && digits <= max(maxCardDigits, f.minLength) && odd%10 == 0 {
 			length = i + 1
 		}
 	}
@@ -220,14 +220,14 @@ type TruncateRule struct {
 	SourceType string   // line, label, structured_metadata or extracted
 }
 
-func (s Truncate) names(n *names) { n.writes(truncated) }
+func (s Truncate) declareValues(n *valueUsage) { n.markWritten(truncatedValue) }
 
-// truncated is the value that says what was cut.
-const truncated = "truncated"
+// truncatedValue is the value that says what was cut.
+const truncatedValue = "truncated"
 
-// shortened returns text if it has at most limit bytes, less those of the suffix. Else it
+// truncateText returns text if it has at most limit bytes, less those of the suffix. Else it
 // is cut where a letter ends, and gets the suffix.
-func shortened(text []byte, limit int, suffix string) ([]byte, bool) {
+func truncateText(text []byte, limit int, suffix string) ([]byte, bool) {
 	limit -= len(suffix)
 	if len(text) <= limit {
 		return text, false

@@ -20,115 +20,115 @@ type CRI struct {
 	MaxPartialLineSizeTruncate bool
 }
 
-func (s CRI) names(n *names) { n.writes("flags", "stream", "content", "time") }
+func (s CRI) declareValues(n *valueUsage) { n.markWritten("flags", "stream", "content", "time") }
 
 func (s CRI) compile(b *builder) error {
 	if s.MaxPartialLines <= 0 {
 		return errors.New("max_partial_lines must be greater than 0: it is how many lines may wait for their end")
 	}
-	d := &cri{
-		flags: b.slot("flags"), stream: b.slot("stream"), content: b.slot("content"), time: b.slot("time"),
-		move: b.move(), most: int64(s.MaxPartialLines), keeper: b.keep("cri"),
+	d := &criStage{
+		flags: b.findSlot("flags"), stream: b.findSlot("stream"), content: b.findSlot("content"), time: b.findSlot("time"),
+		relabeler: b.registerRelabeler(), maxPartial: int64(s.MaxPartialLines), joiner: b.registerJoiner("cri"),
 	}
 	if s.MaxPartialLineSizeTruncate {
-		d.limit = int(min(s.MaxPartialLineSize, maxBlock))
+		d.limit = int(min(s.MaxPartialLineSize, maxBlockBytes))
 	}
 	if b.p != nil {
-		d.cuts = b.p.metrics.cut
+		d.truncations = b.p.metrics.criTruncated
 	}
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-// cri is CRI, compiled.
-type cri struct {
+// criStage is CRI, compiled.
+type criStage struct {
 	flags, stream, content, time int // numbers of the values
-	move, keeper                 int
-	most                         int64
+	relabeler, joiner            int
+	maxPartial                   int64
 	limit                        int // bytes of a joined line; 0: any
-	cuts                         prometheus.Counter
+	truncations                  prometheus.Counter
 }
 
-// partsWait is how long parts wait for their end. Runtimes write them at once.
-const partsWait = time.Minute
+// partialLineTimeout is how long parts wait for their end. Runtimes write them at once.
+const partialLineTimeout = time.Minute
 
-func (c *cri) do(l *line) verdict {
+func (c *criStage) processLine(l *line) verdict {
 	h, ok := parseCRI(l.entry.Line)
 	if !ok {
-		return next
+		return nextStep
 	}
-	l.setValue(c.flags, value{kind: text, text: h.flag})
-	l.setValue(c.stream, value{kind: text, text: h.stream})
-	l.setValue(c.content, value{kind: text, text: h.content})
-	l.setValue(c.time, value{kind: text, text: h.time})
+	l.setValue(c.flags, value{kind: kindString, text: h.flag})
+	l.setValue(c.stream, value{kind: kindString, text: h.stream})
+	l.setValue(c.content, value{kind: kindString, text: h.content})
+	l.setValue(c.time, value{kind: kindString, text: h.time})
 	if ns, ok := times.RFC3339(h.time); ok {
 		l.entry.Time = ns
 	}
 	l.entry.Line = h.content
 	l.w.stdio = h.stream
-	l.move(c.move, appendValue(l.moveKey(c.move), h.stream, true), c)
-	b := l.w.block(c.keeper, l)
-	if b != nil && b.seq <= l.w.p.shelf.due.Load() {
-		l.w.emit(b)
+	l.applyTransition(c.relabeler, appendValue(l.startTransitionKey(c.relabeler), h.stream, true), c)
+	b := l.w.findBlock(c.joiner, l)
+	if b != nil && b.seq <= l.w.p.buffer.flushSeq.Load() {
+		l.w.emitBlock(b)
 		b = nil
 	}
-	if string(h.flag) == "P" && l.w.spot != nil {
-		return c.keep(l, b)
+	if string(h.flag) == "P" && l.w.partition != nil {
+		return c.bufferPart(l, b)
 	}
 	if b != nil {
-		c.join(l, b)
+		c.joinParts(l, b)
 	}
-	return next
+	return nextStep
 }
 
-func (c *cri) relabel(b *labels.Builder, l *line) { b.Set("stream", string(l.w.stdio)) }
+func (c *criStage) changeLabels(b *labels.Builder, l *line) { b.Set("stream", string(l.w.stdio)) }
 
-// keep keeps a part; b are those before it.
-func (c *cri) keep(l *line, b *block) verdict {
-	w, s := l.w, l.w.p.shelf
+// bufferPart keeps a part; b are those before it.
+func (c *criStage) bufferPart(l *line, b *block) verdict {
+	w, s := l.w, l.w.p.buffer
 	if b == nil {
-		if waiting := s.parts.Load(); waiting >= c.most {
-			s.due.Store(s.seq.Load())
-			s.parts.Store(0)
+		if waiting := s.numPartial.Load(); waiting >= c.maxPartial {
+			s.flushSeq.Store(s.seq.Load())
+			s.numPartial.Store(0)
 			w.p.metrics.flushed.Add(float64(waiting))
-			w.p.log.Warn("too many lines wait for their end; their parts are passed on as they are", "max_partial_lines", c.most)
+			w.p.log.Warn("too many lines wait for their end; their parts are passed on as they are", "max_partial_lines", c.maxPartial)
 		}
-		b = w.keepParts(c.keeper, l)
+		b = w.startPartialBlock(c.joiner, l)
 	}
-	w.add(b, l, "", l.entry.Line)
+	w.appendToBlock(b, l, "", l.entry.Line)
 	if c.limit > 0 && len(b.text) > c.limit {
 		s.bytes.Add(int64(c.limit - len(b.text)))
 		b.text = b.text[:c.limit]
 	}
-	if w.full(b) {
+	if w.isBlockFull(b) {
 		w.p.metrics.flushed.Inc()
-		w.emit(b)
+		w.emitBlock(b)
 	}
-	return gone
+	return consumed
 }
 
-// join puts what has waited in b before the line.
-func (c *cri) join(l *line, b *block) {
+// joinParts puts what has waited in b before the line.
+func (c *criStage) joinParts(l *line, b *block) {
 	w := l.w
-	w.drop(b)
+	w.detachBlock(b)
 	l.entry.Origin, l.entry.At = b.first.entry.Origin, b.first.entry.At
-	w.draft = append(append(w.draft[:0], b.text...), l.entry.Line...)
-	if c.limit > 0 && len(w.draft) > c.limit {
-		w.draft, _ = shortened(w.draft, c.limit, "")
-		c.cuts.Inc()
+	w.scratch = append(append(w.scratch[:0], b.text...), l.entry.Line...)
+	if c.limit > 0 && len(w.scratch) > c.limit {
+		w.scratch, _ = truncateText(w.scratch, c.limit, "")
+		c.truncations.Inc()
 	}
-	l.entry.Line = w.store(w.draft)
+	l.entry.Line = w.copyText(w.scratch)
 }
 
-// head is the beginning of a line of a container runtime, and its content.
-type head struct{ time, stream, flag, content []byte }
+// criLine is the beginning of a line of a container runtime, and its content.
+type criLine struct{ time, stream, flag, content []byte }
 
 // parseCRI reads a line such as
 //
 //	2026-07-01T12:00:00.123456789Z stdout F text
 //
 // F marks the end of a line and P a part; a line without either is whole.
-func parseCRI(text []byte) (h head, ok bool) {
+func parseCRI(text []byte) (h criLine, ok bool) {
 	i := bytes.IndexByte(text, ' ')
 	if i <= 0 {
 		return h, false
@@ -153,53 +153,53 @@ func parseCRI(text []byte) (h head, ok bool) {
 // Docker reads lines as Docker writes them to its files. Other lines pass as they are.
 type Docker struct{}
 
-func (Docker) names(n *names) { n.writes("output", "stream", "timestamp") }
+func (Docker) declareValues(n *valueUsage) { n.markWritten("output", "stream", "timestamp") }
 
 func (Docker) compile(b *builder) error {
-	d := &docker{move: b.move(), output: b.slot("output"), stream: b.slot("stream"), timestamp: b.slot("timestamp")}
+	d := &dockerStage{relabeler: b.registerRelabeler(), output: b.findSlot("output"), stream: b.findSlot("stream"), timestamp: b.findSlot("timestamp")}
 	d.paths.Fold = true
 	d.paths.Add("log")
 	d.paths.Add("stream")
 	d.paths.Add("time")
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-// docker is Docker, compiled.
-type docker struct {
-	move                      int
+// dockerStage is Docker, compiled.
+type dockerStage struct {
+	relabeler                 int
 	output, stream, timestamp int // numbers of the values
 	paths                     fields.Paths
 }
 
-func (d *docker) do(l *line) verdict {
+func (d *dockerStage) processLine(l *line) verdict {
 	var found [3]fields.Value
 	if !d.paths.Find(l.entry.Line, found[:]) {
-		return next
+		return nextStep
 	}
 	var texts [3][]byte
 	for i, f := range found {
 		switch f.Kind {
 		case fields.String:
-			texts[i] = l.w.json(f).text
+			texts[i] = l.w.decodeJSONValue(f).text
 		case fields.Missing, fields.Null:
 		default:
-			return next
+			return nextStep
 		}
 	}
 	if len(texts[0]) == 0 {
-		return next
+		return nextStep
 	}
-	l.setValue(d.output, value{kind: text, text: texts[0]})
-	l.setValue(d.stream, value{kind: text, text: texts[1]})
-	l.setValue(d.timestamp, value{kind: text, text: texts[2]})
+	l.setValue(d.output, value{kind: kindString, text: texts[0]})
+	l.setValue(d.stream, value{kind: kindString, text: texts[1]})
+	l.setValue(d.timestamp, value{kind: kindString, text: texts[2]})
 	if ns, ok := times.RFC3339(texts[2]); ok {
 		l.entry.Time = ns
 	}
 	l.entry.Line = texts[0]
 	l.w.stdio = texts[1]
-	l.move(d.move, appendValue(l.moveKey(d.move), texts[1], true), d)
-	return next
+	l.applyTransition(d.relabeler, appendValue(l.startTransitionKey(d.relabeler), texts[1], true), d)
+	return nextStep
 }
 
-func (d *docker) relabel(b *labels.Builder, l *line) { b.Set("stream", string(l.w.stdio)) }
+func (d *dockerStage) changeLabels(b *labels.Builder, l *line) { b.Set("stream", string(l.w.stdio)) }

@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// gathered returns the metrics of a registry as text, without comments.
-func gathered(t *testing.T, registry *prometheus.Registry) string {
+// gatherText returns the metrics of a registry as text, without comments.
+func gatherText(t *testing.T, registry *prometheus.Registry) string {
 	t.Helper()
 	all, err := registry.Gather()
 	if err != nil {
@@ -39,29 +39,29 @@ func gathered(t *testing.T, registry *prometheus.Registry) string {
 	return strings.Join(out, "\n")
 }
 
-// metric returns a metric with defaults.
-func metric(kind, name, action string) Metric {
+// newTestMetric returns a metric with defaults.
+func newTestMetric(kind, name, action string) Metric {
 	return Metric{Kind: kind, Name: name, Action: action, MaxIdleDuration: 5 * time.Minute}
 }
 
-func TestMetricsOfLines(t *testing.T) {
+func TestMetricsStage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
-		all, bytes, ok, sum, gauge := metric(Counter, "all", "inc"), metric(Counter, "bytes", "add"), metric(Counter, "ok", "inc"), metric(Counter, "n", "add"), metric(Gauge, "g", "sub")
+		all, bytes, ok, sum, gauge := newTestMetric(Counter, "all", "inc"), newTestMetric(Counter, "bytes", "add"), newTestMetric(Counter, "ok", "inc"), newTestMetric(Counter, "n", "add"), newTestMetric(Gauge, "g", "sub")
 		all.MatchAll, bytes.MatchAll, bytes.CountEntryBytes = true, true, true
 		ok.Source, ok.Value = "status", "200"
 		gauge.Source = "d"
-		h := metric(Histogram, "h", "")
+		h := newTestMetric(Histogram, "h", "")
 		h.Source, h.Buckets = "flag", []float64{0.5}
-		none := metric(Counter, "none", "add")
+		none := newTestMetric(Counter, "none", "add")
 		none.MatchAll = true
-		stages := []Stage{parsed("n", "d", "status", "flag", "level"), asLabels("level"), Metrics{List: []Metric{all, bytes, ok, sum, gauge, h, none}}}
+		stages := []Stage{extractJSON("n", "d", "status", "flag", "level"), asLabels("level"), Metrics{List: []Metric{all, bytes, ok, sum, gauge, h, none}}}
 		p, err := New(Config{Stages: stages, Registry: registry})
 		if err != nil {
 			t.Fatal(err)
 		}
 		stream := streamOf("a", "b", "__path__", "x")
-		appendAll(t, p, entries(stream, `{"n":2,"d":"5ms","status":200,"flag":true}`, `{"n":-1}`, `{"n":"x"}`, `{"n":1.5}`))
+		appendAll(t, p, newEntries(stream, `{"n":2,"d":"5ms","status":200,"flag":true}`, `{"n":-1}`, `{"n":"x"}`, `{"n":1.5}`))
 		want := `custom_all{a="b"} 4
 custom_bytes{a="b"} 68
 custom_g{a="b"} -0.005
@@ -71,7 +71,7 @@ custom_h_count{a="b"} 1
 custom_n{a="b"} 3.5
 custom_ok{a="b"} 1
 metric_values_refused_total{metric="custom_n"} 2`
-		if got := gathered(t, registry); got != want {
+		if got := gatherText(t, registry); got != want {
 			t.Errorf("got\n%s; want\n%s", got, want)
 		}
 		// Whatever is reloaded, they go on; idle ones are shown once more.
@@ -82,30 +82,30 @@ metric_values_refused_total{metric="custom_n"} 2`
 			}
 		}
 		time.Sleep(6 * time.Minute)
-		if got := gathered(t, registry); got != want {
+		if got := gatherText(t, registry); got != want {
 			t.Errorf("after reloads\n%s; want\n%s", got, want)
 		}
-		if got := gathered(t, registry); strings.Contains(got, "custom_a") {
+		if got := gatherText(t, registry); strings.Contains(got, "custom_a") {
 			t.Errorf("still there:\n%s", got)
 		}
 	})
 }
 
 // An error an hour: the counter is not shown in between, and goes on, so increase() finds each.
-func TestRareCountersGoOn(t *testing.T) {
+func TestIdleCountersResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
-		errors := metric(Counter, "errors", "inc")
+		errors := newTestMetric(Counter, "errors", "inc")
 		errors.MatchAll = true
 		p, err := New(Config{Stages: []Stage{Metrics{List: []Metric{errors}}}, Registry: registry})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for n := range 3 {
-			appendAll(t, p, entries(streamOf("a", "b"), "error"))
+			appendAll(t, p, newEntries(streamOf("a", "b"), "error"))
 			seen := 0
 			for range 60 {
-				if got := gathered(t, registry); got != "" {
+				if got := gatherText(t, registry); got != "" {
 					seen++
 					if want := fmt.Sprintf("custom_errors{a=\"b\"} %d", n+1); got != want {
 						t.Errorf("%s; want %s", got, want)
@@ -117,8 +117,8 @@ func TestRareCountersGoOn(t *testing.T) {
 				t.Errorf("shown in %d minutes", seen)
 			}
 		}
-		time.Sleep(2 * longIdle)
-		gathered(t, registry)
+		time.Sleep(2 * idleRetention)
+		gatherText(t, registry)
 		if n := len(p.custom.families[0].store.all); n != 0 {
 			t.Errorf("%d series are remembered", n)
 		}
@@ -131,13 +131,13 @@ func TestLimits(t *testing.T) {
 		p, r := newPipeline(t, Limit{Rate: 1, Burst: 2})
 		go func() {
 			time.Sleep(1500 * time.Millisecond)
-			arrived(t, r, "1 · 2 · 3")
+			checkReceived(t, r, "1 · 2 · 3")
 		}()
-		appendAll(t, p, entries(streamOf("a", "b"), "1", "2", "3", "4"))
-		arrived(t, r, "1 · 2 · 3 · 4")
+		appendAll(t, p, newEntries(streamOf("a", "b"), "1", "2", "3", "4"))
+		checkReceived(t, r, "1 · 2 · 3 · 4")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		if err := p.Append(ctx, entries(streamOf("a", "b"), "5")); err == nil {
+		if err := p.Append(ctx, newEntries(streamOf("a", "b"), "5")); err == nil {
 			t.Error("a line waits longer than its context")
 		}
 
@@ -147,11 +147,11 @@ func TestLimits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		appendAll(t, p, entries(streamOf("ns", "x"), "x1", "x2"))
-		appendAll(t, p, entries(streamOf("ns", "y"), "y1"))
-		appendAll(t, p, entries(streamOf("a", "b"), "1", "2", "3"))
-		arrived(t, r, "x1 · y1 · 1 · 2")
-		if got, want := gathered(t, registry), `dropped_lines_by_label_total{label_name="ns",label_value="x"} 1
+		appendAll(t, p, newEntries(streamOf("ns", "x"), "x1", "x2"))
+		appendAll(t, p, newEntries(streamOf("ns", "y"), "y1"))
+		appendAll(t, p, newEntries(streamOf("a", "b"), "1", "2", "3"))
+		checkReceived(t, r, "x1 · y1 · 1 · 2")
+		if got, want := gatherText(t, registry), `dropped_lines_by_label_total{label_name="ns",label_value="x"} 1
 dropped_lines_total{reason="ratelimit_drop_stage"} 2`; got != want {
 			t.Errorf("got\n%s; want\n%s", got, want)
 		}
@@ -160,9 +160,9 @@ dropped_lines_total{reason="ratelimit_drop_stage"} 2`; got != want {
 
 // A label with a value for each line is reported by its name, and costs no more memory than
 // allowed.
-func TestManyValuesOfALabel(t *testing.T) {
+func TestHighCardinalityLabel(t *testing.T) {
 	var log strings.Builder
-	p, err := New(Config{Stages: []Stage{parsed("id"), asLabels("id")}, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	p, err := New(Config{Stages: []Stage{extractJSON("id"), asLabels("id")}, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,8 +170,8 @@ func TestManyValuesOfALabel(t *testing.T) {
 	for i := range 30_000 {
 		appendAll(t, p, []logs.Entry{{Stream: stream, Line: fmt.Appendf(nil, `{"id":"t%d"}`, i)}})
 	}
-	if s := p.state.Load().prog.sources.get(stream); s.sets.Len() > maxSets || s.moves.Len() > maxSets {
-		t.Errorf("%d sets and %d moves are remembered", s.sets.Len(), s.moves.Len())
+	if s := p.state.Load().prog.sources.get(stream); s.sets.Len() > maxSets || s.transitions.Len() > maxSets {
+		t.Errorf("%d sets and %d moves are remembered", s.sets.Len(), s.transitions.Len())
 	}
 	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "label=id") {
 		t.Errorf("logged: %s", got)
@@ -180,23 +180,23 @@ func TestManyValuesOfALabel(t *testing.T) {
 
 func TestMetricsAdmitNoNewSeriesWhenTheMemoryIsFull(t *testing.T) {
 	account, _ := memorytest.NewAccount(1 << 20)
-	lines, registry := metric(Counter, "lines", "inc"), prometheus.NewRegistry()
+	lines, registry := newTestMetric(Counter, "lines", "inc"), prometheus.NewRegistry()
 	lines.MatchAll = true
 	p, err := New(Config{Stages: []Stage{Metrics{List: []Metric{lines}}}, Registry: registry, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}
-	appendAll(t, p, entries(streamOf("id", "known"), "a"))
+	appendAll(t, p, newEntries(streamOf("id", "known"), "a"))
 	for account.Charge(100) == nil {
 	}
-	appendAll(t, p, append(entries(streamOf("id", "known"), "b"), entries(streamOf("id", "new"), "c")...))
-	if got := gathered(t, registry); !strings.Contains(got, `lines{id="known"} 2`) || strings.Contains(got, "new") || account.LoadRejections().Series != 1 {
+	appendAll(t, p, append(newEntries(streamOf("id", "known"), "b"), newEntries(streamOf("id", "new"), "c")...))
+	if got := gatherText(t, registry); !strings.Contains(got, `lines{id="known"} 2`) || strings.Contains(got, "new") || account.LoadRejections().Series != 1 {
 		t.Errorf("got\n%s", got)
 	}
 }
 
 // Wrong stages are refused, with what to do.
-func TestWrongStagesAreRefused(t *testing.T) {
+func TestInvalidStagesAreRejected(t *testing.T) {
 	f := func(s Stage, want string) {
 		t.Helper()
 		if err := Check(s); err == nil || !strings.Contains(err.Error(), want) {
@@ -217,9 +217,9 @@ func TestWrongStagesAreRefused(t *testing.T) {
 	f(Template{Source: "a", Template: "{{"}, "template")
 	f(GeoIP{DB: "x", Source: "y", DBType: "z"}, "db_type")
 	f(Metrics{}, "no metric")
-	a, b := metric(Counter, "a", "inc"), metric(Gauge, "a", "inc")
+	a, b := newTestMetric(Counter, "a", "inc"), newTestMetric(Gauge, "a", "inc")
 	f(Metrics{List: []Metric{a, b}}, "another kind")
-	h := metric(Histogram, "h", "")
+	h := newTestMetric(Histogram, "h", "")
 	f(Metrics{List: []Metric{h}}, "buckets is empty")
 	h.Buckets = []float64{2, 1}
 	f(Metrics{List: []Metric{h}}, "ascending")
@@ -229,25 +229,25 @@ func TestWrongStagesAreRefused(t *testing.T) {
 }
 
 // An update that is refused changes nothing.
-func TestAWrongUpdateChangesNothing(t *testing.T) {
+func TestRejectedUpdateKeepsStages(t *testing.T) {
 	p, r := newPipeline(t, StaticLabels{Values: map[string]string{"x": "1"}})
 	if err := p.Update(Config{Stages: []Stage{Output{}}}); err == nil {
 		t.Error("it is accepted")
 	}
-	appendAll(t, p, entries(streamOf("a", "b"), "l"))
-	if got := showAll(r.got); got != `{x="1"} l` {
+	appendAll(t, p, newEntries(streamOf("a", "b"), "l"))
+	if got := formatEntries(r.got); got != `{x="1"} l` {
 		t.Errorf("got %s", got)
 	}
 }
 
-var errNever = errors.New("never")
+var errRejected = errors.New("never")
 
-// every returns all stages, each in a form that does something.
-func every() []Stage {
+// allStages returns all stages, each in a form that does something.
+func allStages() []Stage {
 	names := []string{"x", "y", "level", "message", "time", "content"}
-	counter, gauge := metric(Counter, "x", "add"), metric(Gauge, "y", "set")
+	counter, gauge := newTestMetric(Counter, "x", "add"), newTestMetric(Gauge, "y", "set")
 	return []Stage{
-		Docker{}, CRI{MaxPartialLines: 3, MaxPartialLineSize: 20, MaxPartialLineSizeTruncate: true}, SplitJSON{}, parsed(names...),
+		Docker{}, CRI{MaxPartialLines: 3, MaxPartialLineSize: 20, MaxPartialLineSizeTruncate: true}, SplitJSON{}, extractJSON(names...),
 		JSON{Regex: "^m", Source: "x"}, JSON{Expressions: map[string]string{"l": "length(x)", "y": "x[0] || y"}}, Logfmt{Regex: ".", Mapping: map[string]string{"x": ""}},
 		Regex{Expression: `(?P<x>\w+) (?P<z>\d*)`, Labels: true}, Pattern{Pattern: "<x>=<y> ", Labels: true}, Decolorize{},
 		Multiline{Firstline: "^[a-m{]", MaxLines: 3, MaxWaitTime: time.Second}, EventLogMessage{Source: "message"}, WindowsEvent{Source: "x"},
@@ -257,7 +257,7 @@ func every() []Stage {
 		Luhn{MinLength: 3, Delimiters: "- ", Replacement: "#", SkipRegex: "11+"}, asLabels("level", "y"), Tenant{Source: "y"},
 		StructuredMetadata{Values: map[string]string{"x": ""}, Regex: "^z"}, StructuredMetadataDrop{Values: []string{"z"}},
 		Metrics{List: []Metric{counter, gauge}}, Drop{Source: "x,y", Expression: "drop me", Separator: ";"}, Drop{LongerThan: 500},
-		Truncate{Rules: []TruncateRule{{Limit: 30, Suffix: "~", SourceType: "line"}, {Limit: 5, SourceType: "label"}, {Limit: 5, SourceType: metadata}, {Limit: 5, SourceType: extracts}}},
+		Truncate{Rules: []TruncateRule{{Limit: 30, Suffix: "~", SourceType: "line"}, {Limit: 5, SourceType: "label"}, {Limit: 5, SourceType: sourceMetadata}, {Limit: 5, SourceType: sourceExtracted}}},
 		Sampling{Rate: 1}, Limit{Rate: 1e9, Burst: 1e9, Drop: true}, Pack{Labels: []string{"x", "level"}}, LabelDrop{Values: []string{"y"}}, LabelKeep{Values: []string{"a", "level"}},
 		StaticLabels{Values: map[string]string{"end": "1"}}, Output{Source: "none"},
 	}
@@ -273,24 +273,24 @@ func FuzzNoLineMakesAStagePanic(f *testing.F) {
 		f.Add(line, uint8(0))
 		f.Add(line, uint8(17))
 	}
-	f.Fuzz(func(t *testing.T, text string, turn uint8) {
-		stages := every()
-		n := int(turn) % len(stages)
+	f.Fuzz(func(t *testing.T, text string, rotation uint8) {
+		stages := allStages()
+		n := int(rotation) % len(stages)
 		stages = append(stages[n:], stages[:n]...)
 		run := func() string {
 			p, r := newPipeline(t, stages...)
-			list := entries(streamOf("a", "b", "level", "x"), strings.Split(text, "\n")...)
+			list := newEntries(streamOf("a", "b", "level", "x"), strings.Split(text, "\n")...)
 			if err := p.Append(t.Context(), list); err != nil {
 				t.Fatal(err)
 			}
-			r.fail = errNever
+			r.fail = errRejected
 			_ = p.Append(t.Context(), list)
 			r.fail = nil
-			p.passOn(t.Context(), func(*block) bool { return true })
-			if n := p.shelf.bytes.Load(); n != 0 || !p.shelf.empty() {
+			p.flushBlocks(t.Context(), func(*block) bool { return true })
+			if n := p.buffer.bytes.Load(); n != 0 || !p.buffer.isEmpty() {
 				t.Errorf("%d bytes are kept", n)
 			}
-			return showAll(r.got)
+			return formatEntries(r.got)
 		}
 		if a, b := run(), run(); a != b {
 			t.Errorf("%q gives\n%s; then\n%s", text, a, b)

@@ -44,9 +44,9 @@ type Metric struct {
 	MaxIdleDuration time.Duration // series that did not change for so long are removed
 }
 
-func (s Metrics) names(n *names) {
+func (s Metrics) declareValues(n *valueUsage) {
 	for _, m := range s.List {
-		n.reads(or(m.Source, m.Name))
+		n.markRead(orDefault(m.Source, m.Name))
 	}
 }
 
@@ -55,29 +55,29 @@ func (s Metrics) compile(b *builder) error {
 		return errors.New("there is no metric: write a metric.counter, metric.gauge or metric.histogram")
 	}
 	var err error
-	d := remembered(b, func() (d *measure) {
-		d, err = s.measure(b)
+	d := getSharedState(b, func() (d *metricsStage) {
+		d, err = s.newStage(b)
 		return d
 	})
-	b.add(d)
+	b.addStep(d)
 	return err
 }
 
-// measure adds the metrics to those of b.
-func (s Metrics) measure(b *builder) (*measure, error) {
-	d := &measure{}
+// newStage adds the metrics to those of b.
+func (s Metrics) newStage(b *builder) (*metricsStage, error) {
+	d := &metricsStage{}
 	for _, m := range s.List {
-		if err := m.check(); err != nil {
+		if err := m.validate(); err != nil {
 			return nil, fmt.Errorf("metric.%s %q: %w", m.Kind, m.Name, err)
 		}
-		f := &family{Metric: m, slot: b.slot(or(m.Source, m.Name)), full: or(m.Prefix, defaultPrefix) + m.Name, store: newStore()}
+		f := &metricFamily{Metric: m, slot: b.findSlot(orDefault(m.Source, m.Name)), fullName: orDefault(m.Prefix, defaultPrefix) + m.Name, store: newSeriesStore()}
 		for _, other := range b.families {
-			if other.full == f.full && !other.same(f) {
+			if other.fullName == f.fullName && !other.isCompatible(f) {
 				return nil, fmt.Errorf("metric.%s %q: there is a metric with this name and another kind or other buckets; give it a name of its own", m.Kind, m.Name)
 			}
 		}
 		if b.p != nil {
-			f.refused = b.p.metrics.refused.WithLabelValues(f.full)
+			f.rejected = b.p.metrics.rejected.WithLabelValues(f.fullName)
 		}
 		b.families = append(b.families, f)
 		d.list = append(d.list, f)
@@ -87,13 +87,13 @@ func (s Metrics) measure(b *builder) (*measure, error) {
 
 const defaultPrefix = "loki_process_custom_"
 
-// check reports what is wrong with a metric.
-func (m *Metric) check() error {
+// validate reports what is wrong with a metric.
+func (m *Metric) validate() error {
 	actions := map[string][]string{Counter: {"inc", "add"}, Gauge: {"inc", "dec", "set", "add", "sub"}, Histogram: {""}}[m.Kind]
 	switch {
 	case m.Name == "":
 		return errors.New("name is empty")
-	case !legal(strings.ReplaceAll(or(m.Prefix, defaultPrefix)+m.Name, ":", "_")):
+	case !isValidLabelName(strings.ReplaceAll(orDefault(m.Prefix, defaultPrefix)+m.Name, ":", "_")):
 		return errors.New("a name has letters, digits, underscores and colons, and does not start with a digit")
 	case !slices.Contains(actions, m.Action):
 		return fmt.Errorf("action %q is unknown: use one of %s", m.Action, strings.Join(actions, ", "))
@@ -111,58 +111,58 @@ func (m *Metric) check() error {
 	return nil
 }
 
-// measure is Metrics, compiled.
-type measure struct{ list []*family }
+// metricsStage is Metrics, compiled.
+type metricsStage struct{ list []*metricFamily }
 
-func (s *measure) do(l *line) verdict {
+func (s *metricsStage) processLine(l *line) verdict {
 	for _, f := range s.list {
-		if n, ok := f.amount(l); ok {
-			f.store.of(f, l.set).add(f, n, l.w.now())
+		if n, ok := f.extractAmount(l); ok {
+			f.store.getOrCreate(f, l.set).update(f, n, l.w.now())
 		}
 	}
-	return next
+	return nextStep
 }
 
-// A family is one metric with the series that it has. Those survive a reload.
-type family struct {
+// A metricFamily is one metric with the series that it has. Those survive a reload.
+type metricFamily struct {
 	Metric
-	full    string
-	slot    int
-	store   *store
-	refused prometheus.Counter // values that it cannot have
+	fullName string
+	slot     int
+	store    *seriesStore
+	rejected prometheus.Counter // values that it cannot have
 }
 
-// same reports whether series of f can go on as those of g.
-func (f *family) same(g *family) bool {
-	return f.full == g.full && f.Kind == g.Kind && slices.Equal(f.Buckets, g.Buckets)
+// isCompatible reports whether series of f can go on as those of g.
+func (f *metricFamily) isCompatible(g *metricFamily) bool {
+	return f.fullName == g.fullName && f.Kind == g.Kind && slices.Equal(f.Buckets, g.Buckets)
 }
 
-// amount returns by how much a line changes the metric; false: not at all.
-func (f *family) amount(l *line) (float64, bool) {
+// extractAmount returns by how much a line changes the metric; false: not at all.
+func (f *metricFamily) extractAmount(l *line) (float64, bool) {
 	if f.MatchAll {
 		if f.Action == "inc" {
 			return 1, true
 		}
 		return float64(len(l.entry.Line)), f.CountEntryBytes
 	}
-	v := l.get(f.slot)
-	if v.kind <= null || f.Value != "" && f.Value != string(v.text) {
+	v := l.getValue(f.slot)
+	if v.kind <= kindNull || f.Value != "" && f.Value != string(v.text) {
 		return 0, false
 	}
 	if f.Action == "inc" || f.Action == "dec" {
 		return 1, true
 	}
-	n, ok := amountOf(v)
+	n, ok := parseAmount(v)
 	if !ok || f.Kind == Counter && n < 0 {
-		f.refused.Inc()
+		f.rejected.Inc()
 		return 0, false
 	}
 	return n, true
 }
 
-// amountOf returns a value as a number: durations are seconds.
-func amountOf(v *value) (float64, bool) {
-	if v.kind == boolean {
+// parseAmount returns a value as a number: durations are seconds.
+func parseAmount(v *value) (float64, bool) {
+	if v.kind == kindBool {
 		return float64(len("false") - len(v.text)), true
 	}
 	if n, err := strconv.ParseFloat(string(v.text), 64); err == nil {
@@ -178,17 +178,17 @@ const maxSeries = 20_000
 // seriesBytes is the memory of a series without its labels and buckets.
 const seriesBytes = 1 << 10
 
-// store has the series of a family.
-type store struct {
+// seriesStore has the series of a family.
+type seriesStore struct {
 	mu      sync.Mutex
 	all     map[string]*series // by labels
-	known   *cache.Cache[*labelSet, *series]
+	bySet   *cache.Cache[*labelSet, *series]
 	memory  *memory.Account
 	hasIdle bool // a collection has found idle series since they were last removed
 }
 
-func newStore() *store {
-	return &store{all: map[string]*series{}, known: cache.New[*labelSet, *series](maxSets, maxSetBytes)}
+func newSeriesStore() *seriesStore {
+	return &seriesStore{all: map[string]*series{}, bySet: cache.New[*labelSet, *series](maxSets, maxSetBytes)}
 }
 
 // A series is a metric with certain labels.
@@ -196,42 +196,42 @@ type series struct {
 	metric  prometheus.Metric // nil: there are too many
 	changed atomic.Int64      // Unix ns
 	idle    bool              // it is not shown; store.mu guards it
-	gone    atomic.Bool       // it was removed
+	removed atomic.Bool       // it was removed
 }
 
-// longIdle is how long a series that is not shown is remembered: when it changes again it goes on
+// idleRetention is how long a series that is not shown is remembered: when it changes again it goes on
 // where it was, so that increase() finds also what happens once an hour.
-const longIdle = 24 * time.Hour
+const idleRetention = 24 * time.Hour
 
-// of returns the series of lines with certain labels.
-func (s *store) of(f *family, set *labelSet) *series {
+// getOrCreate returns the series of lines with certain labels.
+func (s *seriesStore) getOrCreate(f *metricFamily, set *labelSet) *series {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if one, ok := s.known.Get(set); ok && !one.gone.Load() {
-		return one
+	if ser, ok := s.bySet.Get(set); ok && !ser.removed.Load() {
+		return ser
 	}
-	lset := measured(set.stream.Labels)
+	lset := toMetricLabels(set.stream.Labels)
 	key := lset.String()
-	one := s.all[key]
-	if one == nil {
+	ser := s.all[key]
+	if ser == nil {
 		if len(s.all) >= maxSeries && s.hasIdle {
 			s.hasIdle = false
-			s.forget(func(one *series) bool { return one.idle })
+			s.deleteSeries(func(ser *series) bool { return ser.idle })
 		}
-		if one = new(series); s.admit(one, len(key), len(f.Buckets)) != nil {
-			return one
+		if ser = new(series); s.admitSeries(ser, len(key), len(f.Buckets)) != nil {
+			return ser
 		}
-		one.metric = f.newMetric(lset)
-		s.all[key] = one
+		ser.metric = f.newMetric(lset)
+		s.all[key] = ser
 	}
-	s.known.Put(set, one, 2*len(set.key))
-	return one
+	s.bySet.Put(set, ser, 2*len(set.key))
+	return ser
 }
 
 var errTooManySeries = fmt.Errorf("a metric of stage.metrics has %d series", maxSeries)
 
-// admit charges a new series, and reserves the memory that serving it takes for as long as it exists.
-func (s *store) admit(one *series, keyBytes, buckets int) error {
+// admitSeries charges a new series, and reserves the memory that serving it takes for as long as it exists.
+func (s *seriesStore) admitSeries(ser *series, keyBytes, buckets int) error {
 	if len(s.all) >= maxSeries {
 		s.memory.NoteRejectedSeries(errTooManySeries)
 		return errTooManySeries
@@ -239,16 +239,16 @@ func (s *store) admit(one *series, keyBytes, buckets int) error {
 	served := s.memory.ReserveForFlush()
 	err := served.AdmitSeries(seriesBytes+4*keyBytes+8*buckets, seriesBytes+(buckets+1)*(768+4*keyBytes))
 	if err == nil {
-		runtime.AddCleanup(one, (*memory.Reservation).Release, &served)
+		runtime.AddCleanup(ser, (*memory.Reservation).Release, &served)
 	}
 	return err
 }
 
-// measured returns the labels that metrics have, of those of a stream.
-func measured(lset telemetry.Labels) telemetry.Labels {
+// toMetricLabels returns the labels that metrics have, of those of a stream.
+func toMetricLabels(lset telemetry.Labels) telemetry.Labels {
 	b := labels.NewBuilder(lset)
 	lset.Range(func(l labels.Label) {
-		if strings.HasPrefix(l.Name, "__") || !legal(l.Name) || l.Name == "le" || l.Name == "component_id" || l.Name == "component_path" {
+		if strings.HasPrefix(l.Name, "__") || !isValidLabelName(l.Name) || l.Name == "le" || l.Name == "component_id" || l.Name == "component_path" {
 			b.Del(l.Name)
 		} else {
 			b.Set(l.Name, telemetry.Text(l.Value))
@@ -258,23 +258,23 @@ func measured(lset telemetry.Labels) telemetry.Labels {
 }
 
 // newMetric returns a metric that was not changed yet.
-func (f *family) newMetric(lset telemetry.Labels) prometheus.Metric {
-	with, help := prometheus.Labels(lset.Map()), telemetry.Text(f.Description)
+func (f *metricFamily) newMetric(lset telemetry.Labels) prometheus.Metric {
+	constLabels, help := prometheus.Labels(lset.Map()), telemetry.Text(f.Description)
 	switch f.Kind {
 	case Counter:
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: f.full, Help: help, ConstLabels: with})
+		return prometheus.NewCounter(prometheus.CounterOpts{Name: f.fullName, Help: help, ConstLabels: constLabels})
 	case Gauge:
-		return prometheus.NewGauge(prometheus.GaugeOpts{Name: f.full, Help: help, ConstLabels: with})
+		return prometheus.NewGauge(prometheus.GaugeOpts{Name: f.fullName, Help: help, ConstLabels: constLabels})
 	}
-	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: f.full, Help: help, ConstLabels: with, Buckets: f.Buckets})
+	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: f.fullName, Help: help, ConstLabels: constLabels, Buckets: f.Buckets})
 }
 
-// add changes the series.
-func (s *series) add(f *family, n float64, now time.Time) {
+// update changes the series.
+func (s *series) update(f *metricFamily, n float64, now time.Time) {
 	s.changed.Store(now.UnixNano())
 	switch m := s.metric.(type) {
 	case nil:
-		f.refused.Inc()
+		f.rejected.Inc()
 	case prometheus.Gauge:
 		switch f.Action {
 		case "set":
@@ -291,22 +291,22 @@ func (s *series) add(f *family, n float64, now time.Time) {
 	}
 }
 
-// custom collects the metrics of all stages. It is registered once, whatever is reloaded,
+// customCollector collects the metrics of all stages. It is registered once, whatever is reloaded,
 // and says beforehand of nothing that it will come, since labels are those of lines.
-type custom struct {
+type customCollector struct {
 	memory *memory.Account
 
 	mu       sync.Mutex
-	families []*family
+	families []*metricFamily
 }
 
-// use replaces the metrics. Those that were there go on.
-func (c *custom) use(list []*family) {
+// setFamilies replaces the metrics. Those that were there go on.
+func (c *customCollector) setFamilies(list []*metricFamily) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var out []*family
+	var out []*metricFamily
 	for _, f := range list {
-		same := func(g *family) bool { return g.same(f) }
+		same := func(g *metricFamily) bool { return g.isCompatible(f) }
 		if i := slices.IndexFunc(out, same); i >= 0 {
 			f.store = out[i].store
 			continue
@@ -322,14 +322,14 @@ func (c *custom) use(list []*family) {
 }
 
 // close ends it: it cannot be unregistered, but it has nothing any more.
-func (c *custom) close() { c.use(nil) }
+func (c *customCollector) close() { c.setFamilies(nil) }
 
 // Describe is part of prometheus.Collector.
-func (c *custom) Describe(chan<- *prometheus.Desc) {}
+func (c *customCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect is part of prometheus.Collector. What has not changed for long is shown once
 // more, and then when it changes again.
-func (c *custom) Collect(ch chan<- prometheus.Metric) {
+func (c *customCollector) Collect(ch chan<- prometheus.Metric) {
 	c.mu.Lock()
 	families := c.families
 	c.mu.Unlock()
@@ -339,30 +339,30 @@ func (c *custom) Collect(ch chan<- prometheus.Metric) {
 			ch <- m
 		}
 		f.store.mu.Lock()
-		f.store.forget(func(one *series) bool { return one.idle && one.changed.Load() < now-int64(longIdle) })
+		f.store.deleteSeries(func(ser *series) bool { return ser.idle && ser.changed.Load() < now-int64(idleRetention) })
 		f.store.mu.Unlock()
 	}
 }
 
 // collect returns the series that have changed since, and those that were shown the last time.
-func (s *store) collect(since int64) (out []prometheus.Metric) {
+func (s *seriesStore) collect(since int64) (out []prometheus.Metric) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, one := range s.all {
-		idle := one.changed.Load() < since
-		if !idle || !one.idle {
-			out = append(out, one.metric)
+	for _, ser := range s.all {
+		idle := ser.changed.Load() < since
+		if !idle || !ser.idle {
+			out = append(out, ser.metric)
 		}
-		one.idle, s.hasIdle = idle, s.hasIdle || idle
+		ser.idle, s.hasIdle = idle, s.hasIdle || idle
 	}
 	return out
 }
 
-// forget removes the series that which chooses. The caller holds s.mu.
-func (s *store) forget(which func(*series) bool) {
-	for key, one := range s.all {
-		if which(one) {
-			one.gone.Store(true)
+// deleteSeries removes the series that which chooses. The caller holds s.mu.
+func (s *seriesStore) deleteSeries(shouldDelete func(*series) bool) {
+	for key, ser := range s.all {
+		if shouldDelete(ser) {
+			ser.removed.Store(true)
 			delete(s.all, key)
 		}
 	}

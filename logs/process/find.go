@@ -19,12 +19,12 @@ type Regex struct {
 	Labels     bool   // the groups become labels as well
 }
 
-func (s Regex) names(n *names) {
+func (s Regex) declareValues(n *valueUsage) {
 	if s.Source != "" {
-		n.reads(s.Source)
+		n.markRead(s.Source)
 	}
 	if re, err := regex.Compile(s.Expression); err == nil {
-		n.writes(re.Names()...)
+		n.markWritten(re.Names()...)
 	}
 }
 
@@ -36,8 +36,8 @@ func (s Regex) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("expression: %w", err)
 	}
-	d := &findGroups{source: b.source(s.Source), expr: re}
-	groups := groups{}
+	d := &regexStage{source: b.findSourceSlot(s.Source), expr: re}
+	groups := captureGroups{}
 	for i, name := range re.Names() {
 		if name != "" {
 			groups.add(b, name, i)
@@ -48,92 +48,92 @@ func (s Regex) compile(b *builder) error {
 		return nil
 	}
 	if s.Labels {
-		if err := checkLabels(groups.labels()); err != nil {
+		if err := checkLabels(groups.labelNames()); err != nil {
 			return err
 		}
-		groups.stage, groups.move = b.move(), true
+		groups.stage, groups.setsLabels = b.registerRelabeler(), true
 	}
 	d.groups = groups
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-// groups are pieces of text that become values, and perhaps labels.
-type groups struct {
-	list  []group
-	move  bool // they become labels
-	stage int  // the number of the stage, if they do
+// captureGroups are pieces of text that become values, and perhaps labels.
+type captureGroups struct {
+	list       []captureGroup
+	setsLabels bool // they become labels
+	stage      int  // the number of the stage, if they do
 }
 
-// group is the name of a piece and its number among the pieces.
-type group struct {
+// captureGroup is the name of a piece and its number among the pieces.
+type captureGroup struct {
 	name        string
-	slot, piece int
+	slot, index int
 }
 
 // add adds a group. Of two with one name the last counts.
-func (g *groups) add(b *builder, name string, piece int) {
-	g.list = append(g.list, group{name, b.slot(name), piece})
+func (g *captureGroups) add(b *builder, name string, index int) {
+	g.list = append(g.list, captureGroup{name, b.findSlot(name), index})
 }
 
-// labels returns the names.
-func (g *groups) labels() (out []string) {
-	for _, one := range g.list {
-		out = append(out, one.name)
+// labelNames returns the names.
+func (g *captureGroups) labelNames() (out []string) {
+	for _, group := range g.list {
+		out = append(out, group.name)
 	}
 	return out
 }
 
-// set sets the values of l, and its labels.
-func (g *groups) set(l *line, pieces [][]byte) {
-	for _, one := range g.list {
-		l.setValue(one.slot, value{kind: text, text: pieces[one.piece]})
+// applyCaptures sets the values of l, and its labels.
+func (g *captureGroups) applyCaptures(l *line, captures [][]byte) {
+	for _, group := range g.list {
+		l.setValue(group.slot, value{kind: kindString, text: captures[group.index]})
 	}
-	if !g.move {
+	if !g.setsLabels {
 		return
 	}
-	key := l.moveKey(g.stage)
-	for _, one := range g.list {
-		key = appendValue(key, pieces[one.piece], true)
+	key := l.startTransitionKey(g.stage)
+	for _, group := range g.list {
+		key = appendValue(key, captures[group.index], true)
 	}
-	l.w.pieces = pieces
-	l.move(g.stage, key, g)
+	l.w.captures = captures
+	l.applyTransition(g.stage, key, g)
 }
 
-// relabel makes labels of the pieces that set was given.
-func (g *groups) relabel(b *labels.Builder, l *line) {
-	for _, one := range g.list {
-		b.Set(one.name, telemetry.Text(string(l.w.pieces[one.piece])))
+// changeLabels makes labels of the pieces that set was given.
+func (g *captureGroups) changeLabels(b *labels.Builder, l *line) {
+	for _, group := range g.list {
+		b.Set(group.name, telemetry.Text(string(l.w.captures[group.index])))
 	}
 }
 
-// findGroups is Regex, compiled.
-type findGroups struct {
+// regexStage is Regex, compiled.
+type regexStage struct {
 	source int
 	expr   *regex.Regexp
-	groups groups
+	groups captureGroups
 }
 
-func (f *findGroups) do(l *line) verdict {
-	t, ok := l.text(f.source)
+func (f *regexStage) processLine(l *line) verdict {
+	t, ok := l.getText(f.source)
 	if !ok {
-		return next
+		return nextStep
 	}
 	at := f.expr.Find(t)
 	if at == nil {
-		return next
+		return nextStep
 	}
-	pieces := l.w.pieces[:0]
+	captures := l.w.captures[:0]
 	for i := 0; i < len(at); i += 2 {
-		var piece []byte // a group that took no part is empty
+		var capture []byte // a group that took no part is empty
 		if at[i] >= 0 {
-			piece = t[at[i]:at[i+1]]
+			capture = t[at[i]:at[i+1]]
 		}
-		pieces = append(pieces, piece)
+		captures = append(captures, capture)
 	}
-	l.w.pieces = pieces
-	f.groups.set(l, pieces)
-	return next
+	l.w.captures = captures
+	f.groups.applyCaptures(l, captures)
+	return nextStep
 }
 
 // Pattern finds values in a line, or in a value, by a pattern: see package pattern.
@@ -143,12 +143,12 @@ type Pattern struct {
 	Labels  bool   // they become labels as well
 }
 
-func (s Pattern) names(n *names) {
+func (s Pattern) declareValues(n *valueUsage) {
 	if s.Source != "" {
-		n.reads(s.Source)
+		n.markRead(s.Source)
 	}
 	if p, err := pattern.Parse(s.Pattern); err == nil {
-		n.writes(p.Names()...)
+		n.markWritten(p.Names()...)
 	}
 }
 
@@ -157,40 +157,40 @@ func (s Pattern) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("pattern: %w", err)
 	}
-	d := &findPattern{source: b.source(s.Source), pattern: p}
+	d := &patternStage{source: b.findSourceSlot(s.Source), pattern: p}
 	for n := 1; n <= len(p.Names()); n++ {
-		found := groups{}
+		found := captureGroups{}
 		for i, name := range p.Names()[:n] {
 			found.add(b, name, i)
 		}
 		if s.Labels {
-			found.stage, found.move = b.move(), true
+			found.stage, found.setsLabels = b.registerRelabeler(), true
 		}
 		d.found = append(d.found, found)
 	}
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-// findPattern is Pattern, compiled.
-type findPattern struct {
+// patternStage is Pattern, compiled.
+type patternStage struct {
 	source  int
 	pattern *pattern.Pattern
-	found   []groups // by how many values are found, less one
+	found   []captureGroups // by how many values are found, less one
 }
 
-func (f *findPattern) do(l *line) verdict {
-	t, ok := l.text(f.source)
+func (f *patternStage) processLine(l *line) verdict {
+	t, ok := l.getText(f.source)
 	if !ok {
-		return next
+		return nextStep
 	}
-	for len(l.w.pieces) < len(f.found) {
-		l.w.pieces = append(l.w.pieces, nil)
+	for len(l.w.captures) < len(f.found) {
+		l.w.captures = append(l.w.captures, nil)
 	}
-	if n := f.pattern.Find(t, l.w.pieces[:len(f.found)]); n > 0 {
-		f.found[n-1].set(l, l.w.pieces)
+	if n := f.pattern.Find(t, l.w.captures[:len(f.found)]); n > 0 {
+		f.found[n-1].applyCaptures(l, l.w.captures)
 	}
-	return next
+	return nextStep
 }
 
 // Logfmt finds values in a line, or in a value, of the form a=1 b="x y".
@@ -200,10 +200,10 @@ type Logfmt struct {
 	Source  string            // "": the line
 }
 
-func (s Logfmt) names(n *names) {
-	n.writes(sorted(s.Mapping)...)
+func (s Logfmt) declareValues(n *valueUsage) {
+	n.markWritten(sortedKeys(s.Mapping)...)
 	if s.Source != "" {
-		n.reads(s.Source)
+		n.markRead(s.Source)
 	}
 }
 
@@ -211,10 +211,10 @@ func (s Logfmt) compile(b *builder) error {
 	if len(s.Mapping) == 0 && s.Regex == "" {
 		return errors.New(`mapping is empty: name the fields to find, such as {level = ""}, or set regex`)
 	}
-	d := &readLogfmt{source: b.source(s.Source)}
-	for _, name := range sorted(s.Mapping) {
-		if slot := b.slot(name); slot != nobody {
-			d.fields = append(d.fields, pair{[]byte(or(s.Mapping[name], name)), slot})
+	d := &logfmtStage{source: b.findSourceSlot(s.Source)}
+	for _, name := range sortedKeys(s.Mapping) {
+		if slot := b.findSlot(name); slot != noSlot {
+			d.fields = append(d.fields, logfmtField{[]byte(orDefault(s.Mapping[name], name)), slot})
 		}
 	}
 	if s.Regex != "" {
@@ -222,60 +222,60 @@ func (s Logfmt) compile(b *builder) error {
 		if err != nil {
 			return fmt.Errorf("regex %q: %w", s.Regex, err)
 		}
-		if b.all {
-			d.others = re
+		if b.readsAll {
+			d.nameRegex = re
 		} else {
 			for slot, name := range b.values {
 				if _, mapped := s.Mapping[name]; !mapped && re.MatchString(name) {
-					d.fields = append(d.fields, pair{[]byte(name), slot})
+					d.fields = append(d.fields, logfmtField{[]byte(name), slot})
 				}
 			}
 		}
 	}
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-// readLogfmt is Logfmt, compiled.
-type readLogfmt struct {
-	source int
-	fields []pair
-	others *regex.Regexp // names to find that are not known; nil: none
+// logfmtStage is Logfmt, compiled.
+type logfmtStage struct {
+	source    int
+	fields    []logfmtField
+	nameRegex *regex.Regexp // names to find that are not known; nil: none
 }
 
-// pair is the name of a field and the number of its value.
-type pair struct {
+// logfmtField is the name of a field and the number of its value.
+type logfmtField struct {
 	key  []byte
 	slot int
 }
 
-func (r *readLogfmt) do(l *line) verdict {
-	t, ok := l.text(r.source)
-	if !ok || len(r.fields) == 0 && r.others == nil {
-		return next
+func (r *logfmtStage) processLine(l *line) verdict {
+	t, ok := l.getText(r.source)
+	if !ok || len(r.fields) == 0 && r.nameRegex == nil {
+		return nextStep
 	}
 	for s := logfmt.Scan(t); ; {
 		p, ok := s.Next()
 		if !ok {
-			return next
+			return nextStep
 		}
 		for i := range r.fields {
 			if string(r.fields[i].key) == string(p.Key) {
-				l.vals[r.fields[i].slot] = l.w.logfmt(p)
+				l.vals[r.fields[i].slot] = l.w.decodeLogfmtValue(p)
 			}
 		}
-		if r.others != nil && r.others.Match(p.Key) {
-			l.setNamed(p.Key, l.w.logfmt(p))
+		if r.nameRegex != nil && r.nameRegex.Match(p.Key) {
+			l.setNamed(p.Key, l.w.decodeLogfmtValue(p))
 		}
 	}
 }
 
-// logfmt returns the value of a field.
-func (w *work) logfmt(p logfmt.Pair) value {
+// decodeLogfmtValue returns the value of a field.
+func (w *workspace) decodeLogfmtValue(p logfmt.Pair) value {
 	if !p.Escaped {
-		return value{kind: text, text: p.Value}
+		return value{kind: kindString, text: p.Value}
 	}
 	from := len(w.mem)
 	w.mem = logfmt.Unescape(w.mem, p.Value)
-	return value{kind: text, text: w.made(from)}
+	return value{kind: kindString, text: w.textSince(from)}
 }

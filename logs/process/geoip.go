@@ -43,8 +43,8 @@ var (
 	}
 )
 
-// pathsOf returns where the values are that a kind of database has.
-func pathsOf(dbType string) ([]map[string][]any, error) {
+// recordPaths returns where the values are that a kind of database has.
+func recordPaths(dbType string) ([]map[string][]any, error) {
 	switch dbType {
 	case "":
 		return []map[string][]any{countryPaths, cityPaths, asnPaths}, nil
@@ -58,12 +58,12 @@ func pathsOf(dbType string) ([]map[string][]any, error) {
 	return nil, fmt.Errorf("db_type %q is unknown: use city, country or asn", dbType)
 }
 
-func (s GeoIP) names(n *names) {
-	n.reads(s.Source)
-	n.writes(sorted(s.CustomLookups)...)
-	paths, _ := pathsOf(s.DBType)
-	for _, some := range paths {
-		n.writes(sorted(some)...)
+func (s GeoIP) declareValues(n *valueUsage) {
+	n.markRead(s.Source)
+	n.markWritten(sortedKeys(s.CustomLookups)...)
+	paths, _ := recordPaths(s.DBType)
+	for _, byName := range paths {
+		n.markWritten(sortedKeys(byName)...)
 	}
 }
 
@@ -71,29 +71,29 @@ func (s GeoIP) compile(b *builder) error {
 	if s.DB == "" || s.Source == "" {
 		return errors.New("db and source must not be empty: name the file of the database, and the value that has the address")
 	}
-	paths, err := pathsOf(s.DBType)
+	paths, err := recordPaths(s.DBType)
 	if err != nil {
 		return err
 	}
-	d := &geoIP{source: b.slot(s.Source)}
-	for _, some := range paths {
-		for _, name := range sorted(some) {
-			if slot := b.slot(name); slot != nobody {
-				d.fields = append(d.fields, geoField{slot, some[name]})
+	d := &geoIPStage{source: b.findSlot(s.Source)}
+	for _, byName := range paths {
+		for _, name := range sortedKeys(byName) {
+			if slot := b.findSlot(name); slot != noSlot {
+				d.fields = append(d.fields, geoField{slot, byName[name]})
 			}
 		}
 	}
-	for _, name := range sorted(s.CustomLookups) {
-		expr, err := api.Compile(or(s.CustomLookups[name], name))
+	for _, name := range sortedKeys(s.CustomLookups) {
+		expr, err := api.Compile(orDefault(s.CustomLookups[name], name))
 		if err != nil {
 			return fmt.Errorf("custom_lookups: expression %q for %s is not JMESPath: %w", s.CustomLookups[name], name, err)
 		}
-		if slot := b.slot(name); slot != nobody {
-			d.custom = append(d.custom, expression{slot, expr})
+		if slot := b.findSlot(name); slot != noSlot {
+			d.custom = append(d.custom, computedField{slot, expr})
 		}
 	}
 	if b.p != nil {
-		d.db = remembered(b, func() (db *maxminddb.Reader) {
+		d.db = getSharedState(b, func() (db *maxminddb.Reader) {
 			db, err = maxminddb.Open(s.DB)
 			return db
 		})
@@ -101,16 +101,16 @@ func (s GeoIP) compile(b *builder) error {
 			return fmt.Errorf("stage.geoip: open db: %w", err)
 		}
 	}
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-// geoIP is GeoIP, compiled.
-type geoIP struct {
+// geoIPStage is GeoIP, compiled.
+type geoIPStage struct {
 	source int
 	db     *maxminddb.Reader
 	fields []geoField
-	custom []expression
+	custom []computedField
 }
 
 // geoField is a value and its place in a record.
@@ -119,53 +119,53 @@ type geoField struct {
 	path []any
 }
 
-func (g *geoIP) do(l *line) verdict {
-	t, ok := l.text(g.source)
+func (g *geoIPStage) processLine(l *line) verdict {
+	t, ok := l.getText(g.source)
 	if !ok {
-		return next
+		return nextStep
 	}
 	addr, err := netip.ParseAddr(string(t))
 	if err != nil {
-		return next
+		return nextStep
 	}
 	found := g.db.Lookup(addr.Unmap())
 	if !found.Found() {
-		return next
+		return nextStep
 	}
 	for _, f := range g.fields {
 		var v any
 		if found.DecodePath(&v, f.path...) == nil {
-			l.setFound(f.slot, v)
+			l.setGeoValue(f.slot, v)
 		}
 	}
 	if len(g.custom) == 0 {
-		return next
+		return nextStep
 	}
 	var all any
 	if raw := (&all); found.Decode(raw) != nil {
-		return next
+		return nextStep
 	}
 	// Through JSON, for expressions know no whole numbers.
 	if text, err := json.Marshal(all); err != nil || json.Unmarshal(text, &all) != nil {
-		return next
+		return nextStep
 	}
 	for _, e := range g.custom {
-		l.calculated(e, all)
+		l.evalExpression(e, all)
 	}
-	return next
+	return nextStep
 }
 
-// setFound sets a value to what a record has. Empty text is left out.
-func (l *line) setFound(slot int, v any) {
+// setGeoValue sets a value to what a record has. Empty text is left out.
+func (l *line) setGeoValue(slot int, v any) {
 	switch v := v.(type) {
 	case string:
 		if v != "" {
-			l.vals[slot] = value{kind: text, text: []byte(v)}
+			l.vals[slot] = value{kind: kindString, text: []byte(v)}
 		}
 	case float64:
-		l.vals[slot] = value{kind: number, text: strconv.AppendFloat(nil, v, 'f', -1, 64)}
+		l.vals[slot] = value{kind: kindNumber, text: strconv.AppendFloat(nil, v, 'f', -1, 64)}
 	case nil:
 	default:
-		l.vals[slot] = value{kind: number, text: fmt.Append(nil, v)}
+		l.vals[slot] = value{kind: kindNumber, text: fmt.Append(nil, v)}
 	}
 }

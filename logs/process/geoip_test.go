@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// mmdb returns a database in MaxMind's format, with one record for 10.0.0.0/8:
+// buildMMDB returns a database in MaxMind's format, with one record for 10.0.0.0/8:
 //
 //	tree of bits | 16 zeros | record | mark | metadata
 //
 // Each node of the tree has two numbers of 24 bits: the next node, or the number of nodes,
 // which is "not found", or more, which is a place behind the tree.
-func mmdb(record any) []byte {
+func buildMMDB(record any) []byte {
 	const bits = 8
 	var out []byte
 	for i := range bits {
@@ -28,16 +28,16 @@ func mmdb(record any) []byte {
 		}
 	}
 	out = append(out, make([]byte, 16)...)
-	out = encoded(out, record)
+	out = appendMMDBValue(out, record)
 	out = append(out, "\xab\xcd\xefMaxMind.com"...)
-	return encoded(out, map[string]any{
+	return appendMMDBValue(out, map[string]any{
 		"node_count": uint32(bits), "record_size": uint16(24), "ip_version": uint16(4), "database_type": "Test",
 		"binary_format_major_version": uint16(2), "binary_format_minor_version": uint16(0), "build_epoch": uint32(1),
 	})
 }
 
-// encoded appends a value: its type and size, and then what it says.
-func encoded(dst []byte, v any) []byte {
+// appendMMDBValue appends a value: its type and size, and then what it says.
+func appendMMDBValue(dst []byte, v any) []byte {
 	head := func(kind, size int) {
 		if kind > 7 {
 			dst = append(dst, byte(size), byte(kind-7))
@@ -64,12 +64,12 @@ func encoded(dst []byte, v any) []byte {
 	case []any:
 		head(11, len(v))
 		for _, one := range v {
-			dst = encoded(dst, one)
+			dst = appendMMDBValue(dst, one)
 		}
 	case map[string]any:
 		head(7, len(v))
-		for _, name := range sorted(v) {
-			dst = encoded(encoded(dst, name), v[name])
+		for _, name := range sortedKeys(v) {
+			dst = appendMMDBValue(appendMMDBValue(dst, name), v[name])
 		}
 	}
 	return dst
@@ -78,7 +78,7 @@ func encoded(dst []byte, v any) []byte {
 func TestGeoIP(t *testing.T) {
 	name := func(n string) map[string]any { return map[string]any{"en": n, "de": "x"} }
 	db := filepath.Join(t.TempDir(), "test.mmdb")
-	content := mmdb(map[string]any{
+	content := buildMMDB(map[string]any{
 		"city": map[string]any{"names": name("Kassel")}, "country": map[string]any{"names": name("Germany"), "iso_code": "DE"},
 		"location": map[string]any{"latitude": 51.25, "time_zone": "Europe/Berlin"}, "postal": map[string]any{"code": ""},
 		"subdivisions":             []any{map[string]any{"iso_code": "HE"}, map[string]any{"iso_code": "KS"}},
@@ -90,7 +90,7 @@ func TestGeoIP(t *testing.T) {
 	f := func(s GeoIP, line, want string) {
 		t.Helper()
 		s.DB, s.Source = db, "ip"
-		cases(t, parsed("ip"), s, asLabels("geoip_city_name", "geoip_country_code", "geoip_location_latitude", "geoip_postal_code", "geoip_subdivision_code", "geoip_autonomous_system_number", "dept"))(want, line)
+		newChecker(t, extractJSON("ip"), s, asLabels("geoip_city_name", "geoip_country_code", "geoip_location_latitude", "geoip_postal_code", "geoip_subdivision_code", "geoip_autonomous_system_number", "dept"))(want, line)
 	}
 	line := `{"ip":"10.1.2.3"}`
 	f(GeoIP{DBType: "city"}, line, `{geoip_city_name="Kassel", geoip_country_code="DE", geoip_location_latitude="51.25", geoip_subdivision_code="KS"} `+line)

@@ -14,20 +14,20 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// A file gives lines that can be read again.
-type file struct {
+// A fakeFile gives lines that can be read again.
+type fakeFile struct {
 	origin *logs.Origin
 	stream *logs.Stream
 	end    int64
 }
 
-func newFile(name string) *file {
-	return &file{origin: &logs.Origin{}, stream: streamOf("a", "b", "filename", name)}
+func newFakeFile(name string) *fakeFile {
+	return &fakeFile{origin: &logs.Origin{}, stream: streamOf("a", "b", "filename", name)}
 }
 
 // read returns lines as the next ones of the file.
-func (f *file) read(lines ...string) []logs.Entry {
-	list := entries(f.stream, lines...)
+func (f *fakeFile) read(lines ...string) []logs.Entry {
+	list := newEntries(f.stream, lines...)
 	for i := range list {
 		list[i].Origin, list[i].At = f.origin, f.end
 		f.end += int64(len(lines[i])) + 1
@@ -35,7 +35,7 @@ func (f *file) read(lines ...string) []logs.Entry {
 	return list
 }
 
-var blocks = Multiline{Firstline: "^S", MaxLines: 128, MaxWaitTime: 3 * time.Second, TrimNewlines: true}
+var testMultiline = Multiline{Firstline: "^S", MaxLines: 128, MaxWaitTime: 3 * time.Second, TrimNewlines: true}
 
 func appendAll(t *testing.T, p *Pipeline, list []logs.Entry) {
 	t.Helper()
@@ -44,14 +44,14 @@ func appendAll(t *testing.T, p *Pipeline, list []logs.Entry) {
 	}
 }
 
-func arrived(t *testing.T, r *recorder, want string) {
+func checkReceived(t *testing.T, r *recorder, want string) {
 	t.Helper()
 	if got := r.lines(); got != want {
 		t.Errorf("arrived:\n%q; want\n%q", got, want)
 	}
 }
 
-func position(t *testing.T, f *file, want int64) {
+func checkPosition(t *testing.T, f *fakeFile, want int64) {
 	t.Helper()
 	if got := f.origin.Position(f.end); got != want {
 		t.Errorf("after a restart the file is read from %d; want %d", got, want)
@@ -59,47 +59,47 @@ func position(t *testing.T, f *file, want int64) {
 }
 
 // What is kept holds the position back, so that a restart cuts nothing.
-func TestKeptLinesAreReadAgain(t *testing.T) {
+func TestBufferedLinesAreReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, r := newPipeline(t, blocks)
-		f := newFile("x")
+		p, r := newPipeline(t, testMultiline)
+		f := newFakeFile("x")
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { _ = p.Run(ctx); close(done) }()
 		appendAll(t, p, f.read("S1", "c", "S2", "d"))
-		arrived(t, r, "S1\nc")
-		position(t, f, 5)
-		appendAll(t, p, entries(streamOf("from", "syslog"), "S1", "e"))
+		checkReceived(t, r, "S1\nc")
+		checkPosition(t, f, 5)
+		appendAll(t, p, newEntries(streamOf("from", "syslog"), "S1", "e"))
 		f.origin.Close()
 		cancel()
 		<-done
-		arrived(t, r, "S1\nc · S1\ne") // what cannot be read again is passed on at the end
-		position(t, f, 5)
+		checkReceived(t, r, "S1\nc · S1\ne") // what cannot be read again is passed on at the end
+		checkPosition(t, f, 5)
 	})
 }
 
 // Who removes a pipeline while the file is read on gets what it has kept, and holds no
 // position back.
-func TestRemovedPipelineKeepsNothing(t *testing.T) {
+func TestRemovedPipelineFlushesBuffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, r := newPipeline(t, CRI{MaxPartialLines: 10}, blocks)
-		f := newFile("x")
+		p, r := newPipeline(t, CRI{MaxPartialLines: 10}, testMultiline)
+		f := newFakeFile("x")
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { _ = p.Run(ctx); close(done) }()
 		appendAll(t, p, f.read("t stdout F S1", "t stdout F c", "t stderr P d"))
 		cancel()
 		<-done
-		arrived(t, r, "S1\nc · d")
-		position(t, f, f.end)
+		checkReceived(t, r, "S1\nc · d")
+		checkPosition(t, f, f.end)
 	})
 }
 
 // A block ends after max_wait_time without a line; later lines pass alone.
-func TestBlocksEndInTime(t *testing.T) {
+func TestBlocksExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, r := newPipeline(t, blocks)
-		f := newFile("x")
+		p, r := newPipeline(t, testMultiline)
+		f := newFakeFile("x")
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { _ = p.Run(ctx); close(done) }()
@@ -107,54 +107,54 @@ func TestBlocksEndInTime(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		appendAll(t, p, f.read("c"))
 		time.Sleep(2 * time.Second)
-		arrived(t, r, "")
+		checkReceived(t, r, "")
 		time.Sleep(2 * time.Second)
-		arrived(t, r, "S1\nc")
-		position(t, f, f.end)
+		checkReceived(t, r, "S1\nc")
+		checkPosition(t, f, f.end)
 		appendAll(t, p, f.read("d"))
-		arrived(t, r, "S1\nc · d")
+		checkReceived(t, r, "S1\nc · d")
 		r.fail = errors.New("full")
 		appendAll(t, p, f.read("S2"))
 		time.Sleep(time.Minute)
-		position(t, f, f.end-3)
+		checkPosition(t, f, f.end-3)
 		r.mu.Lock()
 		r.fail = nil
 		r.mu.Unlock()
 		time.Sleep(time.Second)
-		arrived(t, r, "S1\nc · d · S2")
+		checkReceived(t, r, "S1\nc · d · S2")
 		cancel()
 		<-done
 	})
 }
 
-// A slow sink lets nobody else in meanwhile.
-type slow struct {
+// A slowSink sink lets nobody else in meanwhile.
+type slowSink struct {
 	recorder
-	pause time.Duration
+	delay time.Duration
 }
 
-func (s *slow) Append(ctx context.Context, list []logs.Entry) error {
-	time.Sleep(s.pause)
+func (s *slowSink) Append(ctx context.Context, list []logs.Entry) error {
+	time.Sleep(s.delay)
 	return s.recorder.Append(ctx, list)
 }
 
 // While the reader is behind, blocks do not end by the clock.
-func TestBlocksWaitForReadersThatAreBehind(t *testing.T) {
+func TestBlocksWaitForLaggingReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		next := &slow{pause: 5 * time.Second}
-		p, err := New(Config{Stages: []Stage{blocks}, Next: next})
+		next := &slowSink{delay: 5 * time.Second}
+		p, err := New(Config{Stages: []Stage{testMultiline}, Next: next})
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { _ = p.Run(ctx); close(done) }()
-		a, b := newFile("a"), newFile("b")
+		a, b := newFakeFile("a"), newFakeFile("b")
 		appendAll(t, p, a.read("S1"))
 		appendAll(t, p, b.read("x")) // takes 5 s
 		appendAll(t, p, a.read("c"))
 		time.Sleep(10 * time.Second)
-		arrived(t, &next.recorder, "x · S1\nc")
+		checkReceived(t, &next.recorder, "x · S1\nc")
 		cancel()
 		<-done
 	})
@@ -164,17 +164,17 @@ func TestBlocksWaitForReadersThatAreBehind(t *testing.T) {
 // next: no trace is cut. The last one of a file does not wait that long.
 func TestTracesOfManyFilesAreWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		next := &slow{pause: 100 * time.Millisecond}
-		p, err := New(Config{Stages: []Stage{blocks}, Next: next})
+		next := &slowSink{delay: 100 * time.Millisecond}
+		p, err := New(Config{Stages: []Stage{testMultiline}, Next: next})
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { _ = p.Run(ctx); close(done) }()
-		files := make([]*file, 500)
+		files := make([]*fakeFile, 500)
 		for i := range files {
-			files[i] = newFile(fmt.Sprint(i))
+			files[i] = newFakeFile(fmt.Sprint(i))
 		}
 		const rounds = 4
 		for n := range rounds {
@@ -202,49 +202,49 @@ func TestTracesOfManyFilesAreWhole(t *testing.T) {
 }
 
 // An Append that fails leaves what was kept before, so that the lines can come again.
-func TestFailureUndoesWhatWasKept(t *testing.T) {
-	p, r := newPipeline(t, CRI{MaxPartialLines: 10}, blocks)
-	f := newFile("x")
+func TestFailedAppendRollsBackBuffer(t *testing.T) {
+	p, r := newPipeline(t, CRI{MaxPartialLines: 10}, testMultiline)
+	f := newFakeFile("x")
 	appendAll(t, p, f.read("t stdout F S1", "t stdout F c", "t stdout P d"))
-	again := f.read("t stdout F e", "t stdout F S2", "t stdout P f", "t stdout F g", "t stdout F S3")
+	retried := f.read("t stdout F e", "t stdout F S2", "t stdout P f", "t stdout F g", "t stdout F S3")
 	r.fail = errors.New("full")
 	for range 3 {
-		if err := p.Append(t.Context(), again); !errors.Is(err, r.fail) {
+		if err := p.Append(t.Context(), retried); !errors.Is(err, r.fail) {
 			t.Fatal(err)
 		}
-		position(t, f, 0)
+		checkPosition(t, f, 0)
 	}
 	r.fail = nil
-	appendAll(t, p, again)
-	arrived(t, r, "S1\nc\nde · S2\nfg")
-	position(t, f, again[4].At)
+	appendAll(t, p, retried)
+	checkReceived(t, r, "S1\nc\nde · S2\nfg")
+	checkPosition(t, f, retried[4].At)
 }
 
 // The same holds for what follows a block that has ended at max_lines.
 func TestFailureAfterAFullBlock(t *testing.T) {
-	short := blocks
+	short := testMultiline
 	short.MaxLines = 2
 	p, r := newPipeline(t, short)
-	f := newFile("x")
+	f := newFakeFile("x")
 	appendAll(t, p, f.read("S1", "c"))
-	again := f.read("d")
+	retried := f.read("d")
 	r.fail = errors.New("full")
-	if err := p.Append(t.Context(), append(again, f.read("S2")...)); !errors.Is(err, r.fail) {
+	if err := p.Append(t.Context(), append(retried, f.read("S2")...)); !errors.Is(err, r.fail) {
 		t.Fatal(err)
 	}
-	position(t, f, f.end) // nothing is kept; the lines come again
+	checkPosition(t, f, f.end) // nothing is kept; the lines come again
 	r.fail = nil
-	appendAll(t, p, again)
-	position(t, f, again[0].At)
+	appendAll(t, p, retried)
+	checkPosition(t, f, retried[0].At)
 	appendAll(t, p, f.read("S3"))
-	arrived(t, r, "S1\nc · d")
-	position(t, f, f.end-3)
+	checkReceived(t, r, "S1\nc · d")
+	checkPosition(t, f, f.end-3)
 }
 
 // A changed pipeline goes on with what the old one has kept.
-func TestReloadCutsNothing(t *testing.T) {
-	p, r := newPipeline(t, parsed("x"), CRI{MaxPartialLines: 10}, blocks, asLabels("content"))
-	f := newFile("x")
+func TestReloadPreservesBlocks(t *testing.T) {
+	p, r := newPipeline(t, extractJSON("x"), CRI{MaxPartialLines: 10}, testMultiline, asLabels("content"))
+	f := newFakeFile("x")
 	update := func(stages ...Stage) {
 		t.Helper()
 		if err := p.Update(Config{Stages: stages, Next: r}); err != nil {
@@ -252,15 +252,15 @@ func TestReloadCutsNothing(t *testing.T) {
 		}
 	}
 	appendAll(t, p, f.read("t stdout F S1", "t stdout P a"))
-	update(StaticLabels{Values: map[string]string{"z": "1"}}, CRI{MaxPartialLines: 10}, blocks, asLabels("flags", "content"))
+	update(StaticLabels{Values: map[string]string{"z": "1"}}, CRI{MaxPartialLines: 10}, testMultiline, asLabels("flags", "content"))
 	appendAll(t, p, f.read("t stdout F b"))
 	update(CRI{MaxPartialLines: 5}, StaticLabels{Values: map[string]string{"new": "1"}})
 	appendAll(t, p, f.read("t stdout F c"))
-	if got := showAll(r.got); got != `{content="S1", filename="x", stream="stdout", z="1"} S1`+"\nab"+` · {filename="x", new="1", stream="stdout"} c` {
+	if got := formatEntries(r.got); got != `{content="S1", filename="x", stream="stdout", z="1"} S1`+"\nab"+` · {filename="x", new="1", stream="stdout"} c` {
 		t.Errorf("arrived: %s", got)
 	}
-	position(t, f, f.end)
-	if !p.shelf.empty() {
+	checkPosition(t, f, f.end)
+	if !p.buffer.isEmpty() {
 		t.Error("something is still kept")
 	}
 }
@@ -268,32 +268,32 @@ func TestReloadCutsNothing(t *testing.T) {
 // Stages may change places while both of them keep something.
 func TestReloadThatMovesStages(t *testing.T) {
 	parts := CRI{MaxPartialLines: 10}
-	p, r := newPipeline(t, parts, blocks)
-	f := newFile("x")
+	p, r := newPipeline(t, parts, testMultiline)
+	f := newFakeFile("x")
 	appendAll(t, p, f.read("t stdout F S1", "t stdout P a"))
-	if err := p.Update(Config{Stages: []Stage{blocks, parts}, Next: r}); err != nil {
+	if err := p.Update(Config{Stages: []Stage{testMultiline, parts}, Next: r}); err != nil {
 		t.Fatal(err)
 	}
 	appendAll(t, p, f.read("S t stdout F x"))
-	p.passOn(t.Context(), func(*block) bool { return true })
+	p.flushBlocks(t.Context(), func(*block) bool { return true })
 	if got := r.lines(); got != "S1 · a · S t stdout F x" && got != "S1 · S t stdout F x · a" {
 		t.Errorf("arrived: %s", got)
 	}
-	position(t, f, f.end)
+	checkPosition(t, f, f.end)
 }
 
 // Lines of each file leave in order, and none is missing, while blocks end and pipelines
 // change.
-func TestOrderHoldsWhateverHappens(t *testing.T) {
+func TestOrderSurvivesExpiryAndReloads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, r := newPipeline(t, blocks)
+		p, r := newPipeline(t, testMultiline)
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg, run sync.WaitGroup
 		run.Go(func() { _ = p.Run(ctx) })
 		const files, batches = 20, 50
 		for i := range files {
 			wg.Go(func() {
-				f := newFile(fmt.Sprint(i))
+				f := newFakeFile(fmt.Sprint(i))
 				rnd := rand.New(rand.NewPCG(uint64(i), 1))
 				n := 0
 				for range batches {
@@ -316,7 +316,7 @@ func TestOrderHoldsWhateverHappens(t *testing.T) {
 		wg.Go(func() {
 			for i := range 30 {
 				time.Sleep(3 * time.Second)
-				stages := []Stage{StaticLabels{Values: map[string]string{"n": fmt.Sprint(i)}}, blocks}
+				stages := []Stage{StaticLabels{Values: map[string]string{"n": fmt.Sprint(i)}}, testMultiline}
 				if err := p.Update(Config{Stages: stages[:1+i%2], Next: r}); err != nil {
 					t.Error(err)
 				}
@@ -345,25 +345,25 @@ func TestOrderHoldsWhateverHappens(t *testing.T) {
 func TestEndlessPartsAreBounded(t *testing.T) {
 	p, r := newPipeline(t, CRI{MaxPartialLines: 10_000})
 	text := strings.Repeat("x", 64<<10)
-	files := make([]*file, 300)
+	files := make([]*fakeFile, 300)
 	for i := range files {
-		files[i] = newFile(fmt.Sprint(i))
+		files[i] = newFakeFile(fmt.Sprint(i))
 	}
 	for range 4 {
 		for _, f := range files {
 			appendAll(t, p, f.read("t stdout P "+text))
-			if n := p.shelf.bytes.Load(); n > maxKept+int64(len(text)) {
+			if n := p.buffer.bytes.Load(); n > maxBufferBytes+int64(len(text)) {
 				t.Fatalf("%d bytes are kept", n)
 			}
 		}
 	}
-	p.passOn(t.Context(), func(*block) bool { return true })
+	p.flushBlocks(t.Context(), func(*block) bool { return true })
 	sum := 0
 	for _, e := range r.got {
 		sum += len(e.Line)
 	}
-	if sum != 4*300*len(text) || p.shelf.bytes.Load() != 0 || p.shelf.parts.Load() != 0 {
-		t.Errorf("%d bytes have arrived; %d are kept of %d lines", sum, p.shelf.bytes.Load(), p.shelf.parts.Load())
+	if sum != 4*300*len(text) || p.buffer.bytes.Load() != 0 || p.buffer.numPartial.Load() != 0 {
+		t.Errorf("%d bytes have arrived; %d are kept of %d lines", sum, p.buffer.bytes.Load(), p.buffer.numPartial.Load())
 	}
 }
 
@@ -374,16 +374,16 @@ func TestTooManyPartialLines(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { _ = p.Run(ctx); close(done) }()
-		a, b, c := newFile("a"), newFile("b"), newFile("c")
+		a, b, c := newFakeFile("a"), newFakeFile("b"), newFakeFile("c")
 		appendAll(t, p, a.read("t stdout P a1"))
 		appendAll(t, p, b.read("t stdout P b1"))
 		appendAll(t, p, c.read("t stdout P c1"))
 		appendAll(t, p, a.read("t stdout F a2"))
-		arrived(t, r, "a1 · a2")
+		checkReceived(t, r, "a1 · a2")
 		time.Sleep(time.Second)
-		arrived(t, r, "a1 · a2 · b1")
+		checkReceived(t, r, "a1 · a2 · b1")
 		appendAll(t, p, c.read("t stdout F c2"))
-		arrived(t, r, "a1 · a2 · b1 · c1c2")
+		checkReceived(t, r, "a1 · a2 · b1 · c1c2")
 		cancel()
 		<-done
 	})

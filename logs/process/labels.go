@@ -17,7 +17,7 @@ import (
 // line of the request.
 func checkLabels(names []string) error {
 	for _, name := range names {
-		if !legal(name) {
+		if !isValidLabelName(name) {
 			return fmt.Errorf("label %q cannot be stored: use letters, digits and underscores, and do not start with a digit", name)
 		}
 	}
@@ -35,8 +35,8 @@ func checkLabelsUTF8(names []string) error {
 	return nil
 }
 
-// legal reports whether name can be that of a label.
-func legal(name string) bool {
+// isValidLabelName reports whether name can be that of a label.
+func isValidLabelName(name string) bool {
 	for i, c := range []byte(name) {
 		if c != '_' && c|0x20-'a' >= 26 && (i == 0 || c-'0' >= 10) {
 			return false
@@ -45,19 +45,19 @@ func legal(name string) bool {
 	return name != ""
 }
 
-// sorted returns the names of m in order.
-func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+// sortedKeys returns the names of m in order.
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // StaticLabels sets labels to values that are known at load. Empty ones are left out.
 type StaticLabels struct{ Values map[string]string }
 
-func (s StaticLabels) names(*names) {}
+func (s StaticLabels) declareValues(*valueUsage) {}
 
 func (s StaticLabels) compile(b *builder) error {
-	if err := checkLabelsUTF8(sorted(s.Values)); err != nil {
+	if err := checkLabelsUTF8(sortedKeys(s.Values)); err != nil {
 		return err
 	}
-	b.add(&fixed{b.move(), func(lb *labels.Builder) {
+	b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) {
 		for name, value := range s.Values {
 			if value != "" {
 				lb.Set(name, telemetry.Text(value))
@@ -67,29 +67,29 @@ func (s StaticLabels) compile(b *builder) error {
 	return nil
 }
 
-// fixed is a stage that does the same to all lines with the same labels.
-type fixed struct {
+// staticRelabeler is a stage that does the same to all lines with the same labels.
+type staticRelabeler struct {
 	stage  int
 	change func(*labels.Builder)
 }
 
-func (f *fixed) do(l *line) verdict {
-	l.move(f.stage, l.moveKey(f.stage), f)
-	return next
+func (f *staticRelabeler) processLine(l *line) verdict {
+	l.applyTransition(f.stage, l.startTransitionKey(f.stage), f)
+	return nextStep
 }
 
-func (f *fixed) relabel(b *labels.Builder, _ *line) { f.change(b) }
+func (f *staticRelabeler) changeLabels(b *labels.Builder, _ *line) { f.change(b) }
 
 // LabelDrop takes labels away.
 type LabelDrop struct{ Values []string }
 
-func (s LabelDrop) names(*names) {}
+func (s LabelDrop) declareValues(*valueUsage) {}
 
 func (s LabelDrop) compile(b *builder) error {
 	if len(s.Values) == 0 {
 		return errors.New("values is empty: name the labels to drop")
 	}
-	b.add(&fixed{b.move(), func(lb *labels.Builder) { lb.Del(s.Values...) }})
+	b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Del(s.Values...) }})
 	return nil
 }
 
@@ -97,14 +97,14 @@ func (s LabelDrop) compile(b *builder) error {
 // somebody else.
 type LabelKeep struct{ Values []string }
 
-func (s LabelKeep) names(*names) {}
+func (s LabelKeep) declareValues(*valueUsage) {}
 
 func (s LabelKeep) compile(b *builder) error {
 	if len(s.Values) == 0 {
 		return errors.New("values is empty: name the labels to keep")
 	}
 	keep := append([]string{logs.LabelTenant}, s.Values...)
-	b.add(&fixed{b.move(), func(lb *labels.Builder) { lb.Keep(keep...) }})
+	b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Keep(keep...) }})
 	return nil
 }
 
@@ -114,22 +114,22 @@ type Labels struct {
 	SourceType string            // extracted, or structured_metadata
 }
 
-func (s Labels) names(n *names) {
-	if s.SourceType != metadata {
+func (s Labels) declareValues(n *valueUsage) {
+	if s.SourceType != sourceMetadata {
 		for name, from := range s.Values {
-			n.reads(or(from, name))
+			n.markRead(orDefault(from, name))
 		}
 	}
 }
 
 // Where stages read values.
 const (
-	extracts = "extracted"
-	metadata = "structured_metadata"
+	sourceExtracted = "extracted"
+	sourceMetadata  = "structured_metadata"
 )
 
-// or returns a, or b if a is empty.
-func or(a, b string) string {
+// orDefault returns a, or b if a is empty.
+func orDefault(a, b string) string {
 	if a != "" {
 		return a
 	}
@@ -137,60 +137,60 @@ func or(a, b string) string {
 }
 
 func (s Labels) compile(b *builder) error {
-	if s.SourceType != extracts && s.SourceType != metadata {
+	if s.SourceType != sourceExtracted && s.SourceType != sourceMetadata {
 		return fmt.Errorf("source_type %q is unknown: use extracted or structured_metadata", s.SourceType)
 	}
-	if err := checkLabelsUTF8(sorted(s.Values)); err != nil {
+	if err := checkLabelsUTF8(sortedKeys(s.Values)); err != nil {
 		return err
 	}
-	d := &setLabels{stage: b.move()}
-	for _, name := range sorted(s.Values) {
-		from := or(s.Values[name], name)
-		if s.SourceType == metadata {
-			d.list = append(d.list, setLabel{name: name, meta: from})
+	d := &labelsStage{stage: b.registerRelabeler()}
+	for _, name := range sortedKeys(s.Values) {
+		from := orDefault(s.Values[name], name)
+		if s.SourceType == sourceMetadata {
+			d.list = append(d.list, labelMapping{name: name, meta: from})
 		} else {
-			d.list = append(d.list, setLabel{name: name, slot: b.slot(from)})
+			d.list = append(d.list, labelMapping{name: name, slot: b.findSlot(from)})
 		}
 	}
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-// setLabels sets labels to values of the line.
-type setLabels struct {
+// labelsStage sets labels to values of the line.
+type labelsStage struct {
 	stage int
-	list  []setLabel
+	list  []labelMapping
 }
 
-// setLabel is a label and where its value comes from.
-type setLabel struct {
+// labelMapping is a label and where its value comes from.
+type labelMapping struct {
 	name string
 	meta string // name in the structured metadata; "": slot counts
 	slot int
 }
 
-func (s *setLabels) do(l *line) verdict {
-	key := l.moveKey(s.stage)
+func (s *labelsStage) processLine(l *line) verdict {
+	key := l.startTransitionKey(s.stage)
 	for i := range s.list {
 		if s.list[i].meta != "" {
 			v := l.entry.Meta.Get(s.list[i].meta)
 			key = appendValue(key, v, v != "")
 			continue
 		}
-		v, ok := l.text(s.list[i].slot)
+		v, ok := l.getText(s.list[i].slot)
 		key = appendValue(key, v, ok)
 	}
-	l.move(s.stage, key, s)
-	return next
+	l.applyTransition(s.stage, key, s)
+	return nextStep
 }
 
-func (s *setLabels) relabel(b *labels.Builder, l *line) {
+func (s *labelsStage) changeLabels(b *labels.Builder, l *line) {
 	for _, from := range s.list {
 		if from.meta != "" {
 			if v := l.entry.Meta.Get(from.meta); v != "" {
 				b.Set(from.name, v)
 			}
-		} else if v, ok := l.text(from.slot); ok {
+		} else if v, ok := l.getText(from.slot); ok {
 			b.Set(from.name, telemetry.Text(string(v)))
 		}
 	}
@@ -200,9 +200,9 @@ func (s *setLabels) relabel(b *labels.Builder, l *line) {
 // missing or empty leaves the tenant as it is.
 type Tenant struct{ Label, Source, Value string }
 
-func (s Tenant) names(n *names) {
+func (s Tenant) declareValues(n *valueUsage) {
 	if s.Source != "" {
-		n.reads(s.Source)
+		n.markRead(s.Source)
 	}
 }
 
@@ -217,10 +217,10 @@ func (s Tenant) compile(b *builder) error {
 	case given != 1:
 		return errors.New("a tenant comes from one of label, source and value: set exactly one")
 	case s.Source != "":
-		b.add(&tenant{b.move(), b.slot(s.Source)})
+		b.addStep(&tenantStage{b.registerRelabeler(), b.findSlot(s.Source)})
 	default:
-		b.add(&fixed{b.move(), func(lb *labels.Builder) {
-			if v := or(s.Value, lb.Get(s.Label)); v != "" {
+		b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) {
+			if v := orDefault(s.Value, lb.Get(s.Label)); v != "" {
 				lb.Set(logs.LabelTenant, telemetry.Text(v))
 			}
 		}})
@@ -228,17 +228,17 @@ func (s Tenant) compile(b *builder) error {
 	return nil
 }
 
-// tenant sets the tenant to a value.
-type tenant struct{ stage, slot int }
+// tenantStage sets the tenant to a value.
+type tenantStage struct{ stage, slot int }
 
-func (t *tenant) do(l *line) verdict {
-	if v, ok := l.text(t.slot); ok && len(v) > 0 {
-		l.move(t.stage, appendValue(l.moveKey(t.stage), v, true), t)
+func (t *tenantStage) processLine(l *line) verdict {
+	if v, ok := l.getText(t.slot); ok && len(v) > 0 {
+		l.applyTransition(t.stage, appendValue(l.startTransitionKey(t.stage), v, true), t)
 	}
-	return next
+	return nextStep
 }
 
-func (t *tenant) relabel(b *labels.Builder, l *line) {
-	v, _ := l.text(t.slot)
+func (t *tenantStage) changeLabels(b *labels.Builder, l *line) {
+	v, _ := l.getText(t.slot)
 	b.Set(logs.LabelTenant, telemetry.Text(string(v)))
 }

@@ -21,7 +21,7 @@ type Limit struct {
 	MaxDistinctLabels int    // how many values are remembered, about
 }
 
-func (s Limit) names(*names) {}
+func (s Limit) declareValues(*valueUsage) {}
 
 func (s Limit) compile(b *builder) error {
 	switch {
@@ -32,15 +32,15 @@ func (s Limit) compile(b *builder) error {
 	case s.ByLabelName != "" && !s.Drop:
 		return fmt.Errorf("by_label_name needs drop = true: lines with another %s would wait as well", s.ByLabelName)
 	case s.ByLabelName == "":
-		b.add(remembered(b, func() *limit {
-			return &limit{b.dropper(limited), s.Drop, rate.NewLimiter(rate.Limit(s.Rate), s.Burst)}
+		b.addStep(getSharedState(b, func() *limitStage {
+			return &limitStage{b.newDropCounter(reasonRateLimit), s.Drop, rate.NewLimiter(rate.Limit(s.Rate), s.Burst)}
 		}))
 		return nil
 	}
-	b.add(remembered(b, func() *limitLabel {
-		d := &limitLabel{dropper: b.dropper(limited), cfg: s, all: cache.New[string, *rate.Limiter](2*max(leastLabels, s.MaxDistinctLabels), maxSourceBytes)}
-		if d.all.OnEvict = d.deleteCounter; b.p != nil {
-			d.counts = b.p.metrics
+	b.addStep(getSharedState(b, func() *labelLimitStage {
+		d := &labelLimitStage{dropCounter: b.newDropCounter(reasonRateLimit), cfg: s, limiters: cache.New[string, *rate.Limiter](2*max(minDistinctLabels, s.MaxDistinctLabels), maxSourceBytes)}
+		if d.limiters.OnEvict = d.deleteCounter; b.p != nil {
+			d.metrics = b.p.metrics
 		}
 		return d
 	}))
@@ -48,65 +48,65 @@ func (s Limit) compile(b *builder) error {
 }
 
 const (
-	limited     = "ratelimit_drop_stage" // the reason of the metric
-	leastLabels = 10_000                 // values that are remembered in any case
+	reasonRateLimit   = "ratelimit_drop_stage" // the reason of the metric
+	minDistinctLabels = 10_000                 // values that are remembered in any case
 )
 
-// limit is the same for all lines.
-type limit struct {
-	dropper
+// limitStage is the same for all lines.
+type limitStage struct {
+	dropCounter
 	drops bool
 	rate  *rate.Limiter
 }
 
-func (s *limit) do(l *line) verdict {
+func (s *limitStage) processLine(l *line) verdict {
 	if s.rate.Allow() {
-		return next
+		return nextStep
 	}
 	if s.drops {
-		return s.drop()
+		return s.dropLine()
 	}
 	// What has passed need not wait with this line.
-	l.w.pass()
+	l.w.flush()
 	if err := s.rate.Wait(l.w.ctx); err != nil {
-		l.w.fail("wait for stage.limit: %w", err)
-		return gone
+		l.w.setError("wait for stage.limit: %w", err)
+		return consumed
 	}
-	return next
+	return nextStep
 }
 
-// limitLabel has a limit for each value of a label.
-type limitLabel struct {
-	dropper
-	cfg    Limit
-	counts *metrics
+// labelLimitStage has a limit for each value of a label.
+type labelLimitStage struct {
+	dropCounter
+	cfg     Limit
+	metrics *metrics
 
-	mu  sync.Mutex
-	all *cache.Cache[string, *rate.Limiter]
+	mu       sync.Mutex
+	limiters *cache.Cache[string, *rate.Limiter]
 }
 
-func (s *limitLabel) do(l *line) verdict {
+func (s *labelLimitStage) processLine(l *line) verdict {
 	v := telemetry.Text(l.set.stream.Labels.Get(s.cfg.ByLabelName))
-	if v == "" || s.limiter(v).Allow() {
-		return next
+	if v == "" || s.getLimiter(v).Allow() {
+		return nextStep
 	}
-	s.counts.byLabel.WithLabelValues(s.cfg.ByLabelName, v).Inc()
-	return s.drop()
+	s.metrics.byLabel.WithLabelValues(s.cfg.ByLabelName, v).Inc()
+	return s.dropLine()
 }
 
 // deleteCounter removes the counter of a value whose limiter was evicted.
-func (s *limitLabel) deleteCounter(v string) {
-	s.counts.byLabel.DeleteLabelValues(s.cfg.ByLabelName, v)
+func (s *labelLimitStage) deleteCounter(v string) {
+	s.metrics.byLabel.DeleteLabelValues(s.cfg.ByLabelName, v)
 }
 
-// limiter returns the limiter of a value.
-func (s *limitLabel) limiter(v string) *rate.Limiter {
+// getLimiter returns the limiter of a value.
+func (s *labelLimitStage) getLimiter(v string) *rate.Limiter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r, ok := s.all.Get(v); ok {
+	if r, ok := s.limiters.Get(v); ok {
 		return r
 	}
 	r := rate.NewLimiter(rate.Limit(s.cfg.Rate), s.cfg.Burst)
-	s.all.Put(v, r, len(v))
+	s.limiters.Put(v, r, len(v))
 	return r
 }

@@ -9,57 +9,57 @@ import (
 
 // A line is an entry on its way through the stages, with the values that were found.
 type line struct {
-	w     *work
-	entry logs.Entry // its stream is that of the source, until the line leaves
-	set   *labelSet  // the labels that it has now
-	vals  []value    // by number
-	texts [][]byte   // JSON of which fields are read when somebody asks
-	extra []named    // values whose names were not known at load
+	w     *workspace
+	entry logs.Entry   // its stream is that of the source, until the line leaves
+	set   *labelSet    // the labels that it has now
+	vals  []value      // by number
+	texts [][]byte     // JSON of which fields are read when somebody asks
+	extra []namedValue // values whose names were not known at load
 
-	undated *stamp // of its stream, which has no line with a time yet; nil: it has one
+	undated *timestampHistory // of its stream, which has no line with a time yet; nil: it has one
 }
 
-// kind is what a value is.
-type kind uint8
+// valueKind is what a value is.
+type valueKind uint8
 
 const (
-	missing kind = iota // there is none
-	null                // there is one that says nothing
-	text
-	number
-	boolean
-	later // a field of texts[value.from] that nobody has asked for yet
+	kindMissing valueKind = iota // there is none
+	kindNull                     // there is one that says nothing
+	kindString
+	kindNumber
+	kindBool
+	kindDeferred // a field of texts[value.from] that nobody has asked for yet
 )
 
 // A value is something that a stage found in a line, or a label that the line came with.
 type value struct {
-	kind kind
+	kind valueKind
 	from int // for later
 	text []byte
 }
 
-// named is a value with its name.
-type named struct {
+// namedValue is a value with its name.
+type namedValue struct {
 	name string
 	value
 }
 
-// get returns the value with that number.
-func (l *line) get(slot int) *value {
+// getValue returns the value with that number.
+func (l *line) getValue(slot int) *value {
 	v := &l.vals[slot]
-	if v.kind == later {
-		l.read(v.from)
+	if v.kind == kindDeferred {
+		l.parseDeferred(v.from)
 	}
 	return v
 }
 
-// text returns the text of a value, or of the line. false: there is none.
-func (l *line) text(slot int) ([]byte, bool) {
-	if slot == theLine {
+// getText returns the text of a value, or of the line. false: there is none.
+func (l *line) getText(slot int) ([]byte, bool) {
+	if slot == lineSlot {
 		return l.entry.Line, true
 	}
-	v := l.get(slot)
-	return v.text, v.kind > null
+	v := l.getValue(slot)
+	return v.text, v.kind > kindNull
 }
 
 // set sets the value with that number, unless it is nobody's.
@@ -71,24 +71,24 @@ func (l *line) setValue(slot int, v value) {
 
 // setText sets a value, or the line.
 func (l *line) setText(slot int, t []byte) {
-	if slot == theLine {
+	if slot == lineSlot {
 		l.entry.Line = t
 		return
 	}
-	l.setValue(slot, value{kind: text, text: t})
+	l.setValue(slot, value{kind: kindString, text: t})
 }
 
-// find returns a value by its name.
-func (l *line) find(name []byte) (v value, slot int) {
+// findValue returns a value by its name.
+func (l *line) findValue(name []byte) (v value, slot int) {
 	if slot, ok := l.w.prog.slots[string(name)]; ok {
-		return *l.get(slot), slot
+		return *l.getValue(slot), slot
 	}
 	for _, e := range l.extra {
 		if e.name == string(name) {
-			return e.value, nobody
+			return e.value, noSlot
 		}
 	}
-	return value{}, nobody
+	return value{}, noSlot
 }
 
 // setNamed sets a value by its name, if somebody may read it.
@@ -97,7 +97,7 @@ func (l *line) setNamed(name []byte, v value) {
 		l.vals[slot] = v
 		return
 	}
-	if !l.w.prog.all {
+	if !l.w.prog.readsAll {
 		return
 	}
 	for i := range l.extra {
@@ -106,38 +106,38 @@ func (l *line) setNamed(name []byte, v value) {
 			return
 		}
 	}
-	l.extra = append(l.extra, named{string(name), v})
+	l.extra = append(l.extra, namedValue{string(name), v})
 }
 
-// json returns the value of a field, as others read it: numbers have no exponent, and
+// decodeJSONValue returns the value of a field, as others read it: numbers have no exponent, and
 // objects and lists are text.
-func (w *work) json(v fields.Value) value {
+func (w *workspace) decodeJSONValue(v fields.Value) value {
 	from := len(w.mem)
 	switch v.Kind {
 	case fields.Missing, fields.Null:
-		return value{kind: null}
+		return value{kind: kindNull}
 	case fields.String:
 		if !v.Escaped {
-			return value{kind: text, text: v.Text}
+			return value{kind: kindString, text: v.Text}
 		}
 		w.mem = fields.Unescape(w.mem, v.Text)
-		return value{kind: text, text: w.made(from)}
+		return value{kind: kindString, text: w.textSince(from)}
 	case fields.Bool:
-		return value{kind: boolean, text: v.Text}
+		return value{kind: kindBool, text: v.Text}
 	case fields.Number:
 		if !bytes.ContainsAny(v.Text, ".eE") {
-			return value{kind: number, text: v.Text}
+			return value{kind: kindNumber, text: v.Text}
 		}
 		w.mem = fields.Decimal(w.mem, v.Text)
-		return value{kind: number, text: w.made(from)}
+		return value{kind: kindNumber, text: w.textSince(from)}
 	}
 	w.mem = fields.Compact(w.mem, v.Text)
-	return value{kind: text, text: w.made(from)}
+	return value{kind: kindString, text: w.textSince(from)}
 }
 
-// split returns another line that begins as a copy of l. The caller closes it.
-func (l *line) split() *line {
-	c := l.w.open()
+// openCopy returns another line that begins as a copy of l. The caller closes it.
+func (l *line) openCopy() *line {
+	c := l.w.openLine()
 	c.entry, c.set = l.entry, l.set
 	copy(c.vals, l.vals)
 	copy(c.texts, l.texts)

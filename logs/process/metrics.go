@@ -8,13 +8,13 @@ import (
 
 // metrics are those that dashboards know.
 type metrics struct {
-	all       []prometheus.Collector
-	dropped   *prometheus.CounterVec // by reason
-	byLabel   *prometheus.CounterVec // by name and value of a label
-	truncated *prometheus.CounterVec // by what was cut
-	flushed   prometheus.Counter     // parts of CRI lines that were passed on unjoined
-	cut       prometheus.Counter     // CRI lines that were cut
-	refused   *prometheus.CounterVec // values that a metric of stage.metrics cannot have
+	all          []prometheus.Collector
+	dropped      *prometheus.CounterVec // by reason
+	byLabel      *prometheus.CounterVec // by name and value of a label
+	truncated    *prometheus.CounterVec // by what was cut
+	flushed      prometheus.Counter     // parts of CRI lines that were passed on unjoined
+	criTruncated prometheus.Counter     // CRI lines that were cut
+	rejected     *prometheus.CounterVec // values that a metric of stage.metrics cannot have
 }
 
 // newMetrics returns metrics that are not registered yet.
@@ -34,8 +34,8 @@ func newMetrics() *metrics {
 	m.byLabel = vec("dropped_lines_by_label_total", "Lines that stage.limit dropped, by the label that it limits.", "label_name", "label_value")
 	m.truncated = vec("truncated_fields_total", "Lines, labels and values that stage.truncate cut.", "field")
 	m.flushed = counter("cri_partial_lines_flushed_total", "Parts of lines that stage.cri passed on before their end came.")
-	m.cut = counter("cri_lines_truncated_total", "Lines that stage.cri cut at max_partial_line_size.")
-	m.refused = vec("metric_values_refused_total", "Values that a metric of stage.metrics cannot have, such as a negative one of a counter.", "metric")
+	m.criTruncated = counter("cri_lines_truncated_total", "Lines that stage.cri cut at max_partial_line_size.")
+	m.rejected = vec("metric_values_refused_total", "Values that a metric of stage.metrics cannot have, such as a negative one of a counter.", "metric")
 	return m
 }
 
@@ -53,19 +53,19 @@ func (m *metrics) register(registry prometheus.Registerer) {
 	}
 }
 
-// A dropper counts the lines that a stage drops.
-type dropper struct{ count prometheus.Counter }
+// A dropCounter counts the lines that a stage drops.
+type dropCounter struct{ count prometheus.Counter }
 
-// dropper returns what counts lines that are dropped for a reason.
-func (b *builder) dropper(reason string) dropper {
+// newDropCounter returns what counts lines that are dropped for a reason.
+func (b *builder) newDropCounter(reason string) dropCounter {
 	if b.p == nil {
-		return dropper{}
+		return dropCounter{}
 	}
-	return dropper{b.p.metrics.dropped.WithLabelValues(telemetry.Text(reason))}
+	return dropCounter{b.p.metrics.dropped.WithLabelValues(telemetry.Text(reason))}
 }
 
-// drop counts a line.
-func (d dropper) drop() verdict {
+// dropLine counts a line.
+func (d dropCounter) dropLine() verdict {
 	d.count.Inc()
 	return discard
 }

@@ -19,7 +19,7 @@ type Multiline struct {
 	TrimNewlines bool          // line breaks at the end of each line are left out
 }
 
-func (s Multiline) names(*names) {}
+func (s Multiline) declareValues(*valueUsage) {}
 
 func (s Multiline) compile(b *builder) error {
 	if s.Firstline == "" {
@@ -32,81 +32,81 @@ func (s Multiline) compile(b *builder) error {
 	if s.MaxWaitTime < 0 {
 		return errors.New("max_wait_time must not be negative")
 	}
-	b.add(&multiline{cfg: s, first: re, keeper: b.keep("multiline")})
+	b.addStep(&multilineStage{cfg: s, first: re, joiner: b.registerJoiner("multiline")})
 	return nil
 }
 
-// multiline is Multiline, compiled.
-type multiline struct {
+// multilineStage is Multiline, compiled.
+type multilineStage struct {
 	cfg    Multiline
 	first  *regex.Regexp
-	keeper int
+	joiner int
 }
 
-func (m *multiline) do(l *line) verdict {
+func (m *multilineStage) processLine(l *line) verdict {
 	w := l.w
-	if w.spot == nil {
-		return next
+	if w.partition == nil {
+		return nextStep
 	}
-	b := w.block(m.keeper, l)
+	b := w.findBlock(m.joiner, l)
 	if m.first.Match(l.entry.Line) {
 		if b != nil {
-			w.emit(b)
+			w.emitBlock(b)
 		}
-		b = w.keep(m.keeper, l, m.cfg.MaxWaitTime)
+		b = w.startBlock(m.joiner, l, m.cfg.MaxWaitTime)
 	} else if b == nil {
-		return next
+		return nextStep
 	}
 	t := l.entry.Line
 	if m.cfg.TrimNewlines {
 		t = bytes.TrimRight(t, "\r\n")
 	}
-	w.add(b, l, "\n", t)
-	if m.cfg.MaxLines > 0 && uint64(b.lines) >= m.cfg.MaxLines || w.full(b) {
-		w.emit(b)
-		w.keep(m.keeper, &b.first, m.cfg.MaxWaitTime)
+	w.appendToBlock(b, l, "\n", t)
+	if m.cfg.MaxLines > 0 && uint64(b.lines) >= m.cfg.MaxLines || w.isBlockFull(b) {
+		w.emitBlock(b)
+		w.startBlock(m.joiner, &b.first, m.cfg.MaxWaitTime)
 	}
-	return gone
+	return consumed
 }
 
 // SplitJSON makes a line of each element of a JSON list. Other lines pass as they are.
 type SplitJSON struct{ Source string } // "": the line
 
-func (s SplitJSON) names(n *names) {
+func (s SplitJSON) declareValues(n *valueUsage) {
 	if s.Source != "" {
-		n.reads(s.Source)
+		n.markRead(s.Source)
 	}
 }
 
 func (s SplitJSON) compile(b *builder) error {
-	b.add(&splitJSON{b.dropper("split_json_empty"), b.source(s.Source), len(b.steps) + 1})
+	b.addStep(&splitJSONStage{b.newDropCounter("split_json_empty"), b.findSourceSlot(s.Source), len(b.steps) + 1})
 	return nil
 }
 
-// splitJSON is SplitJSON, compiled.
-type splitJSON struct {
-	dropper
+// splitJSONStage is SplitJSON, compiled.
+type splitJSONStage struct {
+	dropCounter
 	source int
 	after  int // the step after this one
 }
 
-func (s *splitJSON) do(l *line) verdict {
-	t, ok := l.text(s.source)
+func (s *splitJSONStage) processLine(l *line) verdict {
+	t, ok := l.getText(s.source)
 	if !ok {
-		return next
+		return nextStep
 	}
 	list, ok := fields.Elements(nil, t)
 	if !ok {
-		return next
+		return nextStep
 	}
 	if len(list) == 0 {
-		return s.drop()
+		return s.dropLine()
 	}
-	for _, one := range list {
-		c := l.split()
-		c.entry.Line = one
-		l.w.run(c, s.after)
-		l.w.close()
+	for _, element := range list {
+		c := l.openCopy()
+		c.entry.Line = element
+		l.w.runSteps(c, s.after)
+		l.w.closeLine()
 	}
-	return gone
+	return consumed
 }

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// A placed is a stage with its place in the configuration: "4.2" is the second one in the
+// A stageRef is a stage with its place in the configuration: "4.2" is the second one in the
 // fourth.
-type placed struct {
+type stageRef struct {
 	stage Stage
-	place string
+	path  string
 }
 
-// inner returns the place of the n-th stage in this one.
-func (p placed) inner(n int) string {
-	if p.place == "" {
+// childPath returns the place of the n-th stage in this one.
+func (p stageRef) childPath(n int) string {
+	if p.path == "" {
 		return strconv.Itoa(n)
 	}
-	return p.place + "." + strconv.Itoa(n)
+	return p.path + "." + strconv.Itoa(n)
 }
 
 // String returns place and name, as in "2 stage.labels".
-func (p placed) String() string { return p.place + " stage." + Name(p.stage) }
+func (p stageRef) String() string { return p.path + " stage." + Name(p.stage) }
 
 // Name returns the name that a stage has in the configuration.
 func Name(s Stage) string {
@@ -44,8 +44,8 @@ func Name(s Stage) string {
 
 func isUpper(c byte) bool { return 'A' <= c && c <= 'Z' }
 
-// fate says why a line did not go on after a stage. split: others came of it.
-func fate(s Stage, split bool) string {
+// describeOutcome says why a line did not go on after a stage. split: others came of it.
+func describeOutcome(s Stage, split bool) string {
 	switch s := s.(type) {
 	case CRI:
 		return "waits for the rest of the line"
@@ -55,26 +55,28 @@ func fate(s Stage, split bool) string {
 		if split {
 			return "a line for each element"
 		}
-		return dropped("split_json_empty", "the list is empty")
+		return describeDrop("split_json_empty", "the list is empty")
 	case JSON:
-		return dropped("json_malformed", "the text is not a JSON object")
+		return describeDrop("json_malformed", "the text is not a JSON object")
 	case Drop:
-		return dropped(s.Reason, s.conditions())
+		return describeDrop(s.Reason, s.describeConditions())
 	case Match:
-		return dropped(s.Reason, "selector = "+s.Selector)
+		return describeDrop(s.Reason, "selector = "+s.Selector)
 	case Sampling:
-		return dropped(s.Reason, fmt.Sprintf("rate = %v", s.Rate))
+		return describeDrop(s.Reason, fmt.Sprintf("rate = %v", s.Rate))
 	case Limit:
-		return dropped(limited, fmt.Sprintf("over %v lines a second", s.Rate))
+		return describeDrop(reasonRateLimit, fmt.Sprintf("over %v lines a second", s.Rate))
 	}
 	return "dropped"
 }
 
-// dropped says that a line was dropped: the reason is that of the metric.
-func dropped(reason, why string) string { return fmt.Sprintf("dropped (%s): %s", reason, why) }
+// describeDrop says that a line was dropped: the reason is that of the metric.
+func describeDrop(reason, detail string) string {
+	return fmt.Sprintf("dropped (%s): %s", reason, detail)
+}
 
-// conditions returns what holds for lines that are dropped.
-func (s Drop) conditions() string {
+// describeConditions returns what holds for lines that are dropped.
+func (s Drop) describeConditions() string {
 	var out []string
 	add := func(set bool, format string, v any) {
 		if set {

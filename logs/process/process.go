@@ -19,7 +19,7 @@
 // take and whatever was kept of them.
 // Invariant: whoever keeps a line has told its origin, until the line was passed on. An
 // Append that fails leaves on the shelf what was there before.
-// Invariant: memory is bounded: by maxKept for kept lines, by maxSources and maxSets for labels.
+// Invariant: memory is bounded: by maxBufferBytes for kept lines, by maxSources and maxSets for labels.
 // Invariant: no line makes a stage panic, and no stage waits but stage.limit.
 package process
 
@@ -61,13 +61,13 @@ type Pipeline struct {
 	flow    *live.Flow
 	drain   time.Duration
 	metrics *metrics
-	custom  *custom
-	shelf   *shelf
-	state   atomic.Pointer[state]
+	custom  *customCollector
+	buffer  *blockBuffer
+	state   atomic.Pointer[pipelineState]
 }
 
-// A state is what Append works with. It is replaced, never changed.
-type state struct {
+// A pipelineState is what Append works with. It is replaced, never changed.
+type pipelineState struct {
 	stages []Stage
 	prog   *program
 	next   logs.Sink
@@ -75,7 +75,7 @@ type state struct {
 
 // New returns the sink that cfg describes.
 func New(cfg Config) (*Pipeline, error) {
-	p := &Pipeline{log: cfg.Log, live: cfg.Live, flow: cfg.Flow, drain: cfg.Drain, metrics: newMetrics(), custom: &custom{memory: cfg.Memory}, shelf: newShelf()}
+	p := &Pipeline{log: cfg.Log, live: cfg.Live, flow: cfg.Flow, drain: cfg.Drain, metrics: newMetrics(), custom: &customCollector{memory: cfg.Memory}, buffer: newBlockBuffer()}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
 	}
@@ -98,7 +98,7 @@ func (p *Pipeline) Update(cfg Config) error {
 	}
 	old := p.state.Load()
 	if old != nil && reflect.DeepEqual(old.stages, cfg.Stages) {
-		p.state.Store(&state{stages: old.stages, prog: old.prog, next: next})
+		p.state.Store(&pipelineState{stages: old.stages, prog: old.prog, next: next})
 		return nil
 	}
 	prog, err := compile(cfg.Stages, p)
@@ -106,8 +106,8 @@ func (p *Pipeline) Update(cfg Config) error {
 		return err
 	}
 	prog.accounts = p.flow.Ledger().SetSteps(accounting.Lines, prog.nameSteps())
-	p.custom.use(prog.families)
-	p.state.Store(&state{stages: cfg.Stages, prog: prog, next: next})
+	p.custom.setFamilies(prog.families)
+	p.state.Store(&pipelineState{stages: cfg.Stages, prog: prog, next: next})
 	return nil
 }
 
@@ -126,33 +126,33 @@ func (p *Pipeline) Delivered(ctx context.Context) error {
 // Append passes list through the stages and appends what comes out to the next sink.
 func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 	st := p.state.Load()
-	if len(st.prog.steps) == 0 && p.shelf.empty() && !p.live.Watched() {
+	if len(st.prog.steps) == 0 && p.buffer.isEmpty() && !p.live.Watched() {
 		err := st.next.Append(ctx, list)
 		p.flow.AddForwarded(accounting.Lines, len(list), err)
 		return err
 	}
-	w := st.prog.begin(ctx, st.next)
-	defer w.end()
-	if len(st.prog.keepers) > 0 || !p.shelf.empty() {
-		if err := w.takePlaces(list); err != nil {
+	w := st.prog.acquireWorkspace(ctx, st.next)
+	defer w.release()
+	if len(st.prog.joiners) > 0 || !p.buffer.isEmpty() {
+		if err := w.lockPartitions(list); err != nil {
 			return err
 		}
-		w.adopt()
+		w.adoptBlocks()
 	}
-	settled := 0
+	committed := 0
 	for i := 0; i < len(list) && w.err == nil; i++ {
-		w.enter(&list[i])
+		w.processEntry(&list[i])
 		if len(w.out) >= maxBatch || len(w.mem) >= maxMemory {
-			w.pass()
-			w.settle()
+			w.flush()
+			w.commitOrRollback()
 			if w.mem = w.mem[:0]; w.err == nil {
-				settled = i + 1
+				committed = i + 1
 			}
 		}
 	}
-	w.pass()
-	if w.settle(); w.err != nil {
-		p.flow.AddForwarded(accounting.Lines, len(list)-settled, w.err)
+	w.flush()
+	if w.commitOrRollback(); w.err != nil {
+		p.flow.AddForwarded(accounting.Lines, len(list)-committed, w.err)
 	}
 	return w.err
 }
@@ -163,85 +163,85 @@ const (
 	maxMemory = 4 << 20
 )
 
-// enter sends one entry through the stages.
-func (w *work) enter(e *logs.Entry) {
-	l := w.open()
-	defer w.close()
+// processEntry sends one entry through the stages.
+func (w *workspace) processEntry(e *logs.Entry) {
+	l := w.openLine()
+	defer w.closeLine()
 	l.entry = *e
 	if e.Stream != w.stream {
 		w.stream, w.source = e.Stream, w.prog.sources.get(e.Stream)
 	}
-	l.set = w.source.first
+	l.set = w.source.initial
 	copy(l.vals, w.source.vals)
 	l.extra = append(l.extra, w.source.extra...)
 	if w.busy != nil {
-		if p := placeOf(e); p != w.place {
-			w.place, w.spot = p, w.places[p]
+		if p := partitionKeyOf(e); p != w.partitionKey {
+			w.partitionKey, w.partition = p, w.partitions[p]
 		}
 	}
-	w.run(l, 0)
+	w.runSteps(l, 0)
 }
 
-// run sends l through the steps from one on; what comes out is added to w.out.
-func (w *work) run(l *line, from int) {
-	if w.tells {
-		w.follow(l, from)
+// runSteps sends l through the steps from one on; what comes out is added to w.out.
+func (w *workspace) runSteps(l *line, from int) {
+	if w.tracing {
+		w.runTraced(l, from)
 		return
 	}
-	w.tally.steps[from].entered++
+	w.counts.steps[from].entered++
 	steps := w.prog.steps
-	var look look
+	var filtered prefilterResult
 	for i := from; i < len(steps); {
 		s := &steps[i]
 		if s.screen != nil {
-			if to := look.pass(s, l.entry.Line); to > 0 {
+			if to := filtered.findSkipTarget(s, l.entry.Line); to > 0 {
 				i = to
 				continue
 			}
 		}
-		switch s.do(l) {
-		case next:
+		switch s.processLine(l) {
+		case nextStep:
 			i++
-		case skip:
+		case skipNested:
 			i = s.after
 		case discard:
-			w.tally.steps[i].dropped++
+			w.counts.steps[i].dropped++
 			return
-		case gone:
-			w.tally.steps[i].gone++
+		case consumed:
+			w.counts.steps[i].consumed++
 			return
 		}
 	}
-	w.leave(l)
+	w.addOutput(l)
 }
 
-// leave adds a line that has passed all steps to w.out.
-func (w *work) leave(l *line) {
+// addOutput adds a line that has passed all steps to w.out.
+func (w *workspace) addOutput(l *line) {
 	if w.err == nil {
 		l.entry.Stream = l.set.stream
 		if l.undated != nil {
-			w.undated = append(w.undated, undated{len(w.out), l.undated})
+			w.undated = append(w.undated, undatedLine{len(w.out), l.undated})
 		}
 		w.out = append(w.out, l.entry)
 	}
 }
 
-// pass appends what has come out to the next sink.
-func (w *work) pass() {
+// flush appends what has come out to the next sink.
+func (w *workspace) flush() {
 	w.undated = w.undated[:0]
 	if w.err != nil || len(w.out) == 0 {
 		return
 	}
 	if w.err = w.next.Append(w.ctx, w.out); w.err == nil {
 		w.p.flow.Add(len(w.out))
-		w.tally.forwarded += int64(len(w.out))
+		w.counts.forwarded += int64(len(w.out))
 	}
 	clear(w.out)
 	w.out = w.out[:0]
 }
 
-// fail ends the work with an error.
-func (w *work) fail(format string, args ...any) {
+// setError ends the work with an error.
+func (w *workspace) setError(format string, args ...any) {
 	if w.err == nil {
 		w.err = fmt.Errorf(format, args...)
 	}

@@ -48,13 +48,13 @@ func (r *recorder) lines() string {
 	return strings.Join(out, " · ")
 }
 
-// begin is the time that lines of tests come with.
-const begin = 1_782_900_000_000_000_000
+// baseTime is the time that lines of tests come with.
+const baseTime = 1_782_900_000_000_000_000
 
-// entries returns lines of one stream, a second apart.
-func entries(stream *logs.Stream, lines ...string) (out []logs.Entry) {
+// newEntries returns lines of one stream, a second apart.
+func newEntries(stream *logs.Stream, lines ...string) (out []logs.Entry) {
 	for i, line := range lines {
-		out = append(out, logs.Entry{Stream: stream, Line: []byte(line), Time: begin + int64(i)*1e9})
+		out = append(out, logs.Entry{Stream: stream, Line: []byte(line), Time: baseTime + int64(i)*1e9})
 	}
 	return out
 }
@@ -74,20 +74,20 @@ func newPipeline(t testing.TB, stages ...Stage) (*Pipeline, *recorder) {
 	return p, r
 }
 
-// through sends lines of a stream {a="b"} through stages and waits for what they keep.
-func through(t testing.TB, stages []Stage, lines ...string) []logs.Entry {
+// runStages sends lines of a stream {a="b"} through stages and waits for what they keep.
+func runStages(t testing.TB, stages []Stage, lines ...string) []logs.Entry {
 	t.Helper()
 	p, r := newPipeline(t, stages...)
-	if err := p.Append(t.Context(), entries(streamOf("a", "b"), lines...)); err != nil {
+	if err := p.Append(t.Context(), newEntries(streamOf("a", "b"), lines...)); err != nil {
 		t.Fatal(err)
 	}
-	p.passOn(t.Context(), func(*block) bool { return true })
+	p.flushBlocks(t.Context(), func(*block) bool { return true })
 	return r.got
 }
 
-// show is an entry as text: its labels besides a="b", its line, and its metadata. -a says
+// formatEntry is an entry as text: its labels besides a="b", its line, and its metadata. -a says
 // that a is gone.
-func show(e logs.Entry) string {
+func formatEntry(e logs.Entry) string {
 	b := labels.NewBuilder(e.Stream.Labels)
 	if e.Stream.Labels.Get("a") == "b" {
 		b.Del("a")
@@ -106,26 +106,26 @@ func show(e logs.Entry) string {
 	return out
 }
 
-func showAll(list []logs.Entry) string {
+func formatEntries(list []logs.Entry) string {
 	var out []string
 	for _, e := range list {
-		out = append(out, show(e))
+		out = append(out, formatEntry(e))
 	}
 	return strings.Join(out, " · ")
 }
 
-// cases returns a function that checks one case of some stages.
-func cases(t *testing.T, stages ...Stage) func(want string, lines ...string) {
+// newChecker returns a function that checks one case of some stages.
+func newChecker(t *testing.T, stages ...Stage) func(want string, lines ...string) {
 	return func(want string, lines ...string) {
 		t.Helper()
-		if got := showAll(through(t, stages, lines...)); got != want {
+		if got := formatEntries(runStages(t, stages, lines...)); got != want {
 			t.Errorf("%q gives\n%s; want\n%s", lines, got, want)
 		}
 	}
 }
 
-// parsed finds fields of lines of JSON.
-func parsed(names ...string) JSON {
+// extractJSON finds fields of lines of JSON.
+func extractJSON(names ...string) JSON {
 	out := JSON{Expressions: map[string]string{}}
 	for _, name := range names {
 		out.Expressions[name] = ""
@@ -135,7 +135,7 @@ func parsed(names ...string) JSON {
 
 // asLabels makes labels of values.
 func asLabels(names ...string) Labels {
-	out := Labels{SourceType: extracts, Values: map[string]string{}}
+	out := Labels{SourceType: sourceExtracted, Values: map[string]string{}}
 	for _, name := range names {
 		out.Values[name] = ""
 	}
@@ -143,13 +143,13 @@ func asLabels(names ...string) Labels {
 }
 
 func TestWithoutStagesLinesPass(t *testing.T) {
-	cases(t)("x · y", "x", "y")
+	newChecker(t)("x · y", "x", "y")
 }
 
-func TestAnErrorOfTheNextSinkComesBack(t *testing.T) {
-	p, r := newPipeline(t, parsed("x"), asLabels("x"))
+func TestSinkErrorIsReturned(t *testing.T) {
+	p, r := newPipeline(t, extractJSON("x"), asLabels("x"))
 	r.fail = errors.New("full")
-	if err := p.Append(t.Context(), entries(streamOf("a", "b"), "x")); !errors.Is(err, r.fail) {
+	if err := p.Append(t.Context(), newEntries(streamOf("a", "b"), "x")); !errors.Is(err, r.fail) {
 		t.Errorf("got %v", err)
 	}
 }

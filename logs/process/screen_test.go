@@ -10,7 +10,7 @@ import (
 )
 
 // Stages that look for words do together what each does alone.
-func TestScreensChangeNothing(t *testing.T) {
+func TestPrefilterPreservesResults(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	words := []string{"debug", "error", "healthz", "panic", "timeout", "trace", "GET /"}
 	word := func() string { return words[r.IntN(len(words))] }
@@ -62,11 +62,11 @@ func TestScreensChangeNothing(t *testing.T) {
 			alone = one
 		}
 		for _, sink := range []logs.Sink{p, alone} {
-			if err := sink.Append(t.Context(), entries(streamOf("a", "b"), lines...)); err != nil {
+			if err := sink.Append(t.Context(), newEntries(streamOf("a", "b"), lines...)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if got, want := showAll(got.got), showAll(want.got); got != want {
+		if got, want := formatEntries(got.got), formatEntries(want.got); got != want {
 			t.Fatalf("%+v\ngive  %s\nalone %s", stages, got, want)
 		}
 	}

@@ -17,31 +17,31 @@ import (
 // What is remembered of labels, at most. Beyond it what was not used lately is worked out
 // again.
 const (
-	maxSources = 20_000 // streams that lines come with
-	maxSets    = 10_000 // label sets that the stages make of those of one stream …
-	allSets    = 200_000
-	minSets    = 50 // … fewer if there are many streams, but no less than this
-	maxKey     = 16 << 10
+	maxSources   = 20_000 // streams that lines come with
+	maxSets      = 10_000 // label sets that the stages make of those of one stream …
+	maxTotalSets = 200_000
+	minSets      = 50 // … fewer if there are many streams, but no less than this
+	maxKey       = 16 << 10
 
 	maxSourceBytes = 64 << 20 // of the labels of all sources
 	setBytes       = 2 << 10  // on average, of each label set in a cache
 	maxSetBytes    = maxSets * setBytes
 )
 
-// sources know the streams that lines come with.
-type sources struct {
-	prog *program
-	mu   sync.Mutex
-	all  *cache.Cache[*logs.Stream, *source]
-	said atomic.Int64 // when a label with too many values was last reported
+// sourceCache know the streams that lines come with.
+type sourceCache struct {
+	prog        *program
+	mu          sync.Mutex
+	all         *cache.Cache[*logs.Stream, *source]
+	lastWarning atomic.Int64 // when a label with too many values was last reported
 }
 
-func newSources(prog *program) *sources {
-	return &sources{prog: prog, all: cache.New[*logs.Stream, *source](maxSources, maxSourceBytes)}
+func newSourceCache(prog *program) *sourceCache {
+	return &sourceCache{prog: prog, all: cache.New[*logs.Stream, *source](maxSources, maxSourceBytes)}
 }
 
 // get returns what is known of a stream.
-func (s *sources) get(stream *logs.Stream) *source {
+func (s *sourceCache) get(stream *logs.Stream) *source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if src, ok := s.all.Get(stream); ok {
@@ -50,15 +50,15 @@ func (s *sources) get(stream *logs.Stream) *source {
 	src := &source{table: s, vals: make([]value, len(s.prog.values))}
 	stream.Labels.Range(func(l labels.Label) {
 		if slot, ok := s.prog.slots[l.Name]; ok {
-			src.vals[slot] = value{kind: text, text: []byte(l.Value)}
-		} else if s.prog.all {
-			src.extra = append(src.extra, named{l.Name, value{kind: text, text: []byte(l.Value)}})
+			src.vals[slot] = value{kind: kindString, text: []byte(l.Value)}
+		} else if s.prog.readsAll {
+			src.extra = append(src.extra, namedValue{l.Name, value{kind: kindString, text: []byte(l.Value)}})
 		}
 	})
-	size := min(maxSets, max(minSets, allSets/(s.all.Len()+1)))
-	src.moves, src.sets = cache.New[string, *move](size, size*setBytes), cache.New[string, *labelSet](size, size*setBytes)
-	src.first = src.newSet(stream, string(stream.Labels.Bytes(nil)))
-	s.all.Put(stream, src, 2*len(src.first.key))
+	size := min(maxSets, max(minSets, maxTotalSets/(s.all.Len()+1)))
+	src.transitions, src.sets = cache.New[string, *transition](size, size*setBytes), cache.New[string, *labelSet](size, size*setBytes)
+	src.initial = src.newSet(stream, string(stream.Labels.Bytes(nil)))
+	s.all.Put(stream, src, 2*len(src.initial.key))
 	return src
 }
 
@@ -67,38 +67,38 @@ func (s *sources) get(stream *logs.Stream) *source {
 // to another one. So the labels of a combination are worked out once, and lines with the
 // same labels get the same Stream.
 type source struct {
-	table *sources
-	first *labelSet
-	vals  []value // what lines begin with: their labels
-	extra []named // those that nobody reads by name
+	table   *sourceCache
+	initial *labelSet
+	vals    []value      // what lines begin with: their labels
+	extra   []namedValue // those that nobody reads by name
 
-	mu    sync.Mutex
-	count uint32                          // of sets so far
-	moves *cache.Cache[string, *move]     // by their keys
-	sets  *cache.Cache[string, *labelSet] // by their labels
+	mu          sync.Mutex
+	count       uint32                            // of sets so far
+	transitions *cache.Cache[string, *transition] // by their keys
+	sets        *cache.Cache[string, *labelSet]   // by their labels
 }
 
 // A labelSet is labels that lines have at some point, with what stages remember of them.
 type labelSet struct {
-	source *source
-	stream *logs.Stream
-	id     uint32
-	key    string                 // the labels as text
-	last   []atomic.Pointer[move] // the last move from here, by the stage that makes it
-	marks  []atomic.Int32         // what stages have found out about the labels
-	stamps []stamp                // last times, by the stage that sets them
+	source          *source
+	stream          *logs.Stream
+	id              uint32
+	key             string                       // the labels as text
+	last            []atomic.Pointer[transition] // the last move from here, by the stage that makes it
+	selectorResults []atomic.Int32               // what stages have found out about the labels
+	timestamps      []timestampHistory           // last times, by the stage that sets them
 }
 
-// A move is a change of labels by a stage. The key has the stage, the set before, and the
+// A transition is a change of labels by a stage. The key has the stage, the set before, and the
 // values that decide.
-type move struct {
+type transition struct {
 	key string
 	to  *labelSet
 }
 
-// A mover is a stage that changes labels.
-type mover interface {
-	relabel(b *labels.Builder, l *line)
+// A relabeler is a stage that changes labels.
+type relabeler interface {
+	changeLabels(b *labels.Builder, l *line)
 }
 
 // newSet returns a set for a stream, whose labels are key as text.
@@ -107,62 +107,62 @@ func (s *source) newSet(stream *logs.Stream, key string) *labelSet {
 	s.count++
 	return &labelSet{
 		source: s, stream: stream, id: s.count, key: key,
-		last: make([]atomic.Pointer[move], p.moves), marks: make([]atomic.Int32, p.marks), stamps: make([]stamp, p.stamps),
+		last: make([]atomic.Pointer[transition], p.numRelabelers), selectorResults: make([]atomic.Int32, p.numSelectors), timestamps: make([]timestampHistory, p.numTimestamps),
 	}
 }
 
-// moveKey begins the key of a move by a stage: the values that decide are appended.
-func (l *line) moveKey(stage int) []byte {
+// startTransitionKey begins the key of a move by a stage: the values that decide are appended.
+func (l *line) startTransitionKey(stage int) []byte {
 	key := binary.LittleEndian.AppendUint16(l.w.key[:0], uint16(stage))
 	return binary.LittleEndian.AppendUint32(key, l.set.id)
 }
 
 // appendValue appends a value to the key of a move.
-func appendValue[T string | []byte](key []byte, v T, there bool) []byte {
-	if !there {
+func appendValue[T string | []byte](key []byte, v T, present bool) []byte {
+	if !present {
 		return append(key, 0)
 	}
 	return append(binary.AppendUvarint(key, uint64(len(v))+1), v...)
 }
 
-// move gives l the labels that stage m makes of them; key comes from moveKey.
-func (l *line) move(stage int, key []byte, m mover) {
+// applyTransition gives l the labels that stage m makes of them; key comes from startTransitionKey.
+func (l *line) applyTransition(stage int, key []byte, r relabeler) {
 	l.w.key = key
 	if last := l.set.last[stage].Load(); last != nil && last.key == string(key) {
 		l.set = last.to
 		return
 	}
-	next := l.set.source.move(key, m, l)
+	next := l.set.source.getTransition(key, r, l)
 	l.set.last[stage].Store(next)
 	l.set = next.to
 }
 
-// move returns what m makes of the labels of l.
-func (s *source) move(key []byte, m mover, l *line) *move {
+// getTransition returns what m makes of the labels of l.
+func (s *source) getTransition(key []byte, r relabeler, l *line) *transition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if known, ok := cache.GetBytes(s.moves, key); ok {
+	if known, ok := cache.GetBytes(s.transitions, key); ok {
 		return known
 	}
 	b := labels.NewBuilder(l.set.stream.Labels)
-	m.relabel(b, l)
-	mv := &move{key: string(key), to: s.withLocked(b.Labels())}
-	if len(key) <= maxKey && s.moves.Put(mv.key, mv, len(mv.key)+len(mv.to.key)) {
-		s.table.crowded(s)
+	r.changeLabels(b, l)
+	t := &transition{key: string(key), to: s.internLabelsLocked(b.Labels())}
+	if len(key) <= maxKey && s.transitions.Put(t.key, t, len(t.key)+len(t.to.key)) {
+		s.table.warnHighCardinality(s)
 	}
-	return mv
+	return t
 }
 
-// with returns the set of lines of s with certain labels.
-func (s *source) with(lset telemetry.Labels) *labelSet {
+// internLabels returns the set of lines of s with certain labels.
+func (s *source) internLabels(lset telemetry.Labels) *labelSet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.withLocked(lset)
+	return s.internLabelsLocked(lset)
 }
 
-func (s *source) withLocked(lset telemetry.Labels) *labelSet {
-	if labels.Equal(lset, s.first.stream.Labels) {
-		return s.first
+func (s *source) internLabelsLocked(lset telemetry.Labels) *labelSet {
+	if labels.Equal(lset, s.initial.stream.Labels) {
+		return s.initial
 	}
 	key := lset.Bytes(nil)
 	if set, ok := cache.GetBytes(s.sets, key); ok {
@@ -175,15 +175,15 @@ func (s *source) withLocked(lset telemetry.Labels) *labelSet {
 	return set
 }
 
-// crowded says, once a minute, which label has more values than are remembered: each of
+// warnHighCardinality says, once a minute, which label has more values than are remembered: each of
 // them is a stream of its own for the receiver. The caller holds of.mu.
-func (s *sources) crowded(of *source) {
+func (s *sourceCache) warnHighCardinality(src *source) {
 	now := time.Now().UnixNano()
-	if last := s.said.Load(); now-last < int64(time.Minute) || !s.said.CompareAndSwap(last, now) || s.prog.p == nil {
+	if last := s.lastWarning.Load(); now-last < int64(time.Minute) || !s.lastWarning.CompareAndSwap(last, now) || s.prog.p == nil {
 		return
 	}
 	values := map[string]map[string]bool{}
-	for set := range of.sets.Values {
+	for set := range src.sets.Values {
 		set.stream.Labels.Range(func(l labels.Label) {
 			if values[l.Name] == nil {
 				values[l.Name] = map[string]bool{}
@@ -199,6 +199,6 @@ func (s *sources) crowded(of *source) {
 	}
 	if worst != "" {
 		s.prog.p.log.Warn("a label has very many values, and each makes a stream of its own; use stage.structured_metadata for it",
-			slog.String("label", worst), slog.Int("values", len(values[worst])), slog.String("stream", of.first.stream.Labels.String()))
+			slog.String("label", worst), slog.Int("values", len(values[worst])), slog.String("stream", src.initial.stream.Labels.String()))
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// watched returns a pipeline that somebody watches.
-func watched(t testing.TB, share float64, stages ...Stage) (*Pipeline, *recorder, *live.Watcher) {
+// newWatchedPipeline returns a pipeline that somebody watches.
+func newWatchedPipeline(t testing.TB, share float64, stages ...Stage) (*Pipeline, *recorder, *live.Watcher) {
 	t.Helper()
 	r, feed := &recorder{}, &live.Feed{}
 	p, err := New(Config{Stages: stages, Next: r, Live: feed})
@@ -26,18 +26,18 @@ func watched(t testing.TB, share float64, stages ...Stage) (*Pipeline, *recorder
 }
 
 // People who watch see what each stage has changed, also values that nobody reads.
-func TestStoriesTellWhatEachStageChanges(t *testing.T) {
+func TestTraceShowsChangesOfEachStage(t *testing.T) {
 	f := func(stages []Stage, want string, lines ...string) {
 		t.Helper()
-		p, _, w := watched(t, 1, stages...)
-		appendAll(t, p, entries(streamOf("a", "b"), lines...))
-		p.passOn(t.Context(), func(*block) bool { return true })
+		p, _, w := newWatchedPipeline(t, 1, stages...)
+		appendAll(t, p, newEntries(streamOf("a", "b"), lines...))
+		p.flushBlocks(t.Context(), func(*block) bool { return true })
 		got, _ := w.Take()
 		if text := strings.Join(got, "\n"); text != strings.TrimPrefix(want, "\n") {
 			t.Errorf("people see\n%s\nwant%s", text, want)
 		}
 	}
-	f([]Stage{parsed("level", "n", "none"), asLabels("level"), Drop{Expression: "x"}, LabelDrop{Values: []string{"c"}}, Output{Source: "n"}}, `
+	f([]Stage{extractJSON("level", "n", "none"), asLabels("level"), Drop{Expression: "x"}, LabelDrop{Values: []string{"c"}}, Output{Source: "n"}}, `
 {a="b"} {"level":"info","n":1}
   1 stage.json: level="info" n=1 none=null
   2 stage.labels: +{level="info"}
@@ -52,7 +52,7 @@ func TestStoriesTellWhatEachStageChanges(t *testing.T) {
 => unchanged`, "GET /healthz", "GET /")
 	f([]Stage{
 		Match{Selector: `{a="c"}`, Action: "keep", Stages: []Stage{Decolorize{}}},
-		Match{Selector: `{a="b"}`, Action: "keep", Stages: []Stage{StructuredMetadata{Values: map[string]string{"a": ""}}, parsed("t"), Timestamp{Source: "t", Format: "RFC3339", OnFailure: "skip", OnDuplicate: "keep"}}},
+		Match{Selector: `{a="b"}`, Action: "keep", Stages: []Stage{StructuredMetadata{Values: map[string]string{"a": ""}}, extractJSON("t"), Timestamp{Source: "t", Format: "RFC3339", OnFailure: "skip", OnDuplicate: "keep"}}},
 	}, `
 {a="b"} {"t":"2026-07-01T12:00:00Z"}
   1 stage.match: the line does not match
@@ -89,9 +89,9 @@ func TestStoriesTellWhatEachStageChanges(t *testing.T) {
 }
 
 // Text of a line cannot look like the row of a stage.
-func TestTextOfLinesStaysText(t *testing.T) {
-	p, _, w := watched(t, 1, parsed("m"), Output{Source: "m"})
-	appendAll(t, p, entries(streamOf("a", "b\n  9 stage.drop: dropped"), `{"m":"x\n  9 stage.drop: \"dropped\"\u001b[31m"}`))
+func TestTraceEscapesLineText(t *testing.T) {
+	p, _, w := newWatchedPipeline(t, 1, extractJSON("m"), Output{Source: "m"})
+	appendAll(t, p, newEntries(streamOf("a", "b\n  9 stage.drop: dropped"), `{"m":"x\n  9 stage.drop: \"dropped\"\u001b[31m"}`))
 	got, _ := w.Take()
 	if len(got) != 1 || strings.Count(got[0], "\n") != 3 || strings.Contains(got[0], "\n  9") || strings.Contains(got[0], "\x1b") {
 		t.Errorf("people see %q", got)
@@ -99,28 +99,28 @@ func TestTextOfLinesStaysText(t *testing.T) {
 }
 
 // Whoever watches changes nothing: neither the lines nor what stages remember.
-func TestWatchingChangesNothing(t *testing.T) {
+func TestTracingPreservesResults(t *testing.T) {
 	run := func(watch func(i int, feed *live.Feed)) (string, string) {
 		r, feed, registry := &recorder{}, &live.Feed{}, prometheus.NewRegistry()
-		stages := append([]Stage{Limit{Rate: 1e-9, Burst: 60, Drop: true}, Limit{Rate: 1e-9, Burst: 9, Drop: true, ByLabelName: "filename"}}, every()...)
+		stages := append([]Stage{Limit{Rate: 1e-9, Burst: 60, Drop: true}, Limit{Rate: 1e-9, Burst: 9, Drop: true, ByLabelName: "filename"}}, allStages()...)
 		p, err := New(Config{Stages: stages, Next: r, Live: feed, Registry: registry})
 		if err != nil {
 			t.Fatal(err)
 		}
-		files := []*file{newFile("x"), newFile("y"), newFile("z")}
+		files := []*fakeFile{newFakeFile("x"), newFakeFile("y"), newFakeFile("z")}
 		for i := range 60 {
 			watch(i, feed)
 			appendAll(t, p, files[i%3].read(
 				fmt.Sprintf(`2026-07-01T12:00:0%dZ stdout %c {"x":"a=%d","level":"info","time":"2026-07-01T12:00:00Z"}`, i%10, "PFF"[i%7%3], i),
 				fmt.Sprintf("x%d=1 y=2 z", i)))
 		}
-		p.passOn(t.Context(), func(*block) bool { return true })
+		p.flushBlocks(t.Context(), func(*block) bool { return true })
 		var lines []string
 		for _, e := range r.got {
-			lines = append(lines, fmt.Sprint(e.Time, show(e)))
+			lines = append(lines, fmt.Sprint(e.Time, formatEntry(e)))
 		}
 		slices.Sort(lines) // what is passed on at the end has the order of a map
-		return strings.Join(lines, "\n"), gathered(t, registry)
+		return strings.Join(lines, "\n"), gatherText(t, registry)
 	}
 	lines, metrics := run(func(int, *live.Feed) {})
 	var w *live.Watcher

@@ -19,7 +19,7 @@ type Timestamp struct {
 	OnDuplicate string // fudge or keep
 }
 
-func (s Timestamp) names(n *names) { n.reads(s.Source) }
+func (s Timestamp) declareValues(n *valueUsage) { n.markRead(s.Source) }
 
 func (s Timestamp) compile(b *builder) error {
 	switch {
@@ -30,7 +30,7 @@ func (s Timestamp) compile(b *builder) error {
 	case s.OnDuplicate != "fudge" && s.OnDuplicate != "keep":
 		return fmt.Errorf("action_on_duplicate_timestamp %q is unknown: use fudge or keep", s.OnDuplicate)
 	}
-	d := &timestamp{cfg: s, step: len(b.steps), slot: b.slot(s.Source), stamp: b.stamps, fudge: s.OnFailure == "fudge", keep: s.OnDuplicate == "keep"}
+	d := &timestampStage{cfg: s, step: len(b.steps), slot: b.findSlot(s.Source), index: b.numTimestamps, fudge: s.OnFailure == "fudge", keep: s.OnDuplicate == "keep"}
 	for _, format := range append([]string{s.Format}, s.Fallbacks...) {
 		f, err := times.New(format, s.Location)
 		if err != nil {
@@ -41,30 +41,30 @@ func (s Timestamp) compile(b *builder) error {
 		}
 		d.formats = append(d.formats, f)
 	}
-	b.stamps++
-	b.add(d)
+	b.numTimestamps++
+	b.addStep(d)
 	return nil
 }
 
-// timestamp is Timestamp, compiled.
-type timestamp struct {
+// timestampStage is Timestamp, compiled.
+type timestampStage struct {
 	cfg               Timestamp
-	step, slot, stamp int
+	step, slot, index int
 	formats           []*times.Format
 	fudge, keep       bool
 }
 
-// A stamp holds the recent times that one stage has set for lines with the same labels.
-type stamp struct {
+// A timestampHistory holds the recent times that one stage has set for lines with the same labels.
+type timestampHistory struct {
 	mu      sync.Mutex
 	history tiebreak.History
 }
 
-func (t *timestamp) do(l *line) verdict {
-	last := &l.set.stamps[t.stamp]
-	ns, ok := t.read(l)
+func (t *timestampStage) processLine(l *line) verdict {
+	last := &l.set.timestamps[t.index]
+	ns, ok := t.parseTime(l)
 	if !ok && !t.fudge {
-		return next
+		return nextStep
 	}
 	last.mu.Lock()
 	first := last.history.Empty()
@@ -80,23 +80,23 @@ func (t *timestamp) do(l *line) verdict {
 	if first {
 		if !ok {
 			l.undated = last
-			return next
+			return nextStep
 		}
-		l.w.date(last, ns)
+		l.w.backdateLines(last, ns)
 	}
 	l.entry.Time = ns
-	return next
+	return nextStep
 }
 
-// An undated line came before the first one of its stream that has a time. With the time of
+// A undatedLine line came before the first one of its stream that has a time. With the time of
 // reading it would be the newest by far, and receivers refuse what is much older than that.
-type undated struct {
+type undatedLine struct {
 	out  int // its place in work.out
-	last *stamp
+	last *timestampHistory
 }
 
-// date gives the undated lines of a stream times just before that of the next line.
-func (w *work) date(last *stamp, ns int64) {
+// backdateLines gives the undated lines of a stream times just before that of the next line.
+func (w *workspace) backdateLines(last *timestampHistory, ns int64) {
 	for i := len(w.undated) - 1; i >= 0; i-- {
 		if u := w.undated[i]; u.last == last {
 			ns--
@@ -105,9 +105,9 @@ func (w *work) date(last *stamp, ns int64) {
 	}
 }
 
-// read returns the time that the line has.
-func (t *timestamp) read(l *line) (int64, bool) {
-	v, ok := l.text(t.slot)
+// parseTime returns the time that the line has.
+func (t *timestampStage) parseTime(l *line) (int64, bool) {
+	v, ok := l.getText(t.slot)
 	if !ok {
 		l.countError(t.step, func() string { return fmt.Sprintf("no earlier stage has extracted the value %q", t.cfg.Source) })
 		return 0, false
@@ -116,7 +116,7 @@ func (t *timestamp) read(l *line) (int64, bool) {
 	for _, f := range t.formats {
 		if ns, ok := f.Parse(v, now); ok {
 			if ns == now.UnixNano() { // The current time replaces a future date; lines must not share it.
-				ns = l.w.stamp()
+				ns = l.w.nextTimestamp()
 			}
 			return ns, true
 		}

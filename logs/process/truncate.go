@@ -14,19 +14,19 @@ func (s Truncate) compile(b *builder) error {
 	if len(s.Rules) == 0 {
 		return errors.New("there is no rule: write one with a limit")
 	}
-	d := &truncate{slot: b.slot(truncated)}
+	d := &truncateStage{slot: b.findSlot(truncatedValue)}
 	for _, r := range s.Rules {
 		if r.Limit <= int64(len(r.Suffix)) {
 			return fmt.Errorf("limit is %d bytes, which leaves no room for anything but the suffix %q", r.Limit, r.Suffix)
 		}
-		c := cut{limit: int(r.Limit), suffix: r.Suffix, what: r.SourceType, names: r.Sources}
+		c := compiledRule{limit: int(r.Limit), suffix: r.Suffix, sourceType: r.SourceType, sources: r.Sources}
 		switch r.SourceType {
-		case "line", metadata:
+		case "line", sourceMetadata:
 		case "label":
-			c.labels = &fixed{b.move(), c.cutLabels}
-		case extracts:
-			for slot, name := range b.values[:b.needed] {
-				if c.means(name) {
+			c.labels = &staticRelabeler{b.registerRelabeler(), c.truncateLabels}
+		case sourceExtracted:
+			for slot, name := range b.values[:b.numRead] {
+				if c.appliesTo(name) {
 					c.slots = append(c.slots, slot)
 				}
 			}
@@ -38,92 +38,92 @@ func (s Truncate) compile(b *builder) error {
 		}
 		d.rules = append(d.rules, c)
 	}
-	b.add(d)
+	b.addStep(d)
 	return nil
 }
 
-// truncate is Truncate, compiled.
-type truncate struct {
-	rules []cut
+// truncateStage is Truncate, compiled.
+type truncateStage struct {
+	rules []compiledRule
 	slot  int // of the value that says what was cut
 }
 
-// cut is one rule.
-type cut struct {
-	limit  int
-	suffix string
-	what   string
-	names  []string
-	labels *fixed // for labels
-	slots  []int  // for values
-	count  prometheus.Counter
+// compiledRule is one rule.
+type compiledRule struct {
+	limit      int
+	suffix     string
+	sourceType string
+	sources    []string
+	labels     *staticRelabeler // for labels
+	slots      []int            // for values
+	count      prometheus.Counter
 }
 
-// means reports whether the rule is about something with that name.
-func (c *cut) means(name string) bool {
-	return len(c.names) == 0 && !strings.HasPrefix(name, "__") || slices.Contains(c.names, name)
+// appliesTo reports whether the rule is about something with that name.
+func (c *compiledRule) appliesTo(name string) bool {
+	return len(c.sources) == 0 && !strings.HasPrefix(name, "__") || slices.Contains(c.sources, name)
 }
 
-func (t *truncate) do(l *line) verdict {
-	var what []string
+func (t *truncateStage) processLine(l *line) verdict {
+	var sourceTypes []string
 	for i := range t.rules {
-		if c := &t.rules[i]; c.apply(l) && !slices.Contains(what, c.what) {
-			what = append(what, c.what)
+		if c := &t.rules[i]; c.apply(l) && !slices.Contains(sourceTypes, c.sourceType) {
+			sourceTypes = append(sourceTypes, c.sourceType)
 		}
 	}
-	if what != nil {
-		slices.Sort(what)
-		l.setValue(t.slot, value{kind: text, text: []byte(strings.Join(what, ","))})
+	if sourceTypes != nil {
+		slices.Sort(sourceTypes)
+		l.setValue(t.slot, value{kind: kindString, text: []byte(strings.Join(sourceTypes, ","))})
 	}
-	return next
+	return nextStep
 }
 
 // apply cuts what is too long, and reports whether there was anything.
-func (c *cut) apply(l *line) (done bool) {
+func (c *compiledRule) apply(l *line) (truncated bool) {
 	cutText := func(t []byte) []byte {
-		short, is := shortened(t, c.limit, c.suffix)
-		if is {
-			done = true
+		short, cut := truncateText(t, c.limit, c.suffix)
+		if cut {
+			truncated = true
 			c.count.Inc()
 		}
 		return short
 	}
-	switch c.what {
+	switch c.sourceType {
 	case "line":
 		l.entry.Line = cutText(l.entry.Line)
 	case "label":
 		before := l.set
-		c.labels.do(l)
-		if done = l.set != before; done {
+		c.labels.processLine(l)
+		if truncated = l.set != before; truncated {
 			c.count.Inc()
 		}
-	case metadata:
+	case sourceMetadata:
 		b := labels.NewBuilder(l.entry.Meta)
 		l.entry.Meta.Range(func(m labels.Label) {
-			if c.means(m.Name) && len(m.Value)+len(c.suffix) > c.limit {
+			if c.appliesTo(m.Name) && len(m.Value)+len(c.suffix) > c.limit {
 				b.Set(m.Name, string(cutText([]byte(m.Value))))
 			}
 		})
-		if done {
+		if truncated {
 			l.entry.Meta = b.Labels()
 		}
-	case extracts:
+	case sourceExtracted:
 		for _, slot := range c.slots {
-			if t, ok := l.text(slot); ok {
+			if t, ok := l.getText(slot); ok {
 				if short := cutText(t); len(short) != len(t) || string(short) != string(t) {
-					l.vals[slot] = value{kind: text, text: short}
+					l.vals[slot] = value{kind: kindString, text: short}
 				}
 			}
 		}
 	}
-	return done
+	return truncated
 }
 
-// cutLabels cuts the labels of a stream.
-func (c *cut) cutLabels(b *labels.Builder) {
+// truncateLabels cuts the labels of a stream.
+func (c *compiledRule) truncateLabels(b *labels.Builder) {
 	b.Range(func(l labels.Label) {
-		if c.means(l.Name) {
-			if short, is := shortened([]byte(l.Value), c.limit, c.suffix); is {
+		if c.appliesTo(l.Name) {
+			if short, cut := truncateText([]byte(l.Value), c.limit, c.suffix); cut {
 				b.Set(l.Name, string(short))
 			}
 		}

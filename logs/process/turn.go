@@ -6,22 +6,22 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// A turn is what an Append has of the shelf while nobody else may touch it, and what it has
+// A txn is what an Append has of the shelf while nobody else may touch it, and what it has
 // to undo if it fails.
-type turn struct {
-	places map[place]*spot
-	busy   chan struct{} // closed when they are given back; nil: nothing is in hand
-	place  place         // of the entry that is worked on
-	spot   *spot
+type txn struct {
+	partitions   map[partitionKey]*partition
+	busy         chan struct{} // closed when they are given back; nil: nothing is in hand
+	partitionKey partitionKey  // of the entry that is worked on
+	partition    *partition
 
-	before []saved  // what was on the spots when the work began
-	fresh  []*block // blocks that were begun since
-	sent   []*block // blocks that have left since
+	before  []blockSnapshot // what was on the spots when the work began
+	created []*block        // blocks that were begun since
+	removed []*block        // blocks that have left since
 }
 
-// saved is a block as it was.
-type saved struct {
-	at      *spot
+// blockSnapshot is a block as it was.
+type blockSnapshot struct {
+	part    *partition
 	key     blockKey
 	b       *block
 	bytes   int
@@ -30,202 +30,202 @@ type saved struct {
 	adopted bool
 }
 
-// takePlaces takes the places of list in hand.
-func (w *work) takePlaces(list []logs.Entry) error {
-	want := w.places
+// lockPartitions takes the places of list in hand.
+func (w *workspace) lockPartitions(list []logs.Entry) error {
+	want := w.partitions
 	if want == nil {
-		want = map[place]*spot{}
+		want = map[partitionKey]*partition{}
 	}
 	for i := range list {
 		if i == 0 || list[i].Origin != list[i-1].Origin || list[i].Stream != list[i-1].Stream {
-			want[placeOf(&list[i])] = nil
+			want[partitionKeyOf(&list[i])] = nil
 		}
 	}
 	busy := make(chan struct{})
-	if err := w.p.shelf.take(w.ctx, want, busy); err != nil {
+	if err := w.p.buffer.lockPartitions(w.ctx, want, busy); err != nil {
 		clear(want)
 		return err
 	}
-	w.hold(want, busy)
+	w.beginTxn(want, busy)
 	return nil
 }
 
-// hold begins work on places that were taken.
-func (w *work) hold(places map[place]*spot, busy chan struct{}) {
-	w.places, w.busy = places, busy
-	w.save()
+// beginTxn begins work on places that were taken.
+func (w *workspace) beginTxn(partitions map[partitionKey]*partition, busy chan struct{}) {
+	w.partitions, w.busy = partitions, busy
+	w.snapshotBlocks()
 }
 
-// save notes what is on the spots.
-func (w *work) save() {
+// snapshotBlocks notes what is on the spots.
+func (w *workspace) snapshotBlocks() {
 	w.before = w.before[:0]
-	for _, at := range w.places {
-		for key, b := range at.blocks {
-			w.before = append(w.before, saved{at, key, b, len(b.text), b.lines, b.first.set, b.adopted})
+	for _, part := range w.partitions {
+		for key, b := range part.blocks {
+			w.before = append(w.before, blockSnapshot{part, key, b, len(b.text), b.lines, b.first.set, b.adopted})
 		}
 	}
 }
 
-// giveBack ends the work on places.
-func (w *work) giveBack() {
+// endTxn ends the work on places.
+func (w *workspace) endTxn() {
 	if w.busy != nil {
-		w.p.shelf.give(w.places, w.busy)
+		w.p.buffer.unlockPartitions(w.partitions, w.busy)
 	}
-	clear(w.places)
+	clear(w.partitions)
 	clear(w.before)
-	w.turn = turn{places: w.places, before: w.before[:0], fresh: w.fresh[:0], sent: w.sent[:0]}
+	w.txn = txn{partitions: w.partitions, before: w.before[:0], created: w.created[:0], removed: w.removed[:0]}
 }
 
-// settle makes what the work did to the shelf final, or undoes it if the work has failed:
+// commitOrRollback makes what the work did to the shelf final, or undoes it if the work has failed:
 // then the lines come again.
-func (w *work) settle() {
-	w.commitTally()
+func (w *workspace) commitOrRollback() {
+	w.commitCounts()
 	if w.busy == nil {
 		return
 	}
 	if w.err != nil {
-		w.undo()
+		w.rollback()
 	} else {
-		for _, b := range w.sent {
-			b.release()
+		for _, b := range w.removed {
+			b.releasePosition()
 		}
 	}
-	clear(w.fresh)
-	clear(w.sent)
-	w.fresh, w.sent = w.fresh[:0], w.sent[:0]
-	w.save()
+	clear(w.created)
+	clear(w.removed)
+	w.created, w.removed = w.created[:0], w.removed[:0]
+	w.snapshotBlocks()
 }
 
-// undo puts the spots into the state before the work.
-func (w *work) undo() {
-	s := w.p.shelf
-	for _, b := range w.fresh {
-		b.release()
+// rollback puts the spots into the state before the work.
+func (w *workspace) rollback() {
+	s := w.p.buffer
+	for _, b := range w.created {
+		b.releasePosition()
 	}
-	for _, at := range w.places {
-		for _, b := range at.blocks {
-			s.remove(at, b)
+	for _, part := range w.partitions {
+		for _, b := range part.blocks {
+			s.removeBlock(part, b)
 		}
 	}
 	for _, old := range w.before {
 		if old.lines == 0 {
-			old.b.release()
+			old.b.releasePosition()
 		}
 		old.b.text, old.b.lines = old.b.text[:old.bytes], old.lines
 		old.b.first.set, old.b.adopted = old.set, old.adopted
-		s.put(old.at, old.key, old.b)
+		s.putBlock(old.part, old.key, old.b)
 	}
 }
 
-// keyOf returns the key of what a stage keeps of lines like l.
-func keyOf(keeper int, l *line) blockKey { return blockKey{keeper, l.set.key} }
+// blockKeyOf returns the key of what a stage keeps of lines like l.
+func blockKeyOf(joiner int, l *line) blockKey { return blockKey{joiner, l.set.key} }
 
-// block returns what a stage keeps of lines like l, or nil.
-func (w *work) block(keeper int, l *line) *block {
-	if w.spot == nil || len(w.spot.blocks) == 0 {
+// findBlock returns what a stage keeps of lines like l, or nil.
+func (w *workspace) findBlock(joiner int, l *line) *block {
+	if w.partition == nil || len(w.partition.blocks) == 0 {
 		return nil
 	}
-	if b := w.spot.blocks[keyOf(keeper, l)]; b != nil {
+	if b := w.partition.blocks[blockKeyOf(joiner, l)]; b != nil {
 		return b
 	}
-	for _, b := range w.spot.blocks {
-		if b.adopted && b.keeper == keeper && b.continues(l) {
-			w.p.shelf.remove(w.spot, b)
+	for _, b := range w.partition.blocks {
+		if b.adopted && b.joiner == joiner && b.isContinuedBy(l) {
+			w.p.buffer.removeBlock(w.partition, b)
 			b.adopted, b.first.set = false, l.set
-			w.p.shelf.put(w.spot, keyOf(keeper, l), b)
+			w.p.buffer.putBlock(w.partition, blockKeyOf(joiner, l), b)
 			return b
 		}
 	}
 	return nil
 }
 
-// continues reports whether l may belong to b though stages have given it other labels,
+// isContinuedBy reports whether l may belong to b though stages have given it other labels,
 // since they have changed.
-func (b *block) continues(l *line) bool {
+func (b *block) isContinuedBy(l *line) bool {
 	const stdio = "stream"
 	return b.first.entry.Stream == l.entry.Stream && b.first.set.stream.Labels.Get(stdio) == l.set.stream.Labels.Get(stdio)
 }
 
-// keep begins a block with the labels, values and time of l, but without its text.
-func (w *work) keep(keeper int, l *line, wait time.Duration) *block {
-	b := &block{by: w.prog.main, keeper: keeper, seq: w.p.shelf.seq.Add(1), wait: wait, quiet: w.p.shelf.quiet.Load(), since: w.now()}
-	b.first = l.copied(w.prog.main)
-	w.fresh = append(w.fresh, b)
-	w.p.shelf.put(w.spot, keyOf(keeper, l), b)
+// startBlock begins a block with the labels, values and time of l, but without its text.
+func (w *workspace) startBlock(joiner int, l *line, wait time.Duration) *block {
+	b := &block{prog: w.prog.main, joiner: joiner, seq: w.p.buffer.seq.Add(1), wait: wait, idleClock: w.p.buffer.idleClock.Load(), updated: w.now()}
+	b.first = l.cloneForBlock(w.prog.main)
+	w.created = append(w.created, b)
+	w.p.buffer.putBlock(w.partition, blockKeyOf(joiner, l), b)
 	return b
 }
 
-// keepParts is keep for parts of a CRI line.
-func (w *work) keepParts(keeper int, l *line) *block {
-	b := w.keep(keeper, l, partsWait)
-	b.parts = true
-	w.p.shelf.parts.Add(1)
+// startPartialBlock is keep for parts of a CRI line.
+func (w *workspace) startPartialBlock(joiner int, l *line) *block {
+	b := w.startBlock(joiner, l, partialLineTimeout)
+	b.partial = true
+	w.p.buffer.numPartial.Add(1)
 	return b
 }
 
-// add adds text to b.
-func (w *work) add(b *block, l *line, separator string, text []byte) {
+// appendToBlock adds text to b.
+func (w *workspace) appendToBlock(b *block, l *line, separator string, text []byte) {
 	before := len(b.text)
 	if b.lines == 0 {
 		b.first.entry.Origin, b.first.entry.At = l.entry.Origin, l.entry.At
-		b.hold()
+		b.holdPosition()
 	} else {
 		b.text = append(b.text, separator...)
 	}
 	b.text = append(b.text, text...)
-	w.p.shelf.bytes.Add(int64(len(b.text) - before))
+	w.p.buffer.bytes.Add(int64(len(b.text) - before))
 	b.lines++
 	w.countHeld(b, 1)
-	b.quiet, b.since = w.p.shelf.quiet.Load(), w.now()
+	b.idleClock, b.updated = w.p.buffer.idleClock.Load(), w.now()
 }
 
-// full reports whether b may not grow any more.
-func (w *work) full(b *block) bool {
-	return len(b.text) >= maxBlock || w.p.shelf.bytes.Load() >= maxKept
+// isBlockFull reports whether b may not grow any more.
+func (w *workspace) isBlockFull(b *block) bool {
+	return len(b.text) >= maxBlockBytes || w.p.buffer.bytes.Load() >= maxBufferBytes
 }
 
-// drop takes b off the shelf: its text goes on in another way.
-func (w *work) drop(b *block) {
-	w.p.shelf.remove(w.spot, b)
-	w.sent = append(w.sent, b)
+// detachBlock takes b off the shelf: its text goes on in another way.
+func (w *workspace) detachBlock(b *block) {
+	w.p.buffer.removeBlock(w.partition, b)
+	w.removed = append(w.removed, b)
 	w.countHeld(b, -b.lines)
 }
 
-// emit takes b off the shelf and sends it through the steps after the one that kept it.
-func (w *work) emit(b *block) {
-	w.drop(b)
+// emitBlock takes b off the shelf and sends it through the steps after the one that kept it.
+func (w *workspace) emitBlock(b *block) {
+	w.detachBlock(b)
 	if b.lines == 0 {
 		return
 	}
-	l := b.first.restored(w)
+	l := b.first.restoreInto(w)
 	l.entry.Line = b.text
-	w.run(l, w.prog.keepers[b.keeper].step+1)
-	w.close()
+	w.runSteps(l, w.prog.joiners[b.joiner].step+1)
+	w.closeLine()
 }
 
-// copied returns l with memory of its own, without its text, and with what p reads of it.
-func (l *line) copied(p *program) line {
+// cloneForBlock returns l with memory of its own, without its text, and with what p reads of it.
+func (l *line) cloneForBlock(p *program) line {
 	c := line{entry: l.entry, set: l.set, vals: make([]value, len(p.values))}
 	c.entry.Line = nil
 	for i := range c.vals {
-		c.vals[i] = l.get(i).copied()
+		c.vals[i] = l.getValue(i).clone()
 	}
-	if p.all {
+	if p.readsAll {
 		for _, e := range l.extra {
-			c.extra = append(c.extra, named{e.name, e.value.copied()})
+			c.extra = append(c.extra, namedValue{e.name, e.value.clone()})
 		}
 	}
 	return c
 }
 
-func (v value) copied() value {
+func (v value) clone() value {
 	v.text = append([]byte(nil), v.text...)
 	return v
 }
 
-// restored returns a new line of w like l. The caller closes it.
-func (l *line) restored(w *work) *line {
-	c := w.open()
+// restoreInto returns a new line of w like l. The caller closes it.
+func (l *line) restoreInto(w *workspace) *line {
+	c := w.openLine()
 	c.entry, c.set = l.entry, l.set
 	copy(c.vals, l.vals)
 	c.extra = append(c.extra, l.extra...)

@@ -2,8 +2,8 @@ package process
 
 import "strings"
 
-// extracted is added to the name of a value that is there already.
-const extracted = "_extracted"
+// extractedSuffix is added to the name of a value that is there already.
+const extractedSuffix = "_extracted"
 
 // EventLogMessage finds the lines of the form "key: value" in the message of a Windows
 // event. Characters that names of labels do not have become underscores.
@@ -13,11 +13,11 @@ type EventLogMessage struct {
 	OverwriteExisting bool // replaces values that are there; else the new one gets another name
 }
 
-func (s EventLogMessage) names(n *names) { n.reads(or(s.Source, "message")) }
+func (s EventLogMessage) declareValues(n *valueUsage) { n.markRead(orDefault(s.Source, "message")) }
 
 func (s EventLogMessage) compile(b *builder) error {
-	return b.event(s.Source, s.OverwriteExisting, func(message string) []eventField {
-		return messageFields(message, s.DropInvalidLabels)
+	return b.addEventStage(s.Source, s.OverwriteExisting, func(message string) []eventField {
+		return parseMessageFields(message, s.DropInvalidLabels)
 	})
 }
 
@@ -29,22 +29,22 @@ type WindowsEvent struct {
 	OverwriteExisting bool
 }
 
-func (s WindowsEvent) names(n *names) { n.reads(or(s.Source, "message")) }
+func (s WindowsEvent) declareValues(n *valueUsage) { n.markRead(orDefault(s.Source, "message")) }
 
 func (s WindowsEvent) compile(b *builder) error {
-	return b.event(s.Source, s.OverwriteExisting, func(message string) []eventField {
-		return sectionFields(message, s.DropInvalidLabels)
+	return b.addEventStage(s.Source, s.OverwriteExisting, func(message string) []eventField {
+		return parseSectionFields(message, s.DropInvalidLabels)
 	})
 }
 
-// event adds a stage that reads the message of a Windows event.
-func (b *builder) event(source string, overwrite bool, parse func(string) []eventField) error {
-	b.add(&event{b.slot(or(source, "message")), overwrite, parse})
+// addEventStage adds a stage that reads the message of a Windows event.
+func (b *builder) addEventStage(source string, overwrite bool, parse func(string) []eventField) error {
+	b.addStep(&eventStage{b.findSlot(orDefault(source, "message")), overwrite, parse})
 	return nil
 }
 
-// event is either of the two, compiled.
-type event struct {
+// eventStage is either of the two, compiled.
+type eventStage struct {
 	slot      int
 	overwrite bool
 	parse     func(string) []eventField
@@ -53,40 +53,40 @@ type event struct {
 // eventField is a name with its value.
 type eventField struct{ name, value string }
 
-func (e *event) do(l *line) verdict {
-	message, ok := l.text(e.slot)
+func (e *eventStage) processLine(l *line) verdict {
+	message, ok := l.getText(e.slot)
 	if !ok {
-		return next
+		return nextStep
 	}
 	for _, f := range e.parse(string(message)) {
 		name := f.name
-		if v, _ := l.find([]byte(name)); v.kind != missing && !e.overwrite {
-			name += extracted
+		if v, _ := l.findValue([]byte(name)); v.kind != kindMissing && !e.overwrite {
+			name += extractedSuffix
 		}
-		l.setNamed([]byte(name), value{kind: text, text: []byte(f.value)})
+		l.setNamed([]byte(name), value{kind: kindString, text: []byte(f.value)})
 	}
-	return next
+	return nextStep
 }
 
-// eventLines splits text at its line breaks.
-func eventLines(text string) []string {
+// splitEventLines splits text at its line breaks.
+func splitEventLines(text string) []string {
 	return strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 }
 
-// messageFields returns the fields of a message without sections.
-func messageFields(message string, strict bool) (out []eventField) {
-	for _, line := range eventLines(message) {
+// parseMessageFields returns the fields of a message without sections.
+func parseMessageFields(message string, strict bool) (out []eventField) {
+	for _, line := range splitEventLines(message) {
 		key, v, found := strings.Cut(line, ":")
-		if !found || key == "" || strict && !legal(key) {
+		if !found || key == "" || strict && !isValidLabelName(key) {
 			continue
 		}
-		out = append(out, eventField{underscored(key), strings.TrimSpace(v)})
+		out = append(out, eventField{sanitizeLabelName(key), strings.TrimSpace(v)})
 	}
 	return out
 }
 
-// sectionFields returns the fields of a message in sections.
-func sectionFields(message string, strict bool) []eventField {
+// parseSectionFields returns the fields of a message in sections.
+func parseSectionFields(message string, strict bool) []eventField {
 	sections := strings.Split(strings.ReplaceAll(message, "\r\n", "\n"), "\n\n")
 	out := []eventField{{"Description", strings.TrimSpace(sections[0])}}
 	for _, section := range sections[1:] {
@@ -106,16 +106,16 @@ func sectionFields(message string, strict bool) []eventField {
 				continue
 			}
 			name := heading + key
-			if open = key != "" && (!strict || legal(name)); open {
-				out = append(out, eventField{underscored(name), v})
+			if open = key != "" && (!strict || isValidLabelName(name)); open {
+				out = append(out, eventField{sanitizeLabelName(name), v})
 			}
 		}
 	}
 	return out
 }
 
-// underscored returns name as that of a label.
-func underscored(name string) string {
+// sanitizeLabelName returns name as that of a label.
+func sanitizeLabelName(name string) string {
 	b := []byte(name)
 	for i, c := range b {
 		if c != '_' && c|0x20-'a' >= 26 && (i == 0 || c-'0' >= 10) {
