@@ -6,8 +6,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// A lineCounts counts the lines of a work since it was last settled. It records only where lines enter
-// and leave the list of steps, so a line that passes a step costs nothing.
+// lineCounts counts the lines of a workspace since the last commit. It records only where lines
+// enter and leave the list of steps, so a line that passes a step has no cost.
 type lineCounts struct {
 	steps     []stepCounts // one more than the program has
 	forwarded int64
@@ -16,13 +16,13 @@ type lineCounts struct {
 }
 
 type stepCounts struct {
-	entered  int64 // before the step: new lines, or those that the step before has emitted
+	entered  int64 // before the step: new lines, or lines that the previous step emitted
 	rejoined int64 // before the step, after skipping the steps of a match
 	matched  int64 // go into the steps of a match
-	consumed int64 // were kept or split
+	consumed int64 // were buffered or split
 	dropped  int64
-	held     int64 // the change of the kept lines
-	adopted  int64 // were kept by a replaced program
+	held     int64 // the change in the number of buffered lines
+	adopted  int64 // were buffered by a replaced program
 	errors   int64
 	failure  accounting.Failure
 }
@@ -57,8 +57,8 @@ func (w *workspace) countHeld(b *block, lines int) {
 	w.counts.steps[w.prog.joiners[b.joiner].step].held += int64(lines)
 }
 
-// commitCounts enters the tally in the ledger and resets it. After an error it counts nothing,
-// because the lines will come again.
+// commitCounts adds the counts to the ledger and resets them. After an error it only resets them,
+// because the lines will be retried.
 func (w *workspace) commitCounts() {
 	t, accounts := &w.counts, w.prog.main.accounts
 	if w.err == nil && accounts != nil {
@@ -74,7 +74,7 @@ func (w *workspace) commitCounts() {
 	*t = lineCounts{steps: t.steps, results: t.results[:0]}
 }
 
-// computeCounts fills t.counts, and returns the total.
+// computeCounts fills t.results, and returns the total.
 func (t *lineCounts) computeCounts(steps []step) accounting.Counts {
 	total, lines := t.outside, int64(0)
 	for i := range steps {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// sortedBlocks returns the blocks of a spot, the oldest first.
+// sortedBlocks returns the blocks of the partition, oldest first.
 func (s *partition) sortedBlocks() []*block {
 	out := make([]*block, 0, len(s.blocks))
 	for _, b := range s.blocks {
@@ -15,14 +15,14 @@ func (s *partition) sortedBlocks() []*block {
 	return out
 }
 
-// adoptBlocks makes the blocks in hand that another program has kept those of this one. What has
-// no stage here to go on in is passed on first.
+// adoptBlocks transfers the blocks of replaced programs in the locked partitions to the current
+// program. A block whose stage no longer exists is emitted instead.
 func (w *workspace) adoptBlocks() {
 	for _, w.partition = range w.partitions {
 		var old []*block
 		for _, b := range w.partition.sortedBlocks() {
 			if b.prog != w.prog.main {
-				w.p.buffer.removeBlock(w.partition, b) // all of them first: numbers of stages have changed
+				w.p.buffer.removeBlock(w.partition, b) // remove all first, because joiner indexes have changed
 				old = append(old, b)
 			}
 		}
@@ -38,7 +38,7 @@ func (w *workspace) adoptBlocks() {
 	}
 }
 
-// convertBlock returns b as w's program would have kept it.
+// convertBlock returns a copy of b that uses the slots and label sets of the current program.
 func (w *workspace) convertBlock(b *block) *block {
 	c := *b
 	old, prog := b.prog, w.prog.main
@@ -61,8 +61,8 @@ func (w *workspace) convertBlock(b *block) *block {
 	return &c
 }
 
-// emitAnyBlock is emit for a block of any program: the rest of the way is that of the one which
-// has kept it.
+// emitAnyBlock is like emitBlock, but also accepts a block of a replaced program, which it sends
+// through the remaining steps of that program.
 func (w *workspace) emitAnyBlock(b *block) {
 	if b.prog == w.prog.main {
 		w.emitBlock(b)

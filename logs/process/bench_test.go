@@ -10,7 +10,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A discardSink takes lines and forgets them.
 type discardSink struct{}
 
 func (discardSink) Append(context.Context, []logs.Entry) error { return nil }
@@ -32,7 +31,7 @@ func newContainerBatch(prefix bool) []logs.Entry {
 	return out
 }
 
-// benchmarkStages sends batches through stages and reports what a line costs.
+// benchmarkStages sends batches through stages and reports the time per line.
 func benchmarkStages(b *testing.B, list []logs.Entry, stages ...Stage) {
 	b.Helper()
 	p, err := New(Config{Stages: stages, Next: discardSink{}})
@@ -50,7 +49,7 @@ func benchmarkStages(b *testing.B, list []logs.Entry, stages ...Stage) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(n), "ns/line")
 }
 
-// BenchmarkCRIJSONLabels is the way that most lines of clusters take.
+// BenchmarkCRIJSONLabels measures the most common pipeline on Kubernetes.
 func BenchmarkCRIJSONLabels(b *testing.B) {
 	benchmarkStages(b, newContainerBatch(true), CRI{MaxPartialLines: 100}, extractJSON("level", "status"), asLabels("level"))
 }
@@ -59,7 +58,7 @@ func BenchmarkDropThreeWords(b *testing.B) {
 	benchmarkStages(b, newContainerBatch(false), Drop{Expression: "healthz|readyz|livez"})
 }
 
-// newRegexDropStages returns n stages that look at a line and let it pass.
+// newRegexDropStages returns n stages that search a line without matching it.
 func newRegexDropStages(n int) (out []Stage) {
 	for i := range n {
 		out = append(out, Drop{Expression: fmt.Sprintf("health%dz|ready%dz|live%dz", i, i, i)})
@@ -75,7 +74,7 @@ func BenchmarkTwentyRegexDrops(b *testing.B) {
 	benchmarkStages(b, newContainerBatch(false), newRegexDropStages(20)...)
 }
 
-// newFieldDropStages returns n stages that compare a field, behind one that reads it.
+// newFieldDropStages returns a stage that extracts a field, followed by n stages that compare it.
 func newFieldDropStages(n int) []Stage {
 	out := []Stage{extractJSON("level")}
 	for i := range n {
@@ -92,7 +91,7 @@ func BenchmarkTwentyFieldDrops(b *testing.B) {
 	benchmarkStages(b, newContainerBatch(false), newFieldDropStages(20)...)
 }
 
-// BenchmarkWatched is the usual way while somebody watches, who gets what they can take.
+// BenchmarkWatched measures the common pipeline during live debugging.
 func BenchmarkWatched(b *testing.B) {
 	feed := &live.Feed{}
 	w := feed.Watch(1)
@@ -106,7 +105,7 @@ func BenchmarkWatched(b *testing.B) {
 		if err := p.Append(b.Context(), list); err != nil {
 			b.Fatal(err)
 		}
-		if n += len(list); n%100_000 == 0 { // as if so many came in a second
+		if n += len(list); n%100_000 == 0 { // simulates 100,000 lines per second
 			w.Take()
 		}
 	}

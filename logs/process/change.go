@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/templates"
 )
 
-// Output replaces the line by a value, if there is one.
+// Output replaces the line with a value, if that value exists.
 type Output struct{ Source string }
 
 func (s Output) declareValues(n *valueUsage) { n.markRead(s.Source) }
@@ -34,8 +34,8 @@ func (o *outputStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// Template sets a value to what a template makes of the others: see package templates. An
-// empty result takes the value away; a template that fails changes nothing.
+// Template sets a value to the result of a template; see package templates. An empty result deletes
+// the value, and a template that fails leaves it unchanged.
 type Template struct{ Source, Template string }
 
 func (s Template) declareValues(n *valueUsage) {
@@ -45,7 +45,7 @@ func (s Template) declareValues(n *valueUsage) {
 	}
 }
 
-// markTemplateReads notes what a template reads. own is the value that it knows as Value.
+// markTemplateReads records the values that t reads. source names the value bound to .Value.
 func (n *valueUsage) markTemplateReads(t *templates.Template, source string) {
 	list, all := t.Names()
 	n.readsAll = n.readsAll || all
@@ -95,7 +95,7 @@ func (f *templateStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// executeTemplate returns what a template makes of l; own is what it knows as Value.
+// executeTemplate executes t for l, with v as .Value. It counts a failure and returns false.
 func (l *line) executeTemplate(step int, t *templates.Template, v value) ([]byte, bool) {
 	l.w.templateValue = v
 	out, err := t.Execute(l.w.scratch[:0], l)
@@ -140,9 +140,9 @@ func (l *line) Each(f func(name string, text []byte)) {
 	}
 }
 
-// Replace replaces the groups of a regular expression, wherever it matches, by what a
-// template makes of them. Of groups in each other the outer one is replaced. What named
-// groups become are values as well.
+// Replace replaces the groups in every match of a regular expression with the result of a template.
+// If groups are nested, the outermost is replaced. The replacements of named groups also become
+// values.
 type Replace struct {
 	Expression string
 	Source     string // "": the line
@@ -164,7 +164,7 @@ func (s Replace) declareValues(n *valueUsage) {
 
 func (s Replace) compile(b *builder) error {
 	if s.Expression == "" {
-		return errors.New(`expression is empty: write one with a group around what is to be replaced, such as "password=(\\S+)"`)
+		return errors.New(`expression is empty: write one with a group around the text to replace, such as "password=(\\S+)"`)
 	}
 	re, err := regex.Compile(s.Expression)
 	if err != nil {
@@ -207,7 +207,7 @@ func (r *replaceStage) processLine(l *line) verdict {
 	done := 0
 	for _, at := range matches {
 		for i := 2; i < len(at); i += 2 {
-			if at[i] < done { // -1, or inside another one
+			if at[i] < done { // an unmatched or nested group
 				continue
 			}
 			replacement, ok := l.executeTemplate(r.step, r.replacement, value{kind: kindString, text: t[at[i]:at[i+1]]})
@@ -223,11 +223,11 @@ func (r *replaceStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// Pack puts the line into a JSON object, together with labels, which leave the stream, and
-// values.
+// Pack wraps the line in a JSON object, together with labels and values. The labels are removed
+// from the stream.
 type Pack struct {
 	Labels          []string
-	IngestTimestamp bool // the line gets the time at which this is done
+	IngestTimestamp bool // sets the timestamp to the time of processing
 }
 
 func (s Pack) declareValues(n *valueUsage) { n.markRead(s.Labels...) }
@@ -246,7 +246,7 @@ type packStage struct {
 	labels          []string // sorted
 	slots           []int
 	ingestTimestamp bool
-	drop            staticRelabeler // takes the labels out of the stream
+	drop            staticRelabeler // removes the labels from the stream
 }
 
 func (p *packStage) processLine(l *line) verdict {

@@ -13,9 +13,9 @@ import (
 
 // Drop drops lines for which all of its conditions hold.
 type Drop struct {
-	Reason     string // label of the metric that counts them
+	Reason     string // label of the metric that counts dropped lines
 	Source     string // names of values, separated by commas; "": the line
-	Value      string // that the values have to be, joined by Separator
+	Value      string // must equal the values, joined by Separator
 	Separator  string
 	Expression string        // regular expression that the values, or the line, have to match
 	OlderThan  time.Duration // 0: of any age
@@ -55,7 +55,6 @@ func (s Drop) compile(b *builder) error {
 	return nil
 }
 
-// dropStage is Drop, compiled.
 type dropStage struct {
 	dropCounter
 	slots      []int
@@ -64,11 +63,11 @@ type dropStage struct {
 	expr       *regex.Regexp // nil: none
 	olderThan  time.Duration
 	longerThan int
-	simple     bool // one value is compared, and nothing else
+	simple     bool // the only condition compares one value
 }
 
 func (d *dropStage) processLine(l *line) verdict {
-	if d.simple { // the usual case, without further questions
+	if d.simple { // fast path for the common case
 		if v := l.getValue(d.slots[0]); v.kind <= kindNull || string(v.text) != d.value {
 			return nextStep
 		}
@@ -82,7 +81,7 @@ func (d *dropStage) processLine(l *line) verdict {
 	return d.dropLine()
 }
 
-// matchesText reports whether the conditions for text hold.
+// matchesText reports whether the source, value and expression conditions hold.
 func (d *dropStage) matchesText(l *line) bool {
 	switch {
 	case len(d.slots) == 0:
@@ -102,7 +101,7 @@ func (d *dropStage) matchesText(l *line) bool {
 	return ok && string(t) == d.value
 }
 
-// joinValues returns the values that there are; false: one of them says nothing.
+// joinValues joins the source values that exist. It returns false if one of them is null.
 func (d *dropStage) joinValues(l *line) ([]byte, bool) {
 	if len(d.slots) == 1 {
 		v := l.getValue(d.slots[0])
@@ -127,8 +126,8 @@ func (d *dropStage) joinValues(l *line) ([]byte, bool) {
 	return out, true
 }
 
-// Match sends the lines that a selector chooses through stages of their own, or drops them.
-// Other lines go on after those; the order of lines stays.
+// Match sends the lines that match a selector through nested stages, or drops them. Other lines
+// skip the nested stages. The order of lines is preserved.
 type Match struct {
 	Selector string
 	Action   string // keep or drop
@@ -144,7 +143,7 @@ func (s Match) declareValues(n *valueUsage) {
 
 func (s Match) compile(b *builder) error {
 	if s.Selector == "" {
-		return errors.New(`selector is empty: name the labels of the lines that are meant, such as "{job=\"shop\"}"`)
+		return errors.New(`selector is empty: name the labels of the lines to match, such as "{job=\"shop\"}"`)
 	}
 	sel, err := selector.Parse(s.Selector)
 	if err != nil {
@@ -155,7 +154,7 @@ func (s Match) compile(b *builder) error {
 	case s.Action != "keep" && s.Action != "drop":
 		return fmt.Errorf("action %q is unknown: use keep or drop", s.Action)
 	case d.drops && len(s.Stages) > 0:
-		return errors.New(`action "drop" takes no stages: the lines go nowhere`)
+		return errors.New(`action "drop" takes no stages: matching lines are dropped`)
 	case !d.drops && len(s.Stages) == 0:
 		return errors.New(`there are no stages for the lines that match: write some, or set action = "drop"`)
 	}
@@ -168,16 +167,15 @@ func (s Match) compile(b *builder) error {
 	return nil
 }
 
-// matchStage is Match, compiled.
 type matchStage struct {
 	dropCounter
 	sel   *selector.Selector
 	step  int
-	index int // where label sets remember whether they are chosen
+	index int // in labelSet.selectorResults
 	drops bool
 }
 
-// What a label set remembers of a selector.
+// The results of a selector, as cached in a label set.
 const (
 	selectorUnknown int32 = iota
 	selectorMatched
@@ -203,7 +201,7 @@ func (m *matchStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// Sampling keeps a share of the lines, by chance.
+// Sampling keeps a random fraction of the lines.
 type Sampling struct {
 	Rate   float64 // from 0 to 1
 	Reason string  // label of the metric that counts dropped lines

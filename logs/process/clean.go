@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/regex"
 )
 
-// Decolorize takes out what steers terminals: colours, moves of the cursor and titles.
+// Decolorize removes terminal escape sequences: colours, cursor movements and titles.
 type Decolorize struct{}
 
 func (Decolorize) declareValues(*valueUsage) {}
@@ -35,7 +35,7 @@ const (
 	bell   = 0x07
 )
 
-// stripEscapes appends text without terminal sequences.
+// stripEscapes appends text to dst without its terminal escape sequences.
 func stripEscapes(dst, text []byte) []byte {
 	for {
 		i := bytes.IndexByte(text, escape)
@@ -47,7 +47,7 @@ func stripEscapes(dst, text []byte) []byte {
 	}
 }
 
-// escapeSequenceLen returns how long the terminal sequence at the beginning of text is:
+// escapeSequenceLen returns the length of the escape sequence at the start of text:
 //
 //	ESC [ 0x30–0x3f … 0x20–0x2f … 0x40–0x7e    colours, the cursor
 //	ESC ] … BEL or ESC \                       titles, links
@@ -61,7 +61,7 @@ func escapeSequenceLen(text []byte) int {
 	case ']':
 		end := bytes.IndexAny(text[2:], "\a\x1b")
 		if end < 0 {
-			return 2 // it has no end: the text stays
+			return 2 // unterminated: keep the text
 		}
 		end += 2
 		if text[end] == bell || end+1 == len(text) {
@@ -80,14 +80,14 @@ func escapeSequenceLen(text []byte) int {
 	return i
 }
 
-// Luhn replaces numbers of cards: runs of digits whose check digit fits. With a source, the
-// cleaned value also becomes the line.
+// Luhn redacts card numbers, which are runs of digits with a valid check digit. If Source is set,
+// the redacted value also becomes the line.
 type Luhn struct {
 	Replacement string
 	Source      string // "": the line
-	MinLength   int    // fewest digits
-	Delimiters  string // characters that may stand between digits
-	SkipRegex   string // what matches it stays
+	MinLength   int    // in digits
+	Delimiters  string // characters allowed between digits
+	SkipRegex   string // matching text is not redacted
 }
 
 func (s Luhn) declareValues(n *valueUsage) {
@@ -106,7 +106,7 @@ func (s Luhn) compile(b *builder) error {
 		d.skip = re
 	}
 	if d.minLength < 2 {
-		return errors.New("min_length must be at least 2: a single digit checks nothing")
+		return errors.New("min_length must be at least 2: a single digit has no checksum")
 	}
 	b.addStep(d)
 	return nil
@@ -117,7 +117,7 @@ type luhnStage struct {
 	replacement string
 	minLength   int
 	delimiters  string
-	skip        *regex.Regexp // nil: nothing is left out
+	skip        *regex.Regexp // may be nil
 }
 
 func (f *luhnStage) processLine(l *line) verdict {
@@ -145,10 +145,9 @@ func (f *luhnStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// maxCardDigits is how many digits the number of a card has, at most.
 const maxCardDigits = 19
 
-// redactCards appends text without numbers of cards.
+// redactCards appends text to dst with its card numbers replaced.
 func (f *luhnStage) redactCards(dst, text []byte) []byte {
 	for i := 0; i < len(text); {
 		if text[i]-'0' >= 10 {
@@ -164,7 +163,7 @@ func (f *luhnStage) redactCards(dst, text []byte) []byte {
 				i += card
 				continue
 			}
-			// What follows the next delimiter may be a number of its own.
+			// A card number may start after the next delimiter.
 			for digit := true; digit && i < end; i++ {
 				digit = text[i]-'0' < 10
 				dst = append(dst, text[i])
@@ -174,7 +173,8 @@ func (f *luhnStage) redactCards(dst, text []byte) []byte {
 	return dst
 }
 
-// findDigitsEnd returns where the digits that begin at i end, with single delimiters between them.
+// findDigitsEnd returns the end of the run of digits that starts at i. Single delimiters are
+// allowed between digits.
 func (f *luhnStage) findDigitsEnd(text []byte, i int) int {
 	for i++; i < len(text); i++ {
 		if text[i]-'0' < 10 {
@@ -187,8 +187,8 @@ func (f *luhnStage) findDigitsEnd(text []byte, i int) int {
 	return i
 }
 
-// cardNumberLen returns how long the longest number of a card at the beginning of run is, which ends
-// where a group of digits does; 0: there is none.
+// cardNumberLen returns the length of the longest card number at the start of run, or 0 if there is
+// none. A card number must end at the end of a group of digits.
 func (f *luhnStage) cardNumberLen(run []byte) (length int) {
 	var odd, even, digits int // sums with every second digit doubled, from either side
 	for i, c := range run {
@@ -208,11 +208,11 @@ func (f *luhnStage) cardNumberLen(run []byte) (length int) {
 	return length
 }
 
-// Truncate cuts lines, labels and values that are too long, by rules that are applied in
-// order. The value truncated then says what was cut.
+// Truncate shortens lines, labels and values that are too long. Its rules are applied in order. The
+// value "truncated" then lists the source types that were truncated.
 type Truncate struct{ Rules []TruncateRule }
 
-// TruncateRule says what is cut and where.
+// TruncateRule limits the length of one source type.
 type TruncateRule struct {
 	Limit      int64 // bytes, with the suffix
 	Suffix     string
@@ -222,11 +222,11 @@ type TruncateRule struct {
 
 func (s Truncate) declareValues(n *valueUsage) { n.markWritten(truncatedValue) }
 
-// truncatedValue is the value that says what was cut.
+// truncatedValue names the value that lists the truncated source types.
 const truncatedValue = "truncated"
 
-// truncateText returns text if it has at most limit bytes, less those of the suffix. Else it
-// is cut where a letter ends, and gets the suffix.
+// truncateText returns text unchanged if it has at most limit-len(suffix) bytes. Otherwise it cuts
+// text at a rune boundary, appends the suffix and returns true.
 func truncateText(text []byte, limit int, suffix string) ([]byte, bool) {
 	limit -= len(suffix)
 	if len(text) <= limit {

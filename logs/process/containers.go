@@ -12,11 +12,11 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/times"
 )
 
-// CRI reads lines as container runtimes write them, and joins those that came in parts.
-// Other lines pass as they are.
+// CRI parses the log format of container runtimes and joins partial lines. Lines in other formats
+// pass unchanged.
 type CRI struct {
-	MaxPartialLines            int    // how many lines may wait for their end; beyond it all are passed on
-	MaxPartialLineSize         uint64 // bytes of a joined line, if the next one is set; 0: any
+	MaxPartialLines            int    // limit on incomplete lines; beyond it, all are flushed
+	MaxPartialLineSize         uint64 // bytes of a joined line, if truncation is on; 0: no limit
 	MaxPartialLineSizeTruncate bool
 }
 
@@ -24,7 +24,7 @@ func (s CRI) declareValues(n *valueUsage) { n.markWritten("flags", "stream", "co
 
 func (s CRI) compile(b *builder) error {
 	if s.MaxPartialLines <= 0 {
-		return errors.New("max_partial_lines must be greater than 0: it is how many lines may wait for their end")
+		return errors.New("max_partial_lines must be greater than 0: it is the number of incomplete lines that may be buffered")
 	}
 	d := &criStage{
 		flags: b.findSlot("flags"), stream: b.findSlot("stream"), content: b.findSlot("content"), time: b.findSlot("time"),
@@ -40,16 +40,16 @@ func (s CRI) compile(b *builder) error {
 	return nil
 }
 
-// criStage is CRI, compiled.
 type criStage struct {
-	flags, stream, content, time int // numbers of the values
+	flags, stream, content, time int // slots
 	relabeler, joiner            int
 	maxPartial                   int64
-	limit                        int // bytes of a joined line; 0: any
+	limit                        int // bytes of a joined line; 0: no limit
 	truncations                  prometheus.Counter
 }
 
-// partialLineTimeout is how long parts wait for their end. Runtimes write them at once.
+// partialLineTimeout is how long a partial line waits for its end. Runtimes write all parts at
+// once.
 const partialLineTimeout = time.Minute
 
 func (c *criStage) processLine(l *line) verdict {
@@ -83,7 +83,7 @@ func (c *criStage) processLine(l *line) verdict {
 
 func (c *criStage) changeLabels(b *labels.Builder, l *line) { b.Set("stream", string(l.w.stdio)) }
 
-// bufferPart keeps a part; b are those before it.
+// bufferPart buffers a partial line. b holds the earlier parts, and is nil if there are none.
 func (c *criStage) bufferPart(l *line, b *block) verdict {
 	w, s := l.w, l.w.p.buffer
 	if b == nil {
@@ -91,7 +91,7 @@ func (c *criStage) bufferPart(l *line, b *block) verdict {
 			s.flushSeq.Store(s.seq.Load())
 			s.numPartial.Store(0)
 			w.p.metrics.flushed.Add(float64(waiting))
-			w.p.log.Warn("too many lines wait for their end; their parts are passed on as they are", "max_partial_lines", c.maxPartial)
+			w.p.log.Warn("too many partial lines are buffered; forwarding them incomplete", "max_partial_lines", c.maxPartial)
 		}
 		b = w.startPartialBlock(c.joiner, l)
 	}
@@ -107,7 +107,7 @@ func (c *criStage) bufferPart(l *line, b *block) verdict {
 	return consumed
 }
 
-// joinParts puts what has waited in b before the line.
+// joinParts prepends the parts in b to the line.
 func (c *criStage) joinParts(l *line, b *block) {
 	w := l.w
 	w.detachBlock(b)
@@ -120,7 +120,7 @@ func (c *criStage) joinParts(l *line, b *block) {
 	l.entry.Line = w.copyText(w.scratch)
 }
 
-// criLine is the beginning of a line of a container runtime, and its content.
+// A criLine holds the fields of a line in the CRI format.
 type criLine struct{ time, stream, flag, content []byte }
 
 // parseCRI reads a line such as
@@ -150,7 +150,7 @@ func parseCRI(text []byte) (h criLine, ok bool) {
 	return h, true
 }
 
-// Docker reads lines as Docker writes them to its files. Other lines pass as they are.
+// Docker parses the format of Docker's log files. Lines in other formats pass unchanged.
 type Docker struct{}
 
 func (Docker) declareValues(n *valueUsage) { n.markWritten("output", "stream", "timestamp") }
@@ -165,10 +165,9 @@ func (Docker) compile(b *builder) error {
 	return nil
 }
 
-// dockerStage is Docker, compiled.
 type dockerStage struct {
 	relabeler                 int
-	output, stream, timestamp int // numbers of the values
+	output, stream, timestamp int // slots
 	paths                     fields.Paths
 }
 

@@ -74,7 +74,7 @@ metric_values_refused_total{metric="custom_n"} 2`
 		if got := gatherText(t, registry); got != want {
 			t.Errorf("got\n%s; want\n%s", got, want)
 		}
-		// Whatever is reloaded, they go on; idle ones are shown once more.
+		// Series survive reloads, and idle series are exposed one last time.
 		for i := range 100 {
 			stages[1] = StaticLabels{Values: map[string]string{"n": fmt.Sprint(i)}}
 			if err := p.Update(Config{Stages: append([]Stage{Decolorize{}}, stages...)}); err != nil {
@@ -91,7 +91,8 @@ metric_values_refused_total{metric="custom_n"} 2`
 	})
 }
 
-// An error an hour: the counter is not shown in between, and goes on, so increase() finds each.
+// With one error an hour, the counter is hidden in between and then resumes, so increase() detects
+// each error.
 func TestIdleCountersResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
@@ -120,14 +121,14 @@ func TestIdleCountersResume(t *testing.T) {
 		time.Sleep(2 * idleRetention)
 		gatherText(t, registry)
 		if n := len(p.custom.families[0].store.all); n != 0 {
-			t.Errorf("%d series are remembered", n)
+			t.Errorf("%d series are retained", n)
 		}
 	})
 }
 
 func TestLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// Without drop lines wait, and what has passed does not wait with them.
+		// Without drop, excess lines wait, but do not delay earlier lines.
 		p, r := newPipeline(t, Limit{Rate: 1, Burst: 2})
 		go func() {
 			time.Sleep(1500 * time.Millisecond)
@@ -171,7 +172,7 @@ func TestHighCardinalityLabel(t *testing.T) {
 		appendAll(t, p, []logs.Entry{{Stream: stream, Line: fmt.Appendf(nil, `{"id":"t%d"}`, i)}})
 	}
 	if s := p.state.Load().prog.sources.get(stream); s.sets.Len() > maxSets || s.transitions.Len() > maxSets {
-		t.Errorf("%d sets and %d moves are remembered", s.sets.Len(), s.transitions.Len())
+		t.Errorf("%d sets and %d transitions are cached", s.sets.Len(), s.transitions.Len())
 	}
 	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "label=id") {
 		t.Errorf("logged: %s", got)
@@ -195,7 +196,6 @@ func TestMetricsAdmitNoNewSeriesWhenTheMemoryIsFull(t *testing.T) {
 	}
 }
 
-// Wrong stages are refused, with what to do.
 func TestInvalidStagesAreRejected(t *testing.T) {
 	f := func(s Stage, want string) {
 		t.Helper()
@@ -218,7 +218,7 @@ func TestInvalidStagesAreRejected(t *testing.T) {
 	f(GeoIP{DB: "x", Source: "y", DBType: "z"}, "db_type")
 	f(Metrics{}, "no metric")
 	a, b := newTestMetric(Counter, "a", "inc"), newTestMetric(Gauge, "a", "inc")
-	f(Metrics{List: []Metric{a, b}}, "another kind")
+	f(Metrics{List: []Metric{a, b}}, "a different type")
 	h := newTestMetric(Histogram, "h", "")
 	f(Metrics{List: []Metric{h}}, "buckets is empty")
 	h.Buckets = []float64{2, 1}
@@ -228,11 +228,10 @@ func TestInvalidStagesAreRejected(t *testing.T) {
 	}
 }
 
-// An update that is refused changes nothing.
 func TestRejectedUpdateKeepsStages(t *testing.T) {
 	p, r := newPipeline(t, StaticLabels{Values: map[string]string{"x": "1"}})
 	if err := p.Update(Config{Stages: []Stage{Output{}}}); err == nil {
-		t.Error("it is accepted")
+		t.Error("the invalid update was accepted")
 	}
 	appendAll(t, p, newEntries(streamOf("a", "b"), "l"))
 	if got := formatEntries(r.got); got != `{x="1"} l` {
@@ -242,7 +241,7 @@ func TestRejectedUpdateKeepsStages(t *testing.T) {
 
 var errRejected = errors.New("never")
 
-// allStages returns all stages, each in a form that does something.
+// allStages returns the stages, each configured to have an effect.
 func allStages() []Stage {
 	names := []string{"x", "y", "level", "message", "time", "content"}
 	counter, gauge := newTestMetric(Counter, "x", "add"), newTestMetric(Gauge, "y", "set")
@@ -263,7 +262,7 @@ func allStages() []Stage {
 	}
 }
 
-// No line makes a stage panic, wherever it stands, and a line passes the same way twice.
+// No line makes a stage panic, at any position in the list, and the results are deterministic.
 func FuzzNoLineMakesAStagePanic(f *testing.F) {
 	for _, line := range []string{
 		`{"log":"x y\n","stream":"stdout","time":"2026-07-01T12:00:00Z"}`, "2026-07-01T12:00:00Z stdout P {\"x\":[1]}\n2026-07-01T12:00:00Z stdout F x",
@@ -288,7 +287,7 @@ func FuzzNoLineMakesAStagePanic(f *testing.F) {
 			r.fail = nil
 			p.flushBlocks(t.Context(), func(*block) bool { return true })
 			if n := p.buffer.bytes.Load(); n != 0 || !p.buffer.isEmpty() {
-				t.Errorf("%d bytes are kept", n)
+				t.Errorf("%d bytes are still buffered", n)
 			}
 			return formatEntries(r.got)
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Metrics count lines, and what is in them, by the labels that they have.
+// Metrics derives metrics from lines and their values. A series has the labels of its lines.
 type Metrics struct{ List []Metric }
 
 // Kinds of metrics.
@@ -29,19 +29,19 @@ const (
 	Histogram = "histogram"
 )
 
-// Metric is one of them.
+// Metric configures one metric of a Metrics stage.
 type Metric struct {
 	Kind            string
 	Name            string
 	Prefix          string
 	Description     string
-	Source          string // the value that counts; "": that with the name of the metric
-	Value           string // what it has to be; "": anything
+	Source          string // the value to read; "": the value with the metric's name
+	Value           string // the source must equal it; "": any value
 	Action          string // inc and add; for gauges also dec, sub and set
 	MatchAll        bool   // for counters: each line counts
 	CountEntryBytes bool   // … with its length
 	Buckets         []float64
-	MaxIdleDuration time.Duration // series that did not change for so long are removed
+	MaxIdleDuration time.Duration // series that are unchanged for this long are not exposed
 }
 
 func (s Metrics) declareValues(n *valueUsage) {
@@ -63,7 +63,7 @@ func (s Metrics) compile(b *builder) error {
 	return err
 }
 
-// newStage adds the metrics to those of b.
+// newStage validates the metrics and registers them with b.
 func (s Metrics) newStage(b *builder) (*metricsStage, error) {
 	d := &metricsStage{}
 	for _, m := range s.List {
@@ -73,7 +73,7 @@ func (s Metrics) newStage(b *builder) (*metricsStage, error) {
 		f := &metricFamily{Metric: m, slot: b.findSlot(orDefault(m.Source, m.Name)), fullName: orDefault(m.Prefix, defaultPrefix) + m.Name, store: newSeriesStore()}
 		for _, other := range b.families {
 			if other.fullName == f.fullName && !other.isCompatible(f) {
-				return nil, fmt.Errorf("metric.%s %q: there is a metric with this name and another kind or other buckets; give it a name of its own", m.Kind, m.Name)
+				return nil, fmt.Errorf("metric.%s %q: there is a metric with this name and a different type or different buckets; give it a name of its own", m.Kind, m.Name)
 			}
 		}
 		if b.p != nil {
@@ -87,7 +87,6 @@ func (s Metrics) newStage(b *builder) (*metricsStage, error) {
 
 const defaultPrefix = "loki_process_custom_"
 
-// validate reports what is wrong with a metric.
 func (m *Metric) validate() error {
 	actions := map[string][]string{Counter: {"inc", "add"}, Gauge: {"inc", "dec", "set", "add", "sub"}, Histogram: {""}}[m.Kind]
 	switch {
@@ -111,7 +110,6 @@ func (m *Metric) validate() error {
 	return nil
 }
 
-// metricsStage is Metrics, compiled.
 type metricsStage struct{ list []*metricFamily }
 
 func (s *metricsStage) processLine(l *line) verdict {
@@ -123,21 +121,22 @@ func (s *metricsStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// A metricFamily is one metric with the series that it has. Those survive a reload.
+// A metricFamily is one metric and its series. The series survive a reload.
 type metricFamily struct {
 	Metric
 	fullName string
 	slot     int
 	store    *seriesStore
-	rejected prometheus.Counter // values that it cannot have
+	rejected prometheus.Counter // values that could not be recorded
 }
 
-// isCompatible reports whether series of f can go on as those of g.
+// isCompatible reports whether f and g can share their series.
 func (f *metricFamily) isCompatible(g *metricFamily) bool {
 	return f.fullName == g.fullName && f.Kind == g.Kind && slices.Equal(f.Buckets, g.Buckets)
 }
 
-// extractAmount returns by how much a line changes the metric; false: not at all.
+// extractAmount returns the operand of the metric's action for l, or false if l does not change the
+// metric.
 func (f *metricFamily) extractAmount(l *line) (float64, bool) {
 	if f.MatchAll {
 		if f.Action == "inc" {
@@ -160,25 +159,25 @@ func (f *metricFamily) extractAmount(l *line) (float64, bool) {
 	return n, true
 }
 
-// parseAmount returns a value as a number: durations are seconds.
+// parseAmount converts a value to a number. Durations become seconds, and booleans 1 or 0.
 func parseAmount(v *value) (float64, bool) {
 	if v.kind == kindBool {
 		return float64(len("false") - len(v.text)), true
 	}
 	if n, err := strconv.ParseFloat(string(v.text), 64); err == nil {
-		return n, n-n == 0 // neither infinite nor no number
+		return n, n-n == 0 // neither Inf nor NaN
 	}
 	d, err := time.ParseDuration(string(v.text))
 	return d.Seconds(), err == nil
 }
 
-// maxSeries is how many series a metric has, at most. Beyond it new ones are not counted.
+// maxSeries limits the series of one metric. Further series are rejected.
 const maxSeries = 20_000
 
 // seriesBytes is the memory of a series without its labels and buckets.
 const seriesBytes = 1 << 10
 
-// seriesStore has the series of a family.
+// A seriesStore holds the series of a metricFamily.
 type seriesStore struct {
 	mu      sync.Mutex
 	all     map[string]*series // by labels
@@ -191,19 +190,19 @@ func newSeriesStore() *seriesStore {
 	return &seriesStore{all: map[string]*series{}, bySet: cache.New[*labelSet, *series](maxSets, maxSetBytes)}
 }
 
-// A series is a metric with certain labels.
+// A series is a metric with one label set.
 type series struct {
-	metric  prometheus.Metric // nil: there are too many
+	metric  prometheus.Metric // nil if the series was rejected
 	changed atomic.Int64      // Unix ns
-	idle    bool              // it is not shown; store.mu guards it
-	removed atomic.Bool       // it was removed
+	idle    bool              // not exposed; guarded by seriesStore.mu
+	removed atomic.Bool       // deleted from the store
 }
 
-// idleRetention is how long a series that is not shown is remembered: when it changes again it goes on
-// where it was, so that increase() finds also what happens once an hour.
+// idleRetention is how long an idle series is retained. When it changes again, it resumes from its
+// last value, so that increase() also detects events that occur once an hour.
 const idleRetention = 24 * time.Hour
 
-// getOrCreate returns the series of lines with certain labels.
+// getOrCreate returns the series for a label set.
 func (s *seriesStore) getOrCreate(f *metricFamily, set *labelSet) *series {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -244,7 +243,7 @@ func (s *seriesStore) admitSeries(ser *series, keyBytes, buckets int) error {
 	return err
 }
 
-// toMetricLabels returns the labels that metrics have, of those of a stream.
+// toMetricLabels returns the labels of a stream that are valid for a metric.
 func toMetricLabels(lset telemetry.Labels) telemetry.Labels {
 	b := labels.NewBuilder(lset)
 	lset.Range(func(l labels.Label) {
@@ -257,7 +256,6 @@ func toMetricLabels(lset telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
-// newMetric returns a metric that was not changed yet.
 func (f *metricFamily) newMetric(lset telemetry.Labels) prometheus.Metric {
 	constLabels, help := prometheus.Labels(lset.Map()), telemetry.Text(f.Description)
 	switch f.Kind {
@@ -269,7 +267,7 @@ func (f *metricFamily) newMetric(lset telemetry.Labels) prometheus.Metric {
 	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: f.fullName, Help: help, ConstLabels: constLabels, Buckets: f.Buckets})
 }
 
-// update changes the series.
+// update applies the metric's action with the operand n.
 func (s *series) update(f *metricFamily, n float64, now time.Time) {
 	s.changed.Store(now.UnixNano())
 	switch m := s.metric.(type) {
@@ -291,8 +289,8 @@ func (s *series) update(f *metricFamily, n float64, now time.Time) {
 	}
 }
 
-// customCollector collects the metrics of all stages. It is registered once, whatever is reloaded,
-// and says beforehand of nothing that it will come, since labels are those of lines.
+// A customCollector collects the metrics of all Metrics stages. It is registered once and survives
+// reloads. It is an unchecked collector, because the label names depend on the lines.
 type customCollector struct {
 	memory *memory.Account
 
@@ -300,7 +298,7 @@ type customCollector struct {
 	families []*metricFamily
 }
 
-// setFamilies replaces the metrics. Those that were there go on.
+// setFamilies replaces the metrics. Compatible metrics keep their series.
 func (c *customCollector) setFamilies(list []*metricFamily) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -321,14 +319,14 @@ func (c *customCollector) setFamilies(list []*metricFamily) {
 	c.families = out
 }
 
-// close ends it: it cannot be unregistered, but it has nothing any more.
+// close empties the collector, because an unchecked collector cannot be unregistered.
 func (c *customCollector) close() { c.setFamilies(nil) }
 
 // Describe is part of prometheus.Collector.
 func (c *customCollector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect is part of prometheus.Collector. What has not changed for long is shown once
-// more, and then when it changes again.
+// Collect is part of prometheus.Collector. An idle series is exposed one last time, and then not
+// until it changes again.
 func (c *customCollector) Collect(ch chan<- prometheus.Metric) {
 	c.mu.Lock()
 	families := c.families
@@ -344,7 +342,8 @@ func (c *customCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// collect returns the series that have changed since, and those that were shown the last time.
+// collect returns the series that changed after since, or that were not yet idle at the previous
+// call.
 func (s *seriesStore) collect(since int64) (out []prometheus.Metric) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -358,7 +357,7 @@ func (s *seriesStore) collect(since int64) (out []prometheus.Metric) {
 	return out
 }
 
-// deleteSeries removes the series that which chooses. The caller holds s.mu.
+// deleteSeries removes the series for which shouldDelete is true. The caller must hold s.mu.
 func (s *seriesStore) deleteSeries(shouldDelete func(*series) bool) {
 	for key, ser := range s.all {
 		if shouldDelete(ser) {

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Regex finds the named groups of a regular expression in a line, or in a value.
+// Regex extracts the named groups of a regular expression from a line or a value.
 type Regex struct {
 	Expression string
 	Source     string // "": the line
@@ -44,7 +44,7 @@ func (s Regex) compile(b *builder) error {
 		}
 	}
 	if len(groups.list) == 0 {
-		b.warn("stage.regex has no named group, so it finds nothing; name one, such as (?P<level>\\w+)", "expression", s.Expression)
+		b.warn("stage.regex has no named group, so it extracts no values; name one, such as (?P<level>\\w+)", "expression", s.Expression)
 		return nil
 	}
 	if s.Labels {
@@ -58,25 +58,24 @@ func (s Regex) compile(b *builder) error {
 	return nil
 }
 
-// captureGroups are pieces of text that become values, and perhaps labels.
+// captureGroups maps captured text to values, and optionally to labels.
 type captureGroups struct {
 	list       []captureGroup
-	setsLabels bool // they become labels
-	stage      int  // the number of the stage, if they do
+	setsLabels bool
+	stage      int // the relabeler index, if setsLabels is true
 }
 
-// captureGroup is the name of a piece and its number among the pieces.
+// A captureGroup maps the capture at index to a named value.
 type captureGroup struct {
 	name        string
 	slot, index int
 }
 
-// add adds a group. Of two with one name the last counts.
+// add appends a group. If two groups have the same name, the last one wins.
 func (g *captureGroups) add(b *builder, name string, index int) {
 	g.list = append(g.list, captureGroup{name, b.findSlot(name), index})
 }
 
-// labelNames returns the names.
 func (g *captureGroups) labelNames() (out []string) {
 	for _, group := range g.list {
 		out = append(out, group.name)
@@ -84,7 +83,7 @@ func (g *captureGroups) labelNames() (out []string) {
 	return out
 }
 
-// applyCaptures sets the values of l, and its labels.
+// applyCaptures sets the values of l, and its labels if setsLabels is true.
 func (g *captureGroups) applyCaptures(l *line, captures [][]byte) {
 	for _, group := range g.list {
 		l.setValue(group.slot, value{kind: kindString, text: captures[group.index]})
@@ -100,14 +99,13 @@ func (g *captureGroups) applyCaptures(l *line, captures [][]byte) {
 	l.applyTransition(g.stage, key, g)
 }
 
-// changeLabels makes labels of the pieces that set was given.
+// relabel sets labels from the captures that were passed to applyCaptures.
 func (g *captureGroups) changeLabels(b *labels.Builder, l *line) {
 	for _, group := range g.list {
 		b.Set(group.name, telemetry.Text(string(l.w.captures[group.index])))
 	}
 }
 
-// regexStage is Regex, compiled.
 type regexStage struct {
 	source int
 	expr   *regex.Regexp
@@ -125,7 +123,7 @@ func (f *regexStage) processLine(l *line) verdict {
 	}
 	captures := l.w.captures[:0]
 	for i := 0; i < len(at); i += 2 {
-		var capture []byte // a group that took no part is empty
+		var capture []byte // empty if the group did not match
 		if at[i] >= 0 {
 			capture = t[at[i]:at[i+1]]
 		}
@@ -136,11 +134,11 @@ func (f *regexStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// Pattern finds values in a line, or in a value, by a pattern: see package pattern.
+// Pattern extracts values from a line or a value with a pattern; see package pattern.
 type Pattern struct {
 	Pattern string
 	Source  string // "": the line
-	Labels  bool   // they become labels as well
+	Labels  bool   // the values become labels as well
 }
 
 func (s Pattern) declareValues(n *valueUsage) {
@@ -172,11 +170,10 @@ func (s Pattern) compile(b *builder) error {
 	return nil
 }
 
-// patternStage is Pattern, compiled.
 type patternStage struct {
 	source  int
 	pattern *pattern.Pattern
-	found   []captureGroups // by how many values are found, less one
+	found   []captureGroups // found[n-1] applies when n values were captured
 }
 
 func (f *patternStage) processLine(l *line) verdict {
@@ -193,10 +190,10 @@ func (f *patternStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// Logfmt finds values in a line, or in a value, of the form a=1 b="x y".
+// Logfmt extracts values from a line or a value of the form a=1 b="x y".
 type Logfmt struct {
-	Mapping map[string]string // the field for each value; "": the one with its name
-	Regex   string            // names of fields that are values under their own name
+	Mapping map[string]string // the field for each value; "": the field of the same name
+	Regex   string            // matching fields are extracted under their own name
 	Source  string            // "": the line
 }
 
@@ -236,14 +233,13 @@ func (s Logfmt) compile(b *builder) error {
 	return nil
 }
 
-// logfmtStage is Logfmt, compiled.
 type logfmtStage struct {
 	source    int
 	fields    []logfmtField
-	nameRegex *regex.Regexp // names to find that are not known; nil: none
+	nameRegex *regex.Regexp // selects fields whose names are unknown at load; may be nil
 }
 
-// logfmtField is the name of a field and the number of its value.
+// A logfmtField maps the key of a field to a slot.
 type logfmtField struct {
 	key  []byte
 	slot int
@@ -270,7 +266,6 @@ func (r *logfmtStage) processLine(l *line) verdict {
 	}
 }
 
-// decodeLogfmtValue returns the value of a field.
 func (w *workspace) decodeLogfmtValue(p logfmt.Pair) value {
 	if !p.Escaped {
 		return value{kind: kindString, text: p.Value}

@@ -11,16 +11,15 @@ import (
 	"github.com/oschwald/maxminddb-golang/v2"
 )
 
-// GeoIP finds where an address is, in a database of MaxMind's format. The file is opened when
-// the stage is loaded.
+// GeoIP looks up an IP address in a MaxMind database. The file is opened when the stage is loaded.
 type GeoIP struct {
 	DB            string
 	Source        string
-	DBType        string            // city, country or asn; "": what the database has
+	DBType        string            // city, country or asn; "": all fields of the database
 	CustomLookups map[string]string // JMESPath of the record, by name
 }
 
-// places of the values in a record. Those of a country are in a database of cities as well.
+// The paths of the values in a record. City databases also contain the country fields.
 var (
 	countryPaths = map[string][]any{
 		"geoip_country_name":   {"country", "names", "en"},
@@ -43,7 +42,7 @@ var (
 	}
 )
 
-// recordPaths returns where the values are that a kind of database has.
+// recordPaths returns the paths of the values in a database of the given type.
 func recordPaths(dbType string) ([]map[string][]any, error) {
 	switch dbType {
 	case "":
@@ -105,7 +104,6 @@ func (s GeoIP) compile(b *builder) error {
 	return nil
 }
 
-// geoIPStage is GeoIP, compiled.
 type geoIPStage struct {
 	source int
 	db     *maxminddb.Reader
@@ -113,7 +111,7 @@ type geoIPStage struct {
 	custom []computedField
 }
 
-// geoField is a value and its place in a record.
+// A geoField maps a path in a record to a slot.
 type geoField struct {
 	slot int
 	path []any
@@ -145,7 +143,7 @@ func (g *geoIPStage) processLine(l *line) verdict {
 	if raw := (&all); found.Decode(raw) != nil {
 		return nextStep
 	}
-	// Through JSON, for expressions know no whole numbers.
+	// Convert through JSON, because JMESPath does not support integer types.
 	if text, err := json.Marshal(all); err != nil || json.Unmarshal(text, &all) != nil {
 		return nextStep
 	}
@@ -155,7 +153,7 @@ func (g *geoIPStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// setGeoValue sets a value to what a record has. Empty text is left out.
+// setGeoValue sets a value to a decoded field of a record. It ignores empty strings.
 func (l *line) setGeoValue(slot int, v any) {
 	switch v := v.(type) {
 	case string:

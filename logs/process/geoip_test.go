@@ -12,8 +12,8 @@ import (
 //
 //	tree of bits | 16 zeros | record | mark | metadata
 //
-// Each node of the tree has two numbers of 24 bits: the next node, or the number of nodes,
-// which is "not found", or more, which is a place behind the tree.
+// Each tree node has two 24-bit numbers. A number below the node count is the next node, the node
+// count means "not found", and a larger number is an offset after the tree.
 func buildMMDB(record any) []byte {
 	const bits = 8
 	var out []byte
@@ -36,7 +36,7 @@ func buildMMDB(record any) []byte {
 	})
 }
 
-// appendMMDBValue appends a value: its type and size, and then what it says.
+// appendMMDBValue appends the type, size and content of v.
 func appendMMDBValue(dst []byte, v any) []byte {
 	head := func(kind, size int) {
 		if kind > 7 {

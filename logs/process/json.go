@@ -13,11 +13,11 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/regex"
 )
 
-// JSON finds values in a line of JSON, or in a value. A field that is missing is null. If
-// the text is not an object, nothing is found.
+// JSON extracts values from the JSON in a line or a value. A missing field is null. If the text is
+// not an object, no values are set.
 type JSON struct {
 	Expressions   map[string]string // JMESPath by name; "": the field with that name
-	Regex         string            // names of fields that are values under their own name
+	Regex         string            // matching fields are extracted under their own name
 	Source        string            // "": the line
 	DropMalformed bool
 }
@@ -47,36 +47,36 @@ func (s JSON) compile(b *builder) error {
 	return nil
 }
 
-// jsonStage finds the fields that somebody reads.
+// A jsonStage extracts only the fields that stages read.
 type jsonStage struct {
 	step          int
 	source        int
-	textIndex     int // number of the text that is kept until somebody asks
+	textIndex     int // in line.texts, which holds the text until a field is read
 	dropMalformed bool
 	dropped       dropCounter
 	paths         fields.Paths
 	simple        []jsonField
 	computed      []computedField
-	nameRegex     *regex.Regexp // names to find that are not known; nil: none
+	nameRegex     *regex.Regexp // selects fields whose names are unknown at load; may be nil
 }
 
 // A jsonField is the value at a path, or at fallback if the path is missing. The two are equal
 // for a field without a fallback.
 type jsonField struct{ slot, path, fallback int }
 
-// computedField is a value that has to be worked out.
+// A computedField is a value that needs the JMESPath interpreter.
 type computedField struct {
 	slot int
 	expr api.JMESPath
 }
 
-// addExpression asks for the value of an expression.
+// addExpression registers an expression whose result becomes the named value.
 func (r *jsonStage) addExpression(b *builder, name, expr string) error {
 	slot := b.findSlot(name)
 	tree, err := parsing.NewParser().Parse(orDefault(expr, name))
 	path, simple := toFieldPath(tree)
 	if expr == "" && (err != nil || !simple) {
-		path, simple, err = []string{name}, true, nil // such as user-id, which is a difference
+		path, simple, err = []string{name}, true, nil // such as user-id, which parses as a subtraction
 	}
 	if err != nil {
 		return fmt.Errorf("expression %q for %s is not JMESPath: %w; put names with other characters than letters, digits and underscores in double quotes", expr, name, err)
@@ -101,7 +101,7 @@ func (r *jsonStage) addExpression(b *builder, name, expr string) error {
 	return nil
 }
 
-// addMatchingFields asks for the fields whose names match.
+// addMatchingFields registers the fields whose names match expr.
 func (r *jsonStage) addMatchingFields(b *builder, expr string) error {
 	if expr == "" {
 		return nil
@@ -123,7 +123,7 @@ func (r *jsonStage) addMatchingFields(b *builder, expr string) error {
 	return nil
 }
 
-// toFieldPath returns the names of an expression that has nothing else, as in a."b c".d.
+// toFieldPath returns the field names of an expression that is a plain path, such as a."b c".d.
 func toFieldPath(n parsing.ASTNode) ([]string, bool) {
 	switch n.NodeType {
 	case parsing.ASTField:
@@ -161,8 +161,8 @@ func (r *jsonStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// canDefer reports whether the fields may be read later: no value is there already, which
-// would stay if the text is not an object.
+// canDefer reports whether parsing may be deferred. That requires all of the stage's values to be
+// unset, because an existing value must survive if the text is not an object.
 func (r *jsonStage) canDefer(l *line) bool {
 	for _, f := range r.simple {
 		if l.vals[f.slot].kind != kindMissing {
@@ -177,7 +177,7 @@ func (r *jsonStage) canDefer(l *line) bool {
 	return true
 }
 
-// parseDeferred reads the fields of texts[i], which somebody asks for.
+// parseDeferred parses texts[i] on the first read of one of its fields.
 func (l *line) parseDeferred(i int) {
 	r := l.w.prog.readers[i]
 	if r.extractFields(l, l.texts[i], true) {
@@ -190,8 +190,8 @@ func (l *line) parseDeferred(i int) {
 	}
 }
 
-// extractFields sets the values that t has; false: it is not an object. If it is late, those count
-// that nobody has set since.
+// extractFields sets values from t, and returns false if t is not an object. A deferred call skips
+// the values that other stages have set in the meantime.
 func (r *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 	w := l.w
 	for len(w.found) < r.paths.Len() {
@@ -234,8 +234,8 @@ func (r *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 	return true
 }
 
-// evalExpression sets the value of an expression. One that cannot be worked out, as a function
-// of something that is missing, sets nothing.
+// evalExpression sets a value to the result of an expression. If the evaluation fails, as for a
+// function of a missing field, the value is unchanged.
 func (l *line) evalExpression(e computedField, decoded any) {
 	result, err := e.expr.Search(decoded)
 	if err != nil {
@@ -256,7 +256,7 @@ func (l *line) evalExpression(e computedField, decoded any) {
 	l.vals[e.slot] = l.w.decodeJSONValue(out[at])
 }
 
-// extractMatchingFields sets the fields whose names match.
+// extractMatchingFields sets a value for each field whose name matches nameRegex.
 func (r *jsonStage) extractMatchingFields(l *line, t []byte) {
 	members, _ := fields.Members(nil, t)
 	for _, m := range members {

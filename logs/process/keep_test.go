@@ -58,7 +58,7 @@ func checkPosition(t *testing.T, f *fakeFile, want int64) {
 	}
 }
 
-// What is kept holds the position back, so that a restart cuts nothing.
+// Buffered lines hold the position back, so that a restart does not split a block.
 func TestBufferedLinesAreReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, r := newPipeline(t, testMultiline)
@@ -73,13 +73,13 @@ func TestBufferedLinesAreReadAgain(t *testing.T) {
 		f.origin.Close()
 		cancel()
 		<-done
-		checkReceived(t, r, "S1\nc · S1\ne") // what cannot be read again is passed on at the end
+		checkReceived(t, r, "S1\nc · S1\ne") // lines that cannot be read again are flushed at shutdown
 		checkPosition(t, f, 5)
 	})
 }
 
-// Who removes a pipeline while the file is read on gets what it has kept, and holds no
-// position back.
+// A pipeline that is removed while the file is still being read flushes its buffer and releases the
+// position.
 func TestRemovedPipelineFlushesBuffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, r := newPipeline(t, CRI{MaxPartialLines: 10}, testMultiline)
@@ -127,7 +127,7 @@ func TestBlocksExpire(t *testing.T) {
 	})
 }
 
-// A slowSink sink lets nobody else in meanwhile.
+// A slowSink delays each Append.
 type slowSink struct {
 	recorder
 	delay time.Duration
@@ -138,7 +138,7 @@ func (s *slowSink) Append(ctx context.Context, list []logs.Entry) error {
 	return s.recorder.Append(ctx, list)
 }
 
-// While the reader is behind, blocks do not end by the clock.
+// Blocks do not expire while the reader lags.
 func TestBlocksWaitForLaggingReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		next := &slowSink{delay: 5 * time.Second}
@@ -201,7 +201,7 @@ func TestTracesOfManyFilesAreWhole(t *testing.T) {
 	})
 }
 
-// An Append that fails leaves what was kept before, so that the lines can come again.
+// A failed Append restores the buffer, so that the lines can be retried.
 func TestFailedAppendRollsBackBuffer(t *testing.T) {
 	p, r := newPipeline(t, CRI{MaxPartialLines: 10}, testMultiline)
 	f := newFakeFile("x")
@@ -220,7 +220,7 @@ func TestFailedAppendRollsBackBuffer(t *testing.T) {
 	checkPosition(t, f, retried[4].At)
 }
 
-// The same holds for what follows a block that has ended at max_lines.
+// The buffer is also restored after a block has ended at max_lines.
 func TestFailureAfterAFullBlock(t *testing.T) {
 	short := testMultiline
 	short.MaxLines = 2
@@ -232,7 +232,7 @@ func TestFailureAfterAFullBlock(t *testing.T) {
 	if err := p.Append(t.Context(), append(retried, f.read("S2")...)); !errors.Is(err, r.fail) {
 		t.Fatal(err)
 	}
-	checkPosition(t, f, f.end) // nothing is kept; the lines come again
+	checkPosition(t, f, f.end) // no line is buffered; the lines will be retried
 	r.fail = nil
 	appendAll(t, p, retried)
 	checkPosition(t, f, retried[0].At)
@@ -241,7 +241,7 @@ func TestFailureAfterAFullBlock(t *testing.T) {
 	checkPosition(t, f, f.end-3)
 }
 
-// A changed pipeline goes on with what the old one has kept.
+// New stages continue the blocks of the old stages.
 func TestReloadPreservesBlocks(t *testing.T) {
 	p, r := newPipeline(t, extractJSON("x"), CRI{MaxPartialLines: 10}, testMultiline, asLabels("content"))
 	f := newFakeFile("x")
@@ -261,11 +261,11 @@ func TestReloadPreservesBlocks(t *testing.T) {
 	}
 	checkPosition(t, f, f.end)
 	if !p.buffer.isEmpty() {
-		t.Error("something is still kept")
+		t.Error("the buffer is not empty")
 	}
 }
 
-// Stages may change places while both of them keep something.
+// Two stages may be swapped while both have buffered lines.
 func TestReloadThatMovesStages(t *testing.T) {
 	parts := CRI{MaxPartialLines: 10}
 	p, r := newPipeline(t, parts, testMultiline)
@@ -353,7 +353,7 @@ func TestEndlessPartsAreBounded(t *testing.T) {
 		for _, f := range files {
 			appendAll(t, p, f.read("t stdout P "+text))
 			if n := p.buffer.bytes.Load(); n > maxBufferBytes+int64(len(text)) {
-				t.Fatalf("%d bytes are kept", n)
+				t.Fatalf("%d bytes are buffered", n)
 			}
 		}
 	}
@@ -363,11 +363,11 @@ func TestEndlessPartsAreBounded(t *testing.T) {
 		sum += len(e.Line)
 	}
 	if sum != 4*300*len(text) || p.buffer.bytes.Load() != 0 || p.buffer.numPartial.Load() != 0 {
-		t.Errorf("%d bytes have arrived; %d are kept of %d lines", sum, p.buffer.bytes.Load(), p.buffer.numPartial.Load())
+		t.Errorf("%d bytes have arrived; %d are buffered for %d lines", sum, p.buffer.bytes.Load(), p.buffer.numPartial.Load())
 	}
 }
 
-// Beyond max_partial_lines the parts that wait are passed on as they are.
+// Beyond max_partial_lines, buffered partial lines are flushed incomplete.
 func TestTooManyPartialLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, r := newPipeline(t, CRI{MaxPartialLines: 2})

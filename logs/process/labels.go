@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// checkLabels reports names that Loki cannot store as labels: one of them would cost every
-// line of the request.
+// checkLabels rejects names that Loki cannot store as labels, because a single one would fail the
+// whole request.
 func checkLabels(names []string) error {
 	for _, name := range names {
 		if !isValidLabelName(name) {
@@ -35,7 +35,6 @@ func checkLabelsUTF8(names []string) error {
 	return nil
 }
 
-// isValidLabelName reports whether name can be that of a label.
 func isValidLabelName(name string) bool {
 	for i, c := range []byte(name) {
 		if c != '_' && c|0x20-'a' >= 26 && (i == 0 || c-'0' >= 10) {
@@ -45,10 +44,9 @@ func isValidLabelName(name string) bool {
 	return name != ""
 }
 
-// sortedKeys returns the names of m in order.
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// StaticLabels sets labels to values that are known at load. Empty ones are left out.
+// StaticLabels sets labels to constant values. Empty values are ignored.
 type StaticLabels struct{ Values map[string]string }
 
 func (s StaticLabels) declareValues(*valueUsage) {}
@@ -67,7 +65,7 @@ func (s StaticLabels) compile(b *builder) error {
 	return nil
 }
 
-// staticRelabeler is a stage that does the same to all lines with the same labels.
+// A staticRelabeler is a stage whose label change depends only on the current labels.
 type staticRelabeler struct {
 	stage  int
 	change func(*labels.Builder)
@@ -80,7 +78,7 @@ func (f *staticRelabeler) processLine(l *line) verdict {
 
 func (f *staticRelabeler) changeLabels(b *labels.Builder, _ *line) { f.change(b) }
 
-// LabelDrop takes labels away.
+// LabelDrop removes labels.
 type LabelDrop struct{ Values []string }
 
 func (s LabelDrop) declareValues(*valueUsage) {}
@@ -93,8 +91,8 @@ func (s LabelDrop) compile(b *builder) error {
 	return nil
 }
 
-// LabelKeep takes all other labels away, but not the tenant: without it lines would go to
-// somebody else.
+// LabelKeep removes all labels that are not listed. It keeps the tenant label, without which lines
+// would go to another tenant.
 type LabelKeep struct{ Values []string }
 
 func (s LabelKeep) declareValues(*valueUsage) {}
@@ -108,7 +106,7 @@ func (s LabelKeep) compile(b *builder) error {
 	return nil
 }
 
-// Labels makes labels of values. A label whose value is missing stays as it is.
+// Labels sets labels from values. A label whose value is missing is unchanged.
 type Labels struct {
 	Values     map[string]string // source of each label; "": the value with its name
 	SourceType string            // extracted, or structured_metadata
@@ -122,7 +120,7 @@ func (s Labels) declareValues(n *valueUsage) {
 	}
 }
 
-// Where stages read values.
+// Values of source_type.
 const (
 	sourceExtracted = "extracted"
 	sourceMetadata  = "structured_metadata"
@@ -156,16 +154,15 @@ func (s Labels) compile(b *builder) error {
 	return nil
 }
 
-// labelsStage sets labels to values of the line.
 type labelsStage struct {
 	stage int
 	list  []labelMapping
 }
 
-// labelMapping is a label and where its value comes from.
+// A labelMapping is a label and the source of its value.
 type labelMapping struct {
 	name string
-	meta string // name in the structured metadata; "": slot counts
+	meta string // name in the structured metadata; "": use slot
 	slot int
 }
 
@@ -196,8 +193,8 @@ func (s *labelsStage) changeLabels(b *labels.Builder, l *line) {
 	}
 }
 
-// Tenant sets the tenant that lines belong to. One of its three is set. A value that is
-// missing or empty leaves the tenant as it is.
+// Tenant sets the tenant of lines. Exactly one field must be set. A missing or empty value leaves
+// the tenant unchanged.
 type Tenant struct{ Label, Source, Value string }
 
 func (s Tenant) declareValues(n *valueUsage) {

@@ -11,14 +11,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Limit lets so many lines pass in a second. Others wait, and those behind them, or are
-// dropped.
+// Limit limits the rate of lines. Excess lines are dropped, or wait and block the lines behind
+// them.
 type Limit struct {
-	Rate              float64 // lines a second
-	Burst             int     // how many may pass at once after a pause
+	Rate              float64 // lines per second
+	Burst             int     // lines that may pass at once after an idle period
 	Drop              bool
-	ByLabelName       string // each value of this label has a limit of its own; "": all lines have one
-	MaxDistinctLabels int    // how many values are remembered, about
+	ByLabelName       string // each value of this label has its own limit; "": one shared limit
+	MaxDistinctLabels int    // approximate number of label values that are tracked
 }
 
 func (s Limit) declareValues(*valueUsage) {}
@@ -48,11 +48,11 @@ func (s Limit) compile(b *builder) error {
 }
 
 const (
-	reasonRateLimit   = "ratelimit_drop_stage" // the reason of the metric
-	minDistinctLabels = 10_000                 // values that are remembered in any case
+	reasonRateLimit   = "ratelimit_drop_stage" // the reason label of the metric
+	minDistinctLabels = 10_000                 // lower bound of MaxDistinctLabels
 )
 
-// limitStage is the same for all lines.
+// A limitStage applies one limit to all lines.
 type limitStage struct {
 	dropCounter
 	drops bool
@@ -66,7 +66,7 @@ func (s *limitStage) processLine(l *line) verdict {
 	if s.drops {
 		return s.dropLine()
 	}
-	// What has passed need not wait with this line.
+	// Lines that have passed the limit need not wait for this one.
 	l.w.flush()
 	if err := s.rate.Wait(l.w.ctx); err != nil {
 		l.w.setError("wait for stage.limit: %w", err)

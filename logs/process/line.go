@@ -7,44 +7,42 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/fields"
 )
 
-// A line is an entry on its way through the stages, with the values that were found.
+// A line is an entry that is being processed, with its extracted values.
 type line struct {
 	w     *workspace
-	entry logs.Entry   // its stream is that of the source, until the line leaves
-	set   *labelSet    // the labels that it has now
-	vals  []value      // by number
-	texts [][]byte     // JSON of which fields are read when somebody asks
+	entry logs.Entry   // keeps the stream of the source until the last step is done
+	set   *labelSet    // the current labels
+	vals  []value      // by slot
+	texts [][]byte     // JSON texts whose parsing is deferred
 	extra []namedValue // values whose names were not known at load
 
-	undated *timestampHistory // of its stream, which has no line with a time yet; nil: it has one
+	undated *timestampHistory // set if no line of the stream has had a parsed timestamp yet
 }
 
-// valueKind is what a value is.
 type valueKind uint8
 
 const (
-	kindMissing valueKind = iota // there is none
-	kindNull                     // there is one that says nothing
+	kindMissing valueKind = iota // the value does not exist
+	kindNull                     // the value exists, but has no text
 	kindString
 	kindNumber
 	kindBool
-	kindDeferred // a field of texts[value.from] that nobody has asked for yet
+	kindDeferred // a field of texts[value.from], which is not parsed yet
 )
 
-// A value is something that a stage found in a line, or a label that the line came with.
+// A value is data that a stage extracted from a line, or one of the line's initial labels.
 type value struct {
 	kind valueKind
-	from int // for later
+	from int // for kindDeferred
 	text []byte
 }
 
-// namedValue is a value with its name.
 type namedValue struct {
 	name string
 	value
 }
 
-// getValue returns the value with that number.
+// getValue returns the value in slot, parsing deferred JSON if necessary.
 func (l *line) getValue(slot int) *value {
 	v := &l.vals[slot]
 	if v.kind == kindDeferred {
@@ -53,7 +51,7 @@ func (l *line) getValue(slot int) *value {
 	return v
 }
 
-// getText returns the text of a value, or of the line. false: there is none.
+// getText returns the text of a value or of the line, or false if the value is missing or null.
 func (l *line) getText(slot int) ([]byte, bool) {
 	if slot == lineSlot {
 		return l.entry.Line, true
@@ -62,7 +60,7 @@ func (l *line) getText(slot int) ([]byte, bool) {
 	return v.text, v.kind > kindNull
 }
 
-// set sets the value with that number, unless it is nobody's.
+// setValue sets the value in slot. It ignores noSlot.
 func (l *line) setValue(slot int, v value) {
 	if slot >= 0 {
 		l.vals[slot] = v
@@ -91,7 +89,7 @@ func (l *line) findValue(name []byte) (v value, slot int) {
 	return value{}, noSlot
 }
 
-// setNamed sets a value by its name, if somebody may read it.
+// setNamed sets a value by name, if a stage may read it.
 func (l *line) setNamed(name []byte, v value) {
 	if slot, ok := l.w.prog.slots[string(name)]; ok {
 		l.vals[slot] = v
@@ -109,8 +107,8 @@ func (l *line) setNamed(name []byte, v value) {
 	l.extra = append(l.extra, namedValue{string(name), v})
 }
 
-// decodeJSONValue returns the value of a field, as others read it: numbers have no exponent, and
-// objects and lists are text.
+// decodeJSONValue converts a JSON field to a value. Numbers are written without an exponent, and
+// objects and arrays become strings.
 func (w *workspace) decodeJSONValue(v fields.Value) value {
 	from := len(w.mem)
 	switch v.Kind {
@@ -135,7 +133,7 @@ func (w *workspace) decodeJSONValue(v fields.Value) value {
 	return value{kind: kindString, text: w.textSince(from)}
 }
 
-// openCopy returns another line that begins as a copy of l. The caller closes it.
+// openCopy opens a new line as a copy of l. The caller must call closeLine.
 func (l *line) openCopy() *line {
 	c := l.w.openLine()
 	c.entry, c.set = l.entry, l.set

@@ -42,7 +42,8 @@ func (l *linter) checkStages(outer stageRef, stages []Stage) {
 	}
 }
 
-// checkLabels accepts a pipeline that extracts nothing and only copies a label to another name.
+// checkLabels warns about labels whose source is not extracted. It accepts a pipeline that extracts
+// no values and only copies a label to another name.
 func (l *linter) checkLabels(ref stageRef, s Labels) {
 	for _, name := range sortedKeys(s.Values) {
 		source := orDefault(s.Values[name], name)

@@ -11,11 +11,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// StructuredMetadata makes structured metadata of values, and of labels, which it takes out
-// of the stream.
+// StructuredMetadata sets structured metadata from values and labels. The labels are removed from
+// the stream.
 type StructuredMetadata struct {
-	Values map[string]string // source of each name; "": what has the same name
-	Regex  string            // names of values and labels that are taken under their own name
+	Values map[string]string // source of each name; "": the value or label of the same name
+	Regex  string            // matching values and labels are added under their own name
 }
 
 func (s StructuredMetadata) declareValues(n *valueUsage) {
@@ -55,21 +55,20 @@ func (s StructuredMetadata) compile(b *builder) error {
 	return nil
 }
 
-// metadataStage is StructuredMetadata, compiled.
 type metadataStage struct {
 	list      []metadataMapping
-	nameRegex *regex.Regexp   // names to take besides; nil: none
-	drop      staticRelabeler // takes the labels out of the stream
+	nameRegex *regex.Regexp   // selects further names; may be nil
+	drop      staticRelabeler // removes the labels from the stream
 }
 
-// metadataMapping is a name and where its value comes from.
+// A metadataMapping is a metadata name and the source of its value.
 type metadataMapping struct {
 	name, from string
 	slot       int
 }
 
-// matchesName reports whether something is taken under its own name. What steers the way of the
-// line stays.
+// matchesName reports whether nameRegex selects a value or label. Names with the prefix "__"
+// control processing and are never selected.
 func (s *metadataStage) matchesName(name string) bool {
 	return s.nameRegex != nil && s.nameRegex.MatchString(name) && name != "" && !(len(name) > 1 && name[:2] == "__")
 }
@@ -120,7 +119,7 @@ func (s *metadataStage) processLine(l *line) verdict {
 	return s.drop.processLine(l)
 }
 
-// StructuredMetadataDrop takes structured metadata away.
+// StructuredMetadataDrop removes structured metadata.
 type StructuredMetadataDrop struct{ Values []string }
 
 func (s StructuredMetadataDrop) declareValues(*valueUsage) {}

@@ -6,15 +6,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// metrics are those that dashboards know.
+// metrics holds the metrics of a Pipeline. Dashboards depend on their names.
 type metrics struct {
 	all          []prometheus.Collector
 	dropped      *prometheus.CounterVec // by reason
 	byLabel      *prometheus.CounterVec // by name and value of a label
-	truncated    *prometheus.CounterVec // by what was cut
-	flushed      prometheus.Counter     // parts of CRI lines that were passed on unjoined
-	criTruncated prometheus.Counter     // CRI lines that were cut
-	rejected     *prometheus.CounterVec // values that a metric of stage.metrics cannot have
+	truncated    *prometheus.CounterVec // by source type
+	flushed      prometheus.Counter     // partial CRI lines that were forwarded incomplete
+	criTruncated prometheus.Counter
+	rejected     *prometheus.CounterVec // values that stage.metrics could not record
 }
 
 // newMetrics returns metrics that are not registered yet.
@@ -32,23 +32,23 @@ func newMetrics() *metrics {
 	}
 	m.dropped = vec("dropped_lines_total", "Lines that a stage dropped, by reason.", "reason")
 	m.byLabel = vec("dropped_lines_by_label_total", "Lines that stage.limit dropped, by the label that it limits.", "label_name", "label_value")
-	m.truncated = vec("truncated_fields_total", "Lines, labels and values that stage.truncate cut.", "field")
-	m.flushed = counter("cri_partial_lines_flushed_total", "Parts of lines that stage.cri passed on before their end came.")
-	m.criTruncated = counter("cri_lines_truncated_total", "Lines that stage.cri cut at max_partial_line_size.")
-	m.rejected = vec("metric_values_refused_total", "Values that a metric of stage.metrics cannot have, such as a negative one of a counter.", "metric")
+	m.truncated = vec("truncated_fields_total", "Lines, labels and values truncated by stage.truncate.", "field")
+	m.flushed = counter("cri_partial_lines_flushed_total", "Partial lines that stage.cri flushed before they were complete.")
+	m.criTruncated = counter("cri_lines_truncated_total", "Lines that stage.cri truncated at max_partial_line_size.")
+	m.rejected = vec("metric_values_refused_total", "Values that stage.metrics rejected, such as a negative value for a counter.", "metric")
 	return m
 }
 
 // Dropped returns the counter of lines that stages drop. Its label is the reason.
 func (p *Pipeline) Dropped() prometheus.Collector { return p.metrics.dropped }
 
-// register adds them to a registry; nil is none.
+// register adds the metrics to registry, which may be nil.
 func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
 	for _, c := range m.all {
-		// Where another instance has put its own there, those stay.
+		// If another instance has registered the metric, that registration stays.
 		_ = registry.Register(c)
 	}
 }
@@ -56,7 +56,6 @@ func (m *metrics) register(registry prometheus.Registerer) {
 // A dropCounter counts the lines that a stage drops.
 type dropCounter struct{ count prometheus.Counter }
 
-// newDropCounter returns what counts lines that are dropped for a reason.
 func (b *builder) newDropCounter(reason string) dropCounter {
 	if b.p == nil {
 		return dropCounter{}
@@ -64,7 +63,7 @@ func (b *builder) newDropCounter(reason string) dropCounter {
 	return dropCounter{b.p.metrics.dropped.WithLabelValues(telemetry.Text(reason))}
 }
 
-// dropLine counts a line.
+// dropLine counts a line and returns the verdict that drops it.
 func (d dropCounter) dropLine() verdict {
 	d.count.Inc()
 	return discard

@@ -10,13 +10,14 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/regex"
 )
 
-// Multiline joins lines to blocks, such as stack traces. A block begins with a line that
-// matches, and has its time, labels and values. Lines before the first one pass alone.
+// Multiline joins lines into blocks, such as stack traces. A block starts with a line that matches
+// Firstline, and has that line's time, labels and values. Lines before the first match pass
+// unchanged.
 type Multiline struct {
 	Firstline    string
-	MaxLines     uint64        // the rest is another block; 0: any number
+	MaxLines     uint64        // further lines start another block; 0: no limit
 	MaxWaitTime  time.Duration // how long to wait for more lines
-	TrimNewlines bool          // line breaks at the end of each line are left out
+	TrimNewlines bool          // removes trailing line breaks from each line
 }
 
 func (s Multiline) declareValues(*valueUsage) {}
@@ -36,7 +37,6 @@ func (s Multiline) compile(b *builder) error {
 	return nil
 }
 
-// multilineStage is Multiline, compiled.
 type multilineStage struct {
 	cfg    Multiline
 	first  *regex.Regexp
@@ -69,7 +69,7 @@ func (m *multilineStage) processLine(l *line) verdict {
 	return consumed
 }
 
-// SplitJSON makes a line of each element of a JSON list. Other lines pass as they are.
+// SplitJSON emits a line for each element of a JSON array. Other lines pass unchanged.
 type SplitJSON struct{ Source string } // "": the line
 
 func (s SplitJSON) declareValues(n *valueUsage) {
@@ -83,7 +83,6 @@ func (s SplitJSON) compile(b *builder) error {
 	return nil
 }
 
-// splitJSONStage is SplitJSON, compiled.
 type splitJSONStage struct {
 	dropCounter
 	source int

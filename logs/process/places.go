@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// A stageRef is a stage with its place in the configuration: "4.2" is the second one in the
+// A stageRef is a stage with its path in the configuration: "4.2" is the second stage nested in the
 // fourth.
 type stageRef struct {
 	stage Stage
 	path  string
 }
 
-// childPath returns the place of the n-th stage in this one.
+// childPath returns the path of the n-th nested stage.
 func (p stageRef) childPath(n int) string {
 	if p.path == "" {
 		return strconv.Itoa(n)
@@ -22,7 +22,7 @@ func (p stageRef) childPath(n int) string {
 	return p.path + "." + strconv.Itoa(n)
 }
 
-// String returns place and name, as in "2 stage.labels".
+// String returns the path and the name, as in "2 stage.labels".
 func (p stageRef) String() string { return p.path + " stage." + Name(p.stage) }
 
 // Name returns the name that a stage has in the configuration.
@@ -44,7 +44,8 @@ func Name(s Stage) string {
 
 func isUpper(c byte) bool { return 'A' <= c && c <= 'Z' }
 
-// describeOutcome says why a line did not go on after a stage. split: others came of it.
+// describeOutcome explains why a line did not continue after a stage. split is true if the stage
+// emitted other lines for it.
 func describeOutcome(s Stage, split bool) string {
 	switch s := s.(type) {
 	case CRI:
@@ -70,12 +71,11 @@ func describeOutcome(s Stage, split bool) string {
 	return "dropped"
 }
 
-// describeDrop says that a line was dropped: the reason is that of the metric.
+// describeDrop describes a dropped line. reason is the label of the metric.
 func describeDrop(reason, detail string) string {
 	return fmt.Sprintf("dropped (%s): %s", reason, detail)
 }
 
-// describeConditions returns what holds for lines that are dropped.
 func (s Drop) describeConditions() string {
 	var out []string
 	add := func(set bool, format string, v any) {

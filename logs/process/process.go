@@ -1,26 +1,29 @@
 // Package process changes, drops and joins lines on their way to the next sink, by a list
 // of stages such as those of loki.process.
 //
-// The list is compiled when it is loaded. Stages hand values to each other: what one has
-// found in a line another makes a label of. Each stage says which values it reads, so a
-// value has a number instead of a name, one that nobody reads is not looked for, and a
-// line of JSON is read only when somebody asks for a field of it, once for all fields.
+// The list is compiled at load. Stages communicate through extracted values: one stage extracts a
+// value from a line, and another turns it into a label. Each stage declares the values that it
+// reads. A value is therefore addressed by an index (its slot), and is not extracted unless a stage
+// reads it. JSON is parsed on the first read of a field, once for all fields.
 //
 //	Append ─► line ─► stage ─► stage ─► stage ─► next sink
 //	                    │ ▲
 //	                    ▼ │ more lines, or time
-//	                   shelf   blocks of stage.multiline, parts of CRI lines
+//	                   buffer  blocks of stage.multiline, partial CRI lines
 //
-// A line is a slice of the reader's buffer; stages that change it put the new one into
-// memory that is used again after the batch. Labels are worked out once for each
-// combination: see source.
+// A line is a slice of the reader's buffer. Stages that change it write the result to memory that
+// is reused after the batch. Labels are computed once for each combination; see source.
 //
-// Invariant: lines of an origin leave in the order in which they came, whatever stages they
-// take and whatever was kept of them.
-// Invariant: whoever keeps a line has told its origin, until the line was passed on. An
-// Append that fails leaves on the shelf what was there before.
-// Invariant: memory is bounded: by maxBufferBytes for kept lines, by maxSources and maxSets for labels.
-// Invariant: no line makes a stage panic, and no stage waits but stage.limit.
+// Invariant: the lines of an origin leave in the order in which they arrived, regardless of the
+// stages that they pass and of buffering.
+//
+// Invariant: a buffered line is held at its origin until it has been forwarded. A failed Append
+// rolls back its changes to the buffer.
+//
+// Invariant: memory is bounded, by maxBufferBytes for buffered lines and by maxSources and maxSets
+// for labels.
+//
+// Invariant: no line makes a stage panic, and only stage.limit blocks.
 package process
 
 import (
@@ -39,22 +42,22 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Config says what is done to lines and where they go then.
+// Config holds the stages and the destination of a Pipeline.
 type Config struct {
 	Stages []Stage   // in order
 	Next   logs.Sink // nil: lines are dropped
 
-	// What follows is ignored by Update.
+	// Update ignores the following fields.
 	Memory *memory.Account // admits the series of stage.metrics; may be nil
 
 	Registry prometheus.Registerer // nil: no metrics
-	Log      *slog.Logger          // nil: nothing is logged
-	Live     *live.Feed            // is told of the lines that pass; may be nil
-	Flow     *live.Flow            // is told how many do; may be nil
-	Drain    time.Duration         // how long Run may pass on what is left when it ends
+	Log      *slog.Logger          // nil: no logging
+	Live     *live.Feed            // receives traces for live debugging; may be nil
+	Flow     *live.Flow            // counts lines; may be nil
+	Drain    time.Duration         // timeout for flushing buffered lines when Run stops
 }
 
-// Pipeline is a logs.Sink. Any number of goroutines may use it at the same time.
+// Pipeline is a logs.Sink that runs stages. It is safe for concurrent use.
 type Pipeline struct {
 	log     *slog.Logger
 	live    *live.Feed
@@ -66,7 +69,7 @@ type Pipeline struct {
 	state   atomic.Pointer[pipelineState]
 }
 
-// A pipelineState is what Append works with. It is replaced, never changed.
+// A pipelineState is the immutable configuration that Append uses.
 type pipelineState struct {
 	stages []Stage
 	prog   *program
@@ -89,8 +92,8 @@ func New(cfg Config) (*Pipeline, error) {
 	return p, nil
 }
 
-// Update replaces stages and next sink. What the stages before have kept goes on in those
-// of the same kind. An error changes nothing.
+// Update replaces the stages and the next sink. Buffered lines move to the new stages of the same
+// type. After an error, the pipeline is unchanged.
 func (p *Pipeline) Update(cfg Config) error {
 	next := cfg.Next
 	if next == nil {
@@ -111,8 +114,7 @@ func (p *Pipeline) Update(cfg Config) error {
 	return nil
 }
 
-// Check reports what is wrong with a stage, in the words of the configuration. It opens no
-// file.
+// Check validates a stage without opening files. Its errors use the names of the configuration.
 func Check(s Stage) error {
 	_, err := compile([]Stage{s}, nil)
 	return err
@@ -123,7 +125,7 @@ func (p *Pipeline) Delivered(ctx context.Context) error {
 	return logs.Delivered(ctx, p.state.Load().next)
 }
 
-// Append passes list through the stages and appends what comes out to the next sink.
+// Append passes list through the stages and appends the result to the next sink.
 func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 	st := p.state.Load()
 	if len(st.prog.steps) == 0 && p.buffer.isEmpty() && !p.live.Watched() {
@@ -157,7 +159,7 @@ func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 	return w.err
 }
 
-// What is collected before it is passed on, at most, but for the results of one line.
+// The output is flushed at these limits. The results of a single line may exceed them.
 const (
 	maxBatch  = 8192
 	maxMemory = 4 << 20
@@ -182,7 +184,7 @@ func (w *workspace) processEntry(e *logs.Entry) {
 	w.runSteps(l, 0)
 }
 
-// runSteps sends l through the steps from one on; what comes out is added to w.out.
+// runSteps sends l through the steps, starting at index from, and adds the result to w.out.
 func (w *workspace) runSteps(l *line, from int) {
 	if w.tracing {
 		w.runTraced(l, from)
@@ -226,7 +228,7 @@ func (w *workspace) addOutput(l *line) {
 	}
 }
 
-// flush appends what has come out to the next sink.
+// flush appends w.out to the next sink.
 func (w *workspace) flush() {
 	w.undated = w.undated[:0]
 	if w.err != nil || len(w.out) == 0 {
@@ -240,7 +242,7 @@ func (w *workspace) flush() {
 	w.out = w.out[:0]
 }
 
-// setError ends the work with an error.
+// setError aborts the Append. The first error wins.
 func (w *workspace) setError(format string, args ...any) {
 	if w.err == nil {
 		w.err = fmt.Errorf(format, args...)

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A recorder is a sink that remembers what it was given.
+// A recorder is a sink that records its entries.
 type recorder struct {
 	mu   sync.Mutex
 	got  []logs.Entry
@@ -48,7 +48,7 @@ func (r *recorder) lines() string {
 	return strings.Join(out, " · ")
 }
 
-// baseTime is the time that lines of tests come with.
+// baseTime is the timestamp of the first test entry.
 const baseTime = 1_782_900_000_000_000_000
 
 // newEntries returns lines of one stream, a second apart.
@@ -74,7 +74,8 @@ func newPipeline(t testing.TB, stages ...Stage) (*Pipeline, *recorder) {
 	return p, r
 }
 
-// runStages sends lines of a stream {a="b"} through stages and waits for what they keep.
+// runStages sends lines of the stream {a="b"} through stages, flushes the buffer and returns the
+// output.
 func runStages(t testing.TB, stages []Stage, lines ...string) []logs.Entry {
 	t.Helper()
 	p, r := newPipeline(t, stages...)
@@ -85,8 +86,8 @@ func runStages(t testing.TB, stages []Stage, lines ...string) []logs.Entry {
 	return r.got
 }
 
-// formatEntry is an entry as text: its labels besides a="b", its line, and its metadata. -a says
-// that a is gone.
+// formatEntry returns the labels other than a="b", the line and the metadata. "-a" means that the
+// label a was removed.
 func formatEntry(e logs.Entry) string {
 	b := labels.NewBuilder(e.Stream.Labels)
 	if e.Stream.Labels.Get("a") == "b" {
@@ -114,7 +115,7 @@ func formatEntries(list []logs.Entry) string {
 	return strings.Join(out, " · ")
 }
 
-// newChecker returns a function that checks one case of some stages.
+// newChecker returns a function that checks the output of stages for given lines.
 func newChecker(t *testing.T, stages ...Stage) func(want string, lines ...string) {
 	return func(want string, lines ...string) {
 		t.Helper()
@@ -124,7 +125,7 @@ func newChecker(t *testing.T, stages ...Stage) func(want string, lines ...string
 	}
 }
 
-// extractJSON finds fields of lines of JSON.
+// extractJSON returns a stage that extracts the named fields.
 func extractJSON(names ...string) JSON {
 	out := JSON{Expressions: map[string]string{}}
 	for _, name := range names {
@@ -133,7 +134,7 @@ func extractJSON(names ...string) JSON {
 	return out
 }
 
-// asLabels makes labels of values.
+// asLabels returns a stage that turns the named values into labels.
 func asLabels(names ...string) Labels {
 	out := Labels{SourceType: sourceExtracted, Values: map[string]string{}}
 	for _, name := range names {

@@ -16,96 +16,95 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/fields"
 )
 
-// A Stage is the configuration of one stage: one of the types of this package that have
-// the name of a stage.
+// A Stage is the configuration of one stage. This package has a type for each stage of
+// loki.process.
 type Stage interface {
-	// declareValues tells n which values the stage reads and writes.
+	// declareValues records in n which values the stage reads and writes.
 	declareValues(n *valueUsage)
-	// compile adds what the stage does to b, or says what is wrong with it.
+	// compile validates the stage and adds its steps to b.
 	compile(b *builder) error
 }
 
-// A compiledStage is a stage that was compiled. It is used by any number of goroutines.
+// A compiledStage processes lines. It is safe for concurrent use.
 type compiledStage interface{ processLine(l *line) verdict }
 
-// A verdict is where a line goes after a step.
+// A verdict is the outcome of a step for one line.
 type verdict uint8
 
 const (
-	nextStep   verdict = iota // to the next step
-	skipNested                // past the steps that belong to this one
-	consumed                  // nowhere: it is kept, or was split
-	discard                   // nowhere: it was dropped
+	nextStep   verdict = iota // continue with the next step
+	skipNested                // skip the steps nested in this one
+	consumed                  // the line was buffered or split
+	discard                   // the line was dropped
 )
 
 // A program is a compiled list of stages.
 type program struct {
-	p             *Pipeline // nil: it is only checked
-	main          *program  // itself, or the one that this one explains: see explained
+	p             *Pipeline // nil if the stages are only validated
+	main          *program  // the program itself, or the original of a tracing program
 	steps         []step
-	stageRefs     []stageRef      // the stages that they come from
-	slots         map[string]int  // number of each value, by its name
-	values        []string        // their names, by number
-	numRead       int             // how many of them are read; the others are only shown
-	readsAll      bool            // somebody reads values whose names nobody knows yet
-	stageStates   []any           // what stages remember between lines; others is in the label sets
-	readers       []*jsonStage    // stages that read fields when somebody asks
-	numRelabelers int             // how many stages change labels
-	numSelectors  int             // how many ask about labels
-	numTimestamps int             // how many remember times
-	joiners       []joiner        // stages that keep lines
+	stageRefs     []stageRef      // the stage of each step
+	slots         map[string]int  // the index in line.vals of each value, by name
+	values        []string        // value names, by slot
+	numRead       int             // values that stages read; later slots only appear in traces
+	readsAll      bool            // a stage reads values whose names are unknown at load
+	stageStates   []any           // state kept between lines, apart from that in label sets
+	readers       []*jsonStage    // JSON stages, which parse lazily
+	numRelabelers int             // stages that change labels
+	numSelectors  int             // stages that match labels
+	numTimestamps int             // stages that set timestamps
+	joiners       []joiner        // stages that buffer lines
 	families      []*metricFamily // metrics of stage.metrics
 	sources       *sourceCache
 	accounts      *accounting.Steps
-	pool          sync.Pool // of *work
+	pool          sync.Pool // of *workspace
 
-	tracingProgram func() *program // for people who watch
+	tracingProgram func() *program // for live debugging; see trace
 }
 
 // A step is one stage of a program.
 type step struct {
 	compiledStage
-	after int // where the steps that belong to it end
+	after int // the index of the first step that is not nested in this one
 	prefilter
 }
 
-// A joiner is a stage that keeps lines. It is known by its name in other programs.
+// A joiner is a stage that buffers lines in order to join them. Its name identifies it across
+// reloads.
 type joiner struct {
 	name string
 	step int
 }
 
-// valueUsage are the values that stages read and write.
+// valueUsage records the names of the values that stages read and write.
 type valueUsage struct {
 	read, written map[string]bool
-	readsAll      bool // others are read as well
+	readsAll      bool // values that are not listed are read too
 }
 
-// markRead notes values that are read.
 func (n *valueUsage) markRead(list ...string) {
 	for _, name := range list {
 		n.read[name] = true
-		// Windows events give a value that is there already another name.
+		// The Windows stages add the suffix only if a value with the plain name exists.
 		if plain, found := strings.CutSuffix(name, extractedSuffix); found {
 			n.read[plain] = true
 		}
 	}
 }
 
-// markWritten notes values that are written.
 func (n *valueUsage) markWritten(list ...string) {
 	for _, name := range list {
 		n.written[name] = true
 	}
 }
 
-// A builder makes a program.
+// A builder compiles stages into a program.
 type builder struct {
 	*program
-	current stageRef // the stage that is compiled
+	current stageRef // the stage being compiled
 }
 
-// compile makes a program of stages. Without p it only says what is wrong with them.
+// compile compiles stages into a program. If p is nil, it only validates them.
 func compile(stages []Stage, p *Pipeline) (*program, error) {
 	prog, err := compileFor(nil, stages, p)
 	if err != nil {
@@ -120,7 +119,7 @@ func compile(stages []Stage, p *Pipeline) (*program, error) {
 	return prog, nil
 }
 
-// compileFor makes the program that explains main, or one of its own without it.
+// compileFor compiles the tracing program of main, or a main program if main is nil.
 func compileFor(main *program, stages []Stage, p *Pipeline) (*program, error) {
 	n := &valueUsage{read: map[string]bool{}, written: map[string]bool{}}
 	for _, s := range stages {
@@ -149,7 +148,7 @@ func compileFor(main *program, stages []Stage, p *Pipeline) (*program, error) {
 	return prog, nil
 }
 
-// compileStages compiles stages that follow each other: the first ones, or those in another.
+// compileStages compiles a list of stages, at the top level or nested in the current stage.
 func (b *builder) compileStages(list []Stage) error {
 	outer, from := b.current, len(b.steps)
 	defer func() { b.current = outer }()
@@ -163,14 +162,14 @@ func (b *builder) compileStages(list []Stage) error {
 	return nil
 }
 
-// addStep adds a step and returns its number.
+// addStep appends a step and returns its index.
 func (b *builder) addStep(d compiledStage) int {
 	b.stageRefs = append(b.stageRefs, b.current)
 	b.steps = append(b.steps, step{compiledStage: d, after: len(b.steps) + 1})
 	return len(b.steps) - 1
 }
 
-// findSlot returns the number of a value, or nobody if nobody reads it.
+// findSlot returns the slot of a value, or noSlot if no stage reads it.
 func (b *builder) findSlot(name string) int {
 	if i, ok := b.slots[name]; ok {
 		return i
@@ -178,14 +177,14 @@ func (b *builder) findSlot(name string) int {
 	return noSlot
 }
 
-// What may stand in place of the number of a value.
+// Special slots.
 const (
-	noSlot   = -1 // of one that is written, but not read
+	noSlot   = -1 // a value that is written but never read
 	lineSlot = -2 // the line itself
 )
 
-// getSharedState returns what a stage remembers between lines: the same for a program and the
-// one that explains it, since a line passes only one of them.
+// getSharedState returns the state that a stage keeps between lines. A main program creates it and
+// its tracing program shares it, because a line passes through only one of the two.
 func getSharedState[T any](b *builder, create func() T) T {
 	if b.main != b.program {
 		known := b.main.stageStates[len(b.stageStates)].(T)
@@ -197,14 +196,14 @@ func getSharedState[T any](b *builder, create func() T) T {
 	return out
 }
 
-// warn says that a stage has no effect, when it is loaded.
+// warn logs, once per load, that a stage has no effect.
 func (b *builder) warn(text string, attrs ...any) {
 	if b.p != nil && b.main == b.program {
 		b.p.log.Warn(text, attrs...)
 	}
 }
 
-// findSourceSlot returns what a stage reads: the value of that name, or the line if it is "".
+// findSourceSlot returns the slot of the named value, or lineSlot if name is empty.
 func (b *builder) findSourceSlot(name string) int {
 	if name == "" {
 		return lineSlot
@@ -212,14 +211,14 @@ func (b *builder) findSourceSlot(name string) int {
 	return b.findSlot(name)
 }
 
-// registerRelabeler returns the number of a stage that changes labels.
+// registerRelabeler assigns an index to a stage that changes labels.
 func (b *builder) registerRelabeler() int {
 	b.numRelabelers++
 	return b.numRelabelers - 1
 }
 
-// registerJoiner notes that the step that is added next keeps lines, and returns its number as a
-// keeper. Those of one kind are told apart by their order.
+// registerJoiner records that the next step to be added buffers lines, and returns its index in
+// joiners. Joiners of the same kind are distinguished by their order.
 func (b *builder) registerJoiner(kind string) int {
 	n := 0
 	for _, k := range b.joiners {
@@ -231,48 +230,48 @@ func (b *builder) registerJoiner(kind string) int {
 	return len(b.joiners) - 1
 }
 
-// findJoiner returns the number of the keeper with a name, or false if there is none.
+// findJoiner returns the index of the named joiner, or false if there is none.
 func (p *program) findJoiner(name string) (int, bool) {
 	i := slices.IndexFunc(p.joiners, func(k joiner) bool { return k.name == name })
 	return i, i >= 0
 }
 
-// workspace is what one Append needs. It is used again by others.
+// A workspace holds the state and buffers of one Append. Workspaces are pooled.
 type workspace struct {
 	p    *Pipeline
 	prog *program
 	ctx  context.Context
 	next logs.Sink
-	err  error // what ended the work
+	err  error // the first error, which aborts the Append
 
 	out       []logs.Entry
-	undated   []undatedLine // among out
-	mem       []byte        // texts that stages have made
-	key       []byte        // of a change of labels
-	lines     []*line       // those in use, and behind them others that were
-	depth     int           // how many are in use
+	undated   []undatedLine // entries of out that have no parsed timestamp
+	mem       []byte        // backs the texts that stages produce
+	key       []byte        // buffer for transition keys
+	lines     []*line       // a stack; lines beyond depth are free for reuse
+	depth     int           // the number of lines in use
 	cachedNow time.Time
-	ticks     int64 // how often stamp was called
+	ticks     int64 // calls of nextTimestamp
 
 	stream *logs.Stream // of the last entry
 	source *source
 
-	// What stages use for one line.
+	// Scratch space for the current line.
 	found         []fields.Value
 	captures      [][]byte
 	scratch       []byte
-	templateValue value  // what a template knows as Value
+	templateValue value  // the .Value of a template
 	stdio         []byte // stdout or stderr
 	meta          []labels.Label
 
-	tracing bool   // people watch: see story
-	trace   *trace // of the line that they are told of; nil: there is none
+	tracing bool   // live debugging is active; see trace
+	trace   *trace // of the current line; nil if it is not traced
 
 	counts lineCounts
 	txn
 }
 
-// acquireWorkspace returns the work for an Append.
+// acquireWorkspace returns a workspace for one Append. The caller must release it.
 func (p *program) acquireWorkspace(ctx context.Context, next logs.Sink) *workspace {
 	watched := p.p.live.Watched()
 	if watched {
@@ -283,7 +282,8 @@ func (p *program) acquireWorkspace(ctx context.Context, next logs.Sink) *workspa
 	return w
 }
 
-// release gives w back. Its memory is kept unless it is unusually large.
+// release unlocks the partitions of w and returns w to the pool, unless its buffers are unusually
+// large.
 func (w *workspace) release() {
 	w.endTxn()
 	clear(w.out)
@@ -294,7 +294,7 @@ func (w *workspace) release() {
 	}
 }
 
-// now returns when the work began.
+// now returns the current time, which is read once per Append.
 func (w *workspace) now() time.Time {
 	if w.cachedNow.IsZero() {
 		w.cachedNow = time.Now()
@@ -302,7 +302,7 @@ func (w *workspace) now() time.Time {
 	return w.cachedNow
 }
 
-// openLine returns a new line.
+// openLine returns a new line. The caller must call closeLine.
 func (w *workspace) openLine() *line {
 	if w.depth == len(w.lines) {
 		w.lines = append(w.lines, &line{w: w, vals: make([]value, len(w.prog.values)), texts: make([][]byte, len(w.prog.readers))})
@@ -314,22 +314,22 @@ func (w *workspace) openLine() *line {
 	return l
 }
 
-// closeLine ends the use of the line that was opened last.
+// closeLine frees the most recently opened line.
 func (w *workspace) closeLine() { w.depth-- }
 
-// nextTimestamp returns the time at which the work began, and a little more at each call, so that
-// lines keep their order.
+// nextTimestamp returns w.now() plus one more nanosecond at each call, so that lines keep their
+// order.
 func (w *workspace) nextTimestamp() int64 {
 	w.ticks++
 	return w.now().UnixNano() + w.ticks
 }
 
-// copyText returns a copy of text that lives as long as the batch.
+// copyText returns a copy of text that is valid until the end of the batch.
 func (w *workspace) copyText(text []byte) []byte {
 	from := len(w.mem)
 	w.mem = append(w.mem, text...)
 	return w.textSince(from)
 }
 
-// textSince returns what was appended to w.mem since it was so long.
+// textSince returns the bytes of w.mem that start at offset from.
 func (w *workspace) textSince(from int) []byte { return w.mem[from:len(w.mem):len(w.mem)] }

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// flushInterval is how often Run looks at what is kept, while there is something.
+// flushInterval is how often Run checks a non-empty buffer for expired blocks.
 const flushInterval = 100 * time.Millisecond
 
-// Run passes on what stages have kept for as long as they wait, until ctx is done. Then it
-// passes on what cannot be read again, and leaves the rest to the next start.
+// Run flushes buffered lines as they expire, until ctx is done. It then flushes the lines that
+// cannot be read again, and leaves the rest to the next start.
 func (p *Pipeline) Run(ctx context.Context) error {
 	t := time.NewTicker(flushInterval)
 	defer t.Stop()
@@ -36,8 +36,8 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	}
 }
 
-// drainBuffer passes on what would not be read again: lines without an origin, and those of a
-// reader that goes on, since only this pipeline was removed.
+// drainBuffer flushes the lines that would not be read again: lines without an origin, and lines
+// whose reader continues because only this pipeline was removed.
 func (p *Pipeline) drainBuffer(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.drain)
 	defer cancel()
@@ -46,7 +46,7 @@ func (p *Pipeline) drainBuffer(ctx context.Context) error {
 	return nil
 }
 
-// flushExpired passes on what has waited long enough.
+// flushExpired flushes the blocks that have expired or whose stage was removed.
 func (p *Pipeline) flushExpired(ctx context.Context) {
 	now := time.Now()
 	if p.buffer.isIdle() {
@@ -63,7 +63,7 @@ func (p *Pipeline) flushExpired(ctx context.Context) {
 	})
 }
 
-// isIdle reports whether no place is in hand.
+// isIdle reports whether no partition is locked.
 func (s *blockBuffer) isIdle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,8 +75,8 @@ func (s *blockBuffer) isIdle() bool {
 	return true
 }
 
-// flushBlocks passes on the blocks that which chooses, of places that nobody has in hand. What
-// the next sink refuses stays, and is tried again.
+// flushBlocks forwards the blocks for which shouldFlush is true, skipping locked partitions. Blocks
+// that the next sink rejects stay buffered and are retried.
 func (p *Pipeline) flushBlocks(ctx context.Context, shouldFlush func(*block) bool) {
 	busy := make(chan struct{})
 	partitions := p.buffer.lockMatching(shouldFlush, busy)
@@ -88,7 +88,7 @@ func (p *Pipeline) flushBlocks(ctx context.Context, shouldFlush func(*block) boo
 	defer w.release()
 	w.beginTxn(partitions, busy)
 	for _, w.partition = range partitions {
-		for more := true; more; { // what one stage passes on another may keep
+		for more := true; more; { // a later stage may buffer an emitted block
 			more = false
 			for _, b := range w.partition.sortedBlocks() {
 				if w.partition.hasBlock(b) && shouldFlush(b) {
@@ -101,11 +101,11 @@ func (p *Pipeline) flushBlocks(ctx context.Context, shouldFlush func(*block) boo
 	w.flush()
 	w.commitOrRollback()
 	if w.err != nil {
-		p.log.Debug("cannot pass on lines that were kept; they are tried again", "err", w.err)
+		p.log.Debug("cannot forward buffered lines; will retry", "err", w.err)
 	}
 }
 
-// lockMatching takes the places in hand that have blocks which are chosen.
+// lockMatching locks and returns the unlocked partitions that have a block to flush.
 func (s *blockBuffer) lockMatching(shouldFlush func(*block) bool, busy chan struct{}) map[partitionKey]*partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()

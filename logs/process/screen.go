@@ -6,10 +6,10 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/regex"
 )
 
-// A skippableStage step does nothing to a line in which an expression has no match: it is as if
-// the step and those that belong to it were not there.
+// A skippableStage has no effect on a line that does not match an expression, so the stage and its
+// nested steps can be skipped.
 type skippableStage interface {
-	// requiredRegexp returns the expression; nil: the step may do something to every line.
+	// requiredRegexp returns the expression, or nil if the stage may affect any line.
 	requiredRegexp() *regex.Regexp
 }
 
@@ -29,20 +29,20 @@ func (f *regexStage) requiredRegexp() *regex.Regexp {
 
 func (m *matchStage) requiredRegexp() *regex.Regexp { return m.sel.Needs() }
 
-// prefilter says how a step is passed over without being asked. Most lines are only looked
-// at, by one stage after the other: so the line is looked at once for all of them.
+// A prefilter allows a step to be skipped without running it. Most stages only search a line, so
+// the line is searched once for all of them.
 type prefilter struct {
-	screen *regex.Screen // nil: the step is always asked
+	screen *regex.Screen // nil: the step always runs
 	bit    uint64        // of the step in screen
-	skipTo int           // the step to go on with if nobody in screen wants the line
+	skipTo int           // the next step to run if no expression in screen can match
 }
 
 const (
-	minPrefilterSteps = 4  // steps that a screen is worth while for
-	maxPrefilterSteps = 64 // steps that it has room for
+	minPrefilterSteps = 4  // a prefilter does not pay off for fewer steps
+	maxPrefilterSteps = 64 // the capacity of a regex.Screen
 )
 
-// assignPrefilters gives screens to the steps from one on that belong to the same list.
+// assignPrefilters sets the prefilters of steps[from:], excluding nested steps.
 func assignPrefilters(steps []step, from int) {
 	var list []int
 	var exprs []*regex.Regexp
@@ -75,7 +75,7 @@ func assignPrefilters(steps []step, from int) {
 	finish()
 }
 
-// A prefilterResult is what a screen has said of a text.
+// A prefilterResult caches the result of a regex.Screen for one text.
 type prefilterResult struct {
 	screen *regex.Screen
 	text   *byte
@@ -83,8 +83,7 @@ type prefilterResult struct {
 	hits   uint64
 }
 
-// findSkipTarget returns the step to go on with if s does not want the line, or 0 if it has to be
-// asked.
+// findSkipTarget returns the next step to run if s can be skipped for line, and 0 otherwise.
 func (k *prefilterResult) findSkipTarget(s *step, line []byte) int {
 	if text := unsafe.SliceData(line); k.screen != s.screen || k.text != text || k.size != len(line) {
 		*k = prefilterResult{s.screen, text, len(line), s.screen.Find(line)}

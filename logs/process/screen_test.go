@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// Stages that look for words do together what each does alone.
+// Stages that share a prefilter give the same result as one pipeline per stage.
 func TestPrefilterPreservesResults(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	words := []string{"debug", "error", "healthz", "panic", "timeout", "trace", "GET /"}
@@ -71,6 +71,6 @@ func TestPrefilterPreservesResults(t *testing.T) {
 		}
 	}
 	if screened < 1000 {
-		t.Errorf("only %d steps have a screen", screened)
+		t.Errorf("only %d steps have a prefilter", screened)
 	}
 }

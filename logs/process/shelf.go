@@ -9,14 +9,14 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// What is kept of lines, at most. A block that would grow beyond it is passed on.
+// Limits on buffered text. A block that reaches one of them is flushed.
 const (
 	maxBlockBytes  = 4 << 20
 	maxBufferBytes = 64 << 20
 )
 
-// A partitionKey is where lines come from as far as their order goes: an origin, or a stream that
-// has none.
+// A partitionKey identifies a sequence of lines that must stay in order: an origin, or a stream if
+// the lines have no origin.
 type partitionKey struct {
 	origin *logs.Origin
 	stream *logs.Stream
@@ -29,30 +29,29 @@ func partitionKeyOf(e *logs.Entry) partitionKey {
 	return partitionKey{stream: e.Stream}
 }
 
-// A blockBuffer has what stages keep of lines until others come, by the place that they came from.
-// At each time one goroutine has a place in hand: one that appends its lines, or Run, which
-// passes on what has waited long enough. So lines stay in order, and what is kept of a
-// place needs no lock.
+// A blockBuffer holds the blocks that wait for more lines, by partition. One goroutine at a time
+// locks a partition: either Append, or Run to flush expired blocks. Lines therefore stay in order,
+// and the blocks need no further lock.
 type blockBuffer struct {
 	mu         sync.Mutex
 	partitions map[partitionKey]*partition
 
 	bytes      atomic.Int64  // of all blocks
-	numPartial atomic.Int64  // how many blocks are parts of CRI lines, and not due
-	seq        atomic.Int64  // number of the last block
-	flushSeq   atomic.Int64  // parts up to this number are to be passed on as they are
-	idleClock  atomic.Int64  // ns in which no place was in hand: the clock of blocks
-	wake       chan struct{} // has a token if something was kept while Run slept
-	awake      atomic.Bool   // Run looks at the shelf by itself
+	numPartial atomic.Int64  // blocks of partial CRI lines after flushSeq
+	seq        atomic.Int64  // sequence number of the latest block
+	flushSeq   atomic.Int64  // partial lines up to this sequence number are flushed incomplete
+	idleClock  atomic.Int64  // ns during which no partition was locked; blocks expire by it
+	wake       chan struct{} // signals that a block was added while Run was asleep
+	awake      atomic.Bool   // Run is polling the buffer
 }
 
-// A partition is what is kept of one place.
+// A partition holds the blocks of one partitionKey.
 type partition struct {
 	blocks map[blockKey]*block
-	busy   chan struct{} // closed when the place is free again; nil: it is
+	busy   chan struct{} // closed on unlock; nil while unlocked
 }
 
-// A blockKey says whose block it is: of which stage, and of lines with which labels.
+// A blockKey identifies a block in a partition by stage and label set.
 type blockKey struct {
 	joiner int
 	set    string
@@ -62,15 +61,15 @@ func newBlockBuffer() *blockBuffer {
 	return &blockBuffer{partitions: map[partitionKey]*partition{}, wake: make(chan struct{}, 1)}
 }
 
-// isEmpty reports whether nothing is kept, and nobody has a place in hand.
+// isEmpty reports whether there are no blocks and no locked partitions.
 func (s *blockBuffer) isEmpty() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.partitions) == 0
 }
 
-// lockPartitions takes all of want in hand, or waits until that is possible. It never holds some of
-// them while it waits for others.
+// lockPartitions locks the partitions for all keys of want and stores them in want. It never holds
+// some of them while it waits for others.
 func (s *blockBuffer) lockPartitions(ctx context.Context, want map[partitionKey]*partition, busy chan struct{}) error {
 	for {
 		wait := s.tryLockPartitions(want, busy)
@@ -85,8 +84,8 @@ func (s *blockBuffer) lockPartitions(ctx context.Context, want map[partitionKey]
 	}
 }
 
-// tryLockPartitions takes all of want, or returns the channel that says when one that is missing is
-// free.
+// tryLockPartitions locks all of want and returns nil, or locks none and returns the busy channel
+// of a partition that is already locked.
 func (s *blockBuffer) tryLockPartitions(want map[partitionKey]*partition, busy chan struct{}) chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +104,7 @@ func (s *blockBuffer) tryLockPartitions(want map[partitionKey]*partition, busy c
 	return nil
 }
 
-// unlockPartitions gives places back.
+// unlockPartitions unlocks partitions and deletes the empty ones.
 func (s *blockBuffer) unlockPartitions(partitions map[partitionKey]*partition, busy chan struct{}) {
 	s.mu.Lock()
 	for p, part := range partitions {
@@ -118,27 +117,28 @@ func (s *blockBuffer) unlockPartitions(partitions map[partitionKey]*partition, b
 	close(busy)
 }
 
-// A block is lines that a stage keeps.
+// A block holds the lines that a stage has buffered for joining.
 type block struct {
 	prog    *program
-	joiner  int // its number in by
+	joiner  int // index in prog.joiners
 	seq     int64
-	partial bool // of a CRI line
+	partial bool // the block is a partial CRI line
 
 	first   line // labels, values and time; its entry has no line
 	text    []byte
 	lines   int
-	held    bool // the origin was told
-	adopted bool // another program has begun it, and no line was added since
+	held    bool // the position is held at the origin
+	adopted bool // a replaced program started the block, and no line was added since
 
 	wait      time.Duration // how long to wait for more
-	idleClock int64         // shelf.quiet at the last line
-	updated   time.Time     // when that came
+	idleClock int64         // blockBuffer.idleClock at the latest line
+	updated   time.Time     // the arrival of the latest line
 }
 
-// isExpired reports whether b has waited long enough. While its reader lags behind, the rest of it
-// is there and was not read yet. Of other readers nobody knows that: then the time stands still
-// while lines are being worked on, since the rest may be behind those. Neither is for ever.
+// isExpired reports whether b has waited long enough. While its reader lags, the rest of the block
+// may exist but be unread, so the block waits. Other readers do not report lag. For them only idle
+// time counts, because the rest may be queued behind the lines being processed. Both extensions are
+// bounded.
 func (s *blockBuffer) isExpired(b *block, now time.Time) bool {
 	waited := now.Sub(b.updated)
 	switch {
@@ -150,11 +150,11 @@ func (s *blockBuffer) isExpired(b *block, now time.Time) bool {
 	return time.Duration(s.idleClock.Load()-b.idleClock) >= b.wait || waited >= 10*b.wait+time.Second
 }
 
-// maxReaderLag is how long a block waits for a reader that is behind: longer than a round through
-// all its files takes.
+// maxReaderLag is how long a block waits for a lagging reader. It exceeds the time of one pass over
+// all of the reader's files.
 const maxReaderLag = 10 * time.Minute
 
-// putBlock puts b on a spot.
+// putBlock adds b to a partition and wakes Run.
 func (s *blockBuffer) putBlock(part *partition, key blockKey, b *block) {
 	if part.blocks == nil {
 		part.blocks = map[blockKey]*block{}
@@ -172,10 +172,9 @@ func (s *blockBuffer) putBlock(part *partition, key blockKey, b *block) {
 	}
 }
 
-// hasBlock reports whether b is on the spot.
 func (s *partition) hasBlock(b *block) bool { return s.blocks[blockKeyOf(b.joiner, &b.first)] == b }
 
-// removeBlock takes b off a spot, if it is there.
+// removeBlock removes b from a partition, if it is there.
 func (s *blockBuffer) removeBlock(part *partition, b *block) {
 	if !part.hasBlock(b) {
 		return
@@ -187,13 +186,13 @@ func (s *blockBuffer) removeBlock(part *partition, b *block) {
 	}
 }
 
-// holdPosition tells the origin that the line at the beginning of b is kept.
+// holdPosition keeps the origin's saved position from advancing past the first line of b.
 func (b *block) holdPosition() {
 	b.first.entry.Origin.Hold(b.first.entry.At)
 	b.held = true
 }
 
-// releasePosition tells it that the line was passed on, or will be read again.
+// releasePosition undoes holdPosition, once the line was forwarded or will be retried.
 func (b *block) releasePosition() {
 	if b.held {
 		b.first.entry.Origin.Release(b.first.entry.At)

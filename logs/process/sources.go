@@ -14,11 +14,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// What is remembered of labels, at most. Beyond it what was not used lately is worked out
-// again.
+// Limits of the label caches. Entries that were not used recently are evicted and computed again.
 const (
-	maxSources   = 20_000 // streams that lines come with
-	maxSets      = 10_000 // label sets that the stages make of those of one stream …
+	maxSources   = 20_000 // incoming streams
+	maxSets      = 10_000 // label sets derived from one stream …
 	maxTotalSets = 200_000
 	minSets      = 50 // … fewer if there are many streams, but no less than this
 	maxKey       = 16 << 10
@@ -28,7 +27,7 @@ const (
 	maxSetBytes    = maxSets * setBytes
 )
 
-// sourceCache know the streams that lines come with.
+// A sourceCache holds a source for each incoming stream.
 type sourceCache struct {
 	prog        *program
 	mu          sync.Mutex
@@ -40,7 +39,7 @@ func newSourceCache(prog *program) *sourceCache {
 	return &sourceCache{prog: prog, all: cache.New[*logs.Stream, *source](maxSources, maxSourceBytes)}
 }
 
-// get returns what is known of a stream.
+// get returns the source of a stream, creating it if necessary.
 func (s *sourceCache) get(stream *logs.Stream) *source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,15 +61,14 @@ func (s *sourceCache) get(stream *logs.Stream) *source {
 	return src
 }
 
-// A source is a stream that lines come with, and the label sets that stages make of its
-// own. They form a graph: from each set, what a stage makes of it for certain values leads
-// to another one. So the labels of a combination are worked out once, and lines with the
-// same labels get the same Stream.
+// A source is an incoming stream and the label sets that stages derive from it. The sets form a
+// graph whose edges are transitions. The labels of each combination are therefore computed once,
+// and lines with the same labels share a Stream.
 type source struct {
 	table   *sourceCache
 	initial *labelSet
-	vals    []value      // what lines begin with: their labels
-	extra   []namedValue // those that nobody reads by name
+	vals    []value      // the initial values of a line, which are its labels
+	extra   []namedValue // labels that have no slot
 
 	mu          sync.Mutex
 	count       uint32                            // of sets so far
@@ -78,19 +76,19 @@ type source struct {
 	sets        *cache.Cache[string, *labelSet]   // by their labels
 }
 
-// A labelSet is labels that lines have at some point, with what stages remember of them.
+// A labelSet holds the labels of lines at some step, and the state that stages keep for them.
 type labelSet struct {
 	source          *source
 	stream          *logs.Stream
 	id              uint32
 	key             string                       // the labels as text
-	last            []atomic.Pointer[transition] // the last move from here, by the stage that makes it
-	selectorResults []atomic.Int32               // what stages have found out about the labels
-	timestamps      []timestampHistory           // last times, by the stage that sets them
+	last            []atomic.Pointer[transition] // the latest transition from this set, by relabeler
+	selectorResults []atomic.Int32               // by match stage
+	timestamps      []timestampHistory           // by timestamp stage
 }
 
-// A transition is a change of labels by a stage. The key has the stage, the set before, and the
-// values that decide.
+// A transition is a cached label change. Its key consists of the stage, the previous label set and
+// the values that determine the result.
 type transition struct {
 	key string
 	to  *labelSet
@@ -101,7 +99,7 @@ type relabeler interface {
 	changeLabels(b *labels.Builder, l *line)
 }
 
-// newSet returns a set for a stream, whose labels are key as text.
+// newSet returns a label set for a stream. key is the stream's labels as text.
 func (s *source) newSet(stream *logs.Stream, key string) *labelSet {
 	p := s.table.prog
 	s.count++
@@ -111,13 +109,14 @@ func (s *source) newSet(stream *logs.Stream, key string) *labelSet {
 	}
 }
 
-// startTransitionKey begins the key of a move by a stage: the values that decide are appended.
+// startTransitionKey returns the prefix of a transition key, to which the caller appends the values
+// that determine the result.
 func (l *line) startTransitionKey(stage int) []byte {
 	key := binary.LittleEndian.AppendUint16(l.w.key[:0], uint16(stage))
 	return binary.LittleEndian.AppendUint32(key, l.set.id)
 }
 
-// appendValue appends a value to the key of a move.
+// appendValue appends a value to a transition key.
 func appendValue[T string | []byte](key []byte, v T, present bool) []byte {
 	if !present {
 		return append(key, 0)
@@ -125,7 +124,7 @@ func appendValue[T string | []byte](key []byte, v T, present bool) []byte {
 	return append(binary.AppendUvarint(key, uint64(len(v))+1), v...)
 }
 
-// applyTransition gives l the labels that stage m makes of them; key comes from startTransitionKey.
+// applyTransition changes the labels of l with r. key comes from startTransitionKey.
 func (l *line) applyTransition(stage int, key []byte, r relabeler) {
 	l.w.key = key
 	if last := l.set.last[stage].Load(); last != nil && last.key == string(key) {
@@ -137,7 +136,7 @@ func (l *line) applyTransition(stage int, key []byte, r relabeler) {
 	l.set = next.to
 }
 
-// getTransition returns what m makes of the labels of l.
+// getTransition returns the cached transition for key, or computes it with r.
 func (s *source) getTransition(key []byte, r relabeler, l *line) *transition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,7 +152,7 @@ func (s *source) getTransition(key []byte, r relabeler, l *line) *transition {
 	return t
 }
 
-// internLabels returns the set of lines of s with certain labels.
+// internLabels returns the shared labelSet for lset.
 func (s *source) internLabels(lset telemetry.Labels) *labelSet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,8 +174,9 @@ func (s *source) internLabelsLocked(lset telemetry.Labels) *labelSet {
 	return set
 }
 
-// warnHighCardinality says, once a minute, which label has more values than are remembered: each of
-// them is a stream of its own for the receiver. The caller holds of.mu.
+// warnHighCardinality logs the label with the most values, at most once a minute. It is called when
+// the cache overflows. Each value is a separate stream for the receiver. The caller must hold
+// src.mu.
 func (s *sourceCache) warnHighCardinality(src *source) {
 	now := time.Now().UnixNano()
 	if last := s.lastWarning.Load(); now-last < int64(time.Minute) || !s.lastWarning.CompareAndSwap(last, now) || s.prog.p == nil {
@@ -198,7 +198,7 @@ func (s *sourceCache) warnHighCardinality(src *source) {
 		}
 	}
 	if worst != "" {
-		s.prog.p.log.Warn("a label has very many values, and each makes a stream of its own; use stage.structured_metadata for it",
+		s.prog.p.log.Warn("a label has very many values, and each creates a separate stream; use stage.structured_metadata for it",
 			slog.String("label", worst), slog.Int("values", len(values[worst])), slog.String("stream", src.initial.stream.Labels.String()))
 	}
 }

@@ -44,7 +44,7 @@ func TestLabelSetsAreShared(t *testing.T) {
 	}
 	p, r = newPipeline(t, StaticLabels{Values: map[string]string{"a": "b"}})
 	if err := p.Append(t.Context(), newEntries(in, "x")); err != nil || r.got[0].Stream != in {
-		t.Errorf("%v; labels that stay are another stream", err)
+		t.Errorf("%v; unchanged labels must keep their stream", err)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestFieldsOfJSON(t *testing.T) {
 
 	g := newChecker(t, JSON{Expressions: map[string]string{"user-id": ""}}, Output{Source: "user-id"})
 	g("5", object)
-	// A missing field is null, which takes the place of what was there.
+	// A missing field is null and overwrites the previous value.
 	g = newChecker(t, extractJSON("x"), JSON{Expressions: map[string]string{"x": "y"}}, asLabels("x"))
 	g(`{"x":1}`, `{"x":1}`)
 	g(`{x="2"} {"x":1,"y":2}`, `{"x":1,"y":2}`)
@@ -96,7 +96,7 @@ func TestFieldsOfJSON(t *testing.T) {
 	newChecker(t, extractJSON("x"), JSON{Source: "x", Expressions: map[string]string{"y": "z.y"}}, asLabels("y"))(`{y="1"} {"x":"{\"z\":{\"y\":1}}"}`, `{"x":"{\"z\":{\"y\":1}}"}`)
 	newChecker(t, JSON{Expressions: map[string]string{"x": ""}, DropMalformed: true})(`{}`, `{}`, "no")
 	newChecker(t, JSON{Regex: "^x"}, asLabels("x1", "x2", "y"))(`{x1="1", x2="2"} {"x1":1,"x2":2,"y":3}`, `{"x1":1,"x2":2,"y":3}`)
-	// Fields are read when somebody asks, of the line as it was then.
+	// Deferred parsing uses the line as it was at the JSON stage.
 	newChecker(t, extractJSON("x", "y"), Output{Source: "y"}, asLabels("x"))(`{x="1"} new`, `{"x":1,"y":"new"}`)
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A trace tells people who watch what became of a line, stage by stage:
+// A trace shows the effect of each stage on a line, for live debugging:
 //
 //	{job="shop"} {"level":"info","msg":"hi"}
 //	  1 stage.json: level="info" msg="hi"
@@ -20,19 +20,20 @@ import (
 //	  5 stage.output: line: hi
 //	=> {job="shop", level="info"} hi
 //
-// While somebody watches, lines take the program that explains the usual one: it has the
-// same stages, which remember the same things, but it also finds values that nobody reads.
-// So watching changes nothing but speed, and costs nothing when it has ended.
+// While there is a watcher, lines run through the tracing program. It has the same stages and state
+// as the main program, but also extracts values that no stage reads. Watching therefore affects
+// only speed, and has no cost once it has ended.
 type trace struct{ rows []traceRow }
 
-// A traceRow is one row of a story. A line that a stage makes of others has its own story.
+// A traceRow is one row of a trace. A line that a stage creates from other lines has its own trace.
 type traceRow struct {
 	depth int
 	stage string // "": the row is not about a stage
-	text  string // what the stage has changed; "": nothing
+	text  string // the stage's changes; "": none
 }
 
-// runTraced is run while people watch. A line of which nobody is told takes the usual way.
+// runTraced replaces runSteps during live debugging. A line that is not sampled takes the normal
+// path.
 func (w *workspace) runTraced(l *line, from int) {
 	if outer := w.trace; outer != nil { // a stage has released l while it processes another line
 		outer.addNote(2*w.depth, "passes on %s %s", l.set.stream.Labels, abbreviateText(l.entry.Line, maxShownLine))
@@ -53,7 +54,7 @@ func (w *workspace) runTraced(l *line, from int) {
 	w.trace = nil
 }
 
-// traceSteps sends l through the steps and notes what each of them does.
+// traceSteps sends l through the steps and records the effect of each.
 func (w *workspace) traceSteps(l *line, from int) {
 	s, depth, first := w.trace, 2*w.depth, l.snapshot()
 	w.counts.steps[from].entered++
@@ -99,7 +100,7 @@ func (s *trace) addNote(depth int, format string, args ...any) {
 	s.rows = append(s.rows, traceRow{depth: depth, text: fmt.Sprintf(format, args...)})
 }
 
-// formatRows returns the story as text. Neighbours that have changed nothing share a row.
+// formatRows returns the trace as text. Consecutive stages without changes share a row.
 func (s *trace) formatRows() (out []string) {
 	unchanged := ""
 	for i, r := range s.rows {
@@ -125,7 +126,7 @@ const (
 	maxShownLine  = 2000
 )
 
-// abbreviateText returns text that is not too long.
+// abbreviateText returns up to limit bytes of text, followed by the number of omitted bytes.
 func abbreviateText(text []byte, limit int) string {
 	if len(text) <= limit {
 		return string(text)
@@ -133,7 +134,7 @@ func abbreviateText(text []byte, limit int) string {
 	return fmt.Sprintf("%s … and %d more bytes", strings.ToValidUTF8(string(text[:limit]), ""), len(text)-limit)
 }
 
-// snapshot returns l as it is now.
+// snapshot returns a copy of the current state of l.
 func (l *line) snapshot() line {
 	p := line{entry: l.entry, set: l.set, vals: make([]value, len(l.vals)), extra: slices.Clone(l.extra)}
 	for slot := range l.vals {
@@ -142,7 +143,7 @@ func (l *line) snapshot() line {
 	return p
 }
 
-// describeChanges says in what l differs from before.
+// describeChanges describes how l differs from before.
 func (l *line) describeChanges(before *line) string {
 	var out []string
 	for slot := range l.vals {
@@ -166,7 +167,7 @@ func (l *line) describeChanges(before *line) string {
 	return strings.Join(out, " ")
 }
 
-// appendValueChange appends what became of a value, if it has changed.
+// appendValueChange appends a description of the change from a to b, if they differ.
 func appendValueChange(out []string, name string, a, b value) []string {
 	switch {
 	case a.kind == b.kind && string(a.text) == string(b.text):
@@ -181,7 +182,7 @@ func appendValueChange(out []string, name string, a, b value) []string {
 	return append(out, name+"="+string(b.text))
 }
 
-// appendLabelChanges appends the labels that went and came.
+// appendLabelChanges appends the labels that were removed, added or changed.
 func appendLabelChanges(out []string, a, b telemetry.Labels, prefix string) []string {
 	a.Range(func(l labels.Label) {
 		if !b.Has(l.Name) {

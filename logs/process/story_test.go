@@ -12,7 +12,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// newWatchedPipeline returns a pipeline that somebody watches.
 func newWatchedPipeline(t testing.TB, share float64, stages ...Stage) (*Pipeline, *recorder, *live.Watcher) {
 	t.Helper()
 	r, feed := &recorder{}, &live.Feed{}
@@ -25,7 +24,7 @@ func newWatchedPipeline(t testing.TB, share float64, stages ...Stage) (*Pipeline
 	return p, r, w
 }
 
-// People who watch see what each stage has changed, also values that nobody reads.
+// A trace also shows values that no stage reads.
 func TestTraceShowsChangesOfEachStage(t *testing.T) {
 	f := func(stages []Stage, want string, lines ...string) {
 		t.Helper()
@@ -34,7 +33,7 @@ func TestTraceShowsChangesOfEachStage(t *testing.T) {
 		p.flushBlocks(t.Context(), func(*block) bool { return true })
 		got, _ := w.Take()
 		if text := strings.Join(got, "\n"); text != strings.TrimPrefix(want, "\n") {
-			t.Errorf("people see\n%s\nwant%s", text, want)
+			t.Errorf("got trace\n%s\nwant%s", text, want)
 		}
 	}
 	f([]Stage{extractJSON("level", "n", "none"), asLabels("level"), Drop{Expression: "x"}, LabelDrop{Values: []string{"c"}}, Output{Source: "n"}}, `
@@ -94,11 +93,11 @@ func TestTraceEscapesLineText(t *testing.T) {
 	appendAll(t, p, newEntries(streamOf("a", "b\n  9 stage.drop: dropped"), `{"m":"x\n  9 stage.drop: \"dropped\"\u001b[31m"}`))
 	got, _ := w.Take()
 	if len(got) != 1 || strings.Count(got[0], "\n") != 3 || strings.Contains(got[0], "\n  9") || strings.Contains(got[0], "\x1b") {
-		t.Errorf("people see %q", got)
+		t.Errorf("got trace %q", got)
 	}
 }
 
-// Whoever watches changes nothing: neither the lines nor what stages remember.
+// Live debugging changes neither the lines nor the state of stages.
 func TestTracingPreservesResults(t *testing.T) {
 	run := func(watch func(i int, feed *live.Feed)) (string, string) {
 		r, feed, registry := &recorder{}, &live.Feed{}, prometheus.NewRegistry()
@@ -119,7 +118,7 @@ func TestTracingPreservesResults(t *testing.T) {
 		for _, e := range r.got {
 			lines = append(lines, fmt.Sprint(e.Time, formatEntry(e)))
 		}
-		slices.Sort(lines) // what is passed on at the end has the order of a map
+		slices.Sort(lines) // the final flush is in map order
 		return strings.Join(lines, "\n"), gatherText(t, registry)
 	}
 	lines, metrics := run(func(int, *live.Feed) {})

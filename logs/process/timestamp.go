@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/times"
 )
 
-// Timestamp sets the time of lines to one that was found in them.
+// Timestamp sets the time of a line from an extracted value.
 type Timestamp struct {
 	Source      string
 	Format      string   // see package times
@@ -46,7 +46,6 @@ func (s Timestamp) compile(b *builder) error {
 	return nil
 }
 
-// timestampStage is Timestamp, compiled.
 type timestampStage struct {
 	cfg               Timestamp
 	step, slot, index int
@@ -88,10 +87,11 @@ func (t *timestampStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// A undatedLine line came before the first one of its stream that has a time. With the time of
-// reading it would be the newest by far, and receivers refuse what is much older than that.
+// An undatedLine precedes the first line of its stream that has a parsed timestamp. With the time
+// of reading it would be by far the newest, and receivers reject lines that are much older than the
+// newest.
 type undatedLine struct {
-	out  int // its place in work.out
+	out  int // index in workspace.out
 	last *timestampHistory
 }
 
@@ -105,7 +105,8 @@ func (w *workspace) backdateLines(last *timestampHistory, ns int64) {
 	}
 }
 
-// parseTime returns the time that the line has.
+// parseTime parses the source value with the first format that fits. It counts a failure and
+// returns false.
 func (t *timestampStage) parseTime(l *line) (int64, bool) {
 	v, ok := l.getText(t.slot)
 	if !ok {

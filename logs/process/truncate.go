@@ -42,13 +42,12 @@ func (s Truncate) compile(b *builder) error {
 	return nil
 }
 
-// truncateStage is Truncate, compiled.
 type truncateStage struct {
 	rules []compiledRule
-	slot  int // of the value that says what was cut
+	slot  int // of truncatedValue
 }
 
-// compiledRule is one rule.
+// A compiledRule is a compiled TruncateRule.
 type compiledRule struct {
 	limit      int
 	suffix     string
@@ -59,7 +58,7 @@ type compiledRule struct {
 	count      prometheus.Counter
 }
 
-// appliesTo reports whether the rule is about something with that name.
+// appliesTo reports whether the rule covers the named label or value.
 func (c *compiledRule) appliesTo(name string) bool {
 	return len(c.sources) == 0 && !strings.HasPrefix(name, "__") || slices.Contains(c.sources, name)
 }
@@ -78,7 +77,7 @@ func (t *truncateStage) processLine(l *line) verdict {
 	return nextStep
 }
 
-// apply cuts what is too long, and reports whether there was anything.
+// apply applies the rule to l and reports whether it truncated any text.
 func (c *compiledRule) apply(l *line) (truncated bool) {
 	cutText := func(t []byte) []byte {
 		short, cut := truncateText(t, c.limit, c.suffix)
@@ -119,7 +118,6 @@ func (c *compiledRule) apply(l *line) (truncated bool) {
 	return truncated
 }
 
-// truncateLabels cuts the labels of a stream.
 func (c *compiledRule) truncateLabels(b *labels.Builder) {
 	b.Range(func(l labels.Label) {
 		if c.appliesTo(l.Name) {

@@ -6,20 +6,20 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// A txn is what an Append has of the shelf while nobody else may touch it, and what it has
-// to undo if it fails.
+// A txn holds the partitions that one Append has locked, and the state needed to roll back its
+// changes.
 type txn struct {
 	partitions   map[partitionKey]*partition
-	busy         chan struct{} // closed when they are given back; nil: nothing is in hand
-	partitionKey partitionKey  // of the entry that is worked on
+	busy         chan struct{} // closed on unlock; nil if no partitions are locked
+	partitionKey partitionKey  // of the current entry
 	partition    *partition
 
-	before  []blockSnapshot // what was on the spots when the work began
-	created []*block        // blocks that were begun since
-	removed []*block        // blocks that have left since
+	before  []blockSnapshot // the blocks at the start or the latest commit
+	created []*block        // blocks started since then
+	removed []*block        // blocks removed since then
 }
 
-// blockSnapshot is a block as it was.
+// A blockSnapshot is the state of a block that rollback restores.
 type blockSnapshot struct {
 	part    *partition
 	key     blockKey
@@ -30,7 +30,7 @@ type blockSnapshot struct {
 	adopted bool
 }
 
-// lockPartitions takes the places of list in hand.
+// lockPartitions locks the partitions of the entries in list and begins a transaction.
 func (w *workspace) lockPartitions(list []logs.Entry) error {
 	want := w.partitions
 	if want == nil {
@@ -50,13 +50,13 @@ func (w *workspace) lockPartitions(list []logs.Entry) error {
 	return nil
 }
 
-// beginTxn begins work on places that were taken.
+// beginTxn begins a transaction on partitions that are already locked.
 func (w *workspace) beginTxn(partitions map[partitionKey]*partition, busy chan struct{}) {
 	w.partitions, w.busy = partitions, busy
 	w.snapshotBlocks()
 }
 
-// snapshotBlocks notes what is on the spots.
+// snapshotBlocks records the blocks of the locked partitions for rollback.
 func (w *workspace) snapshotBlocks() {
 	w.before = w.before[:0]
 	for _, part := range w.partitions {
@@ -66,7 +66,7 @@ func (w *workspace) snapshotBlocks() {
 	}
 }
 
-// endTxn ends the work on places.
+// endTxn unlocks the partitions and resets the transaction.
 func (w *workspace) endTxn() {
 	if w.busy != nil {
 		w.p.buffer.unlockPartitions(w.partitions, w.busy)
@@ -76,8 +76,8 @@ func (w *workspace) endTxn() {
 	w.txn = txn{partitions: w.partitions, before: w.before[:0], created: w.created[:0], removed: w.removed[:0]}
 }
 
-// commitOrRollback makes what the work did to the shelf final, or undoes it if the work has failed:
-// then the lines come again.
+// commitOrRollback makes the changes to the buffer final. After an error it rolls them back,
+// because the lines will be retried.
 func (w *workspace) commitOrRollback() {
 	w.commitCounts()
 	if w.busy == nil {
@@ -96,7 +96,7 @@ func (w *workspace) commitOrRollback() {
 	w.snapshotBlocks()
 }
 
-// rollback puts the spots into the state before the work.
+// rollback restores the partitions from the latest snapshot.
 func (w *workspace) rollback() {
 	s := w.p.buffer
 	for _, b := range w.created {
@@ -117,10 +117,9 @@ func (w *workspace) rollback() {
 	}
 }
 
-// blockKeyOf returns the key of what a stage keeps of lines like l.
 func blockKeyOf(joiner int, l *line) blockKey { return blockKey{joiner, l.set.key} }
 
-// findBlock returns what a stage keeps of lines like l, or nil.
+// findBlock returns the joiner's block that l belongs to, or nil.
 func (w *workspace) findBlock(joiner int, l *line) *block {
 	if w.partition == nil || len(w.partition.blocks) == 0 {
 		return nil
@@ -139,14 +138,14 @@ func (w *workspace) findBlock(joiner int, l *line) *block {
 	return nil
 }
 
-// isContinuedBy reports whether l may belong to b though stages have given it other labels,
-// since they have changed.
+// isContinuedBy reports whether l may belong to b although a reload has changed the labels that
+// stages set.
 func (b *block) isContinuedBy(l *line) bool {
 	const stdio = "stream"
 	return b.first.entry.Stream == l.entry.Stream && b.first.set.stream.Labels.Get(stdio) == l.set.stream.Labels.Get(stdio)
 }
 
-// startBlock begins a block with the labels, values and time of l, but without its text.
+// startBlock starts a block with the labels, values and time of l, but without its text.
 func (w *workspace) startBlock(joiner int, l *line, wait time.Duration) *block {
 	b := &block{prog: w.prog.main, joiner: joiner, seq: w.p.buffer.seq.Add(1), wait: wait, idleClock: w.p.buffer.idleClock.Load(), updated: w.now()}
 	b.first = l.cloneForBlock(w.prog.main)
@@ -155,7 +154,7 @@ func (w *workspace) startBlock(joiner int, l *line, wait time.Duration) *block {
 	return b
 }
 
-// startPartialBlock is keep for parts of a CRI line.
+// startPartialBlock is startBlock for a partial CRI line.
 func (w *workspace) startPartialBlock(joiner int, l *line) *block {
 	b := w.startBlock(joiner, l, partialLineTimeout)
 	b.partial = true
@@ -163,7 +162,7 @@ func (w *workspace) startPartialBlock(joiner int, l *line) *block {
 	return b
 }
 
-// appendToBlock adds text to b.
+// appendToBlock adds the text of l to b. The first line holds its position at the origin.
 func (w *workspace) appendToBlock(b *block, l *line, separator string, text []byte) {
 	before := len(b.text)
 	if b.lines == 0 {
@@ -179,19 +178,19 @@ func (w *workspace) appendToBlock(b *block, l *line, separator string, text []by
 	b.idleClock, b.updated = w.p.buffer.idleClock.Load(), w.now()
 }
 
-// isBlockFull reports whether b may not grow any more.
+// isBlockFull reports whether b or the whole buffer has reached its limit.
 func (w *workspace) isBlockFull(b *block) bool {
 	return len(b.text) >= maxBlockBytes || w.p.buffer.bytes.Load() >= maxBufferBytes
 }
 
-// detachBlock takes b off the shelf: its text goes on in another way.
+// detachBlock removes b from the buffer. The caller must forward its text.
 func (w *workspace) detachBlock(b *block) {
 	w.p.buffer.removeBlock(w.partition, b)
 	w.removed = append(w.removed, b)
 	w.countHeld(b, -b.lines)
 }
 
-// emitBlock takes b off the shelf and sends it through the steps after the one that kept it.
+// emitBlock removes b from the buffer and sends it through the steps after its joiner.
 func (w *workspace) emitBlock(b *block) {
 	w.detachBlock(b)
 	if b.lines == 0 {
@@ -203,7 +202,7 @@ func (w *workspace) emitBlock(b *block) {
 	w.closeLine()
 }
 
-// cloneForBlock returns l with memory of its own, without its text, and with what p reads of it.
+// cloneForBlock returns a deep copy of l without its text, with only the values that p reads.
 func (l *line) cloneForBlock(p *program) line {
 	c := line{entry: l.entry, set: l.set, vals: make([]value, len(p.values))}
 	c.entry.Line = nil
@@ -223,7 +222,7 @@ func (v value) clone() value {
 	return v
 }
 
-// restoreInto returns a new line of w like l. The caller closes it.
+// restoreInto opens a line of w as a copy of l. The caller must call closeLine.
 func (l *line) restoreInto(w *workspace) *line {
 	c := w.openLine()
 	c.entry, c.set = l.entry, l.set

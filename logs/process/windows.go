@@ -2,15 +2,15 @@ package process
 
 import "strings"
 
-// extractedSuffix is added to the name of a value that is there already.
+// extractedSuffix is appended to the name of a field if a value with that name exists.
 const extractedSuffix = "_extracted"
 
-// EventLogMessage finds the lines of the form "key: value" in the message of a Windows
-// event. Characters that names of labels do not have become underscores.
+// EventLogMessage extracts the lines of the form "key: value" from the message of a Windows event.
+// Characters that are invalid in label names become underscores.
 type EventLogMessage struct {
 	Source            string
-	DropInvalidLabels bool // leaves fields out whose names are not those of labels
-	OverwriteExisting bool // replaces values that are there; else the new one gets another name
+	DropInvalidLabels bool // skips fields whose names are not valid label names
+	OverwriteExisting bool // replaces existing values instead of adding the suffix "_extracted"
 }
 
 func (s EventLogMessage) declareValues(n *valueUsage) { n.markRead(orDefault(s.Source, "message")) }
@@ -21,8 +21,9 @@ func (s EventLogMessage) compile(b *builder) error {
 	})
 }
 
-// WindowsEvent finds the fields in the sections of the message of a Windows event. The first
-// section is the value Description; the heading of another one begins the names in it.
+// WindowsEvent extracts the fields from the sections of a Windows event message. The first section
+// becomes the value Description. The heading of each other section prefixes the names of its
+// fields.
 type WindowsEvent struct {
 	Source            string
 	DropInvalidLabels bool
@@ -43,14 +44,13 @@ func (b *builder) addEventStage(source string, overwrite bool, parse func(string
 	return nil
 }
 
-// eventStage is either of the two, compiled.
+// An eventStage is a compiled EventLogMessage or WindowsEvent.
 type eventStage struct {
 	slot      int
 	overwrite bool
 	parse     func(string) []eventField
 }
 
-// eventField is a name with its value.
 type eventField struct{ name, value string }
 
 func (e *eventStage) processLine(l *line) verdict {
@@ -90,7 +90,7 @@ func parseSectionFields(message string, strict bool) []eventField {
 	sections := strings.Split(strings.ReplaceAll(message, "\r\n", "\n"), "\n\n")
 	out := []eventField{{"Description", strings.TrimSpace(sections[0])}}
 	for _, section := range sections[1:] {
-		heading, open := "", false // open: the field before may go on
+		heading, open := "", false // open: the previous field may continue
 		for i, line := range strings.Split(strings.Trim(section, "\n"), "\n") {
 			key, v, found := strings.Cut(line, ":")
 			v = strings.TrimSpace(v)
@@ -114,7 +114,7 @@ func parseSectionFields(message string, strict bool) []eventField {
 	return out
 }
 
-// sanitizeLabelName returns name as that of a label.
+// sanitizeLabelName replaces the bytes that are invalid in a label name with underscores.
 func sanitizeLabelName(name string) string {
 	b := []byte(name)
 	for i, c := range b {
