@@ -118,14 +118,14 @@ func (s scrapeCollector) Collect(ch chan<- prometheus.Metric) {
 	done := make(chan outcome, len(s.collectors)) // buffered, so that late collectors can finish
 	waiting := map[*namedCollector]bool{}
 	var collectors supervise.Parallel // not waited for, since one may hang
-	for _, p := range s.collectors {
-		waiting[p] = true
-		if p.running.Add(1) > maxInFlightCollections {
-			p.running.Add(-1)
-			done <- outcome{namedCollector: p, err: errTimeout}
+	for _, c := range s.collectors {
+		waiting[c] = true
+		if c.running.Add(1) > maxInFlightCollections {
+			c.running.Add(-1)
+			done <- outcome{namedCollector: c, err: errTimeout}
 			continue
 		}
-		collectors.Go(func() { done <- p.collect() })
+		collectors.Go(func() { done <- c.collect() })
 	}
 	timer := time.NewTimer(s.timeout)
 	defer timer.Stop()
@@ -138,8 +138,8 @@ func (s scrapeCollector) Collect(ch chan<- prometheus.Metric) {
 				defer panic(p) // the caller reports it, after the other collectors
 			}
 		case <-timer.C:
-			for p := range waiting {
-				s.sendOutcome(outcome{namedCollector: p, duration: s.timeout, err: errTimeout}, ch)
+			for c := range waiting {
+				s.sendOutcome(outcome{namedCollector: c, duration: s.timeout, err: errTimeout}, ch)
 			}
 			return
 		}
@@ -147,11 +147,11 @@ func (s scrapeCollector) Collect(ch chan<- prometheus.Metric) {
 }
 
 // collect runs the collector and buffers its metrics.
-func (p *namedCollector) collect() outcome {
-	defer p.running.Add(-1)
-	o, started := outcome{namedCollector: p}, time.Now()
+func (c *namedCollector) collect() outcome {
+	defer c.running.Add(-1)
+	o, started := outcome{namedCollector: c}, time.Now()
 	o.err = supervise.Catch(func() (err error) {
-		o.metrics = slices.Collect(supervise.Iterate(func(ch chan<- prometheus.Metric) { err = p.Update(ch) }))
+		o.metrics = slices.Collect(supervise.Iterate(func(ch chan<- prometheus.Metric) { err = c.Update(ch) }))
 		return err
 	})
 	o.duration = time.Since(started)
