@@ -1,10 +1,9 @@
-// Command ckit is a node of the cluster library that Grafana Alloy uses, with
-// Alloy's settings, for tests of clusters in which divvy takes part. It joins,
-// becomes a participant and tells over HTTP what it sees:
+// Command ckit runs a node of Grafana Alloy's cluster library with Alloy's settings, for tests of
+// mixed clusters. It joins, becomes a participant and serves its state over HTTP:
 //
-//	GET  /peers    one "name state" a line, by name, viewers left out
-//	POST /owners   body: keys in hex, one a line; answer: their owners' names
-//	POST /leave    leaves gracefully and ends
+//	GET  /peers    one "name state" per line, sorted by name, without viewers
+//	POST /owners   body: keys in hex, one per line; response: their owners' names
+//	POST /leave    leaves gracefully and exits
 package main
 
 import (
@@ -41,7 +40,7 @@ func main() {
 	}
 }
 
-// run serves until it is asked to leave.
+// run serves until it receives POST /leave.
 func run(name, listen, join, label string) error {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
@@ -89,7 +88,7 @@ func run(name, listen, join, label string) error {
 	return node.Stop()
 }
 
-// client returns an HTTP/2 client without TLS, as Alloy has it.
+// newClient returns an HTTP/2 client without TLS, like Alloy's.
 func client() *http.Client {
 	return &http.Client{Transport: &http2.Transport{
 		AllowHTTP: true,
@@ -99,7 +98,7 @@ func client() *http.Client {
 	}}
 }
 
-// owners answers with the owner of each key of the body.
+// serveOwners responds with the owner of each key in the request body.
 func owners(w http.ResponseWriter, r *http.Request, s shard.Sharder) {
 	lines := bufio.NewScanner(r.Body)
 	for lines.Scan() {

@@ -1,4 +1,4 @@
-// Command etcd is the store of the API server of tests.
+// Command etcd is the store of the test API server.
 package main
 
 import (

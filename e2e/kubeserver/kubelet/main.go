@@ -1,10 +1,10 @@
-// Command kubelet answers for the logs of containers as a kubelet does, for tests: it reads
-// the files that they write with the code that kubelets have for that.
+// Command kubelet serves container logs for tests. It reads the log files with the same code as a
+// real kubelet.
 //
 //	kubelet -listen 127.0.0.1:0 -root DIR
 //
-// It says at which address it listens. DIR is laid out as /var/log/pods is, and a file
-// N.ended beside N.log says that the instance N of the container has ended:
+// It prints its listen address. DIR has the layout of /var/log/pods, and a file N.ended beside
+// N.log marks instance N of the container as exited:
 //
 //	NAMESPACE_POD_UID/CONTAINER/N.log
 package main
@@ -55,7 +55,7 @@ func main() {
 	log.Fatal(server.ServeTLS(l, "", ""))
 }
 
-// newCertificate returns one that nobody has signed: API servers ask for no more.
+// newCertificate returns a self-signed certificate, which API servers accept by default.
 func newCertificate() (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -91,11 +91,11 @@ func (k kubelet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if !out.begun {
 			w.WriteHeader(http.StatusBadRequest)
 		}
-		_, _ = io.WriteString(w, err.Error()) // as kubelets do, whatever they have sent before
+		_, _ = io.WriteString(w, err.Error()) // as kubelets do, even after sending lines
 	}
 }
 
-// find returns the file of the last instance of a container, or of the one before.
+// findLogFile returns the file of the latest or the previous instance of a container.
 func (k kubelet) find(namespace, pod, container string, previous bool) (string, error) {
 	list, err := filepath.Glob(filepath.Join(k.root, namespace+"_"+pod+"_*", container, "*.log"))
 	if err != nil {
@@ -117,7 +117,7 @@ func (k kubelet) find(namespace, pod, container string, previous bool) (string, 
 	return file, nil
 }
 
-// A flusher sends each line at once.
+// A flushWriter flushes the response after each write.
 type flusher struct {
 	w     http.ResponseWriter
 	begun bool
@@ -129,7 +129,7 @@ func (f *flusher) Write(b []byte) (int, error) {
 	return n, errors.Join(err, http.NewResponseController(f.w).Flush())
 }
 
-// A runtime says whether a container runs; its ID is the path of its log.
+// A fakeRuntime reports whether a container is running. A container's ID is the path of its log.
 type runtime struct{ runtimeapi.RuntimeService }
 
 func (runtime) ContainerStatus(_ context.Context, id string, _ bool) (*cri.ContainerStatusResponse, error) {
