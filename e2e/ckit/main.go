@@ -47,7 +47,7 @@ func run(name, listen, join, label string) error {
 		return err
 	}
 	sharder := shard.Ring(tokensPerNode)
-	node, err := ckit.NewNode(client(), ckit.Config{Name: name, AdvertiseAddr: l.Addr().String(), Sharder: sharder, Label: label})
+	node, err := ckit.NewNode(newClient(), ckit.Config{Name: name, AdvertiseAddr: l.Addr().String(), Sharder: sharder, Label: label})
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func run(name, listen, join, label string) error {
 			fmt.Fprintln(w, p.Name, p.State)
 		}
 	})
-	mux.HandleFunc("POST /owners", func(w http.ResponseWriter, r *http.Request) { owners(w, r, sharder) })
+	mux.HandleFunc("POST /owners", func(w http.ResponseWriter, r *http.Request) { serveOwners(w, r, sharder) })
 	mux.HandleFunc("POST /leave", func(http.ResponseWriter, *http.Request) { close(left) })
 	srv := &http.Server{Handler: mux, Protocols: new(http.Protocols)}
 	srv.Protocols.SetHTTP1(true)
@@ -89,7 +89,7 @@ func run(name, listen, join, label string) error {
 }
 
 // newClient returns an HTTP/2 client without TLS, like Alloy's.
-func client() *http.Client {
+func newClient() *http.Client {
 	return &http.Client{Transport: &http2.Transport{
 		AllowHTTP: true,
 		DialTLSContext: func(ctx context.Context, network, addr string, _ *tls.Config) (net.Conn, error) {
@@ -99,7 +99,7 @@ func client() *http.Client {
 }
 
 // serveOwners responds with the owner of each key in the request body.
-func owners(w http.ResponseWriter, r *http.Request, s shard.Sharder) {
+func serveOwners(w http.ResponseWriter, r *http.Request, s shard.Sharder) {
 	lines := bufio.NewScanner(r.Body)
 	for lines.Scan() {
 		key, err := strconv.ParseUint(lines.Text(), 16, 64)

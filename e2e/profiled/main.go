@@ -27,14 +27,14 @@ import (
 )
 
 // A MemoryTotal is the total of one served memory profile.
-type Told struct {
+type MemoryTotal struct {
 	TimeNanos int64 // of the profile
 	Bytes     int64 // that allocate has allocated so far
 }
 
 // State is the response of /told.
 type State struct {
-	Memory   []Told
+	Memory   []MemoryTotal
 	CPUNanos int64 // that the process has used so far
 }
 
@@ -51,7 +51,7 @@ func main() {
 
 type process struct {
 	mu     sync.Mutex
-	served []Told
+	served []MemoryTotal
 	kept   []byte
 }
 
@@ -93,7 +93,7 @@ func (p *process) serveAllocs(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	p.served = append(p.served, Told{TimeNanos: parsed.TimeNanos, Bytes: sumAllocated(parsed)})
+	p.served = append(p.served, MemoryTotal{TimeNanos: parsed.TimeNanos, Bytes: sumAllocated(parsed)})
 	_, _ = w.Write(b.Bytes())
 }
 

@@ -76,7 +76,7 @@ func (k kubelet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	q := r.URL.Query()
-	file, err := k.find(parts[1], parts[2], parts[3], q.Get("previous") == "true")
+	file, err := k.findLogFile(parts[1], parts[2], parts[3], q.Get("previous") == "true")
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -86,9 +86,9 @@ func (k kubelet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if n, err := strconv.ParseInt(q.Get("tailLines"), 10, 64); err == nil {
 		o.TailLines = &n
 	}
-	out := &flusher{w: w}
-	if err := logs.ReadLogs(r.Context(), file, file, o, runtime{}, out, out); err != nil {
-		if !out.begun {
+	out := &flushWriter{w: w}
+	if err := logs.ReadLogs(r.Context(), file, file, o, fakeRuntime{}, out, out); err != nil {
+		if !out.started {
 			w.WriteHeader(http.StatusBadRequest)
 		}
 		_, _ = io.WriteString(w, err.Error()) // as kubelets do, even after sending lines
@@ -96,7 +96,7 @@ func (k kubelet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // findLogFile returns the file of the latest or the previous instance of a container.
-func (k kubelet) find(namespace, pod, container string, previous bool) (string, error) {
+func (k kubelet) findLogFile(namespace, pod, container string, previous bool) (string, error) {
 	list, err := filepath.Glob(filepath.Join(k.root, namespace+"_"+pod+"_*", container, "*.log"))
 	if err != nil {
 		return "", err
@@ -118,21 +118,21 @@ func (k kubelet) find(namespace, pod, container string, previous bool) (string, 
 }
 
 // A flushWriter flushes the response after each write.
-type flusher struct {
-	w     http.ResponseWriter
-	begun bool
+type flushWriter struct {
+	w       http.ResponseWriter
+	started bool
 }
 
-func (f *flusher) Write(b []byte) (int, error) {
-	f.begun = true
+func (f *flushWriter) Write(b []byte) (int, error) {
+	f.started = true
 	n, err := f.w.Write(b)
 	return n, errors.Join(err, http.NewResponseController(f.w).Flush())
 }
 
 // A fakeRuntime reports whether a container is running. A container's ID is the path of its log.
-type runtime struct{ runtimeapi.RuntimeService }
+type fakeRuntime struct{ runtimeapi.RuntimeService }
 
-func (runtime) ContainerStatus(_ context.Context, id string, _ bool) (*cri.ContainerStatusResponse, error) {
+func (fakeRuntime) ContainerStatus(_ context.Context, id string, _ bool) (*cri.ContainerStatusResponse, error) {
 	state := cri.ContainerState_CONTAINER_RUNNING
 	if _, err := os.Stat(strings.TrimSuffix(id, ".log") + ".ended"); err == nil {
 		state = cri.ContainerState_CONTAINER_EXITED
