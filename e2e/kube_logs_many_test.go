@@ -186,16 +186,16 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 		}
 	}
 	kubeconfig := api.Kubeconfig(api.Token("divvy", "divvy"))
-	type way struct {
+	type logReader struct {
 		name     string
 		d        *divvy
 		receiver *loki.Loki
 		used     time.Duration
 	}
-	var readers []*way
+	var readers []*logReader
 	for _, name := range []string{"pod-logs", "node-logs"} {
 		w := newWorld(t, testbed.FleetConfig{Targets: 1})
-		x := &way{name: name, d: w.newDivvy(), receiver: loki.New(loki.Config{Rate: 1 << 30, Burst: 1 << 30})}
+		x := &logReader{name: name, d: w.newDivvy(), receiver: loki.New(loki.Config{Rate: 1 << 30, Burst: 1 << 30})}
 		sink := w.serve(w.host+":3100", x.receiver)
 		t.Cleanup(func() { sink.Close() })
 		x.d.env = []string{"KUBECONFIG=" + kubeconfig, "NODE_NAME=n1", "LOKI_URL=http://" + w.host + ":3100/loki/api/v1/push"}

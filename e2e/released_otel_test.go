@@ -281,7 +281,7 @@ func writeSamplerQueue(s *storageWorld) {
 }
 
 // configureFilelog writes a file and configures otelcol.receiver.filelog to read it. The
-// receiver recognizes a file by its first bytes, so its directory and inode may change.
+// receiver recognises a file by its first bytes, so its directory and inode may change.
 func configureFilelog(s *storageWorld, label, content string) {
 	writeFileWithParents(s.t, s.path("app.log"), []byte(content))
 	s.configure(otlpExporterConfig(label, 1) + fmt.Sprintf(`

@@ -197,7 +197,7 @@ func writeLokiQuarantine(s *storageWorld) {
 
 // writeLokiQueueWithoutPositions leaves the state after a crash between the write to the queue
 // and the first write of a position. The source reads all lines again, and the queue has to
-// recognize them by the origins and offsets in its records.
+// recognise them by the origins and offsets in its records.
 func writeLokiQueueWithoutPositions(s *storageWorld) {
 	configureDocker(s, "out", dockerLines[:3])
 	s.start()

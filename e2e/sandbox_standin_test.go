@@ -107,7 +107,7 @@ func (s *standIn) createAuthority(t *testing.T) {
 	s.keyPEM = string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
 }
 
-// issueCertificate returns a certificate for the name or address that a client has dialed.
+// issueCertificate returns a certificate for the name or address that a client has dialled.
 func (s *standIn) issueCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	template := &x509.Certificate{NotAfter: s.authority.NotAfter, IPAddresses: []net.IP{hello.Conn.LocalAddr().(*net.TCPAddr).IP}}
 	if hello.ServerName != "" {
@@ -184,7 +184,7 @@ func serveDNS(t *testing.T) {
 	t.Cleanup(func() { conn.Close(); wg.Wait() })
 }
 
-// An httpListener accepts the connections on which HTTP was recognized.
+// An httpListener accepts the connections on which HTTP was recognised.
 type httpListener struct {
 	net.Listener
 	conns chan net.Conn
@@ -229,7 +229,7 @@ func (s *standIn) listen(t *testing.T, address string) {
 
 var httpMethod = regexp.MustCompile(`^(GET|PUT|POST|HEAD|DELETE|PATCH|PRI|CONNECT) `)
 
-// serveConn recognizes the protocol by its first bytes. A client of another protocol than HTTP
+// serveConn recognises the protocol by its first bytes. A client of another protocol than HTTP
 // gets these bytes back in an error, which has the format of Redis.
 func (s *standIn) serveConn(conn net.Conn, listener httpListener) {
 	reader := bufio.NewReader(conn)
