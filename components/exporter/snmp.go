@@ -70,7 +70,9 @@ func (a *snmpArguments) Validate() error {
 	if a.Merge != "replace" && a.Merge != "merge" {
 		errs = append(errs, fmt.Errorf("config_merge_strategy must be replace or merge, not %q", a.Merge))
 	}
-	errs = append(errs, yaml.UnmarshalStrict([]byte(a.Config.Value), new(config.Config)))
+	if err := yaml.UnmarshalStrict([]byte(a.Config.Value), new(config.Config)); err != nil {
+		errs = append(errs, explainModulesError(err))
+	}
 	return errors.Join(errs...)
 }
 
