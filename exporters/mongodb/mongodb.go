@@ -51,11 +51,12 @@ func newHandler(c connector, log *slog.Logger) http.Handler {
 	})
 }
 
-// readTimeout returns the timeout of the scrape, less one second for the response.
+// readTimeout returns the timeout of the scrape, less one second for the response, but at least
+// half of it.
 func readTimeout(r *http.Request) time.Duration {
 	seconds, err := strconv.ParseFloat(r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds"), 64)
 	if err != nil {
 		seconds = 10
 	}
-	return time.Duration((seconds - 1) * float64(time.Second))
+	return time.Duration(max(seconds-1, seconds/2) * float64(time.Second))
 }
