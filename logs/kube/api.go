@@ -17,23 +17,23 @@ import (
 	"github.com/divvy-collector/divvy/kube"
 )
 
-// lookTime bounds a request that has a short answer.
-const lookTime = 30 * time.Second
+// requestTimeout bounds a request that has a short answer.
+const requestTimeout = 30 * time.Second
 
-// An api is the API server, asked no more often than it can bear.
-type api struct {
-	client kubernetes.Interface
-	pace   *rate.Limiter
+// An apiClient is the API server, asked no more often than it can bear.
+type apiClient struct {
+	client  kubernetes.Interface
+	limiter *rate.Limiter
 }
 
 // Requests per second of one node. Each log takes two or three as it is begun.
 const (
-	leastRate = 100
-	perLog    = 0.2 // so that all are begun within 15 s
+	minRate    = 100
+	ratePerLog = 0.2 // so that all are begun within 15 s
 )
 
-// newAPI returns the API server of cfg, which is not asked yet.
-func newAPI(cfg *rest.Config) (*api, error) {
+// newAPIClient returns the API server of cfg, which is not asked yet.
+func newAPIClient(cfg *rest.Config) (*apiClient, error) {
 	cfg = rest.CopyConfig(cfg)
 	cfg.UserAgent, cfg.QPS = "divvy", -1
 	cfg.ContentType = "application/vnd.kubernetes.protobuf"
@@ -42,18 +42,20 @@ func newAPI(cfg *rest.Config) (*api, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
 	}
-	return &api{client: client, pace: rate.NewLimiter(leastRate, leastRate)}, nil
+	return &apiClient{client: client, limiter: rate.NewLimiter(minRate, minRate)}, nil
 }
 
-// fit has the number of requests fit that of the logs.
-func (a *api) fit(n int) { a.pace.SetLimit(max(leastRate, rate.Limit(float64(n)*perLog))) }
+// scaleRateLimit has the number of requests fit that of the logs.
+func (a *apiClient) scaleRateLimit(n int) {
+	a.limiter.SetLimit(max(minRate, rate.Limit(float64(n)*ratePerLog)))
+}
 
-// pod returns the pod of a container, or nil if it is gone.
-func (a *api) pod(ctx context.Context, c container) (*corev1.Pod, error) {
-	if err := a.pace.Wait(ctx); err != nil {
+// getPod returns the pod of a container, or nil if it is gone.
+func (a *apiClient) getPod(ctx context.Context, c container) (*corev1.Pod, error) {
+	if err := a.limiter.Wait(ctx); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	pod, err := a.client.CoreV1().Pods(c.namespace).Get(ctx, c.pod, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || err == nil && !hasUID(pod, c.uid) {
@@ -74,17 +76,17 @@ func isStaticUID(uid string) bool {
 	return len(uid) == 32 && strings.Trim(uid, "0123456789abcdef") == ""
 }
 
-// A request asks for a log.
-type request struct {
+// A logRequest asks for a log.
+type logRequest struct {
 	previous bool  // of the instance before
 	follow   bool  // until the container stops
 	since    int64 // Unix s; 0: from the beginning
 	last     bool  // the last line alone
 }
 
-// log returns the answer to r. It may come only with the first line.
-func (a *api) log(ctx context.Context, c container, r request) (io.ReadCloser, error) {
-	if err := a.pace.Wait(ctx); err != nil {
+// openLog returns the answer to r. It may come only with the first line.
+func (a *apiClient) openLog(ctx context.Context, c container, r logRequest) (io.ReadCloser, error) {
+	if err := a.limiter.Wait(ctx); err != nil {
 		return nil, err
 	}
 	o := &corev1.PodLogOptions{Container: c.name, Previous: r.previous, Follow: r.follow, Timestamps: true}
@@ -94,6 +96,6 @@ func (a *api) log(ctx context.Context, c container, r request) (io.ReadCloser, e
 	if one := int64(1); r.last {
 		o.TailLines = &one
 	}
-	answer, err := a.client.CoreV1().Pods(c.namespace).GetLogs(c.pod, o).Stream(ctx)
-	return answer, kube.Question{Verb: "get", Resource: "pods/log", Namespace: c.namespace, Name: c.pod}.Wrap(err)
+	body, err := a.client.CoreV1().Pods(c.namespace).GetLogs(c.pod, o).Stream(ctx)
+	return body, kube.Question{Verb: "get", Resource: "pods/log", Namespace: c.namespace, Name: c.pod}.Wrap(err)
 }

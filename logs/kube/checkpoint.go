@@ -30,7 +30,7 @@ func (s *Source) runCheckpoints(ctx context.Context) {
 		s.mu.Lock()
 		for x, at := range cursors {
 			x.checkpoint = at
-			s.table.Checkpoint(x.log.target.Load().place, at)
+			s.table.Checkpoint(x.log.target.Load().id, at)
 		}
 		s.mu.Unlock()
 		signal(s.wake)
@@ -46,15 +46,15 @@ func awaitDelivery(ctx context.Context, next logs.Sink) bool {
 }
 
 // collectCursors returns the cursors that have moved since their last checkpoint.
-func (s *Source) collectCursors() map[*share]Cursor {
+func (s *Source) collectCursors() map[*sharedLog]Cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	cursors := map[*share]Cursor{}
-	for _, x := range s.shares {
+	cursors := map[*sharedLog]Cursor{}
+	for _, x := range s.sharedLogs {
 		if x.stop == nil {
 			continue
 		}
-		if at := x.log.safe(); at != x.checkpoint {
+		if at := x.log.safeCursor(); at != x.checkpoint {
 			cursors[x] = at
 		}
 	}

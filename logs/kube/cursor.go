@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// disorder is by how many seconds a line may be older than one that stands before it in
+// maxSkewSeconds is by how many seconds a line may be older than one that stands before it in
 // the log: lines of stdout and stderr are stamped apart.
-const disorder = 3
+const maxSkewSeconds = 3
 
-// A mark names a line by its time and a hash of its text.
-type mark struct {
+// A lineID names a line by its time and a hash of its text.
+type lineID struct {
 	Time int64 // Unix ns
 	Hash uint32
 }
 
-// second returns the line's time in whole seconds, as the API takes them.
-func (m mark) second() int64 { return m.Time / int64(time.Second) }
+// unixSecond returns the line's time in whole seconds, as the API takes them.
+func (id lineID) unixSecond() int64 { return id.Time / int64(time.Second) }
 
 // A Cursor says how far the log of one instance of a container was read. The zero Cursor
 // is its beginning.
@@ -33,72 +33,72 @@ type Cursor struct {
 
 	Since int64  // Unix s
 	Taken uint32 // 0: Last is to be looked for in the answer, if there is one
-	First mark
-	Last  mark
+	First lineID
+	Last  lineID
 	Run   uint32 // how many lines in a row had the time of Last
 }
 
-// behind returns the cursor of a log of which nothing is known but the time of the last line,
+// cursorAfter returns the cursor of a log of which nothing is known but the time of the last line,
 // in whole microseconds. That has no hash; a line whose own is 0 is found by its time as well.
-func behind(at int64) Cursor {
-	return Cursor{Since: at/int64(time.Second) - disorder, Last: mark{Time: at}}
+func cursorAfter(at int64) Cursor {
+	return Cursor{Since: at/int64(time.Second) - maxSkewSeconds, Last: lineID{Time: at}}
 }
 
-// begun reports whether a line was read.
-func (c *Cursor) begun() bool { return c.Last != mark{} }
+// hasLastLine reports whether a line was read.
+func (c *Cursor) hasLastLine() bool { return c.Last != lineID{} }
 
-// A trail remembers enough of the last lines to say where the log goes on. The zero trail
+// A cursorTracker remembers enough of the last lines to say where the log goes on. The zero trail
 // is that of a log that is read from its beginning.
-type trail struct {
-	seconds []second // in ascending order, of which each reaches up to the next
-	newest  int64    // Unix s of the newest line
-	last    mark
+type cursorTracker struct {
+	seconds []secondBucket // in ascending order, of which each reaches up to the next
+	newest  int64          // Unix s of the newest line
+	last    lineID
 	run     uint32
 
-	// back is the newest second from before the clock was set back. Some lines from then
+	// beforeRewind is the newest second from before the clock was set back. Some lines from then
 	// are as new as those after it, and were not counted. 0: it was not.
-	back int64
+	beforeRewind int64
 }
 
-// A second counts the lines that have its time or a later one, up to the next second.
-type second struct {
+// A secondBucket counts the lines that have its time or a later one, up to the next second.
+type secondBucket struct {
 	at    int64 // Unix s
 	lines uint32
-	first mark // the first line of the log that is not older than at
+	first lineID // the first line of the log that is not older than at
 }
 
-// newTrail returns the trail of who goes on from c. Its lines need not be told apart: they
+// newCursorTracker returns the trail of who goes on from c. Its lines need not be told apart: they
 // count as long as one of them does.
-func newTrail(c Cursor) trail {
-	t := trail{last: c.Last, run: c.Run, newest: c.Last.second() + disorder}
+func newCursorTracker(c Cursor) cursorTracker {
+	t := cursorTracker{last: c.Last, run: c.Run, newest: c.Last.unixSecond() + maxSkewSeconds}
 	if c.Since > 0 || c.Taken > 0 {
-		t.seconds = []second{{at: c.Since, lines: c.Taken, first: c.First}}
+		t.seconds = []secondBucket{{at: c.Since, lines: c.Taken, first: c.First}}
 	}
-	if c.begun() && c.Taken == 0 {
-		t.back = t.newest
+	if c.hasLastLine() && c.Taken == 0 {
+		t.beforeRewind = t.newest
 	}
 	return t
 }
 
 // add notes the next line.
-func (t *trail) add(m mark) {
-	if m.Time != t.last.Time {
+func (t *cursorTracker) add(id lineID) {
+	if id.Time != t.last.Time {
 		t.run = 0
 	}
 	t.run++
-	t.last = m
-	at := m.second()
+	t.last = id
+	at := id.unixSecond()
 	if len(t.seconds) > 0 && at < t.seconds[0].at { // the clock was set back
-		t.back = max(t.back, t.newest)
+		t.beforeRewind = max(t.beforeRewind, t.newest)
 		t.seconds = t.seconds[:0]
 	}
 	if len(t.seconds) == 0 {
-		t.seconds, t.newest = append(t.seconds, second{at: at - disorder}), at
+		t.seconds, t.newest = append(t.seconds, secondBucket{at: at - maxSkewSeconds}), at
 	}
 	if at > t.newest {
 		t.newest = at
-		t.seconds = append(t.seconds, second{at: at})
-		for len(t.seconds) > 1 && t.seconds[1].at <= at-disorder {
+		t.seconds = append(t.seconds, secondBucket{at: at})
+		for len(t.seconds) > 1 && t.seconds[1].at <= at-maxSkewSeconds {
 			t.seconds = slices.Delete(t.seconds, 0, 1)
 		}
 	}
@@ -107,19 +107,19 @@ func (t *trail) add(m mark) {
 		i--
 	}
 	t.seconds[i].lines++
-	for ; i >= 0 && t.seconds[i].first == (mark{}); i-- {
-		t.seconds[i].first = m
+	for ; i >= 0 && t.seconds[i].first == (lineID{}); i-- {
+		t.seconds[i].first = id
 	}
 }
 
 // cursor returns where the log goes on, without the instance.
-func (t *trail) cursor() Cursor {
+func (t *cursorTracker) cursor() Cursor {
 	c := Cursor{Last: t.last, Run: t.run}
 	if len(t.seconds) == 0 {
 		return c
 	}
 	c.Since = t.seconds[0].at
-	if t.back > 0 && c.Since <= t.back {
+	if t.beforeRewind > 0 && c.Since <= t.beforeRewind {
 		return c
 	}
 	c.First = t.seconds[0].first
@@ -129,52 +129,52 @@ func (t *trail) cursor() Cursor {
 	return c
 }
 
-// A counter numbers lines, so that who appends a line once more gives it the same number:
+// A lineSequence numbers lines, so that who appends a line once more gives it the same number:
 // by its time, and how many lines before it had the same one.
-type counter struct {
+type lineSequence struct {
 	time int64
 	run  uint32
 }
 
 // next returns the number of the next line.
-func (n *counter) next(at int64) int64 {
+func (n *lineSequence) next(at int64) int64 {
 	if at != n.time {
-		*n = counter{time: at}
+		*n = lineSequence{time: at}
 	}
 	n.run++
 	return at + int64(n.run) - 1
 }
 
-// A sieve leaves out the lines at the beginning of an answer that were read already.
-type sieve struct {
+// A duplicateFilter leaves out the lines at the beginning of an answer that were read already.
+type duplicateFilter struct {
 	cursor Cursor
 	seen   uint32
 }
 
-// errAstray says that an answer does not begin with the lines that were read: the file was
+// errCursorMismatch says that an answer does not begin with the lines that were read: the file was
 // rotated, or it is that of another instance.
-var errAstray = errors.New("the log does not go on where it was read")
+var errCursorMismatch = errors.New("the log does not go on where it was read")
 
-// fresh reports whether the next line is new.
-func (s *sieve) fresh(m mark) (bool, error) {
+// isNew reports whether the next line is new.
+func (s *duplicateFilter) isNew(id lineID) (bool, error) {
 	if s.seen == s.cursor.Taken {
 		return true, nil
 	}
 	s.seen++
-	if s.seen == 1 && m != s.cursor.First || s.seen == s.cursor.Taken && m != s.cursor.Last {
-		return false, errAstray
+	if s.seen == 1 && id != s.cursor.First || s.seen == s.cursor.Taken && id != s.cursor.Last {
+		return false, errCursorMismatch
 	}
 	return false, nil
 }
 
-// A search looks for the last line that was read in an answer that was asked for since
+// A cursorSearch looks for the last line that was read in an answer that was asked for since
 // Since.
-type search struct {
+type cursorSearch struct {
 	cursor Cursor
 	seen   uint32
-	first  mark
+	first  lineID
 	found  uint32 // lines up to the last one that was read; 0: it has not come
-	last   mark   // the last of them
+	last   lineID // the last of them
 
 	// Of a cursor that has a time alone: found ends before the first line that is newer, and
 	// the line itself has come.
@@ -182,28 +182,28 @@ type search struct {
 }
 
 // add looks at the next line.
-func (s *search) add(m mark) {
+func (s *cursorSearch) add(id lineID) {
 	if s.seen == 0 {
-		s.first = m
+		s.first = id
 	}
 	s.seen++
-	want, is := s.cursor.Last, false
+	want, isMatch := s.cursor.Last, false
 	if want.Hash == 0 {
-		s.newer = s.newer || m.Time > want.Time
-		equal := m.Time/int64(time.Microsecond) == want.Time/int64(time.Microsecond)
+		s.newer = s.newer || id.Time > want.Time
+		equal := id.Time/int64(time.Microsecond) == want.Time/int64(time.Microsecond)
 		s.exact = s.exact || equal
-		is = equal || !s.newer && !s.exact
+		isMatch = equal || !s.newer && !s.exact
 	} else {
-		is = m == want && s.found == 0
+		isMatch = id == want && s.found == 0
 	}
-	if is {
-		s.found, s.last = s.seen, m
+	if isMatch {
+		s.found, s.last = s.seen, id
 	}
 }
 
 // result returns the cursor with what was found. If the last line is not in the answer, all
 // of it is new.
-func (s *search) result() (c Cursor, found bool) {
+func (s *cursorSearch) result() (c Cursor, found bool) {
 	c = s.cursor
 	switch {
 	case s.found == 0 && c.Last.Hash == 0: // the time alone says what is new
@@ -250,8 +250,8 @@ func decodeCursor(b []byte) (c Cursor, ok bool) {
 		list[i], b = n, b[size:]
 	}
 	c.Restarts, c.Since, c.Taken = int32(list[0]), int64(list[1]), uint32(list[2])
-	c.First = mark{Time: int64(list[3]), Hash: uint32(list[4])}
-	c.Last = mark{Time: int64(list[5]), Hash: uint32(list[6])}
+	c.First = lineID{Time: int64(list[3]), Hash: uint32(list[4])}
+	c.Last = lineID{Time: int64(list[5]), Hash: uint32(list[6])}
 	c.Run = uint32(list[7])
 	return c, true
 }

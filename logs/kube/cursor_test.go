@@ -14,59 +14,59 @@ import (
 type reader struct {
 	cursor []byte // nil: none
 	got    []string
-	sought int
+	seeks  int
 }
 
-// turn asks k and reads up to most bytes of its answer.
-func (r *reader) turn(k *kubelet, most int) error {
+// readResponse asks k and reads up to most bytes of its answer.
+func (r *reader) readResponse(k *kubelet, maxBytes int) error {
 	c, _ := decodeCursor(r.cursor)
-	answer := k.answer(c.Since)
-	if c.begun() && c.Taken == 0 {
-		c = r.seek(c, answer)
+	body := k.serveLog(c.Since)
+	if c.hasLastLine() && c.Taken == 0 {
+		c = r.seek(c, body)
 	}
-	trail, old := newTrail(c), sieve{cursor: c}
-	var s splitter
-	err := s.feed(answer[:min(most, len(answer))], func(l line) error {
+	tracker, filter := newCursorTracker(c), duplicateFilter{cursor: c}
+	var s lineSplitter
+	err := s.splitChunk(body[:min(maxBytes, len(body))], func(l logLine) error {
 		if l.stray {
 			return nil
 		}
-		fresh, err := old.fresh(l.mark)
+		fresh, err := filter.isNew(l.lineID)
 		if fresh {
-			trail.add(l.mark)
+			tracker.add(l.lineID)
 			r.got = append(r.got, string(l.text))
-			r.cursor = trail.cursor().encode()
+			r.cursor = tracker.cursor().encode()
 		}
 		return err
 	})
-	if errors.Is(err, errAstray) {
-		r.cursor = r.seek(c, answer).encode()
+	if errors.Is(err, errCursorMismatch) {
+		r.cursor = r.seek(c, body).encode()
 		return nil
 	}
 	return err
 }
 
 // seek looks for the last line that was read.
-func (r *reader) seek(c Cursor, answer []byte) Cursor {
-	r.sought++
-	look := search{cursor: c}
-	var s splitter
-	_ = s.feed(answer, func(l line) error {
+func (r *reader) seek(c Cursor, body []byte) Cursor {
+	r.seeks++
+	search := cursorSearch{cursor: c}
+	var s lineSplitter
+	_ = s.splitChunk(body, func(l logLine) error {
 		if !l.stray {
-			look.add(l.mark)
+			search.add(l.lineID)
 		}
 		return nil
 	})
-	c, _ = look.result()
+	c, _ = search.result()
 	return c
 }
 
-// script writes n lines as two streams do that are stamped apart: some lines are up to
+// generateLog writes n lines as two streams do that are stamped apart: some lines are up to
 // late behind the time of those before them, and some are split.
-func script(r *rand.Rand, n int, late time.Duration) (file []piece) {
+func generateLog(r *rand.Rand, n int, late time.Duration) (file []fragment) {
 	now := int64(1_790_000_000) * int64(time.Second)
 	for i := range n {
 		now += r.Int64N(int64(400 * time.Millisecond))
-		p := piece{at: now, text: fmt.Sprintf("line %d", i)}
+		p := fragment{at: now, text: fmt.Sprintf("line %d", i)}
 		if late > 0 && r.IntN(2) == 0 {
 			p.at, p.stderr = p.at-r.Int64N(int64(late)), true
 		}
@@ -82,28 +82,28 @@ func script(r *rand.Rand, n int, late time.Duration) (file []piece) {
 }
 
 // Whatever breaks off where, and whoever goes on, each line comes once and in order.
-func TestEachLineIsReadOnceThroughAnyCuts(t *testing.T) {
+func TestCursorResumesAfterAnyInterruption(t *testing.T) {
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		file := script(rnd, 200, 1500*time.Millisecond)
-		want := lines((&kubelet{file: file}).answer(0))
+		file := generateLog(rnd, 200, 1500*time.Millisecond)
+		want := parseLines((&kubelet{file: file}).serveLog(0))
 		var r reader
 		for end := 0; end < len(file); {
 			end = min(end+rnd.IntN(40), len(file))
-			if err := r.turn(&kubelet{file: file[:end]}, rnd.IntN(4000)); err != nil {
+			if err := r.readResponse(&kubelet{file: file[:end]}, rnd.IntN(4000)); err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 		}
 		for range 2 { // what was sought is read in the next turn
-			if err := r.turn(&kubelet{file: file}, 1<<20); err != nil {
+			if err := r.readResponse(&kubelet{file: file}, 1<<20); err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 		}
 		if !slices.Equal(r.got, want) {
 			t.Fatalf("seed %d: got %d lines %q; want %d %q", seed, len(r.got), diff(r.got, want), len(want), diff(want, r.got))
 		}
-		if r.sought > 0 {
-			t.Errorf("seed %d: the cursor was lost %d times", seed, r.sought)
+		if r.seeks > 0 {
+			t.Errorf("seed %d: the cursor was lost %d times", seed, r.seeks)
 		}
 	}
 }

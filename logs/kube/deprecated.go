@@ -3,7 +3,7 @@ package kube
 // Told is the former name of ReceiveMessage.
 //
 // Deprecated: Use [Source.ReceiveMessage].
-func (s *Source) Told(from string, note []byte) { s.ReceiveMessage(from, note) }
+func (s *Source) Told(from string, message []byte) { s.ReceiveMessage(from, message) }
 
 // applyDeprecated copies deprecated fields to their replacements.
 func (c *Config) applyDeprecated() {

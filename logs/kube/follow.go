@@ -17,40 +17,40 @@ import (
 
 // Pauses between two looks at a container.
 const (
-	leastPause = 250 * time.Millisecond
-	mostPause  = 4 * time.Second // so that no instance of one that crashes again and again is missed
-	badPause   = 10 * time.Second
+	minBackoff      = 250 * time.Millisecond
+	maxBackoff      = 4 * time.Second // so that no instance of one that crashes again and again is missed
+	maxErrorBackoff = 10 * time.Second
 )
 
-// An outcome is how an answer went.
-type outcome struct {
-	lines int   // that were new
-	rest  *mark // what stood behind the last end of a line
-	text  []byte
-	err   error // nil: the answer has ended as it should
+// A readResult is how an answer went.
+type readResult struct {
+	lines   int     // that were new
+	partial *lineID // what stood behind the last end of a line
+	text    []byte
+	err     error // nil: the answer has ended as it should
 }
 
-// follow reads the log of a container until ctx is done, or its pod is gone. It reports
+// followLog reads the log of a container until ctx is done, or its pod is gone. It reports
 // whether that is so.
-func (s *Source) follow(ctx context.Context, api *api, l *log) (gone bool) {
+func (s *Source) followLog(ctx context.Context, api *apiClient, l *containerLog) (gone bool) {
 	f := follower{source: s, api: api, log: l}
 	for retries := 0; ctx.Err() == nil; {
-		wait, moved := f.turn(ctx)
+		wait, progressed := f.pollContainer(ctx)
 		switch {
-		case moved:
+		case progressed:
 			retries = 0
 			continue
-		case wait == leave:
+		case wait == stopFollowing:
 			return true
-		case wait == sleep:
-			f.await(ctx, nil)
+		case wait == waitForDiscovery:
+			f.awaitChange(ctx, nil)
 			continue
 		}
-		most := mostPause
-		if wait == retry {
-			most = badPause
+		maxDelay := maxBackoff
+		if wait == waitErrorBackoff {
+			maxDelay = maxErrorBackoff
 		}
-		f.await(ctx, time.After(backoff.AddJitter(backoff.Delay(leastPause, most, retries))))
+		f.awaitChange(ctx, time.After(backoff.AddJitter(backoff.Delay(minBackoff, maxDelay, retries))))
 		retries++
 	}
 	return false
@@ -58,30 +58,30 @@ func (s *Source) follow(ctx context.Context, api *api, l *log) (gone bool) {
 
 // A follower reads one log.
 type follower struct {
-	source *Source
-	api    *api
-	log    *log
-	astray bool // the last answer did not begin where the log was read
-	cut    bool // the last answer broke off while the container ran
-	rest   mark // what stood behind the last end of a line in the answer before
+	source      *Source
+	api         *apiClient
+	log         *containerLog
+	needsSeek   bool   // the last answer did not begin where the log was read
+	interrupted bool   // the last answer broke off while the container ran
+	partial     lineID // what stood behind the last end of a line in the answer before
 
 	// failingSince is the start of the current run of kubelet errors for the previous
 	// instance, or zero.
 	failingSince time.Time
 }
 
-// A wait is what follows a turn that has read nothing.
-type wait uint8
+// A waitMode is what follows a turn that has read nothing.
+type waitMode uint8
 
 const (
-	again wait = iota // after a pause that grows
-	retry             // after a longer one: something is wrong
-	sleep             // until discovery sees a change
-	leave             // for good
+	waitBackoff      waitMode = iota // after a pause that grows
+	waitErrorBackoff                 // after a longer one: something is wrong
+	waitForDiscovery                 // until discovery sees a change
+	stopFollowing                    // for good
 )
 
-// await waits until the container may have started, or for timeout.
-func (f *follower) await(ctx context.Context, timeout <-chan time.Time) {
+// awaitChange waits until the container may have started, or for timeout.
+func (f *follower) awaitChange(ctx context.Context, timeout <-chan time.Time) {
 	select {
 	case <-f.log.wake:
 	case <-timeout:
@@ -89,130 +89,130 @@ func (f *follower) await(ctx context.Context, timeout <-chan time.Time) {
 	}
 }
 
-// turn looks at the container and reads what there is to read. It reports whether that was
+// pollContainer looks at the container and reads what there is to read. It reports whether that was
 // anything.
-func (f *follower) turn(ctx context.Context) (wait, bool) {
-	if err := f.log.settle(ctx); err != nil {
-		return again, false
+func (f *follower) pollContainer(ctx context.Context) (waitMode, bool) {
+	if err := f.log.awaitSink(ctx); err != nil {
+		return waitBackoff, false
 	}
-	if f.cut { // its log says whether it is the same
-		f.cut = false
-		return f.read(ctx, readCurrent, state{running: true})
+	if f.interrupted { // its log says whether it is the same
+		f.interrupted = false
+		return f.readInstance(ctx, readCurrent, containerState{running: true})
 	}
-	pod, err := f.api.pod(ctx, f.log.container)
+	pod, err := f.api.getPod(ctx, f.log.container)
 	switch {
 	case ctx.Err() != nil:
-		return again, false
+		return waitBackoff, false
 	case apierrors.IsForbidden(err): // and may its log be read?
-		_, denied := f.scan(ctx, request{last: true}, func(line) error { return nil })
-		f.log.report(errors.Join(err, denied))
-		return retry, false
+		_, denied := f.scanLines(ctx, logRequest{last: true}, func(logLine) error { return nil })
+		f.log.setProblem(errors.Join(err, denied))
+		return waitErrorBackoff, false
 	case err != nil:
-		f.log.report(err)
-		return retry, false
+		f.log.setProblem(err)
+		return waitErrorBackoff, false
 	case pod == nil && isStaticUID(f.log.uid): // the kubelet creates the mirror pod later
-		return retry, false
+		return waitErrorBackoff, false
 	case pod == nil:
-		return leave, false
+		return stopFollowing, false
 	}
 	st, ok := stateOf(pod, f.log.name, time.Now())
 	if !ok {
-		f.log.report(fmt.Errorf("pod %s/%s has no container %s", f.log.namespace, f.log.pod, f.log.name))
-		return retry, false
+		f.log.setProblem(fmt.Errorf("pod %s/%s has no container %s", f.log.namespace, f.log.pod, f.log.name))
+		return waitErrorBackoff, false
 	}
-	deed, of := st.next(f.log.cursor(), f.log.finished())
-	switch deed {
-	case awaitRun:
-		f.log.report(nil)
-		return again, false
-	case restForEver:
-		f.log.report(nil)
-		return sleep, false
+	action, instance := st.nextAction(f.log.cursor(), f.log.finishedInstance())
+	switch action {
+	case awaitStart:
+		f.log.setProblem(nil)
+		return waitBackoff, false
+	case stayIdle:
+		f.log.setProblem(nil)
+		return waitForDiscovery, false
 	}
-	if err := f.log.begin(ctx, of); err != nil {
-		return again, false
+	if err := f.log.switchInstance(ctx, instance); err != nil {
+		return waitBackoff, false
 	}
-	if f.astray {
-		err := f.seek(ctx, deed == readPrevious)
-		if deed == readPrevious && isRefusal(err) {
+	if f.needsSeek {
+		err := f.seekCursor(ctx, action == readPrevious)
+		if action == readPrevious && isPermanentError(err) {
 			return f.skipPrevious()
 		}
 		if err != nil {
-			f.log.report(err)
-			return retry, false
+			f.log.setProblem(err)
+			return waitErrorBackoff, false
 		}
 	}
-	return f.read(ctx, deed, st)
+	return f.readInstance(ctx, action, st)
 }
 
-// read reads the log of an instance from the cursor on.
-func (f *follower) read(ctx context.Context, what deed, st state) (wait, bool) {
-	c, sought := f.log.cursor(), f.astray
-	f.astray = c.begun() && c.Taken == 0
-	if f.astray {
-		return again, !sought
+// readInstance reads the log of an instance from the cursor on.
+func (f *follower) readInstance(ctx context.Context, action followAction, st containerState) (waitMode, bool) {
+	c, sought := f.log.cursor(), f.needsSeek
+	f.needsSeek = c.hasLastLine() && c.Taken == 0
+	if f.needsSeek {
+		return waitBackoff, !sought
 	}
-	r := request{previous: what == readPrevious, since: c.Since}
+	r := logRequest{previous: action == readPrevious, since: c.Since}
 	r.follow = st.running && !r.previous
-	began := time.Now()
-	asking, end := context.WithCancel(ctx)
-	defer end()
+	start := time.Now()
+	requestCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	if r.follow {
-		f.log.follows(end)
-		defer f.log.follows(nil)
+		f.log.setFollowedStream(cancel)
+		defer f.log.setFollowedStream(nil)
 	}
-	fine := time.AfterFunc(refusal, func() {
+	clearProblem := time.AfterFunc(rejectionTimeout, func() {
 		defer supervise.FromContext(ctx).Recover()
-		f.log.report(nil)
+		f.log.setProblem(nil)
 	})
-	sure := c.begun() || !st.brief
-	o := f.ask(asking, r, c, func() error {
-		if sure {
+	confirmed := c.hasLastLine() || !st.mayRestart
+	res := f.bufferNewLines(requestCtx, r, c, func() error {
+		if confirmed {
 			return nil
 		}
-		sure = true
-		return f.confirm(ctx, r.previous)
+		confirmed = true
+		return f.confirmInstance(ctx, r.previous)
 	})
-	fine.Stop()
-	moved := o.lines > 0
-	if moved || !r.previous || !errors.Is(o.err, errKubelet) {
+	clearProblem.Stop()
+	progressed := res.lines > 0
+	if progressed || !r.previous || !errors.Is(res.err, errKubelet) {
 		f.failingSince = time.Time{}
 	} else if f.failingSince.IsZero() {
-		f.failingSince = began
+		f.failingSince = start
 	}
 	switch {
 	case ctx.Err() != nil:
-		return again, false
-	case asking.Err() != nil: // it has missed something
-		f.cut = c.begun() || moved
-		return again, true
-	case errors.Is(o.err, errAstray):
-		f.astray = true
-		return again, !sought
-	case errors.Is(o.err, errOther):
-		return again, false
-	case r.previous && f.isPreviousLost(o.err):
+		return waitBackoff, false
+	case requestCtx.Err() != nil: // it has missed something
+		f.interrupted = c.hasLastLine() || progressed
+		return waitBackoff, true
+	case errors.Is(res.err, errCursorMismatch):
+		f.needsSeek = true
+		return waitBackoff, !sought
+	case errors.Is(res.err, errRestarted):
+		return waitBackoff, false
+	case r.previous && f.isPreviousLost(res.err):
 		return f.skipPrevious()
-	case o.err != nil:
-		f.log.report(o.err)
-		f.cut = r.follow && errors.Is(o.err, errBroken) && f.log.began()
-		return retry, moved || time.Since(began) > time.Second
+	case res.err != nil:
+		f.log.setProblem(res.err)
+		f.interrupted = r.follow && errors.Is(res.err, errBroken) && f.log.hasReadLines()
+		return waitErrorBackoff, progressed || time.Since(start) > time.Second
 	}
-	f.log.report(nil)
+	f.log.setProblem(nil)
 	switch {
 	case r.follow:
-		return again, moved
-	case o.rest != nil && *o.rest != f.rest: // it may have been cut: is it the same once more?
-		f.rest = *o.rest
-		return again, true
-	case o.rest != nil:
-		if err := f.put(ctx, line{mark: *o.rest, text: o.text}, c); err != nil {
-			return again, false
+		return waitBackoff, progressed
+	case res.partial != nil && *res.partial != f.partial: // it may have been cut: is it the same once more?
+		f.partial = *res.partial
+		return waitBackoff, true
+	case res.partial != nil:
+		if err := f.appendPartialLine(ctx, logLine{lineID: *res.partial, text: res.text}, c); err != nil {
+			return waitBackoff, false
 		}
 	}
-	f.rest = mark{}
-	f.log.finish()
-	return again, true
+	f.partial = lineID{}
+	f.log.finishInstance()
+	return waitBackoff, true
 }
 
 // previousTimeout limits how long an unreadable log of the previous instance delays the
@@ -223,7 +223,7 @@ const previousTimeout = time.Minute
 // instance, is final.
 func (f *follower) isPreviousLost(err error) bool {
 	if !errors.Is(err, errKubelet) {
-		return isRefusal(err)
+		return isPermanentError(err)
 	}
 	text := strings.ToLower(err.Error())
 	removed := strings.Contains(text, "unable to retrieve container logs") || strings.Contains(text, "no such file or directory")
@@ -232,146 +232,146 @@ func (f *follower) isPreviousLost(err error) bool {
 
 // skipPrevious counts the log of the previous instance as lost, so that the next turn reads
 // the current instance.
-func (f *follower) skipPrevious() (wait, bool) {
-	f.astray, f.failingSince = false, time.Time{}
+func (f *follower) skipPrevious() (waitMode, bool) {
+	f.needsSeek, f.failingSince = false, time.Time{}
 	f.source.metrics.lost.Inc()
-	f.log.finish()
-	return again, true
+	f.log.finishInstance()
+	return waitBackoff, true
 }
 
-// refusal is how long it takes at most until a request is refused: one that goes on is an
+// rejectionTimeout is how long it takes at most until a request is refused: one that goes on is an
 // answer, though it may have no line yet.
-const refusal = 2 * time.Second
+const rejectionTimeout = 2 * time.Second
 
 // errBroken says that an answer has no end.
 var errBroken = errors.New("the connection broke")
 
-// errOther says that the container was started again while its log was asked for.
-var errOther = errors.New("the container was started again")
+// errRestarted says that the container was started again while its log was asked for.
+var errRestarted = errors.New("the container was started again")
 
-// confirm returns an error if the container was started again since the last look: then
+// confirmInstance returns an error if the container was started again since the last look: then
 // the answer that has begun is perhaps not that of the instance that was asked for. Once a
 // line was read the log itself says that.
-func (f *follower) confirm(ctx context.Context, previous bool) error {
-	pod, err := f.api.pod(ctx, f.log.container)
+func (f *follower) confirmInstance(ctx context.Context, previous bool) error {
+	pod, err := f.api.getPod(ctx, f.log.container)
 	if err != nil || pod == nil {
 		return err
 	}
 	st, _ := stateOf(pod, f.log.name, time.Now())
-	is := st.current
+	instance := st.current
 	if previous {
-		is = st.previous
+		instance = st.previous
 	}
-	if is.id != f.log.cursor().Instance {
-		return errOther
+	if instance.id != f.log.cursor().Instance {
+		return errRestarted
 	}
 	return nil
 }
 
-// ask reads an answer and puts its new lines on the shelf, unless sure returns an error.
-func (f *follower) ask(ctx context.Context, r request, c Cursor, sure func() error) (o outcome) {
-	old, number, strays := sieve{cursor: c}, counter{time: c.Last.Time, run: c.Run}, ""
-	rest, err := f.scan(ctx, r, func(l line) error {
+// bufferNewLines reads an answer and puts its new lines on the shelf, unless sure returns an error.
+func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, confirm func() error) (res readResult) {
+	filter, number, strayText := duplicateFilter{cursor: c}, lineSequence{time: c.Last.Time, run: c.Run}, ""
+	rest, err := f.scanLines(ctx, r, func(l logLine) error {
 		if l.stray {
-			strays = string(l.text)
+			strayText = string(l.text)
 			return nil
 		}
-		strays = ""
-		fresh, err := old.fresh(l.mark)
+		strayText = ""
+		fresh, err := filter.isNew(l.lineID)
 		if err == nil && fresh {
-			err = sure()
+			err = confirm()
 		}
 		if !fresh || err != nil {
 			return err
 		}
-		o.lines++
-		if l.cut {
-			f.source.metrics.cut.Inc()
+		res.lines++
+		if l.truncated {
+			f.source.metrics.truncated.Inc()
 		}
-		return f.source.shelf.add(ctx, f.log, l, number.next(l.Time))
+		return f.source.buffer.addLine(ctx, f.log, l, number.next(l.Time))
 	})
 	switch {
 	case err != nil:
-		o.err = err
+		res.err = err
 	case rest.stray && len(rest.text) > 0:
-		o.err = explain(string(rest.text))
-	case strays != "" && o.lines == 0 && old.seen == 0:
-		o.err = explain(strays)
+		res.err = newKubeletError(string(rest.text))
+	case strayText != "" && res.lines == 0 && filter.seen == 0:
+		res.err = newKubeletError(strayText)
 	case len(rest.text) > 0 || rest.Time != 0:
-		if fresh, err := old.fresh(rest.mark); err != nil {
-			o.err = err
+		if fresh, err := filter.isNew(rest.lineID); err != nil {
+			res.err = err
 		} else if fresh {
-			o.rest, o.text = &rest.mark, rest.text
+			res.partial, res.text = &rest.lineID, rest.text
 		}
 	}
-	return o
+	return res
 }
 
-// put puts a line on the shelf that no answer has ended. It follows c and what came after.
-func (f *follower) put(ctx context.Context, l line, c Cursor) error {
-	if err := f.log.settle(ctx); err != nil {
+// appendPartialLine puts a line on the shelf that no answer has ended. It follows c and what came after.
+func (f *follower) appendPartialLine(ctx context.Context, l logLine, c Cursor) error {
+	if err := f.log.awaitSink(ctx); err != nil {
 		return err
 	}
 	c = f.log.cursor()
-	number := counter{time: c.Last.Time, run: c.Run}
-	if err := f.source.shelf.add(ctx, f.log, l, number.next(l.Time)); err != nil {
+	number := lineSequence{time: c.Last.Time, run: c.Run}
+	if err := f.source.buffer.addLine(ctx, f.log, l, number.next(l.Time)); err != nil {
 		return err
 	}
-	return f.log.settle(ctx)
+	return f.log.awaitSink(ctx)
 }
 
-// buffers are for those that have much to read.
-var buffers = sync.Pool{New: func() any { b := make([]byte, 64<<10); return &b }}
+// largeBuffers are for those that have much to read.
+var largeBuffers = sync.Pool{New: func() any { b := make([]byte, 64<<10); return &b }}
 
-// scan calls emit for each line of an answer, and returns what stands behind the last end
+// scanLines calls emit for each line of an answer, and returns what stands behind the last end
 // of a line.
-func (f *follower) scan(ctx context.Context, r request, emit func(line) error) (line, error) {
-	answer, err := f.api.log(ctx, f.log.container, r)
+func (f *follower) scanLines(ctx context.Context, r logRequest, emit func(logLine) error) (logLine, error) {
+	body, err := f.api.openLog(ctx, f.log.container, r)
 	if err != nil {
-		return line{}, err
+		return logLine{}, err
 	}
-	defer answer.Close()
-	var lines splitter
+	defer body.Close()
+	var lines lineSplitter
 	small := make([]byte, 1<<10) // most logs have a line now and then
 	buf, large := small, (*[]byte)(nil)
 	defer func() {
 		if large != nil {
-			buffers.Put(large)
+			largeBuffers.Put(large)
 		}
 	}()
 	for {
-		n, failed := answer.Read(buf)
-		if err := lines.feed(buf[:n], emit); err != nil {
-			return line{}, err
+		n, readErr := body.Read(buf)
+		if err := lines.splitChunk(buf[:n], emit); err != nil {
+			return logLine{}, err
 		}
 		switch {
-		case errors.Is(failed, io.EOF):
-			rest, _ := lines.rest()
+		case errors.Is(readErr, io.EOF):
+			rest, _ := lines.partialLine()
 			return rest, nil
-		case failed != nil && ctx.Err() != nil:
-			return line{}, ctx.Err()
-		case failed != nil:
-			return line{}, fmt.Errorf("%w: %w", errBroken, failed)
+		case readErr != nil && ctx.Err() != nil:
+			return logLine{}, ctx.Err()
+		case readErr != nil:
+			return logLine{}, fmt.Errorf("%w: %w", errBroken, readErr)
 		case n == len(buf) && large == nil:
-			large = buffers.Get().(*[]byte)
+			large = largeBuffers.Get().(*[]byte)
 			buf = *large
 		case n < len(small) && large != nil:
-			buffers.Put(large)
+			largeBuffers.Put(large)
 			buf, large = small, nil
 		}
 	}
 }
 
-// seek looks for the last line that was read: the file was rotated, or is another one.
-func (f *follower) seek(ctx context.Context, previous bool) error {
+// seekCursor looks for the last line that was read: the file was rotated, or is another one.
+func (f *follower) seekCursor(ctx context.Context, previous bool) error {
 	c := f.log.cursor()
-	if !c.begun() {
+	if !c.hasLastLine() {
 		return nil
 	}
-	s := search{cursor: c}
-	_, err := f.scan(ctx, request{previous: previous, since: c.Since}, func(l line) error {
+	s := cursorSearch{cursor: c}
+	_, err := f.scanLines(ctx, logRequest{previous: previous, since: c.Since}, func(l logLine) error {
 		if !l.stray {
-			s.add(l.mark)
+			s.add(l.lineID)
 		}
 		return nil
 	})
@@ -382,19 +382,21 @@ func (f *follower) seek(ctx context.Context, previous bool) error {
 	if !found {
 		f.source.metrics.jumps.Inc()
 	}
-	f.log.set(c)
+	f.log.setCursor(c)
 	return nil
 }
 
-// isRefusal reports whether the API server has answered, and will answer the same again.
-func isRefusal(err error) bool { return apierrors.IsBadRequest(err) || apierrors.IsNotFound(err) }
+// isPermanentError reports whether the API server has answered, and will answer the same again.
+func isPermanentError(err error) bool {
+	return apierrors.IsBadRequest(err) || apierrors.IsNotFound(err)
+}
 
 // errKubelet marks an error in the body of a response. A kubelet sends the status 200 before
 // it opens the log.
 var errKubelet = errors.New("the kubelet cannot read the log")
 
-// explain returns the error for a message that a kubelet has sent in place of a log.
-func explain(text string) error {
+// newKubeletError returns the error for a message that a kubelet has sent in place of a log.
+func newKubeletError(text string) error {
 	text = strings.TrimSpace(text)
 	if strings.Contains(text, "too many open files") || strings.Contains(text, "no space left on device") {
 		text += "; raise fs.inotify.max_user_instances and fs.inotify.max_user_watches on the node"

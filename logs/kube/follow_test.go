@@ -14,12 +14,12 @@ import (
 func TestUnreadablePreviousLogDoesNotBlockRunningContainer(t *testing.T) {
 	f := func(body string, within time.Duration) {
 		t.Helper()
-		play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+		runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 			c := restartedContainer(api)
 			c.FailPrevious(body)
-			s.want(t, set, targetOf(c))
+			s.updateTargets(t, set, targetOf(c))
 			time.Sleep(within)
-			b.expect(t, "second")
+			sink.expect(t, "second")
 			if lost := testutil.ToFloat64(s.metrics.lost); lost != 1 {
 				t.Errorf("%q: %v logs counted as lost; want 1", body, lost)
 			}
@@ -32,15 +32,15 @@ func TestUnreadablePreviousLogDoesNotBlockRunningContainer(t *testing.T) {
 }
 
 func TestPreviousLogSurvivesBriefKubeletError(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := restartedContainer(api)
 		c.FailPrevious("too many open files")
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(previousTimeout / 2)
 		synctest.Wait()
 		c.FailPrevious("")
 		time.Sleep(previousTimeout)
-		b.expect(t, "first", "second")
+		sink.expect(t, "first", "second")
 	})
 }
 
@@ -59,14 +59,14 @@ func restartedContainer(api *kubeletfake.Server) *kubeletfake.Container {
 func TestStaticPodIsReadUnderEitherUID(t *testing.T) {
 	f := func(uid string, want ...string) {
 		t.Helper()
-		play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+		runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 			c := api.Add("kube-system", "etcd-n1", corev1.RestartPolicyAlways, "etcd")[0]
 			c.Annotate(map[string]string{corev1.MirrorPodAnnotationKey: "0123abcd"})
 			c.Start()
 			c.Write("elected")
-			s.want(t, set, targetOf(c, "__pod_uid__", uid))
+			s.updateTargets(t, set, targetOf(c, "__pod_uid__", uid))
 			time.Sleep(5 * time.Second)
-			b.expect(t, want...)
+			sink.expect(t, want...)
 		})
 	}
 	f("0123abcd", "elected")
@@ -76,16 +76,16 @@ func TestStaticPodIsReadUnderEitherUID(t *testing.T) {
 
 // After a change of its manifest, a static pod runs before its mirror pod is replaced.
 func TestStaticPodIsReadWhenItsMirrorAppears(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		const uid = "0123456789abcdef0123456789abcdef"
 		c := api.Add("kube-system", "etcd-n1", corev1.RestartPolicyAlways, "etcd")[0]
 		c.Start()
 		c.Write("elected")
-		s.want(t, set, targetOf(c, "__pod_uid__", uid))
+		s.updateTargets(t, set, targetOf(c, "__pod_uid__", uid))
 		time.Sleep(time.Minute)
-		b.expect(t)
+		sink.expect(t)
 		c.Annotate(map[string]string{corev1.MirrorPodAnnotationKey: uid})
 		time.Sleep(time.Minute)
-		b.expect(t, "elected")
+		sink.expect(t, "elected")
 	})
 }

@@ -13,34 +13,34 @@ import (
 func FuzzLogStream(f *testing.F) {
 	const stream = "2026-01-02T03:04:05.000000001Z a\r\nerror\n2026-01-02T03:04:09.000000001+01:00 b\n2026-01-02T03:04:05.100000000Z c"
 	f.Add([]byte(stream), uint8(3), Cursor{}.encode())
-	f.Add([]byte(stream), uint8(40), behind(1767323045e9).encode())
-	f.Add([]byte(stream), uint8(0), Cursor{Since: 1767323042, Taken: 2, Last: mark{1767323045e9, 7}, Run: 1}.encode())
+	f.Add([]byte(stream), uint8(40), cursorAfter(1767323045e9).encode())
+	f.Add([]byte(stream), uint8(0), Cursor{Since: 1767323042, Taken: 2, Last: lineID{1767323045e9, 7}, Run: 1}.encode())
 	f.Fuzz(func(t *testing.T, stream []byte, chunkSize uint8, position []byte) {
 		cursor, _ := decodeCursor(position)
 		texts := bytes.Split(stream, []byte("\n"))
 		split := func(size int) (lines []string) {
-			var s splitter
-			trail, search := newTrail(cursor), search{cursor: cursor}
-			emit := func(l line) error {
+			var s lineSplitter
+			tracker, search := newCursorTracker(cursor), cursorSearch{cursor: cursor}
+			emit := func(l logLine) error {
 				if !l.stray {
 					stamp, _, _ := bytes.Cut(texts[len(lines)], []byte(" "))
 					if want, err := time.Parse(time.RFC3339Nano, string(stamp)); err != nil || l.Time != want.UnixNano() && want.UnixNano() != 0 {
 						t.Errorf("%q has the time %d; want %d, %v", stamp, l.Time, want.UnixNano(), err)
 					}
-					trail.add(l.mark)
-					search.add(l.mark)
+					tracker.add(l.lineID)
+					search.add(l.lineID)
 				}
-				lines = append(lines, fmt.Sprint(l.mark, l.stray, l.cut, string(l.text)))
+				lines = append(lines, fmt.Sprint(l.lineID, l.stray, l.truncated, string(l.text)))
 				return nil
 			}
 			for chunk := range slices.Chunk(stream, size) {
-				_ = s.feed(chunk, emit)
+				_ = s.splitChunk(chunk, emit)
 			}
-			if l, ok := s.rest(); ok {
+			if l, ok := s.partialLine(); ok {
 				_ = emit(l)
 			}
 			found, _ := search.result()
-			for _, c := range []Cursor{trail.cursor(), found} {
+			for _, c := range []Cursor{tracker.cursor(), found} {
 				if got, ok := decodeCursor(c.encode()); !ok || got != c {
 					t.Errorf("the cursor %+v is decoded as %+v", c, got)
 				}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A piece is a line of the file that a container runtime writes.
-type piece struct {
+// A fragment is a line of the file that a container runtime writes.
+type fragment struct {
 	at     int64 // Unix ns
 	text   string
 	stderr bool
@@ -15,11 +15,11 @@ type piece struct {
 
 // A kubelet is a plain model of how one answers for the log of a container. It knows the
 // present file alone.
-type kubelet struct{ file []piece }
+type kubelet struct{ file []fragment }
 
-// answer returns the log since a time in Unix s, as k8s.io/cri-client writes it: what is
+// serveLog returns the log since a time in Unix s, as k8s.io/cri-client writes it: what is
 // older is left out piece by piece, and a time stands before a piece that begins a line.
-func (k *kubelet) answer(since int64) []byte {
+func (k *kubelet) serveLog(since int64) []byte {
 	var out bytes.Buffer
 	begins := true
 	for _, p := range k.file {
@@ -37,10 +37,10 @@ func (k *kubelet) answer(since int64) []byte {
 	return out.Bytes()
 }
 
-// lines returns the lines of an answer that have a time.
-func lines(answer []byte) (list []string) {
-	var s splitter
-	_ = s.feed(answer, func(l line) error {
+// parseLines returns the lines of an answer that have a time.
+func parseLines(body []byte) (list []string) {
+	var s lineSplitter
+	_ = s.splitChunk(body, func(l logLine) error {
 		if !l.stray {
 			list = append(list, string(l.text))
 		}

@@ -10,41 +10,41 @@ import (
 // maxLineBytes bounds a line. What is longer is cut there, and counted.
 const maxLineBytes = 1 << 20
 
-// A line is one line of an answer. Kubelets put its time before it:
+// A logLine is one line of an answer. Kubelets put its time before it:
 //
 //	2006-01-02T15:04:05.123456789Z text
 //
 // What has no time is no line of a log: it is the rest of a split line that began before
 // the time that was asked for, or an error of the kubelet.
-type line struct {
-	mark
-	text  []byte // without the end of the line; valid until the splitter is used again
-	stray bool   // has no time
-	cut   bool   // was longer
+type logLine struct {
+	lineID
+	text      []byte // without the end of the line; valid until the splitter is used again
+	stray     bool   // has no time
+	truncated bool   // was longer
 }
 
-// A splitter makes lines of an answer that comes in pieces.
-type splitter struct {
-	open []byte // the beginning of a line whose end is still to come
-	cut  bool   // more of it has come than is kept
-	date stamp
+// A lineSplitter makes lines of an answer that comes in pieces.
+type lineSplitter struct {
+	partial    []byte // the beginning of a line whose end is still to come
+	truncated  bool   // more of it has come than is kept
+	timestamps timestampParser
 }
 
-// feed calls emit for each line that ends in chunk, until it returns an error.
-func (s *splitter) feed(chunk []byte, emit func(line) error) error {
+// splitChunk calls emit for each line that ends in chunk, until it returns an error.
+func (s *lineSplitter) splitChunk(chunk []byte, emit func(logLine) error) error {
 	for {
 		end := bytes.IndexByte(chunk, '\n')
 		if end < 0 {
-			s.keep(chunk)
+			s.appendPartial(chunk)
 			return nil
 		}
 		text := chunk[:end]
-		if len(s.open) > 0 {
-			s.keep(text)
-			text = s.open
+		if len(s.partial) > 0 {
+			s.appendPartial(text)
+			text = s.partial
 		}
-		l := s.line(text)
-		s.open, s.cut = s.open[:0], false
+		l := s.parseLine(text)
+		s.partial, s.truncated = s.partial[:0], false
 		chunk = chunk[end+1:]
 		if err := emit(l); err != nil {
 			return err
@@ -52,27 +52,29 @@ func (s *splitter) feed(chunk []byte, emit func(line) error) error {
 	}
 }
 
-// keep adds the next part to the open line.
-func (s *splitter) keep(part []byte) {
-	room := maxStamp + maxLineBytes - len(s.open)
-	s.cut = s.cut || len(part) > room
-	s.open = append(s.open, part[:min(len(part), room)]...)
+// appendPartial adds the next part to the open line.
+func (s *lineSplitter) appendPartial(part []byte) {
+	room := maxTimestampLen + maxLineBytes - len(s.partial)
+	s.truncated = s.truncated || len(part) > room
+	s.partial = append(s.partial, part[:min(len(part), room)]...)
 }
 
-// rest returns what stands behind the last end of a line, or false if there is nothing.
-func (s *splitter) rest() (line, bool) { return s.line(s.open), len(s.open) > 0 }
+// partialLine returns what stands behind the last end of a line, or false if there is nothing.
+func (s *lineSplitter) partialLine() (logLine, bool) {
+	return s.parseLine(s.partial), len(s.partial) > 0
+}
 
-// line reads the time before a line.
-func (s *splitter) line(text []byte) line {
-	at, size := s.date.parse(text)
-	l := line{text: text[size:], stray: size == 0, cut: s.cut}
+// parseLine reads the time before a line.
+func (s *lineSplitter) parseLine(text []byte) logLine {
+	at, size := s.timestamps.parse(text)
+	l := logLine{text: text[size:], stray: size == 0, truncated: s.truncated}
 	if len(l.text) > maxLineBytes {
-		l.text, l.cut = l.text[:maxLineBytes], true
+		l.text, l.truncated = l.text[:maxLineBytes], true
 	}
-	if !l.cut {
+	if !l.truncated {
 		l.text = bytes.TrimSuffix(l.text, carriageReturn)
 	}
-	l.mark = mark{Time: at, Hash: uint32(xxhash.Sum64(l.text))}
+	l.lineID = lineID{Time: at, Hash: uint32(xxhash.Sum64(l.text))}
 	return l
 }
 
@@ -80,12 +82,12 @@ func (s *splitter) line(text []byte) line {
 // the text.
 var carriageReturn = []byte("\r")
 
-// maxStamp is the length of the longest time, with the space behind it.
-const maxStamp = len("2006-01-02T15:04:05.123456789+07:00 ")
+// maxTimestampLen is the length of the longest time, with the space behind it.
+const maxTimestampLen = len("2006-01-02T15:04:05.123456789+07:00 ")
 
-// A stamp reads times. It remembers the last one, since the next is mostly of the same
+// A timestampParser reads times. It remembers the last one, since the next is mostly of the same
 // second.
-type stamp struct {
+type timestampParser struct {
 	text   [len("2006-01-02T15:04:05")]byte
 	zone   [6]byte
 	second int64 // Unix ns
@@ -93,11 +95,11 @@ type stamp struct {
 
 // parse returns the time that text begins with, in Unix ns, and its length with the space
 // behind it; 0 and 0 if there is none.
-func (s *stamp) parse(text []byte) (at int64, size int) {
+func (s *timestampParser) parse(text []byte) (at int64, size int) {
 	const date, fraction = len(s.text), len("2006-01-02T15:04:05.123456789")
 	size = fraction + 2
 	if len(text) > fraction && text[fraction] != 'Z' {
-		size = maxStamp
+		size = maxTimestampLen
 	}
 	if len(text) < size || text[date] != '.' || text[size-1] != ' ' {
 		return 0, 0

@@ -22,7 +22,7 @@ type List struct {
 
 type listEntry struct {
 	containerKeys
-	place uint64
+	id    uint64
 	found telemetry.Target
 }
 
@@ -37,7 +37,7 @@ func computeKeys(t telemetry.Target) containerKeys {
 	if !ok {
 		return containerKeys{}
 	}
-	return containerKeys{owner.PartKey(t, keyLabels), owner.Key(placeOf(c.uid, c.name)), owner.PlaceOf(t)}
+	return containerKeys{owner.PartKey(t, keyLabels), owner.Key(logID(c.uid, c.name)), owner.PlaceOf(t)}
 }
 
 // A Lister makes one List after another, and reads the labels only of new targets. The zero value
@@ -58,7 +58,7 @@ func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *L
 		if keys == (containerKeys{}) {
 			leftOut++
 		} else if m.seen.Add(keys.key) {
-			l.add(listEntry{keys, uint64(keys.fetch), found[i]})
+			l.addEntry(listEntry{keys, uint64(keys.fetch), found[i]})
 		}
 	}
 	l.build = func(position int) Target {
@@ -66,7 +66,7 @@ func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *L
 		c, _ := containerOf(e.found)
 		t := []Target{{
 			container: c, Key: e.key, Discovered: e.found, Stream: streamOf(e.found, c, job),
-			instance: e.found.Get("__meta_kubernetes_pod_container_id"), place: e.place, host: e.host,
+			instance: e.found.Get("__meta_kubernetes_pod_container_id"), id: e.id, host: e.host,
 		}}
 		if keepMeta {
 			KeepMeta(t)
@@ -84,10 +84,10 @@ func (l *List) release() {
 	}
 }
 
-// add appends an entry. A container that is read twice, with other labels, gets the next free place.
-func (l *List) add(e listEntry) {
-	for !l.positions.Add(e.place) {
-		e.place++
+// addEntry appends an entry. A container that is read twice, with other labels, gets the next free place.
+func (l *List) addEntry(e listEntry) {
+	for !l.positions.Add(e.id) {
+		e.id++
 	}
 	l.entries = append(l.entries, e)
 }
@@ -97,9 +97,9 @@ func wrapTargets(targets []Target) *List {
 	l := &List{positions: keyindex.New[uint64](len(targets))}
 	var distinct []Target
 	for _, t := range targets {
-		if l.positions.Add(t.place) {
+		if l.positions.Add(t.id) {
 			distinct = append(distinct, t)
-			l.entries = append(l.entries, listEntry{containerKeys{t.Key, t.spot().Fetch, t.host}, t.place, t.Discovered})
+			l.entries = append(l.entries, listEntry{containerKeys{t.Key, t.spot().Fetch, t.host}, t.id, t.Discovered})
 		}
 	}
 	l.build = func(position int) Target { return distinct[position] }

@@ -30,7 +30,7 @@ func TestReusedListsEqualNewOnes(t *testing.T) {
 			t.Fatalf("step %d: got %v, want %v", step, current.entries, want.entries)
 		}
 		for i, e := range want.entries {
-			if at, _ := current.positions.Find(e.place); at != i {
+			if at, _ := current.positions.Find(e.id); at != i {
 				t.Fatalf("step %d: entry %d is found at %d", step, i, at)
 			}
 		}

@@ -19,9 +19,9 @@ import (
 // them. Beyond it a restart may lose what is held.
 const maxHeld = 100_000
 
-// A log is what this node knows of the log of one container. Any number of goroutines may
+// A containerLog is what this node knows of the log of one container. Any number of goroutines may
 // use it.
-type log struct {
+type containerLog struct {
 	container
 	target atomic.Pointer[Target]
 	origin *logs.Origin
@@ -29,20 +29,20 @@ type log struct {
 
 	blocked atomic.Bool // its next line waits for room on the shelf
 
-	mu      sync.Mutex
-	run     run       // whose lines were read last
-	done    uint64    // the instance that was read to its end
-	trail   trail     // of the lines that nobody holds
-	held    []shelved // those after them that the sink has taken
-	shelved int       // lines that wait for the sink
-	settled chan struct{}
-	answer  answer
-	state   reading
+	mu       sync.Mutex
+	instance containerInstance // whose lines were read last
+	done     uint64            // the instance that was read to its end
+	tracker  cursorTracker     // of the lines that nobody holds
+	held     []bufferedLine    // those after them that the sink has taken
+	buffered int               // lines that wait for the sink
+	drained  chan struct{}
+	stream   followedStream
+	state    readStats
 }
 
 // newLog returns the log of a target, which nobody reads yet.
-func newLog(t Target) *log {
-	l := &log{
+func newLog(t Target) *containerLog {
+	l := &containerLog{
 		container: t.container, wake: make(chan struct{}, 1),
 		origin: &logs.Origin{ID: xxhash.Sum64String(t.uid + "/" + t.name), Moves: true},
 	}
@@ -50,9 +50,9 @@ func newLog(t Target) *log {
 	return l
 }
 
-// retarget gives the log new labels. Streams whose labels are the same stay, for others know
+// setTarget gives the log new labels. Streams whose labels are the same stay, for others know
 // them by their address.
-func (l *log) retarget(t Target) {
+func (l *containerLog) setTarget(t Target) {
 	before := l.target.Load()
 	if labels.Equal(before.Stream.Labels, t.Stream.Labels) {
 		t.Stream = before.Stream
@@ -63,67 +63,67 @@ func (l *log) retarget(t Target) {
 	}
 }
 
-// set has the log go on from c. No line waits for the sink.
-func (l *log) set(c Cursor) {
+// setCursor has the log go on from c. No line waits for the sink.
+func (l *containerLog) setCursor(c Cursor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.run, l.trail, l.held = run{c.Instance, c.Restarts}, newTrail(c), nil
+	l.instance, l.tracker, l.held = containerInstance{c.Instance, c.Restarts}, newCursorTracker(c), nil
 }
 
-// start has this node read the log from c on.
-func (l *log) start(c Cursor) {
-	l.set(c)
+// markStarted has this node read the log from c on.
+func (l *containerLog) markStarted(c Cursor) {
+	l.setCursor(c)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.done, l.state = 0, reading{since: time.Now()}
+	l.done, l.state = 0, readStats{since: time.Now()}
 }
 
-// stop notes that this node does not read the log any more.
-func (l *log) stop() {
+// markStopped notes that this node does not read the log any more.
+func (l *containerLog) markStopped() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.state = reading{}
+	l.state = readStats{}
 }
 
-// shelve counts a line that waits for the sink.
-func (l *log) shelve() {
+// countBuffered counts a line that waits for the sink.
+func (l *containerLog) countBuffered() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.shelved == 0 {
-		l.settled = make(chan struct{})
+	if l.buffered == 0 {
+		l.drained = make(chan struct{})
 	}
-	l.shelved++
+	l.buffered++
 }
 
-// took notes that the sink has taken some lines, or that they were given up.
-func (l *log) took(list []shelved) {
+// markAccepted notes that the sink has taken some lines, or that they were given up.
+func (l *containerLog) markAccepted(list []bufferedLine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.held = append(l.held, list...)
-	l.shelved -= len(list)
+	l.buffered -= len(list)
 	now := time.Now()
-	l.state.lines, l.state.taken = l.state.lines+int64(len(list)), now
+	l.state.lines, l.state.lastAccepted = l.state.lines+int64(len(list)), now
 	for i := range list {
-		l.state.pace.add(time.Unix(0, list[i].Time), now)
+		l.state.rate.add(time.Unix(0, list[i].Time), now)
 	}
-	if l.shelved == 0 {
-		close(l.settled)
+	if l.buffered == 0 {
+		close(l.drained)
 	}
 }
 
-// settle waits until no line waits for the sink.
-func (l *log) settle(ctx context.Context) error {
+// awaitSink waits until no line waits for the sink.
+func (l *containerLog) awaitSink(ctx context.Context) error {
 	l.mu.Lock()
-	settled := l.settled
-	if l.shelved == 0 {
-		settled = nil
+	drained := l.drained
+	if l.buffered == 0 {
+		drained = nil
 	}
 	l.mu.Unlock()
-	if settled == nil {
+	if drained == nil {
 		return nil
 	}
 	select {
-	case <-settled:
+	case <-drained:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("wait for the receivers: %w", ctx.Err())
@@ -131,46 +131,46 @@ func (l *log) settle(ctx context.Context) error {
 }
 
 // cursor returns where to read on: after all lines that the sink has taken.
-func (l *log) cursor() Cursor {
+func (l *containerLog) cursor() Cursor {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.releaseLocked()
-	t := l.trail
+	t := l.tracker
 	if len(l.held) > 0 {
 		t.seconds = slices.Clone(t.seconds)
 		for _, x := range l.held {
-			t.add(x.mark)
+			t.add(x.lineID)
 		}
 	}
-	return l.nameLocked(t.cursor())
+	return l.withInstanceLocked(t.cursor())
 }
 
-// safe returns from where on the log has to be read if this process ends now: from the
+// safeCursor returns from where on the log has to be read if this process ends now: from the
 // first line that a later stage holds.
-func (l *log) safe() Cursor {
+func (l *containerLog) safeCursor() Cursor {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.releaseLocked()
-	return l.nameLocked(l.trail.cursor())
+	return l.withInstanceLocked(l.tracker.cursor())
 }
 
-// nameLocked returns c with the instance. l.mu is held.
-func (l *log) nameLocked(c Cursor) Cursor {
-	c.Instance, c.Restarts = l.run.id, l.run.restarts
+// withInstanceLocked returns c with the instance. l.mu is held.
+func (l *containerLog) withInstanceLocked(c Cursor) Cursor {
+	c.Instance, c.Restarts = l.instance.id, l.instance.restarts
 	return c
 }
 
 // releaseLocked moves the trail over the lines that nobody holds any more. Times do not
 // only rise, so a line may be held that stands before the one with the lowest number: the
 // first that is not lower is before all that are held. l.mu is held.
-func (l *log) releaseLocked() {
+func (l *containerLog) releaseLocked() {
 	done := len(l.held)
 	if first := l.origin.Position(math.MaxInt64); first != math.MaxInt64 {
-		done = slices.IndexFunc(l.held, func(x shelved) bool { return x.number >= first })
+		done = slices.IndexFunc(l.held, func(x bufferedLine) bool { return x.number >= first })
 		done = max(done, len(l.held)-maxHeld, 0)
 	}
 	for _, x := range l.held[:done] {
-		l.trail.add(x.mark)
+		l.tracker.add(x.lineID)
 	}
 	l.held = slices.Delete(l.held, 0, done)
 	if len(l.held) == 0 {
@@ -178,40 +178,40 @@ func (l *log) releaseLocked() {
 	}
 }
 
-// began reports whether a line of the present instance was read.
-func (l *log) began() bool {
+// hasReadLines reports whether a line of the present instance was read.
+func (l *containerLog) hasReadLines() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.trail.last != mark{} || len(l.held) > 0
+	return l.tracker.last != lineID{} || len(l.held) > 0
 }
 
-// begin has the log go on with an instance: at its beginning, if the one before was another.
-func (l *log) begin(ctx context.Context, of run) error {
+// switchInstance has the log go on with an instance: at its beginning, if the one before was another.
+func (l *containerLog) switchInstance(ctx context.Context, instance containerInstance) error {
 	l.mu.Lock()
-	before := l.run
+	before := l.instance
 	if before.id == 0 { // the cursor was not made here
-		l.run = of
+		l.instance = instance
 	}
 	l.mu.Unlock()
-	if before.id == 0 || before.id == of.id {
+	if before.id == 0 || before.id == instance.id {
 		return nil
 	}
-	if err := l.release(ctx); err != nil {
+	if err := l.awaitRelease(ctx); err != nil {
 		return err
 	}
-	l.set(Cursor{Instance: of.id, Restarts: of.restarts})
+	l.setCursor(Cursor{Instance: instance.id, Restarts: instance.restarts})
 	return nil
 }
 
-// holding is how long a later stage may hold the last lines of an instance: longer than one
+// holdTimeout is how long a later stage may hold the last lines of an instance: longer than one
 // waits for the rest of a stack trace.
-const holding = 10 * time.Second
+const holdTimeout = 10 * time.Second
 
-// release waits until no stage holds a line, or for as long as that may take.
-func (l *log) release(ctx context.Context) error {
-	for left := holding; l.holds() && left > 0; left -= holding / 100 {
+// awaitRelease waits until no stage holds a line, or for as long as that may take.
+func (l *containerLog) awaitRelease(ctx context.Context) error {
+	for left := holdTimeout; l.hasHeldLines() && left > 0; left -= holdTimeout / 100 {
 		select {
-		case <-time.After(holding / 100):
+		case <-time.After(holdTimeout / 100):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -219,30 +219,30 @@ func (l *log) release(ctx context.Context) error {
 	return nil
 }
 
-// holds reports whether a later stage holds lines.
-func (l *log) holds() bool {
+// hasHeldLines reports whether a later stage holds lines.
+func (l *containerLog) hasHeldLines() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.releaseLocked()
 	return len(l.held) > 0
 }
 
-// finish notes that the present instance was read to its end.
-func (l *log) finish() {
+// finishInstance notes that the present instance was read to its end.
+func (l *containerLog) finishInstance() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.done = l.run.id
+	l.done = l.instance.id
 }
 
-// finished returns the instance that was read to its end.
-func (l *log) finished() uint64 {
+// finishedInstance returns the instance that was read to its end.
+func (l *containerLog) finishedInstance() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.done
 }
 
-// waits reports whether there are lines that a later stage has held when it was last asked.
-func (l *log) waits() bool {
+// mayHaveHeldLines reports whether there are lines that a later stage has held when it was last asked.
+func (l *containerLog) mayHaveHeldLines() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.held) > 0

@@ -3,7 +3,7 @@ package kube
 import "github.com/prometheus/client_golang/prometheus"
 
 // metrics count lines, and what may be missing.
-type metrics struct{ lines, cut, jumps, lost prometheus.Counter }
+type metrics struct{ lines, truncated, jumps, lost prometheus.Counter }
 
 // newMetrics returns metrics that are registered; a nil registry is none.
 func newMetrics(registry prometheus.Registerer) metrics {
@@ -16,16 +16,16 @@ func newMetrics(registry prometheus.Registerer) metrics {
 		return c
 	}
 	return metrics{
-		lines: counter("divvy_source_kubernetes_lines_total", "Lines read from the logs of containers."),
-		cut:   counter("divvy_source_kubernetes_cut_lines_total", "Lines that were longer than 1 MiB, of which only the beginning was sent."),
-		jumps: counter("divvy_source_kubernetes_jumps_total", "How often a log was rotated while nobody followed it. Lines may be missing before the new file."),
-		lost:  counter("divvy_source_kubernetes_lost_instances_total", "Instances of containers whose log was removed before it was read to its end."),
+		lines:     counter("divvy_source_kubernetes_lines_total", "Lines read from the logs of containers."),
+		truncated: counter("divvy_source_kubernetes_cut_lines_total", "Lines that were longer than 1 MiB, of which only the beginning was sent."),
+		jumps:     counter("divvy_source_kubernetes_jumps_total", "How often a log was rotated while nobody followed it. Lines may be missing before the new file."),
+		lost:      counter("divvy_source_kubernetes_lost_instances_total", "Instances of containers whose log was removed before it was read to its end."),
 	}
 }
 
 // Losses returns the counters of what may be missing, by reason.
 func (s *Source) Losses() map[string]prometheus.Collector {
 	return map[string]prometheus.Collector{
-		"too_long": s.metrics.cut, "rotated": s.metrics.jumps, "removed": s.metrics.lost,
+		"too_long": s.metrics.truncated, "rotated": s.metrics.jumps, "removed": s.metrics.lost,
 	}
 }

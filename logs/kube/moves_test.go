@@ -27,15 +27,15 @@ import (
 )
 
 const (
-	lead     = 5 * time.Second // between an announcement and its date
-	noteTime = 30 * time.Millisecond
+	leadTime     = 5 * time.Second // between an announcement and its date
+	messageDelay = 30 * time.Millisecond
 )
 
 // A fleet is sources that share the logs of some containers, with Views made by hand.
 type fleet struct {
 	t          *testing.T
 	api        *kubeletfake.Server
-	book       *book
+	sink       *recordingSink
 	containers []*kubeletfake.Container
 	written    []int // lines, by container
 	targets    []telemetry.Target
@@ -58,12 +58,12 @@ type node struct {
 	dead   bool // what it would do has no effect
 }
 
-// together runs story with a fleet of three nodes and n containers, which write all the time.
+// runFleet runs story with a fleet of three nodes and n containers, which write all the time.
 // Then each line must have come once, and those of each container in their order.
-func together(t *testing.T, n int, story, verdict func(f *fleet)) {
+func runFleet(t *testing.T, n int, scenario, verify func(f *fleet)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{t: t, api: kubeletfake.New(), book: &book{}, written: make([]int, n), members: map[string]owner.Member{}, nodes: map[string]*node{}}
+		f := &fleet{t: t, api: kubeletfake.New(), sink: &recordingSink{}, written: make([]int, n), members: map[string]owner.Member{}, nodes: map[string]*node{}}
 		for i := range n {
 			c := f.api.Add("shop", fmt.Sprintf("web-%d", i), corev1.RestartPolicyAlways, "app")[0]
 			c.Start()
@@ -71,21 +71,21 @@ func together(t *testing.T, n int, story, verdict func(f *fleet)) {
 			f.targets = append(f.targets, targetOf(c))
 		}
 		for _, name := range []string{"a", "b", "c"} {
-			f.start(name, time.Now().Add(-time.Hour))
+			f.startNode(name, time.Now().Add(-time.Hour))
 		}
 		time.Sleep(time.Second) // the first one had all until the others came
-		story(f)
-		f.pass(10 * time.Second)
+		scenario(f)
+		f.writeFor(10 * time.Second)
 		time.Sleep(30 * time.Second)
 		for name := range maps.Clone(f.nodes) {
-			f.end(name)
+			f.stopNode(name)
 		}
-		verdict(f)
+		verify(f)
 	})
 }
 
-// pass lets time pass, in which containers write.
-func (f *fleet) pass(d time.Duration) {
+// writeFor lets time pass, in which containers write.
+func (f *fleet) writeFor(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		for i, c := range f.containers {
 			if rand.IntN(3) == 0 {
@@ -96,18 +96,20 @@ func (f *fleet) pass(d time.Duration) {
 	}
 }
 
-// start starts a node that serves from a date on.
-func (f *fleet) start(name string, from time.Time) {
+// startNode starts a node that serves from a date on.
+func (f *fleet) startNode(name string, from time.Time) {
 	n := &node{done: make(chan struct{})}
 	n.set = Settings{
-		API: &rest.Config{Host: "http://api", Transport: f.api}, Next: hand{f, n}, View: cell.New(owner.View{}),
+		API: &rest.Config{Host: "http://api", Transport: f.api}, Next: nodeSink{f, n}, View: cell.New(owner.View{}),
 	}
 	n.set.Targets = f.listTargets()
 	var err error
 	n.source, err = New(Config{
 		Settings: n.set, Self: name, Disk: vfs.NewMem(), Log: slog.New(slog.DiscardHandler),
-		SendMessage: func(to string, note []byte) { time.AfterFunc(noteTime, func() { f.tell(n, name, to, note) }) },
-		Reaches:     func(node string) bool { f.mu.Lock(); defer f.mu.Unlock(); return f.nodes[node] != nil },
+		SendMessage: func(to string, message []byte) {
+			time.AfterFunc(messageDelay, func() { f.deliverMessage(n, name, to, message) })
+		},
+		Reaches: func(node string) bool { f.mu.Lock(); defer f.mu.Unlock(); return f.nodes[node] != nil },
 	})
 	if err != nil {
 		f.t.Fatal(err)
@@ -136,8 +138,8 @@ func (f *fleet) listTargets() []Target {
 	return list
 }
 
-// tell brings a note to a node, if both live.
-func (f *fleet) tell(sender *node, from, to string, note []byte) {
+// deliverMessage brings a note to a node, if both live.
+func (f *fleet) deliverMessage(sender *node, from, to string, message []byte) {
 	f.mu.Lock()
 	n := f.nodes[to]
 	if sender.dead {
@@ -145,7 +147,7 @@ func (f *fleet) tell(sender *node, from, to string, note []byte) {
 	}
 	f.mu.Unlock()
 	if n != nil {
-		n.source.ReceiveMessage(from, note)
+		n.source.ReceiveMessage(from, message)
 	}
 }
 
@@ -162,15 +164,15 @@ func (f *fleet) announce() {
 // lend ends all loans at a date a lead ahead, and lends a node each third log from then on.
 func (f *fleet) lend(to string, first int) {
 	f.mu.Lock()
-	date := time.Now().Add(lead).Round(0)
+	effective := time.Now().Add(leadTime).Round(0)
 	for i := range f.loans {
 		if l := &f.loans[i]; l.Until.IsZero() {
-			l.Until = date
+			l.Until = effective
 		}
 	}
 	list, _ := Targets(f.targets, "job")
 	for i := first; i < len(list); i += 3 {
-		f.loans = append(f.loans, owner.Loan{At: list[i].Key, Holder: to, From: date, Since: date})
+		f.loans = append(f.loans, owner.Loan{At: list[i].Key, Holder: to, From: effective, Since: effective})
 	}
 	f.mu.Unlock()
 	f.announce()
@@ -180,28 +182,28 @@ func (f *fleet) lend(to string, first int) {
 func (f *fleet) leave(name string) {
 	f.mu.Lock()
 	m := f.members[name]
-	m.Until = time.Now().Add(lead).Round(0)
+	m.Until = time.Now().Add(leadTime).Round(0)
 	f.members[name] = m
 	f.mu.Unlock()
 	f.announce()
-	f.pass(lead + 200*time.Millisecond)
-	f.end(name)
+	f.writeFor(leadTime + 200*time.Millisecond)
+	f.stopNode(name)
 }
 
-// A hand appends the lines of a node that lives.
-type hand struct {
+// A nodeSink appends the lines of a node that lives.
+type nodeSink struct {
 	fleet *fleet
 	node  *node
 }
 
-func (h hand) Append(ctx context.Context, list []logs.Entry) error {
+func (h nodeSink) Append(ctx context.Context, list []logs.Entry) error {
 	h.fleet.mu.Lock()
 	dead := h.node.dead
 	h.fleet.mu.Unlock()
 	if dead {
 		return errors.New("dead")
 	}
-	return h.fleet.book.Append(ctx, list)
+	return h.fleet.sink.Append(ctx, list)
 }
 
 // kill has a node end without a word. The others notice it after a while.
@@ -213,28 +215,28 @@ func (f *fleet) kill(name string) {
 	delete(f.nodes, name)
 	f.mu.Unlock()
 	n.stop()
-	f.pass(4 * time.Second)
+	f.writeFor(4 * time.Second)
 	f.announce()
 	<-n.done
 }
 
-// end ends a node, which then takes no notes.
-func (f *fleet) end(name string) {
+// stopNode ends a node, which then takes no notes.
+func (f *fleet) stopNode(name string) {
 	n := f.nodes[name]
 	n.stop()
 	<-n.done
-	time.Sleep(2 * noteTime)
+	time.Sleep(2 * messageDelay)
 	f.mu.Lock()
 	delete(f.nodes, name)
 	f.mu.Unlock()
 }
 
-// count returns how many lines have not come, and how many more than once.
-func (f *fleet) count() (lost, doubled int) {
+// countErrors returns how many lines have not come, and how many more than once.
+func (f *fleet) countErrors() (lost, duplicated int) {
 	f.t.Helper()
 	synctest.Wait()
 	got := make([][]int, len(f.containers))
-	for _, text := range f.book.lines {
+	for _, text := range f.sink.lines {
 		var i, n int
 		if _, err := fmt.Sscanf(text, "%d: %d", &i, &n); err != nil {
 			f.t.Fatalf("line %q: %v", text, err)
@@ -246,82 +248,82 @@ func (f *fleet) count() (lost, doubled int) {
 		slices.Sort(list)
 		seen := slices.Compact(slices.Clone(list))
 		lost += f.written[i] - len(seen)
-		doubled += len(list) - len(seen)
+		duplicated += len(list) - len(seen)
 		if !inOrder && len(list) == len(seen) {
 			f.t.Errorf("lines of container %d have changed places", i)
 		}
 	}
-	return lost, doubled
+	return lost, duplicated
 }
 
-// exact fails the test unless each line has come once.
-func (f *fleet) exact() {
+// checkExactlyOnce fails the test unless each line has come once.
+func (f *fleet) checkExactlyOnce() {
 	f.t.Helper()
-	if lost, doubled := f.count(); lost != 0 || doubled != 0 {
-		f.t.Errorf("%d lines lost, %d doubled", lost, doubled)
+	if lost, duplicated := f.countErrors(); lost != 0 || duplicated != 0 {
+		f.t.Errorf("%d lines lost, %d doubled", lost, duplicated)
 	}
 }
 
-func TestSettledFleetReadsEachLineOnce(t *testing.T) {
-	together(t, 20, func(f *fleet) { f.pass(20 * time.Second) }, (*fleet).exact)
+func TestStableFleetReadsEachLineOnce(t *testing.T) {
+	runFleet(t, 20, func(f *fleet) { f.writeFor(20 * time.Second) }, (*fleet).checkExactlyOnce)
 }
 
-func TestPlannedMovesLoseAndDoubleNothing(t *testing.T) {
-	together(t, 30, func(f *fleet) {
-		f.pass(10 * time.Second)
-		f.start("d", time.Now().Add(lead))
-		f.pass(10 * time.Second)
+func TestPlannedHandoversAreExactlyOnce(t *testing.T) {
+	runFleet(t, 30, func(f *fleet) {
+		f.writeFor(10 * time.Second)
+		f.startNode("d", time.Now().Add(leadTime))
+		f.writeFor(10 * time.Second)
 		f.leave("a")
-		f.pass(3 * time.Second)
-		f.start("a", time.Now().Add(lead))
+		f.writeFor(3 * time.Second)
+		f.startNode("a", time.Now().Add(leadTime))
 		f.leave("b")
-		f.start("b", time.Now().Add(lead))
-		f.pass(4 * time.Second)
+		f.startNode("b", time.Now().Add(leadTime))
+		f.writeFor(4 * time.Second)
 		f.leave("c")
 		if n := len(f.nodes["d"].source.Statuses()); n == 0 {
 			t.Error("no log has moved")
 		}
-	}, (*fleet).exact)
+	}, (*fleet).checkExactlyOnce)
 }
 
-func TestStandingAsideLosesAndDoublesNothing(t *testing.T) {
-	together(t, 30, func(f *fleet) {
-		f.pass(5 * time.Second)
+func TestTemporaryWithdrawalIsExactlyOnce(t *testing.T) {
+	runFleet(t, 30, func(f *fleet) {
+		f.writeFor(5 * time.Second)
 		before := len(f.nodes["b"].source.Statuses())
-		f.members["b"] = owner.Member{Name: "b", Until: time.Now().Add(lead).Round(0)}
+		f.members["b"] = owner.Member{Name: "b", Until: time.Now().Add(leadTime).Round(0)}
 		f.announce()
-		f.pass(time.Minute)
+		f.writeFor(time.Minute)
 		aside := len(f.nodes["b"].source.Statuses())
-		f.members["b again"] = owner.Member{Name: "b", From: time.Now().Add(lead).Round(0)}
+		f.members["b again"] = owner.Member{Name: "b", From: time.Now().Add(leadTime).Round(0)}
 		f.announce()
-		f.pass(2 * lead)
+		f.writeFor(2 * leadTime)
 		if after := len(f.nodes["b"].source.Statuses()); before == 0 || aside > 0 || after != before {
 			t.Errorf("b has %d, %d and %d logs", before, aside, after)
 		}
-	}, (*fleet).exact)
+	}, (*fleet).checkExactlyOnce)
 }
 
 func TestReadersContinueWithAnotherAPIServer(t *testing.T) {
-	together(t, 10, func(f *fleet) {
-		f.pass(5 * time.Second)
+	runFleet(t, 10, func(f *fleet) {
+		f.writeFor(5 * time.Second)
 		for _, n := range f.nodes {
 			n.set.API = &rest.Config{Host: "http://other", Transport: f.api}
 			if err := n.source.Update(n.set); err != nil {
 				t.Fatal(err)
 			}
 		}
-	}, (*fleet).exact)
+	}, (*fleet).checkExactlyOnce)
 }
 
 // The label job is a part of the key of a log.
-func TestUpgradeAndRolloutOfALabelLoseAndDoubleNothing(t *testing.T) {
-	together(t, 30, func(f *fleet) {
+func TestUpgradeAndLabelRolloutAreExactlyOnce(t *testing.T) {
+	runFleet(t, 30, func(f *fleet) {
 		restart := func(name string) {
 			f.leave(name)
-			f.start(name, time.Now().Add(lead))
-			f.pass(10 * time.Second)
+			f.startNode(name, time.Now().Add(leadTime))
+			f.writeFor(10 * time.Second)
 		}
-		f.pass(3 * time.Second)
+		f.writeFor(3 * time.Second)
 		f.upgraded = true
 		for _, name := range []string{"a", "b", "c"} {
 			restart(name)
@@ -332,40 +334,40 @@ func TestUpgradeAndRolloutOfALabelLoseAndDoubleNothing(t *testing.T) {
 		if err := n.source.Update(n.set); err != nil {
 			t.Fatal(err)
 		}
-		f.pass(10 * time.Second)
+		f.writeFor(10 * time.Second)
 		restart("b") // c keeps the old label
-	}, (*fleet).exact)
+	}, (*fleet).checkExactlyOnce)
 }
 
 // Two nodes join within milliseconds, and each node notices that before, between
 // or after the two times, as a busy node does.
-func TestJoinsInQuickSuccessionDoubleNothing(t *testing.T) {
+func TestJoinsInQuickSuccessionAreExactlyOnce(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			together(t, 30, func(f *fleet) {
-				f.pass(5 * time.Second)
-				first := time.Now().Add(lead)
-				f.start("d", first)
-				f.start("e", first.Add(10*time.Millisecond))
+			runFleet(t, 30, func(f *fleet) {
+				f.writeFor(5 * time.Second)
+				first := time.Now().Add(leadTime)
+				f.startNode("d", first)
+				f.startNode("e", first.Add(10*time.Millisecond))
 				rnd := rand.New(rand.NewPCG(seed, 0))
 				before := owner.NewView(f.members["a"], f.members["b"], f.members["c"])
 				for _, n := range f.all {
 					view := n.set.View.Load()
 					n.set.View.Set(before)
-					time.AfterFunc(lead+time.Duration(rnd.IntN(30)-5)*time.Millisecond, func() { n.set.View.Set(view) })
+					time.AfterFunc(leadTime+time.Duration(rnd.IntN(30)-5)*time.Millisecond, func() { n.set.View.Set(view) })
 				}
-				f.pass(lead + time.Second)
-			}, (*fleet).exact)
+				f.writeFor(leadTime + time.Second)
+			}, (*fleet).checkExactlyOnce)
 		})
 	}
 }
 
-func TestLogsThatAreLentLoseAndDoubleNothing(t *testing.T) {
-	together(t, 30, func(f *fleet) {
-		f.pass(10 * time.Second)
+func TestLoansAreExactlyOnce(t *testing.T) {
+	runFleet(t, 30, func(f *fleet) {
+		f.writeFor(10 * time.Second)
 		before := len(f.nodes["a"].source.Statuses())
 		f.lend("a", 0)
-		f.pass(10 * time.Second)
+		f.writeFor(10 * time.Second)
 		if after := len(f.nodes["a"].source.Statuses()); after <= before {
 			t.Errorf("a has %d logs, and had %d before others were lent to it", after, before)
 		}
@@ -376,51 +378,51 @@ func TestLogsThatAreLentLoseAndDoubleNothing(t *testing.T) {
 		}
 		for i, to := range []string{"b", "c", "a"} {
 			f.lend(to, i)
-			f.pass(lead + time.Second)
+			f.writeFor(leadTime + time.Second)
 		}
-	}, (*fleet).exact)
+	}, (*fleet).checkExactlyOnce)
 }
 
 // Discovery finds some containers before a node joins, and the others just after its date.
-func TestLogsThatAreFoundLateMoveLikeOthers(t *testing.T) {
-	together(t, 60, func(f *fleet) {
-		f.pass(10 * time.Second)
+func TestLateDiscoveredLogsAreHandedOver(t *testing.T) {
+	runFleet(t, 60, func(f *fleet) {
+		f.writeFor(10 * time.Second)
 		all := f.targets
 		f.targets = all[:1]
-		f.start("d", time.Now().Add(lead))
-		f.pass(lead)
+		f.startNode("d", time.Now().Add(leadTime))
+		f.writeFor(leadTime)
 		time.Sleep(20 * time.Millisecond)
 		d := f.nodes["d"]
 		d.set.Targets, _ = Targets(all, "job")
 		if err := d.source.Update(d.set); err != nil {
 			t.Error(err)
 		}
-		f.pass(10 * time.Second)
+		f.writeFor(10 * time.Second)
 		if n := len(d.source.Statuses()); n < 2 {
 			t.Error("no log has moved")
 		}
-	}, (*fleet).exact)
+	}, (*fleet).checkExactlyOnce)
 }
 
 // What a killed node had read since its positions were spread comes twice, and nothing is
 // missing.
-func TestKillDoublesWhatWasReadSinceTheLastCopy(t *testing.T) {
-	together(t, 30, func(f *fleet) {
-		f.pass(20 * time.Second)
+func TestKillDuplicatesOnlyLinesSinceLastCheckpoint(t *testing.T) {
+	runFleet(t, 30, func(f *fleet) {
+		f.writeFor(20 * time.Second)
 		f.kill("b")
-		f.pass(10 * time.Second)
-		f.start("b", time.Now().Add(lead))
-		f.pass(10 * time.Second)
+		f.writeFor(10 * time.Second)
+		f.startNode("b", time.Now().Add(leadTime))
+		f.writeFor(10 * time.Second)
 		f.kill("c")
 	}, func(f *fleet) {
-		lost, doubled := f.count()
-		most := 0
+		lost, duplicated := f.countErrors()
+		total := 0
 		for _, n := range f.written {
-			most += n
+			total += n
 		}
-		t.Logf("%d of %d lines doubled", doubled, most)
-		if lost != 0 || doubled > most/20 {
-			t.Errorf("%d lines lost, %d of %d doubled", lost, doubled, most)
+		t.Logf("%d of %d lines doubled", duplicated, total)
+		if lost != 0 || duplicated > total/20 {
+			t.Errorf("%d lines lost, %d of %d doubled", lost, duplicated, total)
 		}
 	})
 }

@@ -12,19 +12,19 @@ const (
 	lineCPU   = 10e-6  // seconds
 )
 
-// paceMinutes is how many minutes a pace remembers.
-const paceMinutes = 10
+// rateWindowMinutes is how many minutes a pace remembers.
+const rateWindowMinutes = 10
 
-// A pace is how many lines a program writes. They are counted by their own times, so that a
+// A lineRate is how many lines a program writes. They are counted by their own times, so that a
 // log does not look busy because many lines of it are read at once after an outage.
-type pace struct {
-	minutes [paceMinutes]uint32 // lines of a minute, at its number modulo paceMinutes
-	latest  int64               // the last minute that was counted
-	first   time.Time           // of the oldest line; zero: there was none
+type lineRate struct {
+	minutes [rateWindowMinutes]uint32 // lines of a minute, at its number modulo rateWindowMinutes
+	latest  int64                     // the last minute that was counted
+	first   time.Time                 // of the oldest line; zero: there was none
 }
 
 // add counts a line. Clocks may be wrong: none is of a time that is still to come.
-func (p *pace) add(at, now time.Time) {
+func (p *lineRate) add(at, now time.Time) {
 	if at.After(now) {
 		at = now
 	}
@@ -32,30 +32,30 @@ func (p *pace) add(at, now time.Time) {
 		p.first = at
 	}
 	minute := at.Unix() / 60
-	if minute > p.latest+paceMinutes {
-		p.minutes, p.latest = [paceMinutes]uint32{}, minute
+	if minute > p.latest+rateWindowMinutes {
+		p.minutes, p.latest = [rateWindowMinutes]uint32{}, minute
 	}
 	for ; p.latest < minute; p.latest++ {
-		p.minutes[(p.latest+1)%paceMinutes] = 0
+		p.minutes[(p.latest+1)%rateWindowMinutes] = 0
 	}
-	if minute > p.latest-paceMinutes {
-		p.minutes[minute%paceMinutes]++
+	if minute > p.latest-rateWindowMinutes {
+		p.minutes[minute%rateWindowMinutes]++
 	}
 }
 
 // perSecond returns how many lines a second were written lately. The log is read since a
 // time.
-func (p *pace) perSecond(since, now time.Time) float64 {
-	from := now.Unix()/60 - paceMinutes + 1 // the first minute that counts
+func (p *lineRate) perSecond(since, now time.Time) float64 {
+	from := now.Unix()/60 - rateWindowMinutes + 1 // the first minute that counts
 	lines := 0.0
-	for minute := max(from, p.latest-paceMinutes+1); minute <= p.latest; minute++ {
-		lines += float64(p.minutes[minute%paceMinutes])
+	for minute := max(from, p.latest-rateWindowMinutes+1); minute <= p.latest; minute++ {
+		lines += float64(p.minutes[minute%rateWindowMinutes])
 	}
 	if !p.first.IsZero() && p.first.Before(since) {
 		since = p.first
 	}
-	if began := time.Unix(from*60, 0); since.Before(began) {
-		since = began
+	if windowStart := time.Unix(from*60, 0); since.Before(windowStart) {
+		since = windowStart
 	}
 	return lines / max(now.Sub(since).Seconds(), 10)
 }
@@ -69,11 +69,11 @@ type Cost struct {
 	CPU    float64 // seconds per second
 }
 
-// cost returns what the log costs this node.
-func (l *log) cost(now time.Time) Cost {
+// estimateCost returns what the log costs this node.
+func (l *containerLog) estimateCost(now time.Time) Cost {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return Cost{Memory: logMemory, CPU: lineCPU * l.state.pace.perSecond(l.state.since, now)}
+	return Cost{Memory: logMemory, CPU: lineCPU * l.state.rate.perSecond(l.state.since, now)}
 }
 
 // Costs returns what the logs cost that this node reads.
@@ -82,9 +82,9 @@ func (s *Source) Costs() []Cost {
 	defer s.mu.Unlock()
 	var costs []Cost
 	now := time.Now()
-	for id, x := range s.shares {
+	for id, x := range s.sharedLogs {
 		if x.stop != nil && s.table.Owns(id) {
-			c, spot := x.log.cost(now), x.log.target.Load().spot()
+			c, spot := x.log.estimateCost(now), x.log.target.Load().spot()
 			c.Key, c.Fetch, c.Place = spot.Key, spot.Fetch, spot.Place
 			costs = append(costs, c)
 		}
@@ -101,7 +101,7 @@ func (s *Source) NameOf(key owner.Key) string {
 			return s.list.build(i).String()
 		}
 	}
-	if x := s.shares[uint64(key)]; x != nil { // a removed log is read to its end
+	if x := s.sharedLogs[uint64(key)]; x != nil { // a removed log is read to its end
 		return x.log.String()
 	}
 	return ""

@@ -7,32 +7,32 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// gather is how long lines wait for more after a batch, unless there are many.
-const gather = 20 * time.Millisecond
+// batchWait is how long lines wait for more after a batch, unless there are many.
+const batchWait = 20 * time.Millisecond
 
-// pass appends the lines on the shelf until ctx is done and there are none.
-func (s *Source) pass(ctx context.Context) {
+// forwardBatches appends the lines on the shelf until ctx is done and there are none.
+func (s *Source) forwardBatches(ctx context.Context) {
 	var b batch
 	var entries []logs.Entry
-	for s.shelf.take(ctx, &b) {
-		entries = b.entries(entries[:0])
+	for s.buffer.nextBatch(ctx, &b) {
+		entries = b.appendEntries(entries[:0])
 		if s.forwarder.Forward(ctx, entries) != nil {
 			return
 		}
-		for _, l := range b.took() {
-			s.save(l)
+		for _, l := range b.markAccepted() {
+			s.savePosition(l)
 		}
 		clear(entries) // streams that are used no more
 		select {
-		case <-time.After(gather):
-		case <-s.shelf.much:
+		case <-time.After(batchWait):
+		case <-s.buffer.halfFull:
 		case <-ctx.Done():
 		}
 	}
 }
 
-// entries appends the lines of b to list.
-func (b *batch) entries(list []logs.Entry) []logs.Entry {
+// appendEntries appends the lines of b to list.
+func (b *batch) appendEntries(list []logs.Entry) []logs.Entry {
 	begin := 0
 	for _, x := range b.lines {
 		list = append(list, logs.Entry{
@@ -44,14 +44,14 @@ func (b *batch) entries(list []logs.Entry) []logs.Entry {
 	return list
 }
 
-// took tells the logs of b that the sink has taken their lines, and returns them.
-func (b *batch) took() (list []*log) {
+// markAccepted tells the logs of b that the sink has taken their lines, and returns them.
+func (b *batch) markAccepted() (list []*containerLog) {
 	for begin := 0; begin < len(b.lines); {
 		end := begin + 1
 		for end < len(b.lines) && b.lines[end].log == b.lines[begin].log {
 			end++
 		}
-		b.lines[begin].log.took(b.lines[begin:end])
+		b.lines[begin].log.markAccepted(b.lines[begin:end])
 		list = append(list, b.lines[begin].log)
 		begin = end
 	}

@@ -15,49 +15,49 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A place is how far a log was read, as of a time.
-type place struct {
+// A savedPosition is how far a log was read, as of a time.
+type savedPosition struct {
 	cursor Cursor
 	saved  int64 // Unix ns
 }
 
 // A positionFile keeps on disk how far each log was read, by Target.place.
-type positionFile = positions.Slots[uint64, place]
+type positionFile = positions.Slots[uint64, savedPosition]
 
 // openPositions opens the file in dir, or makes it of Alloy's if there is none yet.
 func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
-	format := positions.SlotFormat[uint64, place]{
-		Encode: encodeSlot, Decode: decodeSlot, Most: 100_000, Age: func(p place) int64 { return p.saved },
+	format := positions.SlotFormat[uint64, savedPosition]{
+		Encode: encodeSlot, Decode: decodeSlot, Most: 100_000, Age: func(p savedPosition) int64 { return p.saved },
 	}
-	return positions.OpenSlots(disk, dir, format, func() (map[uint64]place, error) { return readAlloy(disk, dir) })
+	return positions.OpenSlots(disk, dir, format, func() (map[uint64]savedPosition, error) { return readAlloyPositions(disk, dir) })
 }
 
-// slotHead is the length of what stands in a slot of the file before Cursor.encode:
+// slotHeaderSize is the length of what stands in a slot of the file before Cursor.encode:
 //
 //	| 0 uint32 | id uint64 | saved int64 (Unix ns) | Cursor.encode |
 //
 // little-endian.
-const slotHead = 20
+const slotHeaderSize = 20
 
 // encodeSlot returns the slot of a log.
-func encodeSlot(id uint64, p place) []byte {
-	b := make([]byte, slotHead, positions.SlotCapacity)
+func encodeSlot(id uint64, p savedPosition) []byte {
+	b := make([]byte, slotHeaderSize, positions.SlotCapacity)
 	binary.LittleEndian.PutUint64(b[4:], id)
 	binary.LittleEndian.PutUint64(b[12:], uint64(p.saved))
 	return append(b, p.cursor.encode()...)
 }
 
 // decodeSlot returns what a slot says, or false if it says nothing.
-func decodeSlot(b []byte) (id uint64, p place, ok bool) {
+func decodeSlot(b []byte) (id uint64, p savedPosition, ok bool) {
 	p.saved = int64(binary.LittleEndian.Uint64(b[12:]))
-	p.cursor, ok = decodeCursor(b[slotHead:])
+	p.cursor, ok = decodeCursor(b[slotHeaderSize:])
 	return binary.LittleEndian.Uint64(b[4:]), p, ok
 }
 
-// readAlloy returns the positions that Alloy has left in dir: the time of the last line in
+// readAlloyPositions returns the positions that Alloy has left in dir: the time of the last line in
 // microseconds, for the path cursor-NAMESPACE/POD:CONTAINER:UID. A log has a position for
 // each set of labels that it had; the latest counts.
-func readAlloy(disk vfs.FS, dir string) (map[uint64]place, error) {
+func readAlloyPositions(disk vfs.FS, dir string) (map[uint64]savedPosition, error) {
 	found := map[uint64][]int64{}
 	err := positions.ImportAlloy(disk, dir, func(path, value string) error {
 		_, pod, isLog := strings.Cut(path, "/")
@@ -72,20 +72,20 @@ func readAlloy(disk vfs.FS, dir string) (map[uint64]place, error) {
 		if err != nil || micros < 0 || micros > math.MaxInt64/1000 {
 			return fmt.Errorf("position %q of %s is no time in microseconds", value, path)
 		}
-		id, at := placeOf(parts[2], parts[1]), micros*int64(time.Microsecond)
+		id, at := logID(parts[2], parts[1]), micros*int64(time.Microsecond)
 		found[id] = append(found[id], at)
 		return nil
 	})
-	out := map[uint64]place{}
+	out := map[uint64]savedPosition{}
 	for id, list := range found {
 		at := slices.Max(list)
 		for range list { // a container that is read twice, with other labels, has another place: see Targets
-			out[id] = place{cursor: behind(at), saved: at}
+			out[id] = savedPosition{cursor: cursorAfter(at), saved: at}
 			id++
 		}
 	}
 	return out, err
 }
 
-// placeOf returns what names the log of a container among those of a node.
-func placeOf(uid, container string) uint64 { return xxhash.Sum64String(uid + "/" + container) }
+// logID returns what names the log of a container among those of a node.
+func logID(uid, container string) uint64 { return xxhash.Sum64String(uid + "/" + container) }

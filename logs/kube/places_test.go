@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// write makes a file on disk.
-func write(t *testing.T, disk vfs.FS, name, text string) {
+// writeFile makes a file on disk.
+func writeFile(t *testing.T, disk vfs.FS, name, text string) {
 	t.Helper()
 	f, err := disk.Create(name, true)
 	if err != nil {
@@ -29,33 +29,33 @@ func write(t *testing.T, disk vfs.FS, name, text string) {
 	}
 }
 
-// inAlloy returns what Alloy writes down when it has sent a line of a container.
-func inAlloy(c *kubeletfake.Container, labels string, line time.Time) string {
+// formatAlloyPosition returns what Alloy writes down when it has sent a line of a container.
+func formatAlloyPosition(c *kubeletfake.Container, labels string, line time.Time) string {
 	p := c.Pod()
 	return fmt.Sprintf("  ? path: cursor-%s/%s:%s:%s\n    labels: '%s'\n  : \"%d\"\n", p.Namespace, p.Name, c.Name(), p.UID, labels, line.UnixMicro())
 }
 
 // Who comes from Alloy gets the lines that it has not sent, each once: also where times do not
 // only rise, the container was started again since, or the file was rotated.
-func TestPositionsOfAlloyAreTakenOver(t *testing.T) {
+func TestAlloyPositionsAreImported(t *testing.T) {
 	var list []*kubeletfake.Container
-	f := func(story func(c *kubeletfake.Container, put func(late time.Duration, text string) time.Time) time.Time, want ...string) {
+	f := func(scenario func(c *kubeletfake.Container, put func(late time.Duration, text string) time.Time) time.Time, want ...string) {
 		t.Helper()
-		playAfter(t, func(api *kubeletfake.Server, disk vfs.FS) {
+		runSourceWithSetup(t, func(api *kubeletfake.Server, disk vfs.FS) {
 			c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 			c.Start()
 			time.Sleep(time.Hour)
-			last := story(c, func(late time.Duration, text string) time.Time {
+			last := scenario(c, func(late time.Duration, text string) time.Time {
 				time.Sleep(123456789 * time.Nanosecond)
 				at := time.Now().Add(-late)
 				c.Put(kubeletfake.Piece{At: at, Text: text})
 				return at
 			})
 			time.Sleep(time.Minute)
-			write(t, disk, "positions.yml", "positions:\n"+inAlloy(c, `{old="1"}`, last.Add(-time.Minute))+inAlloy(c, `{a="b"}`, last))
+			writeFile(t, disk, "positions.yml", "positions:\n"+formatAlloyPosition(c, `{old="1"}`, last.Add(-time.Minute))+formatAlloyPosition(c, `{a="b"}`, last))
 			list = []*kubeletfake.Container{c}
-		}, func(_ *kubeletfake.Server, s *Source, set Settings, b *book) {
-			s.want(t, set, targetOf(list[0]))
+		}, func(_ *kubeletfake.Server, s *Source, set Settings, b *recordingSink) {
+			s.updateTargets(t, set, targetOf(list[0]))
 			time.Sleep(20 * time.Second)
 			list[0].Write("next")
 			synctest.Wait()
@@ -98,10 +98,10 @@ func TestPositionsOfAlloyAreTakenOver(t *testing.T) {
 	}, "after")
 }
 
-func TestWrongPositionsOfAlloyAreReported(t *testing.T) {
+func TestInvalidAlloyPositionsAreReported(t *testing.T) {
 	for text, want := range map[string]string{"soon": "no time in microseconds", "-1": "no time in microseconds", "0": ""} {
 		disk := vfs.NewMem()
-		write(t, disk, "positions.yml", "positions:\n  ? path: cursor-a/b:c:d\n    labels: ''\n  : \""+text+"\"\n")
+		writeFile(t, disk, "positions.yml", "positions:\n  ? path: cursor-a/b:c:d\n    labels: ''\n  : \""+text+"\"\n")
 		p, err := openPositions(disk, "")
 		if want == "" && (err != nil || p.Len() != 0) || want != "" && !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v", text, err)
@@ -116,13 +116,13 @@ func TestSlotsOfEarlierBuildsAreRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk := vfs.NewMem()
-	write(t, disk, "positions", string(slot)+strings.Repeat("\x00", 128-len(slot)))
+	writeFile(t, disk, "positions", string(slot)+strings.Repeat("\x00", 128-len(slot)))
 	p, err := openPositions(disk, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := place{saved: 1767225604e9, cursor: Cursor{
-		Instance: 5, Restarts: 1, Since: 1767225600, Taken: 3, First: mark{1767225600e9, 9}, Last: mark{1767225603e9, 8}, Run: 1,
+	want := savedPosition{saved: 1767225604e9, cursor: Cursor{
+		Instance: 5, Restarts: 1, Since: 1767225600, Taken: 3, First: lineID{1767225600e9, 9}, Last: lineID{1767225603e9, 8}, Run: 1,
 	}}
 	if got, _ := p.Get(77); got != want {
 		t.Errorf("got %+v; want %+v", got, want)

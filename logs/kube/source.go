@@ -50,7 +50,7 @@ type Config struct {
 
 	// SendMessage sends a note to the source of the same name on another node, and Reaches says
 	// whether it may arrive. Nil: there is none.
-	SendMessage func(node string, note []byte)
+	SendMessage func(node string, message []byte)
 	Reaches     func(node string) bool
 
 	// Live is told of the lines that pass, Flow how many do. Both may be nil.
@@ -58,7 +58,7 @@ type Config struct {
 	Flow *live.Flow
 
 	// Deprecated: Use SendMessage.
-	Tell func(node string, note []byte)
+	Tell func(node string, message []byte)
 }
 
 // A Source follows the logs of containers. Run is called once; any number of goroutines may
@@ -68,31 +68,31 @@ type Source struct {
 	log       *slog.Logger
 	metrics   metrics
 	settings  *cell.Cell[Settings]
-	shelf     *shelf
+	buffer    *lineBuffer
 	forwarder *logsource.Forwarder
 	outbox    *post.Outbox
-	made      time.Time
+	created   time.Time
 	wake      chan struct{} // has a value when table may have work to do
-	places    *positionFile // Run's
+	positions *positionFile // Run's
 
 	mu          sync.Mutex
 	table       *ownership.Table[Cursor]
-	list        *List             // of table
-	shares      map[uint64]*share // of the items of table that this node has owned, by place
-	viewChanged <-chan struct{}   // identifies the View that table has
-	unsaved     string            // why positions cannot be saved; empty: they can
+	list        *List                 // of table
+	sharedLogs  map[uint64]*sharedLog // of the items of table that this node has owned, by place
+	viewChanged <-chan struct{}       // identifies the View that table has
+	saveError   string                // why positions cannot be saved; empty: they can
 }
 
 // New returns a source that reads nothing yet. It fails if cfg.API makes no client.
 func New(cfg Config) (*Source, error) {
 	cfg.applyDeprecated()
-	if _, err := newAPI(cfg.API); err != nil {
+	if _, err := newAPIClient(cfg.API); err != nil {
 		return nil, err
 	}
 	s := &Source{
 		conf: cfg, log: cfg.Log, metrics: newMetrics(cfg.Registry), settings: cell.New(cfg.Settings),
-		shelf: newShelf(), outbox: post.New(cfg.SendMessage), made: time.Now(), wake: make(chan struct{}, 1),
-		shares: map[uint64]*share{}, list: &List{},
+		buffer: newLineBuffer(), outbox: post.New(cfg.SendMessage), created: time.Now(), wake: make(chan struct{}, 1),
+		sharedLogs: map[uint64]*sharedLog{}, list: &List{},
 	}
 	s.table = s.newTable()
 	s.forwarder = logsource.NewForwarder(logsource.Config{
@@ -103,7 +103,7 @@ func New(cfg Config) (*Source, error) {
 
 // Update replaces the settings. Answers of containers that stay targets go on.
 func (s *Source) Update(set Settings) error {
-	if _, err := newAPI(set.API); err != nil {
+	if _, err := newAPIClient(set.API); err != nil {
 		return err
 	}
 	s.settings.Set(set)
@@ -114,98 +114,98 @@ func (s *Source) Update(set Settings) error {
 // over.
 func (s *Source) Run(ctx context.Context) error {
 	s.outbox.Attach(ctx)
-	if s.open(ctx); s.places == nil {
+	if s.loadPositions(ctx); s.positions == nil {
 		return nil
 	}
-	pass, stop := context.WithCancel(context.WithoutCancel(ctx))
+	forwardCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	passing := supervise.NewGroup(ctx)
-	passing.Go(func() { s.pass(pass) })
+	forwarding := supervise.NewGroup(ctx)
+	forwarding.Go(func() { s.forwardBatches(forwardCtx) })
 	for isLast := false; !isLast; {
 		var err error
-		if isLast, err = s.session(ctx); err != nil {
+		if isLast, err = s.runSession(ctx); err != nil {
 			return err
 		}
 	}
 	s.outbox.Flush()
 	stop()
-	passing.Wait()
-	if err := s.places.Close(); err != nil {
+	forwarding.Wait()
+	if err := s.positions.Close(); err != nil {
 		return fmt.Errorf("close positions: %w", err)
 	}
 	return nil
 }
 
-// open opens the positions. It tries until ctx is done.
-func (s *Source) open(ctx context.Context) {
+// loadPositions opens the positions. It tries until ctx is done.
+func (s *Source) loadPositions(ctx context.Context) {
 	for {
 		p, err := openPositions(s.conf.Disk, s.conf.Dir)
-		s.disk(err)
+		s.reportSaveError(err)
 		if err == nil {
-			s.places = p
+			s.positions = p
 			return
 		}
 		select {
-		case <-time.After(mostPause):
+		case <-time.After(maxBackoff):
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// disk logs that positions cannot be kept, once.
-func (s *Source) disk(err error) {
+// reportSaveError logs that positions cannot be kept, once.
+func (s *Source) reportSaveError(err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
 	s.mu.Lock()
-	isNew := text != s.unsaved
-	s.unsaved = text
+	isNew := text != s.saveError
+	s.saveError = text
 	s.mu.Unlock()
 	if isNew && text != "" {
 		s.log.Error("cannot save positions: after a restart lines come again", "err", text)
 	}
 }
 
-// save writes down from where on a log has to be read after a restart.
-func (s *Source) save(l *log) {
-	id, at := l.target.Load().place, l.safe()
-	if before, ok := s.places.Get(id); ok && before.cursor == at {
+// savePosition writes down from where on a log has to be read after a restart.
+func (s *Source) savePosition(l *containerLog) {
+	id, at := l.target.Load().id, l.safeCursor()
+	if before, ok := s.positions.Get(id); ok && before.cursor == at {
 		return
 	}
-	s.disk(s.places.Put(id, place{cursor: at, saved: time.Now().UnixNano()}))
+	s.reportSaveError(s.positions.Put(id, savedPosition{cursor: at, saved: time.Now().UnixNano()}))
 }
 
-// session reads from one API server until there is another one. The last session ends when ctx is
+// runSession reads from one API server until there is another one. The last session ends when ctx is
 // done, and hands the logs over.
-func (s *Source) session(ctx context.Context) (isLast bool, err error) {
+func (s *Source) runSession(ctx context.Context) (isLast bool, err error) {
 	first := s.settings.Load()
-	api, err := newAPI(first.API)
+	api, err := newAPIClient(first.API)
 	if err != nil {
 		return false, fmt.Errorf("ask the API server: %w", err)
 	}
-	reading, cancel := context.WithCancel(ctx)
+	readCtx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
-	c := &crew{Source: s, ctx: reading, api: api, wg: wg}
-	wg.Go(func() { s.runCheckpoints(reading) })
+	c := &readerGroup{Source: s, ctx: readCtx, api: api, wg: wg}
+	wg.Go(func() { s.runCheckpoints(readCtx) })
 	s.mu.Lock()
 	s.table.Resume() // the readers of the previous session
 	s.mu.Unlock()
 	var changed <-chan struct{}
 	for set := first; ; {
-		now, news := s.settings.Get()
-		if now.API != first.API {
+		latest, latestChanged := s.settings.Get()
+		if latest.API != first.API {
 			return false, nil
 		}
-		if news != changed {
-			set, changed = now, news
+		if latestChanged != changed {
+			set, changed = latest, latestChanged
 			s.setTargets(set)
 		}
-		next, moved := c.assign(set)
-		s.saveHeld()
+		next, viewChanged := c.assignReaders(set)
+		s.saveHeldPositions()
 		if ctx.Err() != nil {
 			c.handOver(set)
 			return true, nil
@@ -214,7 +214,7 @@ func (s *Source) session(ctx context.Context) (isLast bool, err error) {
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-moved:
+		case <-viewChanged:
 		case <-s.wake:
 		case <-timer.C:
 		}
@@ -222,26 +222,26 @@ func (s *Source) session(ctx context.Context) (isLast bool, err error) {
 	}
 }
 
-// saveHeld saves the positions of logs of which later stages have held lines.
-func (s *Source) saveHeld() {
-	var held []*log
+// saveHeldPositions saves the positions of logs of which later stages have held lines.
+func (s *Source) saveHeldPositions() {
+	var held []*containerLog
 	s.mu.Lock()
-	for _, x := range s.shares {
-		if x.stop != nil && x.log.waits() {
+	for _, x := range s.sharedLogs {
+		if x.stop != nil && x.log.mayHaveHeldLines() {
 			held = append(held, x.log)
 		}
 	}
 	s.mu.Unlock()
 	for _, l := range held {
-		s.save(l)
+		s.savePosition(l)
 	}
 }
 
 // Statuses returns how each log that this node reads is doing, by name.
 func (s *Source) Statuses() []Status {
 	s.mu.Lock()
-	var list []*log
-	for id, x := range s.shares {
+	var list []*containerLog
+	for id, x := range s.sharedLogs {
 		if s.table.Owns(id) {
 			list = append(list, x.log)
 		}

@@ -28,31 +28,31 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A book is a sink that writes lines down.
-type book struct {
+// A recordingSink is a sink that writes lines down.
+type recordingSink struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (b *book) Append(_ context.Context, list []logs.Entry) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (sink *recordingSink) Append(_ context.Context, list []logs.Entry) error {
+	sink.mu.Lock()
+	defer sink.mu.Unlock()
 	for _, e := range list {
-		b.lines = append(b.lines, string(e.Line))
+		sink.lines = append(sink.lines, string(e.Line))
 	}
 	return nil
 }
 
 // expect fails the test unless the lines are those of want, once the bubble rests.
-func (b *book) expect(t *testing.T, want ...string) {
+func (sink *recordingSink) expect(t *testing.T, want ...string) {
 	t.Helper()
 	synctest.Wait()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !slices.Equal(b.lines, want) {
-		t.Errorf("got %d lines %q\nwant %d %q", len(b.lines), b.lines, len(want), want)
+	sink.mu.Lock()
+	defer sink.mu.Unlock()
+	if !slices.Equal(sink.lines, want) {
+		t.Errorf("got %d lines %q\nwant %d %q", len(sink.lines), sink.lines, len(want), want)
 	}
-	b.lines = nil
+	sink.lines = nil
 }
 
 // targetOf returns the target that discovery makes of a container.
@@ -64,19 +64,19 @@ func targetOf(c *kubeletfake.Container, more ...string) telemetry.Target {
 	}, more...)...)
 }
 
-// play runs a source in a bubble, for as long as story goes on.
-func play(t *testing.T, story func(api *kubeletfake.Server, s *Source, set Settings, b *book)) {
+// runSource runs a source in a bubble, for as long as story goes on.
+func runSource(t *testing.T, scenario func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink)) {
 	t.Helper()
-	playAfter(t, func(*kubeletfake.Server, vfs.FS) {}, story)
+	runSourceWithSetup(t, func(*kubeletfake.Server, vfs.FS) {}, scenario)
 }
 
-// playAfter is play with what there is before the source.
-func playAfter(t *testing.T, before func(*kubeletfake.Server, vfs.FS), story func(*kubeletfake.Server, *Source, Settings, *book)) {
+// runSourceWithSetup is play with what there is before the source.
+func runSourceWithSetup(t *testing.T, setup func(*kubeletfake.Server, vfs.FS), scenario func(*kubeletfake.Server, *Source, Settings, *recordingSink)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		api, b, disk := kubeletfake.New(), &book{}, vfs.NewMem()
-		before(api, disk)
-		set := Settings{API: &rest.Config{Host: "http://api", Transport: api}, Next: b, View: cell.New(owner.Alone("a"))}
+		api, sink, disk := kubeletfake.New(), &recordingSink{}, vfs.NewMem()
+		setup(api, disk)
+		set := Settings{API: &rest.Config{Host: "http://api", Transport: api}, Next: sink, View: cell.New(owner.Alone("a"))}
 		s, err := New(Config{Settings: set, Self: "a", Disk: disk, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
@@ -84,7 +84,7 @@ func playAfter(t *testing.T, before func(*kubeletfake.Server, vfs.FS), story fun
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- s.Run(ctx) }()
-		story(api, s, set, b)
+		scenario(api, s, set, sink)
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
@@ -93,7 +93,7 @@ func playAfter(t *testing.T, before func(*kubeletfake.Server, vfs.FS), story fun
 }
 
 // follow has s follow the containers of list.
-func (s *Source) want(t *testing.T, set Settings, list ...telemetry.Target) {
+func (s *Source) updateTargets(t *testing.T, set Settings, list ...telemetry.Target) {
 	t.Helper()
 	set.Targets, _ = Targets(list, "job")
 	if err := s.Update(set); err != nil {
@@ -101,11 +101,11 @@ func (s *Source) want(t *testing.T, set Settings, list ...telemetry.Target) {
 	}
 }
 
-func TestLinesComeOnceThroughCuts(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+func TestLinesArriveOnceAcrossDisconnects(t *testing.T) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		var want []string
 		for i := range 100 {
 			c.Write("line %d", i)
@@ -116,13 +116,13 @@ func TestLinesComeOnceThroughCuts(t *testing.T) {
 			}
 		}
 		time.Sleep(5 * time.Second)
-		b.expect(t, want...)
+		sink.expect(t, want...)
 	})
 }
 
 // However many logs there are, all are followed soon after the start.
 func TestManyLogsAreFollowedSoon(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		n := 2000
 		if testing.Short() {
 			n = 400
@@ -134,14 +134,14 @@ func TestManyLogsAreFollowedSoon(t *testing.T) {
 			c.Write("line")
 			list = append(list, targetOf(c))
 		}
-		s.want(t, set, list...)
+		s.updateTargets(t, set, list...)
 		time.Sleep(20 * time.Second)
-		b.expect(t, slices.Repeat([]string{"line"}, n)...)
+		sink.expect(t, slices.Repeat([]string{"line"}, n)...)
 	})
 }
 
-// all returns lines from 0 to n-1 as a container writes them.
-func all(n int) (list []string) {
+// numberedLines returns lines from 0 to n-1 as a container writes them.
+func numberedLines(n int) (list []string) {
 	for i := range n {
 		list = append(list, fmt.Sprintf("line %d", i))
 	}
@@ -150,9 +150,9 @@ func all(n int) (list []string) {
 
 // Whoever restarts, crashes or ends: what was written is read once.
 func TestInstancesOfContainersAreReadToTheirEnd(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(3 * time.Second)
 		n := 0
 		write := func(lines int) {
@@ -178,15 +178,15 @@ func TestInstancesOfContainersAreReadToTheirEnd(t *testing.T) {
 			}
 			time.Sleep(10 * time.Second) // the least that a kubelet waits
 		}
-		b.expect(t, all(n)...)
+		sink.expect(t, numberedLines(n)...)
 	})
 }
 
 // One that crashes again and again costs few requests, and one that has ended none.
 func TestCrashLoopCostsLessThanARequestASecond(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		n, began := 0, time.Now()
 		for pause := 10 * time.Second; time.Since(began) < 10*time.Minute; pause = min(2*pause, 5*time.Minute) {
 			c.Start()
@@ -198,54 +198,54 @@ func TestCrashLoopCostsLessThanARequestASecond(t *testing.T) {
 			c.BackOff()
 			time.Sleep(pause)
 		}
-		asked := api.Asked("pods") + api.Asked("pods/log")
-		t.Logf("%d requests in %s", asked, time.Since(began))
-		if limit := int(time.Since(began).Seconds()); asked > limit {
-			t.Errorf("%d requests; want at most %d", asked, limit)
+		requests := api.Asked("pods") + api.Asked("pods/log")
+		t.Logf("%d requests in %s", requests, time.Since(began))
+		if limit := int(time.Since(began).Seconds()); requests > limit {
+			t.Errorf("%d requests; want at most %d", requests, limit)
 		}
-		b.expect(t, all(n)...)
+		sink.expect(t, numberedLines(n)...)
 	})
 }
 
 func TestCompletedPodIsReadOnceAndLeftAlone(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "job", corev1.RestartPolicyNever, "app")[0]
 		c.Start()
 		c.Write("line 0")
 		c.Put(kubeletfake.Piece{At: time.Now(), Text: "without an end", More: true})
 		c.Exit(0)
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(20 * time.Second)
-		b.expect(t, "line 0", "without an end")
-		asked := api.Asked("pods") + api.Asked("pods/log")
+		sink.expect(t, "line 0", "without an end")
+		requests := api.Asked("pods") + api.Asked("pods/log")
 		time.Sleep(time.Hour)
-		if more := api.Asked("pods") + api.Asked("pods/log") - asked; more > 0 {
+		if more := api.Asked("pods") + api.Asked("pods/log") - requests; more > 0 {
 			t.Errorf("%d requests in an hour", more)
 		}
-		b.expect(t)
+		sink.expect(t)
 	})
 }
 
 // What a kubelet writes in place of a log is an error, and the lines are read as well as can
 // be.
-func TestErrorsOfKubeletsAreNoLines(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+func TestKubeletErrorsAreNotForwarded(t *testing.T) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		c.Write("line 0")
 		api.Fail("failed to create fsnotify watcher: too many open files")
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(5 * time.Second)
 		if got := s.Statuses()[0].Problem; !strings.Contains(got, "raise fs.inotify.max_user_instances") {
 			t.Errorf("the problem is %q", got)
 		}
 		c.Write("line 1")
 		time.Sleep(15 * time.Second)
-		b.expect(t, "line 0", "line 1")
+		sink.expect(t, "line 0", "line 1")
 		api.Fail("")
 		time.Sleep(30 * time.Second)
 		c.Write("line 2")
-		b.expect(t, "line 2")
+		sink.expect(t, "line 2")
 		if got := s.Statuses()[0].Problem; got != "" {
 			t.Errorf("the problem is still %q", got)
 		}
@@ -254,13 +254,13 @@ func TestErrorsOfKubeletsAreNoLines(t *testing.T) {
 
 // A kubelet that has missed a rotation goes on with the old file. Nothing says so.
 func TestMissedRotationIsFound(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		for i := range 10 {
 			c.Write("line %d", i)
 		}
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(time.Second)
 		api.MissRotation(true)
 		c.Rotate()
@@ -268,21 +268,21 @@ func TestMissedRotationIsFound(t *testing.T) {
 			c.Write("line %d", i)
 		}
 		time.Sleep(30 * time.Second)
-		b.expect(t, all(20)...)
+		sink.expect(t, numberedLines(20)...)
 	})
 }
 
-// slow is a sink that takes a while for each line.
-type slow struct{ *book }
+// slowSink is a sink that takes a while for each line.
+type slowSink struct{ *recordingSink }
 
-func (s slow) Append(ctx context.Context, list []logs.Entry) error {
+func (s slowSink) Append(ctx context.Context, list []logs.Entry) error {
 	time.Sleep(time.Duration(len(list)) * 10 * time.Millisecond)
-	return s.book.Append(ctx, list)
+	return s.recordingSink.Append(ctx, list)
 }
 
 // The same while it takes long until the older lines are read.
 func TestMissedRotationIsFoundBehindABacklog(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		var want []string
@@ -294,27 +294,27 @@ func TestMissedRotationIsFoundBehindABacklog(t *testing.T) {
 		}
 		write(4000)
 		time.Sleep(time.Minute)
-		set.Next = slow{b}
-		s.want(t, set, targetOf(c))
+		set.Next = slowSink{sink}
+		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(time.Second)
 		api.MissRotation(true)
 		c.Rotate()
 		write(10)
 		time.Sleep(65 * time.Second)
-		b.expect(t, want...)
+		sink.expect(t, want...)
 	})
 }
 
 // What is rotated while nobody follows goes on in the new file.
-func TestRotationDuringAnOutageCostsWhatIsGone(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+func TestRotationDuringOutageLosesOnlyRotatedLines(t *testing.T) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		c.Write("line 0")
 		c.Write("line 1")
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(time.Second)
-		b.expect(t, "line 0", "line 1")
+		sink.expect(t, "line 0", "line 1")
 		api.Deny("pods/log", 503)
 		api.Deny("pods", 503)
 		api.Cut()
@@ -326,7 +326,7 @@ func TestRotationDuringAnOutageCostsWhatIsGone(t *testing.T) {
 		api.Deny("pods/log", 0)
 		api.Deny("pods", 0)
 		time.Sleep(15 * time.Second)
-		b.expect(t, "line 2", "line 3")
+		sink.expect(t, "line 2", "line 3")
 		if n := testutil.ToFloat64(s.metrics.jumps); n != 1 {
 			t.Errorf("%v jumps", n)
 		}
@@ -334,34 +334,34 @@ func TestRotationDuringAnOutageCostsWhatIsGone(t *testing.T) {
 }
 
 // Labels are no part of a position, not even those that the key is made of.
-func TestChangedLabelsCostNoLine(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+func TestLabelChangeLosesNoLines(t *testing.T) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		for i := range 30 {
-			s.want(t, set, targetOf(c, "note", fmt.Sprint(i), "job", fmt.Sprint(i/4)))
+			s.updateTargets(t, set, targetOf(c, "note", fmt.Sprint(i), "job", fmt.Sprint(i/4)))
 			c.Write("line %d", i)
 			time.Sleep(10 * time.Second)
 		}
-		b.expect(t, all(30)...)
+		sink.expect(t, numberedLines(30)...)
 	})
 }
 
 // The last lines of a pod that is deleted are read, although it is no target any more.
 func TestDeletedPodIsReadToItsEnd(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		c.Write("line 0")
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(time.Second)
-		s.want(t, set)
+		s.updateTargets(t, set)
 		time.Sleep(time.Second)
 		c.Write("line 1")
 		api.Remove("shop", "web")
 		time.Sleep(time.Minute)
-		b.expect(t, all(2)...)
-		if n := s.places.Len(); n != 0 {
+		sink.expect(t, numberedLines(2)...)
+		if n := s.positions.Len(); n != 0 {
 			t.Errorf("%d positions are left", n)
 		}
 	})
@@ -369,7 +369,7 @@ func TestDeletedPodIsReadToItsEnd(t *testing.T) {
 
 // A target that is missing for a moment goes on as the same.
 func TestTargetThatComesBackIsReadOnce(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
 		n := 0
@@ -381,23 +381,23 @@ func TestTargetThatComesBackIsReadOnce(t *testing.T) {
 		}
 		grace := ownership.LogPolicy().Grace
 		for _, away := range []time.Duration{time.Second, grace, grace + 50*time.Millisecond, 2 * grace} {
-			s.want(t, set, targetOf(c))
+			s.updateTargets(t, set, targetOf(c))
 			write(2 * grace)
-			s.want(t, set)
+			s.updateTargets(t, set)
 			write(away)
 		}
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(time.Minute)
-		b.expect(t, all(n)...)
+		sink.expect(t, numberedLines(n)...)
 	})
 }
 
 // A clock that is set back makes lines that are older than all before.
-func TestClockThatIsSetBackCostsNoLine(t *testing.T) {
-	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+func TestClockRewindLosesNoLines(t *testing.T) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
 		c.Start()
-		s.want(t, set, targetOf(c))
+		s.updateTargets(t, set, targetOf(c))
 		for i := range 60 {
 			at := time.Now()
 			if i >= 20 {
@@ -410,6 +410,6 @@ func TestClockThatIsSetBackCostsNoLine(t *testing.T) {
 			}
 		}
 		time.Sleep(10 * time.Second)
-		b.expect(t, all(60)...)
+		sink.expect(t, numberedLines(60)...)
 	})
 }

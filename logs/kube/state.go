@@ -8,57 +8,57 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A run is one instance of a container. The zero run is none.
-type run struct {
+// A containerInstance is one instance of a container. The zero run is none.
+type containerInstance struct {
 	id       uint64 // a hash of the container's ID
 	restarts int32  // of the container, before this instance
 }
 
-// newRun returns the run of a container's ID, which may be empty.
-func newRun(id string, restarts int32) run {
+// newInstance returns the run of a container's ID, which may be empty.
+func newInstance(id string, restarts int32) containerInstance {
 	if id == "" {
-		return run{}
+		return containerInstance{}
 	}
-	return run{id: xxhash.Sum64String(id), restarts: restarts}
+	return containerInstance{id: xxhash.Sum64String(id), restarts: restarts}
 }
 
-// A state is what a pod's status says of one container.
-type state struct {
-	current  run   // whose log the API answers with; none: nothing has run yet
-	previous run   // whose log it answers with if it is asked for the previous one
-	began    int64 // when current was started, in Unix ns; 0: not known
-	running  bool  // current goes on
-	over     bool  // nothing will run after current
-	young    bool  // the pod is so new that nobody can have read previous and forgotten it
-	brief    bool  // another instance may begin at any moment
+// A containerState is what a pod's status says of one container.
+type containerState struct {
+	current    containerInstance // whose log the API answers with; none: nothing has run yet
+	previous   containerInstance // whose log it answers with if it is asked for the previous one
+	startedAt  int64             // when current was started, in Unix ns; 0: not known
+	running    bool              // current goes on
+	completed  bool              // nothing will run after current
+	isNewPod   bool              // the pod is so new that nobody can have read previous and forgotten it
+	mayRestart bool              // another instance may begin at any moment
 }
 
-// youth is how long after its creation all that a pod has written is read, although it was
+// newPodAge is how long after its creation all that a pod has written is read, although it was
 // restarted before somebody looked.
-const youth = 10 * time.Minute
+const newPodAge = 10 * time.Minute
 
 // stateOf returns the state of a container of any kind. ok is false if the pod does not
 // know it.
-func stateOf(pod *corev1.Pod, container string, now time.Time) (s state, ok bool) {
-	s.young = now.Sub(pod.CreationTimestamp.Time) < youth
+func stateOf(pod *corev1.Pod, container string, now time.Time) (s containerState, ok bool) {
+	s.isNewPod = now.Sub(pod.CreationTimestamp.Time) < newPodAge
 	for kind, list := range [][]corev1.ContainerStatus{
 		pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses, pod.Status.EphemeralContainerStatuses,
 	} {
 		for _, c := range list {
 			if c.Name == container {
-				s.read(&c)
-				s.over = !s.running && s.current != run{} && !startsAgain(pod, &c, kind)
-				s.brief = !s.over && (!s.running || now.Sub(c.State.Running.StartedAt.Time) < time.Minute)
+				s.readStatus(&c)
+				s.completed = !s.running && s.current != containerInstance{} && !willRestart(pod, &c, kind)
+				s.mayRestart = !s.completed && (!s.running || now.Sub(c.State.Running.StartedAt.Time) < time.Minute)
 				return s, true
 			}
 		}
 	}
-	return s, has(pod, container)
+	return s, hasContainer(pod, container)
 }
 
-// has reports whether a container is in the pod's specification: its status may be missing
+// hasContainer reports whether a container is in the pod's specification: its status may be missing
 // before the kubelet has seen it.
-func has(pod *corev1.Pod, container string) bool {
+func hasContainer(pod *corev1.Pod, container string) bool {
 	for _, list := range [][]corev1.Container{pod.Spec.Containers, pod.Spec.InitContainers} {
 		for _, c := range list {
 			if c.Name == container {
@@ -74,36 +74,36 @@ func has(pod *corev1.Pod, container string) bool {
 	return false
 }
 
-// read takes the runs from a status, by the rules of kubelets: see validateContainerLogStatus
+// readStatus takes the runs from a status, by the rules of kubelets: see validateContainerLogStatus
 // in Kubernetes.
-func (s *state) read(c *corev1.ContainerStatus) {
-	last := run{}
+func (s *containerState) readStatus(c *corev1.ContainerStatus) {
+	last := containerInstance{}
 	if t := c.LastTerminationState.Terminated; t != nil {
-		last = newRun(t.ContainerID, c.RestartCount-1)
+		last = newInstance(t.ContainerID, c.RestartCount-1)
 	}
 	switch {
 	case c.State.Running != nil:
-		s.current, s.previous, s.running = newRun(c.ContainerID, c.RestartCount), last, true
-		s.began = started(c.State.Running.StartedAt)
+		s.current, s.previous, s.running = newInstance(c.ContainerID, c.RestartCount), last, true
+		s.startedAt = unixNanoOrZero(c.State.Running.StartedAt)
 	case c.State.Terminated != nil && c.State.Terminated.ContainerID != "":
-		s.current, s.previous = newRun(c.State.Terminated.ContainerID, c.RestartCount), last
-		s.began = started(c.State.Terminated.StartedAt)
-	case last != run{}: // it waits for its next start
-		s.current = run{id: last.id, restarts: c.RestartCount}
+		s.current, s.previous = newInstance(c.State.Terminated.ContainerID, c.RestartCount), last
+		s.startedAt = unixNanoOrZero(c.State.Terminated.StartedAt)
+	case last != containerInstance{}: // it waits for its next start
+		s.current = containerInstance{id: last.id, restarts: c.RestartCount}
 	}
 }
 
-// started returns a time in Unix ns, or 0 if there is none.
-func started(at metav1.Time) int64 {
+// unixNanoOrZero returns a time in Unix ns, or 0 if there is none.
+func unixNanoOrZero(at metav1.Time) int64 {
 	if at.IsZero() {
 		return 0
 	}
 	return at.UnixNano()
 }
 
-// startsAgain reports whether a container that has ended will run once more. kind is the
+// willRestart reports whether a container that has ended will run once more. kind is the
 // list in which stateOf has found it.
-func startsAgain(pod *corev1.Pod, c *corev1.ContainerStatus, kind int) bool {
+func willRestart(pod *corev1.Pod, c *corev1.ContainerStatus, kind int) bool {
 	ended := c.State.Terminated
 	switch {
 	case pod.Status.Phase == corev1.PodSucceeded, pod.Status.Phase == corev1.PodFailed, kind == 2:
@@ -116,30 +116,30 @@ func startsAgain(pod *corev1.Pod, c *corev1.ContainerStatus, kind int) bool {
 	return pod.Spec.RestartPolicy != corev1.RestartPolicyNever
 }
 
-// A deed is what a follower does next.
-type deed uint8
+// A followAction is what a follower does next.
+type followAction uint8
 
 const (
-	awaitRun     deed = iota // nothing to read before the container starts, again or for the first time
-	restForEver              // all was read
-	readCurrent              // the log of the present instance, from its cursor
-	readPrevious             // that of the instance before
+	awaitStart   followAction = iota // nothing to read before the container starts, again or for the first time
+	stayIdle                         // all was read
+	readCurrent                      // the log of the present instance, from its cursor
+	readPrevious                     // that of the instance before
 )
 
-// next returns what to read after c, and whose log that is. done is the instance that was
+// nextAction returns what to read after c, and whose log that is. done is the instance that was
 // read to its end.
-func (s state) next(c Cursor, done uint64) (deed, run) {
-	reads := func(r run) bool { return c.Instance == r.id && r.id != 0 }
+func (s containerState) nextAction(c Cursor, done uint64) (followAction, containerInstance) {
+	isReading := func(r containerInstance) bool { return c.Instance == r.id && r.id != 0 }
 	switch {
-	case s.current == run{}:
-		return awaitRun, run{}
-	case reads(s.current) && done == s.current.id && s.over:
-		return restForEver, s.current
-	case reads(s.current) && done == s.current.id && !s.running:
-		return awaitRun, s.current
-	case reads(s.current), s.previous == run{}, reads(s.previous) && done == s.previous.id:
+	case s.current == containerInstance{}:
+		return awaitStart, containerInstance{}
+	case isReading(s.current) && done == s.current.id && s.completed:
+		return stayIdle, s.current
+	case isReading(s.current) && done == s.current.id && !s.running:
+		return awaitStart, s.current
+	case isReading(s.current), s.previous == containerInstance{}, isReading(s.previous) && done == s.previous.id:
 		return readCurrent, s.current
-	case reads(s.previous), c.Instance != 0, s.young && c == Cursor{}, c.Instance == 0 && c.begun() && c.Last.Time < s.began:
+	case isReading(s.previous), c.Instance != 0, s.isNewPod && c == Cursor{}, c.Instance == 0 && c.hasLastLine() && c.Last.Time < s.startedAt:
 		return readPrevious, s.previous
 	}
 	return readCurrent, s.current

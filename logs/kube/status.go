@@ -6,14 +6,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A reading is how a log is doing since this node reads it.
-type reading struct {
-	since   time.Time // when it began to; zero: it does not
-	problem string    // why it is not read; empty: it is
-	changed time.Time // when problem was last told
-	lines   int64     // that the sink has taken
-	taken   time.Time // when it took the last one
-	pace    pace      // of the program that writes it
+// A readStats is how a log is doing since this node reads it.
+type readStats struct {
+	since        time.Time // when it began to; zero: it does not
+	problem      string    // why it is not read; empty: it is
+	changed      time.Time // when problem was last told
+	lines        int64     // that the sink has taken
+	lastAccepted time.Time // when it took the last one
+	rate         lineRate  // of the program that writes it
 }
 
 // A Status is how one log of this node is doing.
@@ -27,12 +27,12 @@ type Status struct {
 	Updated time.Time     // when Problem was told, or when the last line was read
 }
 
-// fresh is how old a line may be when it is read: the runtime, the kubelet and the API server
+// normalLatency is how old a line may be when it is read: the runtime, the kubelet and the API server
 // have it before.
-const fresh = 2 * time.Second
+const normalLatency = 2 * time.Second
 
-// report notes why the log cannot be read; nil: it can.
-func (l *log) report(err error) {
+// setProblem notes why the log cannot be read; nil: it can.
+func (l *containerLog) setProblem(err error) {
 	text := ""
 	if err != nil {
 		text = telemetry.Text(err.Error())
@@ -45,21 +45,21 @@ func (l *log) report(err error) {
 }
 
 // status returns how the log is doing.
-func (l *log) status() Status {
+func (l *containerLog) status() Status {
 	t, c, now := l.target.Load(), l.cursor(), time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := Status{Target: *t, Since: l.state.since, Lines: l.state.lines, Problem: l.state.problem, Updated: l.state.changed}
-	if l.state.taken.After(s.Updated) {
-		s.Updated = l.state.taken
+	if l.state.lastAccepted.After(s.Updated) {
+		s.Updated = l.state.lastAccepted
 	}
-	if c.begun() {
+	if c.hasLastLine() {
 		s.Read = time.Unix(0, c.Last.Time).UTC()
 	}
-	switch busy := l.shelved > 0 || now.Sub(l.state.taken) < fresh; {
+	switch busy := l.buffered > 0 || now.Sub(l.state.lastAccepted) < normalLatency; {
 	case s.Problem != "":
 		s.Lag = now.Sub(l.state.changed)
-	case busy && c.begun() && now.Sub(s.Read) > 2*fresh:
+	case busy && c.hasLastLine() && now.Sub(s.Read) > 2*normalLatency:
 		s.Lag = now.Sub(s.Read)
 	}
 	return s

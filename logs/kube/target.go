@@ -23,17 +23,17 @@ type Target struct {
 	Discovered telemetry.Labels // as it was found
 	Stream     *logs.Stream     // of its lines
 	instance   string           // the container's ID, if discovery tells it
-	place      uint64           // names the log among those of a node, for good
+	id         uint64           // names the log among those of a node, for good
 	host       owner.Place
 }
 
 // spot returns the keys that place t on the ring. Its fetch key is that of the container.
 func (t *Target) spot() owner.Spot {
-	return owner.Spot{Key: t.Key, Fetch: owner.Key(placeOf(t.uid, t.name)), Place: t.host}
+	return owner.Spot{Key: t.Key, Fetch: owner.Key(logID(t.uid, t.name)), Place: t.host}
 }
 
-// identity has the labels that name a container. The first of each pair wins.
-var identity = [4][2]string{
+// identityLabels has the labels that name a container. The first of each pair wins.
+var identityLabels = [4][2]string{
 	{"__pod_namespace__", "__meta_kubernetes_namespace"},
 	{"__pod_name__", "__meta_kubernetes_pod_name"},
 	{"__pod_container_name__", "__meta_kubernetes_pod_container_name"},
@@ -61,7 +61,7 @@ func Targets(list []telemetry.Target, job string) (out []Target, leftOut int) {
 // containerOf returns the container that a target names, or false if a part is missing.
 func containerOf(t telemetry.Target) (c container, ok bool) {
 	for i, part := range []*string{&c.namespace, &c.pod, &c.name, &c.uid} {
-		for _, name := range identity[i] {
+		for _, name := range identityLabels[i] {
 			if *part == "" {
 				*part = t.Get(name)
 			}
