@@ -17,22 +17,22 @@ import (
 	"github.com/divvy-collector/divvy/kube"
 )
 
-// requestTimeout bounds a request that has a short answer.
+// requestTimeout limits requests that are not streamed.
 const requestTimeout = 30 * time.Second
 
-// An apiClient is the API server, asked no more often than it can bear.
+// An apiClient is a rate-limited client of the API server.
 type apiClient struct {
 	client  kubernetes.Interface
 	limiter *rate.Limiter
 }
 
-// Requests per second of one node. Each log takes two or three as it is begun.
+// The rate limit of one node, in requests per second. Starting a log takes two or three requests.
 const (
 	minRate    = 100
-	ratePerLog = 0.2 // so that all are begun within 15 s
+	ratePerLog = 0.2 // so that all logs are started within 15 s
 )
 
-// newAPIClient returns the API server of cfg, which is not asked yet.
+// newAPIClient returns a client for cfg. It makes no request.
 func newAPIClient(cfg *rest.Config) (*apiClient, error) {
 	cfg = rest.CopyConfig(cfg)
 	cfg.UserAgent, cfg.QPS = "divvy", -1
@@ -45,12 +45,12 @@ func newAPIClient(cfg *rest.Config) (*apiClient, error) {
 	return &apiClient{client: client, limiter: rate.NewLimiter(minRate, minRate)}, nil
 }
 
-// scaleRateLimit has the number of requests fit that of the logs.
+// scaleRateLimit sets the rate limit for n logs.
 func (a *apiClient) scaleRateLimit(n int) {
 	a.limiter.SetLimit(max(minRate, rate.Limit(float64(n)*ratePerLog)))
 }
 
-// getPod returns the pod of a container, or nil if it is gone.
+// getPod returns the pod of a container, or nil if it no longer exists.
 func (a *apiClient) getPod(ctx context.Context, c container) (*corev1.Pod, error) {
 	if err := a.limiter.Wait(ctx); err != nil {
 		return nil, err
@@ -76,15 +76,15 @@ func isStaticUID(uid string) bool {
 	return len(uid) == 32 && strings.Trim(uid, "0123456789abcdef") == ""
 }
 
-// A logRequest asks for a log.
+// A logRequest holds the options of a request for a log.
 type logRequest struct {
-	previous bool  // of the instance before
-	follow   bool  // until the container stops
+	previous bool  // read the previous instance
+	follow   bool  // stream until the container stops
 	since    int64 // Unix s; 0: from the beginning
-	last     bool  // the last line alone
+	last     bool  // read only the last line
 }
 
-// openLog returns the answer to r. It may come only with the first line.
+// openLog returns the response body for r. It may block until the first line arrives.
 func (a *apiClient) openLog(ctx context.Context, c container, r logRequest) (io.ReadCloser, error) {
 	if err := a.limiter.Wait(ctx); err != nil {
 		return nil, err

@@ -5,28 +5,28 @@ import (
 	"time"
 )
 
-// Kubelets that are reading older lines while a log is rotated stay in the old file, and
-// follow it in silence (kubernetes#126564). So while an answer goes on, the last line of the
-// log is asked for now and then, which is little work for a kubelet.
+// If a log is rotated while the kubelet is reading older lines, the kubelet silently keeps
+// following the old file (kubernetes#126564). To detect this, the last line of a followed log is
+// requested periodically, which is cheap for the kubelet.
 const (
-	firstCheckDelay  = 10 * time.Second // the next one comes after six times as long
+	firstCheckDelay  = 10 * time.Second // each further interval is six times as long
 	maxCheckInterval = time.Hour
 
-	// idleTimeout is for how long an answer that misses a line must bring nothing before it is
-	// ended: what is left of an old file is lost then.
+	// idleTimeout is how long a stream that lacks a line must be idle before it is cancelled.
+	// Cancelling it loses the rest of the old file.
 	idleTimeout = 5 * time.Second
 )
 
-// A followedStream is one that is followed.
+// A followedStream schedules the checks of a streaming response.
 type followedStream struct {
-	cancel    context.CancelFunc // nil: none is
-	nextCheck time.Time          // when to look whether it misses something
-	interval  time.Duration      // until the check after the next; 0: there was none yet
-	last      lineID             // the last line, as the check before has found it
+	cancel    context.CancelFunc // nil if no stream is open
+	nextCheck time.Time          // when to check for missing lines
+	interval  time.Duration      // between the last check and the next; 0 before the first
+	last      lineID             // the last line of the log when a check last cancelled a stream
 }
 
-// setFollowedStream notes the answer that is followed; nil: none is. Where one after the other breaks
-// off soon, they are checked as one.
+// setFollowedStream records the cancel function of the open stream, or nil if there is none.
+// Streams that break in quick succession are checked as if they were one.
 func (l *containerLog) setFollowedStream(cancel context.CancelFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -36,11 +36,12 @@ func (l *containerLog) setFollowedStream(cancel context.CancelFunc) {
 	}
 }
 
-// isBlockedLocked reports whether the answer waits for the sink: it cannot bring its next lines then,
-// and whoever ended it would lose them if the file was rotated. l.mu is held.
+// isBlockedLocked reports whether the stream is waiting for the sink. Such a stream cannot deliver
+// its next lines, and cancelling it would lose them if the file was rotated. The caller must hold
+// l.mu.
 func (l *containerLog) isBlockedLocked() bool { return l.buffered > 0 || l.blocked.Load() }
 
-// isCheckDue reports whether it is time to check the answer.
+// isCheckDue reports whether it is time to check the stream, and if so schedules the next check.
 func (l *containerLog) isCheckDue(now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,8 +54,8 @@ func (l *containerLog) isCheckDue(now time.Time) bool {
 	return true
 }
 
-// checkStream ends the answer that is followed if the log has a line that it does not bring. The
-// log is then asked for anew.
+// checkStream cancels the stream if it fails to deliver the last line of the log. The follower then
+// requests the log again.
 func (c *readerGroup) checkStream(l *containerLog) {
 	before := l.cursor()
 	f := follower{source: c.Source, api: c.api, log: l}
@@ -69,16 +70,17 @@ func (c *readerGroup) checkStream(l *containerLog) {
 		return
 	}
 	select {
-	case <-time.After(idleTimeout): // it may be on its way
+	case <-time.After(idleTimeout): // the line may be in flight
 	case <-c.ctx.Done():
 		return
 	}
 	l.cancelStaleStream(last, before.Last)
 }
 
-// cancelStaleStream ends the answer, unless a line has come since before. Of a line that was split, last
-// has the end alone, so that it is no reason a second time. While the answer waits for the
-// sink, or brings much older lines, it can miss a rotation, and is checked again soon.
+// cancelStaleStream cancels the stream if before is still the last line read. It does so only once
+// for each value of last, because last may identify just the end of a split line, which never
+// matches. A stream that is blocked by the sink or far behind can still miss a rotation, so it is
+// checked again soon.
 func (l *containerLog) cancelStaleStream(last, before lineID) {
 	now := l.cursor()
 	l.mu.Lock()
@@ -93,7 +95,7 @@ func (l *containerLog) cancelStaleStream(last, before lineID) {
 		return
 	}
 	l.stream.last = last
-	if last.unixSecond() < now.Since { // the clock was set back, nobody knows how far
+	if last.unixSecond() < now.Since { // the clock was set back by an unknown amount
 		l.tracker, l.held = newCursorTracker(Cursor{Last: now.Last, Run: now.Run}), nil
 	}
 	l.stream.cancel()

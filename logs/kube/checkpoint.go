@@ -8,8 +8,9 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// runCheckpoints passes cursors to the table until ctx is done, for the heirs of this node. A
-// cursor counts once the receivers have the lines before it, because the disk may die with the node.
+// runCheckpoints passes cursors to the table until ctx is done, for the successors of this node. A
+// cursor is passed only once the receivers have the lines before it, because the disk may be lost
+// with the node.
 func (s *Source) runCheckpoints(ctx context.Context) {
 	tick := time.NewTicker(ownership.LogCheckpointInterval)
 	defer tick.Stop()

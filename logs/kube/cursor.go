@@ -7,68 +7,69 @@ import (
 	"time"
 )
 
-// maxSkewSeconds is by how many seconds a line may be older than one that stands before it in
-// the log: lines of stdout and stderr are stamped apart.
+// maxSkewSeconds is how much older a line may be than a line before it in the log. The runtime
+// timestamps stdout and stderr independently.
 const maxSkewSeconds = 3
 
-// A lineID names a line by its time and a hash of its text.
+// A lineID identifies a line by its timestamp and a hash of its text.
 type lineID struct {
 	Time int64 // Unix ns
 	Hash uint32
 }
 
-// unixSecond returns the line's time in whole seconds, as the API takes them.
+// unixSecond returns the timestamp in whole seconds, the resolution of the API.
 func (id lineID) unixSecond() int64 { return id.Time / int64(time.Second) }
 
-// A Cursor says how far the log of one instance of a container was read. The zero Cursor
-// is its beginning.
+// A Cursor is a position in the log of one container instance. The zero Cursor is the start of the
+// log.
 //
-// The times in a log do not only rise, so the time of the last line is no position. But a
-// kubelet that is asked for lines since a time leaves out the older ones one by one, in the
-// order of its file. So an answer since Since begins with First, and its first Taken lines
-// are those that were read; the last of them is Last.
+// Timestamps in a log are not monotonic, so the last timestamp does not define a position. However,
+// the kubelet applies sinceTime to each line separately and keeps the order of the file. The
+// response for Since therefore starts with First, and its first Taken lines, which end with Last,
+// have already been read.
 type Cursor struct {
-	Instance uint64 // names the container's ID; 0: not known
-	Restarts int32  // of the container, before this instance
+	Instance uint64 // hash of the container ID; 0 if unknown
+	Restarts int32  // restarts before this instance
 
 	Since int64  // Unix s
-	Taken uint32 // 0: Last is to be looked for in the answer, if there is one
+	Taken uint32 // 0: search the response for Last, if Last is set
 	First lineID
 	Last  lineID
-	Run   uint32 // how many lines in a row had the time of Last
+	Run   uint32 // consecutive lines with the timestamp of Last
 }
 
-// cursorAfter returns the cursor of a log of which nothing is known but the time of the last line,
-// in whole microseconds. That has no hash; a line whose own is 0 is found by its time as well.
+// cursorAfter returns a cursor for a log of which only the last timestamp is known, in Unix ns with
+// microsecond precision. The cursor has no hash. A line whose real hash is 0 is likewise matched by
+// its timestamp.
 func cursorAfter(at int64) Cursor {
 	return Cursor{Since: at/int64(time.Second) - maxSkewSeconds, Last: lineID{Time: at}}
 }
 
-// hasLastLine reports whether a line was read.
+// hasLastLine reports whether any line has been read.
 func (c *Cursor) hasLastLine() bool { return c.Last != lineID{} }
 
-// A cursorTracker remembers enough of the last lines to say where the log goes on. The zero trail
-// is that of a log that is read from its beginning.
+// A cursorTracker records enough about the latest lines to compute a Cursor. The zero value is at
+// the start of a log.
 type cursorTracker struct {
-	seconds []secondBucket // in ascending order, of which each reaches up to the next
+	seconds []secondBucket // ascending; each bucket extends to the next
 	newest  int64          // Unix s of the newest line
 	last    lineID
 	run     uint32
 
-	// beforeRewind is the newest second from before the clock was set back. Some lines from then
-	// are as new as those after it, and were not counted. 0: it was not.
+	// beforeRewind is the newest second seen before the clock was set back, or 0 if it never was.
+	// Lines from that period may overlap later ones in time, and are not counted.
 	beforeRewind int64
 }
 
-// A secondBucket counts the lines that have its time or a later one, up to the next second.
+// A secondBucket counts the lines with timestamps from at up to the next bucket.
 type secondBucket struct {
 	at    int64 // Unix s
 	lines uint32
 	first lineID // the first line of the log that is not older than at
 }
 
-// newCursorTracker returns the trail of who goes on from c. Its lines need not be told apart: they
-// count as long as one of them does.
+// newCursorTracker returns a tracker that resumes from c. The lines of c share one bucket, so all
+// of them are counted for as long as any is.
 func newCursorTracker(c Cursor) cursorTracker {
 	t := cursorTracker{last: c.Last, run: c.Run, newest: c.Last.unixSecond() + maxSkewSeconds}
 	if c.Since > 0 || c.Taken > 0 {
@@ -80,7 +81,7 @@ func newCursorTracker(c Cursor) cursorTracker {
 	return t
 }
 
-// add notes the next line.
+// add records the next line.
 func (t *cursorTracker) add(id lineID) {
 	if id.Time != t.last.Time {
 		t.run = 0
@@ -112,7 +113,7 @@ func (t *cursorTracker) add(id lineID) {
 	}
 }
 
-// cursor returns where the log goes on, without the instance.
+// cursor returns the position after the last line, without the instance.
 func (t *cursorTracker) cursor() Cursor {
 	c := Cursor{Last: t.last, Run: t.run}
 	if len(t.seconds) == 0 {
@@ -129,8 +130,8 @@ func (t *cursorTracker) cursor() Cursor {
 	return c
 }
 
-// A lineSequence numbers lines, so that who appends a line once more gives it the same number:
-// by its time, and how many lines before it had the same one.
+// A lineSequence numbers lines so that a line that is read again gets the same number: its
+// timestamp plus the count of directly preceding lines with that timestamp.
 type lineSequence struct {
 	time int64
 	run  uint32
@@ -145,15 +146,15 @@ func (n *lineSequence) next(at int64) int64 {
 	return at + int64(n.run) - 1
 }
 
-// A duplicateFilter leaves out the lines at the beginning of an answer that were read already.
+// A duplicateFilter skips the lines at the start of a response that have already been read.
 type duplicateFilter struct {
 	cursor Cursor
 	seen   uint32
 }
 
-// errCursorMismatch says that an answer does not begin with the lines that were read: the file was
-// rotated, or it is that of another instance.
-var errCursorMismatch = errors.New("the log does not go on where it was read")
+// errCursorMismatch means that a response does not start with the lines already read: the file was
+// rotated, or belongs to another instance.
+var errCursorMismatch = errors.New("the log does not match the read position")
 
 // isNew reports whether the next line is new.
 func (s *duplicateFilter) isNew(id lineID) (bool, error) {
@@ -167,21 +168,21 @@ func (s *duplicateFilter) isNew(id lineID) (bool, error) {
 	return false, nil
 }
 
-// A cursorSearch looks for the last line that was read in an answer that was asked for since
-// Since.
+// A cursorSearch finds the last line read in a response that starts at cursor.Since.
 type cursorSearch struct {
 	cursor Cursor
 	seen   uint32
 	first  lineID
-	found  uint32 // lines up to the last one that was read; 0: it has not come
-	last   lineID // the last of them
+	found  uint32 // lines up to and including the match; 0 if there is none yet
+	last   lineID // the matching line
 
-	// Of a cursor that has a time alone: found ends before the first line that is newer, and
-	// the line itself has come.
+	// For a cursor with only a timestamp, newer is set once a newer line has been seen, and exact
+	// once a line with that timestamp has. Without an exact match, found ends before the first
+	// newer line.
 	newer, exact bool
 }
 
-// add looks at the next line.
+// add examines the next line.
 func (s *cursorSearch) add(id lineID) {
 	if s.seen == 0 {
 		s.first = id
@@ -201,12 +202,12 @@ func (s *cursorSearch) add(id lineID) {
 	}
 }
 
-// result returns the cursor with what was found. If the last line is not in the answer, all
-// of it is new.
+// result returns the corrected cursor. If the last line read is not in the response, the whole
+// response is new.
 func (s *cursorSearch) result() (c Cursor, found bool) {
 	c = s.cursor
 	switch {
-	case s.found == 0 && c.Last.Hash == 0: // the time alone says what is new
+	case s.found == 0 && c.Last.Hash == 0: // only the timestamp determines which lines are new
 		return Cursor{Instance: c.Instance, Restarts: c.Restarts, Since: c.Since}, false
 	case s.found == 0:
 		return Cursor{Instance: c.Instance, Restarts: c.Restarts}, false
@@ -215,11 +216,11 @@ func (s *cursorSearch) result() (c Cursor, found bool) {
 	return c, true
 }
 
-// A cursor is stored and handed over as numbers:
+// A cursor is stored and handed over in this format:
 //
 //	| 1 | instance uint64 | restarts, since, taken, time and hash of First, of Last, run, all uvarint |
 //
-// What a later version adds follows them.
+// Later versions may append fields.
 const cursorVersion = 1
 
 // encode returns c for decodeCursor.
@@ -234,7 +235,7 @@ func (c Cursor) encode() []byte {
 	return b
 }
 
-// decodeCursor is the inverse of encode, and returns false for what is none.
+// decodeCursor is the inverse of encode. It returns false if b is invalid.
 func decodeCursor(b []byte) (c Cursor, ok bool) {
 	if len(b) < 9 || b[0] != cursorVersion {
 		return c, false

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// A follower that is told nothing but bytes and a cursor. Each turn is a request whose
-// answer breaks off somewhere, by another node than the one before.
+// A reader is a follower whose only state is an encoded cursor. It simulates a different node for
+// each request, whose response is interrupted at an arbitrary point.
 type reader struct {
 	cursor []byte // nil: none
 	got    []string
 	seeks  int
 }
 
-// readResponse asks k and reads up to most bytes of its answer.
+// readResponse requests the log from k and reads up to maxBytes.
 func (r *reader) readResponse(k *kubelet, maxBytes int) error {
 	c, _ := decodeCursor(r.cursor)
 	body := k.serveLog(c.Since)
@@ -60,8 +60,8 @@ func (r *reader) seek(c Cursor, body []byte) Cursor {
 	return c
 }
 
-// generateLog writes n lines as two streams do that are stamped apart: some lines are up to
-// late behind the time of those before them, and some are split.
+// generateLog returns n lines of two independently timestamped streams. Some lines are older than
+// their predecessors by up to late, and some are split.
 func generateLog(r *rand.Rand, n int, late time.Duration) (file []fragment) {
 	now := int64(1_790_000_000) * int64(time.Second)
 	for i := range n {
@@ -81,7 +81,8 @@ func generateLog(r *rand.Rand, n int, late time.Duration) (file []fragment) {
 	return file
 }
 
-// Whatever breaks off where, and whoever goes on, each line comes once and in order.
+// Each line arrives once and in order, wherever a response is interrupted and whichever node
+// resumes.
 func TestCursorResumesAfterAnyInterruption(t *testing.T) {
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -94,7 +95,7 @@ func TestCursorResumesAfterAnyInterruption(t *testing.T) {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 		}
-		for range 2 { // what was sought is read in the next turn
+		for range 2 { // after a seek, only the next request reads the lines
 			if err := r.readResponse(&kubelet{file: file}, 1<<20); err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
@@ -108,7 +109,7 @@ func TestCursorResumesAfterAnyInterruption(t *testing.T) {
 	}
 }
 
-// diff returns the first lines of a from where on it is not b.
+// diff returns a few lines of a, starting at the first difference from b.
 func diff(a, b []string) []string {
 	for i := range a {
 		if i >= len(b) || a[i] != b[i] {

@@ -1,30 +1,31 @@
-// Package kube follows the logs of containers over the API of Kubernetes. The nodes of a
-// cluster share them, and a log that moves takes along how far it was read.
+// Package kube follows container logs through the Kubernetes API. The nodes of a cluster share the
+// logs, and a log's position is handed over when its owner changes.
 //
 //	pods/NAME ────────► state ─► next instance to read
-//	pods/NAME/log ────► splitter ─► sieve ─┐
-//	                                       ├─► shelf ─► Sink.Append ─► trail ─► Cursor
+//	pods/NAME/log ────► split ─► skip old ─┐
+//	                                       ├─► lineBuffer ─► Sink.Append ─► cursorTracker ─► Cursor
 //	logs of other containers ──────────────┘
 //
-// Times in a log do not only rise, and an answer begins with a whole second. So a position
-// says how many lines since a second were read, and which the last one was: see Cursor. It
-// also tells the log of one instance of a container from that of another, and a file from
-// the one that took its place.
+// Timestamps in a log are not monotonic, and a request can only start at a whole second. A position
+// therefore counts the lines read since a given second and identifies the last of them: see Cursor.
+// It also distinguishes the instances of a container, and detects file rotation.
 //
-// A container that is started again has a new log, and the API still has the one before. An
-// instance is read to its end before the next one is begun (state.next).
+// A restarted container has a new log, and the API still serves the previous one. Each instance is
+// read to its end before the next one (containerState.nextAction).
 //
 // An ownership.Table decides which logs this node reads, and exchanges their cursors with other
-// nodes (share.go). The labels of a log are no part of its position.
+// nodes (ownership.go). The labels of a log are not part of its position.
 //
-// Invariant: what has no time is no line: it is the rest of a split line, or an error of the
-// kubelet.
-// Invariant: a position is saved and handed over when the sink has taken the lines before it,
-// and not those that a later stage still holds. Lines that are read again because the process
-// was killed between the two have the same Origin.ID and At, by which a log that has them
-// leaves them out.
-// Invariant: when Run returns, nothing that it began is alive.
+// Invariant: text without a timestamp is not a log line, but the rest of a split line or a kubelet
+// error.
 //
-// Limitations: the API has the present file of an instance and of the one before. What was
-// rotated away while nobody followed is missing, and counted as a jump.
+// Invariant: a position is saved and handed over only after the sink has accepted the lines before
+// it, and it excludes lines that a later stage still holds. If the process is killed before the
+// position is saved, the lines are read again with the same Origin.ID and At, so that a queue can
+// drop the duplicates.
+//
+// Invariant: when Run returns, all of its goroutines have exited.
+//
+// Limitations: the API serves only the latest file of the current and the previous instance. Lines
+// that are rotated away while no node follows the log are lost; this is counted as a jump.
 package kube

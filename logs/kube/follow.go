@@ -15,23 +15,23 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Pauses between two looks at a container.
+// The backoff between two polls of a container.
 const (
 	minBackoff      = 250 * time.Millisecond
-	maxBackoff      = 4 * time.Second // so that no instance of one that crashes again and again is missed
+	maxBackoff      = 4 * time.Second // short enough to see every instance of a crash loop
 	maxErrorBackoff = 10 * time.Second
 )
 
-// A readResult is how an answer went.
+// A readResult is the result of reading one response.
 type readResult struct {
-	lines   int     // that were new
-	partial *lineID // what stood behind the last end of a line
+	lines   int     // number of new lines
+	partial *lineID // the unterminated last line, if any
 	text    []byte
-	err     error // nil: the answer has ended as it should
+	err     error // nil if the response ended normally
 }
 
-// followLog reads the log of a container until ctx is done, or its pod is gone. It reports
-// whether that is so.
+// followLog reads the log of a container until ctx is done or the pod is deleted. It reports
+// whether the pod was deleted.
 func (s *Source) followLog(ctx context.Context, api *apiClient, l *containerLog) (gone bool) {
 	f := follower{source: s, api: api, log: l}
 	for retries := 0; ctx.Err() == nil; {
@@ -61,23 +61,23 @@ type follower struct {
 	source      *Source
 	api         *apiClient
 	log         *containerLog
-	needsSeek   bool   // the last answer did not begin where the log was read
-	interrupted bool   // the last answer broke off while the container ran
-	partial     lineID // what stood behind the last end of a line in the answer before
+	needsSeek   bool   // the last response did not match the cursor
+	interrupted bool   // the last stream broke while the container was running
+	partial     lineID // the unterminated last line of the previous response
 
 	// failingSince is the start of the current run of kubelet errors for the previous
 	// instance, or zero.
 	failingSince time.Time
 }
 
-// A waitMode is what follows a turn that has read nothing.
+// A waitMode selects how a follower waits after a poll that made no progress.
 type waitMode uint8
 
 const (
-	waitBackoff      waitMode = iota // after a pause that grows
-	waitErrorBackoff                 // after a longer one: something is wrong
+	waitBackoff      waitMode = iota // exponential backoff
+	waitErrorBackoff                 // longer backoff, after an error
 	waitForDiscovery                 // until discovery sees a change
-	stopFollowing                    // for good
+	stopFollowing                    // the pod was deleted
 )
 
 // awaitChange waits until the container may have started, or for timeout.
@@ -89,13 +89,13 @@ func (f *follower) awaitChange(ctx context.Context, timeout <-chan time.Time) {
 	}
 }
 
-// pollContainer looks at the container and reads what there is to read. It reports whether that was
-// anything.
+// pollContainer fetches the state of the container and reads the available lines. It reports
+// whether it made progress.
 func (f *follower) pollContainer(ctx context.Context) (waitMode, bool) {
 	if err := f.log.awaitSink(ctx); err != nil {
 		return waitBackoff, false
 	}
-	if f.interrupted { // its log says whether it is the same
+	if f.interrupted { // the cursor detects a change of instance
 		f.interrupted = false
 		return f.readInstance(ctx, readCurrent, containerState{running: true})
 	}
@@ -103,7 +103,7 @@ func (f *follower) pollContainer(ctx context.Context) (waitMode, bool) {
 	switch {
 	case ctx.Err() != nil:
 		return waitBackoff, false
-	case apierrors.IsForbidden(err): // and may its log be read?
+	case apierrors.IsForbidden(err): // report a missing permission for pods/log as well
 		_, denied := f.scanLines(ctx, logRequest{last: true}, func(logLine) error { return nil })
 		f.log.setProblem(errors.Join(err, denied))
 		return waitErrorBackoff, false
@@ -145,7 +145,7 @@ func (f *follower) pollContainer(ctx context.Context) (waitMode, bool) {
 	return f.readInstance(ctx, action, st)
 }
 
-// readInstance reads the log of an instance from the cursor on.
+// readInstance reads the log of an instance, starting at the cursor.
 func (f *follower) readInstance(ctx context.Context, action followAction, st containerState) (waitMode, bool) {
 	c, sought := f.log.cursor(), f.needsSeek
 	f.needsSeek = c.hasLastLine() && c.Taken == 0
@@ -183,7 +183,7 @@ func (f *follower) readInstance(ctx context.Context, action followAction, st con
 	switch {
 	case ctx.Err() != nil:
 		return waitBackoff, false
-	case requestCtx.Err() != nil: // it has missed something
+	case requestCtx.Err() != nil: // checkStream found a missing line
 		f.interrupted = c.hasLastLine() || progressed
 		return waitBackoff, true
 	case errors.Is(res.err, errCursorMismatch):
@@ -202,7 +202,7 @@ func (f *follower) readInstance(ctx context.Context, action followAction, st con
 	switch {
 	case r.follow:
 		return waitBackoff, progressed
-	case res.partial != nil && *res.partial != f.partial: // it may have been cut: is it the same once more?
+	case res.partial != nil && *res.partial != f.partial: // the line may be truncated: accept it once two responses agree
 		f.partial = *res.partial
 		return waitBackoff, true
 	case res.partial != nil:
@@ -230,8 +230,8 @@ func (f *follower) isPreviousLost(err error) bool {
 	return removed || !f.failingSince.IsZero() && time.Since(f.failingSince) >= previousTimeout
 }
 
-// skipPrevious counts the log of the previous instance as lost, so that the next turn reads
-// the current instance.
+// skipPrevious counts the log of the previous instance as lost, so that the next poll reads the
+// current instance.
 func (f *follower) skipPrevious() (waitMode, bool) {
 	f.needsSeek, f.failingSince = false, time.Time{}
 	f.source.metrics.lost.Inc()
@@ -239,19 +239,19 @@ func (f *follower) skipPrevious() (waitMode, bool) {
 	return waitBackoff, true
 }
 
-// rejectionTimeout is how long it takes at most until a request is refused: one that goes on is an
-// answer, though it may have no line yet.
+// rejectionTimeout is the longest time that the API server takes to reject a request. A request
+// that lasts longer counts as successful, even before its first line.
 const rejectionTimeout = 2 * time.Second
 
-// errBroken says that an answer has no end.
+// errBroken means that a response ended prematurely.
 var errBroken = errors.New("the connection broke")
 
-// errRestarted says that the container was started again while its log was asked for.
-var errRestarted = errors.New("the container was started again")
+// errRestarted means that the container restarted during the request for its log.
+var errRestarted = errors.New("the container was restarted")
 
-// confirmInstance returns an error if the container was started again since the last look: then
-// the answer that has begun is perhaps not that of the instance that was asked for. Once a
-// line was read the log itself says that.
+// confirmInstance returns an error if the container has restarted since the last poll, in which
+// case the open response may belong to another instance. Once a line has been read, the cursor
+// detects this instead.
 func (f *follower) confirmInstance(ctx context.Context, previous bool) error {
 	pod, err := f.api.getPod(ctx, f.log.container)
 	if err != nil || pod == nil {
@@ -268,7 +268,8 @@ func (f *follower) confirmInstance(ctx context.Context, previous bool) error {
 	return nil
 }
 
-// bufferNewLines reads an answer and puts its new lines on the shelf, unless sure returns an error.
+// bufferNewLines requests the log and adds its new lines to the buffer. It calls confirm before
+// each of them and stops on an error.
 func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, confirm func() error) (res readResult) {
 	filter, number, strayText := duplicateFilter{cursor: c}, lineSequence{time: c.Last.Time, run: c.Run}, ""
 	rest, err := f.scanLines(ctx, r, func(l logLine) error {
@@ -307,7 +308,7 @@ func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, c
 	return res
 }
 
-// appendPartialLine puts a line on the shelf that no answer has ended. It follows c and what came after.
+// appendPartialLine buffers an unterminated line after all earlier lines, and waits for the sink.
 func (f *follower) appendPartialLine(ctx context.Context, l logLine, c Cursor) error {
 	if err := f.log.awaitSink(ctx); err != nil {
 		return err
@@ -320,11 +321,11 @@ func (f *follower) appendPartialLine(ctx context.Context, l logLine, c Cursor) e
 	return f.log.awaitSink(ctx)
 }
 
-// largeBuffers are for those that have much to read.
+// largeBuffers holds read buffers for busy logs.
 var largeBuffers = sync.Pool{New: func() any { b := make([]byte, 64<<10); return &b }}
 
-// scanLines calls emit for each line of an answer, and returns what stands behind the last end
-// of a line.
+// scanLines requests the log, calls emit for each line, and returns the text after the last
+// newline.
 func (f *follower) scanLines(ctx context.Context, r logRequest, emit func(logLine) error) (logLine, error) {
 	body, err := f.api.openLog(ctx, f.log.container, r)
 	if err != nil {
@@ -332,7 +333,7 @@ func (f *follower) scanLines(ctx context.Context, r logRequest, emit func(logLin
 	}
 	defer body.Close()
 	var lines lineSplitter
-	small := make([]byte, 1<<10) // most logs have a line now and then
+	small := make([]byte, 1<<10) // most logs are quiet
 	buf, large := small, (*[]byte)(nil)
 	defer func() {
 		if large != nil {
@@ -362,7 +363,7 @@ func (f *follower) scanLines(ctx context.Context, r logRequest, emit func(logLin
 	}
 }
 
-// seekCursor looks for the last line that was read: the file was rotated, or is another one.
+// seekCursor searches for the last line read, after the file was rotated or replaced.
 func (f *follower) seekCursor(ctx context.Context, previous bool) error {
 	c := f.log.cursor()
 	if !c.hasLastLine() {
@@ -386,7 +387,7 @@ func (f *follower) seekCursor(ctx context.Context, previous bool) error {
 	return nil
 }
 
-// isPermanentError reports whether the API server has answered, and will answer the same again.
+// isPermanentError reports whether the API server rejected a request and would reject a retry.
 func isPermanentError(err error) bool {
 	return apierrors.IsBadRequest(err) || apierrors.IsNotFound(err)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The lines of a stream do not depend on the size of its chunks, and their times are those of
+// The lines of a stream do not depend on the size of its chunks, and their timestamps agree with
 // package time. The position may come from a peer, so it is fuzzed as well.
 func FuzzLogStream(f *testing.F) {
 	const stream = "2026-01-02T03:04:05.000000001Z a\r\nerror\n2026-01-02T03:04:09.000000001+01:00 b\n2026-01-02T03:04:05.100000000Z c"

@@ -10,15 +10,14 @@ type fragment struct {
 	at     int64 // Unix ns
 	text   string
 	stderr bool
-	more   bool // the line goes on in the next piece
+	more   bool // the line continues in the next fragment
 }
 
-// A kubelet is a plain model of how one answers for the log of a container. It knows the
-// present file alone.
+// A kubelet is a simple model of the kubelet's log endpoint. It serves only the current file.
 type kubelet struct{ file []fragment }
 
-// serveLog returns the log since a time in Unix s, as k8s.io/cri-client writes it: what is
-// older is left out piece by piece, and a time stands before a piece that begins a line.
+// serveLog returns the log since a time in Unix s, as k8s.io/cri-client does: older fragments are
+// filtered out individually, and a timestamp precedes each fragment that starts a line.
 func (k *kubelet) serveLog(since int64) []byte {
 	var out bytes.Buffer
 	begins := true
@@ -37,7 +36,7 @@ func (k *kubelet) serveLog(since int64) []byte {
 	return out.Bytes()
 }
 
-// parseLines returns the lines of an answer that have a time.
+// parseLines returns the lines of a response that have a timestamp.
 func parseLines(body []byte) (list []string) {
 	var s lineSplitter
 	_ = s.splitChunk(body, func(l logLine) error {

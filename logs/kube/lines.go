@@ -7,26 +7,26 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// maxLineBytes bounds a line. What is longer is cut there, and counted.
+// maxLineBytes limits the length of a line. Longer lines are truncated and counted.
 const maxLineBytes = 1 << 20
 
-// A logLine is one line of an answer. Kubelets put its time before it:
+// A logLine is one line of a response. The kubelet prefixes it with a timestamp:
 //
 //	2006-01-02T15:04:05.123456789Z text
 //
-// What has no time is no line of a log: it is the rest of a split line that began before
-// the time that was asked for, or an error of the kubelet.
+// Text without a timestamp is not a line of the log. It is either the rest of a split line that
+// started before the requested time, or a kubelet error.
 type logLine struct {
 	lineID
-	text      []byte // without the end of the line; valid until the splitter is used again
-	stray     bool   // has no time
-	truncated bool   // was longer
+	text      []byte // without the newline; valid until the splitter is used again
+	stray     bool   // has no timestamp
+	truncated bool   // exceeded maxLineBytes
 }
 
-// A lineSplitter makes lines of an answer that comes in pieces.
+// A lineSplitter splits the chunks of a response into lines.
 type lineSplitter struct {
-	partial    []byte // the beginning of a line whose end is still to come
-	truncated  bool   // more of it has come than is kept
+	partial    []byte // the start of an unterminated line
+	truncated  bool   // partial has overflowed
 	timestamps timestampParser
 }
 
@@ -52,19 +52,19 @@ func (s *lineSplitter) splitChunk(chunk []byte, emit func(logLine) error) error 
 	}
 }
 
-// appendPartial adds the next part to the open line.
+// appendPartial extends the unterminated line, up to the size limit.
 func (s *lineSplitter) appendPartial(part []byte) {
 	room := maxTimestampLen + maxLineBytes - len(s.partial)
 	s.truncated = s.truncated || len(part) > room
 	s.partial = append(s.partial, part[:min(len(part), room)]...)
 }
 
-// partialLine returns what stands behind the last end of a line, or false if there is nothing.
+// partialLine returns the text after the last newline, or false if there is none.
 func (s *lineSplitter) partialLine() (logLine, bool) {
 	return s.parseLine(s.partial), len(s.partial) > 0
 }
 
-// parseLine reads the time before a line.
+// parseLine separates the timestamp from the text of a line.
 func (s *lineSplitter) parseLine(text []byte) logLine {
 	at, size := s.timestamps.parse(text)
 	l := logLine{text: text[size:], stray: size == 0, truncated: s.truncated}
@@ -78,23 +78,22 @@ func (s *lineSplitter) parseLine(text []byte) logLine {
 	return l
 }
 
-// carriageReturn ends the lines of terminals and of programs for Windows. It is no part of
-// the text.
+// carriageReturn ends the lines of terminals and Windows programs. It is not part of the text.
 var carriageReturn = []byte("\r")
 
-// maxTimestampLen is the length of the longest time, with the space behind it.
+// maxTimestampLen is the length of the longest timestamp, including the trailing space.
 const maxTimestampLen = len("2006-01-02T15:04:05.123456789+07:00 ")
 
-// A timestampParser reads times. It remembers the last one, since the next is mostly of the same
-// second.
+// A timestampParser parses timestamps. It caches the last second, which consecutive lines usually
+// share.
 type timestampParser struct {
 	text   [len("2006-01-02T15:04:05")]byte
 	zone   [6]byte
 	second int64 // Unix ns
 }
 
-// parse returns the time that text begins with, in Unix ns, and its length with the space
-// behind it; 0 and 0 if there is none.
+// parse returns the timestamp at the start of text in Unix ns, and its length including the
+// trailing space. It returns 0, 0 if there is none.
 func (s *timestampParser) parse(text []byte) (at int64, size int) {
 	const date, fraction = len(s.text), len("2006-01-02T15:04:05.123456789")
 	size = fraction + 2
@@ -114,7 +113,7 @@ func (s *timestampParser) parse(text []byte) (at int64, size int) {
 	zone := text[fraction : size-1]
 	if string(s.text[:]) != string(text[:date]) || string(s.zone[:len(zone)]) != string(zone) {
 		t, err := time.Parse(time.RFC3339, string(text[:date])+string(zone))
-		if err != nil || t.Year() < 1970 || t.Year() > 2261 { // what int64 has room for
+		if err != nil || t.Year() < 1970 || t.Year() > 2261 { // the range of int64 nanoseconds
 			return 0, 0
 		}
 		copy(s.text[:], text)
@@ -122,7 +121,7 @@ func (s *timestampParser) parse(text []byte) (at int64, size int) {
 		s.second = t.UnixNano()
 	}
 	if s.second == 0 && ns == 0 {
-		ns = 1 // a mark has a time
+		ns = 1 // a lineID needs a non-zero timestamp
 	}
 	return s.second + ns, size
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A List has the same containers as the result of Targets, but takes a few words for each. A source
-// builds a Target only for the logs that it reads. A List is for one Source, and is invalid once
-// that has got another one.
+// A List has the same containers as the result of Targets, but needs only a few machine words for
+// each. A source builds a Target only for the logs that it reads. A List belongs to one Source, and
+// becomes invalid when that source receives another List.
 type List struct {
 	entries   []listEntry
-	positions keyindex.Index[uint64] // by place
+	positions keyindex.Index[uint64] // by Target.id
 	build     func(position int) Target
 	lister    *Lister // reuses the memory; may be nil
 }
@@ -45,7 +45,7 @@ func computeKeys(t telemetry.Target) containerKeys {
 type Lister struct {
 	keys  targetlist.Memo[containerKeys]
 	seen  keyindex.Index[owner.Key] // is kept only for its memory
-	spare atomic.Pointer[List]      // a released one
+	spare atomic.Pointer[List]      // a released List
 }
 
 // List is like Targets, followed by KeepMeta if keepMeta is set.
@@ -84,7 +84,8 @@ func (l *List) release() {
 	}
 }
 
-// addEntry appends an entry. A container that is read twice, with other labels, gets the next free place.
+// addEntry appends an entry. A container that is listed again with different labels gets the next
+// free ID.
 func (l *List) addEntry(e listEntry) {
 	for !l.positions.Add(e.id) {
 		e.id++

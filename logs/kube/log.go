@@ -15,32 +15,31 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// maxHeld bounds the lines of a log that are remembered because a later stage holds one of
-// them. Beyond it a restart may lose what is held.
+// maxHeld limits the lines that are tracked per log while a later stage holds one of them. Above
+// the limit, a restart may lose held lines.
 const maxHeld = 100_000
 
-// A containerLog is what this node knows of the log of one container. Any number of goroutines may
-// use it.
+// A containerLog is this node's state for the log of one container. It is safe for concurrent use.
 type containerLog struct {
 	container
 	target atomic.Pointer[Target]
 	origin *logs.Origin
-	wake   chan struct{} // has a value when the container may have started
+	wake   chan struct{} // signalled when the container may have started
 
-	blocked atomic.Bool // its next line waits for room on the shelf
+	blocked atomic.Bool // the next line is waiting for space in the buffer
 
 	mu       sync.Mutex
-	instance containerInstance // whose lines were read last
+	instance containerInstance // the instance that was read last
 	done     uint64            // the instance that was read to its end
-	tracker  cursorTracker     // of the lines that nobody holds
-	held     []bufferedLine    // those after them that the sink has taken
+	tracker  cursorTracker     // covers the lines that no stage holds
+	held     []bufferedLine    // later lines that the sink has accepted
 	buffered int               // lines that wait for the sink
 	drained  chan struct{}
 	stream   followedStream
 	state    readStats
 }
 
-// newLog returns the log of a target, which nobody reads yet.
+// newLog returns the initial state for a target.
 func newLog(t Target) *containerLog {
 	l := &containerLog{
 		container: t.container, wake: make(chan struct{}, 1),
@@ -50,8 +49,8 @@ func newLog(t Target) *containerLog {
 	return l
 }
 
-// setTarget gives the log new labels. Streams whose labels are the same stay, for others know
-// them by their address.
+// setTarget updates the target. It keeps the Stream if the labels are unchanged, because later
+// stages identify streams by pointer.
 func (l *containerLog) setTarget(t Target) {
 	before := l.target.Load()
 	if labels.Equal(before.Stream.Labels, t.Stream.Labels) {
@@ -63,14 +62,14 @@ func (l *containerLog) setTarget(t Target) {
 	}
 }
 
-// setCursor has the log go on from c. No line waits for the sink.
+// setCursor makes reading continue from c. No lines may be waiting for the sink.
 func (l *containerLog) setCursor(c Cursor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.instance, l.tracker, l.held = containerInstance{c.Instance, c.Restarts}, newCursorTracker(c), nil
 }
 
-// markStarted has this node read the log from c on.
+// markStarted records that this node reads the log, starting at c.
 func (l *containerLog) markStarted(c Cursor) {
 	l.setCursor(c)
 	l.mu.Lock()
@@ -78,7 +77,7 @@ func (l *containerLog) markStarted(c Cursor) {
 	l.done, l.state = 0, readStats{since: time.Now()}
 }
 
-// markStopped notes that this node does not read the log any more.
+// markStopped records that this node no longer reads the log.
 func (l *containerLog) markStopped() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,7 +94,7 @@ func (l *containerLog) countBuffered() {
 	l.buffered++
 }
 
-// markAccepted notes that the sink has taken some lines, or that they were given up.
+// markAccepted records that the sink has accepted lines, or that they were dropped.
 func (l *containerLog) markAccepted(list []bufferedLine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +110,7 @@ func (l *containerLog) markAccepted(list []bufferedLine) {
 	}
 }
 
-// awaitSink waits until no line waits for the sink.
+// awaitSink waits until the log has no buffered lines.
 func (l *containerLog) awaitSink(ctx context.Context) error {
 	l.mu.Lock()
 	drained := l.drained
@@ -130,7 +129,7 @@ func (l *containerLog) awaitSink(ctx context.Context) error {
 	}
 }
 
-// cursor returns where to read on: after all lines that the sink has taken.
+// cursor returns the position after all lines that the sink has accepted.
 func (l *containerLog) cursor() Cursor {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,8 +144,8 @@ func (l *containerLog) cursor() Cursor {
 	return l.withInstanceLocked(t.cursor())
 }
 
-// safeCursor returns from where on the log has to be read if this process ends now: from the
-// first line that a later stage holds.
+// safeCursor returns the position to resume from if the process exits now: before the first line
+// that a later stage holds.
 func (l *containerLog) safeCursor() Cursor {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -154,15 +153,15 @@ func (l *containerLog) safeCursor() Cursor {
 	return l.withInstanceLocked(l.tracker.cursor())
 }
 
-// withInstanceLocked returns c with the instance. l.mu is held.
+// withInstanceLocked returns c with the instance set. The caller must hold l.mu.
 func (l *containerLog) withInstanceLocked(c Cursor) Cursor {
 	c.Instance, c.Restarts = l.instance.id, l.instance.restarts
 	return c
 }
 
-// releaseLocked moves the trail over the lines that nobody holds any more. Times do not
-// only rise, so a line may be held that stands before the one with the lowest number: the
-// first that is not lower is before all that are held. l.mu is held.
+// releaseLocked advances the tracker past the lines that are no longer held. Timestamps are not
+// monotonic, so a held line may precede the held line with the lowest number. The tracker therefore
+// stops at the first line with at least that number. The caller must hold l.mu.
 func (l *containerLog) releaseLocked() {
 	done := len(l.held)
 	if first := l.origin.Position(math.MaxInt64); first != math.MaxInt64 {
@@ -178,18 +177,19 @@ func (l *containerLog) releaseLocked() {
 	}
 }
 
-// hasReadLines reports whether a line of the present instance was read.
+// hasReadLines reports whether any line of the current instance has been read.
 func (l *containerLog) hasReadLines() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.tracker.last != lineID{} || len(l.held) > 0
 }
 
-// switchInstance has the log go on with an instance: at its beginning, if the one before was another.
+// switchInstance selects the instance to read. If it differs from the previous one, reading starts
+// at its beginning.
 func (l *containerLog) switchInstance(ctx context.Context, instance containerInstance) error {
 	l.mu.Lock()
 	before := l.instance
-	if before.id == 0 { // the cursor was not made here
+	if before.id == 0 { // the cursor is new or imported
 		l.instance = instance
 	}
 	l.mu.Unlock()
@@ -203,11 +203,11 @@ func (l *containerLog) switchInstance(ctx context.Context, instance containerIns
 	return nil
 }
 
-// holdTimeout is how long a later stage may hold the last lines of an instance: longer than one
-// waits for the rest of a stack trace.
+// holdTimeout is how long a later stage may hold the last lines of an instance. It exceeds the
+// usual wait for the rest of a stack trace.
 const holdTimeout = 10 * time.Second
 
-// awaitRelease waits until no stage holds a line, or for as long as that may take.
+// awaitRelease waits until no stage holds a line, for at most holdTimeout.
 func (l *containerLog) awaitRelease(ctx context.Context) error {
 	for left := holdTimeout; l.hasHeldLines() && left > 0; left -= holdTimeout / 100 {
 		select {
@@ -227,7 +227,7 @@ func (l *containerLog) hasHeldLines() bool {
 	return len(l.held) > 0
 }
 
-// finishInstance notes that the present instance was read to its end.
+// finishInstance records that the current instance was read to its end.
 func (l *containerLog) finishInstance() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -241,7 +241,7 @@ func (l *containerLog) finishedInstance() uint64 {
 	return l.done
 }
 
-// mayHaveHeldLines reports whether there are lines that a later stage has held when it was last asked.
+// mayHaveHeldLines reports whether any accepted lines are not yet known to be released.
 func (l *containerLog) mayHaveHeldLines() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -2,15 +2,15 @@ package kube
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics count lines, and what may be missing.
+// metrics counts lines and possible losses.
 type metrics struct{ lines, truncated, jumps, lost prometheus.Counter }
 
-// newMetrics returns metrics that are registered; a nil registry is none.
+// newMetrics creates the metrics and registers them, unless registry is nil.
 func newMetrics(registry prometheus.Registerer) metrics {
 	counter := func(name, help string) prometheus.Counter {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 		if registry != nil {
-			// Where another instance has put its own there, those stay.
+			// Metrics that another instance has already registered are kept.
 			_ = registry.Register(c)
 		}
 		return c
@@ -18,12 +18,12 @@ func newMetrics(registry prometheus.Registerer) metrics {
 	return metrics{
 		lines:     counter("divvy_source_kubernetes_lines_total", "Lines read from the logs of containers."),
 		truncated: counter("divvy_source_kubernetes_cut_lines_total", "Lines that were longer than 1 MiB, of which only the beginning was sent."),
-		jumps:     counter("divvy_source_kubernetes_jumps_total", "How often a log was rotated while nobody followed it. Lines may be missing before the new file."),
+		jumps:     counter("divvy_source_kubernetes_jumps_total", "Number of times that a log was rotated while no node was following it. Lines may be missing before the new file."),
 		lost:      counter("divvy_source_kubernetes_lost_instances_total", "Instances of containers whose log was removed before it was read to its end."),
 	}
 }
 
-// Losses returns the counters of what may be missing, by reason.
+// Losses returns the counters of possible data loss, by reason.
 func (s *Source) Losses() map[string]prometheus.Collector {
 	return map[string]prometheus.Collector{
 		"too_long": s.metrics.truncated, "rotated": s.metrics.jumps, "removed": s.metrics.lost,

@@ -27,11 +27,11 @@ import (
 )
 
 const (
-	leadTime     = 5 * time.Second // between an announcement and its date
+	leadTime     = 5 * time.Second // between an announcement and its effective time
 	messageDelay = 30 * time.Millisecond
 )
 
-// A fleet is sources that share the logs of some containers, with Views made by hand.
+// A fleet is a set of sources that share the logs of some containers. The test sets their Views.
 type fleet struct {
 	t          *testing.T
 	api        *kubeletfake.Server
@@ -40,12 +40,12 @@ type fleet struct {
 	written    []int // lines, by container
 	targets    []telemetry.Target
 	job        string // label of the targets of new nodes
-	upgraded   bool   // new nodes know fetch keys
+	upgraded   bool   // new nodes support fetch keys
 
 	mu      sync.Mutex
 	members map[string]owner.Member
 	loans   []owner.Loan
-	nodes   map[string]*node // those that live
+	nodes   map[string]*node // the running nodes
 	all     []*node
 }
 
@@ -55,11 +55,11 @@ type node struct {
 	set    Settings
 	stop   context.CancelFunc
 	done   chan struct{}
-	dead   bool // what it would do has no effect
+	dead   bool // its lines and messages are discarded
 }
 
-// runFleet runs story with a fleet of three nodes and n containers, which write all the time.
-// Then each line must have come once, and those of each container in their order.
+// runFleet runs scenario with three nodes and n containers that write continuously. It then stops
+// the nodes and calls verify.
 func runFleet(t *testing.T, n int, scenario, verify func(f *fleet)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -73,7 +73,7 @@ func runFleet(t *testing.T, n int, scenario, verify func(f *fleet)) {
 		for _, name := range []string{"a", "b", "c"} {
 			f.startNode(name, time.Now().Add(-time.Hour))
 		}
-		time.Sleep(time.Second) // the first one had all until the others came
+		time.Sleep(time.Second) // the first node owned all logs until the others joined
 		scenario(f)
 		f.writeFor(10 * time.Second)
 		time.Sleep(30 * time.Second)
@@ -84,7 +84,7 @@ func runFleet(t *testing.T, n int, scenario, verify func(f *fleet)) {
 	})
 }
 
-// writeFor lets time pass, in which containers write.
+// writeFor makes the containers write lines for the duration d.
 func (f *fleet) writeFor(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		for i, c := range f.containers {
@@ -96,7 +96,7 @@ func (f *fleet) writeFor(d time.Duration) {
 	}
 }
 
-// startNode starts a node that serves from a date on.
+// startNode starts a node that joins at the given effective time.
 func (f *fleet) startNode(name string, from time.Time) {
 	n := &node{done: make(chan struct{})}
 	n.set = Settings{
@@ -138,7 +138,7 @@ func (f *fleet) listTargets() []Target {
 	return list
 }
 
-// deliverMessage brings a note to a node, if both live.
+// deliverMessage passes a message to a node if sender and recipient are both running.
 func (f *fleet) deliverMessage(sender *node, from, to string, message []byte) {
 	f.mu.Lock()
 	n := f.nodes[to]
@@ -151,7 +151,7 @@ func (f *fleet) deliverMessage(sender *node, from, to string, message []byte) {
 	}
 }
 
-// announce gives all nodes the present View.
+// announce gives all nodes the current View.
 func (f *fleet) announce() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -161,7 +161,7 @@ func (f *fleet) announce() {
 	}
 }
 
-// lend ends all loans at a date a lead ahead, and lends a node each third log from then on.
+// lend ends all loans after leadTime, and from then on lends every third log to a node.
 func (f *fleet) lend(to string, first int) {
 	f.mu.Lock()
 	effective := time.Now().Add(leadTime).Round(0)
@@ -178,7 +178,7 @@ func (f *fleet) lend(to string, first int) {
 	f.announce()
 }
 
-// leave has a node end by plan.
+// leave shuts a node down gracefully.
 func (f *fleet) leave(name string) {
 	f.mu.Lock()
 	m := f.members[name]
@@ -190,7 +190,7 @@ func (f *fleet) leave(name string) {
 	f.stopNode(name)
 }
 
-// A nodeSink appends the lines of a node that lives.
+// A nodeSink accepts the lines of a node until it is killed.
 type nodeSink struct {
 	fleet *fleet
 	node  *node
@@ -206,7 +206,7 @@ func (h nodeSink) Append(ctx context.Context, list []logs.Entry) error {
 	return h.fleet.sink.Append(ctx, list)
 }
 
-// kill has a node end without a word. The others notice it after a while.
+// kill stops a node without a handover. The others detect it after a delay.
 func (f *fleet) kill(name string) {
 	f.mu.Lock()
 	n, m := f.nodes[name], f.members[name]
@@ -220,7 +220,7 @@ func (f *fleet) kill(name string) {
 	<-n.done
 }
 
-// stopNode ends a node, which then takes no notes.
+// stopNode stops a node, which then receives no more messages.
 func (f *fleet) stopNode(name string) {
 	n := f.nodes[name]
 	n.stop()
@@ -231,7 +231,7 @@ func (f *fleet) stopNode(name string) {
 	f.mu.Unlock()
 }
 
-// countErrors returns how many lines have not come, and how many more than once.
+// countErrors returns the numbers of lost and duplicated lines, and checks their order.
 func (f *fleet) countErrors() (lost, duplicated int) {
 	f.t.Helper()
 	synctest.Wait()
@@ -250,17 +250,17 @@ func (f *fleet) countErrors() (lost, duplicated int) {
 		lost += f.written[i] - len(seen)
 		duplicated += len(list) - len(seen)
 		if !inOrder && len(list) == len(seen) {
-			f.t.Errorf("lines of container %d have changed places", i)
+			f.t.Errorf("lines of container %d are out of order", i)
 		}
 	}
 	return lost, duplicated
 }
 
-// checkExactlyOnce fails the test unless each line has come once.
+// checkExactlyOnce fails the test unless each line has arrived once.
 func (f *fleet) checkExactlyOnce() {
 	f.t.Helper()
 	if lost, duplicated := f.countErrors(); lost != 0 || duplicated != 0 {
-		f.t.Errorf("%d lines lost, %d doubled", lost, duplicated)
+		f.t.Errorf("%d lines lost, %d duplicated", lost, duplicated)
 	}
 }
 
@@ -383,7 +383,8 @@ func TestLoansAreExactlyOnce(t *testing.T) {
 	}, (*fleet).checkExactlyOnce)
 }
 
-// Discovery finds some containers before a node joins, and the others just after its date.
+// Discovery finds some containers before a node joins, and the others just after the effective
+// time.
 func TestLateDiscoveredLogsAreHandedOver(t *testing.T) {
 	runFleet(t, 60, func(f *fleet) {
 		f.writeFor(10 * time.Second)
@@ -404,8 +405,7 @@ func TestLateDiscoveredLogsAreHandedOver(t *testing.T) {
 	}, (*fleet).checkExactlyOnce)
 }
 
-// What a killed node had read since its positions were spread comes twice, and nothing is
-// missing.
+// Lines that a killed node read after its last checkpoint arrive twice, and none is lost.
 func TestKillDuplicatesOnlyLinesSinceLastCheckpoint(t *testing.T) {
 	runFleet(t, 30, func(f *fleet) {
 		f.writeFor(20 * time.Second)
@@ -420,9 +420,9 @@ func TestKillDuplicatesOnlyLinesSinceLastCheckpoint(t *testing.T) {
 		for _, n := range f.written {
 			total += n
 		}
-		t.Logf("%d of %d lines doubled", duplicated, total)
+		t.Logf("%d of %d lines duplicated", duplicated, total)
 		if lost != 0 || duplicated > total/20 {
-			t.Errorf("%d lines lost, %d of %d doubled", lost, duplicated, total)
+			t.Errorf("%d lines lost, %d of %d duplicated", lost, duplicated, total)
 		}
 	})
 }

@@ -6,24 +6,24 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// What a log costs that is followed over the API, as measured: docs/kubernetes.md says how.
+// The measured cost of following a log through the API. See docs/kubernetes.md for the method.
 const (
 	logMemory = 40_000 // bytes
 	lineCPU   = 10e-6  // seconds
 )
 
-// rateWindowMinutes is how many minutes a pace remembers.
+// rateWindowMinutes is the period over which a lineRate is averaged.
 const rateWindowMinutes = 10
 
-// A lineRate is how many lines a program writes. They are counted by their own times, so that a
-// log does not look busy because many lines of it are read at once after an outage.
+// A lineRate measures how fast a container writes lines. Lines are counted by their own timestamps,
+// so that catching up after an outage does not make a log look busy.
 type lineRate struct {
-	minutes [rateWindowMinutes]uint32 // lines of a minute, at its number modulo rateWindowMinutes
+	minutes [rateWindowMinutes]uint32 // lines per minute, indexed modulo rateWindowMinutes
 	latest  int64                     // the last minute that was counted
-	first   time.Time                 // of the oldest line; zero: there was none
+	first   time.Time                 // timestamp of the oldest line; zero if there is none
 }
 
-// add counts a line. Clocks may be wrong: none is of a time that is still to come.
+// add counts a line. Clocks may be wrong, so a future timestamp counts as now.
 func (p *lineRate) add(at, now time.Time) {
 	if at.After(now) {
 		at = now
@@ -43,8 +43,7 @@ func (p *lineRate) add(at, now time.Time) {
 	}
 }
 
-// perSecond returns how many lines a second were written lately. The log is read since a
-// time.
+// perSecond returns the recent rate in lines per second. since is when reading started.
 func (p *lineRate) perSecond(since, now time.Time) float64 {
 	from := now.Unix()/60 - rateWindowMinutes + 1 // the first minute that counts
 	lines := 0.0
@@ -60,7 +59,7 @@ func (p *lineRate) perSecond(since, now time.Time) float64 {
 	return lines / max(now.Sub(since).Seconds(), 10)
 }
 
-// A Cost is what a log takes of the node that reads it.
+// A Cost is the load that a log puts on the node that reads it.
 type Cost struct {
 	Key    owner.Key
 	Fetch  owner.Key // as in owner.Spot
@@ -69,14 +68,14 @@ type Cost struct {
 	CPU    float64 // seconds per second
 }
 
-// estimateCost returns what the log costs this node.
+// estimateCost returns the load that the log puts on this node.
 func (l *containerLog) estimateCost(now time.Time) Cost {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return Cost{Memory: logMemory, CPU: lineCPU * l.state.rate.perSecond(l.state.since, now)}
 }
 
-// Costs returns what the logs cost that this node reads.
+// Costs returns the costs of the logs that this node reads.
 func (s *Source) Costs() []Cost {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,7 +91,7 @@ func (s *Source) Costs() []Cost {
 	return costs
 }
 
-// NameOf returns the container of a log, or "" if there is none of that key.
+// NameOf returns the container name of the log with the given key, or "" if there is none.
 func (s *Source) NameOf(key owner.Key) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Whether lines are read as they are written, late, or by a node that has the log since a
-// moment: the pace is that of the program.
+// The rate is the container's write rate, whether lines are read at once, late, or by a new owner.
 func TestLineRateFollowsTimestamps(t *testing.T) {
 	start := time.Date(2026, 1, 1, 12, 0, 30, 0, time.UTC)
 	f := func(want float64, interval, ahead, span time.Duration) {
@@ -25,7 +24,7 @@ func TestLineRateFollowsTimestamps(t *testing.T) {
 	f(10, 100*time.Millisecond, 0, time.Hour)
 	f(10, 100*time.Millisecond, 0, 25*time.Second)
 	f(0.1, 10*time.Second, 0, 9*time.Minute)
-	f(20, 50*time.Millisecond, 24*time.Hour, 10*time.Second) // all of them are of now
+	f(20, 50*time.Millisecond, 24*time.Hour, 10*time.Second) // future timestamps count as now
 }
 
 func TestLineRateOfQuietLogDropsToZero(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// batchWait is how long lines wait for more after a batch, unless there are many.
+// batchWait is the delay between batches, unless the buffer is half full.
 const batchWait = 20 * time.Millisecond
 
-// forwardBatches appends the lines on the shelf until ctx is done and there are none.
+// forwardBatches sends buffered lines to the sink until ctx is done and the buffer is empty.
 func (s *Source) forwardBatches(ctx context.Context) {
 	var b batch
 	var entries []logs.Entry
@@ -22,7 +22,7 @@ func (s *Source) forwardBatches(ctx context.Context) {
 		for _, l := range b.markAccepted() {
 			s.savePosition(l)
 		}
-		clear(entries) // streams that are used no more
+		clear(entries) // do not keep unused streams alive
 		select {
 		case <-time.After(batchWait):
 		case <-s.buffer.halfFull:
@@ -44,7 +44,7 @@ func (b *batch) appendEntries(list []logs.Entry) []logs.Entry {
 	return list
 }
 
-// markAccepted tells the logs of b that the sink has taken their lines, and returns them.
+// markAccepted records that the sink has accepted the lines of b, and returns their logs.
 func (b *batch) markAccepted() (list []*containerLog) {
 	for begin := 0; begin < len(b.lines); {
 		end := begin + 1

@@ -15,16 +15,16 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A savedPosition is how far a log was read, as of a time.
+// A savedPosition is a cursor with the time at which it was saved.
 type savedPosition struct {
 	cursor Cursor
 	saved  int64 // Unix ns
 }
 
-// A positionFile keeps on disk how far each log was read, by Target.place.
+// A positionFile stores the position of each log on disk, by Target.id.
 type positionFile = positions.Slots[uint64, savedPosition]
 
-// openPositions opens the file in dir, or makes it of Alloy's if there is none yet.
+// openPositions opens the file in dir. If there is none yet, it imports Alloy's positions.
 func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 	format := positions.SlotFormat[uint64, savedPosition]{
 		Encode: encodeSlot, Decode: decodeSlot, Most: 100_000, Age: func(p savedPosition) int64 { return p.saved },
@@ -32,11 +32,11 @@ func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 	return positions.OpenSlots(disk, dir, format, func() (map[uint64]savedPosition, error) { return readAlloyPositions(disk, dir) })
 }
 
-// slotHeaderSize is the length of what stands in a slot of the file before Cursor.encode:
+// slotHeaderSize is the length of the header that precedes the cursor in a slot of the file:
 //
 //	| 0 uint32 | id uint64 | saved int64 (Unix ns) | Cursor.encode |
 //
-// little-endian.
+// Integers are little-endian.
 const slotHeaderSize = 20
 
 // encodeSlot returns the slot of a log.
@@ -47,7 +47,7 @@ func encodeSlot(id uint64, p savedPosition) []byte {
 	return append(b, p.cursor.encode()...)
 }
 
-// decodeSlot returns what a slot says, or false if it says nothing.
+// decodeSlot is the inverse of encodeSlot. It returns false if the slot has no valid cursor.
 func decodeSlot(b []byte) (id uint64, p savedPosition, ok bool) {
 	p.saved = int64(binary.LittleEndian.Uint64(b[12:]))
 	p.cursor, ok = decodeCursor(b[slotHeaderSize:])
@@ -55,8 +55,8 @@ func decodeSlot(b []byte) (id uint64, p savedPosition, ok bool) {
 }
 
 // readAlloyPositions returns the positions that Alloy has left in dir: the time of the last line in
-// microseconds, for the path cursor-NAMESPACE/POD:CONTAINER:UID. A log has a position for
-// each set of labels that it had; the latest counts.
+// microseconds, under the path cursor-NAMESPACE/POD:CONTAINER:UID. Alloy keeps a position for each
+// label set that a log has had; the latest is used.
 func readAlloyPositions(disk vfs.FS, dir string) (map[uint64]savedPosition, error) {
 	found := map[uint64][]int64{}
 	err := positions.ImportAlloy(disk, dir, func(path, value string) error {
@@ -67,10 +67,10 @@ func readAlloyPositions(disk vfs.FS, dir string) (map[uint64]savedPosition, erro
 		}
 		micros, err := strconv.ParseInt(value, 10, 64)
 		if micros == 0 && err == nil {
-			return nil // it has read nothing
+			return nil // Alloy has not read a line
 		}
 		if err != nil || micros < 0 || micros > math.MaxInt64/1000 {
-			return fmt.Errorf("position %q of %s is no time in microseconds", value, path)
+			return fmt.Errorf("position %q of %s is not a time in microseconds", value, path)
 		}
 		id, at := logID(parts[2], parts[1]), micros*int64(time.Microsecond)
 		found[id] = append(found[id], at)
@@ -79,7 +79,7 @@ func readAlloyPositions(disk vfs.FS, dir string) (map[uint64]savedPosition, erro
 	out := map[uint64]savedPosition{}
 	for id, list := range found {
 		at := slices.Max(list)
-		for range list { // a container that is read twice, with other labels, has another place: see Targets
+		for range list { // a container that is listed with several label sets has consecutive IDs: see List.addEntry
 			out[id] = savedPosition{cursor: cursorAfter(at), saved: at}
 			id++
 		}
@@ -87,5 +87,5 @@ func readAlloyPositions(disk vfs.FS, dir string) (map[uint64]savedPosition, erro
 	return out, err
 }
 
-// logID returns what names the log of a container among those of a node.
+// logID returns the ID of a container's log.
 func logID(uid, container string) uint64 { return xxhash.Sum64String(uid + "/" + container) }

@@ -14,7 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// writeFile makes a file on disk.
 func writeFile(t *testing.T, disk vfs.FS, name, text string) {
 	t.Helper()
 	f, err := disk.Create(name, true)
@@ -29,14 +28,14 @@ func writeFile(t *testing.T, disk vfs.FS, name, text string) {
 	}
 }
 
-// formatAlloyPosition returns what Alloy writes down when it has sent a line of a container.
+// formatAlloyPosition returns the position that Alloy saves after sending a line of a container.
 func formatAlloyPosition(c *kubeletfake.Container, labels string, line time.Time) string {
 	p := c.Pod()
 	return fmt.Sprintf("  ? path: cursor-%s/%s:%s:%s\n    labels: '%s'\n  : \"%d\"\n", p.Namespace, p.Name, c.Name(), p.UID, labels, line.UnixMicro())
 }
 
-// Who comes from Alloy gets the lines that it has not sent, each once: also where times do not
-// only rise, the container was started again since, or the file was rotated.
+// After a migration, each line that Alloy has not sent arrives once, even if timestamps are out of
+// order, the container has restarted, or the file was rotated.
 func TestAlloyPositionsAreImported(t *testing.T) {
 	var list []*kubeletfake.Container
 	f := func(scenario func(c *kubeletfake.Container, put func(late time.Duration, text string) time.Time) time.Time, want ...string) {
@@ -99,7 +98,7 @@ func TestAlloyPositionsAreImported(t *testing.T) {
 }
 
 func TestInvalidAlloyPositionsAreReported(t *testing.T) {
-	for text, want := range map[string]string{"soon": "no time in microseconds", "-1": "no time in microseconds", "0": ""} {
+	for text, want := range map[string]string{"soon": "not a time in microseconds", "-1": "not a time in microseconds", "0": ""} {
 		disk := vfs.NewMem()
 		writeFile(t, disk, "positions.yml", "positions:\n  ? path: cursor-a/b:c:d\n    labels: ''\n  : \""+text+"\"\n")
 		p, err := openPositions(disk, "")

@@ -13,12 +13,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// A sharedLog is a log that the nodes share, with its reader on this node. It is guarded by the
-// source's mu.
+// A sharedLog is a log that the nodes share, with its reader on this node. It is guarded by
+// Source.mu.
 type sharedLog struct {
 	log        *containerLog
-	stop       context.CancelFunc // ends the reader; nil: there is none
-	checkpoint Cursor             // the last one of this reader
+	stop       context.CancelFunc // stops the reader; nil if there is none
+	checkpoint Cursor             // the reader's last checkpoint
 }
 
 // A readerGroup runs the readers of one session of a source.
@@ -29,7 +29,7 @@ type readerGroup struct {
 	wg  *supervise.Group
 }
 
-// newTable returns the table that decides which logs s reads. Its IDs are the places of the logs.
+// newTable returns the table that decides which logs s reads. Its keys are Target.id.
 func (s *Source) newTable() *ownership.Table[Cursor] {
 	table := ownership.NewTable(ownership.Config[Cursor]{
 		Self: s.conf.Self, Reaches: s.conf.Reaches, Send: s.outbox.Say,
@@ -102,7 +102,7 @@ func (c *readerGroup) assignReaders(set Settings) (next time.Duration, viewChang
 	return time.Second, viewChanged
 }
 
-// handOver stops all readers for good. Each sends its cursor to the next owner of its log.
+// handOver stops all readers permanently. Each sends its cursor to the next owner of its log.
 func (c *readerGroup) handOver(set Settings) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +110,7 @@ func (c *readerGroup) handOver(set Settings) {
 	c.applyActionsLocked(set)
 }
 
-// applyActionsLocked performs the actions of the table. It needs mu.
+// applyActionsLocked performs the pending actions of the table. The caller must hold mu.
 func (c *readerGroup) applyActionsLocked(set Settings) {
 	for _, a := range c.table.TakeActions() {
 		switch x := c.sharedLogs[a.ID]; {
@@ -122,7 +122,7 @@ func (c *readerGroup) applyActionsLocked(set Settings) {
 	}
 }
 
-// startReaderLocked reads a log from a cursor on. It needs mu.
+// startReaderLocked starts reading a log at a cursor. The caller must hold mu.
 func (c *readerGroup) startReaderLocked(x *sharedLog, at Cursor, set Settings) {
 	if (at == Cursor{}) && set.FromEnd {
 		at.Since = c.created.Unix()
@@ -145,7 +145,7 @@ func (c *readerGroup) finishReader(x *sharedLog, gone bool) {
 	_ = x.log.awaitSink(limit)
 	if c.ctx.Err() == nil {
 		_ = x.log.awaitRelease(limit)
-	} else { // later stages end as well, and leave the lines that they hold to the next owner
+	} else { // later stages are stopping too, and leave their held lines to the next owner
 		x.log.origin.Close()
 	}
 	id, at := x.log.target.Load().id, x.log.safeCursor()

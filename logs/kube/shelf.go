@@ -6,40 +6,40 @@ import (
 	"time"
 )
 
-// maxBufferBytes is how many bytes of lines may wait while the sink takes those before.
-// Then nothing more is read.
+// maxBufferBytes limits the lines that wait while the sink handles the previous batch. Reading
+// blocks at the limit.
 const maxBufferBytes = 1 << 20
 
-// A batch is lines of many logs that are appended together, since each call of the sink
-// costs more than a line.
+// A batch holds lines of many logs that are appended together, to amortise the cost of calling the
+// sink.
 type batch struct {
 	lines []bufferedLine
-	text  []byte // of all lines, one after the other
+	text  []byte // the concatenated text of all lines
 }
 
-// A bufferedLine line was read and waits for the sink.
+// A bufferedLine has been read and is waiting for the sink.
 type bufferedLine struct {
 	lineID
 	log    *containerLog
-	number int64 // see counter
-	end    int   // of its text; it begins where the line before ends
+	number int64 // see lineSequence
+	end    int   // end offset in batch.text; the line starts where the previous one ends
 }
 
-// A lineBuffer has the lines between those who read logs and the one who appends them.
+// A lineBuffer passes lines from the followers to the goroutine that appends them.
 type lineBuffer struct {
-	ready    chan struct{} // has a value while there are lines
-	halfFull chan struct{} // has a value while there is reason not to wait for more
+	ready    chan struct{} // signalled when there are lines
+	halfFull chan struct{} // signalled when the batch should be sent without delay
 
 	mu      sync.Mutex
 	filling batch
-	emptied chan struct{} // closed when lines were taken
+	emptied chan struct{} // closed when nextBatch removes the lines
 }
 
 func newLineBuffer() *lineBuffer {
 	return &lineBuffer{ready: make(chan struct{}, 1), halfFull: make(chan struct{}, 1), emptied: make(chan struct{})}
 }
 
-// addLine waits for room and adds a line. Its text may be used again afterwards.
+// addLine waits for space and adds a line. It copies the text.
 func (s *lineBuffer) addLine(ctx context.Context, l *containerLog, x logLine, number int64) error {
 	for {
 		emptied := s.tryAddLine(l, x, number)
@@ -56,7 +56,8 @@ func (s *lineBuffer) addLine(ctx context.Context, l *containerLog, x logLine, nu
 	}
 }
 
-// tryAddLine adds a line, or returns what is closed when there is room.
+// tryAddLine adds a line. If the buffer is full, it instead returns a channel that is closed when
+// there is space.
 func (s *lineBuffer) tryAddLine(l *containerLog, x logLine, number int64) (emptied <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,15 +75,15 @@ func (s *lineBuffer) tryAddLine(l *containerLog, x logLine, number int64) (empti
 	return nil
 }
 
-// nextBatch waits for lines and puts them into b, whose memory is used for the next ones. It
-// returns false when ctx is done and there are none.
+// nextBatch waits for lines and swaps them into b, reusing the old memory of b. It returns false
+// when ctx is done and the buffer is empty.
 func (s *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 	idle := time.NewTimer(time.Second)
 	defer idle.Stop()
 	for {
 		select {
 		case <-s.ready:
-		case <-idle.C: // nobody needs the memory for now
+		case <-idle.C: // free the memory while idle
 			*b = batch{}
 			s.mu.Lock()
 			if len(s.filling.lines) == 0 {
@@ -94,7 +95,7 @@ func (s *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 		}
 		s.mu.Lock()
 		taken := s.filling
-		clear(b.lines) // logs that are followed no more
+		clear(b.lines) // do not keep removed logs alive
 		*b, s.filling = taken, batch{lines: b.lines[:0], text: b.text[:0]}
 		close(s.emptied)
 		s.emptied = make(chan struct{})
@@ -105,7 +106,7 @@ func (s *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 	}
 }
 
-// signal puts a value into c unless there is one.
+// signal sends on c without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

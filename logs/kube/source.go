@@ -24,36 +24,35 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Settings say what is read and where it goes.
+// Settings select the logs to read and their destination.
 type Settings struct {
-	API     *rest.Config // of the API server; another one begins all answers anew
+	API     *rest.Config // the API server; changing it reopens all streams
 	Targets []Target
 	List    *List // replaces Targets, unless it is nil
 	Next    logs.Sink
 
-	View  *cell.Cell[owner.View] // who reads which log
+	View  *cell.Cell[owner.View] // assigns logs to nodes
 	Lease *schedule.Lease        // how long View may be acted upon; nil: always
 
-	// FromEnd leaves out what was written before the source was made, where no position is
-	// known.
+	// FromEnd skips lines written before the source was created, in logs without a known position.
 	FromEnd bool
 }
 
-// Config is what a Source is made of.
+// Config configures a Source.
 type Config struct {
 	Settings
 	Self     string // this node's name in View
 	Disk     vfs.FS
-	Dir      string // of the positions
+	Dir      string // directory of the positions file
 	Log      *slog.Logger
 	Registry prometheus.Registerer // nil: no metrics
 
-	// SendMessage sends a note to the source of the same name on another node, and Reaches says
-	// whether it may arrive. Nil: there is none.
+	// SendMessage sends a message to the source of the same name on another node, and Reaches
+	// reports whether that node is reachable. They are nil if there are no other nodes.
 	SendMessage func(node string, message []byte)
 	Reaches     func(node string) bool
 
-	// Live is told of the lines that pass, Flow how many do. Both may be nil.
+	// Live receives the forwarded lines, and Flow counts them. Both may be nil.
 	Live *live.Feed
 	Flow *live.Flow
 
@@ -61,8 +60,8 @@ type Config struct {
 	Tell func(node string, message []byte)
 }
 
-// A Source follows the logs of containers. Run is called once; any number of goroutines may
-// use the rest.
+// A Source follows the logs of containers. Run must be called only once; the other methods are safe
+// for concurrent use.
 type Source struct {
 	conf      Config
 	log       *slog.Logger
@@ -72,18 +71,18 @@ type Source struct {
 	forwarder *logsource.Forwarder
 	outbox    *post.Outbox
 	created   time.Time
-	wake      chan struct{} // has a value when table may have work to do
-	positions *positionFile // Run's
+	wake      chan struct{} // signalled when table may have work to do
+	positions *positionFile // opened by Run
 
 	mu          sync.Mutex
 	table       *ownership.Table[Cursor]
-	list        *List                 // of table
-	sharedLogs  map[uint64]*sharedLog // of the items of table that this node has owned, by place
+	list        *List                 // the targets in table
+	sharedLogs  map[uint64]*sharedLog // the items of table that this node has owned, by Target.id
 	viewChanged <-chan struct{}       // identifies the View that table has
-	saveError   string                // why positions cannot be saved; empty: they can
+	saveError   string                // why positions cannot be saved; empty if they can
 }
 
-// New returns a source that reads nothing yet. It fails if cfg.API makes no client.
+// New returns a source, which starts reading in Run. It fails if cfg.API is invalid.
 func New(cfg Config) (*Source, error) {
 	cfg.applyDeprecated()
 	if _, err := newAPIClient(cfg.API); err != nil {
@@ -101,7 +100,7 @@ func New(cfg Config) (*Source, error) {
 	return s, nil
 }
 
-// Update replaces the settings. Answers of containers that stay targets go on.
+// Update replaces the settings. The streams of containers that remain targets stay open.
 func (s *Source) Update(set Settings) error {
 	if _, err := newAPIClient(set.API); err != nil {
 		return err
@@ -110,8 +109,8 @@ func (s *Source) Update(set Settings) error {
 	return nil
 }
 
-// Run reads logs until ctx is done. What was read by then is still appended, and handed
-// over.
+// Run reads logs until ctx is done. It then appends the lines already read, and hands over the
+// positions.
 func (s *Source) Run(ctx context.Context) error {
 	s.outbox.Attach(ctx)
 	if s.loadPositions(ctx); s.positions == nil {
@@ -136,7 +135,7 @@ func (s *Source) Run(ctx context.Context) error {
 	return nil
 }
 
-// loadPositions opens the positions. It tries until ctx is done.
+// loadPositions opens the positions file, retrying until ctx is done.
 func (s *Source) loadPositions(ctx context.Context) {
 	for {
 		p, err := openPositions(s.conf.Disk, s.conf.Dir)
@@ -153,7 +152,8 @@ func (s *Source) loadPositions(ctx context.Context) {
 	}
 }
 
-// reportSaveError logs that positions cannot be kept, once.
+// reportSaveError logs an error of the positions file unless it repeats the previous one. A nil err
+// clears it.
 func (s *Source) reportSaveError(err error) {
 	text := ""
 	if err != nil {
@@ -164,11 +164,11 @@ func (s *Source) reportSaveError(err error) {
 	s.saveError = text
 	s.mu.Unlock()
 	if isNew && text != "" {
-		s.log.Error("cannot save positions: after a restart lines come again", "err", text)
+		s.log.Error("cannot save positions: lines will be sent again after a restart", "err", text)
 	}
 }
 
-// savePosition writes down from where on a log has to be read after a restart.
+// savePosition stores the position from which a log resumes after a restart.
 func (s *Source) savePosition(l *containerLog) {
 	id, at := l.target.Load().id, l.safeCursor()
 	if before, ok := s.positions.Get(id); ok && before.cursor == at {
@@ -177,13 +177,13 @@ func (s *Source) savePosition(l *containerLog) {
 	s.reportSaveError(s.positions.Put(id, savedPosition{cursor: at, saved: time.Now().UnixNano()}))
 }
 
-// runSession reads from one API server until there is another one. The last session ends when ctx is
-// done, and hands the logs over.
+// runSession reads from one API server until Settings.API changes. The last session ends when ctx
+// is done, and hands the logs over.
 func (s *Source) runSession(ctx context.Context) (isLast bool, err error) {
 	first := s.settings.Load()
 	api, err := newAPIClient(first.API)
 	if err != nil {
-		return false, fmt.Errorf("ask the API server: %w", err)
+		return false, fmt.Errorf("connect to the API server: %w", err)
 	}
 	readCtx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
@@ -222,7 +222,7 @@ func (s *Source) runSession(ctx context.Context) (isLast bool, err error) {
 	}
 }
 
-// saveHeldPositions saves the positions of logs of which later stages have held lines.
+// saveHeldPositions saves the positions of logs whose lines later stages were holding.
 func (s *Source) saveHeldPositions() {
 	var held []*containerLog
 	s.mu.Lock()
@@ -237,7 +237,7 @@ func (s *Source) saveHeldPositions() {
 	}
 }
 
-// Statuses returns how each log that this node reads is doing, by name.
+// Statuses returns the status of each log that this node reads, sorted by name.
 func (s *Source) Statuses() []Status {
 	s.mu.Lock()
 	var list []*containerLog

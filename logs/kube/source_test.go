@@ -28,7 +28,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A recordingSink is a sink that writes lines down.
+// A recordingSink stores the lines that it receives.
 type recordingSink struct {
 	mu    sync.Mutex
 	lines []string
@@ -43,7 +43,7 @@ func (sink *recordingSink) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// expect fails the test unless the lines are those of want, once the bubble rests.
+// expect waits until the synctest bubble is idle, compares the lines with want, and clears them.
 func (sink *recordingSink) expect(t *testing.T, want ...string) {
 	t.Helper()
 	synctest.Wait()
@@ -64,13 +64,13 @@ func targetOf(c *kubeletfake.Container, more ...string) telemetry.Target {
 	}, more...)...)
 }
 
-// runSource runs a source in a bubble, for as long as story goes on.
+// runSource runs a source in a synctest bubble until scenario returns.
 func runSource(t *testing.T, scenario func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink)) {
 	t.Helper()
 	runSourceWithSetup(t, func(*kubeletfake.Server, vfs.FS) {}, scenario)
 }
 
-// runSourceWithSetup is play with what there is before the source.
+// runSourceWithSetup is like runSource, but calls setup before it creates the source.
 func runSourceWithSetup(t *testing.T, setup func(*kubeletfake.Server, vfs.FS), scenario func(*kubeletfake.Server, *Source, Settings, *recordingSink)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -92,7 +92,7 @@ func runSourceWithSetup(t *testing.T, setup func(*kubeletfake.Server, vfs.FS), s
 	})
 }
 
-// follow has s follow the containers of list.
+// updateTargets makes s follow the containers of list.
 func (s *Source) updateTargets(t *testing.T, set Settings, list ...telemetry.Target) {
 	t.Helper()
 	set.Targets, _ = Targets(list, "job")
@@ -148,7 +148,7 @@ func numberedLines(n int) (list []string) {
 	return list
 }
 
-// Whoever restarts, crashes or ends: what was written is read once.
+// Each line is read once across restarts, crashes and exits.
 func TestInstancesOfContainersAreReadToTheirEnd(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -176,13 +176,13 @@ func TestInstancesOfContainersAreReadToTheirEnd(t *testing.T) {
 			if i%5 != 0 {
 				c.BackOff()
 			}
-			time.Sleep(10 * time.Second) // the least that a kubelet waits
+			time.Sleep(10 * time.Second) // the kubelet's minimum restart backoff
 		}
 		sink.expect(t, numberedLines(n)...)
 	})
 }
 
-// One that crashes again and again costs few requests, and one that has ended none.
+// A crash loop causes few requests.
 func TestCrashLoopCostsLessThanARequestASecond(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -226,8 +226,8 @@ func TestCompletedPodIsReadOnceAndLeftAlone(t *testing.T) {
 	})
 }
 
-// What a kubelet writes in place of a log is an error, and the lines are read as well as can
-// be.
+// A kubelet error in the response body is reported as a problem, and the available lines are still
+// read.
 func TestKubeletErrorsAreNotForwarded(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -252,7 +252,7 @@ func TestKubeletErrorsAreNotForwarded(t *testing.T) {
 	})
 }
 
-// A kubelet that has missed a rotation goes on with the old file. Nothing says so.
+// A kubelet that misses a rotation silently keeps following the old file.
 func TestMissedRotationIsFound(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -272,7 +272,7 @@ func TestMissedRotationIsFound(t *testing.T) {
 	})
 }
 
-// slowSink is a sink that takes a while for each line.
+// A slowSink takes 10 ms per line.
 type slowSink struct{ *recordingSink }
 
 func (s slowSink) Append(ctx context.Context, list []logs.Entry) error {
@@ -280,7 +280,7 @@ func (s slowSink) Append(ctx context.Context, list []logs.Entry) error {
 	return s.recordingSink.Append(ctx, list)
 }
 
-// The same while it takes long until the older lines are read.
+// A missed rotation is also detected while a long backlog is being read.
 func TestMissedRotationIsFoundBehindABacklog(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -305,7 +305,7 @@ func TestMissedRotationIsFoundBehindABacklog(t *testing.T) {
 	})
 }
 
-// What is rotated while nobody follows goes on in the new file.
+// After a rotation during an outage, reading resumes in the new file.
 func TestRotationDuringOutageLosesOnlyRotatedLines(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -333,7 +333,7 @@ func TestRotationDuringOutageLosesOnlyRotatedLines(t *testing.T) {
 	})
 }
 
-// Labels are no part of a position, not even those that the key is made of.
+// Labels are not part of a position, even if they are part of the key.
 func TestLabelChangeLosesNoLines(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -347,7 +347,7 @@ func TestLabelChangeLosesNoLines(t *testing.T) {
 	})
 }
 
-// The last lines of a pod that is deleted are read, although it is no target any more.
+// The last lines of a deleted pod are read, although it is no longer a target.
 func TestDeletedPodIsReadToItsEnd(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -367,7 +367,7 @@ func TestDeletedPodIsReadToItsEnd(t *testing.T) {
 	})
 }
 
-// A target that is missing for a moment goes on as the same.
+// A target that disappears briefly resumes at its position.
 func TestTargetThatComesBackIsReadOnce(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
@@ -392,7 +392,7 @@ func TestTargetThatComesBackIsReadOnce(t *testing.T) {
 	})
 }
 
-// A clock that is set back makes lines that are older than all before.
+// After the clock is set back, new lines are older than all earlier ones.
 func TestClockRewindLosesNoLines(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]

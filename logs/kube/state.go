@@ -8,13 +8,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A containerInstance is one instance of a container. The zero run is none.
+// A containerInstance is one run of a container. The zero value means no instance.
 type containerInstance struct {
 	id       uint64 // a hash of the container's ID
-	restarts int32  // of the container, before this instance
+	restarts int32  // restarts before this instance
 }
 
-// newInstance returns the run of a container's ID, which may be empty.
+// newInstance returns the instance for a container ID, which may be empty.
 func newInstance(id string, restarts int32) containerInstance {
 	if id == "" {
 		return containerInstance{}
@@ -22,23 +22,23 @@ func newInstance(id string, restarts int32) containerInstance {
 	return containerInstance{id: xxhash.Sum64String(id), restarts: restarts}
 }
 
-// A containerState is what a pod's status says of one container.
+// A containerState summarises the status of one container of a pod.
 type containerState struct {
-	current    containerInstance // whose log the API answers with; none: nothing has run yet
-	previous   containerInstance // whose log it answers with if it is asked for the previous one
-	startedAt  int64             // when current was started, in Unix ns; 0: not known
-	running    bool              // current goes on
-	completed  bool              // nothing will run after current
-	isNewPod   bool              // the pod is so new that nobody can have read previous and forgotten it
-	mayRestart bool              // another instance may begin at any moment
+	current    containerInstance // the instance whose log the API serves; zero before the first start
+	previous   containerInstance // the instance whose log it serves with previous=true
+	startedAt  int64             // start of current, in Unix ns; 0 if unknown
+	running    bool              // current is running
+	completed  bool              // no instance will run after current
+	isNewPod   bool              // too new for a node to have read previous and discarded the position
+	mayRestart bool              // another instance may start at any moment
 }
 
-// newPodAge is how long after its creation all that a pod has written is read, although it was
-// restarted before somebody looked.
+// newPodAge is the age up to which a pod's previous instance is read too, if the container
+// restarted before the first poll.
 const newPodAge = 10 * time.Minute
 
-// stateOf returns the state of a container of any kind. ok is false if the pod does not
-// know it.
+// stateOf returns the state of a regular, init or ephemeral container. ok is false if the pod has
+// no such container.
 func stateOf(pod *corev1.Pod, container string, now time.Time) (s containerState, ok bool) {
 	s.isNewPod = now.Sub(pod.CreationTimestamp.Time) < newPodAge
 	for kind, list := range [][]corev1.ContainerStatus{
@@ -74,8 +74,8 @@ func hasContainer(pod *corev1.Pod, container string) bool {
 	return false
 }
 
-// readStatus takes the runs from a status, by the rules of kubelets: see validateContainerLogStatus
-// in Kubernetes.
+// readStatus derives the instances from a status as the kubelet does: see
+// validateContainerLogStatus in Kubernetes.
 func (s *containerState) readStatus(c *corev1.ContainerStatus) {
 	last := containerInstance{}
 	if t := c.LastTerminationState.Terminated; t != nil {
@@ -88,12 +88,11 @@ func (s *containerState) readStatus(c *corev1.ContainerStatus) {
 	case c.State.Terminated != nil && c.State.Terminated.ContainerID != "":
 		s.current, s.previous = newInstance(c.State.Terminated.ContainerID, c.RestartCount), last
 		s.startedAt = unixNanoOrZero(c.State.Terminated.StartedAt)
-	case last != containerInstance{}: // it waits for its next start
+	case last != containerInstance{}: // waiting to restart
 		s.current = containerInstance{id: last.id, restarts: c.RestartCount}
 	}
 }
 
-// unixNanoOrZero returns a time in Unix ns, or 0 if there is none.
 func unixNanoOrZero(at metav1.Time) int64 {
 	if at.IsZero() {
 		return 0
@@ -101,8 +100,8 @@ func unixNanoOrZero(at metav1.Time) int64 {
 	return at.UnixNano()
 }
 
-// willRestart reports whether a container that has ended will run once more. kind is the
-// list in which stateOf has found it.
+// willRestart reports whether a terminated container will run again. kind is 0 for regular, 1 for
+// init and 2 for ephemeral containers.
 func willRestart(pod *corev1.Pod, c *corev1.ContainerStatus, kind int) bool {
 	ended := c.State.Terminated
 	switch {
@@ -116,18 +115,18 @@ func willRestart(pod *corev1.Pod, c *corev1.ContainerStatus, kind int) bool {
 	return pod.Spec.RestartPolicy != corev1.RestartPolicyNever
 }
 
-// A followAction is what a follower does next.
+// A followAction is the next step of a follower.
 type followAction uint8
 
 const (
-	awaitStart   followAction = iota // nothing to read before the container starts, again or for the first time
-	stayIdle                         // all was read
-	readCurrent                      // the log of the present instance, from its cursor
-	readPrevious                     // that of the instance before
+	awaitStart   followAction = iota // wait for the container to start or restart
+	stayIdle                         // the container has completed and its log has been read
+	readCurrent                      // read the current instance from the cursor
+	readPrevious                     // read the previous instance
 )
 
-// nextAction returns what to read after c, and whose log that is. done is the instance that was
-// read to its end.
+// nextAction returns the action for cursor c and the instance that it applies to. done is the
+// instance that was read to its end.
 func (s containerState) nextAction(c Cursor, done uint64) (followAction, containerInstance) {
 	isReading := func(r containerInstance) bool { return c.Instance == r.id && r.id != 0 }
 	switch {

@@ -6,32 +6,32 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A readStats is how a log is doing since this node reads it.
+// readStats describes a log since this node started reading it.
 type readStats struct {
-	since        time.Time // when it began to; zero: it does not
-	problem      string    // why it is not read; empty: it is
-	changed      time.Time // when problem was last told
-	lines        int64     // that the sink has taken
-	lastAccepted time.Time // when it took the last one
-	rate         lineRate  // of the program that writes it
+	since        time.Time // when reading started; zero if the log is not being read
+	problem      string    // why the log cannot be read; empty if it can
+	changed      time.Time // when problem last changed
+	lines        int64     // lines accepted by the sink
+	lastAccepted time.Time // when the sink accepted the last line
+	rate         lineRate  // the container's write rate
 }
 
-// A Status is how one log of this node is doing.
+// A Status describes one log that this node reads.
 type Status struct {
 	Target
-	Since   time.Time     // when this node began to read it
-	Lines   int64         // that were read since then
+	Since   time.Time     // when this node started reading it
+	Lines   int64         // lines read since then
 	Read    time.Time     // time of the last line; zero: none was read
-	Lag     time.Duration // how old lines are that are being read, or how long none could be; 0: it is up to date
-	Problem string        // why it is not read; empty: it is
-	Updated time.Time     // when Problem was told, or when the last line was read
+	Lag     time.Duration // age of the lines being read, or duration of Problem; 0 if up to date
+	Problem string        // why the log cannot be read; empty if it can
+	Updated time.Time     // when Problem changed or the last line was read
 }
 
-// normalLatency is how old a line may be when it is read: the runtime, the kubelet and the API server
-// have it before.
+// normalLatency is the time that a line may take to pass through the runtime, the kubelet and the
+// API server.
 const normalLatency = 2 * time.Second
 
-// setProblem notes why the log cannot be read; nil: it can.
+// setProblem records why the log cannot be read. A nil err clears the problem.
 func (l *containerLog) setProblem(err error) {
 	text := ""
 	if err != nil {
@@ -44,7 +44,6 @@ func (l *containerLog) setProblem(err error) {
 	}
 }
 
-// status returns how the log is doing.
 func (l *containerLog) status() Status {
 	t, c, now := l.target.Load(), l.cursor(), time.Now()
 	l.mu.Lock()

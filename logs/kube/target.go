@@ -10,20 +10,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A container names one in the cluster for good.
+// A container permanently identifies a container in the Kubernetes cluster.
 type container struct{ namespace, pod, name, uid string }
 
-// String returns it as people say it.
+// String returns NAMESPACE/POD:NAME.
 func (c container) String() string { return c.namespace + "/" + c.pod + ":" + c.name }
 
-// A Target is a container whose log is wanted.
+// A Target is a container whose log is to be read.
 type Target struct {
 	container
 	Key        owner.Key
-	Discovered telemetry.Labels // as it was found
-	Stream     *logs.Stream     // of its lines
-	instance   string           // the container's ID, if discovery tells it
-	id         uint64           // names the log among those of a node, for good
+	Discovered telemetry.Labels // the labels from discovery
+	Stream     *logs.Stream     // the stream of its lines
+	instance   string           // the container ID, if discovery provides it
+	id         uint64           // the stable ID of the log
 	host       owner.Place
 }
 
@@ -40,16 +40,16 @@ var identityLabels = [4][2]string{
 	{"__pod_uid__", "__meta_kubernetes_pod_uid"},
 }
 
-// keyLabels are the labels that the key of a target is made of. They are those of Grafana
-// Alloy, so that nodes of both kinds agree on every owner.
+// keyLabels are the labels that form the key of a target. They match Grafana Alloy's, so that Alloy
+// and divvy nodes agree on every owner.
 var keyLabels = []string{
 	"__meta_kubernetes_namespace", "__meta_kubernetes_pod_container_name", "__meta_kubernetes_pod_name", "__meta_kubernetes_pod_uid",
 	"__pod_container_name__", "__pod_name__", "__pod_namespace__", "__pod_uid__",
 	"container", "job", "namespace", "pod",
 }
 
-// Targets returns the containers of list, each key once: discovery has a target for each
-// port. job is what lines without that label get. Who lacks a name is left out.
+// Targets returns the containers of list, deduplicated by key, because discovery yields a target
+// per port. job is the default job label. Targets that do not identify a container are left out.
 func Targets(list []telemetry.Target, job string) (out []Target, leftOut int) {
 	l, leftOut := new(Lister).List(list, job, false)
 	for i := range l.entries {
@@ -73,8 +73,7 @@ func containerOf(t telemetry.Target) (c container, ok bool) {
 	return c, true
 }
 
-// KeepMeta gives the lines of targets the labels that begin with __ as well, for the stages
-// that follow.
+// KeepMeta adds the labels that start with __ to the streams of the targets, for later stages.
 func KeepMeta(list []Target) {
 	for i := range list {
 		b := labels.NewBuilder(list[i].Stream.Labels)
