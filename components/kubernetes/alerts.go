@@ -38,7 +38,7 @@ type alertsMatcher struct {
 	Namespace string `alloy:"alertmanager_namespace,attr,optional"`
 }
 
-const exceptHome = "OnNamespaceExceptForAlertmanagerNamespace"
+const exceptOwnNamespace = "OnNamespaceExceptForAlertmanagerNamespace"
 
 // SetToDefault sets the documented defaults.
 func (a *mimirAlerts) SetToDefault() {
@@ -52,14 +52,14 @@ func (a *mimirAlerts) Validate() error {
 	if a.Interval <= 0 {
 		errs = append(errs, errors.New(`sync_interval must be greater than 0, for instance "5m"`))
 	}
-	if err := a.base().Validate(); err != nil {
+	if err := a.buildBase().Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("global_config is no configuration of an Alertmanager: %w", err))
 	}
 	switch s := a.Matcher; {
-	case s.Strategy != "OnNamespace" && s.Strategy != "None" && s.Strategy != exceptHome:
-		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher > strategy %q is unknown: use OnNamespace, %s or None", s.Strategy, exceptHome))
-	case (s.Strategy == exceptHome) != (s.Namespace != ""):
-		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher: alertmanager_namespace and the strategy %s need each other", exceptHome))
+	case s.Strategy != "OnNamespace" && s.Strategy != "None" && s.Strategy != exceptOwnNamespace:
+		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher > strategy %q is unknown: use OnNamespace, %s or None", s.Strategy, exceptOwnNamespace))
+	case (s.Strategy == exceptOwnNamespace) != (s.Namespace != ""):
+		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher: alertmanager_namespace and the strategy %s need each other", exceptOwnNamespace))
 	}
 	for name, s := range map[string]Selector{"alertmanagerconfig_selector": a.Objects, "alertmanagerconfig_namespace_selector": a.Namespaces} {
 		if _, err := s.Labels(); err != nil {
@@ -69,15 +69,15 @@ func (a *mimirAlerts) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a mimirAlerts) base() rules.Base {
+func (a mimirAlerts) buildBase() rules.Base {
 	return rules.Base{Config: string(a.Global), Templates: a.Templates, Strategy: a.Matcher.Strategy, Home: a.Matcher.Namespace}
 }
 
-func (mimirAlerts) noun() string { return "alert routes" }
+func (mimirAlerts) itemName() string { return "alert routes" }
 
-// writer translates the arguments for the engine.
-func (a mimirAlerts) writer(env component.Env) (writer, error) {
-	api, err := kube.Config{File: kubeconfig()}.REST()
+// newWriter translates the arguments for the engine.
+func (a mimirAlerts) newWriter(env component.Env) (writer, error) {
+	api, err := kube.Config{File: findKubeconfig()}.REST()
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (a mimirAlerts) writer(env component.Env) (writer, error) {
 		return nil, err
 	}
 	return rules.NewAlerts(rules.AlertsConfig{
-		API: api, Objects: objects.String(), Namespaces: namespaces.String(), Base: a.base(), Every: a.Interval, Log: env.Log,
+		API: api, Objects: objects.String(), Namespaces: namespaces.String(), Base: a.buildBase(), Every: a.Interval, Log: env.Log,
 		Server: rules.Alertmanager{URL: strings.TrimRight(a.Address, "/") + "/api/v1/alerts", Client: client},
 	}), nil
 }

@@ -59,7 +59,7 @@ func (a *podArgs) SetToDefault() {
 // Validate reports everything that is wrong, joined.
 func (a *podArgs) Validate() error {
 	var err error
-	if a.ShareDiscovery && !a.Operator.clustered() {
+	if a.ShareDiscovery && !a.Operator.isClustered() {
 		err = errors.New("share_discovery needs clustering { enabled = true }, because each node finds only a part of the targets")
 	}
 	return errors.Join(a.Operator.Validate(), err)
@@ -97,11 +97,11 @@ type scrapeOptions struct {
 // A Selector is a block that says which objects count, by their labels.
 type Selector struct {
 	MatchLabels map[string]string `alloy:"match_labels,attr,optional"`
-	Expressions []expression      `alloy:"match_expression,block,optional"`
+	Expressions []matchExpression `alloy:"match_expression,block,optional"`
 }
 
-// expression is a condition on one label.
-type expression struct {
+// matchExpression is a condition on one label.
+type matchExpression struct {
 	Key      string   `alloy:"key,attr"`
 	Operator string   `alloy:"operator,attr"` // In, NotIn, Exists or DoesNotExist
 	Values   []string `alloy:"values,attr,optional"`
@@ -168,11 +168,11 @@ func (s *Selector) Labels() (labels.Selector, error) {
 	return metav1.LabelSelectorAsSelector(&l)
 }
 
-// clustered reports whether the targets are shared among the nodes of a cluster.
-func (a *operatorArgs) clustered() bool { return a.Clustering != nil && a.Clustering.Enabled }
+// isClustered reports whether the targets are shared among the nodes of a cluster.
+func (a *operatorArgs) isClustered() bool { return a.Clustering != nil && a.Clustering.Enabled }
 
-// defaults translates what objects leave open.
-func (s *scrapeOptions) defaults() operator.Defaults {
+// toDefaults translates what objects leave open.
+func (s *scrapeOptions) toDefaults() operator.Defaults {
 	return operator.Defaults{
 		Interval: s.Interval, Timeout: min(s.Timeout, s.Interval), SampleLimit: s.SampleLimit,
 		NativeHistograms: s.NativeHistograms, ClassicHistograms: s.ClassicHistograms, ConvertToNHCB: s.ConvertToNHCB,

@@ -31,14 +31,14 @@ func (c *Client) SetToDefault() {
 func (c *Client) Validate() error {
 	var unset args.HTTPClient
 	unset.SetToDefault()
-	var idle error
+	var unusedErr error
 	switch custom := !reflect.DeepEqual(c.HTTP, unset); {
 	case c.KubeConfig != "" && custom:
-		idle = errors.New("kubeconfig_file says how to connect: remove the HTTP client's arguments, or use api_server")
+		unusedErr = errors.New("kubeconfig_file says how to connect: remove the HTTP client's arguments, or use api_server")
 	case c.APIServer == "" && custom:
-		idle = errors.New("the HTTP client's arguments need api_server: without it the pod's service account is used")
+		unusedErr = errors.New("the HTTP client's arguments need api_server: without it the pod's service account is used")
 	}
-	return errors.Join(c.ValidateServer(), idle)
+	return errors.Join(c.ValidateServer(), unusedErr)
 }
 
 // ValidateServer is Validate, but for arguments of the HTTP client that go

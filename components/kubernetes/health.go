@@ -9,17 +9,17 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// namedWrong is how many objects that are wrong the health names.
-const namedWrong = 3
+// maxListedInvalid is how many objects that are wrong the health names.
+const maxListedInvalid = 3
 
 // Health tells what the API server refuses, and which objects are wrong: they
 // harm themselves alone, and so do not make the component unhealthy.
-func (f *follower) Health() component.Health {
+func (f *operatorScraper) Health() component.Health {
 	h := component.Health{State: component.Healthy, Message: "reading " + string(f.kind)}
 	if err := f.engine.Health(); err != nil {
 		h.State, h.Message = component.Unhealthy, err.Error()
 	} else if f.engine.Synced() {
-		h.Message = summary(string(f.kind), f.objects())
+		h.Message = summariseObjects(string(f.kind), f.listObjects())
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -30,21 +30,21 @@ func (f *follower) Health() component.Health {
 	return f.health
 }
 
-// summary says how many objects there are, and which are wrong.
-func summary(kind string, objects []operator.ObjectStatus) string {
-	var wrong []string
+// summariseObjects says how many objects there are, and which are wrong.
+func summariseObjects(kind string, objects []operator.ObjectStatus) string {
+	var invalid []string
 	for _, o := range objects {
 		if o.Err != nil {
-			wrong = append(wrong, o.Namespace+"/"+o.Name)
+			invalid = append(invalid, o.Namespace+"/"+o.Name)
 		}
 	}
 	text := fmt.Sprintf("following %d %s", len(objects), kind)
-	switch n := len(wrong); {
+	switch n := len(invalid); {
 	case n == 0:
 		return text
-	case n > namedWrong:
-		return fmt.Sprintf("%s, %d of them wrong: %s and %d more", text, n, strings.Join(wrong[:namedWrong], ", "), n-namedWrong)
+	case n > maxListedInvalid:
+		return fmt.Sprintf("%s, %d of them wrong: %s and %d more", text, n, strings.Join(invalid[:maxListedInvalid], ", "), n-maxListedInvalid)
 	default:
-		return fmt.Sprintf("%s, %d of them wrong: %s", text, n, strings.Join(wrong, ", "))
+		return fmt.Sprintf("%s, %d of them wrong: %s", text, n, strings.Join(invalid, ", "))
 	}
 }

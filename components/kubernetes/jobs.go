@@ -17,40 +17,40 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A translation makes the jobs that are scraped of those that objects ask for. A
+// A jobTranslator makes the jobs that are scraped of those that objects ask for. A
 // job that has not changed is the same pointer as before, and so are settings.
-type translation struct {
+type jobTranslator struct {
 	mu      sync.Mutex
 	options scrapeOptions
 	list    []*operator.Job
-	made    map[string]translated // by the name of the job
+	cache   map[string]translatedJob // by the name of the job
 }
 
-// translated is a job with what it was made of.
-type translated struct {
+// translatedJob is a job with what it was made of.
+type translatedJob struct {
 	from    *operator.Job
 	to      *jobs.Job
 	foreign targetlist.Memo[owner.Key] // by the own labels of the targets
 	own     []telemetry.Labels         // is kept only for its memory
 }
 
-// publish returns the jobs for a list of the engine's.
-func (t *translation) publish(list []*operator.Job) []*jobs.Job {
+// setJobs returns the jobs for a list of the engine's.
+func (t *jobTranslator) setJobs(list []*operator.Job) []*jobs.Job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.list = list
 	return t.translateLocked()
 }
 
-// with returns the jobs for the last list under other options; false if there
+// setOptions returns the jobs for the last list under other options; false if there
 // was none, or the options are the same.
-func (t *translation) with(options scrapeOptions) ([]*jobs.Job, bool) {
+func (t *jobTranslator) setOptions(options scrapeOptions) ([]*jobs.Job, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if options == t.options {
 		return nil, false
 	}
-	t.options, t.made = options, nil
+	t.options, t.cache = options, nil
 	if t.list == nil {
 		return nil, false
 	}
@@ -58,7 +58,7 @@ func (t *translation) with(options scrapeOptions) ([]*jobs.Job, bool) {
 }
 
 // copyLatest returns a copy of the last list with its targets.
-func (t *translation) copyLatest() []operator.Job {
+func (t *jobTranslator) copyLatest() []operator.Job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	list := make([]operator.Job, len(t.list))
@@ -69,55 +69,55 @@ func (t *translation) copyLatest() []operator.Job {
 	return list
 }
 
-// latest returns the last list. The caller must not read its targets, whose memory the engine reuses.
-func (t *translation) latest() []*operator.Job {
+// latestJobs returns the last list. The caller must not read its targets, whose memory the engine reuses.
+func (t *jobTranslator) latestJobs() []*operator.Job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.list
 }
 
 // translateLocked translates list. It needs mu.
-func (t *translation) translateLocked() []*jobs.Job {
-	made := make(map[string]translated, len(t.list))
+func (t *jobTranslator) translateLocked() []*jobs.Job {
+	cache := make(map[string]translatedJob, len(t.list))
 	out := make([]*jobs.Job, 0, len(t.list))
 	for _, j := range t.list {
-		before := t.made[j.Name]
-		if before.from != j {
-			before.to = translate(j, &before, t.options)
-			before.from = j
+		previous := t.cache[j.Name]
+		if previous.from != j {
+			previous.to = translateJob(j, &previous, t.options)
+			previous.from = j
 		}
-		made[j.Name] = before
-		out = append(out, before.to)
+		cache[j.Name] = previous
+		out = append(out, previous.to)
 	}
-	t.made = made
+	t.cache = cache
 	return out
 }
 
-// translate returns the job for j. What the former one was made of may still
+// translateJob returns the job for j. What the former one was made of may still
 // count.
-func translate(j *operator.Job, before *translated, o scrapeOptions) *jobs.Job {
+func translateJob(j *operator.Job, previous *translatedJob, o scrapeOptions) *jobs.Job {
 	out := &jobs.Job{
 		Name:    j.Name,
 		Targets: make([]telemetry.Target, len(j.Targets)),
 	}
-	if before.from != nil && before.from.Scrape == j.Scrape {
-		out.Settings = before.to.Settings
+	if previous.from != nil && previous.from.Scrape == j.Scrape {
+		out.Settings = previous.to.Settings
 	} else {
-		out.Settings = &jobs.Settings{Scrape: settingsOf(j.Scrape, o), Rules: j.Scrape.MetricRelabelConfigs}
+		out.Settings = &jobs.Settings{Scrape: buildScrapeConfig(j.Scrape, o), Rules: j.Scrape.MetricRelabelConfigs}
 	}
-	own := targetlist.ResetBuffer(before.own, len(j.Targets))[:len(j.Targets)]
+	own := targetlist.ResetBuffer(previous.own, len(j.Targets))[:len(j.Targets)]
 	for i, t := range j.Targets {
 		out.Targets[i], own[i] = t.Labels, t.Own
 	}
-	out.Foreign = slices.Clone(before.foreign.Map(own, owner.DiscoveredKey))
+	out.Foreign = slices.Clone(previous.foreign.Map(own, owner.DiscoveredKey))
 	clear(own)
-	before.own = own
+	previous.own = own
 	return out
 }
 
-// settingsOf returns the settings of scrapes in c, with what only the component
+// buildScrapeConfig returns the settings of scrapes in c, with what only the component
 // says.
-func settingsOf(c *config.ScrapeConfig, o scrapeOptions) scrape.Config {
+func buildScrapeConfig(c *config.ScrapeConfig, o scrapeOptions) scrape.Config {
 	out := scrape.Config{
 		JobName: c.JobName, Scheme: c.Scheme, MetricsPath: c.MetricsPath, Params: c.Params,
 		Interval: time.Duration(c.ScrapeInterval), Timeout: time.Duration(c.ScrapeTimeout),

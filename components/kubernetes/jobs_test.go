@@ -22,8 +22,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// scrapeOf reads a scrape configuration as the translator does.
-func scrapeOf(t *testing.T, text string) *config.ScrapeConfig {
+// parseScrapeConfig reads a scrape configuration as the translator does.
+func parseScrapeConfig(t *testing.T, text string) *config.ScrapeConfig {
 	t.Helper()
 	var c config.ScrapeConfig
 	if err := yaml.UnmarshalStrict([]byte(text), &c); err != nil {
@@ -36,8 +36,8 @@ func scrapeOf(t *testing.T, text string) *config.ScrapeConfig {
 }
 
 // Whatever an object can say of scrapes gets to them.
-func TestSettingsAreThoseOfTheScrapeConfiguration(t *testing.T) {
-	c := scrapeOf(t, `
+func TestAllScrapeSettingsAreTranslated(t *testing.T) {
+	c := parseScrapeConfig(t, `
 job_name: podMonitor/shop/web/0
 honor_labels: true
 honor_timestamps: false
@@ -67,7 +67,7 @@ metric_name_escaping_scheme: dots
 authorization: {credentials: hush}
 proxy_url: http://proxy:1
 `)
-	got := settingsOf(c, scrapeOptions{HonorMetadata: true, TypeAndUnitLabels: true, StartTimestamps: true})
+	got := buildScrapeConfig(c, scrapeOptions{HonorMetadata: true, TypeAndUnitLabels: true, StartTimestamps: true})
 	want := scrape.Config{
 		JobName: "podMonitor/shop/web/0", Interval: 30 * time.Second, Timeout: 7 * time.Second,
 		MetricsPath: "/m", Scheme: "https", Params: map[string][]string{"module": {"x", "y"}},
@@ -95,17 +95,17 @@ proxy_url: http://proxy:1
 
 // A job that has not changed is the same as before, so that its pool is left
 // alone; of one whose targets changed the settings are.
-func TestTranslationKeepsWhatHasNotChanged(t *testing.T) {
-	sc := scrapeOf(t, "job_name: j\n")
+func TestTranslatorReusesUnchangedJobs(t *testing.T) {
+	sc := parseScrapeConfig(t, "job_name: j\n")
 	job := func(name, addr string) *operator.Job {
 		return &operator.Job{Name: name, Scrape: sc, Targets: []operator.Target{{
 			Labels: labels.FromStrings("__address__", addr), Own: labels.FromStrings("__address__", "own:"+addr, "__meta_x", "y"),
 		}}}
 	}
 	a, b := job("a", "a:1"), job("b", "b:1")
-	var tr translation
-	first := tr.publish([]*operator.Job{a, b})
-	second := tr.publish([]*operator.Job{a, job("b", "b:2")})
+	var tr jobTranslator
+	first := tr.setJobs([]*operator.Job{a, b})
+	second := tr.setJobs([]*operator.Job{a, job("b", "b:2")})
 	switch {
 	case first[0] != second[0]:
 		t.Error("a job that has not changed is another one")
@@ -116,10 +116,10 @@ func TestTranslationKeepsWhatHasNotChanged(t *testing.T) {
 	case second[1].Foreign[0] != owner.StringKey(`{__address__="own:b:2"}`):
 		t.Error("nodes of other software know it by another key")
 	}
-	if _, changed := tr.with(scrapeOptions{}); changed {
+	if _, changed := tr.setOptions(scrapeOptions{}); changed {
 		t.Error("the same options change jobs")
 	}
-	third, changed := tr.with(scrapeOptions{HonorMetadata: true})
+	third, changed := tr.setOptions(scrapeOptions{HonorMetadata: true})
 	if !changed || third[0].Settings == second[0].Settings || !third[0].Settings.Scrape.HonorMetadata {
 		t.Error("other options do not get to the jobs")
 	}
@@ -127,7 +127,7 @@ func TestTranslationKeepsWhatHasNotChanged(t *testing.T) {
 
 // What a page tells of a target's way ends where its scrape begins.
 func TestStepsLeadToTheFinalLabels(t *testing.T) {
-	sc := scrapeOf(t, `
+	sc := parseScrapeConfig(t, `
 job_name: podMonitor/shop/web/0
 relabel_configs:
 - {source_labels: [__meta_port], regex: http|admin, action: keep}
@@ -141,7 +141,7 @@ relabel_configs:
 	if before.Get("job") != "podMonitor/shop/web/0" || before.Get("__meta_pod") != "web-0" || before.Get("__scheme__") != "http" {
 		t.Errorf("before the rules: %s", before)
 	}
-	got := steps(before, sc.RelabelConfigs)
+	got := traceRules(before, sc.RelabelConfigs)
 	if len(got) != 2 || !got[0].Kept || got[1].Labels.Get("__address__") != "10.0.0.1:9090" {
 		t.Errorf("steps %+v", got)
 	}
@@ -152,23 +152,23 @@ relabel_configs:
 		SourceLabels: model.LabelNames{"__meta_port"}, Regex: relabel.MustNewRegexp("http"), Action: relabel.Drop,
 		NameValidationScheme: model.UTF8Validation,
 	}}
-	if got := steps(before, append(drop, sc.RelabelConfigs...)); len(got) != 1 || got[0].Kept {
+	if got := traceRules(before, append(drop, sc.RelabelConfigs...)); len(got) != 1 || got[0].Kept {
 		t.Errorf("dropped, but: %+v", got)
 	}
 }
 
-func TestSummaryNamesWhatIsWrong(t *testing.T) {
-	f := func(want string, wrong ...bool) {
+func TestSummaryListsInvalidObjects(t *testing.T) {
+	f := func(want string, invalid ...bool) {
 		t.Helper()
 		var objects []operator.ObjectStatus
-		for i, is := range wrong {
+		for i, isInvalid := range invalid {
 			o := operator.ObjectStatus{Namespace: "n", Name: string(rune('a' + i))}
-			if is {
+			if isInvalid {
 				o.Err = errors.New("wrong")
 			}
 			objects = append(objects, o)
 		}
-		if got := summary("probes", objects); got != want {
+		if got := summariseObjects("probes", objects); got != want {
 			t.Errorf("got %q; want %q", got, want)
 		}
 	}

@@ -37,19 +37,19 @@ type targetDebug struct {
 }
 
 // DebugInfo shows the objects, those that are wrong first, and the targets.
-func (f *follower) DebugInfo() any {
+func (f *operatorScraper) DebugInfo() any {
 	var d operatorDebug
-	for _, o := range f.objects() {
-		one := objectDebug{Namespace: o.Namespace, Name: o.Name, LastReconcile: o.LastReconcile}
+	for _, o := range f.listObjects() {
+		object := objectDebug{Namespace: o.Namespace, Name: o.Name, LastReconcile: o.LastReconcile}
 		if o.Err != nil {
-			one.Err = o.Err.Error()
+			object.Err = o.Err.Error()
 		}
 		if o.Jobs > 0 {
-			one.ConfigsURL = f.env.HTTPPath + configsPath + o.Namespace + "/" + o.Name
+			object.ConfigsURL = f.env.HTTPPath + configsPath + o.Namespace + "/" + o.Name
 		}
-		d.Objects = append(d.Objects, one)
+		d.Objects = append(d.Objects, object)
 	}
-	slices.SortStableFunc(d.Objects, func(a, b objectDebug) int { return wrongFirst(a.Err, b.Err) })
+	slices.SortStableFunc(d.Objects, func(a, b objectDebug) int { return compareErrorsFirst(a.Err, b.Err) })
 	for _, t := range f.pools.Targets() {
 		d.Targets = append(d.Targets, targetDebug{
 			Job: t.Job, URL: t.URL, Health: t.Health, Labels: t.Labels.Map(),
@@ -59,8 +59,8 @@ func (f *follower) DebugInfo() any {
 	return d
 }
 
-// wrongFirst orders what has an error before what has none.
-func wrongFirst(a, b string) int {
+// compareErrorsFirst orders what has an error before what has none.
+func compareErrorsFirst(a, b string) int {
 	switch {
 	case (a == "") == (b == ""):
 		return 0
@@ -70,23 +70,23 @@ func wrongFirst(a, b string) int {
 	return 1
 }
 
-// objects returns the status of every object, with what keeps its jobs from
+// listObjects returns the status of every object, with what keeps its jobs from
 // being scraped as they ask.
-func (f *follower) objects() []operator.ObjectStatus {
+func (f *operatorScraper) listObjects() []operator.ObjectStatus {
 	objects, errs := f.engine.Objects(), f.pools.Errs()
 	if len(errs) == 0 {
 		return objects
 	}
 	type name struct{ namespace, name string }
-	wrong := map[name][]error{}
-	for _, j := range f.jobs.latest() {
+	invalid := map[name][]error{}
+	for _, j := range f.jobs.latestJobs() {
 		if err := errs[j.Name]; err != nil {
 			n := name{j.Namespace, j.Object}
-			wrong[n] = append(wrong[n], err)
+			invalid[n] = append(invalid[n], err)
 		}
 	}
 	for i, o := range objects {
-		objects[i].Err = errors.Join(append([]error{o.Err}, wrong[name{o.Namespace, o.Name}]...)...)
+		objects[i].Err = errors.Join(append([]error{o.Err}, invalid[name{o.Namespace, o.Name}]...)...)
 	}
 	return objects
 }
@@ -96,7 +96,7 @@ const configsPath = "scrapeConfig/"
 
 // Handler shows the scrape configurations of an object as YAML, with secrets
 // hidden, at /scrapeConfig/<namespace>/<name>.
-func (f *follower) Handler() http.Handler {
+func (f *operatorScraper) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /"+configsPath+"{namespace}/{name}", func(w http.ResponseWriter, r *http.Request) {
 		text, err := f.engine.ScrapeConfig(r.PathValue("namespace"), r.PathValue("name"))

@@ -26,49 +26,51 @@ import (
 // PodMonitors is the kind prometheus.operator.podmonitors.
 func PodMonitors() component.Kind {
 	build := func(env component.Env, a podArgs) (component.Instance[podArgs], error) {
-		f, err := newFollower(env, operator.PodMonitors, a.toService())
+		f, err := newOperatorScraper(env, operator.PodMonitors, a.toService())
 		if err != nil {
 			return nil, err
 		}
-		return podFollower{f}, nil
+		return podMonitorScraper{f}, nil
 	}
 	return component.Of[podArgs, component.None]("prometheus.operator.podmonitors", build).Shows(live.Metrics)
 }
 
-// A podFollower is a follower that can share discovery.
-type podFollower struct{ *follower }
+// A podMonitorScraper is a follower that can share discovery.
+type podMonitorScraper struct{ *operatorScraper }
 
 // Update replaces the arguments.
-func (p podFollower) Update(a podArgs) error { return p.follower.Update(a.toService()) }
+func (p podMonitorScraper) Update(a podArgs) error { return p.operatorScraper.Update(a.toService()) }
 
 // SharesDiscovery reports whether the arguments set share_discovery.
-func (p podFollower) SharesDiscovery() bool {
+func (p podMonitorScraper) SharesDiscovery() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.args.sharesDiscovery
 }
 
 // SharingStatus implements component.SharedDiscoverer.
-func (p podFollower) SharingStatus() hostshare.Status { return p.engine.SharingStatus() }
+func (p podMonitorScraper) SharingStatus() hostshare.Status { return p.engine.SharingStatus() }
 
 // Primed reports whether the pods that this node is going to get are known.
-func (p podFollower) Primed() bool { return p.follower.Primed() && !p.SharingStatus().IsUnfit }
+func (p podMonitorScraper) Primed() bool {
+	return p.operatorScraper.Primed() && !p.SharingStatus().IsUnfit
+}
 
 // Probes is the kind prometheus.operator.probes.
 func Probes() component.Kind {
-	return component.Of[operatorArgs, component.None]("prometheus.operator.probes", following(operator.Probes)).Shows(live.Metrics)
+	return component.Of[operatorArgs, component.None]("prometheus.operator.probes", newBuildFunc(operator.Probes)).Shows(live.Metrics)
 }
 
 // ScrapeConfigs is the kind prometheus.operator.scrapeconfigs.
 func ScrapeConfigs() component.Kind {
-	return component.Of[operatorArgs, component.None]("prometheus.operator.scrapeconfigs", following(operator.ScrapeConfigs)).
+	return component.Of[operatorArgs, component.None]("prometheus.operator.scrapeconfigs", newBuildFunc(operator.ScrapeConfigs)).
 		At(component.Experimental).Shows(live.Metrics)
 }
 
 // ServiceMonitors is the kind prometheus.operator.servicemonitors.
 func ServiceMonitors() component.Kind {
 	build := func(env component.Env, a serviceArgs) (component.Instance[serviceArgs], error) {
-		f, err := newFollower(env, operator.ServiceMonitors, a)
+		f, err := newOperatorScraper(env, operator.ServiceMonitors, a)
 		if err != nil {
 			return nil, err
 		}
@@ -77,31 +79,33 @@ func ServiceMonitors() component.Kind {
 	return component.Of[serviceArgs, component.None]("prometheus.operator.servicemonitors", build).Shows(live.Metrics)
 }
 
-// following returns the build function of a kind that follows a resource.
-func following(kind operator.Kind) func(component.Env, operatorArgs) (component.Instance[operatorArgs], error) {
+// newBuildFunc returns the build function of a kind that follows a resource.
+func newBuildFunc(kind operator.Kind) func(component.Env, operatorArgs) (component.Instance[operatorArgs], error) {
 	return func(env component.Env, a operatorArgs) (component.Instance[operatorArgs], error) {
-		f, err := newFollower(env, kind, serviceArgs{Operator: a})
+		f, err := newOperatorScraper(env, kind, serviceArgs{Operator: a})
 		if err != nil {
 			return nil, err
 		}
-		return plain{f}, nil
+		return basicScraper{f}, nil
 	}
 }
 
-// A plain is a follower whose arguments say nothing of files.
-type plain struct{ *follower }
+// A basicScraper is a follower whose arguments say nothing of files.
+type basicScraper struct{ *operatorScraper }
 
 // Update replaces the arguments.
-func (p plain) Update(a operatorArgs) error { return p.follower.Update(serviceArgs{Operator: a}) }
+func (p basicScraper) Update(a operatorArgs) error {
+	return p.operatorScraper.Update(serviceArgs{Operator: a})
+}
 
-// A follower scrapes what the objects of one kind ask for.
-type follower struct {
-	env    component.Env
-	kind   operator.Kind
-	alone  *cell.Cell[owner.View] // the View without clustering
-	engine *operator.Engine
-	pools  *jobs.Pools
-	jobs   translation
+// An operatorScraper scrapes what the objects of one kind ask for.
+type operatorScraper struct {
+	env            component.Env
+	kind           operator.Kind
+	standaloneView *cell.Cell[owner.View] // the View without clustering
+	engine         *operator.Engine
+	pools          *jobs.Pools
+	jobs           jobTranslator
 
 	mu        sync.Mutex
 	args      serviceArgs // that count
@@ -110,13 +114,13 @@ type follower struct {
 	health    component.Health // that was told last
 }
 
-// newFollower asks nothing yet: Run does.
-func newFollower(env component.Env, kind operator.Kind, a serviceArgs) (*follower, error) {
-	f := &follower{
-		env: env, kind: kind, alone: cell.New(owner.Alone(env.Self)),
-		jobs: translation{options: a.Operator.Scrape},
+// newOperatorScraper asks nothing yet: Run does.
+func newOperatorScraper(env component.Env, kind operator.Kind, a serviceArgs) (*operatorScraper, error) {
+	f := &operatorScraper{
+		env: env, kind: kind, standaloneView: cell.New(owner.Alone(env.Self)),
+		jobs: jobTranslator{options: a.Operator.Scrape},
 	}
-	view, lease := f.follows(&a.Operator)
+	view, lease := f.selectOwnership(&a.Operator)
 	var err error
 	f.pools, err = jobs.New(env.ID, scrape.Config{
 		Self: env.Self, View: view, Lease: lease, Log: env.Log, Registry: env.Registry, Dial: dialNetwork(env),
@@ -125,19 +129,19 @@ func newFollower(env component.Env, kind operator.Kind, a serviceArgs) (*followe
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := f.config(a)
+	cfg, err := f.buildConfig(a)
 	if err != nil {
 		return nil, err
 	}
 	if f.engine, err = operator.New(cfg); err != nil {
 		return nil, err
 	}
-	f.apply(a)
+	f.applyArguments(a)
 	return f, nil
 }
 
-// config translates the arguments for the engine.
-func (f *follower) config(a serviceArgs) (operator.Config, error) {
+// buildConfig translates the arguments for the engine.
+func (f *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 	o := &a.Operator
 	api, err := o.Client.Kube().REST()
 	if err != nil {
@@ -153,22 +157,22 @@ func (f *follower) config(a serviceArgs) (operator.Config, error) {
 	}
 	return operator.Config{
 		Kind: f.kind, API: api, Namespaces: o.Namespaces, Selector: selector, Rules: args.Rules(o.Rules),
-		Scrape: o.Scrape.defaults(), Role: o.KubernetesRole, FileAccess: a.AllowFiles,
+		Scrape: o.Scrape.toDefaults(), Role: o.KubernetesRole, FileAccess: a.AllowFiles,
 		SyncTimeout: o.InformerSyncTimeout, Log: f.env.Log, Registry: f.env.Registry, Sharing: sharing,
-		Publish: func(list []*operator.Job) { f.pools.SetJobs(f.jobs.publish(list)) }, ReusesTargets: true,
+		Publish: func(list []*operator.Job) { f.pools.SetJobs(f.jobs.setJobs(list)) }, ReusesTargets: true,
 	}, nil
 }
 
-// follows returns whose View says who owns a target, and by what leave.
-func (f *follower) follows(a *operatorArgs) (*cell.Cell[owner.View], *schedule.Lease) {
-	if a.clustered() {
+// selectOwnership returns whose View says who owns a target, and by what leave.
+func (f *operatorScraper) selectOwnership(a *operatorArgs) (*cell.Cell[owner.View], *schedule.Lease) {
+	if a.isClustered() {
 		return f.env.View, f.env.Lease
 	}
-	return f.alone, nil
+	return f.standaloneView, nil
 }
 
 // Run follows the objects and scrapes until ctx is done.
-func (f *follower) Run(ctx context.Context) error {
+func (f *operatorScraper) Run(ctx context.Context) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { f.engine.Run(ctx) })
@@ -177,27 +181,27 @@ func (f *follower) Run(ctx context.Context) error {
 
 // Update replaces the arguments. Jobs stay as they are until all that the new
 // ones ask for was seen.
-func (f *follower) Update(a serviceArgs) error {
-	cfg, err := f.config(a)
+func (f *operatorScraper) Update(a serviceArgs) error {
+	cfg, err := f.buildConfig(a)
 	if err != nil {
 		return err
 	}
-	if f.reads(a) {
+	if f.needsRelist(a) {
 		if err := f.engine.Update(cfg); err != nil {
 			return err
 		}
 	}
-	f.pools.Follow(f.follows(&a.Operator))
-	f.apply(a)
-	if list, changed := f.jobs.with(a.Operator.Scrape); changed {
+	f.pools.Follow(f.selectOwnership(&a.Operator))
+	f.applyArguments(a)
+	if list, changed := f.jobs.setOptions(a.Operator.Scrape); changed {
 		f.pools.SetJobs(list)
 	}
 	return nil
 }
 
-// reads reports whether a asks for other objects, or for something else to be
+// needsRelist reports whether a asks for other objects, or for something else to be
 // made of them, than the arguments before: then all is read again.
-func (f *follower) reads(a serviceArgs) bool {
+func (f *operatorScraper) needsRelist(a serviceArgs) bool {
 	f.mu.Lock()
 	before := f.args
 	f.mu.Unlock()
@@ -208,12 +212,12 @@ func (f *follower) reads(a serviceArgs) bool {
 	return !reflect.DeepEqual(before, a)
 }
 
-// apply hands the receivers to the pools. A list of the same receivers stays the
+// applyArguments hands the receivers to the pools. A list of the same receivers stays the
 // same sink, so that series need not be resolved again.
-func (f *follower) apply(a serviceArgs) {
+func (f *operatorScraper) applyArguments(a serviceArgs) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.args, f.clustered = a, a.Operator.clustered()
+	f.args, f.clustered = a, a.Operator.isClustered()
 	sinks := args.Sinks(a.Operator.ForwardTo)
 	if f.forwardTo == nil || !slices.Equal(sinks, f.forwardTo) {
 		f.forwardTo = append([]telemetry.Sink{}, sinks...)
@@ -222,24 +226,28 @@ func (f *follower) apply(a serviceArgs) {
 }
 
 // Primed reports whether all that there is to share is known.
-func (f *follower) Primed() bool { return !f.shares() || f.engine.Synced() && f.pools.Applied() }
+func (f *operatorScraper) Primed() bool {
+	return !f.isClustered() || f.engine.Synced() && f.pools.Applied()
+}
 
 // KubernetesAPI returns the server that the component watches.
-func (f *follower) KubernetesAPI() kube.Config {
+func (f *operatorScraper) KubernetesAPI() kube.Config {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.args.Operator.Client.Kube()
 }
 
-// shares reports whether the targets are shared among the nodes of a cluster.
-func (f *follower) shares() bool {
+// isClustered reports whether the targets are shared among the nodes of a cluster.
+func (f *operatorScraper) isClustered() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.clustered
 }
 
 // ReceiveMessage takes a note about targets that another node took over.
-func (f *follower) ReceiveMessage(from string, note []byte) { f.pools.ReceiveMessage(from, note) }
+func (f *operatorScraper) ReceiveMessage(from string, message []byte) {
+	f.pools.ReceiveMessage(from, message)
+}
 
 // dialNetwork returns a dialer for the targets of Kubernetes objects, whose authors must not reach
 // the collector's own exporters.

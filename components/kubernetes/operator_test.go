@@ -29,18 +29,18 @@ import (
 // The powers are found by their types: one whose method has another signature
 // would be lost without a word.
 var (
-	_ component.Scraper         = plain{}
-	_ component.Relabeller      = plain{}
-	_ component.Primer          = plain{}
-	_ component.MessageReceiver = plain{}
-	_ component.Healther        = plain{}
-	_ component.Debugger        = plain{}
-	_ component.Server          = plain{}
-	_ component.Scraper         = (*follower)(nil)
+	_ component.Scraper         = basicScraper{}
+	_ component.Relabeller      = basicScraper{}
+	_ component.Primer          = basicScraper{}
+	_ component.MessageReceiver = basicScraper{}
+	_ component.Healther        = basicScraper{}
+	_ component.Debugger        = basicScraper{}
+	_ component.Server          = basicScraper{}
+	_ component.Scraper         = (*operatorScraper)(nil)
 )
 
-// decode evaluates the body of a block. It may refer to a receiver as sink.
-func decode(body string, sink telemetry.Sink, v any) error {
+// decodeArguments evaluates the body of a block. It may refer to a receiver as sink.
+func decodeArguments(body string, sink telemetry.Sink, v any) error {
 	file, err := parser.ParseFile("body", []byte(body))
 	if err != nil {
 		return err
@@ -48,8 +48,8 @@ func decode(body string, sink telemetry.Sink, v any) error {
 	return vm.New(file).Evaluate(vm.NewScope(map[string]any{"sink": args.Receiver{Sink: sink}}), v)
 }
 
-// lent is what an instance is lent. All connections lead to one server.
-func lent(t *testing.T, to net.Addr) component.Env {
+// newTestEnv is what an instance is lent. All connections lead to one server.
+func newTestEnv(t *testing.T, to net.Addr) component.Env {
 	return component.Env{
 		ID: "prometheus.operator.podmonitors.default", Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
 		Self: "node", View: cell.New(owner.Alone("node")), HTTPPath: "/api/v0/component/x/",
@@ -61,21 +61,21 @@ func lent(t *testing.T, to net.Addr) component.Env {
 
 // What receivers there are, and who shares the work, is no reason to read
 // everything again.
-func TestObjectsAreReadAgainIfTheArgumentsAskForOthers(t *testing.T) {
+func TestOnlyRelevantArgumentsCauseRelist(t *testing.T) {
 	read := func(body string) (a serviceArgs) {
 		t.Helper()
-		if err := decode("forward_to = [sink]\nclient {\napi_server = \"http://127.0.0.1:1\"\n}\n"+body, telemetry.Fanout(nil), &a); err != nil {
+		if err := decodeArguments("forward_to = [sink]\nclient {\napi_server = \"http://127.0.0.1:1\"\n}\n"+body, telemetry.Fanout(nil), &a); err != nil {
 			t.Fatal(err)
 		}
 		return a
 	}
-	f, err := newFollower(lent(t, nil), operator.ServiceMonitors, read(""))
+	f, err := newOperatorScraper(newTestEnv(t, nil), operator.ServiceMonitors, read(""))
 	if err != nil {
 		t.Fatal(err)
 	}
 	g := func(body string, want bool) {
 		t.Helper()
-		if got := f.reads(read(body)); got != want {
+		if got := f.needsRelist(read(body)); got != want {
 			t.Errorf("%q: read again is %t", body, got)
 		}
 	}
@@ -88,11 +88,11 @@ func TestObjectsAreReadAgainIfTheArgumentsAskForOthers(t *testing.T) {
 	g("allow_arbitrary_file_access = true", true)
 }
 
-func TestValidateReportsWhatCannotBe(t *testing.T) {
+func TestValidateReportsInvalidArguments(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
 		var a serviceArgs
-		err := decode("forward_to = [sink]\n"+body, telemetry.Fanout(nil), &a)
+		err := decodeArguments("forward_to = [sink]\n"+body, telemetry.Fanout(nil), &a)
 		switch {
 		case want == "" && err != nil:
 			t.Errorf("%q: %v", body, err)
@@ -116,17 +116,17 @@ func TestValidateReportsWhatCannotBe(t *testing.T) {
 
 // A node that starts while the API server is away takes no part, says why, and
 // has no targets.
-func TestSilentServerIsWaitedFor(t *testing.T) {
+func TestUnreachableAPIServerDelaysPriming(t *testing.T) {
 	var a operatorArgs
 	body := "forward_to = [sink]\ninformer_sync_timeout = \"20ms\"\nclient {\napi_server = \"http://127.0.0.1:1\"\n}\nclustering {\nenabled = true\n}"
-	if err := decode(body, telemetry.Fanout(nil), &a); err != nil {
+	if err := decodeArguments(body, telemetry.Fanout(nil), &a); err != nil {
 		t.Fatal(err)
 	}
-	built, err := following(operator.Probes)(lent(t, nil), a)
+	built, err := newBuildFunc(operator.Probes)(newTestEnv(t, nil), a)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := built.(plain)
+	f := built.(basicScraper)
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- f.Run(ctx) }()
@@ -181,7 +181,7 @@ spec:
 `
 
 // From an object in a real API server to a series: and what is wrong is told.
-func TestObjectsAreScrapedAndTold(t *testing.T) {
+func TestObjectsAreScrapedAndReported(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a Kubernetes API server")
 	}
@@ -218,14 +218,14 @@ func TestObjectsAreScrapedAndTold(t *testing.T) {
 			replacement  = "z"
 		}`, s.Kubeconfig(""))
 	var a operatorArgs
-	if err := decode(body, sink, &a); err != nil {
+	if err := decodeArguments(body, sink, &a); err != nil {
 		t.Fatal(err)
 	}
-	built, err := following(operator.PodMonitors)(lent(t, pods.Listener.Addr()), a)
+	built, err := newBuildFunc(operator.PodMonitors)(newTestEnv(t, pods.Listener.Addr()), a)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := built.(plain)
+	f := built.(basicScraper)
 	if f.Primed() {
 		t.Error("primed before it has seen anything")
 	}
@@ -246,11 +246,11 @@ func TestObjectsAreScrapedAndTold(t *testing.T) {
 			t.Errorf("the rules for series do not drop %s", p.Series)
 		}
 	}
-	expectTold(t, f)
+	checkReportedStatus(t, f)
 	next := a
 	next.ForwardTo, next.Clustering, next.Scrape.HonorMetadata = nil, nil, true
-	if err := f.Update(next); err != nil || !f.engine.Synced() || f.shares() {
-		t.Errorf("other receivers: %v, synced %t, shared %t", err, f.engine.Synced(), f.shares())
+	if err := f.Update(next); err != nil || !f.engine.Synced() || f.isClustered() {
+		t.Errorf("other receivers: %v, synced %t, shared %t", err, f.engine.Synced(), f.isClustered())
 	}
 	stop()
 	if err := <-done; err != nil {
@@ -258,9 +258,9 @@ func TestObjectsAreScrapedAndTold(t *testing.T) {
 	}
 }
 
-// expectTold requires that an instance tells what there is to know of the
+// checkReportedStatus requires that an instance tells what there is to know of the
 // monitors.
-func expectTold(t *testing.T, f plain) {
+func checkReportedStatus(t *testing.T, f basicScraper) {
 	t.Helper()
 	h := f.Health()
 	if !f.Primed() || h.State != component.Healthy || !strings.Contains(h.Message, "2 podmonitors, 1 of them wrong: shop/wrong") {
@@ -275,10 +275,10 @@ func expectTold(t *testing.T, f plain) {
 	if len(list) != 1 || list[0].URL != "http://10.0.0.1:9090/metrics" || !list[0].Clustered || f.Census().Count != 1 {
 		t.Fatalf("targets: %+v", list)
 	}
-	came, _ := f.Discovered(list[0].Key)
-	ways := f.Explain(func(_, after telemetry.Labels) bool { return after.String() == status.HideLabels(came).String() })
-	if len(ways) != 1 || ways[0].Before.Get("__meta_kubernetes_pod_container_port_name") != "http" {
-		t.Errorf("ways to %s: %+v", came, ways)
+	discovered, _ := f.Discovered(list[0].Key)
+	traces := f.Explain(func(_, after telemetry.Labels) bool { return after.String() == status.HideLabels(discovered).String() })
+	if len(traces) != 1 || traces[0].Before.Get("__meta_kubernetes_pod_container_port_name") != "http" {
+		t.Errorf("ways to %s: %+v", discovered, traces)
 	}
 	dropped := f.Explain(func(_, after telemetry.Labels) bool { return after.IsEmpty() })
 	if len(dropped) != 1 || dropped[0].Before.Get("__meta_kubernetes_pod_container_port_name") != "http-admin" || dropped[0].Steps[len(dropped[0].Steps)-1].Kept {

@@ -99,13 +99,13 @@ func (a *lokiRules) SetToDefault() {
 
 // Validate reports everything that is wrong, joined.
 func (a *mimirRules) Validate() error {
-	_, err := a.settings()
+	_, err := a.buildSettings()
 	return errors.Join(a.Common.validate(), err, checkNaming("mimir", a.Prefix, a.Separator))
 }
 
 // Validate reports everything that is wrong, joined.
 func (a *lokiRules) Validate() error {
-	_, err := a.settings()
+	_, err := a.buildSettings()
 	return errors.Join(a.Common.validate(), err, checkNaming("loki", a.Prefix, a.Separator))
 }
 
@@ -130,8 +130,8 @@ func (a *ruleArguments) validate() error {
 	return errors.Join(errs...)
 }
 
-// settings returns how objects become rules.
-func (a mimirRules) settings() (rules.Settings, error) {
+// buildSettings returns how objects become rules.
+func (a mimirRules) buildSettings() (rules.Settings, error) {
 	s := rules.Settings{Language: rules.PromQL, Prefix: a.Prefix, Separator: a.Separator, Labels: a.Common.Labels}
 	var err error
 	if s.Template, err = rules.ParseTemplate(a.Template); err != nil {
@@ -144,7 +144,7 @@ func (a mimirRules) settings() (rules.Settings, error) {
 		if (m.Value == "") == (m.FromLabel == "") {
 			return s, fmt.Errorf("extra_query_matchers > matcher %q: set one of value and value_from_label", m.Name)
 		}
-		kind, err := matchType(m.MatchType)
+		kind, err := parseMatchType(m.MatchType)
 		if err != nil {
 			return s, err
 		}
@@ -153,8 +153,8 @@ func (a mimirRules) settings() (rules.Settings, error) {
 	return s, nil
 }
 
-// settings returns how objects become rules.
-func (a lokiRules) settings() (rules.Settings, error) {
+// buildSettings returns how objects become rules.
+func (a lokiRules) buildSettings() (rules.Settings, error) {
 	s := rules.Settings{Language: rules.LogQL, Prefix: a.Prefix, Separator: a.Separator, Labels: a.Common.Labels}
 	var err error
 	if s.Template, err = rules.ParseTemplate(a.Template); err != nil {
@@ -164,7 +164,7 @@ func (a lokiRules) settings() (rules.Settings, error) {
 		return s, nil
 	}
 	for _, m := range a.Matchers.Matchers {
-		kind, err := matchType(m.MatchType)
+		kind, err := parseMatchType(m.MatchType)
 		if err != nil {
 			return s, err
 		}
@@ -173,8 +173,8 @@ func (a lokiRules) settings() (rules.Settings, error) {
 	return s, nil
 }
 
-// matchType reads how a matcher compares.
-func matchType(text string) (labels.MatchType, error) {
+// parseMatchType reads how a matcher compares.
+func parseMatchType(text string) (labels.MatchType, error) {
 	for _, t := range []labels.MatchType{labels.MatchEqual, labels.MatchNotEqual, labels.MatchRegexp, labels.MatchNotRegexp} {
 		if t.String() == text {
 			return t, nil
@@ -183,116 +183,120 @@ func matchType(text string) (labels.MatchType, error) {
 	return 0, fmt.Errorf("match_type %q is unknown: use =, !=, =~ or !~", text)
 }
 
-// common returns what both kinds have, and the path of the API below the address.
-func (a mimirRules) common() (ruleArguments, string) {
+// commonArguments returns what both kinds have, and the path of the API below the address.
+func (a mimirRules) commonArguments() (ruleArguments, string) {
 	if a.Common.Legacy {
 		return a.Common, "/api/v1/rules"
 	}
 	return a.Common, "/" + strings.Trim(a.HTTPPath, "/") + "/config/v1/rules"
 }
 
-func (a lokiRules) common() (ruleArguments, string) {
+func (a lokiRules) commonArguments() (ruleArguments, string) {
 	if a.Common.Legacy {
 		return a.Common, "/api/v1/rules"
 	}
 	return a.Common, "/loki/api/v1/rules"
 }
 
-// A ruleKind is the arguments of a kind that writes rules.
-type ruleKind interface {
-	settings() (rules.Settings, error)
-	common() (ruleArguments, string)
+// A rulerArguments is the arguments of a kind that writes rules.
+type rulerArguments interface {
+	buildSettings() (rules.Settings, error)
+	commonArguments() (ruleArguments, string)
 }
 
 // A writer keeps a server equal to objects. Only one in the cluster may write at a time.
 type writer interface {
-	Write(ctx context.Context, mine func() bool) error
+	Write(ctx context.Context, isOwner func() bool) error
 	Status() rules.Status
 }
 
-// written is the arguments of one kind.
-type written interface {
-	writer(env component.Env) (writer, error)
-	noun() string // what the server gets
+// writerArguments is the arguments of one kind.
+type writerArguments interface {
+	newWriter(env component.Env) (writer, error)
+	itemName() string // what the server gets
 }
 
-func (a mimirRules) writer(env component.Env) (writer, error) { return openRules(env, a, live.Metrics) }
-func (a lokiRules) writer(env component.Env) (writer, error)  { return openRules(env, a, live.Logs) }
-func (mimirRules) noun() string                               { return "rules" }
-func (lokiRules) noun() string                                { return "rules" }
+func (a mimirRules) newWriter(env component.Env) (writer, error) {
+	return newRulesWriter(env, a, live.Metrics)
+}
+func (a lokiRules) newWriter(env component.Env) (writer, error) {
+	return newRulesWriter(env, a, live.Logs)
+}
+func (mimirRules) itemName() string { return "rules" }
+func (lokiRules) itemName() string  { return "rules" }
 
-// openRules returns the writer of what a says, about data of this sort.
-func openRules(env component.Env, a ruleKind, data string) (writer, error) {
-	cfg, err := rulesConfig(env, a)
+// newRulesWriter returns the writer of what a says, about data of this sort.
+func newRulesWriter(env component.Env, a rulerArguments, signal string) (writer, error) {
+	cfg, err := buildRulesConfig(env, a)
 	if err != nil {
 		return nil, err
 	}
 	if env.Stamps != nil {
-		cfg.Added = func() map[string]string { return env.Stamps(data) }
+		cfg.Added = func() map[string]string { return env.Stamps(signal) }
 	}
 	return rules.New(cfg), nil
 }
 
 // An objectWriter writes while this node is the one that does.
-type objectWriter[A written] struct {
+type objectWriter[A writerArguments] struct {
 	env   component.Env
 	tasks *once.Tasks
 
-	mu       sync.Mutex
-	writer   writer
-	replaced context.CancelFunc // ends the work of writer
+	mu          sync.Mutex
+	writer      writer
+	cancelWrite context.CancelFunc // ends the work of writer
 }
 
 // newObjectWriter asks nothing yet: Run does.
-func newObjectWriter[A written](env component.Env, a A) (component.Instance[A], error) {
+func newObjectWriter[A writerArguments](env component.Env, a A) (component.Instance[A], error) {
 	w := &objectWriter[A]{env: env, tasks: once.New(env.Once(true))}
 	if err := w.Update(a); err != nil {
 		return nil, err
 	}
-	w.tasks.Set(map[owner.Key]once.Do{owner.StringKey(env.ID): w.write})
+	w.tasks.Set(map[owner.Key]once.Do{owner.StringKey(env.ID): w.runWriter})
 	return w, nil
 }
 
 // Update writes by other arguments from now on.
 func (w *objectWriter[A]) Update(a A) error {
-	next, err := a.writer(w.env)
+	next, err := a.newWriter(w.env)
 	if err != nil {
 		return err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.writer = next
-	if w.replaced != nil {
-		w.replaced()
+	if w.cancelWrite != nil {
+		w.cancelWrite()
 	}
 	return nil
 }
 
-// write writes while this node is the one that does: with other arguments after an Update.
-func (w *objectWriter[A]) write(ctx context.Context, turn *once.Turn) []byte {
+// runWriter writes while this node is the one that does: with other arguments after an Update.
+func (w *objectWriter[A]) runWriter(ctx context.Context, turn *once.Turn) []byte {
 	for ctx.Err() == nil {
 		w.mu.Lock()
-		now, end := context.WithCancel(ctx)
+		writeCtx, cancel := context.WithCancel(ctx)
 		writer := w.writer
-		w.replaced = end
+		w.cancelWrite = cancel
 		w.mu.Unlock()
-		if err := writer.Write(now, turn.Mine); err != nil {
+		if err := writer.Write(writeCtx, turn.Mine); err != nil {
 			w.env.Log.Error("nothing is written", "err", err)
-			<-now.Done()
+			<-writeCtx.Done()
 		}
-		end()
+		cancel()
 	}
 	return nil
 }
 
-// rulesConfig translates the arguments for the engine.
-func rulesConfig(env component.Env, a ruleKind) (rules.Config, error) {
-	common, path := a.common()
-	settings, err := a.settings()
+// buildRulesConfig translates the arguments for the engine.
+func buildRulesConfig(env component.Env, a rulerArguments) (rules.Config, error) {
+	common, path := a.commonArguments()
+	settings, err := a.buildSettings()
 	if err != nil {
 		return rules.Config{}, err
 	}
-	api, err := kube.Config{File: kubeconfig()}.REST()
+	api, err := kube.Config{File: findKubeconfig()}.REST()
 	if err != nil {
 		return rules.Config{}, err
 	}
@@ -314,9 +318,9 @@ func rulesConfig(env component.Env, a ruleKind) (rules.Config, error) {
 	}, nil
 }
 
-// kubeconfig returns the file that says where the API server is: that of $KUBECONFIG, or
+// findKubeconfig returns the file that says where the API server is: that of $KUBECONFIG, or
 // outside of a pod the user's own; "": there is none.
-func kubeconfig() string {
+func findKubeconfig() string {
 	if file := os.Getenv("KUBECONFIG"); file != "" || os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
 		return file
 	}
@@ -335,42 +339,42 @@ func (w *objectWriter[A]) Run(ctx context.Context) error {
 }
 
 // ReceiveMessage takes a note from the node that wrote before.
-func (w *objectWriter[A]) ReceiveMessage(from string, note []byte) {
-	w.tasks.ReceiveMessage(from, note)
+func (w *objectWriter[A]) ReceiveMessage(from string, message []byte) {
+	w.tasks.ReceiveMessage(from, message)
 }
 
-// noun says what the server gets.
-func (w *objectWriter[A]) noun() string {
+// itemName says what the server gets.
+func (w *objectWriter[A]) itemName() string {
 	var a A
-	return a.noun()
+	return a.itemName()
 }
 
-func (w *objectWriter[A]) status() (status rules.Status, here bool, by string) {
+func (w *objectWriter[A]) status() (status rules.Status, isOwner bool, ownerName string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	by = w.tasks.Owner(owner.StringKey(w.env.ID))
-	return w.writer.Status(), by == w.env.Self, by
+	ownerName = w.tasks.Owner(owner.StringKey(w.env.ID))
+	return w.writer.Status(), ownerName == w.env.Self, ownerName
 }
 
 // Health names what keeps the rules from being up to date. Objects that are wrong harm
 // themselves alone.
 func (w *objectWriter[A]) Health() component.Health {
-	s, here, by := w.status()
+	s, isOwner, ownerName := w.status()
 	switch {
-	case !here:
-		return component.Health{State: component.Healthy, Message: w.noun() + " are written by " + cmp.Or(by, "another node"), Since: s.Since}
+	case !isOwner:
+		return component.Health{State: component.Healthy, Message: w.itemName() + " are written by " + cmp.Or(ownerName, "another node"), Since: s.Since}
 	case s.Err != "":
 		return component.Health{State: component.Unhealthy, Message: s.Err, Since: s.Since}
 	}
-	wrong := 0
+	invalid := 0
 	for _, o := range s.Objects {
 		if o.Err != "" {
-			wrong++
+			invalid++
 		}
 	}
-	text := fmt.Sprintf("the server has the %s of %d objects", w.noun(), len(s.Objects)-wrong)
-	if wrong > 0 {
-		text += fmt.Sprintf("; %d are refused", wrong)
+	text := fmt.Sprintf("the server has the %s of %d objects", w.itemName(), len(s.Objects)-invalid)
+	if invalid > 0 {
+		text += fmt.Sprintf("; %d are refused", invalid)
 	}
 	if s.Warning != "" {
 		text += "; " + s.Warning
@@ -400,9 +404,9 @@ type rulesObject struct {
 
 // DebugInfo shows each object, and why the ruler refuses it.
 func (w *objectWriter[A]) DebugInfo() any {
-	s, _, by := w.status()
-	out := rulesDebug{WrittenBy: by, Warning: s.Warning}
-	if w.noun() == "rules" {
+	s, _, ownerName := w.status()
+	out := rulesDebug{WrittenBy: ownerName, Warning: s.Warning}
+	if w.itemName() == "rules" {
 		out.Others = s.Others
 	} else {
 		out.Replaced = s.Others

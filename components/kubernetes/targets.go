@@ -13,8 +13,8 @@ import (
 )
 
 // Targets returns the targets of all jobs: see component.Scraper.
-func (f *follower) Targets() []status.Target {
-	list, clustered := f.pools.Targets(), f.shares()
+func (f *operatorScraper) Targets() []status.Target {
+	list, clustered := f.pools.Targets(), f.isClustered()
 	for i := range list {
 		list[i].Component, list[i].Clustered = f.env.ID, clustered
 	}
@@ -22,8 +22,8 @@ func (f *follower) Targets() []status.Target {
 }
 
 // Summaries yields the targets in short: see component.Summarizer.
-func (f *follower) Summaries(yield func(status.Target) bool) {
-	clustered := f.shares()
+func (f *operatorScraper) Summaries(yield func(status.Target) bool) {
+	clustered := f.isClustered()
 	for t := range f.pools.Summaries {
 		if t.Component, t.Clustered = f.env.ID, clustered; !yield(t) {
 			return
@@ -32,15 +32,15 @@ func (f *follower) Summaries(yield func(status.Target) bool) {
 }
 
 // Census returns which targets there are, in short: see component.Scraper.
-func (f *follower) Census() status.Census {
+func (f *operatorScraper) Census() status.Census {
 	c := f.pools.Census()
-	c.Component, c.Clustered = f.env.ID, f.shares()
+	c.Component, c.Clustered = f.env.ID, f.isClustered()
 	return c
 }
 
 // Costs returns what the targets cost: see component.Weigher.
-func (f *follower) Costs() []status.Cost {
-	costs, shared := f.pools.Costs(), f.shares()
+func (f *operatorScraper) Costs() []status.Cost {
+	costs, shared := f.pools.Costs(), f.isClustered()
 	for i := range costs {
 		costs[i].Shared = shared
 	}
@@ -48,25 +48,27 @@ func (f *follower) Costs() []status.Cost {
 }
 
 // Scrapes returns the recent scrapes of a target: see component.Scraper.
-func (f *follower) Scrapes(key owner.Key) []status.Scrape { return f.pools.Scrapes(key) }
+func (f *operatorScraper) Scrapes(key owner.Key) []status.Scrape { return f.pools.Scrapes(key) }
 
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
-func (f *follower) NewProbe(key owner.Key) *probe.Target { return f.pools.NewProbe(key) }
+func (f *operatorScraper) NewProbe(key owner.Key) *probe.Target { return f.pools.NewProbe(key) }
 
 // Discovered returns the labels that a target has after its rules: see
 // component.Scraper. Explain tells what was before them.
-func (f *follower) Discovered(key owner.Key) (telemetry.Labels, bool) { return f.pools.Discovered(key) }
+func (f *operatorScraper) Discovered(key owner.Key) (telemetry.Labels, bool) {
+	return f.pools.Discovered(key)
+}
 
 // Origins returns the same of all targets that are wanted, by key: see
 // component.Scraper.
-func (f *follower) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
+func (f *operatorScraper) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	return f.pools.Origins(wanted)
 }
 
 // Explain returns the ways of targets through the rules of their jobs: see
 // component.Relabeller. Of those that the rules drop only so many are told:
 // most jobs drop most of what there is.
-func (f *follower) Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
+func (f *operatorScraper) Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	var out []status.Relabelling
 	for _, j := range f.jobs.copyLatest() {
 		beforeOf := j.Before()
@@ -74,7 +76,7 @@ func (f *follower) Explain(wanted func(before, after telemetry.Labels) bool) []s
 			t := &j.Targets[i]
 			before := beforeOf(t)
 			if shown := status.HideLabels(before); wanted(shown, status.HideLabels(t.Labels)) {
-				out = append(out, status.Relabelling{Component: f.env.ID, Before: shown, Steps: steps(before, j.Scrape.RelabelConfigs)})
+				out = append(out, status.Relabelling{Component: f.env.ID, Before: shown, Steps: traceRules(before, j.Scrape.RelabelConfigs)})
 			}
 		}
 	}
@@ -82,13 +84,13 @@ func (f *follower) Explain(wanted func(before, after telemetry.Labels) bool) []s
 	if !wanted(none, none) {
 		return out
 	}
-	room := maxDropped
+	remaining := maxDropped
 	f.engine.Dropped(func(c *config.ScrapeConfig, before telemetry.Labels) bool {
 		if shown := status.HideLabels(before); wanted(shown, none) {
-			out = append(out, status.Relabelling{Component: f.env.ID, Before: shown, Steps: steps(before, c.RelabelConfigs)})
-			room--
+			out = append(out, status.Relabelling{Component: f.env.ID, Before: shown, Steps: traceRules(before, c.RelabelConfigs)})
+			remaining--
 		}
-		return room > 0
+		return remaining > 0
 	})
 	return out
 }
@@ -96,10 +98,10 @@ func (f *follower) Explain(wanted func(before, after telemetry.Labels) bool) []s
 // maxDropped is how many dropped targets are told.
 const maxDropped = 2000
 
-// steps returns what each rule makes of a target. One builder goes from rule to
+// traceRules returns what each rule makes of a target. One builder goes from rule to
 // rule: what a rule for many labels does depends on the order in which those
 // before have added them.
-func steps(before telemetry.Labels, rules []*relabel.Config) []status.Rule {
+func traceRules(before telemetry.Labels, rules []*relabel.Config) []status.Rule {
 	out := make([]status.Rule, 0, len(rules))
 	b, read := labels.NewBuilder(before), labels.NewScratchBuilder(16)
 	for _, c := range rules {
@@ -107,7 +109,7 @@ func steps(before telemetry.Labels, rules []*relabel.Config) []status.Rule {
 		read.Reset()
 		b.Range(func(l labels.Label) { read.Add(l.Name, l.Value) })
 		read.Sort()
-		out = append(out, status.Rule{Rule: line(c), Labels: status.HideLabels(read.Labels()), Kept: kept})
+		out = append(out, status.Rule{Rule: formatRule(c), Labels: status.HideLabels(read.Labels()), Kept: kept})
 		if !kept {
 			break
 		}
@@ -115,8 +117,8 @@ func steps(before telemetry.Labels, rules []*relabel.Config) []status.Rule {
 	return out
 }
 
-// line returns a rule as people read it.
-func line(c *relabel.Config) string {
+// formatRule returns a rule as people read it.
+func formatRule(c *relabel.Config) string {
 	r := args.Rule{
 		Separator: c.Separator, Regex: args.Regex(c.Regex.String()), Modulus: c.Modulus,
 		TargetLabel: c.TargetLabel, Replacement: c.Replacement, Action: args.Action(c.Action),

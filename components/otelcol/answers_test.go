@@ -11,14 +11,14 @@ import (
 )
 
 // A login page is no receiver, and one internal error no reason to give data up.
-func TestDataWaitForARealAnswer(t *testing.T) {
+func TestRedirectsAndServerErrorsAreRetried(t *testing.T) {
 	var mu sync.Mutex
-	var asked []string
+	var requests []string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
-		asked = append(asked, r.Method+" "+r.URL.Path)
-		switch len(asked) {
+		requests = append(requests, r.Method+" "+r.URL.Path)
+		switch len(requests) {
 		case 1:
 			http.Redirect(w, r, "/login", http.StatusFound)
 		case 2:
@@ -28,8 +28,8 @@ func TestDataWaitForARealAnswer(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	in := free(t, 1)[0].(string)
-	n := start(t, t.TempDir(), fmt.Sprintf(`
+	in := reserveAddrs(t, 1)[0].(string)
+	n := startNode(t, t.TempDir(), fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
 	http { endpoint = %q }
 	output { traces = [otelcol.exporter.otlphttp.out.input] }
@@ -41,13 +41,13 @@ otelcol.exporter.otlphttp "out" {
 		max_interval     = "1ms"
 	}
 }`, in, s.URL))
-	post(t, in, "traces", `{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a", "traceId": "01020304050607080102030405060708", "spanId": "0102030405060708"}]}]}]}`)
+	postJSON(t, in, "traces", `{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a", "traceId": "01020304050607080102030405060708", "spanId": "0102030405060708"}]}]}]}`)
 	got := func() []string {
 		mu.Lock()
 		defer mu.Unlock()
-		return slices.Clone(asked)
+		return slices.Clone(requests)
 	}
-	until(t, func() bool { return len(got()) == 5 }, func() string { return fmt.Sprint(got()) })
+	waitFor(t, func() bool { return len(got()) == 5 }, func() string { return fmt.Sprint(got()) })
 	n.stop()
 	if want := slices.Repeat([]string{"POST /v1/traces"}, 5); !slices.Equal(got(), want) {
 		t.Errorf("the receiver was asked for %q; want %q", got(), want)
@@ -55,14 +55,14 @@ otelcol.exporter.otlphttp "out" {
 }
 
 // A sender is asked to try again only where that can help. Behind batches it hears of nothing else.
-func TestAStatementThatFailsIsNoReasonToSendAgain(t *testing.T) {
+func TestFailedStatementIsNotRetryable(t *testing.T) {
 	f := func(first string, want int) {
 		t.Helper()
 		b := newBackend(t)
-		start(t, t.TempDir(), b.config(first, "", `otelcol.processor.batch "x" { output { traces = [otelcol.processor.transform.x.input] } }
+		startNode(t, t.TempDir(), b.buildConfig(first, "", `otelcol.processor.batch "x" { output { traces = [otelcol.processor.transform.x.input] } }
 otelcol.processor.transform "x" { error_mode = "propagate"; statements { trace = ["merge_maps(span.attributes, ParseJSON(span.name), \"upsert\")"] }; output { traces = OUT } }`))
-		send(t, b.in, "traces", "{}")
-		resp, err := http.Post(fmt.Sprintf("http://%s/v1/traces", b.in), "application/json", strings.NewReader(checkout))
+		sendItem(t, b.in, "traces", "{}")
+		resp, err := http.Post(fmt.Sprintf("http://%s/v1/traces", b.in), "application/json", strings.NewReader(checkoutTrace))
 		if err != nil {
 			t.Fatal(err)
 		}

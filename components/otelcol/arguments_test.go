@@ -14,11 +14,11 @@ import (
 	"go.opentelemetry.io/collector/confmap"
 )
 
-// A row is one argument or block of the manual. Block is the innermost block of an
+// A manualRow is one argument or block of the manual. Block is the innermost block of an
 // argument, but all blocks on the way to a block, whose Name is empty.
-type row struct{ Component, Block, Name, Type, Required, Default string }
+type manualRow struct{ Component, Block, Name, Type, Required, Default string }
 
-func table(t *testing.T) (list []row) {
+func readManualRows(t *testing.T) (list []manualRow) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/arguments.tsv")
 	if err != nil {
@@ -26,36 +26,36 @@ func table(t *testing.T) (list []row) {
 	}
 	for line := range strings.Lines(string(text)) {
 		if f := strings.Split(strings.TrimSuffix(line, "\n"), "\t"); len(f) == 6 && f[0] != "component" {
-			list = append(list, row{f[0], f[1], f[2], f[3], f[4], f[5]})
+			list = append(list, manualRow{f[0], f[1], f[2], f[3], f[4], f[5]})
 		}
 	}
 	return list
 }
 
-// A place is a block of a component: the names of the language, and the key of the
+// A blockLocation is a block of a component: the names of the language, and the key of the
 // configuration.
-type place struct {
+type blockLocation struct {
 	path, key []string
-	shape     *shape
+	schema    *schema
 }
 
-// places returns every block of s.
-func (s *shape) places(at place) []place {
-	at.shape = s
-	list := []place{at}
+// listBlocks returns every block of s.
+func (s *schema) listBlocks(at blockLocation) []blockLocation {
+	at.schema = s
+	list := []blockLocation{at}
 	for _, f := range s.fields {
 		if f.block != nil {
-			list = append(list, f.block.places(place{path: append(slices.Clone(at.path), f.name), key: append(slices.Clone(at.key), f.key...)})...)
+			list = append(list, f.block.listBlocks(blockLocation{path: append(slices.Clone(at.path), f.name), key: append(slices.Clone(at.key), f.key...)})...)
 		}
 	}
 	return list
 }
 
-// described returns the components with their shapes, by name.
-func described() map[string]*kind {
+// indexKinds returns the components with their shapes, by name.
+func indexKinds() map[string]*kind {
 	all := map[string]*kind{}
-	for _, k := range carried() {
-		k.describe()
+	for _, k := range listCollectorKinds() {
+		k.toComponentKind()
 		all[k.name] = k
 	}
 	return all
@@ -63,24 +63,24 @@ func described() map[string]*kind {
 
 // Every documented argument takes a value that fits, and has the documented default; what
 // does not is in deviations.
-func TestArgumentsAreThoseOfTheManual(t *testing.T) {
-	all, places := described(), map[string][]place{}
+func TestArgumentsMatchTheManual(t *testing.T) {
+	all, locations := indexKinds(), map[string][]blockLocation{}
 	for name, k := range all {
-		places[name] = k.shape().places(place{})
+		locations[name] = k.schema().listBlocks(blockLocation{})
 	}
 	missed := map[string]bool{}
-	for _, r := range table(t) {
+	for _, r := range readManualRows(t) {
 		id := r.Block + "." + r.Name
-		for _, fault := range r.faults(all[r.Component], places[r.Component]) {
+		for _, mismatch := range r.findMismatches(all[r.Component], locations[r.Component]) {
 			if own := r.Component + " " + id; deviations[own] != "" {
 				id = own
 			}
 			if reason, known := deviations[id]; known {
-				t.Logf("%s: %s: %s", id, fault, reason)
+				t.Logf("%s: %s: %s", id, mismatch, reason)
 				missed[id] = true
 				continue
 			}
-			t.Errorf("%s %s: %s", r.Component, id, fault)
+			t.Errorf("%s %s: %s", r.Component, id, mismatch)
 		}
 	}
 	for id := range deviations {
@@ -90,10 +90,10 @@ func TestArgumentsAreThoseOfTheManual(t *testing.T) {
 	}
 }
 
-// faults says what is wrong with an argument.
-func (r row) faults(k *kind, list []place) (faults []string) {
+// findMismatches says what is wrong with an argument.
+func (r manualRow) findMismatches(k *kind, list []blockLocation) (mismatches []string) {
 	if r.Name == "" {
-		if !slices.ContainsFunc(list, func(p place) bool { return strings.Join(p.path, " > ") == r.Block }) {
+		if !slices.ContainsFunc(list, func(p blockLocation) bool { return strings.Join(p.path, " > ") == r.Block }) {
 			return []string{"there is no such block"}
 		}
 		return nil
@@ -103,34 +103,34 @@ func (r row) faults(k *kind, list []place) (faults []string) {
 		if len(p.path) == 0 && r.Block != "" || len(p.path) > 0 && p.path[len(p.path)-1] != r.Block {
 			continue
 		}
-		i := slices.IndexFunc(p.shape.fields, func(f field) bool { return f.name == r.Name && f.block == nil })
-		if _, has := p.shape.typ.FieldByName("Enabled"); i < 0 && r.Name == "enabled" && has {
+		i := slices.IndexFunc(p.schema.fields, func(f field) bool { return f.name == r.Name && f.block == nil })
+		if _, has := p.schema.typ.FieldByName("Enabled"); i < 0 && r.Name == "enabled" && has {
 			found = true
 		}
 		if i < 0 {
 			continue
 		}
 		found = true
-		if _, err := k.try(p.path, r.Name+" = "+r.sample()); err != nil {
-			faults = append(faults, err.Error())
+		if _, err := k.evaluateBlock(p.path, r.Name+" = "+r.sampleValue()); err != nil {
+			mismatches = append(mismatches, err.Error())
 		}
-		if got := k.standard(p, p.shape.fields[i]); !equalDefault(r.Default, got) {
-			faults = append(faults, fmt.Sprintf("is %v by default; documented is %s", got, r.Default))
+		if got := k.defaultValue(p, p.schema.fields[i]); !equalDefault(r.Default, got) {
+			mismatches = append(mismatches, fmt.Sprintf("is %v by default; documented is %s", got, r.Default))
 		}
 	}
 	if !found {
 		return []string{"there is no such argument"}
 	}
-	return faults
+	return mismatches
 }
 
-// try evaluates the block at path with the text in it, and returns the component's
+// evaluateBlock evaluates the block at path with the text in it, and returns the component's
 // configuration, unchecked.
-func (k *kind) try(path []string, text string) (any, error) {
+func (k *kind) evaluateBlock(path []string, text string) (any, error) {
 	for _, name := range slices.Backward(path) {
 		text = name + " {\n" + text + "\n}"
 	}
-	if _, sends := k.shape().typ.FieldByName("Output"); sends {
+	if _, sends := k.schema().typ.FieldByName("Output"); sends {
 		text += "\noutput {}"
 	}
 	if strings.HasPrefix(k.name, "otelcol.exporter.otlp") && (len(path) == 0 || path[0] != "client") {
@@ -140,12 +140,12 @@ func (k *kind) try(path []string, text string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	args := reflect.New(k.shape().typ)
+	args := reflect.New(k.schema().typ)
 	if err := vm.New(file).Evaluate(vm.NewScope(map[string]any{"handler": Handler{}}), args.Interface()); err != nil {
 		return nil, err
 	}
 	m := values{}
-	if err := k.shape().translate(args.Elem(), m); err != nil {
+	if err := k.schema().translate(args.Elem(), m); err != nil {
 		return nil, err
 	}
 	if replaceUnusable(m); k.adjust != nil {
@@ -155,9 +155,9 @@ func (k *kind) try(path []string, text string) (any, error) {
 	return cfg, confmap.NewFromStringMap(m).Unmarshal(cfg)
 }
 
-// standard returns what f is in the configuration if its block is there and empty.
-func (k *kind) standard(p place, f field) any {
-	cfg, err := k.try(p.path, "")
+// defaultValue returns what f is in the configuration if its block is there and empty.
+func (k *kind) defaultValue(p blockLocation, f field) any {
+	cfg, err := k.evaluateBlock(p.path, "")
 	if err != nil {
 		return err
 	}
@@ -181,15 +181,15 @@ func equalDefault(documented string, got any) bool {
 			return d == e
 		}
 	}
-	if n, err := size(documented, 1); err == nil && fmt.Sprint(n) == text {
+	if n, err := parseSize(documented, 1); err == nil && fmt.Sprint(n) == text {
 		return true
 	}
 	return documented == text || strings.NewReplacer(`"`, "", ",", "").Replace(documented) == text
 }
 
-// sample returns a value that fits the argument.
-func (r row) sample() string {
-	for _, s := range samples {
+// sampleValue returns a value that fits the argument.
+func (r manualRow) sampleValue() string {
+	for _, s := range sampleValues {
 		if s.name == r.Name || s.name == "" && strings.HasPrefix(r.Type, s.typ) {
 			return s.value
 		}
@@ -206,8 +206,8 @@ func (r row) sample() string {
 	return `"x"`
 }
 
-// samples by name or by how the type begins; the first that fits counts.
-var samples = []struct{ name, typ, value string }{
+// sampleValues by name or by how the type begins; the first that fits counts.
+var sampleValues = []struct{ name, typ, value string }{
 	{name: "read_buffer_size", value: `"1MiB"`}, {name: "write_buffer_size", value: `"1MiB"`},
 	{name: "max_recv_msg_size", value: `"1MiB"`}, {name: "max_request_body_size", value: `"1MiB"`},
 	{name: "limit", value: `"1MiB"`}, {name: "spike_limit", value: `"1MiB"`},
@@ -225,68 +225,68 @@ var samples = []struct{ name, typ, value string }{
 var deviations = map[string]string{
 	"sort_by.ascending":                          "it is in a list, where this test does not look",
 	".decision_cache":                            "sizes of zero stand for none",
-	"header.action":                              whenMade,
-	".output_paths":                              whenMade,
-	".verbosity":                                 whenMade,
+	"header.action":                              setOnCreation,
+	".output_paths":                              setOnCreation,
+	".verbosity":                                 setOnCreation,
 	"batch.max_size":                             "no effect: the store stands for the queue",
 	"batch.min_size":                             "no effect: the store stands for the queue",
 	"batch.sizer":                                "no effect: the store stands for the queue",
 	"sending_queue.sizer":                        "no effect: the store stands for the queue",
-	".logs_endpoint":                             whenMade,
-	".metrics_endpoint":                          whenMade,
-	".traces_endpoint":                           whenMade,
-	"client.http2_ping_timeout":                  whenMade,
-	".spike_limit":                               whenMade,
-	"cors.allowed_headers":                       whenMade,
-	".compression_algorithms":                    whenMade,
-	".database_name_attribute":                   whenMade,
-	".database_name_attributes":                  whenMade,
+	".logs_endpoint":                             setOnCreation,
+	".metrics_endpoint":                          setOnCreation,
+	".traces_endpoint":                           setOnCreation,
+	"client.http2_ping_timeout":                  setOnCreation,
+	".spike_limit":                               setOnCreation,
+	"cors.allowed_headers":                       setOnCreation,
+	".compression_algorithms":                    setOnCreation,
+	".database_name_attribute":                   setOnCreation,
+	".database_name_attributes":                  setOnCreation,
 	".initial_value":                             "auto is zero",
-	".latency_histogram_buckets":                 whenMade,
-	".max_request_body_size":                     whenMade,
-	".metrics_flush_interval":                    whenMade,
-	".virtual_node_peer_attributes":              whenMade,
+	".latency_histogram_buckets":                 setOnCreation,
+	".max_request_body_size":                     setOnCreation,
+	".metrics_flush_interval":                    setOnCreation,
+	".virtual_node_peer_attributes":              setOnCreation,
 	"explicit.buckets":                           "the same, written in another way",
 	"queue.sizer":                                "no effect: the store stands for the queue",
-	"enforcement_policy.min_time":                whenMade,
-	"grpc.max_recv_msg_size":                     whenMade,
-	"http.compression_algorithms":                whenMade,
-	"http.max_request_body_size":                 whenMade,
-	"server_parameters.max_connection_age":       whenMade,
-	"server_parameters.max_connection_age_grace": whenMade,
-	"server_parameters.max_connection_idle":      whenMade,
-	"server_parameters.time":                     whenMade,
-	"server_parameters.timeout":                  whenMade,
-	"tls.max_version":                            whenMade,
-	"tls.min_version":                            whenMade,
+	"enforcement_policy.min_time":                setOnCreation,
+	"grpc.max_recv_msg_size":                     setOnCreation,
+	"http.compression_algorithms":                setOnCreation,
+	"http.max_request_body_size":                 setOnCreation,
+	"server_parameters.max_connection_age":       setOnCreation,
+	"server_parameters.max_connection_age_grace": setOnCreation,
+	"server_parameters.max_connection_idle":      setOnCreation,
+	"server_parameters.time":                     setOnCreation,
+	"server_parameters.timeout":                  setOnCreation,
+	"tls.max_version":                            setOnCreation,
+	"tls.min_version":                            setOnCreation,
 
-	".grant_type":                        whenMade,
-	".signature_algorithm":               whenMade,
-	".location":                          whenMade,
-	".max_octets":                        whenMade,
-	".max_log_size":                      whenMade,
-	"tcp.max_log_size":                   whenMade,
-	"async.max_queue_length":             whenMade,
-	"async.processors":                   whenMade,
-	"async.readers":                      whenMade,
-	"db_sanitizer.sanitize_span_name":    whenMade,
-	"url_sanitizer.sanitize_span_name":   whenMade,
-	"ordering_criteria.top_n":            whenMade,
-	"sort_by.location":                   whenMade,
-	"thrift_http.compression_algorithms": whenMade,
-	"thrift_http.max_request_body_size":  whenMade,
+	".grant_type":                        setOnCreation,
+	".signature_algorithm":               setOnCreation,
+	".location":                          setOnCreation,
+	".max_octets":                        setOnCreation,
+	".max_log_size":                      setOnCreation,
+	"tcp.max_log_size":                   setOnCreation,
+	"async.max_queue_length":             setOnCreation,
+	"async.processors":                   setOnCreation,
+	"async.readers":                      setOnCreation,
+	"db_sanitizer.sanitize_span_name":    setOnCreation,
+	"url_sanitizer.sanitize_span_name":   setOnCreation,
+	"ordering_criteria.top_n":            setOnCreation,
+	"sort_by.location":                   setOnCreation,
+	"thrift_http.compression_algorithms": setOnCreation,
+	"thrift_http.max_request_body_size":  setOnCreation,
 	"multiline.line_end_pattern":         "over UDP one that matches nothing",
 
 	"otelcol.exporter.kafka .encoding":                 "each signal has that default",
 	"otelcol.receiver.kafka .brokers":                  "it is optional, as in the Collector",
-	"otelcol.receiver.kafka .group_rebalance_strategy": whenMade,
-	"otelcol.receiver.kafka logs.encoding":             whenMade,
-	"otelcol.receiver.kafka logs.topics":               whenMade,
-	"otelcol.receiver.kafka metrics.encoding":          whenMade,
-	"otelcol.receiver.kafka metrics.topics":            whenMade,
-	"otelcol.receiver.kafka traces.encoding":           whenMade,
-	"otelcol.receiver.kafka traces.topics":             whenMade,
+	"otelcol.receiver.kafka .group_rebalance_strategy": setOnCreation,
+	"otelcol.receiver.kafka logs.encoding":             setOnCreation,
+	"otelcol.receiver.kafka logs.topics":               setOnCreation,
+	"otelcol.receiver.kafka metrics.encoding":          setOnCreation,
+	"otelcol.receiver.kafka metrics.topics":            setOnCreation,
+	"otelcol.receiver.kafka traces.encoding":           setOnCreation,
+	"otelcol.receiver.kafka traces.topics":             setOnCreation,
 }
 
-// whenMade is the reason of defaults that the component sets itself when it is made.
-const whenMade = "set when the component is made"
+// setOnCreation is the reason of defaults that the component sets itself when it is made.
+const setOnCreation = "set when the component is made"

@@ -15,37 +15,37 @@ import (
 
 // An extension is one component of otelcol.auth or otelcol.storage, which others use.
 type extension struct {
-	kind   *kind
-	env    kinds.Env
-	last   values
-	wanted *cell.Cell[*otel.Extension]
+	kind    *kind
+	env     kinds.Env
+	last    values
+	desired *cell.Cell[*otel.Extension]
 }
 
-// extension builds an instance that does not run yet.
-func (k *kind) extension(env kinds.Env, args any) (kinds.Instance[any], error) {
-	e := &extension{kind: k, env: env, wanted: cell.New[*otel.Extension](nil)}
+// newExtension builds an instance that does not run yet.
+func (k *kind) newExtension(env kinds.Env, args any) (kinds.Instance[any], error) {
+	e := &extension{kind: k, env: env, desired: cell.New[*otel.Extension](nil)}
 	return e, e.Update(args)
 }
 
 // Update exports another extension, so that whoever uses the last one is updated, too.
 func (e *extension) Update(args any) error {
-	cfg, m, err := e.kind.configure(args)
+	cfg, m, err := e.kind.buildConfig(args)
 	if err != nil || e.last != nil && reflect.DeepEqual(m, e.last) {
 		return err
 	}
-	placeStorage(cfg, e.env.Dir)
+	setDefaultStorageDir(cfg, e.env.Dir)
 	next, err := otel.NewExtension(e.kind.factory(), e.env.ID, e.env.Log, cfg)
 	if err != nil {
 		return err
 	}
-	e.last, next.Needs = m, needsOf(cfg)
-	e.wanted.Set(next)
+	e.last, next.Needs = m, findClientInfoNeeds(cfg)
+	e.desired.Set(next)
 	e.env.Export(handlerExports{Handler{next}})
 	return nil
 }
 
-// needsOf returns what an extension reads of the sender of data.
-func needsOf(cfg component.Config) (needs otel.Needs) {
+// findClientInfoNeeds returns what an extension reads of the sender of data.
+func findClientInfoNeeds(cfg component.Config) (needs otel.Needs) {
 	setter, ok := cfg.(*headerssetterextension.Config)
 	if !ok {
 		return needs
@@ -64,18 +64,18 @@ func needsOf(cfg component.Config) (needs otel.Needs) {
 // Run runs the extension, and each that replaces it.
 func (e *extension) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		now, changed := e.wanted.Get()
-		life, end := context.WithCancel(ctx)
+		current, changed := e.desired.Get()
+		runCtx, cancel := context.WithCancel(ctx)
 		wg := supervise.NewGroup(ctx)
 		wg.Go(func() {
-			defer end()
+			defer cancel()
 			select {
 			case <-changed:
-			case <-life.Done():
+			case <-runCtx.Done():
 			}
 		})
-		err := now.Run(life)
-		end()
+		err := current.Run(runCtx)
+		cancel()
 		wg.Wait()
 		if err != nil {
 			return err

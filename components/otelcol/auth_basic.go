@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// passwords is the library's configuration, but it may have both blocks.
-type passwords basicauthextension.Config
+// basicAuthConfig is the library's configuration, but it may have both blocks.
+type basicAuthConfig basicauthextension.Config
 
 // Validate checks the side that sends, or says that there is no side.
-func (p *passwords) Validate() error {
+func (p *basicAuthConfig) Validate() error {
 	if p.Htpasswd != nil && p.Htpasswd.File == "" && p.Htpasswd.Inline == "" {
 		return errors.New("'htpasswd' needs file or inline")
 	}
@@ -27,63 +27,63 @@ func (p *passwords) Validate() error {
 	return (&basicauthextension.Config{ClientAuth: p.ClientAuth}).Validate()
 }
 
-// basicAuth makes the library's extension for passwords. There it either sends a password or
+// newBasicAuthFactory makes the library's extension for passwords. There it either sends a password or
 // checks those of others. Here it does both, as in Alloy: without htpasswd it lets in who has
 // the password that it sends.
-func basicAuth() library.Factory {
+func newBasicAuthFactory() library.Factory {
 	f := basicauthextension.NewFactory()
 	create := func(ctx context.Context, s library.Settings, cfg component.Config) (library.Extension, error) {
-		user, list := cfg.(*passwords).ClientAuth, cfg.(*passwords).Htpasswd
-		if list == nil && user.Username != "" && user.Password != "" {
+		user, htpasswd := cfg.(*basicAuthConfig).ClientAuth, cfg.(*basicAuthConfig).Htpasswd
+		if htpasswd == nil && user.Username != "" && user.Password != "" {
 			sum := sha1.Sum([]byte(user.Password))
-			list = &basicauthextension.HtpasswdSettings{Inline: user.Username + ":{SHA}" + base64.StdEncoding.EncodeToString(sum[:])}
+			htpasswd = &basicauthextension.HtpasswdSettings{Inline: user.Username + ":{SHA}" + base64.StdEncoding.EncodeToString(sum[:])}
 		}
-		if user == nil || list == nil {
-			return f.Create(ctx, s, &basicauthextension.Config{ClientAuth: user, Htpasswd: list})
+		if user == nil || htpasswd == nil {
+			return f.Create(ctx, s, &basicauthextension.Config{ClientAuth: user, Htpasswd: htpasswd})
 		}
-		sends, err := f.Create(ctx, s, &basicauthextension.Config{ClientAuth: user})
+		client, err := f.Create(ctx, s, &basicauthextension.Config{ClientAuth: user})
 		if err != nil {
 			return nil, err
 		}
-		checks, err := f.Create(ctx, s, &basicauthextension.Config{Htpasswd: list})
+		server, err := f.Create(ctx, s, &basicauthextension.Config{Htpasswd: htpasswd})
 		if err != nil {
 			return nil, err
 		}
-		return password{sends.(sender), checks.(checker)}, nil
+		return twoWayAuth{client.(clientAuth), server.(serverAuth)}, nil
 	}
-	return library.NewFactory(f.Type(), func() component.Config { return &passwords{} }, create, component.StabilityLevelBeta)
+	return library.NewFactory(f.Type(), func() component.Config { return &basicAuthConfig{} }, create, component.StabilityLevelBeta)
 }
 
-// A sender adds a password to requests.
-type sender interface {
+// A clientAuth adds a password to requests.
+type clientAuth interface {
 	library.Extension
 	RoundTripper(http.RoundTripper) (http.RoundTripper, error)
 	PerRPCCredentials() (credentials.PerRPCCredentials, error)
 }
 
-// A checker refuses requests without the right one.
-type checker interface {
+// A serverAuth refuses requests without the right one.
+type serverAuth interface {
 	library.Extension
 	Authenticate(context.Context, map[string][]string) (context.Context, error)
 }
 
-// A password is both.
-type password struct {
-	sender
-	checker checker
+// A twoWayAuth is both.
+type twoWayAuth struct {
+	clientAuth
+	server serverAuth
 }
 
 // Start starts both.
-func (p password) Start(ctx context.Context, host component.Host) error {
-	return errors.Join(p.sender.Start(ctx, host), p.checker.Start(ctx, host))
+func (p twoWayAuth) Start(ctx context.Context, host component.Host) error {
+	return errors.Join(p.clientAuth.Start(ctx, host), p.server.Start(ctx, host))
 }
 
 // Shutdown ends both.
-func (p password) Shutdown(ctx context.Context) error {
-	return errors.Join(p.sender.Shutdown(ctx), p.checker.Shutdown(ctx))
+func (p twoWayAuth) Shutdown(ctx context.Context) error {
+	return errors.Join(p.clientAuth.Shutdown(ctx), p.server.Shutdown(ctx))
 }
 
 // Authenticate checks a request.
-func (p password) Authenticate(ctx context.Context, headers map[string][]string) (context.Context, error) {
-	return p.checker.Authenticate(ctx, headers)
+func (p twoWayAuth) Authenticate(ctx context.Context, headers map[string][]string) (context.Context, error) {
+	return p.server.Authenticate(ctx, headers)
 }

@@ -17,16 +17,16 @@ import (
 	"github.com/divvy-collector/divvy/internal/cloudguard"
 )
 
-// signing is the library's configuration without its Validate, which asks AWS for credentials.
+// sigV4Config is the library's configuration without its Validate, which asks AWS for credentials.
 // Checking a configuration must not need a network.
-type signing sigv4authextension.Config
+type sigV4Config sigv4authextension.Config
 
-// sigV4 makes the library's extension when an exporter starts, which tries again if there are
+// newSigV4Factory makes the library's extension when an exporter starts, which tries again if there are
 // no credentials yet.
-func sigV4() library.Factory {
-	return library.NewFactory(component.MustNewType("sigv4auth"), func() component.Config { return &signing{} },
+func newSigV4Factory() library.Factory {
+	return library.NewFactory(component.MustNewType("sigv4auth"), func() component.Config { return &sigV4Config{} },
 		func(_ context.Context, set library.Settings, cfg component.Config) (library.Extension, error) {
-			return signer{set: set, cfg: sigv4authextension.Config(*cfg.(*signing))}, nil
+			return signer{set: set, cfg: sigv4authextension.Config(*cfg.(*sigV4Config))}, nil
 		}, component.StabilityLevelBeta)
 }
 

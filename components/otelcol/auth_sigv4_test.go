@@ -18,7 +18,7 @@ func TestEmptyResponseOfSTSFailsSigning(t *testing.T) {
 	server := fuzztest.StartSTS(t)
 	send := func(role sigv4authextension.AssumeRole) error {
 		s := signer{cfg: sigv4authextension.Config{Region: "eu-west-1", Service: "aps", AssumeRole: role}}
-		s.set.ID, s.set.Logger = component.NewID(sigV4().Type()), zap.NewNop()
+		s.set.ID, s.set.Logger = component.NewID(newSigV4Factory().Type()), zap.NewNop()
 		transport, err := s.RoundTripper(fuzztest.Response{Status: http.StatusOK})
 		if err != nil {
 			return err

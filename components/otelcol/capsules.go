@@ -55,29 +55,29 @@ type output struct {
 	Traces  []Consumer `alloy:"traces,attr,optional"`
 }
 
-// outputOf returns the block output of derived arguments; an empty one if they have none.
-func outputOf(args any) *output {
+// findOutput returns the block output of derived arguments; an empty one if they have none.
+func findOutput(args any) *output {
 	if f := reflect.ValueOf(args).FieldByName("Output"); f.IsValid() && !f.IsNil() {
 		return f.Interface().(*output)
 	}
 	return &output{}
 }
 
-// signals returns those for which a target is written.
-func (o *output) signals() []wire.Signal {
-	written := map[wire.Signal][]Consumer{wire.Metrics: o.Metrics, wire.Logs: o.Logs, wire.Traces: o.Traces}
-	return slices.DeleteFunc(slices.Clone(wire.Signals[:]), func(s wire.Signal) bool { return len(written[s]) == 0 })
+// listSignals returns those for which a target is written.
+func (o *output) listSignals() []wire.Signal {
+	consumers := map[wire.Signal][]Consumer{wire.Metrics: o.Metrics, wire.Logs: o.Logs, wire.Traces: o.Traces}
+	return slices.DeleteFunc(slices.Clone(wire.Signals[:]), func(s wire.Signal) bool { return len(consumers[s]) == 0 })
 }
 
-// targets returns where data go; a null in a list is left out.
-func (o *output) targets() (t otel.Targets) {
+// buildTargets returns where data go; a null in a list is left out.
+func (o *output) buildTargets() (t otel.Targets) {
 	if o != nil {
-		t = otel.Targets{Metrics: doors(o.Metrics), Logs: doors(o.Logs), Traces: doors(o.Traces)}
+		t = otel.Targets{Metrics: listGates(o.Metrics), Logs: listGates(o.Logs), Traces: listGates(o.Traces)}
 	}
 	return t
 }
 
-func doors(list []Consumer) (out []*otel.Gate) {
+func listGates(list []Consumer) (out []*otel.Gate) {
 	for _, c := range list {
 		if c.Door != nil {
 			out = append(out, c.Door)

@@ -7,8 +7,8 @@ import (
 )
 
 func TestCountAppliesConditionsAndAttributes(t *testing.T) {
-	address, name := free(t, 1)[0], filepath.Join(t.TempDir(), "out")
-	start(t, t.TempDir(), receiveFor(address, "connector.count", "logs", "traces")+fmt.Sprintf(`
+	address, name := reserveAddrs(t, 1)[0], filepath.Join(t.TempDir(), "out")
+	startNode(t, t.TempDir(), receiveFor(address, "connector.count", "logs", "traces")+fmt.Sprintf(`
 		otelcol.exporter.file "a" { path = %q }
 		otelcol.connector.count "a" {
 			logs {
@@ -22,7 +22,7 @@ func TestCountAppliesConditionsAndAttributes(t *testing.T) {
 			output { metrics = [otelcol.exporter.file.a.input] }
 		}`, name))
 	const failed = `{"body": {"stringValue": "failed"}}`
-	post(t, address, "logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [{}, `+failed+`, `+failed+`]}]}]}`)
-	send(t, address, "traces", "a span")
+	postJSON(t, address, "logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [{}, `+failed+`, `+failed+`]}]}]}`)
+	sendItem(t, address, "traces", "a span")
 	awaitFile(t, name, `"failures".*"none".*"asInt":"2".*\n.*"trace.span.count".*"asInt":"1"`)
 }

@@ -12,22 +12,22 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 )
 
-// authenticator makes the block auth of a configuration of a handler.
-func authenticator(v any) (any, error) { return values{"authenticator": v}, nil }
+// toAuthConfig makes the block auth of a configuration of a handler.
+func toAuthConfig(v any) (any, error) { return values{"authenticator": v}, nil }
 
-// positive refuses a duration that no ticker can have.
-func positive(v any) (any, error) {
+// requirePositive refuses a duration that no ticker can have.
+func requirePositive(v any) (any, error) {
 	if v.(time.Duration) <= 0 {
 		return nil, errors.New("must be positive")
 	}
 	return v, nil
 }
 
-// unlimited ignores a time limit, which the library would compare with the pauses.
-func unlimited(any) (any, error) { return time.Duration(0), nil }
+// ignoreTimeLimit ignores a time limit, which the library would compare with the pauses.
+func ignoreTimeLimit(any) (any, error) { return time.Duration(0), nil }
 
-// oneOf refuses all other texts, and names these.
-func oneOf(known ...string) func(any) (any, error) {
+// requireOneOf refuses all other texts, and names these.
+func requireOneOf(known ...string) func(any) (any, error) {
 	return func(v any) (any, error) {
 		if !slices.Contains(known, v.(string)) {
 			return nil, fmt.Errorf("%q is not known; use one of %q", v, known)
@@ -36,8 +36,8 @@ func oneOf(known ...string) func(any) (any, error) {
 	}
 }
 
-func inBytes(v any) (any, error)     { return size(v, 1) }
-func inMebibytes(v any) (any, error) { return size(v, 1<<20) }
+func toBytes(v any) (any, error)     { return parseSize(v, 1) }
+func toMebibytes(v any) (any, error) { return parseSize(v, 1<<20) }
 
 // trimByteUnit turns "512B" into "512". The log receivers know only the larger units.
 func trimByteUnit(v any) (any, error) {
@@ -47,8 +47,8 @@ func trimByteUnit(v any) (any, error) {
 	return v, nil
 }
 
-// size returns a text such as "4MiB" in units of so many bytes.
-func size(v any, unit units.Base2Bytes) (any, error) {
+// parseSize returns a text such as "4MiB" in units of so many bytes.
+func parseSize(v any, unit units.Base2Bytes) (any, error) {
 	n, err := units.ParseBase2Bytes(fmt.Sprint(v))
 	if err != nil || n < 0 {
 		return nil, fmt.Errorf(`%q is no size; write for example "4MiB"`, v)
@@ -60,11 +60,11 @@ func size(v any, unit units.Base2Bytes) (any, error) {
 // would use a nil cache.
 func negativeAsZero(v any) (any, error) { return max(v.(int64), 0), nil }
 
-// oneGroup returns statements as a list with one block of them.
-func oneGroup(v any) (any, error) { return []any{values{"statements": v}}, nil }
+// toStatementGroup returns statements as a list with one block of them.
+func toStatementGroup(v any) (any, error) { return []any{values{"statements": v}}, nil }
 
-// severity returns the number of a level such as "INFO" or "WARN2", or of that number.
-func severity(v any) (any, error) {
+// parseSeverity returns the number of a level such as "INFO" or "WARN2", or of that number.
+func parseSeverity(v any) (any, error) {
 	for n := range plog.SeverityNumberFatal4 + 1 {
 		if strings.EqualFold(v.(string), n.String()) || v == strconv.Itoa(int(n)) {
 			return int64(n), nil

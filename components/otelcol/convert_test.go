@@ -21,7 +21,7 @@ import (
 )
 
 // A converted component gets the configuration that its factory reads from the original settings.
-func TestConvertedSettingsEqualThoseOfTheCollector(t *testing.T) {
+func TestConvertedSettingsMatchTheCollector(t *testing.T) {
 	text, err := os.ReadFile("testdata/collector.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -30,13 +30,13 @@ func TestConvertedSettingsEqualThoseOfTheCollector(t *testing.T) {
 	if err := yaml.Unmarshal(text, &sections); err != nil {
 		t.Fatal(err)
 	}
-	all, list := described(), Kinds()
+	all, list := indexKinds(), Kinds()
 	for section, components := range sections {
 		for id, settings := range components {
 			t.Run(section+" "+id, func(t *testing.T) {
 				typ, _, _ := strings.Cut(id, "/")
 				k := all["otelcol."+strings.TrimSuffix(section, "s")+"."+typ]
-				want, err := k.decode(settings)
+				want, err := k.decodeConfig(settings)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -61,29 +61,29 @@ func decodeBlock(t *testing.T, k *kind, text []byte) any {
 	if err != nil {
 		t.Fatal(err)
 	}
-	arguments, m := reflect.New(k.shape().typ), values{}
-	if err := errors.Join(vm.New(file.Body[0].(*ast.BlockStmt).Body).Evaluate(nil, arguments.Interface()), k.shape().translate(arguments.Elem(), m)); err != nil {
+	arguments, m := reflect.New(k.schema().typ), values{}
+	if err := errors.Join(vm.New(file.Body[0].(*ast.BlockStmt).Body).Evaluate(nil, arguments.Interface()), k.schema().translate(arguments.Elem(), m)); err != nil {
 		t.Fatal(err)
 	}
 	if k.adjust != nil {
 		k.adjust(m)
 	}
-	cfg, err := k.decode(m)
+	cfg, err := k.decodeConfig(m)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return cfg
 }
 
-// divvysSettings keep their values in divvy: servers have timeouts, and retries do not end.
-var divvysSettings = regexp.MustCompile(`(idle_timeout|read_header_timeout|write_timeout|keep_alives_enabled|read_buffer_size|max_packet_size|max_elapsed_time)$`)
+// overriddenSettings keep their values in divvy: servers have timeouts, and retries do not end.
+var overriddenSettings = regexp.MustCompile(`(idle_timeout|read_header_timeout|write_timeout|keep_alives_enabled|read_buffer_size|max_packet_size|max_elapsed_time)$`)
 
 func flattenConfig(t *testing.T, cfg any) map[string]string {
 	c, flat := confmap.New(), map[string]string{}
 	if err := c.Marshal(cfg); err != nil {
 		t.Fatal(err)
 	}
-	for _, key := range slices.DeleteFunc(c.AllKeys(), divvysSettings.MatchString) {
+	for _, key := range slices.DeleteFunc(c.AllKeys(), overriddenSettings.MatchString) {
 		flat[key] = fmt.Sprint(c.Get(key))
 	}
 	return flat

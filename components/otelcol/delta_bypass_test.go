@@ -17,11 +17,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// pipelineEnds is a component without work of its own, through which a test reaches a pipeline.
-type pipelineEnds[A any] struct{}
+// stubComponent is a component without work of its own, through which a test reaches a pipeline.
+type stubComponent[A any] struct{}
 
-func (pipelineEnds[A]) Run(ctx context.Context) error { <-ctx.Done(); return nil }
-func (pipelineEnds[A]) Update(A) error                { return nil }
+func (stubComponent[A]) Run(ctx context.Context) error { <-ctx.Done(); return nil }
+func (stubComponent[A]) Update(A) error                { return nil }
 
 // startDeltaPipeline runs deltatocumulative with these arguments before a Prometheus exporter.
 // It returns the input of the processor, the samples, and a function that replaces the arguments.
@@ -35,11 +35,11 @@ func startDeltaPipeline(t *testing.T, arguments string) (input *otel.Gate, got *
 	got = sinktest.NewRecorder()
 	sink := kinds.Of[struct{}, sinkExports]("test.sink", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
 		env.Export(sinkExports{args.Receiver{Sink: got}})
-		return pipelineEnds[struct{}]{}, nil
+		return stubComponent[struct{}]{}, nil
 	})
 	source := kinds.Of[sourceArguments, struct{}]("test.source", func(_ kinds.Env, a sourceArguments) (kinds.Instance[sourceArguments], error) {
 		input = a.To.Door
-		return pipelineEnds[sourceArguments]{}, nil
+		return stubComponent[sourceArguments]{}, nil
 	})
 	config := func(arguments string) string {
 		return strings.NewReplacer("; ", "\n", "EXPORTER", "otelcol.exporter.prometheus.x.input").Replace(fmt.Sprintf(`
@@ -51,7 +51,7 @@ func startDeltaPipeline(t *testing.T, arguments string) (input *otel.Gate, got *
 			otelcol.exporter.prometheus "x" { forward_to = [test.sink.x.receiver] }
 			test.sink "x" { }`, arguments))
 	}
-	n := start(t, t.TempDir(), config(arguments), sink, source)
+	n := startNode(t, t.TempDir(), config(arguments), sink, source)
 	synctest.Wait()
 	return input, got, func(arguments string) { n.load(config(arguments)); synctest.Wait() }
 }

@@ -13,9 +13,9 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// withPort refuses an address that nobody can listen at. The library notices that when it
+// requirePort refuses an address that nobody can listen at. The library notices that when it
 // listens.
-func withPort(v any) (any, error) {
+func requirePort(v any) (any, error) {
 	addr := fmt.Sprint(v)
 	if strings.Contains(addr, "/") { // a path, for the transport unix
 		return v, nil
@@ -33,9 +33,9 @@ func withPort(v any) (any, error) {
 	return nil, fmt.Errorf("%q has no port; write for example %q", addr, net.JoinHostPort(host, "4317"))
 }
 
-// toDial gives the endpoint of a gRPC client the port that gRPC uses where there is none. The
+// addDefaultGRPCPort gives the endpoint of a gRPC client the port that gRPC uses where there is none. The
 // library wants it written; Alloy does not. After a bare name such as "tempo" it was forgotten.
-func toDial(v any) (any, error) {
+func addDefaultGRPCPort(v any) (any, error) {
 	text := fmt.Sprint(v)
 	addr := text
 	for _, scheme := range []string{"http://", "https://", "dns:///"} {
@@ -51,22 +51,22 @@ func toDial(v any) (any, error) {
 	case (addr != text || strings.Contains(addr, ".")) && !strings.ContainsAny(addr, ":/"):
 		return text + ":443", nil
 	}
-	return withPort(v)
+	return requirePort(v)
 }
 
-// An unusable is the converted value of an address that is a defect. The library gets a substitute
+// A unusableAddress is the converted value of an address that is a defect. The library gets a substitute
 // to which every request fails at once, without the network, so that the data waits on disk.
-type unusable struct {
+type unusableAddress struct {
 	argument   string // is set by translate
 	substitute string
 	err        error
 }
 
-// checkGRPCEndpoint is like toDial, and returns an unusable instead of an error.
+// checkGRPCEndpoint is like addDefaultGRPCPort, and returns an unusable instead of an error.
 func checkGRPCEndpoint(v any) (any, error) {
-	address, err := toDial(v)
+	address, err := addDefaultGRPCPort(v)
 	if err != nil {
-		return unusable{substitute: "unix:///dev/null/the-configured-endpoint-is-unusable", err: err}, nil
+		return unusableAddress{substitute: "unix:///dev/null/the-configured-endpoint-is-unusable", err: err}, nil
 	}
 	return address, nil
 }
@@ -74,7 +74,7 @@ func checkGRPCEndpoint(v any) (any, error) {
 // checkURL returns an unusable for a URL to which no request can be sent.
 func checkURL(v any) (any, error) {
 	if err := kinds.CheckURL(fmt.Sprint(v)); err != nil {
-		return unusable{substitute: "none://the-configured-url-is-unusable", err: err}, nil
+		return unusableAddress{substitute: "none://the-configured-url-is-unusable", err: err}, nil
 	}
 	return v, nil
 }
@@ -97,7 +97,7 @@ func replaceUnusable(m values) (defects []kinds.Defect) {
 		switch v := m[name].(type) {
 		case values:
 			defects = append(defects, replaceUnusable(v)...)
-		case unusable:
+		case unusableAddress:
 			if m[name] = ""; name != "endpoint" || !isOverridden { // the language requires an endpoint in any case
 				m[name], defects = v.substitute, append(defects, kinds.NewDefect(v.err, v.argument))
 			}
@@ -109,9 +109,9 @@ func replaceUnusable(m values) (defects []kinds.Defect) {
 // findDefects returns the addresses in args that are unusable.
 func (k *kind) findDefects(args any) []kinds.Defect {
 	m := values{}
-	_ = k.shape().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
+	_ = k.schema().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
 	defects := replaceUnusable(m)
-	if names, _ := below(m, []string{"resolver", "static"})["hostnames"].([]string); slices.Contains(names, "") {
+	if names, _ := ensureSection(m, []string{"resolver", "static"})["hostnames"].([]string); slices.Contains(names, "") {
 		defects = append(defects, kinds.NewDefect(errors.New("an element is empty"), "resolver", "static", "hostnames"))
 	}
 	brokers, _ := m["brokers"].([]string)

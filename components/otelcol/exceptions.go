@@ -9,19 +9,19 @@ import (
 
 // An exception is what the rules of shape do not say about a field.
 type exception struct {
-	name     string                 // what the language calls it
-	hidden   bool                   // the language does not have it
-	hoisted  bool                   // its fields belong to the block around it
-	standard any                    // the language's default, where it is not the library's
-	typ      reflect.Type           // the language's
-	convert  func(any) (any, error) // makes the configuration's value of the language's
+	name         string                 // what the language calls it
+	hidden       bool                   // the language does not have it
+	hoisted      bool                   // its fields belong to the block around it
+	defaultValue any                    // the language's default, where it is not the library's
+	typ          reflect.Type           // the language's
+	convert      func(any) (any, error) // makes the configuration's value of the language's
 
 	derivedFrom reflect.Type // replaces the library's type in the rules of shape
 }
 
-var text, secret = reflect.TypeFor[string](), reflect.TypeFor[alloytypes.Secret]()
+var stringType, secretType = reflect.TypeFor[string](), reflect.TypeFor[alloytypes.Secret]()
 
-var objects, boolean = reflect.TypeFor[[]map[string]any](), reflect.TypeFor[bool]()
+var objectListType, boolType = reflect.TypeFor[[]map[string]any](), reflect.TypeFor[bool]()
 
 // exceptions by the type that has the field, for all components that share it, or by
 // component and place.
@@ -30,37 +30,37 @@ var exceptions = map[string]exception{
 	"configgrpc.KeepaliveClientConfig.time":                  {name: "ping_wait"},
 	"configgrpc.KeepaliveClientConfig.timeout":               {name: "ping_response_timeout"},
 	"configgrpc.KeepaliveClientConfig.permit_without_stream": {name: "ping_without_stream"},
-	"configgrpc.ClientConfig.read_buffer_size":               {typ: text, convert: inBytes},
-	"configgrpc.ClientConfig.write_buffer_size":              {typ: text, convert: inBytes, standard: 512 << 10},
-	"configgrpc.ServerConfig.read_buffer_size":               {typ: text, convert: inBytes, standard: 512 << 10},
-	"configgrpc.ServerConfig.write_buffer_size":              {typ: text, convert: inBytes},
-	"configgrpc.ServerConfig.max_recv_msg_size_mib":          {name: "max_recv_msg_size", typ: text, convert: inMebibytes},
-	"confighttp.ClientConfig.read_buffer_size":               {typ: text, convert: inBytes},
-	"confighttp.ClientConfig.write_buffer_size":              {typ: text, convert: inBytes},
-	"confighttp.ServerConfig.max_request_body_size":          {typ: text, convert: inBytes},
-	"confighttp.ServerConfig.idle_timeout":                   {standard: "1m"},
-	"confighttp.ServerConfig.read_header_timeout":            {standard: "1m"},
-	"confighttp.ServerConfig.write_timeout":                  {standard: "30s"},
-	"confighttp.ServerConfig.keep_alives_enabled":            {standard: true},
-	"confighttp.ServerConfig.auth":                           {typ: reflect.TypeFor[Handler](), convert: authenticator},
+	"configgrpc.ClientConfig.read_buffer_size":               {typ: stringType, convert: toBytes},
+	"configgrpc.ClientConfig.write_buffer_size":              {typ: stringType, convert: toBytes, defaultValue: 512 << 10},
+	"configgrpc.ServerConfig.read_buffer_size":               {typ: stringType, convert: toBytes, defaultValue: 512 << 10},
+	"configgrpc.ServerConfig.write_buffer_size":              {typ: stringType, convert: toBytes},
+	"configgrpc.ServerConfig.max_recv_msg_size_mib":          {name: "max_recv_msg_size", typ: stringType, convert: toMebibytes},
+	"confighttp.ClientConfig.read_buffer_size":               {typ: stringType, convert: toBytes},
+	"confighttp.ClientConfig.write_buffer_size":              {typ: stringType, convert: toBytes},
+	"confighttp.ServerConfig.max_request_body_size":          {typ: stringType, convert: toBytes},
+	"confighttp.ServerConfig.idle_timeout":                   {defaultValue: "1m"},
+	"confighttp.ServerConfig.read_header_timeout":            {defaultValue: "1m"},
+	"confighttp.ServerConfig.write_timeout":                  {defaultValue: "30s"},
+	"confighttp.ServerConfig.keep_alives_enabled":            {defaultValue: true},
+	"confighttp.ServerConfig.auth":                           {typ: reflect.TypeFor[Handler](), convert: toAuthConfig},
 	"configtls.ClientConfig.server_name_override":            {name: "server_name"},
-	"configtls.TPMConfig.auth":                               {typ: secret},
-	"configtls.TPMConfig.owner_auth":                         {typ: secret},
+	"configtls.TPMConfig.auth":                               {typ: secretType},
+	"configtls.TPMConfig.owner_auth":                         {typ: secretType},
 	"configgrpc.ClientConfig.endpoint":                       {convert: checkGRPCEndpoint},
-	"confignet.AddrConfig.endpoint":                          {convert: withPort},
-	"confignet.TCPAddrConfig.endpoint":                       {convert: withPort},
+	"confignet.AddrConfig.endpoint":                          {convert: requirePort},
+	"confignet.TCPAddrConfig.endpoint":                       {convert: requirePort},
 	"confighttp.ClientConfig.endpoint":                       {convert: checkURL},
 	"otlphttpexporter.Config.metrics_endpoint":               {convert: checkOptionalURL},
 	"otlphttpexporter.Config.logs_endpoint":                  {convert: checkOptionalURL},
 	"otlphttpexporter.Config.traces_endpoint":                {convert: checkOptionalURL},
 
-	"configretry.BackOffConfig.max_elapsed_time":        {convert: unlimited},
-	"filterconfig.LogSeverityNumberMatchProperties.min": {typ: text, convert: severity},
+	"configretry.BackOffConfig.max_elapsed_time":        {convert: ignoreTimeLimit},
+	"filterconfig.LogSeverityNumberMatchProperties.min": {typ: stringType, convert: parseSeverity},
 	"regexp.Config.cacheenabled":                        {name: "cache_enabled"},
 	"regexp.Config.cachemaxnumentries":                  {name: "cache_max_num_entries", convert: negativeAsZero},
 	"filterconfig.MatchProperties.log_severity_number":  {name: "log_severity"},
 
-	"adapter.BaseConfig.operators": {typ: objects},
+	"adapter.BaseConfig.operators": {typ: objectListType},
 	"helper.BasicConfig.id":        {hidden: true},
 	"helper.BasicConfig.type":      {hidden: true},
 	"helper.WriterConfig.output":   {hidden: true},
@@ -76,12 +76,12 @@ var exceptions = map[string]exception{
 
 	// of one component
 	"otlpreceiver.Config.protocols":                {hoisted: true},
-	"otelcol.receiver.otlp grpc.endpoint":          {standard: "0.0.0.0:4317", convert: withPort},
-	"otelcol.receiver.otlp http.endpoint":          {standard: "0.0.0.0:4318", convert: withPort},
-	"batchprocessor.Config.send_batch_size":        {standard: 2000},
-	"batchprocessor.Config.send_batch_max_size":    {standard: 3000},
-	"memorylimiter.Config.limit_mib":               {name: "limit", typ: text, convert: inMebibytes},
-	"memorylimiter.Config.spike_limit_mib":         {name: "spike_limit", typ: text, convert: inMebibytes},
+	"otelcol.receiver.otlp grpc.endpoint":          {defaultValue: "0.0.0.0:4317", convert: requirePort},
+	"otelcol.receiver.otlp http.endpoint":          {defaultValue: "0.0.0.0:4318", convert: requirePort},
+	"batchprocessor.Config.send_batch_size":        {defaultValue: 2000},
+	"batchprocessor.Config.send_batch_max_size":    {defaultValue: 3000},
+	"memorylimiter.Config.limit_mib":               {name: "limit", typ: stringType, convert: toMebibytes},
+	"memorylimiter.Config.spike_limit_mib":         {name: "spike_limit", typ: stringType, convert: toMebibytes},
 	"filterprocessor.Config.metric_conditions":     {name: "metric_conditions"},
 	"filterprocessor.Config.log_conditions":        {name: "log_conditions"},
 	"filterprocessor.Config.trace_conditions":      {name: "trace_conditions"},
@@ -90,7 +90,7 @@ var exceptions = map[string]exception{
 	"transformprocessor.Config.metric_statements":  {name: "metric_statements"},
 	"transformprocessor.Config.log_statements":     {name: "log_statements"},
 	"transformprocessor.Config.profile_statements": {hidden: true},
-	"otelcol.processor.probabilistic_sampler mode": {standard: "proportional"},
+	"otelcol.processor.probabilistic_sampler mode": {defaultValue: "proportional"},
 
 	"otelcol.exporter.loadbalancing protocol.otlp.sending_queue":    {name: "queue"},
 	"otelcol.exporter.loadbalancing protocol.otlp.retry_on_failure": {name: "retry"},
@@ -106,69 +106,69 @@ var exceptions = map[string]exception{
 
 	"configkafka.ClientConfig.auth":                      {name: "authentication"},
 	"configkafka.AuthenticationConfig.plain_text":        {name: "plaintext"},
-	"configkafka.PlainTextConfig.password":               {typ: secret},
-	"configkafka.SASLConfig.password":                    {typ: secret},
-	"configkafka.KerberosConfig.password":                {typ: secret},
+	"configkafka.PlainTextConfig.password":               {typ: secretType},
+	"configkafka.SASLConfig.password":                    {typ: secretType},
+	"configkafka.KerberosConfig.password":                {typ: secretType},
 	"configkafka.MetadataRetryConfig.max":                {name: "max_retries"},
-	"configkafka.ConsumerConfig.heartbeat_interval":      {convert: positive},
-	"syslogexporter.Config.port":                         {standard: 514},
+	"configkafka.ConsumerConfig.heartbeat_interval":      {convert: requirePositive},
+	"syslogexporter.Config.port":                         {defaultValue: 514},
 	"kafkaexporter.Config.profiles":                      {hidden: true},
 	"kafkaexporter.RecordPartitionerConfig.extension":    {hidden: true},
-	"kafkaexporter.RecordPartitionerConfig.round_robin":  {typ: boolean},
-	"kafkaexporter.RecordPartitionerConfig.least_backup": {typ: boolean},
-	"kafkaexporter.StickyKeyPartitionerConfig.hasher":    {standard: "sarama_compat"},
+	"kafkaexporter.RecordPartitionerConfig.round_robin":  {typ: boolType},
+	"kafkaexporter.RecordPartitionerConfig.least_backup": {typ: boolType},
+	"kafkaexporter.StickyKeyPartitionerConfig.hasher":    {defaultValue: "sarama_compat"},
 	"otelcol.receiver.kafka message_marking.after":       {name: "after_execution"},
 	"otelcol.receiver.kafka message_marking.on_error":    {name: "include_unsuccessful"},
 
 	"intervalprocessor.Config.pass_through":           {name: "passthrough"},
-	"cumulativetodeltaprocessor.Config.max_staleness": {standard: "0s"},
-	"otelcol.receiver.zipkin endpoint":                {standard: "0.0.0.0:9411", convert: withPort},
+	"cumulativetodeltaprocessor.Config.max_staleness": {defaultValue: "0s"},
+	"otelcol.receiver.zipkin endpoint":                {defaultValue: "0.0.0.0:9411", convert: requirePort},
 
-	"oauth2clientauthextension.Config.expiry_buffer":            {standard: "0s"},
-	"syslog.BaseConfig.protocol":                                {standard: "rfc5424", convert: oneOf("rfc5424", "rfc3164")},
-	"syslog.Config.on_error":                                    {standard: "send", convert: oneOf("send", "drop", "send_quiet", "drop_quiet")},
-	"fileconsumer.Config.fingerprint_size":                      {standard: "1KiB", convert: trimByteUnit},
+	"oauth2clientauthextension.Config.expiry_buffer":            {defaultValue: "0s"},
+	"syslog.BaseConfig.protocol":                                {defaultValue: "rfc5424", convert: requireOneOf("rfc5424", "rfc3164")},
+	"syslog.Config.on_error":                                    {defaultValue: "send", convert: requireOneOf("send", "drop", "send_quiet", "drop_quiet")},
+	"fileconsumer.Config.fingerprint_size":                      {defaultValue: "1KiB", convert: trimByteUnit},
 	"fileconsumer.Config.max_log_size":                          {convert: trimByteUnit},
 	"tcp.BaseConfig.max_log_size":                               {convert: trimByteUnit},
-	"fileconsumer.Config.poll_interval":                         {convert: positive},
-	"fileconsumer.Config.start_at":                              {convert: oneOf("beginning", "end")},
-	"fileconsumer.Config.compression":                           {convert: oneOf("", "gzip", "auto")},
+	"fileconsumer.Config.poll_interval":                         {convert: requirePositive},
+	"fileconsumer.Config.start_at":                              {convert: requireOneOf("beginning", "end")},
+	"fileconsumer.Config.compression":                           {convert: requireOneOf("", "gzip", "auto")},
 	"oauth2clientauthextension.Config.token_url":                {convert: checkURL},
-	"headerssetterextension.HeaderConfig.value":                 {typ: secret},
-	"headerssetterextension.HeaderConfig.default_value":         {typ: secret},
-	"headerssetterextension.HeaderConfig.action":                {standard: "upsert"},
-	"matcher.Sort.ascending":                                    {standard: true},
-	"fileconsumer.HeaderConfig.metadata_operators":              {typ: objects},
+	"headerssetterextension.HeaderConfig.value":                 {typ: secretType},
+	"headerssetterextension.HeaderConfig.default_value":         {typ: secretType},
+	"headerssetterextension.HeaderConfig.action":                {defaultValue: "upsert"},
+	"matcher.Sort.ascending":                                    {defaultValue: true},
+	"fileconsumer.HeaderConfig.metadata_operators":              {typ: objectListType},
 	"jaegerreceiver.Config.remote_sampling":                     {hidden: true},
-	"jaegerreceiver.ServerConfigUDP.max_packet_size":            {typ: text, convert: inBytes, standard: 65 << 10},
-	"jaegerreceiver.ServerConfigUDP.socket_buffer_size":         {typ: text, convert: inBytes},
-	"otelcol.receiver.jaeger protocols.grpc.endpoint":           {standard: "0.0.0.0:14250", convert: withPort},
-	"otelcol.receiver.jaeger protocols.thrift_http.endpoint":    {standard: "0.0.0.0:14268", convert: withPort},
-	"otelcol.receiver.jaeger protocols.thrift_binary.endpoint":  {standard: "0.0.0.0:6832", convert: withPort},
-	"otelcol.receiver.jaeger protocols.thrift_compact.endpoint": {standard: "0.0.0.0:6831", convert: withPort},
+	"jaegerreceiver.ServerConfigUDP.max_packet_size":            {typ: stringType, convert: toBytes, defaultValue: 65 << 10},
+	"jaegerreceiver.ServerConfigUDP.socket_buffer_size":         {typ: stringType, convert: toBytes},
+	"otelcol.receiver.jaeger protocols.grpc.endpoint":           {defaultValue: "0.0.0.0:14250", convert: requirePort},
+	"otelcol.receiver.jaeger protocols.thrift_http.endpoint":    {defaultValue: "0.0.0.0:14268", convert: requirePort},
+	"otelcol.receiver.jaeger protocols.thrift_binary.endpoint":  {defaultValue: "0.0.0.0:6832", convert: requirePort},
+	"otelcol.receiver.jaeger protocols.thrift_compact.endpoint": {defaultValue: "0.0.0.0:6831", convert: requirePort},
 }
 
-// An addition is an attribute that the language has in another block than the library.
-type addition struct {
+// An extraAttribute is an attribute that the language has in another block than the library.
+type extraAttribute struct {
 	name    string
 	key     []string
 	typ     reflect.Type
 	convert func(any) (any, error) // see exception
 }
 
-// blocks that only the language has, by component. What is in them is in additions.
-var blocks = map[string][]string{"otelcol.processor.transform ": {"statements"}}
+// extraBlocks that only the language has, by component. What is in them is in additions.
+var extraBlocks = map[string][]string{"otelcol.processor.transform ": {"statements"}}
 
 // maxBytes caps the disk space of all queues of an exporter. Only divvy has it.
-var maxBytes = addition{"max_bytes", []string{"max_bytes"}, reflect.TypeFor[int64](), func(v any) (any, error) {
+var maxBytes = extraAttribute{"max_bytes", []string{"max_bytes"}, reflect.TypeFor[int64](), func(v any) (any, error) {
 	if v.(int64) < 0 {
 		return nil, errors.New("it must not be negative")
 	}
 	return v, nil
 }}
 
-// additions by component and block.
-var additions = map[string][]addition{
+// extraAttributes by component and block.
+var extraAttributes = map[string][]extraAttribute{
 	"otelcol.processor.resourcedetection ec2":      {{"fail_on_missing_metadata", []string{"fail_on_missing_metadata"}, reflect.TypeFor[bool](), nil}},
 	"otelcol.exporter.otlp sending_queue":          {maxBytes},
 	"otelcol.exporter.otlphttp sending_queue":      {maxBytes},
@@ -176,20 +176,20 @@ var additions = map[string][]addition{
 	"otelcol.exporter.kafka sending_queue":         {maxBytes},
 	"otelcol.exporter.syslog sending_queue":        {maxBytes},
 	"otelcol.exporter.kafka ": {
-		{"topic", []string{"topic"}, text, nil},
-		{"encoding", []string{"encoding"}, text, nil},
-		{"allow_auto_topic_creation", []string{"producer", "allow_auto_topic_creation"}, boolean, nil},
+		{"topic", []string{"topic"}, stringType, nil},
+		{"encoding", []string{"encoding"}, stringType, nil},
+		{"allow_auto_topic_creation", []string{"producer", "allow_auto_topic_creation"}, boolType, nil},
 	},
 	"otelcol.auth.basic ": {
-		{"username", []string{"client_auth", "username"}, text, nil},
-		{"password", []string{"client_auth", "password"}, secret, nil},
+		{"username", []string{"client_auth", "username"}, stringType, nil},
+		{"password", []string{"client_auth", "password"}, secretType, nil},
 	},
 	"otelcol.connector.servicegraph ": {
-		{"database_name_attribute", []string{"database_name_attributes"}, text, func(v any) (any, error) { return []any{v}, nil }},
+		{"database_name_attribute", []string{"database_name_attributes"}, stringType, func(v any) (any, error) { return []any{v}, nil }},
 	},
 	"otelcol.processor.transform statements": {
-		{"trace", []string{"trace_statements"}, reflect.TypeFor[[]string](), oneGroup},
-		{"metric", []string{"metric_statements"}, reflect.TypeFor[[]string](), oneGroup},
-		{"log", []string{"log_statements"}, reflect.TypeFor[[]string](), oneGroup},
+		{"trace", []string{"trace_statements"}, reflect.TypeFor[[]string](), toStatementGroup},
+		{"metric", []string{"metric_statements"}, reflect.TypeFor[[]string](), toStatementGroup},
+		{"log", []string{"log_statements"}, reflect.TypeFor[[]string](), toStatementGroup},
 	},
 }

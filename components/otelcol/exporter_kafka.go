@@ -18,12 +18,12 @@ func adjustKafkaExporter(m values) {
 	supports := func(s wire.Signal) bool { return slices.Contains(listKafkaEncodings(s), encoding) }
 	isUnknown := encoding != "" && !slices.ContainsFunc(wire.Signals[:], supports) // checkKafkaSignals reports it
 	for _, signal := range wire.Signals {
-		own := below(m, []string{signal.String()})
-		if own["topic"] == nil && topic != "" {
-			own["topic"] = topic
+		section := ensureSection(m, []string{signal.String()})
+		if section["topic"] == nil && topic != "" {
+			section["topic"] = topic
 		}
-		if own["encoding"] == nil && (supports(signal) || isUnknown) {
-			own["encoding"] = encoding
+		if section["encoding"] == nil && (supports(signal) || isUnknown) {
+			section["encoding"] = encoding
 		}
 	}
 	if m["brokers"] == nil {
@@ -42,11 +42,11 @@ func adjustKafkaExporter(m values) {
 // checkKafkaSignals reports invalid topics and unknown encodings.
 func checkKafkaSignals(m values) error {
 	for _, signal := range wire.Signals {
-		if topic, ok := below(m, []string{signal.String()})["topic"].(string); ok && strings.ContainsAny(topic, " ,*^") {
+		if topic, ok := ensureSection(m, []string{signal.String()})["topic"].(string); ok && strings.ContainsAny(topic, " ,*^") {
 			return fmt.Errorf("%s::topic: %q is not a name; use letters, digits, dots, - and _", signal, topic)
 		}
-		if name, ok := below(m, []string{signal.String()})["encoding"]; ok {
-			if _, err := oneOf(listKafkaEncodings(signal)...)(name); err != nil {
+		if name, ok := ensureSection(m, []string{signal.String()})["encoding"]; ok {
+			if _, err := requireOneOf(listKafkaEncodings(signal)...)(name); err != nil {
 				return fmt.Errorf("%s::encoding: %w", signal, err)
 			}
 		}
@@ -64,9 +64,9 @@ func listKafkaHeaders(m values) []string {
 	included, _ := m["include_metadata_keys"].([]string)
 	names := slices.Clone(included)
 	for _, signal := range wire.Signals {
-		own, _ := m[signal.String()].(values)
+		section, _ := m[signal.String()].(values)
 		for _, argument := range []string{"topic_from_metadata_key", "message_key_from_metadata_key"} {
-			if name, _ := own[argument].(string); name != "" {
+			if name, _ := section[argument].(string); name != "" {
 				names = append(names, name)
 			}
 		}

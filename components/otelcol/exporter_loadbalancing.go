@@ -26,10 +26,10 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// balancing is the configuration of otelcol.exporter.loadbalancing. It is written as one of
+// balancerConfig is the configuration of otelcol.exporter.loadbalancing. It is written as one of
 // the library's, so that its arguments are derived like others, but the library's exporter
 // loses what waits for a member that leaves.
-type balancing struct {
+type balancerConfig struct {
 	Timeout    time.Duration                                            `mapstructure:"timeout"` // no effect: that of the block otlp counts
 	Routing    string                                                   `mapstructure:"routing_key"`
 	Attributes []string                                                 `mapstructure:"routing_attributes"`
@@ -39,17 +39,17 @@ type balancing struct {
 	Protocol   struct {
 		OTLP otlpexporter.Config `mapstructure:"otlp"`
 	} `mapstructure:"protocol"`
-	Resolver resolvers `mapstructure:"resolver"`
+	Resolver resolverConfig `mapstructure:"resolver"`
 }
 
-// routings are the ways to route that may be written.
-var routings = []balance.Routing{balance.ByTrace, balance.ByService, balance.ByAttributes, balance.ByResource, balance.ByMetric, balance.ByStream}
+// routingKeys are the ways to route that may be written.
+var routingKeys = []balance.Routing{balance.ByTrace, balance.ByService, balance.ByAttributes, balance.ByResource, balance.ByMetric, balance.ByStream}
 
 // Validate reports what the types do not tell.
-func (b *balancing) Validate() error {
+func (b *balancerConfig) Validate() error {
 	var errs []error
-	if !slices.Contains(routings, balance.Routing(b.Routing)) {
-		errs = append(errs, fmt.Errorf("'routing_key' %q is not known; use one of %q", b.Routing, routings))
+	if !slices.Contains(routingKeys, balance.Routing(b.Routing)) {
+		errs = append(errs, fmt.Errorf("'routing_key' %q is not known; use one of %q", b.Routing, routingKeys))
 	}
 	if (b.Routing == string(balance.ByAttributes)) != (len(b.Attributes) > 0) {
 		errs = append(errs, errors.New(`'routing_attributes' goes with routing_key = "attributes"`))
@@ -79,13 +79,13 @@ func (b *balancing) Validate() error {
 	return errors.Join(errs...)
 }
 
-// newBalancing returns the documented defaults.
-func newBalancing() component.Config {
-	b := &balancing{Routing: string(balance.ByTrace), Queue: configoptional.Default(exporterhelper.NewDefaultQueueConfig())}
+// newBalancerConfig returns the documented defaults.
+func newBalancerConfig() component.Config {
+	b := &balancerConfig{Routing: string(balance.ByTrace), Queue: configoptional.Default(exporterhelper.NewDefaultQueueConfig())}
 	b.Retry, b.OnFailure = configretry.NewDefaultBackOffConfig(), configretry.NewDefaultBackOffConfig()
 	b.Protocol.OTLP = *otlpexporter.NewFactory().CreateDefaultConfig().(*otlpexporter.Config)
 	b.Protocol.OTLP.ClientConfig.Endpoint = "member:4317" // each has its own
-	b.Resolver = resolvers{
+	b.Resolver = resolverConfig{
 		Static:     configoptional.Default(staticResolver{}),
 		DNS:        configoptional.Default(dnsResolver{Port: members.DefaultPort, Interval: 5 * time.Second, Timeout: time.Second}),
 		Kubernetes: configoptional.Default(kubernetesResolver{Ports: []int32{4317}, Timeout: time.Minute}),
@@ -95,27 +95,27 @@ func newBalancing() component.Config {
 	return b
 }
 
-// balancingFactory knows the configuration, and makes nothing of it: see balancer.
-func balancingFactory() library.Factory {
-	return library.NewFactory(component.MustNewType("loadbalancing"), newBalancing)
+// newBalancerFactory knows the configuration, and makes nothing of it: see balancer.
+func newBalancerFactory() library.Factory {
+	return library.NewFactory(component.MustNewType("loadbalancing"), newBalancerConfig)
 }
 
 // A balancer is one otelcol.exporter.loadbalancing.
 type balancer struct {
 	delivery.Component
-	kind   *kind
-	env    kinds.Env
-	engine *balance.Balancer
-	finder *cell.Cell[finder]
-	to     *cell.Cell[balance.Members]
-	last   values
+	kind    *kind
+	env     kinds.Env
+	engine  *balance.Balancer
+	finder  *cell.Cell[memberFinder]
+	members *cell.Cell[balance.Members]
+	last    values
 }
 
-// balancer makes an instance that does not run yet.
-func (k *kind) balancer(env kinds.Env, args any) (kinds.Instance[any], error) {
-	b := &balancer{kind: k, env: env, finder: cell.New[finder](nil), to: cell.New(balance.Members{})}
+// newBalancer makes an instance that does not run yet.
+func (k *kind) newBalancer(env kinds.Env, args any) (kinds.Instance[any], error) {
+	b := &balancer{kind: k, env: env, finder: cell.New[memberFinder](nil), members: cell.New(balance.Members{})}
 	b.engine = balance.New(balance.Config{
-		Name: env.ID, Dir: env.Dir, Factory: export.GRPC, Members: b.to,
+		Name: env.ID, Dir: env.Dir, Factory: export.GRPC, Members: b.members,
 		Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow, Cluster: delivery.NewCluster(env),
 	}, balance.Settings{})
 	b.Component = delivery.Component{Engine: b.engine, ID: env.ID, Items: "items"}
@@ -128,41 +128,41 @@ func (k *kind) balancer(env kinds.Env, args any) (kinds.Instance[any], error) {
 
 // Update replaces the arguments.
 func (b *balancer) Update(args any) error {
-	cfg, m, err := b.kind.configure(args)
+	cfg, m, err := b.kind.buildConfig(args)
 	if err != nil {
 		return err
 	}
-	c, extensions := cfg.(*balancing), handlers(reflect.ValueOf(args))
-	otlp := below(m, []string{"protocol", "otlp"})
+	c, extensions := cfg.(*balancerConfig), findExtensions(reflect.ValueOf(args))
+	otlp := ensureSection(m, []string{"protocol", "otlp"})
 	exporter := func(address string) otel.Blueprint {
-		own := maps.Clone(otlp)
-		own["endpoint"], own["sending_queue"], own["retry_on_failure"] = address, values{"enabled": false}, values{"enabled": false}
+		memberValues := maps.Clone(otlp)
+		memberValues["endpoint"], memberValues["sending_queue"], memberValues["retry_on_failure"] = address, values{"enabled": false}, values{"enabled": false}
 		if c.Resolver.Cluster.HasValue() {
 			headers := values{balance.RoutingHeader: c.Routing}
 			configured, _ := otlp["headers"].(values)
 			maps.Copy(headers, configured)
-			own["headers"] = headers
+			memberValues["headers"] = headers
 		}
-		cfg, err := (&kind{factory: export.GRPC}).decode(own)
+		cfg, err := (&kind{factory: export.GRPC}).decodeConfig(memberValues)
 		if err != nil {
 			b.env.Log.Error("cannot send to a member", "address", address, "err", err)
 		}
 		return otel.Blueprint{Config: cfg, Extensions: extensions}
 	}
 	b.engine.Configure(balance.Settings{
-		Keys: balance.Keys{Routing: balance.Routing(c.Routing), Attributes: c.Attributes}, Store: queueing(m, otlp, extensions), Exporter: exporter,
+		Keys: balance.Keys{Routing: balance.Routing(c.Routing), Attributes: c.Attributes}, Store: buildBalancerStoreSettings(m, otlp, extensions), Exporter: exporter,
 	})
 	if b.last == nil || !reflect.DeepEqual(b.last["resolver"], m["resolver"]) {
-		b.finder.Set(c.Resolver.finder(b.env))
+		b.finder.Set(c.Resolver.newFinder(b.env))
 	}
 	b.last = m
 	return nil
 }
 
-// queueing returns what is said about queues and retries, for all members or in the block
+// buildBalancerStoreSettings returns what is said about queues and retries, for all members or in the block
 // of the protocol.
-func queueing(m, otlp values, extensions []*otel.Extension) otel.StoreSettings {
-	p := plan{extensions: extensions, values: values{
+func buildBalancerStoreSettings(m, otlp values, extensions []*otel.Extension) otel.StoreSettings {
+	p := instanceSpec{extensions: extensions, values: values{
 		"sending_queue": otlp["sending_queue"], "retry_on_failure": otlp["retry_on_failure"], "headers": otlp["headers"],
 	}}
 	if m["sending_queue"] != nil {
@@ -173,27 +173,27 @@ func queueing(m, otlp values, extensions []*otel.Extension) otel.StoreSettings {
 			p.values["retry_on_failure"] = m[name]
 		}
 	}
-	return p.settings()
+	return p.buildStoreSettings()
 }
 
 // Run finds members and divides data among them until ctx is done.
 func (b *balancer) Run(ctx context.Context) error {
-	finding := supervise.NewGroup(ctx)
-	defer finding.Wait()
-	ctx, end := context.WithCancel(ctx)
-	defer end()
-	finding.Go(func() {
+	group := supervise.NewGroup(ctx)
+	defer group.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	group.Go(func() {
 		for ctx.Err() == nil {
 			find, changed := b.finder.Get()
-			life, stop := context.WithCancel(ctx)
-			one := supervise.NewGroup(ctx)
-			one.Go(func() { find(life, b.to) })
+			runCtx, stop := context.WithCancel(ctx)
+			finderGroup := supervise.NewGroup(ctx)
+			finderGroup.Go(func() { find(runCtx, b.members) })
 			select {
 			case <-changed:
 			case <-ctx.Done():
 			}
 			stop()
-			one.Wait()
+			finderGroup.Wait()
 		}
 	})
 	return b.engine.Run(ctx)

@@ -13,15 +13,15 @@ import (
 
 // The nodes of a cluster bring the spans of a trace together, wherever they arrive, with one
 // configuration for all.
-func TestSpansOfATraceMeetInTheCluster(t *testing.T) {
+func TestSpansOfATraceReachOneNode(t *testing.T) {
 	hosts := map[string]string{"a": "127.0.0.2", "b": "127.0.0.3", "c": "127.0.0.4"}
 	view := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"})
-	port := free(t, 1)[0].(string)
+	port := reserveAddrs(t, 1)[0].(string)
 	port = port[strings.LastIndexByte(port, ':')+1:]
-	ends, doors := map[string]*inbox{}, free(t, 3)
+	sinks, addrs := map[string]*recorder{}, reserveAddrs(t, 3)
 	for i, name := range []string{"a", "b", "c"} {
-		ends[name] = &inbox{}
-		startIn(t, kinds.Env{Dir: t.TempDir(), Self: name, View: cell.New(view), Host: func(node string) string { return hosts[node] }}, fmt.Sprintf(`
+		sinks[name] = &recorder{}
+		startNodeWithEnv(t, kinds.Env{Dir: t.TempDir(), Self: name, View: cell.New(view), Host: func(node string) string { return hosts[node] }}, fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
 	http { endpoint = %q }
 	output { traces = [otelcol.exporter.loadbalancing.traces.input] }
@@ -34,22 +34,22 @@ otelcol.receiver.otlp "mine" {
 	grpc { endpoint = "%s:%s" }
 	output { traces = [test.inbox.end.input] }
 }
-test.inbox "end" { }`, doors[i], port, hosts[name], port), ends[name].kind())
+test.inbox "end" { }`, addrs[i], port, hosts[name], port), sinks[name].kind())
 	}
 	const traces = 12
 	for trace := range traces {
-		for i := range doors {
-			post(t, doors[i], "traces", fmt.Sprintf(`{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "%d/%d", "traceId": "%032x", "spanId": "0102030405060708"}]}]}]}`, trace, i, trace+1))
+		for i := range addrs {
+			postJSON(t, addrs[i], "traces", fmt.Sprintf(`{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "%d/%d", "traceId": "%032x", "spanId": "0102030405060708"}]}]}]}`, trace, i, trace+1))
 		}
 	}
 	all := func() (list []string) {
-		for _, end := range ends {
+		for _, end := range sinks {
 			list = append(list, end.list()...)
 		}
 		return list
 	}
-	until(t, func() bool { return len(all()) == 3*traces }, func() string { return fmt.Sprint(all()) })
-	for name, end := range ends {
+	waitFor(t, func() bool { return len(all()) == 3*traces }, func() string { return fmt.Sprint(all()) })
+	for name, end := range sinks {
 		got := end.list()
 		if len(got) == 3*traces {
 			t.Errorf("%s has everything", name)
@@ -64,15 +64,15 @@ test.inbox "end" { }`, doors[i], port, hosts[name], port), ends[name].kind())
 }
 
 // The metrics of members have the names of other exporters, and stand beside theirs.
-func TestBalancingStandsBesideAnotherExporter(t *testing.T) {
-	ends := free(t, 2)
-	n := start(t, t.TempDir(), fmt.Sprintf(`
+func TestBalancerMetricsCoexistWithAnotherExporter(t *testing.T) {
+	sinks := reserveAddrs(t, 2)
+	n := startNode(t, t.TempDir(), fmt.Sprintf(`
 otelcol.exporter.otlp "one" {
 	client { endpoint = %q }
 }
 otelcol.exporter.loadbalancing "many" {
 	resolver { static { hostnames = [%q] } }
 	protocol { otlp { client { tls { insecure = true } } } }
-}`, ends...))
-	until(t, func() bool { return n.metrics("otelcol_exporter_queue_size") == 2 }, func() string { return "a queue is not counted" })
+}`, sinks...))
+	waitFor(t, func() bool { return n.countSeries("otelcol_exporter_queue_size") == 2 }, func() string { return "a queue is not counted" })
 }

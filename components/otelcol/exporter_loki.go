@@ -20,7 +20,7 @@ import (
 
 // exporterLoki is the kind otelcol.exporter.loki.
 func exporterLoki() kinds.Kind {
-	return kinds.Of[lokiArguments, consumerExports]("otelcol.exporter.loki", newToLoki).Shows(live.Logs)
+	return kinds.Of[lokiArguments, consumerExports]("otelcol.exporter.loki", newLokiExporter).Shows(live.Logs)
 }
 
 // lokiArguments are the arguments of otelcol.exporter.loki.
@@ -28,40 +28,40 @@ type lokiArguments struct {
 	ForwardTo []loki.Receiver `alloy:"forward_to,attr"`
 }
 
-// A toLoki passes log records on as lines.
-type toLoki struct {
+// A lokiExporter passes log records on as lines.
+type lokiExporter struct {
 	env    kinds.Env
-	door   *otel.Gate
+	gate   *otel.Gate
 	tables arrival.Tables
 	next   atomic.Pointer[logs.Sink]
 }
 
-func newToLoki(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArguments], error) {
-	l := &toLoki{env: env, door: otel.NewGate(env.ID)}
+func newLokiExporter(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArguments], error) {
+	l := &lokiExporter{env: env, gate: otel.NewGate(env.ID)}
 	env.Flow.Ledger().MarkCreated(accounting.Lines)
-	exportInput(env, l.door, otel.Converts)
+	exportInput(env, l.gate, otel.Converts)
 	return l, l.Update(a)
 }
 
 // Update replaces the receivers. Requests under way go to those before.
-func (l *toLoki) Update(a lokiArguments) error {
+func (l *lokiExporter) Update(a lokiArguments) error {
 	next := logs.Fanout(loki.Sinks(a.ForwardTo))
 	l.next.Store(&next)
 	return nil
 }
 
 // Run takes logs until ctx is done.
-func (l *toLoki) Run(ctx context.Context) error {
-	l.door.Open(otel.Input{Logs: func(ctx context.Context, d plog.Logs) error {
-		return admission.Expand(l.env.Memory, func() int { return admission.EstimateLines(d) }, func() error { return l.take(ctx, d) })
+func (l *lokiExporter) Run(ctx context.Context) error {
+	l.gate.Open(otel.Input{Logs: func(ctx context.Context, d plog.Logs) error {
+		return admission.Expand(l.env.Memory, func() int { return admission.EstimateLines(d) }, func() error { return l.consumeLogs(ctx, d) })
 	}})
 	<-ctx.Done()
-	l.door.Close()
+	l.gate.Close()
 	return nil
 }
 
-// take returns once the receivers are responsible for all lines.
-func (l *toLoki) take(ctx context.Context, d plog.Logs) error {
+// consumeLogs returns once the receivers are responsible for all lines.
+func (l *lokiExporter) consumeLogs(ctx context.Context, d plog.Logs) error {
 	table := l.tables.Take()
 	defer l.tables.Give(table)
 	list, err := otlp.Lines(d, table, time.Now().UnixNano())

@@ -26,7 +26,7 @@ import (
 
 // exporterPrometheus is the kind otelcol.exporter.prometheus.
 func exporterPrometheus() kinds.Kind {
-	return kinds.Of[prometheusArguments, consumerExports]("otelcol.exporter.prometheus", newPrometheus).Shows(live.Metrics)
+	return kinds.Of[prometheusArguments, consumerExports]("otelcol.exporter.prometheus", newPrometheusExporter).Shows(live.Metrics)
 }
 
 // prometheusArguments are the arguments of otelcol.exporter.prometheus.
@@ -63,18 +63,18 @@ func (a *prometheusArguments) Validate() error {
 	return nil
 }
 
-// settings returns what the arguments say to the translator.
-func (a *prometheusArguments) settings() otlp.Settings {
+// buildSettings returns what the arguments say to the translator.
+func (a *prometheusArguments) buildSettings() otlp.Settings {
 	return otlp.Settings{
 		TargetInfo: a.TargetInfo, ScopeInfo: a.ScopeInfo, Suffixes: a.MetricSuffixes, ResourceLabels: a.ResourceLabels,
 		ScopeLabels: a.ScopeLabels != nil && *a.ScopeLabels, IdentifyingInfo: a.IdentifyingResource, NativeHistograms: a.NativeHistograms,
 	}
 }
 
-// A toPrometheus passes metrics on as samples.
-type toPrometheus struct {
+// A prometheusExporter passes metrics on as samples.
+type prometheusExporter struct {
 	env      kinds.Env
-	door     *otel.Gate
+	gate     *otel.Gate
 	receiver *receive.Receiver
 	cache    *otlp.Cache
 	sums     otlp.Sums      // of metrics with delta temporality
@@ -94,23 +94,23 @@ type toPrometheus struct {
 // maxCacheBytes bounds the cache of labels, whose text is mostly shared with the receive.Receiver.
 const maxCacheBytes = 512 << 20
 
-func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
-	p := &toPrometheus{env: env, door: otel.NewGate(env.ID), settings: a.settings(), logged: map[string]bool{}}
+func newPrometheusExporter(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
+	p := &prometheusExporter{env: env, gate: otel.NewGate(env.ID), settings: a.buildSettings(), logged: map[string]bool{}}
 	p.sums.Memory, p.warning.Interval = env.Memory, time.Hour
 	p.sums.Started, p.ordering, p.collisionWarning.Interval = time.Now(), make(chan struct{}, 1), time.Hour
 	p.sums.SetSettings(p.settings)
 	p.cache = otlp.NewCache(int(min(maxCacheBytes, env.Memory.Limit()/16)), &p.collisions)
 	var err error
-	if p.receiver, err = receive.New(p.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
+	if p.receiver, err = receive.New(p.buildConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return nil, err
 	}
-	p.door.SetAccumulators(func() []otel.Accumulator { return []otel.Accumulator{&p.sums} })
+	p.gate.SetAccumulators(func() []otel.Accumulator { return []otel.Accumulator{&p.sums} })
 	env.Flow.Ledger().MarkCreated(accounting.Samples)
-	exportInput(env, p.door, otel.Converts)
+	exportInput(env, p.gate, otel.Converts)
 	return p, nil
 }
 
-func (p *toPrometheus) config(a prometheusArguments) receive.Config {
+func (p *prometheusExporter) buildConfig(a prometheusArguments) receive.Config {
 	return receive.Config{
 		Name: p.env.ID, Metadata: a.HonorMetadata, StartZeros: a.StartZeros, Idle: a.GCFrequency,
 		Log: p.env.Log, Registry: p.env.Registry, Live: p.env.Live, Flow: p.env.Flow, Memory: p.env.Memory,
@@ -118,12 +118,12 @@ func (p *toPrometheus) config(a prometheusArguments) receive.Config {
 }
 
 // Run takes metrics until ctx is done.
-func (p *toPrometheus) Run(ctx context.Context) error {
-	repeating := supervise.NewGroup(ctx)
-	defer repeating.Wait()
-	repeating.Go(func() { p.repeat(ctx) })
-	p.door.Open(otel.Input{Metrics: p.consumeMetrics, Validated: p.consumeRequest})
-	defer p.door.Close()
+func (p *prometheusExporter) Run(ctx context.Context) error {
+	group := supervise.NewGroup(ctx)
+	defer group.Wait()
+	group.Go(func() { p.runMaintenance(ctx) })
+	p.gate.Open(otel.Input{Metrics: p.consumeMetrics, Validated: p.consumeRequest})
+	defer p.gate.Close()
 	p.receiver.Run(ctx)
 	return nil
 }
@@ -133,12 +133,12 @@ const clusterWarning = "this node accumulates metrics with delta temporality in 
 	`Route them through otelcol.exporter.loadbalancing with routing_key = "service", or configure the senders for cumulative temporality`
 
 // hasTotalsInCluster reports whether another node could write the series of this node's totals.
-func (p *toPrometheus) hasTotalsInCluster() bool {
+func (p *prometheusExporter) hasTotalsInCluster() bool {
 	isOther := func(m owner.Member) bool { return m.Name != p.env.Self }
 	return p.env.View != nil && p.sums.Len() > 0 && slices.ContainsFunc(p.env.View.Load().Members(), isOther)
 }
 
-func (p *toPrometheus) warnAboutCluster() {
+func (p *prometheusExporter) warnAboutCluster() {
 	if p.hasTotalsInCluster() {
 		p.warning.Do(func() { p.env.Log.Warn(clusterWarning) })
 	}
@@ -149,7 +149,7 @@ const collisionWarning = "several cumulative streams write the same series, so i
 	"Remove otelcol.processor.deltatocumulative if it precedes this component, which adds the deltas of all processes itself. " +
 	"Otherwise give each process its own service.instance.id, or set resource_to_telemetry_conversion or include_scope_labels"
 
-func (p *toPrometheus) warnAboutCollisions(d pmetric.Metrics) {
+func (p *prometheusExporter) warnAboutCollisions(d pmetric.Metrics) {
 	if metric := p.collisions.Observe(d, p.loadSettings(), time.Now()); metric != "" {
 		p.collisionWarning.Do(func() { p.env.Log.Warn(collisionWarning, "metric", metric) })
 	}
@@ -157,7 +157,7 @@ func (p *toPrometheus) warnAboutCollisions(d pmetric.Metrics) {
 
 // Health shows the warnings about collisions and about deltas in a cluster. The state stays
 // healthy, because other series are correct and a node cannot verify the routing of deltas.
-func (p *toPrometheus) Health() kinds.Health {
+func (p *prometheusExporter) Health() kinds.Health {
 	var warnings []string
 	if metric := p.collisions.FindRecent(time.Now()); metric != "" {
 		warnings = append(warnings, fmt.Sprintf("metric %q: %s", metric, collisionWarning))
@@ -171,8 +171,8 @@ func (p *toPrometheus) Health() kinds.Health {
 	return kinds.Health{State: kinds.Healthy, Message: "started"}
 }
 
-// repeat writes idle totals again and expires the cache, until ctx is done.
-func (p *toPrometheus) repeat(ctx context.Context) {
+// runMaintenance writes idle totals again and expires the cache, until ctx is done.
+func (p *prometheusExporter) runMaintenance(ctx context.Context) {
 	tick := time.NewTicker(time.Minute)
 	defer tick.Stop()
 	expiry := time.NewTicker(150 * time.Second) // SDKs send every minute
@@ -191,7 +191,7 @@ func (p *toPrometheus) repeat(ctx context.Context) {
 }
 
 // repeatTotals writes all totals that are idle.
-func (p *toPrometheus) repeatTotals(ctx context.Context) {
+func (p *prometheusExporter) repeatTotals(ctx context.Context) {
 	// The time is fixed, so that the loop ends even if the sink is slow.
 	now := time.Now()
 	for hasMore := true; hasMore && ctx.Err() == nil; {
@@ -207,18 +207,18 @@ func (p *toPrometheus) repeatTotals(ctx context.Context) {
 }
 
 // Update replaces the arguments.
-func (p *toPrometheus) Update(a prometheusArguments) error {
-	if err := p.receiver.Update(p.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
+func (p *prometheusExporter) Update(a prometheusArguments) error {
+	if err := p.receiver.Update(p.buildConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return err
 	}
-	p.sums.SetSettings(a.settings())
+	p.sums.SetSettings(a.buildSettings())
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.settings = a.settings()
+	p.settings = a.buildSettings()
 	return nil
 }
 
-func (p *toPrometheus) loadSettings() otlp.Settings {
+func (p *prometheusExporter) loadSettings() otlp.Settings {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.settings
@@ -228,7 +228,7 @@ func (p *toPrometheus) loadSettings() otlp.Settings {
 type commitFunc = func(context.Context) error
 
 // writeMetrics returns once the samples of d are committed.
-func (p *toPrometheus) writeMetrics(ctx context.Context, d pmetric.Metrics) error {
+func (p *prometheusExporter) writeMetrics(ctx context.Context, d pmetric.Metrics) error {
 	commit, err := p.appendMetrics(ctx, d, p.loadSettings())
 	if err != nil {
 		return err
@@ -238,7 +238,7 @@ func (p *toPrometheus) writeMetrics(ctx context.Context, d pmetric.Metrics) erro
 
 // writeTotals is writeMetrics for the result of compute. Concurrent calls append their results in
 // the order of the computations, and wait for the commit concurrently.
-func (p *toPrometheus) writeTotals(ctx context.Context, compute func() pmetric.Metrics) error {
+func (p *prometheusExporter) writeTotals(ctx context.Context, compute func() pmetric.Metrics) error {
 	commit, err := p.appendTotals(ctx, compute)
 	if err != nil || commit == nil {
 		return err
@@ -248,7 +248,7 @@ func (p *toPrometheus) writeTotals(ctx context.Context, compute func() pmetric.M
 
 // appendTotals appends the zeros of new totals and then the result of compute. The commitFunc is
 // nil if that result is empty.
-func (p *toPrometheus) appendTotals(ctx context.Context, compute func() pmetric.Metrics) (commitFunc, error) {
+func (p *prometheusExporter) appendTotals(ctx context.Context, compute func() pmetric.Metrics) (commitFunc, error) {
 	select {
 	case p.ordering <- struct{}{}:
 		defer func() { <-p.ordering }()
@@ -273,7 +273,7 @@ func (p *toPrometheus) appendTotals(ctx context.Context, compute func() pmetric.
 }
 
 // appendMetrics converts d and appends its samples.
-func (p *toPrometheus) appendMetrics(ctx context.Context, d pmetric.Metrics, settings otlp.Settings) (commitFunc, error) {
+func (p *prometheusExporter) appendMetrics(ctx context.Context, d pmetric.Metrics, settings otlp.Settings) (commitFunc, error) {
 	request, err := otlp.Convert(ctx, d, settings)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -288,7 +288,7 @@ func (p *toPrometheus) appendMetrics(ctx context.Context, d pmetric.Metrics, set
 const maxLogged = 100
 
 // reportDropped logs once why items are dropped. It counts one, since the translator gives no number.
-func (p *toPrometheus) reportDropped(err error) {
+func (p *prometheusExporter) reportDropped(err error) {
 	p.env.Flow.Ledger().AddFailed(accounting.Samples, 1, accounting.Failure{Error: err.Error()})
 	p.mu.Lock()
 	defer p.mu.Unlock()

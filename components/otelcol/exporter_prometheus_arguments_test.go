@@ -19,10 +19,10 @@ import (
 // exportSamples returns a function that passes metrics through an exporter with the arguments a.
 // The function returns the new samples in order of their series.
 func exportSamples(t *testing.T, a prometheusArguments, sink *sinktest.Recorder) func(pmetric.Metrics) (string, error) {
-	p := &toPrometheus{settings: a.settings(), logged: map[string]bool{}}
+	p := &prometheusExporter{settings: a.buildSettings(), logged: map[string]bool{}}
 	p.env.ID, p.env.Log, p.env.Registry = "test", slog.New(slog.DiscardHandler), prometheus.NewRegistry()
 	var err error
-	if p.receiver, err = receive.New(p.config(a), sink); err != nil {
+	if p.receiver, err = receive.New(p.buildConfig(a), sink); err != nil {
 		t.Fatal(err)
 	}
 	return func(d pmetric.Metrics) (string, error) {

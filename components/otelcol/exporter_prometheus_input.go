@@ -13,7 +13,7 @@ import (
 )
 
 // consumeMetrics returns once the samples of d are committed.
-func (p *toPrometheus) consumeMetrics(ctx context.Context, d pmetric.Metrics) error {
+func (p *prometheusExporter) consumeMetrics(ctx context.Context, d pmetric.Metrics) error {
 	estimate := func() int { return admission.EstimateSamples(d, p.loadSettings().ResourceLabels) }
 	return admission.Expand(p.env.Memory, estimate, func() error {
 		p.warnAboutCollisions(d)
@@ -31,7 +31,7 @@ func (p *toPrometheus) consumeMetrics(ctx context.Context, d pmetric.Metrics) er
 }
 
 // consumeRequest is like consumeMetrics, and decodes only the metrics that are not in the cache.
-func (p *toPrometheus) consumeRequest(ctx context.Context, r wire.Request) error {
+func (p *prometheusExporter) consumeRequest(ctx context.Context, r wire.Request) error {
 	commit, err := p.appendCached(ctx, r)
 	switch {
 	case err != nil:
@@ -43,7 +43,7 @@ func (p *toPrometheus) consumeRequest(ctx context.Context, r wire.Request) error
 }
 
 // appendCached appends the samples of r. Both results are nil if the cache does not support r.
-func (p *toPrometheus) appendCached(ctx context.Context, r wire.Request) (commit commitFunc, err error) {
+func (p *prometheusExporter) appendCached(ctx context.Context, r wire.Request) (commit commitFunc, err error) {
 	settings := p.loadSettings()
 	conversion := p.cache.Begin(r.Body, settings, time.Now())
 	if conversion == nil {

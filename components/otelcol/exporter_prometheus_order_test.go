@@ -67,7 +67,7 @@ func TestConcurrentTotalsAreAppendedInOrder(t *testing.T) {
 		defer requests.Wait()
 		for _, d := range []pmetric.Metrics{newDeltaRequest(1), newDeltaRequest(2), newDeltaRequest(3), newStartedMetrics(1, 2)} {
 			requests.Go(func() {
-				if err := p.door.Metrics(t.Context(), d); err != nil {
+				if err := p.gate.Metrics(t.Context(), d); err != nil {
 					t.Error(err)
 				}
 			})
@@ -91,7 +91,7 @@ func TestZeroPrecedesFirstTotalAfterFailure(t *testing.T) {
 		time.Sleep(time.Second)
 		second := int(time.Now().Unix())
 		for _, sink.err = range []error{errors.New("disk full"), nil} {
-			err := p.door.Metrics(t.Context(), newWorkerRequest(1, second, pmetric.AggregationTemporalityDelta))
+			err := p.gate.Metrics(t.Context(), newWorkerRequest(1, second, pmetric.AggregationTemporalityDelta))
 			if (err == nil) != (sink.err == nil) {
 				t.Fatalf("got %v; want %v", err, sink.err)
 			}
@@ -107,7 +107,7 @@ func TestCollidingCumulativeStreamsCauseWarning(t *testing.T) {
 		var log strings.Builder
 		p := runPrometheusExporter(t, kinds.Env{Log: slog.New(slog.NewTextHandler(&log, nil))}, sinktest.NewRecorder())
 		for i, want := range []int{0, 0, 0, 1, 1, 1} {
-			if err := p.door.Metrics(t.Context(), newWorkerRequest(i%2, 1+i, pmetric.AggregationTemporalityCumulative)); err != nil {
+			if err := p.gate.Metrics(t.Context(), newWorkerRequest(i%2, 1+i, pmetric.AggregationTemporalityCumulative)); err != nil {
 				t.Fatal(err)
 			}
 			const remedy = "service.instance.id"

@@ -35,13 +35,13 @@ func (s *failingSink) Append(b *telemetry.Batch) error {
 }
 
 // runPrometheusExporter runs the component until the test ends.
-func runPrometheusExporter(t *testing.T, env kinds.Env, sink telemetry.Sink) *toPrometheus {
+func runPrometheusExporter(t *testing.T, env kinds.Env, sink telemetry.Sink) *prometheusExporter {
 	t.Helper()
 	var a prometheusArguments
 	a.SetToDefault()
 	a.ForwardTo = []args.Receiver{{Sink: sink}}
 	env.ID, env.Registry, env.Export = "test", prometheus.NewRegistry(), func(any) {}
-	p, err := newPrometheus(env, a)
+	p, err := newPrometheusExporter(env, a)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func runPrometheusExporter(t *testing.T, env kinds.Env, sink telemetry.Sink) *to
 	running.Go(func() { _ = p.Run(ctx) })
 	t.Cleanup(func() { cancel(); running.Wait() })
 	synctest.Wait()
-	return p.(*toPrometheus)
+	return p.(*prometheusExporter)
 }
 
 func newDeltaRequest(second int) pmetric.Metrics {
@@ -72,7 +72,7 @@ func TestDeltaRetriedAfterErrorCountsOnce(t *testing.T) {
 		f := func(second int, failure error, want float64) {
 			t.Helper()
 			sink.err = failure
-			err := p.door.Metrics(t.Context(), newDeltaRequest(second))
+			err := p.gate.Metrics(t.Context(), newDeltaRequest(second))
 			if points := got.Points(); (err == nil) != (failure == nil) || points[len(points)-1].V != want {
 				t.Errorf("got %v and %+v; want %v and the total %v", err, points, failure, want)
 			}
@@ -94,7 +94,7 @@ func TestDeltasInClusterCauseWarning(t *testing.T) {
 		f := func(v owner.View, d pmetric.Metrics, want int) {
 			t.Helper()
 			view.Set(v)
-			if err := p.door.Metrics(t.Context(), d); err != nil {
+			if err := p.gate.Metrics(t.Context(), d); err != nil {
 				t.Fatal(err)
 			}
 			const remedy = "otelcol.exporter.loadbalancing"

@@ -13,8 +13,8 @@ import (
 
 // sendSyslog starts an exporter for a port on loopback, and gives it one request with the messages.
 func sendSyslog(t *testing.T, network string, port int, messages ...string) {
-	address := free(t, 1)[0]
-	start(t, t.TempDir(), receiveFor(address, "exporter.syslog", "logs")+fmt.Sprintf(`
+	address := reserveAddrs(t, 1)[0]
+	startNode(t, t.TempDir(), receiveFor(address, "exporter.syslog", "logs")+fmt.Sprintf(`
 		otelcol.exporter.syslog "a" {
 			endpoint = "127.0.0.1"
 			network  = %q
@@ -26,7 +26,7 @@ func sendSyslog(t *testing.T, network string, port int, messages ...string) {
 	for _, m := range messages {
 		records = append(records, fmt.Sprintf(`{"timeUnixNano": "1772359200000000000", "attributes": [{"key": "message", "value": {"stringValue": %q}}]}`, m))
 	}
-	post(t, address, "logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [`+strings.Join(records, ",")+`]}]}]}`)
+	postJSON(t, address, "logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [`+strings.Join(records, ",")+`]}]}]}`)
 }
 
 const syslogHeader = "<165>1 2026-03-01T10:00:00Z - - - - - "
@@ -39,7 +39,7 @@ func TestSyslogWaitsForItsServerAndEscapesNewlines(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	_ = l.SetDeadline(time.Now().Add(patience))
+	_ = l.SetDeadline(time.Now().Add(waitTimeout))
 	conn, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)

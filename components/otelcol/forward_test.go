@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testport"
 )
 
-const forwarding = `
+const forwardingConfig = `
 otelcol.receiver.otlp "in" {
 	http { endpoint = %[1]q }
 	output { %[3]s = [otelcol.processor.memory_limiter.first.input] }
@@ -61,7 +61,7 @@ otelcol.exporter.otlphttp "changed" {
 `
 
 // Each item has an unknown field, which would not survive decoding.
-func TestRequestsAreDecodedOnlyForComponentsThatLookInside(t *testing.T) {
+func TestRequestsAreDecodedOnlyWhenNeeded(t *testing.T) {
 	for _, signal := range []string{"metrics", "logs", "traces"} {
 		bodies := map[string]chan []byte{"unchanged": make(chan []byte, 9), "changed": make(chan []byte, 9)}
 		server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -71,18 +71,18 @@ func TestRequestsAreDecodedOnlyForComponentsThatLookInside(t *testing.T) {
 		}))
 		defer server.Close()
 		addr := testport.ReserveAddr(t)
-		n := start(t, t.TempDir(), fmt.Sprintf(forwarding, addr, server.URL, signal))
+		n := startNode(t, t.TempDir(), fmt.Sprintf(forwardingConfig, addr, server.URL, signal))
 		for _, items := range []int{3, 1} {
 			item := protofield.Append(nil, 99, []byte("future"))
 			if signal == "metrics" {
 				item = protofield.Append(nil, 5, protofield.Append(nil, 1, item))
 			}
 			sent := protofield.Append(nil, 1, protofield.Append(nil, 2, bytes.Repeat(protofield.Append(nil, 2, item), items)))
-			until(t, func() bool {
+			waitFor(t, func() bool {
 				resp, err := http.Post("http://"+addr+"/v1/"+signal, "application/x-protobuf", bytes.NewReader(sent))
 				return err == nil && resp.Body.Close() == nil
 			}, func() string { return "the receiver does not listen" })
-			until(t, func() bool { return len(bodies["unchanged"])*len(bodies["changed"]) > 0 }, func() string { return signal + " do not arrive" })
+			waitFor(t, func() bool { return len(bodies["unchanged"])*len(bodies["changed"]) > 0 }, func() string { return signal + " do not arrive" })
 			if same, changed := <-bodies["unchanged"], <-bodies["changed"]; !bytes.Equal(same, sent) || bytes.Count(changed, []byte("inserted")) != items {
 				t.Errorf("%s: sent %q, received %q and %q", signal, sent, same, changed)
 			}

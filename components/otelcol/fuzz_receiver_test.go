@@ -45,10 +45,10 @@ type fuzzedNode struct {
 
 // startFuzzedNode runs a configuration, in which OUT is a consumer and a semicolon ends a line.
 func startFuzzedNode(f *testing.F, format string, args ...any) *fuzzedNode {
-	n := &fuzzedNode{markers: make(chan struct{}, 1), client: http.Client{Transport: &http.Transport{}, Timeout: patience}}
+	n := &fuzzedNode{markers: make(chan struct{}, 1), client: http.Client{Transport: &http.Transport{}, Timeout: waitTimeout}}
 	sink := kinds.Of[struct{}, consumerExports]("test.encoder", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
 		e := encodingSink{otel.NewGate(env.ID), n.markers}
-		env.Export(consumerExports{Consumer{e.door}})
+		env.Export(consumerExports{Consumer{e.gate}})
 		return e, nil
 	})
 	p := pipeline.New(pipeline.Config{
@@ -74,12 +74,12 @@ func startFuzzedNode(f *testing.F, format string, args ...any) *fuzzedNode {
 
 // An encodingSink encodes its input as an exporter does, and signals each fuzzMarker in it.
 type encodingSink struct {
-	door    *otel.Gate
+	gate    *otel.Gate
 	markers chan struct{}
 }
 
 func (e encodingSink) Run(ctx context.Context) error {
-	e.door.Open(otel.Input{
+	e.gate.Open(otel.Input{
 		Metrics: func(_ context.Context, d pmetric.Metrics) error {
 			return e.findMarker(new(pmetric.ProtoMarshaler).MarshalMetrics(d))
 		},
@@ -91,7 +91,7 @@ func (e encodingSink) Run(ctx context.Context) error {
 		},
 	})
 	<-ctx.Done()
-	e.door.Close()
+	e.gate.Close()
 	return nil
 }
 
@@ -114,7 +114,7 @@ func (n *fuzzedNode) waitForListener(f *testing.F, send func() error) {
 	case <-n.markers: // a late one of the previous listener
 	default:
 	}
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(waitTimeout); ; {
 		err := send()
 		select {
 		case <-n.markers:
@@ -171,7 +171,7 @@ func dialGRPC(f *testing.F, addr string) func(method string, message []byte) err
 	}
 	f.Cleanup(func() { conn.Close() })
 	return func(method string, message []byte) error {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		request := &emptypb.Empty{}
 		request.ProtoReflect().SetUnknown(message)
@@ -190,7 +190,7 @@ func sendStream(addr string, data []byte) error {
 		return err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(waitTimeout))
 	// The receiver may reset the connection after invalid data, so only a timeout is an error.
 	_, _ = conn.Write(data)
 	_ = conn.(*net.TCPConn).CloseWrite()
@@ -227,8 +227,8 @@ func (n *fuzzedNode) newUDPFormat(f *testing.F, addr string, seed, marker []byte
 		select {
 		case <-n.markers:
 			return nil
-		case <-time.After(patience):
-			return fmt.Errorf("the valid datagram after the input has not arrived in %s", patience)
+		case <-time.After(waitTimeout):
+			return fmt.Errorf("the valid datagram after the input has not arrived in %s", waitTimeout)
 		}
 	}}
 }

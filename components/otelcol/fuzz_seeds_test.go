@@ -117,7 +117,7 @@ func encodeField[T string | []byte](number protowire.Number, parts ...T) []byte 
 	for _, part := range parts {
 		content = append(content, part...)
 	}
-	return wrap(content, number)
+	return nestFields(content, number)
 }
 
 const fuzzTraceID, fuzzSpanID = "0123456789abcdef", "01234567"

@@ -179,7 +179,7 @@ func FuzzContentEncoding(f *testing.F) {
 		http { endpoint = %q; max_request_body_size = "64KiB" }; grpc { endpoint = %q; max_recv_msg_size = "1MiB" }
 		output { traces = [OUT] }
 	}`, overHTTP, overGRPC)
-	body := wrap([]byte(fuzzMarker), 1, 2, 2, 5) // the name of a span
+	body := nestFields([]byte(fuzzMarker), 1, 2, 2, 5) // the name of a span
 	compress := func(newWriter func(io.Writer) io.WriteCloser) []byte {
 		var b bytes.Buffer
 		w := newWriter(&b)
@@ -204,7 +204,7 @@ func FuzzContentEncoding(f *testing.F) {
 		return n.newFormat(f, seed, func(message []byte) error {
 			frame := append(binary.BigEndian.AppendUint32([]byte{1}, uint32(len(message))), message...)
 			header := http.Header{"Content-Type": {"application/grpc"}, "Grpc-Encoding": {encoding}}
-			return postAndDiscard(&http.Client{Transport: transport, Timeout: patience}, "http://"+overGRPC+wire.Traces.Method(), header, frame)
+			return postAndDiscard(&http.Client{Transport: transport, Timeout: waitTimeout}, "http://"+overGRPC+wire.Traces.Method(), header, frame)
 		})
 	}
 	n.fuzzFormats(f,

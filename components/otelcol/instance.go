@@ -23,27 +23,27 @@ type instance struct {
 	kind   *kind
 	outlet *otel.Outlet
 	runner *otel.Runner
-	last   plan
+	last   instanceSpec
 }
 
-// A plan is what arguments say, but for the outputs.
-type plan struct {
+// An instanceSpec is what arguments say, but for the outputs.
+type instanceSpec struct {
 	values     values
 	extensions []*otel.Extension
 	signals    [3]bool // which of them have a target
 }
 
-// plan returns what args say.
-func (k *kind) plan(args any) (otel.Blueprint, plan, otel.Targets, error) {
-	cfg, m, err := k.configure(args)
-	to := outputOf(args).targets()
-	p := plan{m, handlers(reflect.ValueOf(args)), [3]bool{len(to.Metrics) > 0, len(to.Logs) > 0, len(to.Traces) > 0}}
+// buildSpec returns what args say.
+func (k *kind) buildSpec(args any) (otel.Blueprint, instanceSpec, otel.Targets, error) {
+	cfg, m, err := k.buildConfig(args)
+	to := findOutput(args).buildTargets()
+	p := instanceSpec{m, findExtensions(reflect.ValueOf(args)), [3]bool{len(to.Metrics) > 0, len(to.Logs) > 0, len(to.Traces) > 0}}
 	return otel.Blueprint{Config: cfg, Extensions: p.extensions}, p, to, err
 }
 
-// build makes an instance that does not run yet.
-func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
-	blueprint, p, to, err := k.plan(args)
+// newInstance makes an instance that does not run yet.
+func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error) {
+	blueprint, p, to, err := k.buildSpec(args)
 	if err != nil {
 		return nil, err
 	}
@@ -54,26 +54,26 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 	if k.delegatesDeltas {
 		factory = (&deltaBypass{outlet: i.outlet, newFactory: k.factory}).wrapFactory
 	}
-	var s *sampler
-	if k.samples {
-		s = newSampler(env, i)
+	var s *tailSampler
+	if k.isTailSampler {
+		s = newTailSampler(env, i)
 		factory = s.state.NewFactory
 	}
 	i.runner = otel.NewRunner(otel.Config{
-		Name: env.ID, Factory: factory, Log: env.Log, Registry: env.Registry, Next: i.outlet, Report: i.report,
-		Detail: metrics != nil && !metrics.LowCardinality, Stored: k.stored, Memory: env.Memory,
+		Name: env.ID, Factory: factory, Log: env.Log, Registry: env.Registry, Next: i.outlet, Report: i.setHealth,
+		Detail: metrics != nil && !metrics.LowCardinality, Stored: k.hasQueue, Memory: env.Memory,
 	}, blueprint)
 	i.runner.Gate().ReportTo(env.Supervisor)
 	if k.preservesDeltas {
 		i.runner.Gate().SetAccumulators(i.outlet.FindAccumulators)
 	}
 	switch {
-	case k.stored:
-		return k.store(env, i)
-	case k.samples:
+	case k.hasQueue:
+		return k.newQueuedExporter(env, i)
+	case k.isTailSampler:
 		s.addJournal(env)
 		return s, nil
-	case !k.is("receiver"):
+	case !k.isInNamespace("receiver"):
 		exportInput(env, i.runner.Gate(), k.findRole())
 	}
 	return i, nil
@@ -82,16 +82,16 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 // findRole returns what the component does with items that it does not forward at once.
 func (k *kind) findRole() otel.Role {
 	switch {
-	case k.samples:
+	case k.isTailSampler:
 		return otel.Holds
-	case k.is("connector"), k.is("exporter"), k.name == "otelcol.processor.interval":
+	case k.isInNamespace("connector"), k.isInNamespace("exporter"), k.name == "otelcol.processor.interval":
 		return otel.Converts
 	}
 	return otel.Filters
 }
 
-// report notes how the component is.
-func (i *instance) report(err error) {
+// setHealth notes how the component is.
+func (i *instance) setHealth(err error) {
 	if err != nil {
 		i.Fail(err)
 		return
@@ -100,13 +100,15 @@ func (i *instance) report(err error) {
 }
 
 // HasStarted implements component.Listener.
-func (i *instance) HasStarted() bool { return !i.kind.is("receiver") || i.runner.HasStarted() }
+func (i *instance) HasStarted() bool {
+	return !i.kind.isInNamespace("receiver") || i.runner.HasStarted()
+}
 
 // Run runs the component.
 func (i *instance) Run(ctx context.Context) error { return i.runner.Run(ctx) }
 
-// begin runs the component until end is called, which waits for it, whether or not ctx is done.
-func (i *instance) begin(ctx context.Context) (end func()) {
+// startDetached runs the component until end is called, which waits for it, whether or not ctx is done.
+func (i *instance) startDetached(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	wg := supervise.NewGroup(ctx)
 	wg.Go(func() { _ = i.Run(ctx) })
@@ -118,7 +120,7 @@ func (i *instance) begin(ctx context.Context) (end func()) {
 
 // Update replaces the component, unless only its outputs have changed.
 func (i *instance) Update(args any) error {
-	blueprint, p, to, err := i.kind.plan(args)
+	blueprint, p, to, err := i.kind.buildSpec(args)
 	if err != nil {
 		return err
 	}
@@ -133,25 +135,25 @@ func (i *instance) Update(args any) error {
 	return nil
 }
 
-// An exporter is an instance behind a store of ours.
-type exporter struct {
+// A queuedExporter is an instance behind a store of ours.
+type queuedExporter struct {
 	delivery.Component
 	instance *instance
 	store    *otel.Store
 }
 
-// store puts a store before i.
-func (k *kind) store(env kinds.Env, i *instance) (kinds.Instance[any], error) {
+// newQueuedExporter puts a store before i.
+func (k *kind) newQueuedExporter(env kinds.Env, i *instance) (kinds.Instance[any], error) {
 	s := otel.NewStore(otel.StoreConfig{
-		URL: i.last.endpoint(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
+		URL: i.last.describeEndpoint(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
 		Cluster: delivery.NewCluster(env),
-	}, i.runner.Gate(), i.last.settings())
+	}, i.runner.Gate(), i.last.buildStoreSettings())
 	exportInput(env, s.Gate(), otel.Queues)
-	return &exporter{delivery.Component{Engine: s, ID: env.ID, Items: "items"}, i, s}, nil
+	return &queuedExporter{delivery.Component{Engine: s, ID: env.ID, Items: "items"}, i, s}, nil
 }
 
-// endpoint returns where the exporter sends to, for people.
-func (p plan) endpoint() string {
+// describeEndpoint returns where the exporter sends to, for people.
+func (p instanceSpec) describeEndpoint() string {
 	url, _ := p.values["endpoint"].(string)
 	if brokers, ok := p.values["brokers"].([]string); ok {
 		return "kafka://" + cmp.Or(brokers...)
@@ -162,7 +164,7 @@ func (p plan) endpoint() string {
 }
 
 // hashDestination returns what must be equal on two nodes for one to send the other's data.
-func (p plan) hashDestination() string {
+func (p instanceSpec) hashDestination() string {
 	headers := map[string]string{}
 	all, _ := p.values["headers"].(values)
 	for name, value := range all {
@@ -176,16 +178,16 @@ func (p plan) hashDestination() string {
 	if p.values["brokers"] != nil { // topics and encodings
 		urls = append(urls, fmt.Sprint(p.values["logs"], p.values["metrics"], p.values["traces"]))
 	}
-	return writer.HashDestination(p.endpoint(), headers, urls...)
+	return writer.HashDestination(p.describeEndpoint(), headers, urls...)
 }
 
-// settings returns what the blocks sending_queue and retry_on_failure say to the store.
-func (p plan) settings() otel.StoreSettings {
+// buildStoreSettings returns what the blocks sending_queue and retry_on_failure say to the store.
+func (p instanceSpec) buildStoreSettings() otel.StoreSettings {
 	queue, _ := p.values["sending_queue"].(values)
 	retry, _ := p.values["retry_on_failure"].(values)
 	s := otel.StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.NeedsOf(p.extensions)}
 	s.Needs.Headers = append(s.Needs.Headers, listKafkaHeaders(p.values)...)
-	s.URL, s.Destination = p.endpoint(), p.hashDestination()
+	s.URL, s.Destination = p.describeEndpoint(), p.hashDestination()
 	s.MaxBytes, _ = queue[maxBytes.name].(int64)
 	if n, ok := queue["num_consumers"].(int64); ok {
 		s.Lanes = int(n)
@@ -201,22 +203,22 @@ func (p plan) settings() otel.StoreSettings {
 
 // Run takes and delivers until ctx is done, then delivers what is left. The component
 // outlives the store, which needs it for that.
-func (e *exporter) Run(ctx context.Context) error {
-	defer e.instance.begin(ctx)()
+func (e *queuedExporter) Run(ctx context.Context) error {
+	defer e.instance.startDetached(ctx)()
 	return e.store.Run(ctx)
 }
 
 // Update replaces the component. What is on disk goes where the new one sends.
-func (e *exporter) Update(args any) error {
+func (e *queuedExporter) Update(args any) error {
 	if err := e.instance.Update(args); err != nil {
 		return err
 	}
-	e.store.Configure(e.instance.last.settings())
+	e.store.Configure(e.instance.last.buildStoreSettings())
 	return nil
 }
 
 // Health is that of the component, if it does not run, else that of the delivery.
-func (e *exporter) Health() kinds.Health {
+func (e *queuedExporter) Health() kinds.Health {
 	if h := e.instance.Health(); h.State == kinds.Unhealthy {
 		return h
 	}

@@ -60,11 +60,11 @@ func TestEachEncodingPassesThroughKafkaBehindAnInvalidRecord(t *testing.T) {
 	for _, signal := range wire.Signals {
 		for _, encoding := range slices.DeleteFunc(listKafkaEncodings(signal), func(e string) bool { return e == "raw" }) {
 			t.Run(signal.String()+" "+encoding, func(t *testing.T) {
-				b, address, end := kafkatest.StartBroker(t, kfake.SeedTopics(1, "data")), free(t, 1)[0], &inbox{}
+				b, address, end := kafkatest.StartBroker(t, kfake.SeedTopics(1, "data")), reserveAddrs(t, 1)[0], &recorder{}
 				b.Connect().ProduceValues("data", "\xff invalid", strings.Repeat("[", 100_000))
-				start(t, t.TempDir(), receiveFor(address, "exporter.kafka", signal.String())+
+				startNode(t, t.TempDir(), receiveFor(address, "exporter.kafka", signal.String())+
 					passThroughKafka(b.Address, signal.String(), fmt.Sprintf("encoding = %q", encoding), ""), end.kind())
-				send(t, address, signal.String(), "item")
+				sendItem(t, address, signal.String(), "item")
 				end.await(t, "item")
 			})
 		}
@@ -72,7 +72,7 @@ func TestEachEncodingPassesThroughKafkaBehindAnInvalidRecord(t *testing.T) {
 }
 
 func TestKafkaExporterKeepsForbiddenDataAndSplitsLargeRequests(t *testing.T) {
-	cert, address, end := testcert.New("kafka"), free(t, 1)[0], &inbox{}
+	cert, address, end := testcert.New("kafka"), reserveAddrs(t, 1)[0], &recorder{}
 	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "data"), kfake.TLS(cert.NewServerConfig()), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", "u", "p"))
 	var wasForbidden atomic.Bool
 	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
@@ -83,13 +83,13 @@ func TestKafkaExporterKeepsForbiddenDataAndSplitsLargeRequests(t *testing.T) {
 		return response, nil, true
 	})
 	login := fmt.Sprintf("tls { ca_pem = %q }\nauthentication {\nsasl {\nmechanism = \"SCRAM-SHA-512\"\nusername = \"u\"\npassword = \"p\"\n}\n}", cert.CertPEM)
-	start(t, t.TempDir(), receiveFor(address, "exporter.kafka", "logs")+passThroughKafka(b.Address, "logs", login, "producer { max_message_bytes = 2000 }"), end.kind())
+	startNode(t, t.TempDir(), receiveFor(address, "exporter.kafka", "logs")+passThroughKafka(b.Address, "logs", login, "producer { max_message_bytes = 2000 }"), end.kind())
 	var want, records []string
 	for i := range 10 {
 		want = append(want, fmt.Sprint(i, strings.Repeat("x", 1200))) // a record of Kafka has room for one
 		records = append(records, fmt.Sprintf(`{"body": {"stringValue": %q}}`, want[i]))
 	}
-	post(t, address, "logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [`+strings.Join(records, ",")+`]}]}]}`)
+	postJSON(t, address, "logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [`+strings.Join(records, ",")+`]}]}]}`)
 	if end.await(t, want...); !wasForbidden.Load() {
 		t.Error("the broker has forbidden nothing")
 	}
@@ -100,7 +100,7 @@ func TestKafkaReceiverDecodesPlainRecords(t *testing.T) {
 		t.Helper()
 		b, name := kafkatest.StartBroker(t, kfake.SeedTopics(1, "otlp_logs")), filepath.Join(t.TempDir(), "out")
 		b.Connect().ProduceSync(t.Context(), &kgo.Record{Topic: "otlp_logs", Value: []byte(value), Headers: []kgo.RecordHeader{{Key: "team", Value: []byte("a")}}})
-		start(t, t.TempDir(), fmt.Sprintf(`
+		startNode(t, t.TempDir(), fmt.Sprintf(`
 			otelcol.exporter.file "a" { path = %q }
 			otelcol.receiver.kafka "a" {
 				brokers        = [%q]
@@ -124,5 +124,5 @@ func TestKafkaReceiverDecodesPlainRecords(t *testing.T) {
 func awaitFile(t *testing.T, name, pattern string) {
 	t.Helper()
 	read := func() string { content, _ := os.ReadFile(name); return string(content) }
-	until(t, func() bool { return regexp.MustCompile(pattern).MatchString(read()) }, read)
+	waitFor(t, func() bool { return regexp.MustCompile(pattern).MatchString(read()) }, read)
 }

@@ -49,76 +49,76 @@ import (
 
 // A kind is one component of the library.
 type kind struct {
-	name     string
-	factory  func() component.Factory
-	compiles bool               // reads expressions when it is made, so that only then mistakes are found
-	stored   bool               // has a store of ours before it, instead of a queue of its own
-	samples  bool               // keeps spans in memory for long, so it has a journal of ours before it
-	balances bool               // is our balancer: see balancing
-	check    func(values) error // finds mistakes that the library does not; may be nil
-	adjust   func(values)       // rewrites arguments that the library has in another form; may be nil
-	shape    func() *shape
+	name          string
+	factory       func() component.Factory
+	compiles      bool               // reads expressions when it is made, so that only then mistakes are found
+	hasQueue      bool               // has a store of ours before it, instead of a queue of its own
+	isTailSampler bool               // keeps spans in memory for long, so it has a journal of ours before it
+	isBalancer    bool               // is our balancer: see balancing
+	check         func(values) error // finds mistakes that the library does not; may be nil
+	adjust        func(values)       // rewrites arguments that the library has in another form; may be nil
+	schema        func() *schema
 
 	delegatesDeltas bool // has a deltaBypass
 	preservesDeltas bool // passes metrics on unchanged, so a deltaBypass may precede it
 }
 
-// carried lists the components in the order of the manual.
-func carried() []*kind {
+// listCollectorKinds lists the components in the order of the manual.
+func listCollectorKinds() []*kind {
 	openedFiles := new(sync.Map)
 	return []*kind{
-		{name: "otelcol.auth.basic", factory: of(basicAuth)},
-		{name: "otelcol.auth.bearer", factory: of(bearertokenauthextension.NewFactory)},
-		{name: "otelcol.auth.headers", factory: of(headerssetterextension.NewFactory)},
-		{name: "otelcol.auth.oauth2", factory: of(oauth2clientauthextension.NewFactory)},
-		{name: "otelcol.auth.sigv4", factory: of(sigV4)},
-		{name: "otelcol.connector.count", factory: of(countconnector.NewFactory)},
-		{name: "otelcol.connector.host_info", factory: of(hostinfo.NewFactory)},
-		{name: "otelcol.connector.servicegraph", factory: of(admission.ServiceGraph)},
-		{name: "otelcol.connector.spanlogs", factory: of(spanlogs.NewFactory)},
-		{name: "otelcol.connector.spanmetrics", factory: of(spanmetrics.NewFactory)},
-		{name: "otelcol.exporter.debug", factory: of(debugexporter.NewFactory)},
+		{name: "otelcol.auth.basic", factory: adaptFactory(newBasicAuthFactory)},
+		{name: "otelcol.auth.bearer", factory: adaptFactory(bearertokenauthextension.NewFactory)},
+		{name: "otelcol.auth.headers", factory: adaptFactory(headerssetterextension.NewFactory)},
+		{name: "otelcol.auth.oauth2", factory: adaptFactory(oauth2clientauthextension.NewFactory)},
+		{name: "otelcol.auth.sigv4", factory: adaptFactory(newSigV4Factory)},
+		{name: "otelcol.connector.count", factory: adaptFactory(countconnector.NewFactory)},
+		{name: "otelcol.connector.host_info", factory: adaptFactory(hostinfo.NewFactory)},
+		{name: "otelcol.connector.servicegraph", factory: adaptFactory(admission.ServiceGraph)},
+		{name: "otelcol.connector.spanlogs", factory: adaptFactory(spanlogs.NewFactory)},
+		{name: "otelcol.connector.spanmetrics", factory: adaptFactory(spanmetrics.NewFactory)},
+		{name: "otelcol.exporter.debug", factory: adaptFactory(debugexporter.NewFactory)},
 		{name: "otelcol.exporter.file", factory: func() component.Factory { return otelexporter.File(openedFiles) }},
-		{name: "otelcol.exporter.kafka", factory: otelexporter.Kafka, stored: true, compiles: true, adjust: adjustKafkaExporter, check: checkKafkaSignals},
-		{name: "otelcol.exporter.loadbalancing", factory: of(balancingFactory), balances: true},
-		{name: "otelcol.exporter.otlp", factory: export.GRPC, stored: true},
-		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, stored: true},
-		{name: "otelcol.exporter.syslog", factory: otelexporter.Syslog, stored: true, check: checkSyslogEndpoint},
-		{name: "otelcol.processor.attributes", factory: of(attributesprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.batch", factory: of(batch.NewFactory), preservesDeltas: true},
+		{name: "otelcol.exporter.kafka", factory: otelexporter.Kafka, hasQueue: true, compiles: true, adjust: adjustKafkaExporter, check: checkKafkaSignals},
+		{name: "otelcol.exporter.loadbalancing", factory: adaptFactory(newBalancerFactory), isBalancer: true},
+		{name: "otelcol.exporter.otlp", factory: export.GRPC, hasQueue: true},
+		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, hasQueue: true},
+		{name: "otelcol.exporter.syslog", factory: otelexporter.Syslog, hasQueue: true, check: checkSyslogEndpoint},
+		{name: "otelcol.processor.attributes", factory: adaptFactory(attributesprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.batch", factory: adaptFactory(batch.NewFactory), preservesDeltas: true},
 		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta},
 		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative, delegatesDeltas: true},
-		{name: "otelcol.processor.filter", factory: of(filterprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.groupbyattrs", factory: of(admission.GroupByAttributes)},
+		{name: "otelcol.processor.filter", factory: adaptFactory(filterprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.groupbyattrs", factory: adaptFactory(admission.GroupByAttributes)},
 		{name: "otelcol.processor.interval", factory: newInterval},
-		{name: "otelcol.processor.memory_limiter", factory: of(memorylimiterprocessor.NewFactory)},
+		{name: "otelcol.processor.memory_limiter", factory: adaptFactory(memorylimiterprocessor.NewFactory)},
 		{name: "otelcol.processor.metric_start_time", factory: newMetricStartTime},
-		{name: "otelcol.processor.probabilistic_sampler", factory: of(probabilisticsamplerprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.redaction", factory: of(redactionprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.resourcedetection", factory: detection},
-		{name: "otelcol.processor.span", factory: of(spanprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.tail_sampling", factory: of(tailsamplingprocessor.NewFactory), compiles: true, samples: true, check: checkPolicies},
-		{name: "otelcol.processor.transform", factory: of(transformprocessor.NewFactory), compiles: true},
-		{name: "otelcol.receiver.filelog", factory: ofLines(filelogreceiver.NewFactory), compiles: true},
-		{name: "otelcol.receiver.fluentforward", factory: of(otel.FluentForward)},
-		{name: "otelcol.receiver.jaeger", factory: of(otelreceiver.Jaeger)},
-		{name: "otelcol.receiver.kafka", factory: of(otelreceiver.Kafka), compiles: true},
-		{name: "otelcol.receiver.otlp", factory: of(otel.OTLP)},
-		{name: "otelcol.receiver.syslog", factory: ofLines(otelreceiver.Syslog), compiles: true},
-		{name: "otelcol.receiver.tcplog", factory: ofLines(otelreceiver.TCPLog), compiles: true},
-		{name: "otelcol.receiver.zipkin", factory: of(otelreceiver.Zipkin)},
-		{name: "otelcol.storage.file", factory: of(fileStorage)},
+		{name: "otelcol.processor.probabilistic_sampler", factory: adaptFactory(probabilisticsamplerprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.redaction", factory: adaptFactory(redactionprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.resourcedetection", factory: newDetectionFactory},
+		{name: "otelcol.processor.span", factory: adaptFactory(spanprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.tail_sampling", factory: adaptFactory(tailsamplingprocessor.NewFactory), compiles: true, isTailSampler: true, check: checkPolicies},
+		{name: "otelcol.processor.transform", factory: adaptFactory(transformprocessor.NewFactory), compiles: true},
+		{name: "otelcol.receiver.filelog", factory: adaptLogFactory(filelogreceiver.NewFactory), compiles: true},
+		{name: "otelcol.receiver.fluentforward", factory: adaptFactory(otel.FluentForward)},
+		{name: "otelcol.receiver.jaeger", factory: adaptFactory(otelreceiver.Jaeger)},
+		{name: "otelcol.receiver.kafka", factory: adaptFactory(otelreceiver.Kafka), compiles: true},
+		{name: "otelcol.receiver.otlp", factory: adaptFactory(otel.OTLP)},
+		{name: "otelcol.receiver.syslog", factory: adaptLogFactory(otelreceiver.Syslog), compiles: true},
+		{name: "otelcol.receiver.tcplog", factory: adaptLogFactory(otelreceiver.TCPLog), compiles: true},
+		{name: "otelcol.receiver.zipkin", factory: adaptFactory(otelreceiver.Zipkin)},
+		{name: "otelcol.storage.file", factory: adaptFactory(newFileStorageFactory)},
 	}
 }
 
-// of returns f for any factory.
-func of[F component.Factory](f func() F) func() component.Factory {
+// adaptFactory returns f for any factory.
+func adaptFactory[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory { return f() }
 }
 
-// ofLines is of for receivers of lines, with what the library has only behind feature gates:
+// adaptLogFactory is of for receivers of lines, with what the library has only behind feature gates:
 // two documented arguments, and passing a line on before it is noted as read.
-func ofLines[F component.Factory](f func() F) func() component.Factory {
+func adaptLogFactory[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory {
 		for _, gate := range []string{"filelog.allowFileDeletion", "filelog.allowHeaderMetadataParsing", "stanza.synchronousLogEmitter"} {
 			if err := featuregate.GlobalRegistry().Set(gate, true); err != nil {
@@ -129,10 +129,10 @@ func ofLines[F component.Factory](f func() F) func() component.Factory {
 	}
 }
 
-// detection returns the factory of a processor that looks at this machine.
-func detection() component.Factory {
+// newDetectionFactory returns the factory of a processor that looks at this machine.
+func newDetectionFactory() component.Factory {
 	return detect.NewFactory(detect.Machine{
-		Getenv: os.Getenv, Kubernetes: apiServer, KubeconfigContext: loadKubeconfigContext, Metadata: "http://169.254.169.254",
+		Getenv: os.Getenv, Kubernetes: loadAPIConfig, KubeconfigContext: loadKubeconfigContext, Metadata: "http://169.254.169.254",
 		AlibabaMetadata: "http://100.100.100.200", ScalewayMetadata: "http://169.254.42.42", TencentMetadata: "http://metadata.tencentyun.com",
 	})
 }
@@ -140,8 +140,8 @@ func detection() component.Factory {
 // Kinds returns every component of the namespace, in the order of the manual.
 func Kinds() []kinds.Kind {
 	all := []kinds.Kind{exporterLoki(), exporterPrometheus(), processorDiscovery(), processorK8sAttributes(), receiverLoki(), receiverPrometheus()}
-	for _, k := range carried() {
-		all = append(all, k.describe())
+	for _, k := range listCollectorKinds() {
+		all = append(all, k.toComponentKind())
 	}
 	for i := range all {
 		all[i].Signals = listSignals(all[i].Name)
@@ -150,36 +150,38 @@ func Kinds() []kinds.Kind {
 	return all
 }
 
-// is reports whether the component is in a namespace, such as "exporter".
-func (k *kind) is(namespace string) bool { return strings.HasPrefix(k.name, "otelcol."+namespace+".") }
-
-// derive makes the type of the arguments.
-func (k *kind) derive() *shape {
-	more := []reflect.StructField{{Name: "Metrics", Type: reflect.TypeFor[*debugMetrics](), Tag: `alloy:"debug_metrics,block,optional"`}}
-	if !k.is("auth") && !k.is("storage") && !k.is("exporter") {
-		more = append(more, reflect.StructField{Name: "Output", Type: reflect.TypeFor[*output](), Tag: `alloy:"output,block"`})
-	}
-	t, _ := unwrap(reflect.TypeOf(k.factory().CreateDefaultConfig()))
-	return derive(k.name, "", t, nil, more...)
+// isInNamespace reports whether the component is in a namespace, such as "exporter".
+func (k *kind) isInNamespace(namespace string) bool {
+	return strings.HasPrefix(k.name, "otelcol."+namespace+".")
 }
 
-// describe returns what the pipeline is to know. A type is derived when a configuration first
+// buildSchema makes the type of the arguments.
+func (k *kind) buildSchema() *schema {
+	more := []reflect.StructField{{Name: "Metrics", Type: reflect.TypeFor[*debugMetrics](), Tag: `alloy:"debug_metrics,block,optional"`}}
+	if !k.isInNamespace("auth") && !k.isInNamespace("storage") && !k.isInNamespace("exporter") {
+		more = append(more, reflect.StructField{Name: "Output", Type: reflect.TypeFor[*output](), Tag: `alloy:"output,block"`})
+	}
+	t, _ := unwrapType(reflect.TypeOf(k.factory().CreateDefaultConfig()))
+	return deriveSchema(k.name, "", t, nil, more...)
+}
+
+// toComponentKind returns what the pipeline is to know. A type is derived when a configuration first
 // names its component: all of them take as much memory as a tenth of an idle process.
-func (k *kind) describe() kinds.Kind {
-	k.shape = sync.OnceValue(k.derive)
+func (k *kind) toComponentKind() kinds.Kind {
+	k.schema = sync.OnceValue(k.buildSchema)
 	d := kinds.Derived{
-		Name: k.name, Arguments: func() reflect.Type { return k.shape().typ }, Exports: reflect.TypeFor[consumerExports](), Build: k.build,
-		Check:       func(args any) error { _, _, err := k.configure(args); return err },
+		Name: k.name, Arguments: func() reflect.Type { return k.schema().typ }, Exports: reflect.TypeFor[consumerExports](), Build: k.newInstance,
+		Check:       func(args any) error { _, _, err := k.buildConfig(args); return err },
 		FindDefects: k.findDefects,
 	}
 	switch {
-	case k.is("auth"), k.is("storage"):
-		d.Exports, d.Build = reflect.TypeFor[handlerExports](), k.extension
+	case k.isInNamespace("auth"), k.isInNamespace("storage"):
+		d.Exports, d.Build = reflect.TypeFor[handlerExports](), k.newExtension
 		return d.Kind()
-	case k.is("receiver"):
+	case k.isInNamespace("receiver"):
 		d.Exports = nil
-	case k.balances:
-		d.Build = k.balancer
+	case k.isBalancer:
+		d.Build = k.newBalancer
 	}
 	described := d.Kind().Shows(live.OpenTelemetry)
 	if k.name == "otelcol.exporter.otlphttp" {

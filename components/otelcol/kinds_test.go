@@ -29,14 +29,14 @@ import (
 // A backend is a receiver of OTLP in JSON, and a server for tokens. It notes each request as
 // text, with its headers.
 type backend struct {
-	inbox
+	recorder
 	t   *testing.T
 	url string
 	in  any // the address that divvy listens at
 }
 
 func newBackend(t *testing.T) *backend {
-	b := &backend{t: t, in: free(t, 1)[0]}
+	b := &backend{t: t, in: reserveAddrs(t, 1)[0]}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		b.add(fmt.Sprintf("%v %s", r.Header, body))
@@ -48,9 +48,9 @@ func newBackend(t *testing.T) *backend {
 	return b
 }
 
-// config completes text, in which IN is where to listen, OUT the exporter and URL the backend.
+// buildConfig completes text, in which IN is where to listen, OUT the exporter and URL the backend.
 // If there is a component first, a receiver of OTLP sends to it.
-func (b *backend) config(first, client, text string) string {
+func (b *backend) buildConfig(first, client, text string) string {
 	if first != "" {
 		text += fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
@@ -71,30 +71,30 @@ otelcol.exporter.otlphttp "x" {
 }`)
 }
 
-// gets waits until requests have had all of these texts.
-func (b *backend) gets(want ...string) {
+// awaitTexts waits until requests have had all of these texts.
+func (b *backend) awaitTexts(want ...string) {
 	b.t.Helper()
 	for _, text := range want {
-		until(b.t, func() bool { return strings.Contains(fmt.Sprint(b.list()), text) }, func() string { return fmt.Sprintf("%s is not in %s", text, b.list()) })
+		waitFor(b.t, func() bool { return strings.Contains(fmt.Sprint(b.list()), text) }, func() string { return fmt.Sprintf("%s is not in %s", text, b.list()) })
 	}
 }
 
-func pair(key, value string) string {
+func attributeJSON(key, value string) string {
 	return fmt.Sprintf(`{"key":%q,"value":{"stringValue":%q}}`, key, value)
 }
 
-// checkout has a span with a parent, and behind it the root.
-var checkout = `{"resourceSpans": [{"resource": {"attributes": [` + pair("service.name", "shop") + `,` + pair("host.id", "h1") + `]}, "scopeSpans": [{"spans": [
-	{"name": "pay", "traceId": "01020304050607080102030405060708", "parentSpanId": "0102030405060708", "events": [{"attributes": [` + pair("card", "4111") + `]}]},
-	{"name": "check out", "traceId": "01020304050607080102030405060708", "endTimeUnixNano": "12", "status": {"code": 2}, "attributes": [` + pair("card", "4111") + `]}]}]}]}`
+// checkoutTrace has a span with a parent, and behind it the root.
+var checkoutTrace = `{"resourceSpans": [{"resource": {"attributes": [` + attributeJSON("service.name", "shop") + `,` + attributeJSON("host.id", "h1") + `]}, "scopeSpans": [{"spans": [
+	{"name": "pay", "traceId": "01020304050607080102030405060708", "parentSpanId": "0102030405060708", "events": [{"attributes": [` + attributeJSON("card", "4111") + `]}]},
+	{"name": "check out", "traceId": "01020304050607080102030405060708", "endTimeUnixNano": "12", "status": {"code": 2}, "attributes": [` + attributeJSON("card", "4111") + `]}]}]}]}`
 
-func TestProcessorsAndConnectorsDoTheirWork(t *testing.T) {
+func TestProcessorsAndConnectorsTransformData(t *testing.T) {
 	f := func(kind, arguments, signal, body string, want ...string) {
 		t.Run(kind, func(t *testing.T) {
 			b := newBackend(t)
-			start(t, t.TempDir(), b.config(kind, "", fmt.Sprintf(`otelcol.%s "x" { %s; output { metrics = OUT; logs = OUT; traces = OUT } }`, kind, arguments)))
-			post(t, b.in, signal, body)
-			b.gets(want...)
+			startNode(t, t.TempDir(), b.buildConfig(kind, "", fmt.Sprintf(`otelcol.%s "x" { %s; output { metrics = OUT; logs = OUT; traces = OUT } }`, kind, arguments)))
+			postJSON(t, b.in, signal, body)
+			b.awaitTexts(want...)
 		})
 	}
 	sums := func(temporality int, start string) string {
@@ -104,39 +104,39 @@ func TestProcessorsAndConnectorsDoTheirWork(t *testing.T) {
 	const trace = "tid=01020304050607080102030405060708"
 	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "zone=eu,host.id=other")
 	f("processor.resourcedetection", `detectors = ["env", "system"]; override = false; system { hostname_sources = ["os"]; resource_attributes { host.arch { enabled = true } } }`,
-		"traces", checkout, pair("zone", "eu"), pair("host.id", "h1"), pair("host.arch", runtime.GOARCH))
+		"traces", checkoutTrace, attributeJSON("zone", "eu"), attributeJSON("host.id", "h1"), attributeJSON("host.arch", runtime.GOARCH))
 	useKubeconfigWithTwoClusters(t)
 	f("processor.resourcedetection", `detectors = ["kubeadm", "kubernetes_node"]; kubeadm { auth_type = "kubeConfig" }; kubernetes_node { auth_type = "kubeConfig"; context = "prod" }`,
-		"traces", checkout, pair("k8s.cluster.uid", "test"), pair("k8s.node.uid", "prod"))
-	f("processor.discovery", `targets = [{"__address__" = "127.0.0.1:80", "team" = "a"}]`, "traces", checkout, pair("host.id", "h1")+","+pair("team", "a")+"]")
-	f("processor.attributes", "", "traces", checkout, pair("card", "4111"))
+		"traces", checkoutTrace, attributeJSON("k8s.cluster.uid", "test"), attributeJSON("k8s.node.uid", "prod"))
+	f("processor.discovery", `targets = [{"__address__" = "127.0.0.1:80", "team" = "a"}]`, "traces", checkoutTrace, attributeJSON("host.id", "h1")+","+attributeJSON("team", "a")+"]")
+	f("processor.attributes", "", "traces", checkoutTrace, attributeJSON("card", "4111"))
 	f("processor.transform", `trace_statements { context = "span"; statements = ["set(name, \"a\")"] }; statements { trace = ["set(span.name, Concat([span.name, \"b\"], \"\"))"] }`,
-		"traces", checkout, `"name":"ab"`)
-	f("processor.redaction", `allow_all_keys = true; blocked_values = ["4[0-9]+"]`, "traces", checkout, pair("card", "****"))
+		"traces", checkoutTrace, `"name":"ab"`)
+	f("processor.redaction", `allow_all_keys = true; blocked_values = ["4[0-9]+"]`, "traces", checkoutTrace, attributeJSON("card", "****"))
 	f("processor.deltatocumulative", "", "metrics", sums(1, "10"), `"asDouble":7`)
 	f("processor.metric_start_time", "", "metrics", sums(2, "0"), `"startTimeUnixNano":"10","timeUnixNano":"20"`)
-	f("connector.host_info", `metrics_flush_interval = "10ms"`, "traces", checkout, "traces_host_info", pair("grafana.host.id", "h1"))
-	f("connector.spanlogs", `roots = true; span_attributes = ["card"]; labels = ["svc"]`, "traces", checkout,
-		`"span=\"check out\" dur=12ns status=Error card=4111 svc=shop `+trace+`"`, pair("traces", "root")+","+pair("svc", "shop"))
-	f("connector.spanlogs", `processes = true; events = true; event_attributes = ["card"]`, "traces", checkout,
+	f("connector.host_info", `metrics_flush_interval = "10ms"`, "traces", checkoutTrace, "traces_host_info", attributeJSON("grafana.host.id", "h1"))
+	f("connector.spanlogs", `roots = true; span_attributes = ["card"]; labels = ["svc"]`, "traces", checkoutTrace,
+		`"span=\"check out\" dur=12ns status=Error card=4111 svc=shop `+trace+`"`, attributeJSON("traces", "root")+","+attributeJSON("svc", "shop"))
+	f("connector.spanlogs", `processes = true; events = true; event_attributes = ["card"]`, "traces", checkoutTrace,
 		`"svc=shop `+trace+`"`, `"span=pay dur=0ns svc=shop `+trace+` card=4111"`)
 }
 
-func TestReceiversTakeTheirProtocols(t *testing.T) {
+func TestReceiversAcceptTheirProtocols(t *testing.T) {
 	f := func(kind, arguments, message, want string) {
 		t.Run(kind, func(t *testing.T) {
 			b := newBackend(t)
-			start(t, t.TempDir(), b.config("", "", fmt.Sprintf(`otelcol.receiver.%s "x" { %s; output { logs = OUT; traces = OUT } }`, kind, arguments)))
+			startNode(t, t.TempDir(), b.buildConfig("", "", fmt.Sprintf(`otelcol.receiver.%s "x" { %s; output { logs = OUT; traces = OUT } }`, kind, arguments)))
 			var conn net.Conn
 			var err error
-			until(t, func() bool { conn, err = net.Dial("tcp", b.in.(string)); return err == nil }, func() string { return err.Error() })
+			waitFor(t, func() bool { conn, err = net.Dial("tcp", b.in.(string)); return err == nil }, func() string { return err.Error() })
 			defer conn.Close()
 			io.WriteString(conn, message)
-			b.gets(want)
+			b.awaitTexts(want)
 		})
 	}
-	f("tcplog", `listen_address = IN; operators = [{type = "json_parser"}]`, `{"a": "b"}`+"\n", pair("a", "b"))
-	f("syslog", `tcp { listen_address = IN }`, "<34>1 2026-01-02T03:04:05Z host su - - - failed\n", pair("appname", "su"))
+	f("tcplog", `listen_address = IN; operators = [{type = "json_parser"}]`, `{"a": "b"}`+"\n", attributeJSON("a", "b"))
+	f("syslog", `tcp { listen_address = IN }`, "<34>1 2026-01-02T03:04:05Z host su - - - failed\n", attributeJSON("appname", "su"))
 	f("fluentforward", `endpoint = IN`, "\x93\xa3app\x01\x81\xa3log\xa5hello", `"body":{"stringValue":"hello"}`)
 	long := func(field string) string { return "\x0a\x00" + field + "\x00\x00\x00\x00\x00\x00\x00\x01" }
 	thrift := "\x0c\x00\x01\x0b\x00\x01\x00\x00\x00\x04shop\x00" + "\x0f\x00\x02\x0c\x00\x00\x00\x01" + // the process, and a list of one span
@@ -145,14 +145,14 @@ func TestReceiversTakeTheirProtocols(t *testing.T) {
 		fmt.Sprintf("POST /api/traces HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-thrift\r\nContent-Length: %d\r\n\r\n%s", len(thrift), thrift), `"name":"pay"`)
 }
 
-func TestExportersLogIn(t *testing.T) {
+func TestExportersAuthenticate(t *testing.T) {
 	f := func(kind, arguments, want string) {
 		t.Run(kind, func(t *testing.T) {
 			b := newBackend(t)
-			start(t, t.TempDir(), b.config("processor.batch", "auth = otelcol.auth."+kind+".x.handler",
+			startNode(t, t.TempDir(), b.buildConfig("processor.batch", "auth = otelcol.auth."+kind+".x.handler",
 				fmt.Sprintf(`otelcol.auth.%s "x" { %s }; otelcol.processor.batch "x" { metadata_keys = ["user-agent"]; output { traces = OUT } }`, kind, arguments)))
-			post(t, b.in, "traces", checkout)
-			b.gets(want)
+			postJSON(t, b.in, "traces", checkoutTrace)
+			b.awaitTexts(want)
 		})
 	}
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
@@ -164,18 +164,18 @@ func TestExportersLogIn(t *testing.T) {
 	f("headers", `header { key = "X-Scope-OrgID"; from_context = "user-agent" }`, "X-Scope-Orgid:[Go-http-client/1.1]")
 }
 
-func TestFilelogGoesOnWhereItWasAfterARestart(t *testing.T) {
+func TestFilelogResumesAfterRestart(t *testing.T) {
 	b, dir, file := newBackend(t), t.TempDir(), filepath.Join(t.TempDir(), "app.log")
 	lines := ""
-	reader := b.config("", "", fmt.Sprintf(`otelcol.storage.file "x" { }
+	reader := b.buildConfig("", "", fmt.Sprintf(`otelcol.storage.file "x" { }
 otelcol.receiver.filelog "x" { include = [%q]; start_at = "beginning"; storage = otelcol.storage.file.x.handler; output { logs = OUT } }`, file))
 	for _, name := range []string{"before", "after"} {
 		lines += name + "\n"
 		if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		n := start(t, dir, reader)
-		b.gets(name)
+		n := startNode(t, dir, reader)
+		b.awaitTexts(name)
 		n.stop()
 	}
 	readings := regexp.MustCompile(`"observedTimeUnixNano":"\d+","body":{"stringValue":"(before|after)`).FindAllString(fmt.Sprint(b.list()), -1)
@@ -184,10 +184,10 @@ otelcol.receiver.filelog "x" { include = [%q]; start_at = "beginning"; storage =
 	}
 }
 
-func TestAnEndpointOfGRPCWithoutAPortHas443(t *testing.T) {
+func TestGRPCEndpointDefaultsToPort443(t *testing.T) {
 	f := func(endpoint string, want any) {
 		t.Helper()
-		if got, err := toDial(endpoint); got != want {
+		if got, err := addDefaultGRPCPort(endpoint); got != want {
 			t.Errorf("%s: %v, %v; want %v", endpoint, got, err, want)
 		}
 	}
@@ -200,21 +200,21 @@ func TestAnEndpointOfGRPCWithoutAPortHas443(t *testing.T) {
 
 func TestSyslogListensForUDPBesideTCP(t *testing.T) {
 	b := newBackend(t)
-	start(t, t.TempDir(), b.config("", "", `otelcol.receiver.syslog "x" { tcp { listen_address = IN }; udp { listen_address = IN }; output { logs = OUT } }`))
+	startNode(t, t.TempDir(), b.buildConfig("", "", `otelcol.receiver.syslog "x" { tcp { listen_address = IN }; udp { listen_address = IN }; output { logs = OUT } }`))
 	conn, err := net.Dial("udp", b.in.(string))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	until(t, func() bool {
+	waitFor(t, func() bool {
 		io.WriteString(conn, "<34>1 2026-01-02T03:04:05Z host su - - - failed\n")
 		return len(b.list()) > 0
 	}, func() string { return "nothing arrives" })
-	b.gets(pair("appname", "su"))
+	b.awaitTexts(attributeJSON("appname", "su"))
 }
 
 // Each number and duration is set to zero and below. The component refuses it, or runs.
-func TestNoNumberEndsTheProcess(t *testing.T) {
+func TestNumericArgumentsDoNotCrash(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "app.log")
 	if err := os.WriteFile(file, []byte("a line\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -227,12 +227,12 @@ func TestNoNumberEndsTheProcess(t *testing.T) {
 		"receiver.jaeger":         `protocols { thrift_compact { endpoint = "127.0.0.1:PORT"; @ } }`,
 		"receiver.syslog":         `udp { listen_address = "127.0.0.1:PORT"; async { @ } }`,
 	} {
-		k, ran := described()["otelcol."+name], 0
-		_, port, _ := net.SplitHostPort(free(t, 1)[0].(string))
-		for _, p := range k.shape().places(place{}) {
-			for _, f := range p.shape.fields {
+		k, ran := indexKinds()["otelcol."+name], 0
+		_, port, _ := net.SplitHostPort(reserveAddrs(t, 1)[0].(string))
+		for _, p := range k.schema().listBlocks(blockLocation{}) {
+			for _, f := range p.schema.fields {
 				for _, value := range []string{"0", "-1", "1", `"0s"`, `"-1s"`, `"1s"`} {
-					cfg, err := k.try(nil, strings.NewReplacer("@", f.name+" = "+value, "PORT", port, "; ", "\n").Replace(rest))
+					cfg, err := k.evaluateBlock(nil, strings.NewReplacer("@", f.name+" = "+value, "PORT", port, "; ", "\n").Replace(rest))
 					if err == nil && confmap.Validate(cfg) == nil {
 						runBriefly(t, k, cfg)
 						ran++
@@ -258,17 +258,17 @@ func runBriefly(t *testing.T, k *kind, cfg any) {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.Run(ctx) })
 	if <-started == nil {
-		d, _ := (&ptrace.JSONUnmarshaler{}).UnmarshalTraces([]byte(checkout))
+		d, _ := (&ptrace.JSONUnmarshaler{}).UnmarshalTraces([]byte(checkoutTrace))
 		r.Gate().Traces(ctx, d)
 	}
 	cancel()
 	wg.Wait()
 }
 
-func TestArgumentsNeedToFitOnlyTheSignalsThatHaveAnOutput(t *testing.T) {
+func TestOnlySignalsWithOutputAreValidated(t *testing.T) {
 	f := func(output string, valid bool) {
 		t.Helper()
-		text := newBackend(t).config("", "", `otelcol.processor.attributes "x" {
+		text := newBackend(t).buildConfig("", "", `otelcol.processor.attributes "x" {
 			include { match_type = "strict"; span_names = ["pay"] }; action { key = "card"; action = "delete" }; output { `+output+` } }`)
 		if err := pipeline.Validate(pipeline.Config{Kinds: Kinds()}, map[string][]byte{"a.alloy": []byte(text)}); (err == nil) != valid {
 			t.Errorf("with the output %q: %v", output, err)

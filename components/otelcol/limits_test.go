@@ -21,8 +21,8 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// wrap puts content into nested fields, the outermost first.
-func wrap(content []byte, path ...protowire.Number) []byte {
+// nestFields puts content into nested fields, the outermost first.
+func nestFields(content []byte, path ...protowire.Number) []byte {
 	for i := len(path) - 1; i >= 0; i-- {
 		content = protowire.AppendBytes(protowire.AppendTag(nil, path[i], protowire.BytesType), content)
 	}
@@ -31,15 +31,15 @@ func wrap(content []byte, path ...protowire.Number) []byte {
 
 func dialWhenListening(t *testing.T, addr any) (conn net.Conn) {
 	var err error
-	until(t, func() bool { conn, err = net.Dial("tcp", addr.(string)); return err == nil }, func() string { return err.Error() })
+	waitFor(t, func() bool { conn, err = net.Dial("tcp", addr.(string)); return err == nil }, func() string { return err.Error() })
 	t.Cleanup(func() { conn.Close() })
 	return conn
 }
 
-func TestOTLPReceiverRejectsWhatDoesNotFit(t *testing.T) {
-	b, overGRPC, heap := newBackend(t), free(t, 1)[0], &memorytest.Heap{}
+func TestOTLPReceiverEnforcesLimits(t *testing.T) {
+	b, overGRPC, heap := newBackend(t), reserveAddrs(t, 1)[0], &memorytest.Heap{}
 	startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}),
-		b.config("", "", fmt.Sprintf(`otelcol.receiver.otlp "x" { http { endpoint = IN }; grpc { endpoint = %q }; output { logs = OUT } }`, overGRPC)))
+		b.buildConfig("", "", fmt.Sprintf(`otelcol.receiver.otlp "x" { http { endpoint = IN }; grpc { endpoint = %q }; output { logs = OUT } }`, overGRPC)))
 	dialWhenListening(t, b.in)
 	conn, err := grpc.NewClient(overGRPC.(string), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -69,22 +69,22 @@ func TestOTLPReceiverRejectsWhatDoesNotFit(t *testing.T) {
 	}
 	var deep []byte
 	for range 1000 {
-		deep = wrap(deep, 5, 1)
+		deep = nestFields(deep, 5, 1)
 	}
-	f(wrap(deep, 1, 2, 2, 5), http.StatusBadRequest, codes.InvalidArgument)
+	f(nestFields(deep, 1, 2, 2, 5), http.StatusBadRequest, codes.InvalidArgument)
 	post("application/json", []byte(strings.Repeat(`{"a":`, 1000)), http.StatusBadRequest)
-	f(wrap(bytes.Repeat(wrap(nil, 2), 100_000), 1, 2), http.StatusRequestEntityTooLarge, codes.ResourceExhausted)
+	f(nestFields(bytes.Repeat(nestFields(nil, 2), 100_000), 1, 2), http.StatusRequestEntityTooLarge, codes.ResourceExhausted)
 
-	usual := wrap(bytes.Repeat([]byte{'x'}, 300_000), 1, 2, 2, 5, 1)
+	valid := nestFields(bytes.Repeat([]byte{'x'}, 300_000), 1, 2, 2, 5, 1)
 	heap.SetLive(20 << 20)
-	f(usual, http.StatusServiceUnavailable, codes.Unavailable)
+	f(valid, http.StatusServiceUnavailable, codes.Unavailable)
 	heap.SetLive(0)
-	f(usual, http.StatusOK, codes.OK)
+	f(valid, http.StatusOK, codes.OK)
 }
 
 func TestFluentReceiverSurvivesAFalseCountAndAcknowledges(t *testing.T) {
 	b := newBackend(t)
-	start(t, t.TempDir(), b.config("", "", `otelcol.receiver.fluentforward "x" { endpoint = IN; output { logs = OUT } }`))
+	startNode(t, t.TempDir(), b.buildConfig("", "", `otelcol.receiver.fluentforward "x" { endpoint = IN; output { logs = OUT } }`))
 	exchange := func(conn net.Conn, message string, want string) {
 		t.Helper()
 		io.WriteString(conn, message)
@@ -95,19 +95,19 @@ func TestFluentReceiverSurvivesAFalseCountAndAcknowledges(t *testing.T) {
 	}
 	exchange(dialWhenListening(t, b.in), "\x92\xa1t\xdd\xff\xff\xff\xff", "")
 	exchange(dialWhenListening(t, b.in), "\x94\xa3app\x01\x81\xa3log\xa5hello\x81\xa5chunk\xa2id", "\x81\xa3ack\xa2id")
-	b.gets(`"body":{"stringValue":"hello"}`, pair("fluent.tag", "app"))
+	b.awaitTexts(`"body":{"stringValue":"hello"}`, attributeJSON("fluent.tag", "app"))
 }
 
 func TestGiantAttributeFailsOnlyItsRequest(t *testing.T) {
-	addr := free(t, 1)[0]
-	start(t, t.TempDir(), fmt.Sprintf(`otelcol.receiver.otlp "x" {
+	addr := reserveAddrs(t, 1)[0]
+	startNode(t, t.TempDir(), fmt.Sprintf(`otelcol.receiver.otlp "x" {
 		http { endpoint = %q }
 		output { metrics = [otelcol.exporter.prometheus.p.input] }
 	}
 	otelcol.exporter.prometheus "p" { forward_to = [] }`, addr))
 	dialWhenListening(t, addr)
-	point := append(wrap(append(wrap([]byte("k"), 1), wrap(bytes.Repeat([]byte{'x'}, 17<<20), 2, 1)...), 7), 0x21, 0, 0, 0, 0, 0, 0, 0, 0)
-	body := wrap(append(wrap([]byte("m"), 1), wrap(point, 5, 1)...), 1, 2, 2)
+	point := append(nestFields(append(nestFields([]byte("k"), 1), nestFields(bytes.Repeat([]byte{'x'}, 17<<20), 2, 1)...), 7), 0x21, 0, 0, 0, 0, 0, 0, 0, 0)
+	body := nestFields(append(nestFields([]byte("m"), 1), nestFields(point, 5, 1)...), 1, 2, 2)
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Post(fmt.Sprint("http://", addr, "/v1/metrics"), "application/x-protobuf", bytes.NewReader(body))
 	if err != nil {
@@ -125,12 +125,12 @@ func TestCopiesForSeveralOutputsAreCharged(t *testing.T) {
 		t.Helper()
 		b, heap := newBackend(t), &memorytest.Heap{}
 		heap.SetLive(live)
-		startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}), b.config("", "", `otelcol.processor.batch "x" { output { logs = OUT } }
+		startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}), b.buildConfig("", "", `otelcol.processor.batch "x" { output { logs = OUT } }
 			otelcol.processor.transform "x" { output { logs = `+two+` } }
 			otelcol.receiver.otlp "x" { http { endpoint = IN }; output { logs = `+outputs+` } }`))
 		dialWhenListening(t, b.in)
 		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-		body := wrap(bytes.Repeat([]byte{'x'}, 1<<20), 1, 2, 2, 5, 1) // it reserves 3 MiB
+		body := nestFields(bytes.Repeat([]byte{'x'}, 1<<20), 1, 2, 2, 5, 1) // it reserves 3 MiB
 		resp, err := client.Post(fmt.Sprint("http://", b.in, "/v1/logs"), "application/x-protobuf", bytes.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
@@ -149,7 +149,7 @@ func TestCopiesOfAResourceAreCharged(t *testing.T) {
 	f := func(signal, kind, arguments, item string) {
 		t.Run(kind, func(t *testing.T) {
 			b := newBackend(t)
-			startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: &memorytest.Heap{}}), b.config("", "", fmt.Sprintf(
+			startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: &memorytest.Heap{}}), b.buildConfig("", "", fmt.Sprintf(
 				`otelcol.%s "x" { %s }; otelcol.receiver.otlp "x" { http { endpoint = IN }; output { %s = [otelcol.%[1]s.x.input] } }`, kind, arguments, signal)))
 			dialWhenListening(t, b.in)
 			names := map[string][]any{"traces": {"Spans", "spans"}, "logs": {"Logs", "logRecords"}, "metrics": {"Metrics", "metrics"}}[signal]
@@ -159,7 +159,7 @@ func TestCopiesOfAResourceAreCharged(t *testing.T) {
 					items = append(items, strings.ReplaceAll(item, "#", fmt.Sprintf("%032x", i+1)))
 				}
 				body := fmt.Sprintf(`{"resource%[1]s": [{"resource": {"attributes": [%[3]s]}, "scope%[1]s": [{%[2]q: [%[4]s]}]}]}`,
-					names[0], names[1], pair("a", strings.Repeat("x", 20_000)), strings.Join(items, ","))
+					names[0], names[1], attributeJSON("a", strings.Repeat("x", 20_000)), strings.Join(items, ","))
 				client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 				resp, err := client.Post(fmt.Sprint("http://", b.in, "/v1/", signal), "application/json", strings.NewReader(body))
 				if err != nil {
@@ -171,7 +171,7 @@ func TestCopiesOfAResourceAreCharged(t *testing.T) {
 			}
 		})
 	}
-	attributes := `"attributes": [` + pair("k", "#") + `]`
+	attributes := `"attributes": [` + attributeJSON("k", "#") + `]`
 	f("logs", "exporter.loki", "forward_to = []", "{}")
 	f("metrics", "exporter.prometheus", "resource_to_telemetry_conversion = true; forward_to = []", `{"name": "m", "gauge": {"dataPoints": [{"asInt": "1", `+attributes+`}]}}`)
 	f("logs", "processor.groupbyattrs", `keys = ["k"]; output { logs = OUT }`, "{"+attributes+"}")

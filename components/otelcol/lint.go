@@ -28,7 +28,7 @@ func listSignals(name string) []string {
 // lintHTTPEndpoint finds an endpoint that already has the path which the exporter appends.
 func (k *kind) lintHTTPEndpoint(args any) []component.Mistake {
 	m := values{}
-	_ = k.shape().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
+	_ = k.schema().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
 	endpoint, _ := m["endpoint"].(string)
 	for _, signal := range wire.Signals {
 		if path := fmt.Sprint("/v1/", signal); strings.HasSuffix(strings.TrimSuffix(endpoint, "/"), path) && m[fmt.Sprint(signal, "_endpoint")] == nil {

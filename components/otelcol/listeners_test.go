@@ -18,9 +18,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 )
 
-func TestTraceReceiversRejectWhatDoesNotFit(t *testing.T) {
-	b, addrs, heap := newBackend(t), free(t, 2), &memorytest.Heap{}
-	startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}), b.config("", "", fmt.Sprintf(`
+func TestTraceReceiversEnforceLimits(t *testing.T) {
+	b, addrs, heap := newBackend(t), reserveAddrs(t, 2), &memorytest.Heap{}
+	startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}), b.buildConfig("", "", fmt.Sprintf(`
 otelcol.receiver.zipkin "x" { endpoint = IN; max_request_body_size = "1MiB"; output { traces = OUT } }
 otelcol.receiver.jaeger "x" {
 	protocols { thrift_http { endpoint = %q; max_request_body_size = "1MiB" }; grpc { endpoint = %q } }
@@ -59,7 +59,7 @@ otelcol.receiver.jaeger "x" {
 	postSpans := func(batch []byte, want codes.Code) {
 		t.Helper()
 		request := &emptypb.Empty{}
-		request.ProtoReflect().SetUnknown(wrap(batch, 1))
+		request.ProtoReflect().SetUnknown(nestFields(batch, 1))
 		if err := conn.Invoke(t.Context(), "/jaeger.api_v2.CollectorService/PostSpans", request, &emptypb.Empty{}); status.Code(err) != want {
 			t.Errorf("gRPC gives %v; want %s", err, want)
 		}
@@ -69,24 +69,24 @@ otelcol.receiver.jaeger "x" {
 	span := `[{"traceId": "0102030405060708", "id": "0102030405060708", "name": "[null]", "parentId": null}]`
 	f(v2, "json", "[]", http.StatusAccepted) // a new connection would wait for memory
 	heap.SetLive(20 << 20)
-	postSpans(wrap([]byte("checkout"), 1, 3), codes.Unavailable)
+	postSpans(nestFields([]byte("checkout"), 1, 3), codes.Unavailable)
 	f(v2, "json", span, http.StatusServiceUnavailable)
 	heap.SetLive(0)
 	f(v2, "json", span, http.StatusAccepted)
-	postSpans(wrap([]byte("checkout"), 1, 3), codes.OK)
-	b.gets(`"name":"[null]"`, `"name":"checkout"`)
+	postSpans(nestFields([]byte("checkout"), 1, 3), codes.OK)
+	b.awaitTexts(`"name":"[null]"`, `"name":"checkout"`)
 }
 
 func TestJaegerAgentContinuesAfterBadDatagrams(t *testing.T) {
 	b := newBackend(t)
-	n := start(t, t.TempDir(), b.config("", "", `otelcol.receiver.jaeger "x" { protocols { thrift_compact { endpoint = IN } }; output { traces = OUT } }`))
+	n := startNode(t, t.TempDir(), b.buildConfig("", "", `otelcol.receiver.jaeger "x" { protocols { thrift_compact { endpoint = IN } }; output { traces = OUT } }`))
 	conn, err := net.Dial("udp", b.in.(string))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	const call = "\x82\x81\x01\x09emitBatch"
-	until(t, func() bool {
+	waitFor(t, func() bool {
 		for _, datagram := range []string{
 			"\x82\x81\x01\x0femitZipkinBatch\x19\x0c\x00", call + "\x1c\x29\xfc\x80\x80\x80\x28", call + "\x00",
 			call + "\x1c\x1c\x18\x04shop\x00\x19\x1c\x16\x02\x16\x02\x16\x02\x16\x02\x18\x03pay\x25\x02\x16\x02\x16\x02\x00\x00\x00",
@@ -95,8 +95,8 @@ func TestJaegerAgentContinuesAfterBadDatagrams(t *testing.T) {
 		}
 		return len(b.list()) > 0
 	}, func() string { return "nothing arrives" })
-	b.gets(`"name":"pay"`, pair("service.name", "shop"))
-	if n.counts("divvy_component_panics_total") {
+	b.awaitTexts(`"name":"pay"`, attributeJSON("service.name", "shop"))
+	if n.hasMetric("divvy_component_panics_total") {
 		t.Error("a datagram has caused a panic")
 	}
 }
@@ -105,23 +105,23 @@ func TestLineReceiversFrameAsConfigured(t *testing.T) {
 	f := func(kind, arguments, stream string, want ...string) {
 		t.Run(kind, func(t *testing.T) {
 			b := newBackend(t)
-			start(t, t.TempDir(), b.config("", "", fmt.Sprintf(`otelcol.receiver.%s "x" { %s; output { logs = OUT } }`, kind, arguments)))
+			startNode(t, t.TempDir(), b.buildConfig("", "", fmt.Sprintf(`otelcol.receiver.%s "x" { %s; output { logs = OUT } }`, kind, arguments)))
 			conn := dialWhenListening(t, b.in)
 			if _, err := io.WriteString(conn, stream); err != nil {
 				t.Error(err)
 			}
 			conn.Close()
-			b.gets(want...)
+			b.awaitTexts(want...)
 		})
 	}
 	body := func(text string) string { return `"body":{"stringValue":"` + text + `"}` }
 	long := strings.Repeat("x", 64<<10)
 	f("tcplog", `listen_address = IN; one_log_per_packet = true`, "a\nb", body(`a\nb`))
 	f("tcplog", `listen_address = IN; one_log_per_packet = true; max_log_size = "65536B"`, strings.Repeat(long, 100), body(long))
-	f("tcplog", `listen_address = IN; add_attributes = true`, long+"\n last ", body(long), body("last"), pair("net.peer.ip", "127.0.0.1"), pair("net.transport", "IP.TCP"))
+	f("tcplog", `listen_address = IN; add_attributes = true`, long+"\n last ", body(long), body("last"), attributeJSON("net.peer.ip", "127.0.0.1"), attributeJSON("net.transport", "IP.TCP"))
 	f("tcplog", `listen_address = IN; encoding = "utf-16le"; multiline { line_start_pattern = "^a" }`, "a\x00b\x00", body("ab"))
 	const message = "<34>1 2026-01-02T03:04:05Z host su - - - two\nlines"
-	f("syslog", `enable_octet_counting = true; tcp { listen_address = IN }`, fmt.Sprint(len(message), " ", message), pair("message", "two\nlines"))
+	f("syslog", `enable_octet_counting = true; tcp { listen_address = IN }`, fmt.Sprint(len(message), " ", message), attributeJSON("message", "two\nlines"))
 }
 
 func TestReloadKeepsThePortOfEveryReceiver(t *testing.T) {
@@ -131,9 +131,9 @@ func TestReloadKeepsThePortOfEveryReceiver(t *testing.T) {
 	} {
 		b := newBackend(t)
 		config := func(size int) string {
-			return b.config("", "", fmt.Sprintf(`otelcol.receiver.%s "x" { `+arguments+`; output { logs = OUT; traces = OUT } }`, kind, size))
+			return b.buildConfig("", "", fmt.Sprintf(`otelcol.receiver.%s "x" { `+arguments+`; output { logs = OUT; traces = OUT } }`, kind, size))
 		}
-		n := start(t, t.TempDir(), config(1))
+		n := startNode(t, t.TempDir(), config(1))
 		dialWhenListening(t, b.in).Close()
 		for size := range 20 {
 			n.load(config(size + 2))

@@ -15,7 +15,7 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 
 // Mistakes are reported where they are, in the words of the configuration. The file has
 // configurations, each with what is said of it behind a line of dashes.
-func TestMistakesHaveAPlaceAndTheUsersNames(t *testing.T) {
+func TestErrorsHavePositionAndArgumentNames(t *testing.T) {
 	const name = "testdata/mistakes.txt"
 	text, err := os.ReadFile(name)
 	if err != nil {

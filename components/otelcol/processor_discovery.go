@@ -24,7 +24,7 @@ import (
 
 // processorDiscovery is the kind otelcol.processor.discovery.
 func processorDiscovery() kinds.Kind {
-	return kinds.Of[discoveryArguments, consumerExports]("otelcol.processor.discovery", newLabeller).Shows(live.OpenTelemetry)
+	return kinds.Of[discoveryArguments, consumerExports]("otelcol.processor.discovery", newDiscoveryProcessor).Shows(live.OpenTelemetry)
 }
 
 // discoveryArguments are the arguments of otelcol.processor.discovery.
@@ -49,62 +49,62 @@ func (a *discoveryArguments) Validate() error {
 	if !slices.Contains([]string{"insert", "update", "upsert"}, a.Operation) {
 		errs = append(errs, fmt.Errorf("operation_type %q is none of insert, update and upsert", a.Operation))
 	}
-	for _, way := range a.Associations {
-		if !slices.Contains(associations, way) {
-			errs = append(errs, fmt.Errorf("pod_associations: %q is none of %s", way, strings.Join(associations, ", ")))
+	for _, association := range a.Associations {
+		if !slices.Contains(associations, association) {
+			errs = append(errs, fmt.Errorf("pod_associations: %q is none of %s", association, strings.Join(associations, ", ")))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// A labeller adds the labels of targets to the spans of their hosts.
-type labeller struct {
-	door   *otel.Gate
+// A discoveryProcessor adds the labels of targets to the spans of their hosts.
+type discoveryProcessor struct {
+	gate   *otel.Gate
 	outlet otel.Outlet
-	hosts  atomic.Pointer[hosts]
+	hosts  atomic.Pointer[hostIndex]
 }
 
-// hosts are targets by their address without the port.
-type hosts struct {
+// hostIndex are targets by their address without the port.
+type hostIndex struct {
 	discoveryArguments
 	targets map[string]telemetry.Target
 }
 
-func newLabeller(env kinds.Env, a discoveryArguments) (kinds.Instance[discoveryArguments], error) {
-	l := &labeller{door: otel.NewGate(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
-	exportInput(env, l.door, otel.Filters)
+func newDiscoveryProcessor(env kinds.Env, a discoveryArguments) (kinds.Instance[discoveryArguments], error) {
+	l := &discoveryProcessor{gate: otel.NewGate(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
+	exportInput(env, l.gate, otel.Filters)
 	return l, l.Update(a)
 }
 
 // Update replaces the arguments.
-func (l *labeller) Update(a discoveryArguments) error {
-	h := &hosts{a, map[string]telemetry.Target{}}
+func (l *discoveryProcessor) Update(a discoveryArguments) error {
+	h := &hostIndex{a, map[string]telemetry.Target{}}
 	for _, t := range args.Targets(a.Targets) {
 		if host := (&url.URL{Host: t.Get("__address__")}).Hostname(); host != "" {
 			h.targets[host] = t
 		}
 	}
 	l.hosts.Store(h)
-	l.outlet.Set(a.Output.targets())
+	l.outlet.Set(a.Output.buildTargets())
 	return nil
 }
 
 // Run passes traces on until ctx is done.
-func (l *labeller) Run(ctx context.Context) error {
-	l.door.Open(otel.Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
+func (l *discoveryProcessor) Run(ctx context.Context) error {
+	l.gate.Open(otel.Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
 		for _, r := range d.ResourceSpans().All() {
-			l.hosts.Load().label(r.Resource().Attributes(), address(client.FromContext(ctx).Addr))
+			l.hosts.Load().addLabels(r.Resource().Attributes(), extractIP(client.FromContext(ctx).Addr))
 		}
 		return l.outlet.Traces(ctx, d)
 	}})
 	<-ctx.Done()
-	l.door.Close()
+	l.gate.Close()
 	return nil
 }
 
-// label adds the labels of its target to a resource.
-func (h *hosts) label(resource pcommon.Map, from netip.Addr) {
-	h.targets[h.hostOf(resource, from)].Range(func(l labels.Label) {
+// addLabels adds the labels of its target to a resource.
+func (h *hostIndex) addLabels(resource pcommon.Map, from netip.Addr) {
+	h.targets[h.findHost(resource, from)].Range(func(l labels.Label) {
 		_, has := resource.Get(l.Name)
 		if !strings.HasPrefix(l.Name, "__") && (h.Operation == "upsert" || has == (h.Operation == "update")) {
 			resource.PutStr(l.Name, l.Value)
@@ -112,17 +112,17 @@ func (h *hosts) label(resource pcommon.Map, from netip.Addr) {
 	})
 }
 
-// hostOf returns the host by the first association that names one, or "".
-func (h *hosts) hostOf(resource pcommon.Map, from netip.Addr) string {
-	for _, way := range h.Associations {
-		if way == "connection" && from.IsValid() {
+// findHost returns the host by the first association that names one, or "".
+func (h *hostIndex) findHost(resource pcommon.Map, from netip.Addr) string {
+	for _, association := range h.Associations {
+		if association == "connection" && from.IsValid() {
 			return from.String()
 		}
-		if way == "hostname" {
+		if association == "hostname" {
 			if v, ok := resource.Get("host.name"); ok && h.targets[v.Str()].Len() > 0 {
 				return v.Str()
 			}
-		} else if v, ok := resource.Get(way); ok && v.Str() != "" {
+		} else if v, ok := resource.Get(association); ok && v.Str() != "" {
 			return v.Str()
 		}
 	}

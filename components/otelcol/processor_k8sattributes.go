@@ -30,10 +30,10 @@ func processorK8sAttributes() kinds.Kind {
 
 // podAttributes adds what Kubernetes knows of the pods that data come from.
 type podAttributes struct {
-	env    kinds.Env
-	door   *otel.Gate
-	outlet otel.Outlet
-	wanted *cell.Cell[podArguments]
+	env     kinds.Env
+	gate    *otel.Gate
+	outlet  otel.Outlet
+	desired *cell.Cell[podArguments]
 
 	table  atomic.Pointer[attributes.Table]  // nil: data pass as they are
 	finder atomic.Pointer[attributes.Finder] // of the newest arguments
@@ -41,54 +41,54 @@ type podAttributes struct {
 }
 
 func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArguments], error) {
-	p := &podAttributes{env: env, door: otel.NewGate(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}, wanted: cell.New(a)}
-	p.outlet.Set(a.Output.targets())
-	exportInput(env, p.door, otel.Filters)
+	p := &podAttributes{env: env, gate: otel.NewGate(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}, desired: cell.New(a)}
+	p.outlet.Set(a.Output.buildTargets())
+	exportInput(env, p.gate, otel.Filters)
 	return p, nil
 }
 
 // Update replaces the arguments. What is known by the last ones is used until the cluster
 // has been listed again.
 func (p *podAttributes) Update(a podArguments) error {
-	p.outlet.Set(a.Output.targets())
-	last, _ := p.wanted.Get()
-	if !a.same(last) {
-		p.wanted.Set(a)
+	p.outlet.Set(a.Output.buildTargets())
+	last, _ := p.desired.Get()
+	if !a.equalsIgnoringOutput(last) {
+		p.desired.Set(a)
 	}
 	return nil
 }
 
 // Run passes data on until ctx is done.
 func (p *podAttributes) Run(ctx context.Context) error {
-	defer p.door.Close()
+	defer p.gate.Close()
 	for ctx.Err() == nil {
-		a, changed := p.wanted.Get()
-		life, end := context.WithCancel(ctx)
+		a, changed := p.desired.Get()
+		runCtx, cancel := context.WithCancel(ctx)
 		wg := supervise.NewGroup(ctx)
 		if a.Passthrough {
 			p.table.Store(nil)
 			p.finder.Store(nil)
 		} else {
-			f := &attributes.Finder{Table: attributes.NewTable(a.attributes())}
+			f := &attributes.Finder{Table: attributes.NewTable(a.buildTableConfig())}
 			p.finder.Store(f)
-			wg.Go(func() { p.follow(life, f, a) })
-			p.await(life, f, a)
+			wg.Go(func() { p.watchPods(runCtx, f, a) })
+			p.waitForSync(runCtx, f, a)
 			p.table.Store(f.Table)
 		}
-		p.door.Open(otel.Input{Metrics: p.metrics, Logs: p.logs, Traces: p.traces})
+		p.gate.Open(otel.Input{Metrics: p.consumeMetrics, Logs: p.consumeLogs, Traces: p.consumeTraces})
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
-		end()
+		cancel()
 		wg.Wait()
 	}
 	return nil
 }
 
-// follow keeps a table up to date until ctx is done.
-func (p *podAttributes) follow(ctx context.Context, f *attributes.Finder, a podArguments) {
-	pods, err := a.pods()
+// watchPods keeps a table up to date until ctx is done.
+func (p *podAttributes) watchPods(ctx context.Context, f *attributes.Finder, a podArguments) {
+	pods, err := a.buildPodQuery()
 	if err == nil {
 		p.failed.Set(kinds.Healthy, "")
 		err = f.Run(ctx, pods, p.env.Log)
@@ -98,31 +98,31 @@ func (p *podAttributes) follow(ctx context.Context, f *attributes.Finder, a podA
 	}
 }
 
-// firstList is how long a reload keeps what the last arguments have found.
-const firstList = 10 * time.Second
+// relistTimeout is how long a reload keeps what the last arguments have found.
+const relistTimeout = 10 * time.Second
 
-// await waits until all pods are known, if somebody wants that, or if data can be treated by
+// waitForSync waits until all pods are known, if somebody wants that, or if data can be treated by
 // the last arguments meanwhile.
-func (p *podAttributes) await(ctx context.Context, f *attributes.Finder, a podArguments) {
-	wait := firstList
+func (p *podAttributes) waitForSync(ctx context.Context, f *attributes.Finder, a podArguments) {
+	wait := relistTimeout
 	if p.table.Load() == nil {
 		if !a.Wait {
 			return
 		}
 		wait = a.WaitTimeout
 	}
-	late := time.NewTimer(wait)
-	defer late.Stop()
-	look := time.NewTicker(50 * time.Millisecond)
-	defer look.Stop()
+	timeout := time.NewTimer(wait)
+	defer timeout.Stop()
+	poll := time.NewTicker(50 * time.Millisecond)
+	defer poll.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-late.C:
+		case <-timeout.C:
 			p.env.Log.Warn("not all pods are known; data of others pass without their attributes", "waited", wait)
 			return
-		case <-look.C:
+		case <-poll.C:
 			if complete, _ := f.State(); complete {
 				return
 			}
@@ -130,9 +130,9 @@ func (p *podAttributes) await(ctx context.Context, f *attributes.Finder, a podAr
 	}
 }
 
-// annotate adds to a resource what is known of its pod.
-func (p *podAttributes) annotate(ctx context.Context, resource pcommon.Resource) {
-	sender := address(client.FromContext(ctx).Addr)
+// annotateResource adds to a resource what is known of its pod.
+func (p *podAttributes) annotateResource(ctx context.Context, resource pcommon.Resource) {
+	sender := extractIP(client.FromContext(ctx).Addr)
 	if t := p.table.Load(); t != nil {
 		t.Annotate(resource.Attributes(), sender)
 	} else if sender.IsValid() {
@@ -140,35 +140,35 @@ func (p *podAttributes) annotate(ctx context.Context, resource pcommon.Resource)
 	}
 }
 
-// address returns the IP address of a; none if it has none.
-func address(a net.Addr) netip.Addr {
+// extractIP returns the IP address of a; none if it has none.
+func extractIP(a net.Addr) netip.Addr {
 	if a == nil {
 		return netip.Addr{}
 	}
-	if known, err := netip.ParseAddrPort(a.String()); err == nil {
-		return known.Addr().Unmap().WithZone("")
+	if parsed, err := netip.ParseAddrPort(a.String()); err == nil {
+		return parsed.Addr().Unmap().WithZone("")
 	}
-	known, _ := netip.ParseAddr(a.String())
-	return known.Unmap().WithZone("")
+	parsed, _ := netip.ParseAddr(a.String())
+	return parsed.Unmap().WithZone("")
 }
 
-func (p *podAttributes) metrics(ctx context.Context, d pmetric.Metrics) error {
+func (p *podAttributes) consumeMetrics(ctx context.Context, d pmetric.Metrics) error {
 	for _, r := range d.ResourceMetrics().All() {
-		p.annotate(ctx, r.Resource())
+		p.annotateResource(ctx, r.Resource())
 	}
 	return p.outlet.Metrics(ctx, d)
 }
 
-func (p *podAttributes) logs(ctx context.Context, d plog.Logs) error {
+func (p *podAttributes) consumeLogs(ctx context.Context, d plog.Logs) error {
 	for _, r := range d.ResourceLogs().All() {
-		p.annotate(ctx, r.Resource())
+		p.annotateResource(ctx, r.Resource())
 	}
 	return p.outlet.Logs(ctx, d)
 }
 
-func (p *podAttributes) traces(ctx context.Context, d ptrace.Traces) error {
+func (p *podAttributes) consumeTraces(ctx context.Context, d ptrace.Traces) error {
 	for _, r := range d.ResourceSpans().All() {
-		p.annotate(ctx, r.Resource())
+		p.annotateResource(ctx, r.Resource())
 	}
 	return p.outlet.Traces(ctx, d)
 }
@@ -213,13 +213,13 @@ func (p *podAttributes) DebugInfo() any {
 	if t == nil {
 		return podDebug{}
 	}
-	pods, rules, none := t.Usage()
+	pods, rules, unmatched := t.Usage()
 	d := podDebug{Pods: pods}
 	for _, u := range rules {
 		d.Rules = append(d.Rules, podUsage{u.Rule, u.Found, u.Missed, u.Example})
 	}
-	if none.Missed > 0 {
-		d.Rules = append(d.Rules, podUsage{"nothing", 0, none.Missed, none.Example})
+	if unmatched.Missed > 0 {
+		d.Rules = append(d.Rules, podUsage{"nothing", 0, unmatched.Missed, unmatched.Example})
 	}
 	return d
 }

@@ -35,15 +35,15 @@ type podArguments struct {
 
 // extractBlock says what to note.
 type extractBlock struct {
-	Metadata    []string    `alloy:"metadata,attr,optional"`
-	OTel        bool        `alloy:"otel_annotations,attr,optional"`
-	FromReplica bool        `alloy:"deployment_name_from_replicaset,attr,optional"`
-	Labels      []noteBlock `alloy:"label,block,optional"`
-	Annotations []noteBlock `alloy:"annotation,block,optional"`
+	Metadata    []string      `alloy:"metadata,attr,optional"`
+	OTel        bool          `alloy:"otel_annotations,attr,optional"`
+	FromReplica bool          `alloy:"deployment_name_from_replicaset,attr,optional"`
+	Labels      []extractRule `alloy:"label,block,optional"`
+	Annotations []extractRule `alloy:"annotation,block,optional"`
 }
 
-// noteBlock is a label or an annotation that is to be an attribute.
-type noteBlock struct {
+// extractRule is a label or an annotation that is to be an attribute.
+type extractRule struct {
 	Name    string `alloy:"tag_name,attr,optional"`
 	Key     string `alloy:"key,attr,optional"`
 	Pattern string `alloy:"key_regex,attr,optional"`
@@ -99,7 +99,7 @@ func (e *extractBlock) SetToDefault() { *e = extractBlock{FromReplica: true} }
 func (e *excludeBlock) SetToDefault() { *e = excludeBlock{} }
 
 // SetToDefault sets the documented defaults.
-func (n *noteBlock) SetToDefault() { *n = noteBlock{From: "pod"} }
+func (n *extractRule) SetToDefault() { *n = extractRule{From: "pod"} }
 
 // SetToDefault sets the documented defaults.
 func (f *filterBlock) SetToDefault() { *f = filterBlock{Op: "equals"} }
@@ -110,48 +110,48 @@ var authTypes = []string{"serviceAccount", "kubeConfig", "none"}
 // Validate reports what cannot be.
 func (a *podArguments) Validate() error {
 	var errs []error
-	wrong := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if !slices.Contains(authTypes, a.Auth) {
-		wrong("auth_type %q is not known; use %s", a.Auth, strings.Join(authTypes, ", "))
+		fail("auth_type %q is not known; use %s", a.Auth, strings.Join(authTypes, ", "))
 	}
 	for _, name := range a.Extract.Metadata {
 		if !slices.Contains(attributes.Names(), name) {
-			wrong("metadata %q is not known; use some of %s", name, strings.Join(attributes.Names(), ", "))
+			fail("metadata %q is not known; use some of %s", name, strings.Join(attributes.Names(), ", "))
 		}
 	}
 	for _, n := range slices.Concat(a.Extract.Labels, a.Extract.Annotations) {
 		errs = append(errs, n.validate())
 	}
 	for _, f := range a.Filter.Labels {
-		if operators[f.Op] == "" {
-			wrong("op %q is not known; use equals, not-equals, exists or does-not-exist", f.Op)
+		if selectorFormats[f.Op] == "" {
+			fail("op %q is not known; use equals, not-equals, exists or does-not-exist", f.Op)
 		}
 	}
 	for _, f := range a.Filter.Fields {
 		if f.Op != "equals" && f.Op != "not-equals" {
-			wrong("op %q is not known for a field; use equals or not-equals", f.Op)
+			fail("op %q is not known for a field; use equals or not-equals", f.Op)
 		}
 	}
 	for _, r := range a.Rules {
 		for _, s := range r.Sources {
 			if s.From != "connection" && s.From != "resource_attribute" {
-				wrong("from %q is not known; use connection or resource_attribute", s.From)
+				fail("from %q is not known; use connection or resource_attribute", s.From)
 			} else if (s.Name != "") != (s.From == "resource_attribute") {
-				wrong("a source needs a name exactly if it is from a resource_attribute")
+				fail("a source needs a name exactly if it is from a resource_attribute")
 			}
 		}
 	}
 	if a.Exclude != nil {
 		for _, p := range a.Exclude.Pods {
 			if _, err := regexp.Compile(p.Name); err != nil {
-				wrong("name of an excluded pod: %w", err)
+				fail("name of an excluded pod: %w", err)
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (n noteBlock) validate() error {
+func (n extractRule) validate() error {
 	_, err := regexp.Compile(n.Pattern)
 	switch {
 	case (n.Key == "") == (n.Pattern == ""):
@@ -164,14 +164,14 @@ func (n noteBlock) validate() error {
 	return nil
 }
 
-// same reports whether nothing but the outputs differs.
-func (a podArguments) same(b podArguments) bool {
+// equalsIgnoringOutput reports whether nothing but the outputs differs.
+func (a podArguments) equalsIgnoringOutput(b podArguments) bool {
 	a.Output, b.Output = output{}, output{}
 	return reflect.DeepEqual(a, b)
 }
 
-// attributes returns what is wanted. The arguments are valid.
-func (a podArguments) attributes() attributes.Wanted {
+// buildTableConfig returns what is wanted. The arguments are valid.
+func (a podArguments) buildTableConfig() attributes.Wanted {
 	w := attributes.Wanted{Metadata: a.Extract.Metadata, OTel: a.Extract.OTel, DeploymentFromOwner: !a.Extract.FromReplica, Grace: a.Grace}
 	if w.Metadata == nil {
 		w.Metadata = attributes.DefaultNames()
@@ -198,29 +198,29 @@ func (a podArguments) attributes() attributes.Wanted {
 	return w
 }
 
-// operators make a selector of a key and a value.
-var operators = map[string]string{"equals": "%s=%s", "not-equals": "%s!=%s", "exists": "%[1]s", "does-not-exist": "!%[1]s"}
+// selectorFormats make a selector of a key and a value.
+var selectorFormats = map[string]string{"equals": "%s=%s", "not-equals": "%s!=%s", "exists": "%[1]s", "does-not-exist": "!%[1]s"}
 
-// selector returns list as kubectl takes it.
-func selector(list []filterBlock) string {
+// formatSelector returns list as kubectl takes it.
+func formatSelector(list []filterBlock) string {
 	var all []string
 	for _, f := range list {
-		all = append(all, fmt.Sprintf(operators[f.Op], f.Key, f.Value))
+		all = append(all, fmt.Sprintf(selectorFormats[f.Op], f.Key, f.Value))
 	}
 	return strings.Join(all, ",")
 }
 
-// pods returns which pods are followed, and where.
-func (a podArguments) pods() (attributes.Pods, error) {
-	api, err := apiServer(a.Auth)
+// buildPodQuery returns which pods are followed, and where.
+func (a podArguments) buildPodQuery() (attributes.Pods, error) {
+	api, err := loadAPIConfig(a.Auth)
 	return attributes.Pods{
 		API: api, Namespace: a.Filter.Namespace, Node: a.Filter.Node,
-		Labels: selector(a.Filter.Labels), Selector: selector(a.Filter.Fields),
+		Labels: formatSelector(a.Filter.Labels), Selector: formatSelector(a.Filter.Fields),
 	}, err
 }
 
-// apiServer returns how to reach Kubernetes with an auth_type.
-func apiServer(auth string) (*rest.Config, error) {
+// loadAPIConfig returns how to reach Kubernetes with an auth_type.
+func loadAPIConfig(auth string) (*rest.Config, error) {
 	var from kube.Config
 	if auth == "kubeConfig" {
 		from.File = clientcmd.NewDefaultClientConfigLoadingRules().GetDefaultFilename()

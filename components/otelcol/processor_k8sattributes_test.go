@@ -13,10 +13,10 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// resources is the end of a pipeline: the attributes of the resources that arrive there.
-type resources chan string
+// resourceSink is the end of a pipeline: the attributes of the resources that arrive there.
+type resourceSink chan string
 
-func (r resources) kind() kinds.Kind {
+func (r resourceSink) kind() kinds.Kind {
 	return kinds.Of[struct{}, consumerExports]("test.resources", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
 		d := otel.NewGate(env.ID)
 		d.Open(otel.Input{Traces: func(_ context.Context, d ptrace.Traces) error {
@@ -24,17 +24,17 @@ func (r resources) kind() kinds.Kind {
 			return nil
 		}})
 		env.Export(consumerExports{Consumer{d}})
-		return resting{}, nil
+		return idleComponent{}, nil
 	})
 }
 
-// resting is a component that has nothing to do.
-type resting struct{}
+// idleComponent is a component that has nothing to do.
+type idleComponent struct{}
 
-func (resting) Run(ctx context.Context) error { <-ctx.Done(); return nil }
-func (resting) Update(struct{}) error         { return nil }
+func (idleComponent) Run(ctx context.Context) error { <-ctx.Done(); return nil }
+func (idleComponent) Update(struct{}) error         { return nil }
 
-const lister = `
+const listerRole = `
 apiVersion: v1
 kind: ServiceAccount
 metadata: {namespace: shop, name: divvy}
@@ -45,7 +45,7 @@ metadata: {name: lister}
 rules: [{apiGroups: [""], resources: [pods, namespaces], verbs: [list, watch]}]
 `
 
-const allowed = `
+const listerBinding = `
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: lister}
@@ -55,16 +55,16 @@ subjects: [{kind: ServiceAccount, namespace: shop, name: divvy}]
 
 // Spans get the attributes of the pod that they come from, once the account may see it.
 // Until then the component says which right is missing.
-func TestSpansAreNotedWithTheirPod(t *testing.T) {
+func TestSpansGetPodAttributes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a Kubernetes API server")
 	}
-	s, a, got := kubetest.Start(t), free(t, 1), make(resources, 100)
+	s, a, got := kubetest.Start(t), reserveAddrs(t, 1), make(resourceSink, 100)
 	s.AddNamespace("shop", map[string]string{"stage": "live"})
 	s.SetPod(kubetest.Pod{Namespace: "shop", Name: "web-0", IP: "127.0.0.1", Labels: map[string]string{"team": "a"}})
-	s.Apply(lister)
+	s.Apply(listerRole)
 	t.Setenv("KUBECONFIG", s.Kubeconfig(s.Token("shop", "divvy")))
-	n := start(t, t.TempDir(), fmt.Sprintf(`
+	n := startNode(t, t.TempDir(), fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
 	http { endpoint = %q }
 	output { traces = [otelcol.processor.k8sattributes.pods.input] }
@@ -94,17 +94,17 @@ test.resources "end" { }`, a...), got.kind())
 		}
 		return "gone"
 	}
-	until(t, func() bool {
+	waitFor(t, func() bool {
 		h := health()
 		return strings.HasPrefix(h, "unhealthy") && strings.Contains(h, "list pods") && strings.Contains(h, "list namespaces")
 	}, health)
-	send(t, a[0], "traces", "early")
+	sendItem(t, a[0], "traces", "early")
 	if one, want := <-got, "map[k8s.pod.ip:127.0.0.1]"; one != want {
 		t.Errorf("got %s; want %s", one, want)
 	}
-	s.Apply(allowed)
-	until(t, func() bool { return health() == "healthy 1 pods known" }, health)
-	send(t, a[0], "traces", "late")
+	s.Apply(listerBinding)
+	waitFor(t, func() bool { return health() == "healthy 1 pods known" }, health)
+	sendItem(t, a[0], "traces", "late")
 	if one, want := <-got, "map[container.image.tag:1 k8s.namespace.labels.stage:live k8s.pod.ip:127.0.0.1 k8s.pod.name:web-0 team:a]"; one != want {
 		t.Errorf("got %s; want %s", one, want)
 	}

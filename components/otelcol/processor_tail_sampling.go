@@ -16,16 +16,16 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A sampler is an instance behind a journal of ours.
-type sampler struct {
+// A tailSampler is an instance behind a journal of ours.
+type tailSampler struct {
 	*instance
 	journal *otel.Journal
 	state   *tailsampling.Sampler // outlives each processor
 }
 
-// newSampler returns a sampler without a journal. Its transfers use the route of backlogs.
-func newSampler(env kinds.Env, i *instance) *sampler {
-	s := &sampler{instance: i}
+// newTailSampler returns a sampler without a journal. Its transfers use the route of backlogs.
+func newTailSampler(env kinds.Env, i *instance) *tailSampler {
+	s := &tailSampler{instance: i}
 	s.state = tailsampling.New(tailsampling.Config{
 		Log: env.Log, Registry: env.Registry, Memory: env.Memory,
 		Send: env.HandOver, Self: env.Self, View: env.View, ShutdownTimeout: env.HandOverTimeout,
@@ -35,16 +35,16 @@ func newSampler(env kinds.Env, i *instance) *sampler {
 }
 
 // addJournal puts a journal before the runner of the instance.
-func (s *sampler) addJournal(env kinds.Env) {
+func (s *tailSampler) addJournal(env kinds.Env) {
 	s.journal = otel.NewJournal(env.Dir, env.Log, s.runner.Gate())
 	s.journal.Limiter, s.journal.Tracker = admission.NewTraces(env.Memory), s.state
-	s.hold()
+	s.updateRetention()
 	s.runner.Gate().CountIn(env.Flow.Ledger(), env.Live, otel.Holds)
 	exportInput(env, s.journal.Gate(), otel.Queues)
 }
 
 // finishTransfer is called for spans that their owner has stored. They count only on that node.
-func (s *sampler) finishTransfer(spans []ptrace.Traces) {
+func (s *tailSampler) finishTransfer(spans []ptrace.Traces) {
 	s.journal.Cancel(spans)
 	for _, d := range spans {
 		n := int64(d.SpanCount())
@@ -53,31 +53,31 @@ func (s *sampler) finishTransfer(spans []ptrace.Traces) {
 }
 
 // ListCounts implements component.Accountant. Spans that are neither forwarded nor undecided were dropped.
-func (s *sampler) ListCounts() []accounting.Entry {
+func (s *tailSampler) ListCounts() []accounting.Entry {
 	dropped := max(s.outlet.Flow.Ledger().CountAdded(accounting.Spans).Held-int64(s.state.CountUndecided()), 0)
 	return []accounting.Entry{{Unit: accounting.Spans, Counts: accounting.Counts{Dropped: dropped, Held: -dropped}}}
 }
 
-// hold tells the journal how long the processor keeps spans. It decides once a second, about
+// updateRetention tells the journal how long the processor keeps spans. It decides once a second, about
 // traces of whole seconds.
-func (s *sampler) hold() {
+func (s *tailSampler) updateRetention() {
 	wait, _ := s.last.values["decision_wait"].(time.Duration)
 	s.journal.Hold(cmp.Or(wait, 30*time.Second) + 2*time.Second)
 }
 
 // Update replaces the processor.
-func (s *sampler) Update(args any) error {
-	defer s.hold()
+func (s *tailSampler) Update(args any) error {
+	defer s.updateRetention()
 	return s.instance.Update(args)
 }
 
 // ReceiveBacklog accepts the undecided spans or the decisions of another node.
-func (s *sampler) ReceiveBacklog(ctx context.Context, request []byte) error {
+func (s *tailSampler) ReceiveBacklog(ctx context.Context, request []byte) error {
 	return s.state.Receive(ctx, request, s.journal.Gate().Traces)
 }
 
 // Run samples until ctx is done. Then it transfers the traces of other nodes, and decides the rest.
-func (s *sampler) Run(ctx context.Context) error { return s.journal.Run(ctx, s.begin(ctx)) }
+func (s *tailSampler) Run(ctx context.Context) error { return s.journal.Run(ctx, s.startDetached(ctx)) }
 
 // checkPolicies finds numeric policies without a bound, at any depth. The library takes 0 for a
 // missing bound, and panics at its first decision if both are missing.

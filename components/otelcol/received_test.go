@@ -12,14 +12,14 @@ import (
 )
 
 func TestReceivedBytesAreForwardedOnlyIfTheyAreStillValid(t *testing.T) {
-	encode := func(scopes protowire.Number, name string) []byte { return wrap([]byte(name), 1, scopes, 2, 5) }
+	encode := func(scopes protowire.Number, name string) []byte { return nestFields([]byte(name), 1, scopes, 2, 5) }
 	f := func(name, first string, body []byte, want ...string) {
 		t.Run(name, func(t *testing.T) {
 			b := newBackend(t)
-			config := b.config("", "", `
+			config := b.buildConfig("", "", `
 otelcol.receiver.otlp "in" { http { endpoint = IN }; output { traces = [otelcol.`+first+`.x.input] } }
 otelcol.processor.attributes "x" { action { key = "k"; value = "added"; action = "insert" }; output { traces = OUT } }`)
-			start(t, t.TempDir(), strings.Replace(config, `encoding = "json"`, "", 1))
+			startNode(t, t.TempDir(), strings.Replace(config, `encoding = "json"`, "", 1))
 			dialWhenListening(t, b.in)
 			client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 			resp, err := client.Post(fmt.Sprint("http://", b.in, "/v1/traces"), "application/x-protobuf", bytes.NewReader(body))
@@ -27,10 +27,10 @@ otelcol.processor.attributes "x" { action { key = "k"; value = "added"; action =
 				t.Fatal(err)
 			}
 			resp.Body.Close()
-			b.gets(want...)
+			b.awaitTexts(want...)
 		})
 	}
-	unknownField := wrap([]byte("unknown"), 99) // the decoder drops it
+	unknownField := nestFields([]byte("unknown"), 99) // the decoder drops it
 	f("direct", "exporter.otlphttp", append(encode(2, "pay"), unknownField...), string(encode(2, "pay"))+string(unknownField))
 	f("changed", "processor.attributes", encode(2, "pay"), "pay", "added")
 	current := ptraceotlp.NewExportRequest()

@@ -12,41 +12,41 @@ import (
 
 // receiverPrometheus is the kind otelcol.receiver.prometheus.
 func receiverPrometheus() kinds.Kind {
-	return kinds.Of[fromPrometheusArguments, fromPrometheusExports]("otelcol.receiver.prometheus", newFromPrometheus).Shows(live.OpenTelemetry)
+	return kinds.Of[prometheusReceiverArguments, prometheusReceiverExports]("otelcol.receiver.prometheus", newPrometheusReceiver).Shows(live.OpenTelemetry)
 }
 
-// fromPrometheusArguments are the arguments of otelcol.receiver.prometheus.
-type fromPrometheusArguments struct {
+// prometheusReceiverArguments are the arguments of otelcol.receiver.prometheus.
+type prometheusReceiverArguments struct {
 	Output output        `alloy:"output,block"`
 	Debug  *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: there are no such metrics here
 }
 
-// fromPrometheusExports are its exports.
-type fromPrometheusExports struct {
+// prometheusReceiverExports are its exports.
+type prometheusReceiverExports struct {
 	Receiver args.Receiver `alloy:"receiver,attr"`
 }
 
-// A fromPrometheus passes samples on as metrics.
-type fromPrometheus struct {
+// A prometheusReceiver passes samples on as metrics.
+type prometheusReceiver struct {
 	outlet otel.Outlet
 	sink   *otlp.Sink
 }
 
-func newFromPrometheus(env kinds.Env, a fromPrometheusArguments) (kinds.Instance[fromPrometheusArguments], error) {
-	p := &fromPrometheus{outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
+func newPrometheusReceiver(env kinds.Env, a prometheusReceiverArguments) (kinds.Instance[prometheusReceiverArguments], error) {
+	p := &prometheusReceiver{outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
 	p.sink = otlp.NewSink(p.outlet.Metrics, env.Log)
-	env.Export(fromPrometheusExports{args.Receiver{Sink: p.sink}})
+	env.Export(prometheusReceiverExports{args.Receiver{Sink: p.sink}})
 	return p, p.Update(a)
 }
 
 // Update replaces the outputs.
-func (p *fromPrometheus) Update(a fromPrometheusArguments) error {
-	p.outlet.Set(a.Output.targets())
+func (p *prometheusReceiver) Update(a prometheusReceiverArguments) error {
+	p.outlet.Set(a.Output.buildTargets())
 	return nil
 }
 
 // Run passes samples on until ctx is done.
-func (p *fromPrometheus) Run(ctx context.Context) error {
+func (p *prometheusReceiver) Run(ctx context.Context) error {
 	p.sink.Run(ctx)
 	return nil
 }

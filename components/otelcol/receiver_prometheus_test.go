@@ -36,7 +36,7 @@ func (s source) kind(end telemetry.Sink) kinds.Kind {
 // behind them.
 func TestSamplesPassThroughOpenTelemetry(t *testing.T) {
 	in, end := make(source, 1), sinktest.NewRecorder()
-	start(t, t.TempDir(), `
+	startNode(t, t.TempDir(), `
 test.source "in" { forward_to = [otelcol.receiver.prometheus.a.receiver] }
 otelcol.receiver.prometheus "a" {
 	output { metrics = [otelcol.exporter.prometheus.b.input] }

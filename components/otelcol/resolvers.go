@@ -18,8 +18,8 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// resolvers are the ways to find members, of which one is set.
-type resolvers struct {
+// resolverConfig are the ways to find members, of which one is set.
+type resolverConfig struct {
 	Static     configoptional.Optional[staticResolver]     `mapstructure:"static"`
 	DNS        configoptional.Optional[dnsResolver]        `mapstructure:"dns"`
 	Kubernetes configoptional.Optional[kubernetesResolver] `mapstructure:"kubernetes"`
@@ -60,30 +60,30 @@ type clusterResolver struct {
 	Port uint16 `mapstructure:"port"`
 }
 
-// A finder keeps the members up to date until ctx is done.
-type finder func(ctx context.Context, to *cell.Cell[balance.Members])
+// A memberFinder keeps the members up to date until ctx is done.
+type memberFinder func(ctx context.Context, to *cell.Cell[balance.Members])
 
-// finder returns how members are found.
-func (r resolvers) finder(env kinds.Env) finder {
+// newFinder returns how members are found.
+func (r resolverConfig) newFinder(env kinds.Env) memberFinder {
 	switch {
 	case r.Static.HasValue():
-		return among(members.List(r.Static.Get().Hostnames))
+		return newAddressFinder(members.List(r.Static.Get().Hostnames))
 	case r.DNS.HasValue():
 		d := r.DNS.Get()
-		return among(members.DNS{Name: d.Hostname, Port: d.Port, Every: d.Interval, Timeout: d.Timeout})
+		return newAddressFinder(members.DNS{Name: d.Hostname, Port: d.Port, Every: d.Interval, Timeout: d.Timeout})
 	case r.Kubernetes.HasValue():
-		return among(r.Kubernetes.Get().finder(env))
+		return newAddressFinder(r.Kubernetes.Get().newFinder(env))
 	case r.CloudMap.HasValue():
 		c := r.CloudMap.Get()
-		return among(members.CloudMap{
+		return newAddressFinder(members.CloudMap{
 			Namespace: c.Namespace, Service: c.Service, Health: c.Health, Port: int(c.Port), Owner: c.Owner, Every: c.Interval, Timeout: c.Timeout,
 		})
 	}
-	return nodes(env, strconv.Itoa(int(r.Cluster.Get().Port)))
+	return newClusterFinder(env, strconv.Itoa(int(r.Cluster.Get().Port)))
 }
 
-// among has members that are known by their addresses.
-func among(f members.Finder) finder {
+// newAddressFinder has members that are known by their addresses.
+func newAddressFinder(f members.Finder) memberFinder {
 	return func(ctx context.Context, to *cell.Cell[balance.Members]) {
 		var last balance.Members
 		f.Run(ctx, func(addresses []string, err error) {
@@ -99,9 +99,9 @@ func among(f members.Finder) finder {
 	}
 }
 
-// nodes has the nodes of divvy's own cluster, each of which takes what the others send it at
+// newClusterFinder has the nodes of divvy's own cluster, each of which takes what the others send it at
 // that port.
-func nodes(env kinds.Env, port string) finder {
+func newClusterFinder(env kinds.Env, port string) memberFinder {
 	address := func(node string) string {
 		if env.Host == nil {
 			return net.JoinHostPort("127.0.0.1", port)
@@ -123,9 +123,9 @@ func nodes(env kinds.Env, port string) finder {
 	}
 }
 
-// finder returns how members are found in Kubernetes. A service without a namespace is in
+// newFinder returns how members are found in Kubernetes. A service without a namespace is in
 // that of the pod.
-func (r kubernetesResolver) finder(env kinds.Env) members.Finder {
+func (r kubernetesResolver) newFinder(env kinds.Env) members.Finder {
 	service, namespace, _ := strings.Cut(r.Service, ".")
 	if namespace == "" {
 		namespace = "default"

@@ -32,64 +32,64 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// patience bounds how long something may take; a test that passes never waits it.
-const patience = 30 * time.Second
+// waitTimeout bounds how long something may take; a test that passes never waits it.
+const waitTimeout = 30 * time.Second
 
-// An inbox is the end of a pipeline: the names of what has arrived there.
-type inbox struct {
+// A recorder is the end of a pipeline: the names of what has arrived there.
+type recorder struct {
 	mu    sync.Mutex
 	names []string
 }
 
-func (b *inbox) add(name string) {
+func (b *recorder) add(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.names = append(b.names, name)
 }
 
 // list returns what is there, each once.
-func (b *inbox) list() []string {
+func (b *recorder) list() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Compact(slices.Sorted(slices.Values(b.names)))
 }
 
 // await waits until all of want is there, and nothing else.
-func (b *inbox) await(t *testing.T, want ...string) {
+func (b *recorder) await(t *testing.T, want ...string) {
 	t.Helper()
 	slices.Sort(want)
-	until(t, func() bool { return slices.Equal(b.list(), want) }, func() string { return fmt.Sprintf("got %q; want %q", b.list(), want) })
+	waitFor(t, func() bool { return slices.Equal(b.list(), want) }, func() string { return fmt.Sprintf("got %q; want %q", b.list(), want) })
 }
 
-// until waits for a condition; each look costs a few milliseconds.
-func until(t *testing.T, ok func() bool, otherwise func() string) {
+// waitFor waits for a condition; each look costs a few milliseconds.
+func waitFor(t *testing.T, ok func() bool, describeFailure func() string) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !ok(); <-tick.C {
+	for deadline := time.Now().Add(waitTimeout); !ok(); <-tick.C {
 		if time.Now().After(deadline) {
-			t.Fatal(otherwise())
+			t.Fatal(describeFailure())
 		}
 	}
 }
 
 // kind is the component test.inbox, which others send to.
-func (b *inbox) kind() kinds.Kind {
+func (b *recorder) kind() kinds.Kind {
 	return kinds.Of[struct{}, consumerExports]("test.inbox", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
 		d := otel.NewGate(env.ID)
 		env.Export(consumerExports{Consumer{d}})
-		return opened{d, b}, nil
+		return recordingComponent{d, b}, nil
 	})
 }
 
-// opened is a test.inbox.
-type opened struct {
-	door *otel.Gate
-	to   *inbox
+// recordingComponent is a test.inbox.
+type recordingComponent struct {
+	gate *otel.Gate
+	to   *recorder
 }
 
-func (o opened) Run(ctx context.Context) error {
-	o.door.Open(otel.Input{
+func (o recordingComponent) Run(ctx context.Context) error {
+	o.gate.Open(otel.Input{
 		Metrics: func(_ context.Context, d pmetric.Metrics) error {
 			o.to.add(d.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0).Name())
 			return nil
@@ -106,11 +106,11 @@ func (o opened) Run(ctx context.Context) error {
 		},
 	})
 	<-ctx.Done()
-	o.door.Close()
+	o.gate.Close()
 	return nil
 }
 
-func (opened) Update(struct{}) error { return nil }
+func (recordingComponent) Update(struct{}) error { return nil }
 
 // A node runs a configuration.
 type node struct {
@@ -120,11 +120,11 @@ type node struct {
 	stop     func()
 }
 
-// counts reports whether there is a metric of that name.
-func (n *node) counts(name string) bool { return n.metrics(name) > 0 }
+// hasMetric reports whether there is a metric of that name.
+func (n *node) hasMetric(name string) bool { return n.countSeries(name) > 0 }
 
-// metrics returns how many of that name there are.
-func (n *node) metrics(name string) int {
+// countSeries returns how many of that name there are.
+func (n *node) countSeries(name string) int {
 	n.t.Helper()
 	families, err := n.registry.Gather()
 	if err != nil {
@@ -137,14 +137,14 @@ func (n *node) metrics(name string) int {
 	return len(families[i].Metric)
 }
 
-// start runs text until the test ends, or stop is called.
-func start(t *testing.T, dir, text string, more ...kinds.Kind) *node {
+// startNode runs text until the test ends, or stop is called.
+func startNode(t *testing.T, dir, text string, more ...kinds.Kind) *node {
 	t.Helper()
-	return startIn(t, kinds.Env{Dir: dir}, text, more...)
+	return startNodeWithEnv(t, kinds.Env{Dir: dir}, text, more...)
 }
 
-// startIn does so in a cluster.
-func startIn(t *testing.T, env kinds.Env, text string, more ...kinds.Kind) *node {
+// startNodeWithEnv does so in a cluster.
+func startNodeWithEnv(t *testing.T, env kinds.Env, text string, more ...kinds.Kind) *node {
 	t.Helper()
 	return startPipeline(t, pipeline.Config{Env: env, Kinds: more}, text)
 }
@@ -182,8 +182,8 @@ func (n *node) load(text string) {
 	}
 }
 
-// free returns addresses that nobody listens at.
-func free(t *testing.T, n int) (list []any) {
+// reserveAddrs returns addresses that nobody listens at.
+func reserveAddrs(t *testing.T, n int) (list []any) {
 	t.Helper()
 	for range n {
 		list = append(list, testport.ReserveAddr(t))
@@ -191,22 +191,22 @@ func free(t *testing.T, n int) (list []any) {
 	return list
 }
 
-// send posts a span, a log record or a metric in JSON, again while nobody listens yet.
-func send(t *testing.T, addr any, signal, name string) {
+// sendItem posts a span, a log record or a metric in JSON, again while nobody listens yet.
+func sendItem(t *testing.T, addr any, signal, name string) {
 	t.Helper()
 	body := fmt.Sprintf(map[string]string{
 		"traces":  `{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": %q, "traceId": "01020304050607080102030405060708", "spanId": "0102030405060708"}]}]}]}`,
 		"logs":    `{"resourceLogs": [{"scopeLogs": [{"logRecords": [{"body": {"stringValue": %q}}]}]}]}`,
 		"metrics": `{"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"name": %q, "gauge": {"dataPoints": [{"asInt": "1", "timeUnixNano": "1000000000"}]}}]}]}]}`,
 	}[signal], name)
-	post(t, addr, signal, body)
+	postJSON(t, addr, signal, body)
 }
 
-// post posts a body until it is taken.
-func post(t *testing.T, addr any, signal, body string) {
+// postJSON posts a body until it is taken.
+func postJSON(t *testing.T, addr any, signal, body string) {
 	t.Helper()
 	var last string
-	until(t, func() bool {
+	waitFor(t, func() bool {
 		resp, err := http.Post(fmt.Sprintf("http://%s/v1/%s", addr, signal), "application/json", strings.NewReader(body))
 		if err != nil {
 			last = err.Error()
@@ -219,7 +219,7 @@ func post(t *testing.T, addr any, signal, body string) {
 	}, func() string { return signal + " are not taken: " + last })
 }
 
-const second = `
+const receiverConfig = `
 otelcol.receiver.otlp "in" {
 	grpc { endpoint = %q }
 	http {
@@ -241,7 +241,7 @@ otelcol.auth.basic "us" {
 test.inbox "end" { }
 `
 
-const first = `
+const senderConfig = `
 otelcol.receiver.otlp "in" {
 	http { endpoint = %q }
 	output {
@@ -284,22 +284,22 @@ otelcol.auth.basic "them" {
 
 // Three signals pass two nodes over both protocols, one of them with a password.
 func TestTwoNodesPassThreeSignals(t *testing.T) {
-	a, end := free(t, 3), &inbox{}
-	n := start(t, t.TempDir(), fmt.Sprintf(first, a...))
-	start(t, t.TempDir(), fmt.Sprintf(second, a[1:]...), end.kind())
-	send(t, a[0], "traces", "a span")
-	send(t, a[0], "logs", "a line")
-	send(t, a[0], "metrics", "a metric")
+	a, end := reserveAddrs(t, 3), &recorder{}
+	n := startNode(t, t.TempDir(), fmt.Sprintf(senderConfig, a...))
+	startNode(t, t.TempDir(), fmt.Sprintf(receiverConfig, a[1:]...), end.kind())
+	sendItem(t, a[0], "traces", "a span")
+	sendItem(t, a[0], "logs", "a line")
+	sendItem(t, a[0], "metrics", "a metric")
 	end.await(t, "a span", "a line", "a metric")
 	for _, name := range []string{"otelcol_receiver_accepted_spans_total", "otelcol_exporter_sent_log_records_total", "otelcol_exporter_queue_size"} {
 		// The sender counts after the response, which follows the arrival.
-		until(t, func() bool { return n.counts(name) }, func() string { return "there is no metric " + name })
+		waitFor(t, func() bool { return n.hasMetric(name) }, func() string { return "there is no metric " + name })
 	}
 	n.load(`otelcol.exporter.debug "alone" { }`)
-	until(t, func() bool { return !n.counts("otelcol_receiver_accepted_spans_total") }, func() string { return "metrics outlive their component" })
+	waitFor(t, func() bool { return !n.hasMetric("otelcol_receiver_accepted_spans_total") }, func() string { return "metrics outlive their component" })
 }
 
-const direct = `
+const directConfig = `
 otelcol.receiver.otlp "in" {
 	http { endpoint = %q }
 	output { traces = [otelcol.exporter.otlp.next.input] }
@@ -316,27 +316,27 @@ otelcol.exporter.otlp "next" {
 
 // What was taken while the receiver is away is delivered by the next process, though the
 // first one had no chance to do anything at its end.
-func TestWhatIsTakenSurvivesTheProcess(t *testing.T) {
-	a, end := free(t, 3), &inbox{}
+func TestAcknowledgedSpansSurviveKill(t *testing.T) {
+	a, end := reserveAddrs(t, 3), &recorder{}
 	before, after := t.TempDir(), t.TempDir()
-	node := start(t, before, fmt.Sprintf(direct, a[:2]...))
+	node := startNode(t, before, fmt.Sprintf(directConfig, a[:2]...))
 	var want []string
 	for i := range 20 {
 		want = append(want, fmt.Sprintf("span %d", i))
-		send(t, a[0], "traces", want[i])
+		sendItem(t, a[0], "traces", want[i])
 	}
 	if err := os.CopyFS(after, os.DirFS(before)); err != nil { // as the disk is at kill -9
 		t.Fatal(err)
 	}
 	node.stop()
-	start(t, t.TempDir(), fmt.Sprintf(second, a[1:]...), end.kind())
-	start(t, after, fmt.Sprintf(direct, a[:2]...))
+	startNode(t, t.TempDir(), fmt.Sprintf(receiverConfig, a[1:]...), end.kind())
+	startNode(t, after, fmt.Sprintf(directConfig, a[:2]...))
 	end.await(t, want...)
 }
 
 // A reload that changes only where data go closes no port, and loses nothing.
 func TestReloadOfOutputsKeepsThePort(t *testing.T) {
-	a, end := free(t, 1), &inbox{}
+	a, end := reserveAddrs(t, 1), &recorder{}
 	text := fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
 	http { endpoint = %q }
@@ -350,8 +350,8 @@ otelcol.processor.batch "extra" {
 	short := strings.ReplaceAll(text, "TARGET", "test.inbox.end.input")
 	short = short[:strings.Index(short, "otelcol.processor")]
 	long := strings.ReplaceAll(text, "TARGET", "otelcol.processor.batch.extra.input")
-	n := start(t, t.TempDir(), short, end.kind())
-	send(t, a[0], "traces", "first")
+	n := startNode(t, t.TempDir(), short, end.kind())
+	sendItem(t, a[0], "traces", "first")
 	conn, err := net.Dial("tcp", a[0].(string)) // would break if the listener was closed
 	if err != nil {
 		t.Fatal(err)
@@ -361,26 +361,26 @@ otelcol.processor.batch "extra" {
 	for i := range 50 {
 		n.load([]string{long, short}[i%2])
 		want = append(want, fmt.Sprintf("span %d", i))
-		send(t, a[0], "traces", want[i+1])
+		sendItem(t, a[0], "traces", want[i+1])
 	}
 	end.await(t, want...)
 	if _, err := conn.Write([]byte("GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	if answer, err := io.ReadAll(conn); err != nil || !bytes.HasPrefix(answer, []byte("HTTP/1.1 404")) {
-		t.Errorf("the old connection says %q, %v", answer, err)
+	if response, err := io.ReadAll(conn); err != nil || !bytes.HasPrefix(response, []byte("HTTP/1.1 404")) {
+		t.Errorf("the old connection says %q, %v", response, err)
 	}
 }
 
 // A port that is taken is tried again until it is free.
-func TestTakenPortIsTriedAgain(t *testing.T) {
+func TestPortInUseIsRetried(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	end := &inbox{}
-	n := start(t, t.TempDir(), fmt.Sprintf(`
+	end := &recorder{}
+	n := startNode(t, t.TempDir(), fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
 	http { endpoint = %q }
 	output { traces = [test.inbox.end.input] }
@@ -394,21 +394,21 @@ test.inbox "end" { }`, l.Addr()), end.kind())
 		}
 		return "gone"
 	}
-	until(t, func() bool { return strings.Contains(health(), "address already in use") }, health)
+	waitFor(t, func() bool { return strings.Contains(health(), "address already in use") }, health)
 	l.Close()
-	send(t, l.Addr(), "traces", "late")
+	sendItem(t, l.Addr(), "traces", "late")
 	end.await(t, "late")
 }
 
 // Metrics become samples, and logs lines, with the names and labels that people know.
-func TestMetricsAndLogsCrossToPrometheusAndLoki(t *testing.T) {
-	a, samples := free(t, 1), sinktest.NewRecorder()
+func TestMetricsAndLogsAreExportedToPrometheusAndLoki(t *testing.T) {
+	a, samples := reserveAddrs(t, 1), sinktest.NewRecorder()
 	lines := make(chan string, 10)
 	receivers := kinds.Of[struct{}, sinksExport]("test.sinks", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
-		env.Export(sinksExport{args.Receiver{Sink: samples}, loki.Receiver{Sink: written(lines)}})
-		return opened{otel.NewGate("unused"), &inbox{}}, nil
+		env.Export(sinksExport{args.Receiver{Sink: samples}, loki.Receiver{Sink: channelSink(lines)}})
+		return recordingComponent{otel.NewGate("unused"), &recorder{}}, nil
 	})
-	start(t, t.TempDir(), fmt.Sprintf(`
+	startNode(t, t.TempDir(), fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
 	http { endpoint = %q }
 	output {
@@ -422,7 +422,7 @@ otelcol.receiver.loki "back" {
 	output { }
 }
 test.sinks "all" { }`, a...), receivers)
-	post(t, a[0], "metrics", `{"resourceMetrics": [{
+	postJSON(t, a[0], "metrics", `{"resourceMetrics": [{
 		"resource": {"attributes": [
 			{"key": "service.name", "value": {"stringValue": "shop"}}, {"key": "service.namespace", "value": {"stringValue": "eu"}},
 			{"key": "service.instance.id", "value": {"stringValue": "1"}}, {"key": "host.name", "value": {"stringValue": "h"}}]},
@@ -440,7 +440,7 @@ test.sinks "all" { }`, a...), receivers)
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q; want %q", got, want)
 	}
-	post(t, a[0], "logs", `{"resourceLogs": [{"resource": {"attributes": [{"key": "service.name", "value": {"stringValue": "shop"}}]},
+	postJSON(t, a[0], "logs", `{"resourceLogs": [{"resource": {"attributes": [{"key": "service.name", "value": {"stringValue": "shop"}}]},
 		"scopeLogs": [{"logRecords": [{"severityNumber": 9, "body": {"stringValue": "sold"}}]}]}]}`)
 	if line, want := <-lines, `{exporter="OTLP", job="shop", level="INFO"} {"body":"sold","resources":{"service.name":"shop"}}`; line != want {
 		t.Errorf("got %s; want %s", line, want)
@@ -453,10 +453,10 @@ type sinksExport struct {
 	Lines   loki.Receiver `alloy:"lines,attr"`
 }
 
-// written is a sink that writes lines with their labels to a channel.
-type written chan string
+// channelSink is a sink that writes lines with their labels to a channel.
+type channelSink chan string
 
-func (w written) Append(_ context.Context, list []logs.Entry) error {
+func (w channelSink) Append(_ context.Context, list []logs.Entry) error {
 	for _, e := range list {
 		w <- e.Stream.Labels.String() + " " + string(e.Line)
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/otel/detect"
 )
 
-// A shape is what the language knows of a struct of a component's configuration: a type
+// A schema is what the language knows of a struct of a component's configuration: a type
 // with alloy tags, and for each of its fields where the value belongs.
 //
 //	configuration                      language
@@ -34,47 +34,47 @@ import (
 // Each attribute is a pointer: nil is what nobody has written. What the rules do not say
 // is in exceptions. A field whose key differs from its name has the key in the tag "collector",
 // for package convert.
-type shape struct {
+type schema struct {
 	typ    reflect.Type
 	fields []field // in the order of those of typ
 }
 
 // A field is an attribute or a block.
 type field struct {
-	name     string
-	key      []string               // where its value belongs in the configuration
-	block    *shape                 // nil: an attribute
-	many     bool                   // the block may be there several times
-	standard any                    // what holds if nobody writes it, unless that is the library's own; nil: it is
-	convert  func(any) (any, error) // makes the configuration's value of the language's; may be nil
+	name         string
+	key          []string               // where its value belongs in the configuration
+	block        *schema                // nil: an attribute
+	repeated     bool                   // the block may be there several times
+	defaultValue any                    // what holds if nobody writes it, unless that is the library's own; nil: it is
+	convert      func(any) (any, error) // makes the configuration's value of the language's; may be nil
 }
 
-// A deriver makes the shape of one struct.
-type deriver struct {
-	kind   string // of component
-	path   string // of the block, each name with a dot behind it
-	within []reflect.Type
-	tagged []reflect.StructField
-	fields []field
+// A schemaBuilder makes the shape of one struct.
+type schemaBuilder struct {
+	kind      string // of component
+	path      string // of the block, each name with a dot behind it
+	ancestors []reflect.Type
+	tagged    []reflect.StructField
+	fields    []field
 }
 
-// derive returns the shape of struct type t, with more fields that have no place in the
+// deriveSchema returns the shape of struct type t, with more fields that have no place in the
 // configuration.
-func derive(kind, path string, t reflect.Type, within []reflect.Type, more ...reflect.StructField) *shape {
-	d := deriver{kind: kind, path: path, within: append(slices.Clone(within), t)}
-	d.all(t, nil)
-	for _, e := range additions[kind+" "+strings.TrimSuffix(path, ".")] {
-		d.add(field{name: e.name, key: e.key, convert: e.convert}, reflect.PointerTo(e.typ), "attr,optional")
+func deriveSchema(kind, path string, t reflect.Type, ancestors []reflect.Type, extra ...reflect.StructField) *schema {
+	d := schemaBuilder{kind: kind, path: path, ancestors: append(slices.Clone(ancestors), t)}
+	d.addStructFields(t, nil)
+	for _, e := range extraAttributes[kind+" "+strings.TrimSuffix(path, ".")] {
+		d.appendField(field{name: e.name, key: e.key, convert: e.convert}, reflect.PointerTo(e.typ), "attr,optional")
 	}
-	for _, name := range blocks[kind+" "+path] {
-		inner := derive(kind, path+name+".", reflect.TypeFor[struct{}](), d.within)
-		d.add(field{name: name, block: inner}, reflect.PointerTo(inner.typ), "block,optional")
+	for _, name := range extraBlocks[kind+" "+path] {
+		inner := deriveSchema(kind, path+name+".", reflect.TypeFor[struct{}](), d.ancestors)
+		d.appendField(field{name: name, block: inner}, reflect.PointerTo(inner.typ), "block,optional")
 	}
-	return &shape{typ: reflect.StructOf(append(d.tagged, more...)), fields: d.fields}
+	return &schema{typ: reflect.StructOf(append(d.tagged, extra...)), fields: d.fields}
 }
 
-// add adds a field, unless there is one of that name.
-func (d *deriver) add(f field, t reflect.Type, tag string) {
+// appendField adds a field, unless there is one of that name.
+func (d *schemaBuilder) appendField(f field, t reflect.Type, tag string) {
 	if slices.ContainsFunc(d.fields, func(other field) bool { return other.name == f.name }) {
 		return
 	}
@@ -86,23 +86,23 @@ func (d *deriver) add(f field, t reflect.Type, tag string) {
 	d.fields = append(d.fields, f)
 }
 
-// all adds what struct t has, which belongs below key.
-func (d *deriver) all(t reflect.Type, key []string) {
+// addStructFields adds what struct t has, which belongs below key.
+func (d *schemaBuilder) addStructFields(t reflect.Type, key []string) {
 	for f := range t.Fields() {
 		tag, flags, _ := strings.Cut(f.Tag.Get("mapstructure"), ",")
 		squashed := strings.Contains(flags, "squash") || f.Anonymous && tag == ""
-		ft, optional := unwrap(f.Type)
+		ft, optional := unwrapType(f.Type)
 		switch {
 		case !f.IsExported() && !f.Anonymous || tag == "-" || strings.Contains(flags, "remain") || tag == "" && flags == "" && !f.Anonymous:
 		case squashed && (ft == reflect.TypeFor[configgrpc.ClientConfig]() || ft == reflect.TypeFor[confighttp.ClientConfig]()):
-			inner, required := derive(d.kind, d.path+"client.", ft, d.within), "block"
+			inner, required := deriveSchema(d.kind, d.path+"client.", ft, d.ancestors), "block"
 			if d.path != "" {
 				required = "block,optional" // the block around it may be there for something else
 			}
-			d.add(field{name: "client", key: key, block: inner}, reflect.PointerTo(inner.typ), required)
+			d.appendField(field{name: "client", key: key, block: inner}, reflect.PointerTo(inner.typ), required)
 		case squashed:
 			if ft.Kind() == reflect.Struct {
-				d.all(ft, key)
+				d.addStructFields(ft, key)
 			}
 		default:
 			if tag == "" {
@@ -112,17 +112,17 @@ func (d *deriver) all(t reflect.Type, key []string) {
 			if !known {
 				x = exceptions[t.String()+"."+tag]
 			}
-			d.one(field{name: tag, key: append(slices.Clone(key), tag), standard: x.standard, convert: x.convert}, ft, optional, x)
+			d.addConfigField(field{name: tag, key: append(slices.Clone(key), tag), defaultValue: x.defaultValue, convert: x.convert}, ft, optional, x)
 		}
 	}
 }
 
-// one adds the field f, whose type in the configuration is t.
-func (d *deriver) one(f field, t reflect.Type, optional bool, x exception) {
+// addConfigField adds the field f, whose type in the configuration is t.
+func (d *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x exception) {
 	t = cmp.Or(x.derivedFrom, t)
-	many := t.Kind() == reflect.Slice && t != headers && isBlock(t.Elem())
-	if many && x.typ == nil {
-		f.name = singular(f.name)
+	repeated := t.Kind() == reflect.Slice && t != headersType && isBlock(t.Elem())
+	if repeated && x.typ == nil {
+		f.name = toSingular(f.name)
 	}
 	if x.name != "" {
 		f.name = x.name
@@ -130,41 +130,41 @@ func (d *deriver) one(f field, t reflect.Type, optional bool, x exception) {
 	switch {
 	case x.hidden:
 	case x.hoisted:
-		d.all(t, f.key)
+		d.addStructFields(t, f.key)
 	case x.typ != nil:
-		d.add(f, reflect.PointerTo(x.typ), "attr,optional")
+		d.appendField(f, reflect.PointerTo(x.typ), "attr,optional")
 	case t == reflect.TypeFor[configauth.Config]():
-		f.name, f.convert = "auth", authenticator
-		d.add(f, reflect.TypeFor[*Handler](), "attr,optional")
+		f.name, f.convert = "auth", toAuthConfig
+		d.appendField(f, reflect.TypeFor[*Handler](), "attr,optional")
 	case t == reflect.TypeFor[detect.Switches]():
-		d.block(f, structOf(detect.Attributes(strings.TrimSuffix(d.path, ".")), t.Elem()), false, false)
-	case many || isBlock(t):
-		d.block(f, t, optional, many)
+		d.addBlock(f, structOf(detect.Attributes(strings.TrimSuffix(d.path, ".")), t.Elem()), false, false)
+	case repeated || isBlock(t):
+		d.addBlock(f, t, optional, repeated)
 	default:
-		if p := plain(t); p != nil {
-			d.add(f, reflect.PointerTo(p), "attr,optional")
+		if p := findAttributeType(t); p != nil {
+			d.appendField(f, reflect.PointerTo(p), "attr,optional")
 		}
 	}
 }
 
-// block adds a block, unless the struct is inside itself.
-func (d *deriver) block(f field, t reflect.Type, optional, many bool) {
-	if many {
-		t, _ = unwrap(t.Elem())
+// addBlock adds a block, unless the struct is inside itself.
+func (d *schemaBuilder) addBlock(f field, t reflect.Type, optional, repeated bool) {
+	if repeated {
+		t, _ = unwrapType(t.Elem())
 	}
-	if slices.Contains(d.within, t) {
+	if slices.Contains(d.ancestors, t) {
 		return
 	}
-	var more []reflect.StructField
+	var extra []reflect.StructField
 	if _, has := t.FieldByName("Enabled"); optional && !has {
-		more = []reflect.StructField{{Name: "Enabled", Type: reflect.TypeFor[*bool](), Tag: `alloy:"enabled,attr,optional"`}}
+		extra = []reflect.StructField{{Name: "Enabled", Type: reflect.TypeFor[*bool](), Tag: `alloy:"enabled,attr,optional"`}}
 	}
-	f.block, f.many = derive(d.kind, d.path+f.name+".", t, d.within, more...), many
+	f.block, f.repeated = deriveSchema(d.kind, d.path+f.name+".", t, d.ancestors, extra...), repeated
 	typ := reflect.PointerTo(f.block.typ)
-	if many {
+	if repeated {
 		typ = reflect.SliceOf(f.block.typ)
 	}
-	d.add(f, typ, "block,optional")
+	d.appendField(f, typ, "block,optional")
 }
 
 // structOf returns the struct that stands for a map with these keys.
@@ -177,19 +177,19 @@ func structOf(keys []string, elem reflect.Type) reflect.Type {
 }
 
 var (
-	readsText = reflect.TypeFor[encoding.TextUnmarshaler]()
-	headers   = reflect.TypeFor[configopaque.MapList]() // written as a map
+	textUnmarshalerType = reflect.TypeFor[encoding.TextUnmarshaler]()
+	headersType         = reflect.TypeFor[configopaque.MapList]() // written as a map
 )
 
 // isBlock reports whether a value of type t is written as a block.
 func isBlock(t reflect.Type) bool {
-	t, _ = unwrap(t)
-	return t.Kind() == reflect.Struct && !reflect.PointerTo(t).Implements(readsText)
+	t, _ = unwrapType(t)
+	return t.Kind() == reflect.Struct && !reflect.PointerTo(t).Implements(textUnmarshalerType)
 }
 
-// unwrap returns what is in pointers and in Optionals of the library, which it knows by
+// unwrapType returns what is in pointers and in Optionals of the library, which it knows by
 // a method of theirs.
-func unwrap(t reflect.Type) (inner reflect.Type, optional bool) {
+func unwrapType(t reflect.Type) (inner reflect.Type, optional bool) {
 	for {
 		if t.Kind() == reflect.Pointer {
 			t = t.Elem()
@@ -201,26 +201,26 @@ func unwrap(t reflect.Type) (inner reflect.Type, optional bool) {
 	}
 }
 
-// singular returns the name of one of several.
-func singular(name string) string {
+// toSingular returns the name of one of several.
+func toSingular(name string) string {
 	if stem, ok := strings.CutSuffix(name, "ies"); ok {
 		return stem + "y"
 	}
 	return strings.TrimSuffix(name, "s")
 }
 
-// plain returns the type that an attribute has in the language; nil if it cannot be
+// findAttributeType returns the type that an attribute has in the language; nil if it cannot be
 // written.
-func plain(t reflect.Type) reflect.Type {
-	t, _ = unwrap(t)
+func findAttributeType(t reflect.Type) reflect.Type {
+	t, _ = unwrapType(t)
 	switch {
 	case t == reflect.TypeFor[configopaque.String]():
 		return reflect.TypeFor[alloytypes.Secret]()
-	case t == headers:
+	case t == headersType:
 		return reflect.TypeFor[map[string]alloytypes.OptionalSecret]()
 	case t == reflect.TypeFor[component.ID]():
 		return reflect.TypeFor[Handler]()
-	case reflect.PointerTo(t).Implements(readsText):
+	case reflect.PointerTo(t).Implements(textUnmarshalerType):
 		return reflect.TypeFor[string]()
 	case t == reflect.TypeFor[time.Duration]():
 		return t
@@ -241,7 +241,7 @@ func plain(t reflect.Type) reflect.Type {
 	case reflect.Struct:
 		return reflect.TypeFor[map[string]any]()
 	case reflect.Slice, reflect.Map:
-		e := plain(t.Elem())
+		e := findAttributeType(t.Elem())
 		if e == nil || t.Kind() == reflect.Slice {
 			return listOf(e)
 		}

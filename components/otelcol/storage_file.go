@@ -8,9 +8,9 @@ import (
 	library "go.opentelemetry.io/collector/extension"
 )
 
-// fileStorage makes the library's extension with the defaults of the language. Its directories
-// stay empty until the component has one: see placeStorage.
-func fileStorage() library.Factory {
+// newFileStorageFactory makes the library's extension with the defaults of the language. Its directories
+// stay empty until the component has one: see setDefaultStorageDir.
+func newFileStorageFactory() library.Factory {
 	f := filestorage.NewFactory()
 	return library.NewFactory(f.Type(), func() component.Config {
 		c := f.CreateDefaultConfig().(*filestorage.Config)
@@ -19,8 +19,8 @@ func fileStorage() library.Factory {
 	}, f.Create, f.Stability())
 }
 
-// placeStorage has a storage use dir, unless it names another one.
-func placeStorage(cfg component.Config, dir string) {
+// setDefaultStorageDir has a storage use dir, unless it names another one.
+func setDefaultStorageDir(cfg component.Config, dir string) {
 	if c, ok := cfg.(*filestorage.Config); ok {
 		c.Directory = cmp.Or(c.Directory, dir)
 		c.Compaction.Directory = cmp.Or(c.Compaction.Directory, c.Directory)

@@ -22,7 +22,7 @@ import (
 type values = map[string]any
 
 // translate writes what a value of s.typ says into m.
-func (s *shape) translate(v reflect.Value, m values) error {
+func (s *schema) translate(v reflect.Value, m values) error {
 	var errs []error
 	for i, f := range s.fields {
 		errs = append(errs, f.translate(v.Field(i), m))
@@ -35,46 +35,46 @@ func (s *shape) translate(v reflect.Value, m values) error {
 
 func (f field) translate(v reflect.Value, m values) error {
 	switch {
-	case f.many && v.Len() > 0:
+	case f.repeated && v.Len() > 0:
 		list := make([]any, v.Len())
 		for i := range list {
-			one := values{}
-			if err := f.block.translate(v.Index(i), one); err != nil {
+			element := values{}
+			if err := f.block.translate(v.Index(i), element); err != nil {
 				return err
 			}
-			list[i] = one
+			list[i] = element
 		}
 		if f.convert == nil {
-			put(m, f.key, list)
+			setValue(m, f.key, list)
 			return nil
 		}
 		converted, err := f.convert(list)
-		put(m, f.key, converted)
+		setValue(m, f.key, converted)
 		return err
-	case f.many, v.IsNil() && f.standard == nil:
+	case f.repeated, v.IsNil() && f.defaultValue == nil:
 	case v.IsNil():
-		put(m, f.key, f.standard)
+		setValue(m, f.key, f.defaultValue)
 	case f.block != nil:
-		return f.block.translate(v.Elem(), below(m, f.key))
+		return f.block.translate(v.Elem(), ensureSection(m, f.key))
 	default:
-		value := reveal(v.Elem().Interface())
+		value := toUpstreamValue(v.Elem().Interface())
 		if f.convert != nil {
 			var err error
 			if value, err = f.convert(value); err != nil {
 				return fmt.Errorf("%s: %w", f.name, err)
 			}
 		}
-		if u, ok := value.(unusable); ok {
+		if u, ok := value.(unusableAddress); ok {
 			u.argument = f.name
 			value = u
 		}
-		put(m, f.key, value)
+		setValue(m, f.key, value)
 	}
 	return nil
 }
 
-// below returns the map at key in m, which is made if it is not there.
-func below(m values, key []string) values {
+// ensureSection returns the map at key in m, which is made if it is not there.
+func ensureSection(m values, key []string) values {
 	for _, k := range key {
 		next, ok := m[k].(values)
 		if !ok {
@@ -86,17 +86,17 @@ func below(m values, key []string) values {
 	return m
 }
 
-// put sets a value. Blocks that the language has in two forms follow each other.
-func put(m values, key []string, value any) {
-	in, name := below(m, key[:len(key)-1]), key[len(key)-1]
+// setValue sets a value. Blocks that the language has in two forms follow each other.
+func setValue(m values, key []string, value any) {
+	in, name := ensureSection(m, key[:len(key)-1]), key[len(key)-1]
 	if before, ok := in[name].([]any); ok {
 		value = append(before, value.([]any)...)
 	}
 	in[name] = value
 }
 
-// reveal returns a value of the language as the library wants it.
-func reveal(v any) any {
+// toUpstreamValue returns a value of the language as the library wants it.
+func toUpstreamValue(v any) any {
 	switch v := v.(type) {
 	case alloytypes.Secret:
 		return string(v)
@@ -112,32 +112,32 @@ func reveal(v any) any {
 	return v
 }
 
-// configure makes the component's own configuration of arguments, and checks it. It also
+// buildConfig makes the component's own configuration of arguments, and checks it. It also
 // returns what it is made of.
-func (k *kind) configure(args any) (component.Config, values, error) {
+func (k *kind) buildConfig(args any) (component.Config, values, error) {
 	m := values{}
-	if err := k.shape().translate(reflect.ValueOf(args), m); err != nil {
+	if err := k.schema().translate(reflect.ValueOf(args), m); err != nil {
 		return nil, nil, err
 	}
 	if replaceUnusable(m); k.adjust != nil {
 		k.adjust(m)
 	}
-	cfg, err := k.decode(m)
-	if err == nil && k.stored {
-		own := maps.Clone(m)
-		own["sending_queue"], own["retry_on_failure"] = values{"enabled": false}, values{"enabled": false}
-		cfg, err = k.decode(own)
+	cfg, err := k.decodeConfig(m)
+	if err == nil && k.hasQueue {
+		withoutQueue := maps.Clone(m)
+		withoutQueue["sending_queue"], withoutQueue["retry_on_failure"] = values{"enabled": false}, values{"enabled": false}
+		cfg, err = k.decodeConfig(withoutQueue)
 	}
 	if err == nil && k.check != nil {
 		err = k.check(m)
 	}
 	if err == nil && k.compiles {
-		err = otel.Check(k.factory, cfg, outputOf(args).signals()...)
+		err = otel.Check(k.factory, cfg, findOutput(args).listSignals()...)
 	}
-	return cfg, m, k.shape().explain(err)
+	return cfg, m, k.schema().translateError(err)
 }
 
-func (k *kind) decode(m values) (component.Config, error) {
+func (k *kind) decodeConfig(m values) (component.Config, error) {
 	if queue, _ := m["sending_queue"].(values); queue[maxBytes.name] != nil { // the library does not know it
 		m, queue = maps.Clone(m), maps.Clone(queue)
 		delete(queue, maxBytes.name)
@@ -153,16 +153,16 @@ func (k *kind) decode(m values) (component.Config, error) {
 	return cfg, confmap.Validate(cfg)
 }
 
-// handlers returns the extensions that arguments name.
-func handlers(v reflect.Value) (list []*otel.Extension) {
+// findExtensions returns the extensions that arguments name.
+func findExtensions(v reflect.Value) (list []*otel.Extension) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			return handlers(v.Elem())
+			return findExtensions(v.Elem())
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			list = append(list, handlers(v.Index(i))...)
+			list = append(list, findExtensions(v.Index(i))...)
 		}
 	case reflect.Struct:
 		if h, ok := v.Interface().(Handler); ok {
@@ -173,7 +173,7 @@ func handlers(v reflect.Value) (list []*otel.Extension) {
 		}
 		for f := range v.Type().Fields() {
 			if _, tagged := f.Tag.Lookup("alloy"); tagged {
-				list = append(list, handlers(v.FieldByIndex(f.Index))...)
+				list = append(list, findExtensions(v.FieldByIndex(f.Index))...)
 			}
 		}
 	}
@@ -182,38 +182,38 @@ func handlers(v reflect.Value) (list []*otel.Extension) {
 
 // The library says where a mistake is as "grpc::tls: message" or as "'grpc.tls' message".
 var (
-	leading = regexp.MustCompile(`^([\w:\[\]]+?): `)
-	quoted  = regexp.MustCompile(`'([\w.\[\]]+)'`)
-	ordinal = regexp.MustCompile(`\[\d+\]|\b\d+\b`)
+	leadingKeyPattern = regexp.MustCompile(`^([\w:\[\]]+?): `)
+	quotedKeyPattern  = regexp.MustCompile(`'([\w.\[\]]+)'`)
+	indexPattern      = regexp.MustCompile(`\[\d+\]|\b\d+\b`)
 )
 
-// plainer rewrites messages of the library that name its own fields, or leave the remedy out.
-var plainer = strings.NewReplacer(
+// messageReplacer rewrites messages of the library that name its own fields, or leave the remedy out.
+var messageReplacer = strings.NewReplacer(
 	"no TokenURL", "no token_url", "no ClientID", "no client_id", "no ClientSecret", "no client_secret",
 	"greater or equal to send_batch_size", "greater or equal to send_batch_size, or 0; it is 3000 by default",
 )
 
-// explain returns an error of the library with the names of the language, one
+// translateError returns an error of the library with the names of the language, one
 // kinds.Mistake for each line.
-func (s *shape) explain(err error) error {
+func (s *schema) translateError(err error) error {
 	if err == nil {
 		return nil
 	}
 	var errs []error
 	text := strings.TrimPrefix(err.Error(), "decoding failed due to the following error(s):")
-	for line := range strings.Lines(plainer.Replace(text)) {
+	for line := range strings.Lines(messageReplacer.Replace(text)) {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
 		var key []string // without the numbers of elements
-		if m := leading.FindStringSubmatch(line); m != nil {
-			key = strings.Split(ordinal.ReplaceAllString(m[1], ""), "::")
+		if m := leadingKeyPattern.FindStringSubmatch(line); m != nil {
+			key = strings.Split(indexPattern.ReplaceAllString(m[1], ""), "::")
 			line = line[len(m[0]):]
-		} else if m := quoted.FindStringSubmatch(line); m != nil {
-			key = strings.Split(ordinal.ReplaceAllString(m[1], ""), ".")
+		} else if m := quotedKeyPattern.FindStringSubmatch(line); m != nil {
+			key = strings.Split(indexPattern.ReplaceAllString(m[1], ""), ".")
 		}
-		path, in := s.find(slices.DeleteFunc(key, func(k string) bool { return k == "" }))
-		line = in.rename(line)
+		path, in := s.findPath(slices.DeleteFunc(key, func(k string) bool { return k == "" }))
+		line = in.replaceKeyNames(line)
 		if n := len(path); n > 0 {
 			line = strings.Join(path, " > ") + ": " + strings.TrimPrefix(line, "'"+path[n-1]+"' ")
 		}
@@ -222,9 +222,9 @@ func (s *shape) explain(err error) error {
 	return errors.Join(errs...)
 }
 
-// find returns the names in the language that lead to a key of the configuration, as far
+// findPath returns the names in the language that lead to a key of the configuration, as far
 // as they are known, and the innermost block among them.
-func (s *shape) find(key []string) (path []string, in *shape) {
+func (s *schema) findPath(key []string) (path []string, in *schema) {
 	for _, f := range s.fields {
 		n := len(f.key)
 		switch {
@@ -232,7 +232,7 @@ func (s *shape) find(key []string) (path []string, in *shape) {
 		case f.block == nil:
 			return []string{f.name}, s
 		default:
-			inner, in := f.block.find(key[n:])
+			inner, in := f.block.findPath(key[n:])
 			if n > 0 || len(inner) > 0 { // what is squashed has no key of its own
 				return append([]string{f.name}, inner...), in
 			}
@@ -241,8 +241,8 @@ func (s *shape) find(key []string) (path []string, in *shape) {
 	return nil, s
 }
 
-// rename replaces names of the configuration in text by those of the language.
-func (s *shape) rename(text string) string {
+// replaceKeyNames replaces names of the configuration in text by those of the language.
+func (s *schema) replaceKeyNames(text string) string {
 	for _, f := range s.fields {
 		if n := len(f.key); n > 0 && f.key[n-1] != f.name {
 			text = regexp.MustCompile(`\b`+regexp.QuoteMeta(f.key[n-1])+`\b`).ReplaceAllLiteralString(text, f.name)

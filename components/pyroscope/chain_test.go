@@ -24,12 +24,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds how long something may take; a test that passes never waits
+// waitTimeout bounds how long something may take; a test that passes never waits
 // it.
-const patience = 20 * time.Second
+const waitTimeout = 20 * time.Second
 
-// arguments decodes the body of a block of a kind, which may refer to vars.
-func arguments(t *testing.T, kind component.Kind, body string, vars map[string]any) (any, error) {
+// decodeArguments decodes the body of a block of a kind, which may refer to vars.
+func decodeArguments(t *testing.T, kind component.Kind, body string, vars map[string]any) (any, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
 	if err != nil {
@@ -40,56 +40,56 @@ func arguments(t *testing.T, kind component.Kind, body string, vars map[string]a
 	return v.Elem().Interface(), err
 }
 
-// A part is a component under test.
-type part struct {
+// A testComponent is a component under test.
+type testComponent struct {
 	component.Running
 	registry *prometheus.Registry
 	exports  any // the first
 }
 
-// start builds a component and runs it until the test ends.
-func start(t *testing.T, kind component.Kind, body string, vars map[string]any) *part {
+// startComponent builds a component and runs it until the test ends.
+func startComponent(t *testing.T, kind component.Kind, body string, vars map[string]any) *testComponent {
 	t.Helper()
-	a, err := arguments(t, kind, body, vars)
+	a, err := decodeArguments(t, kind, body, vars)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &part{registry: prometheus.NewRegistry()}
-	p.Running, err = kind.Build(component.Env{
-		ID: kind.Name + ".test", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: p.registry,
-		Export: func(v any) { p.exports = v }, Self: "node", Drain: time.Second,
+	c := &testComponent{registry: prometheus.NewRegistry()}
+	c.Running, err = kind.Build(component.Env{
+		ID: kind.Name + ".test", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: c.registry,
+		Export: func(v any) { c.exports = v }, Self: "node", Drain: time.Second,
 	}, a)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- p.Run(ctx) }()
+	go func() { done <- c.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
-	return p
+	return c
 }
 
-// until waits for ok; each look costs a millisecond.
-func until(t *testing.T, what string, ok func() bool) {
+// waitFor waits for ok; each look costs a millisecond.
+func waitFor(t *testing.T, description string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(patience); !ok(); <-tick.C {
+	for end := time.Now().Add(waitTimeout); !ok(); <-tick.C {
 		if time.Now().After(end) {
-			t.Fatalf("%s: not within %s", what, patience)
+			t.Fatalf("%s: not within %s", description, waitTimeout)
 		}
 	}
 }
 
-// metrics returns what the component exposes, as text.
-func (p *part) metrics(t *testing.T) string {
+// gatherMetrics returns what the component exposes, as text.
+func (c *testComponent) gatherMetrics(t *testing.T) string {
 	t.Helper()
-	all, err := p.registry.Gather()
+	all, err := c.registry.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,8 +109,8 @@ func TestProfilesPassFromEndToEnd(t *testing.T) {
 	server := profileserver.New()
 	srv := httptest.NewServer(server)
 	defer srv.Close()
-	out := start(t, Write(), fmt.Sprintf("external_labels = {cluster = \"eu\"}\nendpoint {\n url = %q\n}", srv.URL), nil)
-	rules := start(t, Relabel(), `forward_to = [out]
+	out := startComponent(t, Write(), fmt.Sprintf("external_labels = {cluster = \"eu\"}\nendpoint {\n url = %q\n}", srv.URL), nil)
+	rules := startComponent(t, Relabel(), `forward_to = [out]
 rule {
 	source_labels = ["zone"]
 	regex = "test"
@@ -121,10 +121,10 @@ rule {
 	replacement = "divvy"
 }`, map[string]any{"out": out.exports.(writeExports).Receiver})
 	port := testport.Reserve(t)
-	in := start(t, ReceiveHTTP(), fmt.Sprintf("forward_to = [rules]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}", port),
+	in := startComponent(t, ReceiveHTTP(), fmt.Sprintf("forward_to = [rules]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}", port),
 		map[string]any{"rules": rules.exports.(relabelExports).Receiver})
-	until(t, "the server listens", func() bool { h, _ := in.Health(); return h.State == component.Healthy })
-	until(t, "the log is open", out.Primed)
+	waitFor(t, "the server listens", func() bool { h, _ := in.Health(); return h.State == component.Healthy })
+	waitFor(t, "the log is open", out.Primed)
 
 	transport := &http.Transport{DisableKeepAlives: true}
 	for _, name := range []string{"shop", "shop{zone=test}"} {
@@ -141,30 +141,30 @@ rule {
 			t.Errorf("%s: status %d", name, resp.StatusCode)
 		}
 	}
-	until(t, "the profile arrives", func() bool { return len(server.Pushes()) == 1 })
+	waitFor(t, "the profile arrives", func() bool { return len(server.Pushes()) == 1 })
 	if got := server.Pushes()[0].URL; got != "/ingest?from=1&name=shop%7Bcluster%3Deu%2Cservice_name%3Dshop%2Cvia%3Ddivvy%7D" {
 		t.Errorf("pushed to %s", got)
 	}
-	until(t, "it is counted", func() bool { return out.DebugInfo().(writeDebug).Endpoints[0].SentProfiles == 1 })
-	counts := func(p *part, want string) {
+	waitFor(t, "it is counted", func() bool { return out.DebugInfo().(writeDebug).Endpoints[0].SentProfiles == 1 })
+	expectMetric := func(c *testComponent, want string) {
 		t.Helper()
-		if text := p.metrics(t); !strings.Contains(text, want+"\n") {
+		if text := c.gatherMetrics(t); !strings.Contains(text, want+"\n") {
 			t.Errorf("%q is not in:\n%s", want, text)
 		}
 	}
-	counts(out, fmt.Sprintf("pyroscope_write_sent_profiles_total{endpoint=%q} 1", srv.URL))
-	counts(rules, "pyroscope_relabel_profiles_dropped 1")
-	counts(in, `pyroscope_receive_http_request_duration_seconds_count{method="POST",route="ingest",status_code="200",ws="false"} 2`)
+	expectMetric(out, fmt.Sprintf("pyroscope_write_sent_profiles_total{endpoint=%q} 1", srv.URL))
+	expectMetric(rules, "pyroscope_relabel_profiles_dropped 1")
+	expectMetric(in, `pyroscope_receive_http_request_duration_seconds_count{method="POST",route="ingest",status_code="200",ws="false"} 2`)
 	if d, ok := component.Power[component.Deliverer](out.Running); !ok || d.Endpoints()[0].Units() != "profiles" {
 		t.Error("the endpoint is not on the page of endpoints")
 	}
 }
 
 // A configuration that cannot work is refused with the reason.
-func TestWrongArgumentsAreRefused(t *testing.T) {
+func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f := func(kind component.Kind, body, want string) {
 		t.Helper()
-		if _, err := arguments(t, kind, body, nil); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := decodeArguments(t, kind, body, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %q gives %v; want %q", kind.Name, body, err, want)
 		}
 	}

@@ -51,9 +51,9 @@ func (a *receiveArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// server returns what concerns the server. It always speaks HTTP/2, for senders
+// buildServerSettings returns what concerns the server. It always speaks HTTP/2, for senders
 // that use gRPC.
-func (a *receiveArguments) server() listen.Settings {
+func (a *receiveArguments) buildServerSettings() listen.Settings {
 	s := listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 	s.HTTP.HTTP2.Enabled = true
 	return s
@@ -69,28 +69,28 @@ type receiveHTTP struct {
 // newReceiveHTTP listens to nothing yet: Run does.
 func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[receiveArguments], error) {
 	r := &receiveHTTP{env: env}
-	r.receiver = receive.New(r.config(a))
+	r.receiver = receive.New(r.buildConfig(a))
 	m, err := listen.NewMetrics(env.Registry, "pyroscope_receive_http", map[string]string{
 		receive.PathIngest: "ingest", receive.PathPush: "push_v1_pusherservice_push",
 	})
 	if err != nil {
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
-	if r.server, err = listen.New(env.Log, a.server(), m, r.receiver); err != nil {
+	if r.server, err = listen.New(env.Log, a.buildServerSettings(), m, r.receiver); err != nil {
 		return nil, err
 	}
 	r.server.Memory = env.Memory
-	r.warn(a)
+	r.warnIgnoredGRPC(a)
 	return r, nil
 }
 
-// config returns what concerns the receiver.
-func (r *receiveHTTP) config(a receiveArguments) receive.Config {
+// buildConfig returns what concerns the receiver.
+func (r *receiveHTTP) buildConfig(a receiveArguments) receive.Config {
 	return receive.Config{Next: profiles.Fanout(Sinks(a.ForwardTo)), Log: r.env.Log, Live: r.env.Live, Flow: r.env.Flow, Memory: r.env.Memory}
 }
 
-// warn says what of the arguments has no effect.
-func (r *receiveHTTP) warn(a receiveArguments) {
+// warnIgnoredGRPC says what of the arguments has no effect.
+func (r *receiveHTTP) warnIgnoredGRPC(a receiveArguments) {
 	if a.GRPC != nil {
 		r.env.Log.Warn("the block grpc has no effect: gRPC is answered at the port of the block http")
 	}
@@ -99,11 +99,11 @@ func (r *receiveHTTP) warn(a receiveArguments) {
 // Update listens anew only if the server's arguments changed; requests under
 // way end where they began.
 func (r *receiveHTTP) Update(a receiveArguments) error {
-	if err := r.server.Update(a.server()); err != nil {
+	if err := r.server.Update(a.buildServerSettings()); err != nil {
 		return err
 	}
-	r.warn(a)
-	r.receiver.Update(r.config(a))
+	r.warnIgnoredGRPC(a)
+	r.receiver.Update(r.buildConfig(a))
 	return nil
 }
 

@@ -50,13 +50,13 @@ type pyroscopeRelabel struct {
 
 func newRelabel(env component.Env, a relabelArguments) (component.Instance[relabelArguments], error) {
 	c := &pyroscopeRelabel{env: env}
-	c.rules = relabel.New(c.config(a))
-	c.export(a)
+	c.rules = relabel.New(c.buildConfig(a))
+	c.updateExports(a)
 	return c, nil
 }
 
-// config returns what the engine is to do.
-func (c *pyroscopeRelabel) config(a relabelArguments) relabel.Config {
+// buildConfig returns what the engine is to do.
+func (c *pyroscopeRelabel) buildConfig(a relabelArguments) relabel.Config {
 	return relabel.Config{
 		Rules: args.Rules(a.Rules), Next: profiles.Fanout(Sinks(a.ForwardTo)),
 		CacheSize: a.MaxCacheSize, Registry: c.env.Registry, Live: c.env.Live, Flow: c.env.Flow,
@@ -71,11 +71,11 @@ func (c *pyroscopeRelabel) Run(ctx context.Context) error {
 
 // Update replaces rules and receivers.
 func (c *pyroscopeRelabel) Update(a relabelArguments) error {
-	c.rules.Update(c.config(a))
-	c.export(a)
+	c.rules.Update(c.buildConfig(a))
+	c.updateExports(a)
 	return nil
 }
 
-func (c *pyroscopeRelabel) export(a relabelArguments) {
+func (c *pyroscopeRelabel) updateExports(a relabelArguments) {
 	c.env.Export(relabelExports{Receiver: Receiver{Sink: c.rules}, Rules: a.Rules})
 }

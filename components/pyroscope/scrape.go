@@ -27,9 +27,9 @@ func Scrape() component.Kind {
 	return component.Of[scrapeArguments, component.None]("pyroscope.scrape", newScrape).Shows(live.Profiles)
 }
 
-// defaultLasting is the default of delta_profiling_duration. It stands for a
+// defaultDeltaDuration is the default of delta_profiling_duration. It stands for a
 // second less than scrape_interval, whatever that is.
-const defaultLasting = 14 * time.Second
+const defaultDeltaDuration = 14 * time.Second
 
 // scrapeArguments are the arguments of pyroscope.scrape.
 type scrapeArguments struct {
@@ -63,7 +63,7 @@ func (a *scrapeArguments) SetToDefault() {
 		Scheme:         "http",
 		ScrapeInterval: 15 * time.Second,
 		ScrapeTimeout:  18 * time.Second,
-		DeltaDuration:  defaultLasting,
+		DeltaDuration:  defaultDeltaDuration,
 	}
 	a.HTTP.SetToDefault()
 	a.Profiling.SetToDefault()
@@ -94,13 +94,13 @@ func (a *scrapeArguments) validateTimes() error {
 	case a.ScrapeInterval < time.Millisecond:
 		return fmt.Errorf("scrape_interval must be at least 1ms, not %s", a.ScrapeInterval)
 	}
-	if !slices.ContainsFunc(a.Profiling.types(), func(t scrape.Type) bool { return t.Lasts }) {
+	if !slices.ContainsFunc(a.Profiling.listTypes(), func(t scrape.Type) bool { return t.Lasts }) {
 		return nil
 	}
 	switch {
 	case a.ScrapeInterval < 2*time.Second:
 		return fmt.Errorf("scrape_interval must be at least 2s where a profile has delta = true, not %s", a.ScrapeInterval)
-	case a.DeltaDuration == defaultLasting:
+	case a.DeltaDuration == defaultDeltaDuration:
 		return nil
 	case a.DeltaDuration <= time.Second:
 		return fmt.Errorf("delta_profiling_duration must be longer than 1s, not %s", a.DeltaDuration)
@@ -110,24 +110,24 @@ func (a *scrapeArguments) validateTimes() error {
 	return nil
 }
 
-// clustered reports whether the targets are shared among the nodes of a cluster.
-func (a *scrapeArguments) clustered() bool { return a.Clustering != nil && a.Clustering.Enabled }
+// isClustered reports whether the targets are shared among the nodes of a cluster.
+func (a *scrapeArguments) isClustered() bool { return a.Clustering != nil && a.Clustering.Enabled }
 
-// config translates the arguments for the engine.
-func (a *scrapeArguments) config(env component.Env) scrape.Config {
+// buildConfig translates the arguments for the engine.
+func (a *scrapeArguments) buildConfig(env component.Env) scrape.Config {
 	c := scrape.Config{
 		JobName: telemetry.Text(a.JobName), Interval: a.ScrapeInterval, Timeout: a.ScrapeTimeout, Scheme: a.Scheme,
-		PathPrefix: a.Profiling.PathPrefix, Params: a.Params, HTTP: a.HTTP.Prometheus(), Types: a.Profiling.types(),
+		PathPrefix: a.Profiling.PathPrefix, Params: a.Params, HTTP: a.HTTP.Prometheus(), Types: a.Profiling.listTypes(),
 		Drain: env.Drain, Self: env.Self, View: env.View, Lease: env.Lease, Log: env.Log, Registry: env.Registry,
 		Live: env.Live, Flow: env.Flow, Dial: env.Dial, SendMessage: env.SendMessage, Reaches: env.Reaches,
 	}
-	if a.DeltaDuration != defaultLasting {
+	if a.DeltaDuration != defaultDeltaDuration {
 		c.Lasting = a.DeltaDuration
 	}
 	if c.JobName == "" {
 		c.JobName = env.ID
 	}
-	if !a.clustered() {
+	if !a.isClustered() {
 		c.View, c.Lease = cell.New(owner.Alone(env.Self)), nil
 	}
 	return c
@@ -147,12 +147,12 @@ type pyroscopeScrape struct {
 
 // newScrape builds a pyroscope.scrape.
 func newScrape(env component.Env, a scrapeArguments) (component.Instance[scrapeArguments], error) {
-	pool, err := scrape.New(a.config(env))
+	pool, err := scrape.New(a.buildConfig(env))
 	if err != nil {
 		return nil, err
 	}
 	c := &pyroscopeScrape{env: env, pool: pool}
-	c.apply(a)
+	c.applyArguments(a)
 	return c, nil
 }
 
@@ -162,17 +162,17 @@ func (c *pyroscopeScrape) Run(ctx context.Context) error { return c.pool.Run(ctx
 // Update replaces the arguments. Targets that stay keep what is remembered of
 // them.
 func (c *pyroscopeScrape) Update(a scrapeArguments) error {
-	if err := c.pool.Update(a.config(c.env)); err != nil {
+	if err := c.pool.Update(a.buildConfig(c.env)); err != nil {
 		return err
 	}
-	c.apply(a)
+	c.applyArguments(a)
 	return nil
 }
 
-// apply hands receivers and targets to the pool.
-func (c *pyroscopeScrape) apply(a scrapeArguments) {
+// applyArguments hands receivers and targets to the pool.
+func (c *pyroscopeScrape) applyArguments(a scrapeArguments) {
 	c.mu.Lock()
-	c.clustered = a.clustered()
+	c.clustered = a.isClustered()
 	sinks := Sinks(a.ForwardTo)
 	if c.forwardTo == nil || !slices.Equal(sinks, c.forwardTo) {
 		c.forwardTo = append([]profiles.Sink{}, sinks...)
@@ -180,7 +180,7 @@ func (c *pyroscopeScrape) apply(a scrapeArguments) {
 	}
 	c.mu.Unlock()
 	c.pool.SetTargets(args.Targets(a.Targets))
-	if len(a.Targets) > 0 || !a.clustered() {
+	if len(a.Targets) > 0 || !a.isClustered() {
 		c.primed.Store(true)
 	}
 }
@@ -189,7 +189,9 @@ func (c *pyroscopeScrape) apply(a scrapeArguments) {
 func (c *pyroscopeScrape) Primed() bool { return c.primed.Load() }
 
 // ReceiveMessage takes what another node hands over with its targets.
-func (c *pyroscopeScrape) ReceiveMessage(from string, note []byte) { c.pool.ReceiveMessage(from, note) }
+func (c *pyroscopeScrape) ReceiveMessage(from string, message []byte) {
+	c.pool.ReceiveMessage(from, message)
+}
 
 // isClustered reports whether the targets are shared.
 func (c *pyroscopeScrape) isClustered() bool {

@@ -18,10 +18,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// decode returns the arguments of a pyroscope.scrape.
-func decode(t *testing.T, body string) scrapeArguments {
+// decodeScrapeArguments returns the arguments of a pyroscope.scrape.
+func decodeScrapeArguments(t *testing.T, body string) scrapeArguments {
 	t.Helper()
-	a, err := arguments(t, Scrape(), "targets = []\nforward_to = []\n"+body, nil)
+	a, err := decodeArguments(t, Scrape(), "targets = []\nforward_to = []\n"+body, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,8 +31,8 @@ func decode(t *testing.T, body string) scrapeArguments {
 func TestTypesFollowProfilingConfig(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
-		a := decode(t, body)
-		if got := fmt.Sprint(a.Profiling.types()); got != want {
+		a := decodeScrapeArguments(t, body)
+		if got := fmt.Sprint(a.Profiling.listTypes()); got != want {
 			t.Errorf("%q gives\n%s\nwant\n%s", body, got, want)
 		}
 	}
@@ -53,10 +53,10 @@ profile.process_cpu { enabled = false }
 		"[{goroutine /debug/pprof/goroutine true}]")
 }
 
-func TestScrapeArgumentsThatCannotWorkAreRefused(t *testing.T) {
+func TestInvalidScrapeArgumentsAreRejected(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
-		_, err := arguments(t, Scrape(), "targets = []\nforward_to = []\n"+body, nil)
+		_, err := decodeArguments(t, Scrape(), "targets = []\nforward_to = []\n"+body, nil)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q gives %v; want %q", body, err, want)
 		}
@@ -76,8 +76,8 @@ func TestScrapeArgumentsThatCannotWorkAreRefused(t *testing.T) {
 func TestDurationFollowsTheInterval(t *testing.T) {
 	f := func(body string, want time.Duration) {
 		t.Helper()
-		a := decode(t, body)
-		if got := a.config(component.Env{}).Lasting; got != want {
+		a := decodeScrapeArguments(t, body)
+		if got := a.buildConfig(component.Env{}).Lasting; got != want {
 			t.Errorf("%q gives %s; want %s", body, got, want)
 		}
 	}
@@ -86,18 +86,18 @@ func TestDurationFollowsTheInterval(t *testing.T) {
 	f("scrape_interval = \"1m\"\ndelta_profiling_duration = \"30s\"", 30*time.Second)
 }
 
-// counted is a sink that counts profiles by kind.
-type counted struct {
-	mu   sync.Mutex
-	kind map[string]int
+// countingSink is a sink that counts profiles by kind.
+type countingSink struct {
+	mu     sync.Mutex
+	byType map[string]int
 }
 
 // Append counts.
-func (c *counted) Append(_ context.Context, list []profiles.Profile) error {
+func (c *countingSink) Append(_ context.Context, list []profiles.Profile) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range list {
-		c.kind[p.Labels.Get("__name__")]++
+		c.byType[p.Labels.Get("__name__")]++
 	}
 	return nil
 }
@@ -109,8 +109,8 @@ func TestProgramsAreProfiled(t *testing.T) {
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	server := httptest.NewServer(mux)
 	defer server.Close()
-	sink := &counted{kind: map[string]int{}}
-	a, err := arguments(t, Scrape(), fmt.Sprintf(`
+	sink := &countingSink{byType: map[string]int{}}
+	a, err := decodeArguments(t, Scrape(), fmt.Sprintf(`
 targets = [{"__address__" = %q, "service_name" = "x"}]
 forward_to = [out]
 scrape_interval = "2s"
@@ -129,10 +129,10 @@ profiling_config {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- c.Run(ctx) }()
-	until(t, "all kinds arrive", func() bool {
+	waitFor(t, "all kinds arrive", func() bool {
 		sink.mu.Lock()
 		defer sink.mu.Unlock()
-		return len(sink.kind) == 4
+		return len(sink.byType) == 4
 	})
 	cancel()
 	if err := <-done; err != nil {
@@ -155,7 +155,7 @@ profiling_config {
 func TestScrapeIsPrimedByItsFirstTargets(t *testing.T) {
 	f := func(body string, want bool) {
 		t.Helper()
-		c, err := newScrape(component.Env{Self: "node", View: cell.New(owner.Alone("node"))}, decode(t, body))
+		c, err := newScrape(component.Env{Self: "node", View: cell.New(owner.Alone("node"))}, decodeScrapeArguments(t, body))
 		if err != nil {
 			t.Fatal(err)
 		}

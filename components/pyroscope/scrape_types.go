@@ -54,9 +54,9 @@ func (c *profilingConfig) SetToDefault() {
 	}
 }
 
-// types lists the types that are enabled. A custom one replaces that of its
+// listTypes lists the types that are enabled. A custom one replaces that of its
 // name.
-func (c *profilingConfig) types() []scrape.Type {
+func (c *profilingConfig) listTypes() []scrape.Type {
 	var list []scrape.Type
 	add := func(name string, t profilingTarget) {
 		list = slices.DeleteFunc(list, func(other scrape.Type) bool { return other.Name == name })

@@ -67,11 +67,11 @@ func (e *writeEndpoint) Validate() error {
 	if err != nil {
 		rest.HTTP = args.HTTPClient{} // what is wrong cannot be converted
 	}
-	return errors.Join(err, push.Config{Endpoints: []push.Endpoint{rest.endpoint(0)}}.Validate())
+	return errors.Join(err, push.Config{Endpoints: []push.Endpoint{rest.toEndpoint(0)}}.Validate())
 }
 
-// endpoint returns e for the engine.
-func (e *writeEndpoint) endpoint(maxBytes int64) push.Endpoint {
+// toEndpoint returns e for the engine.
+func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	return push.Endpoint{
 		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: e.Headers,
 		MinBackoff: e.MinBackoff, MaxBackoff: e.MaxBackoff, MaxRetries: e.MaxRetries, Retry429: e.Retry429,
@@ -116,10 +116,10 @@ func (a *writeArguments) SetToDefault() {
 }
 
 // Validate reports endpoints that cannot be told apart.
-func (a *writeArguments) Validate() error { return a.config(component.Env{}).Validate() }
+func (a *writeArguments) Validate() error { return a.buildConfig(component.Env{}).Validate() }
 
-// config returns what the engine is to do.
-func (a *writeArguments) config(env component.Env) push.Config {
+// buildConfig returns what the engine is to do.
+func (a *writeArguments) buildConfig(env component.Env) push.Config {
 	c := push.Config{
 		ExternalLabels: a.ExternalLabels,
 		Dir:            env.Dir,
@@ -133,35 +133,35 @@ func (a *writeArguments) config(env component.Env) push.Config {
 	}
 	var list []args.Endpoint
 	for _, e := range a.Endpoints {
-		more := fmt.Sprintf("%q %q", e.Headers, e.HTTP.Identity())
-		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more})
+		identity := fmt.Sprintf("%q %q", e.Headers, e.HTTP.Identity())
+		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: identity})
 	}
 	for i, name := range delivery.NameEndpoints(list) {
-		e := a.Endpoints[i].endpoint(a.WAL.MaxBytes)
+		e := a.Endpoints[i].toEndpoint(a.WAL.MaxBytes)
 		e.Name = name
 		c.Endpoints = append(c.Endpoints, e)
 	}
 	return c
 }
 
-// write is one pyroscope.write.
-type write struct {
+// pyroscopeWrite is one pyroscope.write.
+type pyroscopeWrite struct {
 	delivery.Component
 	env    component.Env
 	writer *push.Writer
 }
 
 func newWrite(env component.Env, a writeArguments) (component.Instance[writeArguments], error) {
-	w, err := push.New(a.config(env))
+	w, err := push.New(a.buildConfig(env))
 	if err != nil {
 		return nil, err
 	}
 	env.Export(writeExports{Receiver: Receiver{Sink: w}})
-	return &write{Component: delivery.Component{Engine: w, ID: env.ID, Items: "profiles"}, env: env, writer: w}, nil
+	return &pyroscopeWrite{Component: delivery.Component{Engine: w, ID: env.ID, Items: "profiles"}, env: env, writer: w}, nil
 }
 
 // Update replaces the endpoints; those that did not change keep running.
-func (c *write) Update(a writeArguments) error { return c.writer.Update(a.config(c.env)) }
+func (c *pyroscopeWrite) Update(a writeArguments) error { return c.writer.Update(a.buildConfig(c.env)) }
 
 // writeDebug is what the component page shows.
 type writeDebug struct {
@@ -181,7 +181,7 @@ type writeStatus struct {
 }
 
 // DebugInfo shows the backlog of each endpoint.
-func (c *write) DebugInfo() any {
+func (c *pyroscopeWrite) DebugInfo() any {
 	var out writeDebug
 	for _, s := range c.writer.Status() {
 		out.Endpoints = append(out.Endpoints, writeStatus{
