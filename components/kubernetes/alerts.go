@@ -15,12 +15,12 @@ import (
 	"github.com/divvy-collector/divvy/rules"
 )
 
-// MimirAlerts is the kind mimir.alerts.kubernetes.
+// MimirAlerts returns the component type mimir.alerts.kubernetes.
 func MimirAlerts() component.Kind {
 	return component.Of[mimirAlerts, component.None]("mimir.alerts.kubernetes", newObjectWriter[mimirAlerts]).At(component.Experimental)
 }
 
-// mimirAlerts are its arguments.
+// mimirAlerts are the arguments of mimir.alerts.kubernetes.
 type mimirAlerts struct {
 	Address    string            `alloy:"address,attr" check:"url"`
 	Global     alloytypes.Secret `alloy:"global_config,attr"`
@@ -32,7 +32,7 @@ type mimirAlerts struct {
 	HTTP       args.HTTPClient   `alloy:",squash"`
 }
 
-// alertsMatcher says which alerts the routes of an object get.
+// alertsMatcher selects the alerts that the routes of an object receive.
 type alertsMatcher struct {
 	Strategy  string `alloy:"strategy,attr"`
 	Namespace string `alloy:"alertmanager_namespace,attr,optional"`
@@ -46,20 +46,20 @@ func (a *mimirAlerts) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *mimirAlerts) Validate() error {
 	errs := []error{a.HTTP.Validate()}
 	if a.Interval <= 0 {
 		errs = append(errs, errors.New(`sync_interval must be greater than 0, for instance "5m"`))
 	}
 	if err := a.buildBase().Validate(); err != nil {
-		errs = append(errs, fmt.Errorf("global_config is no configuration of an Alertmanager: %w", err))
+		errs = append(errs, fmt.Errorf("global_config is not a valid Alertmanager configuration: %w", err))
 	}
 	switch s := a.Matcher; {
 	case s.Strategy != "OnNamespace" && s.Strategy != "None" && s.Strategy != exceptOwnNamespace:
 		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher > strategy %q is unknown: use OnNamespace, %s or None", s.Strategy, exceptOwnNamespace))
 	case (s.Strategy == exceptOwnNamespace) != (s.Namespace != ""):
-		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher: alertmanager_namespace and the strategy %s need each other", exceptOwnNamespace))
+		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher: alertmanager_namespace and the strategy %s must be used together", exceptOwnNamespace))
 	}
 	for name, s := range map[string]Selector{"alertmanagerconfig_selector": a.Objects, "alertmanagerconfig_namespace_selector": a.Namespaces} {
 		if _, err := s.Labels(); err != nil {
@@ -75,7 +75,6 @@ func (a mimirAlerts) buildBase() rules.Base {
 
 func (mimirAlerts) itemName() string { return "alert routes" }
 
-// newWriter translates the arguments for the engine.
 func (a mimirAlerts) newWriter(env component.Env) (writer, error) {
 	api, err := kube.Config{File: findKubeconfig()}.REST()
 	if err != nil {

@@ -12,23 +12,23 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator"
 )
 
-// operatorArgs are the arguments of the prometheus.operator kinds.
+// operatorArgs are the arguments of the prometheus.operator components.
 type operatorArgs struct {
 	Client     Client          `alloy:"client,block,optional"`
 	ForwardTo  []args.Receiver `alloy:"forward_to,attr"`
-	Namespaces []string        `alloy:"namespaces,attr,optional"` // of objects; none: all
+	Namespaces []string        `alloy:"namespaces,attr,optional"` // of objects; empty: all
 
-	// KubernetesRole is what the services of service monitors are discovered by:
-	// endpoints or endpointslice. For the other kinds it has no effect.
+	// KubernetesRole is the discovery role for ServiceMonitors: endpoints or endpointslice. It has
+	// no effect on other resources.
 	KubernetesRole string `alloy:"kubernetes_role,attr,optional"`
 
-	Selector   *Selector     `alloy:"selector,block,optional"` // of objects; none: all
+	Selector   *Selector     `alloy:"selector,block,optional"` // of objects; nil: all
 	Clustering *clustering   `alloy:"clustering,block,optional"`
-	Rules      []*args.Rule  `alloy:"rule,block,optional"` // of targets, before those of the object
+	Rules      []*args.Rule  `alloy:"rule,block,optional"` // relabel targets before the object's rules
 	Scrape     scrapeOptions `alloy:"scrape,block,optional"`
 
-	// InformerSyncTimeout is how long the API server may take to answer before the
-	// component is unhealthy. It goes on trying.
+	// InformerSyncTimeout is how long the API server may take to respond before the component
+	// becomes unhealthy. The component keeps retrying.
 	InformerSyncTimeout time.Duration `alloy:"informer_sync_timeout,attr,optional"`
 }
 
@@ -36,7 +36,7 @@ type operatorArgs struct {
 type serviceArgs struct {
 	Operator operatorArgs `alloy:",squash"`
 
-	// AllowFiles lets objects name files of this machine, such as certificates.
+	// AllowFiles lets objects refer to local files, such as certificates.
 	AllowFiles bool `alloy:"allow_arbitrary_file_access,attr,optional"`
 
 	sharesDiscovery bool // from podArgs
@@ -56,7 +56,7 @@ func (a *podArgs) SetToDefault() {
 	a.Operator.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *podArgs) Validate() error {
 	var err error
 	if a.ShareDiscovery && !a.Operator.isClustered() {
@@ -72,19 +72,19 @@ func (a podArgs) toService() serviceArgs {
 	return serviceArgs{Operator: a.Operator, sharesDiscovery: a.ShareDiscovery}
 }
 
-// clustering is the block clustering.
+// clustering is the clustering block.
 type clustering struct {
 	Enabled bool `alloy:"enabled,attr"`
 }
 
-// scrapeOptions is the block scrape: what objects leave open.
+// scrapeOptions is the scrape block. It holds the settings that objects do not specify.
 type scrapeOptions struct {
 	Interval    time.Duration `alloy:"default_scrape_interval,attr,optional"`
-	Timeout     time.Duration `alloy:"default_scrape_timeout,attr,optional"` // the interval, if that is shorter
+	Timeout     time.Duration `alloy:"default_scrape_timeout,attr,optional"` // capped at the interval
 	SampleLimit uint          `alloy:"default_sample_limit,attr,optional"`
 
 	NativeHistograms  bool    `alloy:"scrape_native_histograms,attr,optional"`
-	ClassicHistograms bool    `alloy:"scrape_classic_histograms,attr,optional"` // beside native ones
+	ClassicHistograms bool    `alloy:"scrape_classic_histograms,attr,optional"` // in addition to native ones
 	ConvertToNHCB     bool    `alloy:"convert_classic_histograms_to_nhcb,attr,optional"`
 	BucketLimit       uint    `alloy:"native_histogram_bucket_limit,attr,optional"`
 	BucketFactor      float64 `alloy:"native_histogram_min_bucket_factor,attr,optional"`
@@ -94,7 +94,7 @@ type scrapeOptions struct {
 	StartTimestamps   bool `alloy:"start_timestamp_zero_ingestion,attr,optional"`
 }
 
-// A Selector is a block that says which objects count, by their labels.
+// A Selector is a block that selects objects by their labels.
 type Selector struct {
 	MatchLabels map[string]string `alloy:"match_labels,attr,optional"`
 	Expressions []matchExpression `alloy:"match_expression,block,optional"`
@@ -125,10 +125,10 @@ func (a *serviceArgs) SetToDefault() {
 	a.Operator.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *serviceArgs) Validate() error { return a.Operator.Validate() }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *operatorArgs) Validate() error {
 	errs := []error{a.Client.Validate(), a.Scrape.validate()}
 	if a.KubernetesRole != "endpoints" && a.KubernetesRole != "endpointslice" {
@@ -143,7 +143,7 @@ func (a *operatorArgs) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validate requires times that can be.
+// validate checks the interval and the timeout.
 func (s *scrapeOptions) validate() error {
 	switch {
 	case s.Interval < time.Millisecond:
@@ -154,7 +154,7 @@ func (s *scrapeOptions) validate() error {
 	return nil
 }
 
-// Labels returns s for the library; nil selects everything.
+// Labels converts s to a Kubernetes label selector. A nil Selector matches all objects.
 func (s *Selector) Labels() (labels.Selector, error) {
 	if s == nil {
 		return labels.Everything(), nil
@@ -171,7 +171,7 @@ func (s *Selector) Labels() (labels.Selector, error) {
 // isClustered reports whether the targets are shared among the nodes of a cluster.
 func (a *operatorArgs) isClustered() bool { return a.Clustering != nil && a.Clustering.Enabled }
 
-// toDefaults translates what objects leave open.
+// toDefaults converts s to the engine's type.
 func (s *scrapeOptions) toDefaults() operator.Defaults {
 	return operator.Defaults{
 		Interval: s.Interval, Timeout: min(s.Timeout, s.Interval), SampleLimit: s.SampleLimit,

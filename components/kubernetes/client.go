@@ -11,38 +11,37 @@ import (
 	"github.com/divvy-collector/divvy/kube"
 )
 
-// A Client says where the API server is: at most one of the first two. With
-// neither, the service account of the pod that the collector runs in says it,
-// and how to authenticate.
+// A Client configures the connection to the API server. At most one of APIServer and KubeConfig may
+// be set. With neither, the address and credentials come from the service account of the
+// collector's pod.
 type Client struct {
 	APIServer  args.URL        `alloy:"api_server,attr,optional" check:"optional url"`
-	KubeConfig string          `alloy:"kubeconfig_file,attr,optional"` // says how to authenticate, too
+	KubeConfig string          `alloy:"kubeconfig_file,attr,optional"` // also provides the credentials
 	HTTP       args.HTTPClient `alloy:",squash"`
 }
 
-// SetToDefault sets the defaults of every client.
+// SetToDefault sets the HTTP client defaults.
 func (c *Client) SetToDefault() {
 	*c = Client{}
 	c.HTTP.SetToDefault()
 }
 
-// Validate requires one way to find the API server, the rules of every client,
-// and that no argument of the HTTP client goes without effect.
+// Validate reports conflicting server settings, and HTTP client arguments that are invalid or would
+// have no effect.
 func (c *Client) Validate() error {
 	var unset args.HTTPClient
 	unset.SetToDefault()
 	var unusedErr error
 	switch custom := !reflect.DeepEqual(c.HTTP, unset); {
 	case c.KubeConfig != "" && custom:
-		unusedErr = errors.New("kubeconfig_file says how to connect: remove the HTTP client's arguments, or use api_server")
+		unusedErr = errors.New("kubeconfig_file already configures the connection: remove the HTTP client's arguments, or use api_server")
 	case c.APIServer == "" && custom:
 		unusedErr = errors.New("the HTTP client's arguments need api_server: without it the pod's service account is used")
 	}
 	return errors.Join(c.ValidateServer(), unusedErr)
 }
 
-// ValidateServer is Validate, but for arguments of the HTTP client that go
-// without effect.
+// ValidateServer is like Validate, but allows HTTP client arguments that have no effect.
 func (c *Client) ValidateServer() error {
 	errs := []error{c.HTTP.Validate()}
 	if c.APIServer != "" && c.KubeConfig != "" {
@@ -66,7 +65,7 @@ func (c *Client) Server() config.URL {
 	return config.URL{URL: u}
 }
 
-// Kube returns what package kube makes clients of.
+// Kube converts c to the client configuration of package kube.
 func (c *Client) Kube() kube.Config {
 	return kube.Config{
 		File:   c.KubeConfig,

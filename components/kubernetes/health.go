@@ -9,11 +9,11 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// maxListedInvalid is how many objects that are wrong the health names.
+// maxListedInvalid is the maximum number of invalid objects in the health message.
 const maxListedInvalid = 3
 
-// Health tells what the API server refuses, and which objects are wrong: they
-// harm themselves alone, and so do not make the component unhealthy.
+// Health reports errors from the API server and lists invalid objects. An invalid object does not
+// affect other objects, so it does not make the component unhealthy.
 func (f *operatorScraper) Health() component.Health {
 	h := component.Health{State: component.Healthy, Message: "reading " + string(f.kind)}
 	if err := f.engine.Health(); err != nil {
@@ -30,7 +30,7 @@ func (f *operatorScraper) Health() component.Health {
 	return f.health
 }
 
-// summariseObjects says how many objects there are, and which are wrong.
+// summariseObjects returns a message that counts the objects and lists the invalid ones.
 func summariseObjects(kind string, objects []operator.ObjectStatus) string {
 	var invalid []string
 	for _, o := range objects {
@@ -43,8 +43,8 @@ func summariseObjects(kind string, objects []operator.ObjectStatus) string {
 	case n == 0:
 		return text
 	case n > maxListedInvalid:
-		return fmt.Sprintf("%s, %d of them wrong: %s and %d more", text, n, strings.Join(invalid[:maxListedInvalid], ", "), n-maxListedInvalid)
+		return fmt.Sprintf("%s, %d of them invalid: %s and %d more", text, n, strings.Join(invalid[:maxListedInvalid], ", "), n-maxListedInvalid)
 	default:
-		return fmt.Sprintf("%s, %d of them wrong: %s", text, n, strings.Join(invalid, ", "))
+		return fmt.Sprintf("%s, %d of them invalid: %s", text, n, strings.Join(invalid, ", "))
 	}
 }

@@ -17,24 +17,24 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A jobTranslator makes the jobs that are scraped of those that objects ask for. A
-// job that has not changed is the same pointer as before, and so are settings.
+// A jobTranslator converts the operator engine's jobs to scrape jobs. Unchanged jobs and settings
+// keep their pointers.
 type jobTranslator struct {
 	mu      sync.Mutex
 	options scrapeOptions
 	list    []*operator.Job
-	cache   map[string]translatedJob // by the name of the job
+	cache   map[string]translatedJob // by job name
 }
 
-// translatedJob is a job with what it was made of.
+// A translatedJob is a scrape job with its source.
 type translatedJob struct {
 	from    *operator.Job
 	to      *jobs.Job
-	foreign targetlist.Memo[owner.Key] // by the own labels of the targets
-	own     []telemetry.Labels         // is kept only for its memory
+	foreign targetlist.Memo[owner.Key] // keyed by each target's own labels
+	own     []telemetry.Labels         // a reusable buffer
 }
 
-// setJobs returns the jobs for a list of the engine's.
+// setJobs stores the engine's latest list and returns its translation.
 func (t *jobTranslator) setJobs(list []*operator.Job) []*jobs.Job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -42,8 +42,8 @@ func (t *jobTranslator) setJobs(list []*operator.Job) []*jobs.Job {
 	return t.translateLocked()
 }
 
-// setOptions returns the jobs for the last list under other options; false if there
-// was none, or the options are the same.
+// setOptions translates the last list with new options. It returns false if there is no list yet or
+// the options are unchanged.
 func (t *jobTranslator) setOptions(options scrapeOptions) ([]*jobs.Job, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,7 +76,7 @@ func (t *jobTranslator) latestJobs() []*operator.Job {
 	return t.list
 }
 
-// translateLocked translates list. It needs mu.
+// translateLocked translates list. The caller must hold mu.
 func (t *jobTranslator) translateLocked() []*jobs.Job {
 	cache := make(map[string]translatedJob, len(t.list))
 	out := make([]*jobs.Job, 0, len(t.list))
@@ -93,8 +93,7 @@ func (t *jobTranslator) translateLocked() []*jobs.Job {
 	return out
 }
 
-// translateJob returns the job for j. What the former one was made of may still
-// count.
+// translateJob returns the scrape job for j. It reuses unchanged settings and keys from previous.
 func translateJob(j *operator.Job, previous *translatedJob, o scrapeOptions) *jobs.Job {
 	out := &jobs.Job{
 		Name:    j.Name,
@@ -115,8 +114,7 @@ func translateJob(j *operator.Job, previous *translatedJob, o scrapeOptions) *jo
 	return out
 }
 
-// buildScrapeConfig returns the settings of scrapes in c, with what only the component
-// says.
+// buildScrapeConfig converts c, and adds the options that only the component can set.
 func buildScrapeConfig(c *config.ScrapeConfig, o scrapeOptions) scrape.Config {
 	out := scrape.Config{
 		JobName: c.JobName, Scheme: c.Scheme, MetricsPath: c.MetricsPath, Params: c.Params,
@@ -142,7 +140,7 @@ func buildScrapeConfig(c *config.ScrapeConfig, o scrapeOptions) scrape.Config {
 	for _, p := range c.ScrapeProtocols {
 		out.Protocols = append(out.Protocols, scrape.Protocol(p))
 	}
-	// The library has checked the name; the zero scheme is not reached.
+	// Prometheus has already validated the name, so the conversion cannot fail.
 	out.EscapingScheme, _ = model.ToEscapingScheme(c.MetricNameEscapingScheme)
 	return out
 }

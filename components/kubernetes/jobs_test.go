@@ -35,7 +35,6 @@ func parseScrapeConfig(t *testing.T, text string) *config.ScrapeConfig {
 	return &c
 }
 
-// Whatever an object can say of scrapes gets to them.
 func TestAllScrapeSettingsAreTranslated(t *testing.T) {
 	c := parseScrapeConfig(t, `
 job_name: podMonitor/shop/web/0
@@ -93,8 +92,8 @@ proxy_url: http://proxy:1
 	}
 }
 
-// A job that has not changed is the same as before, so that its pool is left
-// alone; of one whose targets changed the settings are.
+// An unchanged job keeps its pointer, so that its pool is not updated. A job with changed targets
+// keeps its settings.
 func TestTranslatorReusesUnchangedJobs(t *testing.T) {
 	sc := parseScrapeConfig(t, "job_name: j\n")
 	job := func(name, addr string) *operator.Job {
@@ -108,24 +107,24 @@ func TestTranslatorReusesUnchangedJobs(t *testing.T) {
 	second := tr.setJobs([]*operator.Job{a, job("b", "b:2")})
 	switch {
 	case first[0] != second[0]:
-		t.Error("a job that has not changed is another one")
+		t.Error("an unchanged job was replaced")
 	case first[1] == second[1] || first[1].Settings != second[1].Settings:
-		t.Error("a job with other targets must be another one with the same settings")
+		t.Error("a job with changed targets must be a new job with the same settings")
 	case second[1].Targets[0].Get("__address__") != "b:2":
 		t.Errorf("targets %v", second[1].Targets)
 	case second[1].Foreign[0] != owner.StringKey(`{__address__="own:b:2"}`):
-		t.Error("nodes of other software know it by another key")
+		t.Error("the foreign key does not match the target's own labels")
 	}
 	if _, changed := tr.setOptions(scrapeOptions{}); changed {
 		t.Error("the same options change jobs")
 	}
 	third, changed := tr.setOptions(scrapeOptions{HonorMetadata: true})
 	if !changed || third[0].Settings == second[0].Settings || !third[0].Settings.Scrape.HonorMetadata {
-		t.Error("other options do not get to the jobs")
+		t.Error("changed options were not applied to the jobs")
 	}
 }
 
-// What a page tells of a target's way ends where its scrape begins.
+// The relabelling trace of a target ends with the labels that its scrape uses.
 func TestStepsLeadToTheFinalLabels(t *testing.T) {
 	sc := parseScrapeConfig(t, `
 job_name: podMonitor/shop/web/0
@@ -174,6 +173,6 @@ func TestSummaryListsInvalidObjects(t *testing.T) {
 	}
 	f("following 0 probes")
 	f("following 2 probes", false, false)
-	f("following 2 probes, 1 of them wrong: n/b", false, true)
-	f("following 5 probes, 5 of them wrong: n/a, n/b, n/c and 2 more", true, true, true, true, true)
+	f("following 2 probes, 1 of them invalid: n/b", false, true)
+	f("following 5 probes, 5 of them invalid: n/a, n/b, n/c and 2 more", true, true, true, true, true)
 }

@@ -9,14 +9,13 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator"
 )
 
-// operatorDebug is what the component's page shows.
+// operatorDebug is the debug information on the component's page.
 type operatorDebug struct {
 	Objects []objectDebug `alloy:"crds,block,optional"`
 	Targets []targetDebug `alloy:"targets,block,optional"`
 }
 
-// objectDebug is one object: what became of it, and where its scrape
-// configurations can be read.
+// objectDebug holds the reconcile status of one object and the URL of its scrape configurations.
 type objectDebug struct {
 	Namespace     string    `alloy:"namespace,attr"`
 	Name          string    `alloy:"name,attr"`
@@ -25,7 +24,7 @@ type objectDebug struct {
 	ConfigsURL    string    `alloy:"scrape_configs_url,attr,optional"`
 }
 
-// targetDebug is one target, and how its last scrape by this node went.
+// targetDebug is one target with the result of its last scrape by this node.
 type targetDebug struct {
 	Job      string            `alloy:"job,attr"`
 	URL      string            `alloy:"url,attr"`
@@ -36,7 +35,7 @@ type targetDebug struct {
 	Duration time.Duration     `alloy:"last_scrape_duration,attr,optional"`
 }
 
-// DebugInfo shows the objects, those that are wrong first, and the targets.
+// DebugInfo shows the objects, invalid ones first, and the targets.
 func (f *operatorScraper) DebugInfo() any {
 	var d operatorDebug
 	for _, o := range f.listObjects() {
@@ -59,7 +58,7 @@ func (f *operatorScraper) DebugInfo() any {
 	return d
 }
 
-// compareErrorsFirst orders what has an error before what has none.
+// compareErrorsFirst orders non-empty error texts before empty ones.
 func compareErrorsFirst(a, b string) int {
 	switch {
 	case (a == "") == (b == ""):
@@ -70,8 +69,7 @@ func compareErrorsFirst(a, b string) int {
 	return 1
 }
 
-// listObjects returns the status of every object, with what keeps its jobs from
-// being scraped as they ask.
+// listObjects returns the status of every object, including the errors of its scrape pools.
 func (f *operatorScraper) listObjects() []operator.ObjectStatus {
 	objects, errs := f.engine.Objects(), f.pools.Errs()
 	if len(errs) == 0 {
@@ -91,7 +89,7 @@ func (f *operatorScraper) listObjects() []operator.ObjectStatus {
 	return objects
 }
 
-// configsPath is where Handler shows what an object was translated to.
+// configsPath is the path at which Handler serves the scrape configurations of an object.
 const configsPath = "scrapeConfig/"
 
 // Handler shows the scrape configurations of an object as YAML, with secrets

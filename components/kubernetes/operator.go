@@ -23,7 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// PodMonitors is the kind prometheus.operator.podmonitors.
+// PodMonitors returns the component type prometheus.operator.podmonitors.
 func PodMonitors() component.Kind {
 	build := func(env component.Env, a podArgs) (component.Instance[podArgs], error) {
 		f, err := newOperatorScraper(env, operator.PodMonitors, a.toService())
@@ -35,7 +35,7 @@ func PodMonitors() component.Kind {
 	return component.Of[podArgs, component.None]("prometheus.operator.podmonitors", build).Shows(live.Metrics)
 }
 
-// A podMonitorScraper is a follower that can share discovery.
+// A podMonitorScraper is an operatorScraper that can share discovery.
 type podMonitorScraper struct{ *operatorScraper }
 
 // Update replaces the arguments.
@@ -51,23 +51,23 @@ func (p podMonitorScraper) SharesDiscovery() bool {
 // SharingStatus implements component.SharedDiscoverer.
 func (p podMonitorScraper) SharingStatus() hostshare.Status { return p.engine.SharingStatus() }
 
-// Primed reports whether the pods that this node is going to get are known.
+// Primed reports whether the pods that this node will own have been discovered.
 func (p podMonitorScraper) Primed() bool {
 	return p.operatorScraper.Primed() && !p.SharingStatus().IsUnfit
 }
 
-// Probes is the kind prometheus.operator.probes.
+// Probes returns the component type prometheus.operator.probes.
 func Probes() component.Kind {
 	return component.Of[operatorArgs, component.None]("prometheus.operator.probes", newBuildFunc(operator.Probes)).Shows(live.Metrics)
 }
 
-// ScrapeConfigs is the kind prometheus.operator.scrapeconfigs.
+// ScrapeConfigs returns the component type prometheus.operator.scrapeconfigs.
 func ScrapeConfigs() component.Kind {
 	return component.Of[operatorArgs, component.None]("prometheus.operator.scrapeconfigs", newBuildFunc(operator.ScrapeConfigs)).
 		At(component.Experimental).Shows(live.Metrics)
 }
 
-// ServiceMonitors is the kind prometheus.operator.servicemonitors.
+// ServiceMonitors returns the component type prometheus.operator.servicemonitors.
 func ServiceMonitors() component.Kind {
 	build := func(env component.Env, a serviceArgs) (component.Instance[serviceArgs], error) {
 		f, err := newOperatorScraper(env, operator.ServiceMonitors, a)
@@ -79,7 +79,7 @@ func ServiceMonitors() component.Kind {
 	return component.Of[serviceArgs, component.None]("prometheus.operator.servicemonitors", build).Shows(live.Metrics)
 }
 
-// newBuildFunc returns the build function of a kind that follows a resource.
+// newBuildFunc returns the build function of a component that watches one resource kind.
 func newBuildFunc(kind operator.Kind) func(component.Env, operatorArgs) (component.Instance[operatorArgs], error) {
 	return func(env component.Env, a operatorArgs) (component.Instance[operatorArgs], error) {
 		f, err := newOperatorScraper(env, kind, serviceArgs{Operator: a})
@@ -90,7 +90,7 @@ func newBuildFunc(kind operator.Kind) func(component.Env, operatorArgs) (compone
 	}
 }
 
-// A basicScraper is a follower whose arguments say nothing of files.
+// A basicScraper is an operatorScraper that has only the common arguments, and thus no file access.
 type basicScraper struct{ *operatorScraper }
 
 // Update replaces the arguments.
@@ -98,7 +98,7 @@ func (p basicScraper) Update(a operatorArgs) error {
 	return p.operatorScraper.Update(serviceArgs{Operator: a})
 }
 
-// An operatorScraper scrapes what the objects of one kind ask for.
+// An operatorScraper scrapes the targets that the objects of one resource kind define.
 type operatorScraper struct {
 	env            component.Env
 	kind           operator.Kind
@@ -108,13 +108,13 @@ type operatorScraper struct {
 	jobs           jobTranslator
 
 	mu        sync.Mutex
-	args      serviceArgs // that count
+	args      serviceArgs // currently applied
 	forwardTo []telemetry.Sink
 	clustered bool
-	health    component.Health // that was told last
+	health    component.Health // as last reported
 }
 
-// newOperatorScraper asks nothing yet: Run does.
+// newOperatorScraper builds the component. It sends no requests until Run.
 func newOperatorScraper(env component.Env, kind operator.Kind, a serviceArgs) (*operatorScraper, error) {
 	f := &operatorScraper{
 		env: env, kind: kind, standaloneView: cell.New(owner.Alone(env.Self)),
@@ -140,7 +140,6 @@ func newOperatorScraper(env component.Env, kind operator.Kind, a serviceArgs) (*
 	return f, nil
 }
 
-// buildConfig translates the arguments for the engine.
 func (f *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 	o := &a.Operator
 	api, err := o.Client.Kube().REST()
@@ -163,7 +162,7 @@ func (f *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 	}, nil
 }
 
-// selectOwnership returns whose View says who owns a target, and by what leave.
+// selectOwnership returns the View and the lease that decide the ownership of targets.
 func (f *operatorScraper) selectOwnership(a *operatorArgs) (*cell.Cell[owner.View], *schedule.Lease) {
 	if a.isClustered() {
 		return f.env.View, f.env.Lease
@@ -171,7 +170,7 @@ func (f *operatorScraper) selectOwnership(a *operatorArgs) (*cell.Cell[owner.Vie
 	return f.standaloneView, nil
 }
 
-// Run follows the objects and scrapes until ctx is done.
+// Run watches the objects and scrapes their targets until ctx is done.
 func (f *operatorScraper) Run(ctx context.Context) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
@@ -179,8 +178,8 @@ func (f *operatorScraper) Run(ctx context.Context) error {
 	return f.pools.Run(ctx)
 }
 
-// Update replaces the arguments. Jobs stay as they are until all that the new
-// ones ask for was seen.
+// Update applies new arguments. The current jobs keep running until the engine has synced with the
+// new arguments.
 func (f *operatorScraper) Update(a serviceArgs) error {
 	cfg, err := f.buildConfig(a)
 	if err != nil {
@@ -199,8 +198,8 @@ func (f *operatorScraper) Update(a serviceArgs) error {
 	return nil
 }
 
-// needsRelist reports whether a asks for other objects, or for something else to be
-// made of them, than the arguments before: then all is read again.
+// needsRelist reports whether a changes the selection of objects or their translation, so that all
+// objects must be listed again.
 func (f *operatorScraper) needsRelist(a serviceArgs) bool {
 	f.mu.Lock()
 	before := f.args
@@ -212,8 +211,8 @@ func (f *operatorScraper) needsRelist(a serviceArgs) bool {
 	return !reflect.DeepEqual(before, a)
 }
 
-// applyArguments hands the receivers to the pools. A list of the same receivers stays the
-// same sink, so that series need not be resolved again.
+// applyArguments stores a and passes the receivers to the pools. If the receivers are unchanged, it
+// keeps the sink, so that series need not be resolved again.
 func (f *operatorScraper) applyArguments(a serviceArgs) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -225,7 +224,7 @@ func (f *operatorScraper) applyArguments(a serviceArgs) {
 	}
 }
 
-// Primed reports whether all that there is to share is known.
+// Primed reports whether all targets have been discovered and applied, or clustering is off.
 func (f *operatorScraper) Primed() bool {
 	return !f.isClustered() || f.engine.Synced() && f.pools.Applied()
 }
@@ -244,7 +243,7 @@ func (f *operatorScraper) isClustered() bool {
 	return f.clustered
 }
 
-// ReceiveMessage takes a note about targets that another node took over.
+// ReceiveMessage receives a peer's message about targets that it took over.
 func (f *operatorScraper) ReceiveMessage(from string, message []byte) {
 	f.pools.ReceiveMessage(from, message)
 }

@@ -26,8 +26,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// The powers are found by their types: one whose method has another signature
-// would be lost without a word.
+// Optional interfaces are detected by type assertion, so a method with the wrong signature would be
+// ignored silently.
 var (
 	_ component.Scraper         = basicScraper{}
 	_ component.Relabeller      = basicScraper{}
@@ -48,7 +48,7 @@ func decodeArguments(body string, sink telemetry.Sink, v any) error {
 	return vm.New(file).Evaluate(vm.NewScope(map[string]any{"sink": args.Receiver{Sink: sink}}), v)
 }
 
-// newTestEnv is what an instance is lent. All connections lead to one server.
+// newTestEnv returns an environment in which all connections go to one server.
 func newTestEnv(t *testing.T, to net.Addr) component.Env {
 	return component.Env{
 		ID: "prometheus.operator.podmonitors.default", Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
@@ -59,8 +59,7 @@ func newTestEnv(t *testing.T, to net.Addr) component.Env {
 	}
 }
 
-// What receivers there are, and who shares the work, is no reason to read
-// everything again.
+// Changes to the receivers or to clustering do not cause a relist.
 func TestOnlyRelevantArgumentsCauseRelist(t *testing.T) {
 	read := func(body string) (a serviceArgs) {
 		t.Helper()
@@ -114,8 +113,8 @@ func TestValidateReportsInvalidArguments(t *testing.T) {
 	f("clustering { }", "enabled")
 }
 
-// A node that starts while the API server is away takes no part, says why, and
-// has no targets.
+// A node that starts while the API server is unreachable is not primed, reports the reason and has
+// no targets.
 func TestUnreachableAPIServerDelaysPriming(t *testing.T) {
 	var a operatorArgs
 	body := "forward_to = [sink]\ninformer_sync_timeout = \"20ms\"\nclient {\napi_server = \"http://127.0.0.1:1\"\n}\nclustering {\nenabled = true\n}"
@@ -139,7 +138,7 @@ func TestUnreachableAPIServerDelaysPriming(t *testing.T) {
 		}
 	}
 	if f.Primed() || len(f.Targets()) > 0 || len(f.DebugInfo().(operatorDebug).Objects) > 0 {
-		t.Error("takes part with what it cannot know")
+		t.Error("the component is primed, or has targets or objects, without an API server")
 	}
 	stop()
 	if err := <-done; err != nil {
@@ -180,7 +179,7 @@ spec:
   podMetricsEndpoints: [{port: http}]
 `
 
-// From an object in a real API server to a series: and what is wrong is told.
+// An object in a real API server produces a series, and invalid objects are reported.
 func TestObjectsAreScrapedAndReported(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a Kubernetes API server")
@@ -258,18 +257,18 @@ func TestObjectsAreScrapedAndReported(t *testing.T) {
 	}
 }
 
-// checkReportedStatus requires that an instance tells what there is to know of the
-// monitors.
+// checkReportedStatus checks the health, debug information, targets and scrape configurations of
+// the monitors.
 func checkReportedStatus(t *testing.T, f basicScraper) {
 	t.Helper()
 	h := f.Health()
-	if !f.Primed() || h.State != component.Healthy || !strings.Contains(h.Message, "2 podmonitors, 1 of them wrong: shop/wrong") {
+	if !f.Primed() || h.State != component.Healthy || !strings.Contains(h.Message, "2 podmonitors, 1 of them invalid: shop/wrong") {
 		t.Errorf("primed %t, health %v", f.Primed(), h)
 	}
 	d := f.DebugInfo().(operatorDebug)
 	if len(d.Objects) != 2 || d.Objects[0].Name != "wrong" || !strings.Contains(d.Objects[0].Err, "relabelConfigs: [0]: invalid regex") ||
 		d.Objects[1].Name != "web" || d.Objects[1].Err != "" || len(d.Targets) != 1 {
-		t.Errorf("told: %+v", d)
+		t.Errorf("debug info: %+v", d)
 	}
 	list := f.Targets()
 	if len(list) != 1 || list[0].URL != "http://10.0.0.1:9090/metrics" || !list[0].Clustered || f.Census().Count != 1 {
@@ -278,7 +277,7 @@ func checkReportedStatus(t *testing.T, f basicScraper) {
 	discovered, _ := f.Discovered(list[0].Key)
 	traces := f.Explain(func(_, after telemetry.Labels) bool { return after.String() == status.HideLabels(discovered).String() })
 	if len(traces) != 1 || traces[0].Before.Get("__meta_kubernetes_pod_container_port_name") != "http" {
-		t.Errorf("ways to %s: %+v", discovered, traces)
+		t.Errorf("relabelling traces of %s: %+v", discovered, traces)
 	}
 	dropped := f.Explain(func(_, after telemetry.Labels) bool { return after.IsEmpty() })
 	if len(dropped) != 1 || dropped[0].Before.Get("__meta_kubernetes_pod_container_port_name") != "http-admin" || dropped[0].Steps[len(dropped[0].Steps)-1].Kept {

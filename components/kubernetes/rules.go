@@ -23,17 +23,17 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// MimirRules is the kind mimir.rules.kubernetes.
+// MimirRules returns the component type mimir.rules.kubernetes.
 func MimirRules() component.Kind {
 	return component.Of[mimirRules, component.None]("mimir.rules.kubernetes", newObjectWriter[mimirRules])
 }
 
-// LokiRules is the kind loki.rules.kubernetes.
+// LokiRules returns the component type loki.rules.kubernetes.
 func LokiRules() component.Kind {
 	return component.Of[lokiRules, component.None]("loki.rules.kubernetes", newObjectWriter[lokiRules])
 }
 
-// ruleArguments are what both kinds have.
+// ruleArguments are shared by mimir.rules.kubernetes and loki.rules.kubernetes.
 type ruleArguments struct {
 	Address    string            `alloy:"address,attr" check:"url"`
 	Tenant     string            `alloy:"tenant_id,attr,optional"`
@@ -50,7 +50,7 @@ type mimirRules struct {
 	Common    ruleArguments  `alloy:",squash"`
 	Prefix    string         `alloy:"mimir_namespace_prefix,attr,optional"`
 	Separator string         `alloy:"mimir_namespace_separator,attr,optional"`
-	Template  string         `alloy:"mimir_namespace_template,attr,optional"` // only divvy has it
+	Template  string         `alloy:"mimir_namespace_template,attr,optional"` // a divvy extension
 	HTTPPath  string         `alloy:"prometheus_http_prefix,attr,optional"`
 	Matchers  *mimirMatchers `alloy:"extra_query_matchers,block,optional"`
 }
@@ -63,7 +63,7 @@ type mimirMatcher struct {
 	Name      string `alloy:"name,attr"`
 	MatchType string `alloy:"match_type,attr"`
 	Value     string `alloy:"value,attr,optional"`
-	FromLabel string `alloy:"value_from_label,attr,optional"` // of the object
+	FromLabel string `alloy:"value_from_label,attr,optional"` // a label of the object
 }
 
 // lokiRules are the arguments of loki.rules.kubernetes.
@@ -71,7 +71,7 @@ type lokiRules struct {
 	Common    ruleArguments `alloy:",squash"`
 	Prefix    string        `alloy:"loki_namespace_prefix,attr,optional"`
 	Separator string        `alloy:"loki_namespace_separator,attr,optional"`
-	Template  string        `alloy:"loki_namespace_template,attr,optional"` // only divvy has it
+	Template  string        `alloy:"loki_namespace_template,attr,optional"` // a divvy extension
 	Matchers  *lokiMatchers `alloy:"extra_query_matchers,block,optional"`
 }
 
@@ -97,22 +97,23 @@ func (a *lokiRules) SetToDefault() {
 	a.Common.HTTP.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *mimirRules) Validate() error {
 	_, err := a.buildSettings()
 	return errors.Join(a.Common.validate(), err, checkNaming("mimir", a.Prefix, a.Separator))
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *lokiRules) Validate() error {
 	_, err := a.buildSettings()
 	return errors.Join(a.Common.validate(), err, checkNaming("loki", a.Prefix, a.Separator))
 }
 
-// checkNaming requires what says whose a namespace of the ruler is.
+// checkNaming requires a prefix and a separator, which identify the ruler namespaces that the
+// component owns.
 func checkNaming(server, prefix, separator string) error {
 	if prefix == "" || separator == "" {
-		return fmt.Errorf("%s_namespace_prefix and %[1]s_namespace_separator must not be empty: they say which rules are yours", server)
+		return fmt.Errorf("%s_namespace_prefix and %[1]s_namespace_separator must not be empty: they identify the rules that this component owns", server)
 	}
 	return nil
 }
@@ -130,7 +131,7 @@ func (a *ruleArguments) validate() error {
 	return errors.Join(errs...)
 }
 
-// buildSettings returns how objects become rules.
+// buildSettings returns the settings for converting objects to rules.
 func (a mimirRules) buildSettings() (rules.Settings, error) {
 	s := rules.Settings{Language: rules.PromQL, Prefix: a.Prefix, Separator: a.Separator, Labels: a.Common.Labels}
 	var err error
@@ -153,7 +154,7 @@ func (a mimirRules) buildSettings() (rules.Settings, error) {
 	return s, nil
 }
 
-// buildSettings returns how objects become rules.
+// buildSettings returns the settings for converting objects to rules.
 func (a lokiRules) buildSettings() (rules.Settings, error) {
 	s := rules.Settings{Language: rules.LogQL, Prefix: a.Prefix, Separator: a.Separator, Labels: a.Common.Labels}
 	var err error
@@ -173,7 +174,6 @@ func (a lokiRules) buildSettings() (rules.Settings, error) {
 	return s, nil
 }
 
-// parseMatchType reads how a matcher compares.
 func parseMatchType(text string) (labels.MatchType, error) {
 	for _, t := range []labels.MatchType{labels.MatchEqual, labels.MatchNotEqual, labels.MatchRegexp, labels.MatchNotRegexp} {
 		if t.String() == text {
@@ -183,7 +183,7 @@ func parseMatchType(text string) (labels.MatchType, error) {
 	return 0, fmt.Errorf("match_type %q is unknown: use =, !=, =~ or !~", text)
 }
 
-// commonArguments returns what both kinds have, and the path of the API below the address.
+// commonArguments returns the shared arguments and the API path relative to the address.
 func (a mimirRules) commonArguments() (ruleArguments, string) {
 	if a.Common.Legacy {
 		return a.Common, "/api/v1/rules"
@@ -198,22 +198,23 @@ func (a lokiRules) commonArguments() (ruleArguments, string) {
 	return a.Common, "/loki/api/v1/rules"
 }
 
-// A rulerArguments is the arguments of a kind that writes rules.
+// rulerArguments are the arguments of a component that writes rules.
 type rulerArguments interface {
 	buildSettings() (rules.Settings, error)
 	commonArguments() (ruleArguments, string)
 }
 
-// A writer keeps a server equal to objects. Only one in the cluster may write at a time.
+// A writer keeps a server in sync with Kubernetes objects. Only one node of the cluster may write
+// at a time.
 type writer interface {
 	Write(ctx context.Context, isOwner func() bool) error
 	Status() rules.Status
 }
 
-// writerArguments is the arguments of one kind.
+// writerArguments are the arguments of an objectWriter.
 type writerArguments interface {
 	newWriter(env component.Env) (writer, error)
-	itemName() string // what the server gets
+	itemName() string // "rules" or "alert routes"
 }
 
 func (a mimirRules) newWriter(env component.Env) (writer, error) {
@@ -225,7 +226,7 @@ func (a lokiRules) newWriter(env component.Env) (writer, error) {
 func (mimirRules) itemName() string { return "rules" }
 func (lokiRules) itemName() string  { return "rules" }
 
-// newRulesWriter returns the writer of what a says, about data of this sort.
+// newRulesWriter returns a writer of rules for the signal, which is metrics or logs.
 func newRulesWriter(env component.Env, a rulerArguments, signal string) (writer, error) {
 	cfg, err := buildRulesConfig(env, a)
 	if err != nil {
@@ -237,17 +238,17 @@ func newRulesWriter(env component.Env, a rulerArguments, signal string) (writer,
 	return rules.New(cfg), nil
 }
 
-// An objectWriter writes while this node is the one that does.
+// An objectWriter runs a writer while this node owns the task.
 type objectWriter[A writerArguments] struct {
 	env   component.Env
 	tasks *once.Tasks
 
 	mu          sync.Mutex
 	writer      writer
-	cancelWrite context.CancelFunc // ends the work of writer
+	cancelWrite context.CancelFunc // stops the running writer
 }
 
-// newObjectWriter asks nothing yet: Run does.
+// newObjectWriter builds the component. It sends no requests until Run.
 func newObjectWriter[A writerArguments](env component.Env, a A) (component.Instance[A], error) {
 	w := &objectWriter[A]{env: env, tasks: once.New(env.Once(true))}
 	if err := w.Update(a); err != nil {
@@ -257,7 +258,7 @@ func newObjectWriter[A writerArguments](env component.Env, a A) (component.Insta
 	return w, nil
 }
 
-// Update writes by other arguments from now on.
+// Update replaces the writer.
 func (w *objectWriter[A]) Update(a A) error {
 	next, err := a.newWriter(w.env)
 	if err != nil {
@@ -272,7 +273,8 @@ func (w *objectWriter[A]) Update(a A) error {
 	return nil
 }
 
-// runWriter writes while this node is the one that does: with other arguments after an Update.
+// runWriter runs the current writer while this node owns the task, and switches to the new one
+// after an Update.
 func (w *objectWriter[A]) runWriter(ctx context.Context, turn *once.Turn) []byte {
 	for ctx.Err() == nil {
 		w.mu.Lock()
@@ -281,7 +283,7 @@ func (w *objectWriter[A]) runWriter(ctx context.Context, turn *once.Turn) []byte
 		w.cancelWrite = cancel
 		w.mu.Unlock()
 		if err := writer.Write(writeCtx, turn.Mine); err != nil {
-			w.env.Log.Error("nothing is written", "err", err)
+			w.env.Log.Error("cannot sync objects to the server", "err", err)
 			<-writeCtx.Done()
 		}
 		cancel()
@@ -289,7 +291,6 @@ func (w *objectWriter[A]) runWriter(ctx context.Context, turn *once.Turn) []byte
 	return nil
 }
 
-// buildRulesConfig translates the arguments for the engine.
 func buildRulesConfig(env component.Env, a rulerArguments) (rules.Config, error) {
 	common, path := a.commonArguments()
 	settings, err := a.buildSettings()
@@ -318,8 +319,8 @@ func buildRulesConfig(env component.Env, a rulerArguments) (rules.Config, error)
 	}, nil
 }
 
-// findKubeconfig returns the file that says where the API server is: that of $KUBECONFIG, or
-// outside of a pod the user's own; "": there is none.
+// findKubeconfig returns $KUBECONFIG or, outside a pod, the user's default kubeconfig file. It
+// returns "" if there is none.
 func findKubeconfig() string {
 	if file := os.Getenv("KUBECONFIG"); file != "" || os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
 		return file
@@ -332,18 +333,18 @@ func findKubeconfig() string {
 	return file
 }
 
-// Run writes whenever it is this node's turn, until ctx is done.
+// Run writes whenever this node owns the task, until ctx is done.
 func (w *objectWriter[A]) Run(ctx context.Context) error {
 	w.tasks.Run(ctx)
 	return nil
 }
 
-// ReceiveMessage takes a note from the node that wrote before.
+// ReceiveMessage receives a message from the task's previous owner.
 func (w *objectWriter[A]) ReceiveMessage(from string, message []byte) {
 	w.tasks.ReceiveMessage(from, message)
 }
 
-// itemName says what the server gets.
+// itemName returns the name of the written items, for messages.
 func (w *objectWriter[A]) itemName() string {
 	var a A
 	return a.itemName()
@@ -356,8 +357,8 @@ func (w *objectWriter[A]) status() (status rules.Status, isOwner bool, ownerName
 	return w.writer.Status(), ownerName == w.env.Self, ownerName
 }
 
-// Health names what keeps the rules from being up to date. Objects that are wrong harm
-// themselves alone.
+// Health reports errors that prevent syncing. Invalid objects are counted, but do not make the
+// component unhealthy.
 func (w *objectWriter[A]) Health() component.Health {
 	s, isOwner, ownerName := w.status()
 	switch {
@@ -374,22 +375,22 @@ func (w *objectWriter[A]) Health() component.Health {
 	}
 	text := fmt.Sprintf("the server has the %s of %d objects", w.itemName(), len(s.Objects)-invalid)
 	if invalid > 0 {
-		text += fmt.Sprintf("; %d are refused", invalid)
+		text += fmt.Sprintf("; %d are rejected", invalid)
 	}
 	if s.Warning != "" {
 		text += "; " + s.Warning
 	}
 	if len(s.Others) > 0 {
-		text += "; somebody else writes there, too"
+		text += "; another client also writes to this server"
 	}
 	return component.Health{State: component.Healthy, Message: text, Since: s.Since}
 }
 
-// rulesDebug is what the component's page shows.
+// rulesDebug is the debug information on the component's page.
 type rulesDebug struct {
 	WrittenBy string        `alloy:"written_by,attr"`
 	Warning   string        `alloy:"warning,attr,optional"`
-	Others    []string      `alloy:"namespaces_of_others,attr,optional"` // that have our prefix
+	Others    []string      `alloy:"namespaces_of_others,attr,optional"` // with this component's prefix
 	Replaced  []string      `alloy:"written_by_others,attr,optional"`
 	Objects   []rulesObject `alloy:"object,block,optional"`
 }
@@ -402,7 +403,7 @@ type rulesObject struct {
 	Error     string `alloy:"error,attr,optional"`
 }
 
-// DebugInfo shows each object, and why the ruler refuses it.
+// DebugInfo shows each object, with the reason if the ruler rejected it.
 func (w *objectWriter[A]) DebugInfo() any {
 	s, _, ownerName := w.status()
 	out := rulesDebug{WrittenBy: ownerName, Warning: s.Warning}

@@ -21,7 +21,7 @@ func (f *operatorScraper) Targets() []status.Target {
 	return list
 }
 
-// Summaries yields the targets in short: see component.Summarizer.
+// Summaries yields a summary of each target: see component.Summarizer.
 func (f *operatorScraper) Summaries(yield func(status.Target) bool) {
 	clustered := f.isClustered()
 	for t := range f.pools.Summaries {
@@ -31,14 +31,14 @@ func (f *operatorScraper) Summaries(yield func(status.Target) bool) {
 	}
 }
 
-// Census returns which targets there are, in short: see component.Scraper.
+// Census summarises the target list: see component.Scraper.
 func (f *operatorScraper) Census() status.Census {
 	c := f.pools.Census()
 	c.Component, c.Clustered = f.env.ID, f.isClustered()
 	return c
 }
 
-// Costs returns what the targets cost: see component.Weigher.
+// Costs returns the cost of each target: see component.Weigher.
 func (f *operatorScraper) Costs() []status.Cost {
 	costs, shared := f.pools.Costs(), f.isClustered()
 	for i := range costs {
@@ -53,21 +53,20 @@ func (f *operatorScraper) Scrapes(key owner.Key) []status.Scrape { return f.pool
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
 func (f *operatorScraper) NewProbe(key owner.Key) *probe.Target { return f.pools.NewProbe(key) }
 
-// Discovered returns the labels that a target has after its rules: see
-// component.Scraper. Explain tells what was before them.
+// Discovered returns a target's labels after relabelling: see component.Scraper. Explain returns
+// the labels before relabelling.
 func (f *operatorScraper) Discovered(key owner.Key) (telemetry.Labels, bool) {
 	return f.pools.Discovered(key)
 }
 
-// Origins returns the same of all targets that are wanted, by key: see
-// component.Scraper.
+// Origins is like Discovered for all selected targets: see component.Scraper.
 func (f *operatorScraper) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	return f.pools.Origins(wanted)
 }
 
-// Explain returns the ways of targets through the rules of their jobs: see
-// component.Relabeller. Of those that the rules drop only so many are told:
-// most jobs drop most of what there is.
+// Explain traces targets through the relabel rules of their jobs: see component.Relabeller. It
+// returns at most maxDropped dropped targets, because most jobs drop most of the discovered
+// targets.
 func (f *operatorScraper) Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	var out []status.Relabelling
 	for _, j := range f.jobs.copyLatest() {
@@ -95,12 +94,11 @@ func (f *operatorScraper) Explain(wanted func(before, after telemetry.Labels) bo
 	return out
 }
 
-// maxDropped is how many dropped targets are told.
+// maxDropped limits the number of dropped targets that Explain returns.
 const maxDropped = 2000
 
-// traceRules returns what each rule makes of a target. One builder goes from rule to
-// rule: what a rule for many labels does depends on the order in which those
-// before have added them.
+// traceRules returns a target's labels after each rule. All rules share one builder, because the
+// result of a rule such as labelmap depends on the order in which earlier rules added labels.
 func traceRules(before telemetry.Labels, rules []*relabel.Config) []status.Rule {
 	out := make([]status.Rule, 0, len(rules))
 	b, read := labels.NewBuilder(before), labels.NewScratchBuilder(16)
@@ -117,7 +115,7 @@ func traceRules(before telemetry.Labels, rules []*relabel.Config) []status.Rule 
 	return out
 }
 
-// formatRule returns a rule as people read it.
+// formatRule returns a rule as one readable line.
 func formatRule(c *relabel.Config) string {
 	r := args.Rule{
 		Separator: c.Separator, Regex: args.Regex(c.Regex.String()), Modulus: c.Modulus,

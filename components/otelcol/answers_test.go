@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// A login page is no receiver, and one internal error no reason to give data up.
+// A redirect to a login page is not a delivery, and an internal error is no reason to drop data.
 func TestRedirectsAndServerErrorsAreRetried(t *testing.T) {
 	var mu sync.Mutex
 	var requests []string
@@ -22,7 +22,7 @@ func TestRedirectsAndServerErrorsAreRetried(t *testing.T) {
 		case 1:
 			http.Redirect(w, r, "/login", http.StatusFound)
 		case 2:
-			w.WriteHeader(http.StatusFound) // without a place
+			w.WriteHeader(http.StatusFound) // without a Location header
 		case 3, 4:
 			http.Error(w, "oops", http.StatusInternalServerError)
 		}
@@ -50,11 +50,12 @@ otelcol.exporter.otlphttp "out" {
 	waitFor(t, func() bool { return len(got()) == 5 }, func() string { return fmt.Sprint(got()) })
 	n.stop()
 	if want := slices.Repeat([]string{"POST /v1/traces"}, 5); !slices.Equal(got(), want) {
-		t.Errorf("the receiver was asked for %q; want %q", got(), want)
+		t.Errorf("the receiver got the requests %q; want %q", got(), want)
 	}
 }
 
-// A sender is asked to try again only where that can help. Behind batches it hears of nothing else.
+// A sender gets a retryable status only if a retry can help. A batch processor hides all other
+// errors from it.
 func TestFailedStatementIsNotRetryable(t *testing.T) {
 	f := func(first string, want int) {
 		t.Helper()
@@ -67,7 +68,7 @@ otelcol.processor.transform "x" { error_mode = "propagate"; statements { trace =
 			t.Fatal(err)
 		}
 		if resp.Body.Close(); resp.StatusCode != want {
-			t.Errorf("with %s first the answer is %s; want %d", first, resp.Status, want)
+			t.Errorf("with %s first the status is %s; want %d", first, resp.Status, want)
 		}
 	}
 	f("processor.transform", http.StatusInternalServerError)

@@ -14,8 +14,8 @@ import (
 	"go.opentelemetry.io/collector/confmap"
 )
 
-// A manualRow is one argument or block of the manual. Block is the innermost block of an
-// argument, but all blocks on the way to a block, whose Name is empty.
+// A manualRow is one argument or block in the manual. For an argument, Block is the innermost
+// block. For a block, Block is the whole path and Name is empty.
 type manualRow struct{ Component, Block, Name, Type, Required, Default string }
 
 func readManualRows(t *testing.T) (list []manualRow) {
@@ -32,8 +32,7 @@ func readManualRows(t *testing.T) (list []manualRow) {
 	return list
 }
 
-// A blockLocation is a block of a component: the names of the language, and the key of the
-// configuration.
+// A blockLocation holds the argument path and the upstream key of a block.
 type blockLocation struct {
 	path, key []string
 	schema    *schema
@@ -51,7 +50,7 @@ func (s *schema) listBlocks(at blockLocation) []blockLocation {
 	return list
 }
 
-// indexKinds returns the components with their shapes, by name.
+// indexKinds returns the component types by name, with their schemas set.
 func indexKinds() map[string]*kind {
 	all := map[string]*kind{}
 	for _, k := range listCollectorKinds() {
@@ -61,8 +60,8 @@ func indexKinds() map[string]*kind {
 	return all
 }
 
-// Every documented argument takes a value that fits, and has the documented default; what
-// does not is in deviations.
+// Every documented argument accepts a value of its type and has the documented default, unless it
+// is listed in deviations.
 func TestArgumentsMatchTheManual(t *testing.T) {
 	all, locations := indexKinds(), map[string][]blockLocation{}
 	for name, k := range all {
@@ -85,12 +84,12 @@ func TestArgumentsMatchTheManual(t *testing.T) {
 	}
 	for id := range deviations {
 		if !missed[id] {
-			t.Errorf("%s deviates no more", id)
+			t.Errorf("%s no longer deviates", id)
 		}
 	}
 }
 
-// findMismatches says what is wrong with an argument.
+// findMismatches returns the differences between an argument and its documentation.
 func (r manualRow) findMismatches(k *kind, list []blockLocation) (mismatches []string) {
 	if r.Name == "" {
 		if !slices.ContainsFunc(list, func(p blockLocation) bool { return strings.Join(p.path, " > ") == r.Block }) {
@@ -124,8 +123,8 @@ func (r manualRow) findMismatches(k *kind, list []blockLocation) (mismatches []s
 	return mismatches
 }
 
-// evaluateBlock evaluates the block at path with the text in it, and returns the component's
-// configuration, unchecked.
+// evaluateBlock evaluates text as the body of the block at path, and returns the upstream
+// configuration without validating it.
 func (k *kind) evaluateBlock(path []string, text string) (any, error) {
 	for _, name := range slices.Backward(path) {
 		text = name + " {\n" + text + "\n}"
@@ -155,7 +154,7 @@ func (k *kind) evaluateBlock(path []string, text string) (any, error) {
 	return cfg, confmap.NewFromStringMap(m).Unmarshal(cfg)
 }
 
-// defaultValue returns what f is in the configuration if its block is there and empty.
+// defaultValue returns the upstream value of f when its block is present and empty.
 func (k *kind) defaultValue(p blockLocation, f field) any {
 	cfg, err := k.evaluateBlock(p.path, "")
 	if err != nil {
@@ -206,7 +205,7 @@ func (r manualRow) sampleValue() string {
 	return `"x"`
 }
 
-// sampleValues by name or by how the type begins; the first that fits counts.
+// sampleValues are matched by name or by type prefix. The first match is used.
 var sampleValues = []struct{ name, typ, value string }{
 	{name: "read_buffer_size", value: `"1MiB"`}, {name: "write_buffer_size", value: `"1MiB"`},
 	{name: "max_recv_msg_size", value: `"1MiB"`}, {name: "max_request_body_size", value: `"1MiB"`},
@@ -228,10 +227,10 @@ var deviations = map[string]string{
 	"header.action":                              setOnCreation,
 	".output_paths":                              setOnCreation,
 	".verbosity":                                 setOnCreation,
-	"batch.max_size":                             "no effect: the store stands for the queue",
-	"batch.min_size":                             "no effect: the store stands for the queue",
-	"batch.sizer":                                "no effect: the store stands for the queue",
-	"sending_queue.sizer":                        "no effect: the store stands for the queue",
+	"batch.max_size":                             "no effect: the store replaces the upstream queue",
+	"batch.min_size":                             "no effect: the store replaces the upstream queue",
+	"batch.sizer":                                "no effect: the store replaces the upstream queue",
+	"sending_queue.sizer":                        "no effect: the store replaces the upstream queue",
 	".logs_endpoint":                             setOnCreation,
 	".metrics_endpoint":                          setOnCreation,
 	".traces_endpoint":                           setOnCreation,
@@ -247,7 +246,7 @@ var deviations = map[string]string{
 	".metrics_flush_interval":                    setOnCreation,
 	".virtual_node_peer_attributes":              setOnCreation,
 	"explicit.buckets":                           "the same, written in another way",
-	"queue.sizer":                                "no effect: the store stands for the queue",
+	"queue.sizer":                                "no effect: the store replaces the upstream queue",
 	"enforcement_policy.min_time":                setOnCreation,
 	"grpc.max_recv_msg_size":                     setOnCreation,
 	"http.compression_algorithms":                setOnCreation,
@@ -275,7 +274,7 @@ var deviations = map[string]string{
 	"sort_by.location":                   setOnCreation,
 	"thrift_http.compression_algorithms": setOnCreation,
 	"thrift_http.max_request_body_size":  setOnCreation,
-	"multiline.line_end_pattern":         "over UDP one that matches nothing",
+	"multiline.line_end_pattern":         "for UDP it is a pattern that never matches",
 
 	"otelcol.exporter.kafka .encoding":                 "each signal has that default",
 	"otelcol.receiver.kafka .brokers":                  "it is optional, as in the Collector",
@@ -288,5 +287,5 @@ var deviations = map[string]string{
 	"otelcol.receiver.kafka traces.topics":             setOnCreation,
 }
 
-// setOnCreation is the reason of defaults that the component sets itself when it is made.
-const setOnCreation = "set when the component is made"
+// setOnCreation is the reason for defaults that the component applies when it is created.
+const setOnCreation = "set when the component is created"

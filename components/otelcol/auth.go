@@ -13,7 +13,8 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// An extension is one component of otelcol.auth or otelcol.storage, which others use.
+// An extension is an otelcol.auth or otelcol.storage component. Other components refer to its
+// handler.
 type extension struct {
 	kind    *kind
 	env     kinds.Env
@@ -21,13 +22,13 @@ type extension struct {
 	desired *cell.Cell[*otel.Extension]
 }
 
-// newExtension builds an instance that does not run yet.
 func (k *kind) newExtension(env kinds.Env, args any) (kinds.Instance[any], error) {
 	e := &extension{kind: k, env: env, desired: cell.New[*otel.Extension](nil)}
 	return e, e.Update(args)
 }
 
-// Update exports another extension, so that whoever uses the last one is updated, too.
+// Update exports a new extension if the arguments have changed, so that the components that use it
+// are updated too.
 func (e *extension) Update(args any) error {
 	cfg, m, err := e.kind.buildConfig(args)
 	if err != nil || e.last != nil && reflect.DeepEqual(m, e.last) {
@@ -44,7 +45,8 @@ func (e *extension) Update(args any) error {
 	return nil
 }
 
-// findClientInfoNeeds returns what an extension reads of the sender of data.
+// findClientInfoNeeds returns the headers and auth attributes of incoming requests that an
+// extension reads.
 func findClientInfoNeeds(cfg component.Config) (needs otel.Needs) {
 	setter, ok := cfg.(*headerssetterextension.Config)
 	if !ok {
@@ -61,7 +63,7 @@ func findClientInfoNeeds(cfg component.Config) (needs otel.Needs) {
 	return needs
 }
 
-// Run runs the extension, and each that replaces it.
+// Run runs the current extension, and switches to its replacement after each update.
 func (e *extension) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		current, changed := e.desired.Get()

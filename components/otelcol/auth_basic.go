@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// basicAuthConfig is the library's configuration, but it may have both blocks.
+// basicAuthConfig is the upstream configuration, but allows client_auth and htpasswd together.
 type basicAuthConfig basicauthextension.Config
 
-// Validate checks the side that sends, or says that there is no side.
+// Validate checks both blocks and requires at least one.
 func (p *basicAuthConfig) Validate() error {
 	if p.Htpasswd != nil && p.Htpasswd.File == "" && p.Htpasswd.Inline == "" {
 		return errors.New("'htpasswd' needs file or inline")
@@ -27,9 +27,9 @@ func (p *basicAuthConfig) Validate() error {
 	return (&basicauthextension.Config{ClientAuth: p.ClientAuth}).Validate()
 }
 
-// newBasicAuthFactory makes the library's extension for passwords. There it either sends a password or
-// checks those of others. Here it does both, as in Alloy: without htpasswd it lets in who has
-// the password that it sends.
+// newBasicAuthFactory wraps the upstream extension, which is either a client or a server
+// authenticator. As in Alloy, the result can be both. Without htpasswd it accepts the credentials
+// that it sends.
 func newBasicAuthFactory() library.Factory {
 	f := basicauthextension.NewFactory()
 	create := func(ctx context.Context, s library.Settings, cfg component.Config) (library.Extension, error) {
@@ -54,31 +54,31 @@ func newBasicAuthFactory() library.Factory {
 	return library.NewFactory(f.Type(), func() component.Config { return &basicAuthConfig{} }, create, component.StabilityLevelBeta)
 }
 
-// A clientAuth adds a password to requests.
+// A clientAuth adds credentials to outgoing requests.
 type clientAuth interface {
 	library.Extension
 	RoundTripper(http.RoundTripper) (http.RoundTripper, error)
 	PerRPCCredentials() (credentials.PerRPCCredentials, error)
 }
 
-// A serverAuth refuses requests without the right one.
+// A serverAuth rejects incoming requests without valid credentials.
 type serverAuth interface {
 	library.Extension
 	Authenticate(context.Context, map[string][]string) (context.Context, error)
 }
 
-// A twoWayAuth is both.
+// A twoWayAuth is both a client and a server authenticator.
 type twoWayAuth struct {
 	clientAuth
 	server serverAuth
 }
 
-// Start starts both.
+// Start starts both authenticators.
 func (p twoWayAuth) Start(ctx context.Context, host component.Host) error {
 	return errors.Join(p.clientAuth.Start(ctx, host), p.server.Start(ctx, host))
 }
 
-// Shutdown ends both.
+// Shutdown stops both authenticators.
 func (p twoWayAuth) Shutdown(ctx context.Context) error {
 	return errors.Join(p.clientAuth.Shutdown(ctx), p.server.Shutdown(ctx))
 }

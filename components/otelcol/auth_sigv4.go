@@ -17,12 +17,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/cloudguard"
 )
 
-// sigV4Config is the library's configuration without its Validate, which asks AWS for credentials.
-// Checking a configuration must not need a network.
+// sigV4Config is the upstream configuration without its Validate method, which requests credentials
+// from AWS. Validation must not need a network.
 type sigV4Config sigv4authextension.Config
 
-// newSigV4Factory makes the library's extension when an exporter starts, which tries again if there are
-// no credentials yet.
+// newSigV4Factory defers creating the upstream extension until an exporter starts. The exporter
+// retries if there are no credentials yet.
 func newSigV4Factory() library.Factory {
 	return library.NewFactory(component.MustNewType("sigv4auth"), func() component.Config { return &sigV4Config{} },
 		func(_ context.Context, set library.Settings, cfg component.Config) (library.Extension, error) {

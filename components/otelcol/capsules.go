@@ -12,11 +12,12 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A Consumer is the capsule around what takes data: the export `input`, and the elements
-// of the lists in `output`. Consumers are equal if they have the same Door.
+// A Consumer is the capsule that holds a component's input. It is the type of the `input` export
+// and of the list elements in `output`. Consumers are equal if they hold the same gate.
 type Consumer struct{ Door *otel.Gate }
 
-// A Handler is the capsule around an extension: the export `handler` of otelcol.auth.*.
+// A Handler is the capsule that holds an extension. It is the type of the `handler` export of
+// otelcol.auth.*.
 type Handler struct{ Extension *otel.Extension }
 
 var (
@@ -24,13 +25,13 @@ var (
 	_ syntax.Capsule = Handler{}
 )
 
-// AlloyCapsule marks the type as a capsule of the language.
+// AlloyCapsule marks the type as a capsule of the configuration language.
 func (Consumer) AlloyCapsule() {}
 
-// AlloyCapsule marks the type as a capsule of the language.
+// AlloyCapsule marks the type as a capsule of the configuration language.
 func (Handler) AlloyCapsule() {}
 
-// id returns the extension's; any, while it is only checked whether there may be one.
+// id returns the extension's ID, or a placeholder during validation, when no extension exists.
 func (h Handler) id() component.ID {
 	if h.Extension == nil {
 		return component.MustNewID("auth")
@@ -38,7 +39,7 @@ func (h Handler) id() component.ID {
 	return h.Extension.ID
 }
 
-// consumerExports are the exports of what others send to.
+// consumerExports are the exports of components that accept data.
 type consumerExports struct {
 	Input Consumer `alloy:"input,attr"`
 }
@@ -48,14 +49,14 @@ type handlerExports struct {
 	Handler Handler `alloy:"handler,attr"`
 }
 
-// output is the block output of what sends to others.
+// output is the output block of components that forward data.
 type output struct {
 	Metrics []Consumer `alloy:"metrics,attr,optional"`
 	Logs    []Consumer `alloy:"logs,attr,optional"`
 	Traces  []Consumer `alloy:"traces,attr,optional"`
 }
 
-// findOutput returns the block output of derived arguments; an empty one if they have none.
+// findOutput returns the output block of derived arguments, or an empty block if they have none.
 func findOutput(args any) *output {
 	if f := reflect.ValueOf(args).FieldByName("Output"); f.IsValid() && !f.IsNil() {
 		return f.Interface().(*output)
@@ -63,13 +64,13 @@ func findOutput(args any) *output {
 	return &output{}
 }
 
-// listSignals returns those for which a target is written.
+// listSignals returns the signals that have at least one consumer.
 func (o *output) listSignals() []wire.Signal {
 	consumers := map[wire.Signal][]Consumer{wire.Metrics: o.Metrics, wire.Logs: o.Logs, wire.Traces: o.Traces}
 	return slices.DeleteFunc(slices.Clone(wire.Signals[:]), func(s wire.Signal) bool { return len(consumers[s]) == 0 })
 }
 
-// buildTargets returns where data go; a null in a list is left out.
+// buildTargets returns the gates of the consumers. It skips null elements.
 func (o *output) buildTargets() (t otel.Targets) {
 	if o != nil {
 		t = otel.Targets{Metrics: listGates(o.Metrics), Logs: listGates(o.Logs), Traces: listGates(o.Traces)}
@@ -86,19 +87,20 @@ func listGates(list []Consumer) (out []*otel.Gate) {
 	return out
 }
 
-// debugMetrics is the block debug_metrics.
+// debugMetrics is the debug_metrics block.
 type debugMetrics struct {
-	// LowCardinality leaves attributes out that have a value for each peer.
+	// LowCardinality omits attributes that have a value for each peer.
 	LowCardinality bool `alloy:"disable_high_cardinality_metrics,attr,optional"`
 
-	// Level has no effect: there is one.
+	// Level has no effect: there is only one level.
 	Level string `alloy:"level,attr,optional"`
 }
 
 // SetToDefault sets the documented defaults.
 func (d *debugMetrics) SetToDefault() { *d = debugMetrics{LowCardinality: true, Level: "detailed"} }
 
-// exportInput exports the input of a component, which counts its data and gets the panics that they cause.
+// exportInput exports a component's input. The input counts its data and reports panics to the
+// component's supervisor.
 func exportInput(env kinds.Env, input *otel.Gate, role otel.Role) {
 	env.Export(consumerExports{Consumer{input.ReportTo(env.Supervisor).CountIn(env.Flow.Ledger(), env.Live, role)}})
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/connector/countconnector"
 )
 
-// A namedCount is a block of otelcol.connector.count. The library has a map with the names as keys.
+// A namedCount is a block of otelcol.connector.count. The upstream configuration is a map keyed by
+// name.
 type namedCount struct {
 	Name string                    `mapstructure:"name"`
 	Info countconnector.MetricInfo `mapstructure:",squash"`

@@ -12,10 +12,10 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 )
 
-// toAuthConfig makes the block auth of a configuration of a handler.
+// toAuthConfig converts a handler to the auth section of an upstream configuration.
 func toAuthConfig(v any) (any, error) { return values{"authenticator": v}, nil }
 
-// requirePositive refuses a duration that no ticker can have.
+// requirePositive rejects a duration that is invalid for a ticker.
 func requirePositive(v any) (any, error) {
 	if v.(time.Duration) <= 0 {
 		return nil, errors.New("must be positive")
@@ -23,10 +23,11 @@ func requirePositive(v any) (any, error) {
 	return v, nil
 }
 
-// ignoreTimeLimit ignores a time limit, which the library would compare with the pauses.
+// ignoreTimeLimit clears a retry time limit, which upstream would validate against the backoff
+// intervals.
 func ignoreTimeLimit(any) (any, error) { return time.Duration(0), nil }
 
-// requireOneOf refuses all other texts, and names these.
+// requireOneOf returns a conversion that accepts only the known strings.
 func requireOneOf(known ...string) func(any) (any, error) {
 	return func(v any) (any, error) {
 		if !slices.Contains(known, v.(string)) {
@@ -39,7 +40,7 @@ func requireOneOf(known ...string) func(any) (any, error) {
 func toBytes(v any) (any, error)     { return parseSize(v, 1) }
 func toMebibytes(v any) (any, error) { return parseSize(v, 1<<20) }
 
-// trimByteUnit turns "512B" into "512". The log receivers know only the larger units.
+// trimByteUnit turns "512B" into "512". The log receivers support only the larger units.
 func trimByteUnit(v any) (any, error) {
 	if number, ok := strings.CutSuffix(fmt.Sprint(v), "B"); ok && strings.Trim(number, "0123456789") == "" {
 		return number, nil
@@ -47,28 +48,29 @@ func trimByteUnit(v any) (any, error) {
 	return v, nil
 }
 
-// parseSize returns a text such as "4MiB" in units of so many bytes.
+// parseSize parses a size such as "4MiB" and returns it in the given unit.
 func parseSize(v any, unit units.Base2Bytes) (any, error) {
 	n, err := units.ParseBase2Bytes(fmt.Sprint(v))
 	if err != nil || n < 0 {
-		return nil, fmt.Errorf(`%q is no size; write for example "4MiB"`, v)
+		return nil, fmt.Errorf(`%q is not a size; write for example "4MiB"`, v)
 	}
 	return int64(n / unit), nil
 }
 
-// negativeAsZero returns 0, which means no limit, for a negative size of a cache. The library
-// would use a nil cache.
+// negativeAsZero converts a negative cache size to 0, which means no limit. Upstream would use a
+// nil cache.
 func negativeAsZero(v any) (any, error) { return max(v.(int64), 0), nil }
 
-// toStatementGroup returns statements as a list with one block of them.
+// toStatementGroup wraps statements in a list with one group.
 func toStatementGroup(v any) (any, error) { return []any{values{"statements": v}}, nil }
 
-// parseSeverity returns the number of a level such as "INFO" or "WARN2", or of that number.
+// parseSeverity returns the severity number for a decimal string or a level such as "INFO" or
+// "WARN2".
 func parseSeverity(v any) (any, error) {
 	for n := range plog.SeverityNumberFatal4 + 1 {
 		if strings.EqualFold(v.(string), n.String()) || v == strconv.Itoa(int(n)) {
 			return int64(n), nil
 		}
 	}
-	return nil, fmt.Errorf("%q is no level; use TRACE, DEBUG, INFO, WARN, ERROR or FATAL", v)
+	return nil, fmt.Errorf("%q is not a level; use TRACE, DEBUG, INFO, WARN, ERROR or FATAL", v)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// stubComponent is a component without work of its own, through which a test reaches a pipeline.
+// A stubComponent is an idle component through which a test reaches a pipeline.
 type stubComponent[A any] struct{}
 
 func (stubComponent[A]) Run(ctx context.Context) error { <-ctx.Done(); return nil }

@@ -13,11 +13,11 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// requirePort refuses an address that nobody can listen at. The library notices that when it
-// listens.
+// requirePort rejects an address without a valid port. Upstream detects this only when it starts to
+// listen.
 func requirePort(v any) (any, error) {
 	addr := fmt.Sprint(v)
-	if strings.Contains(addr, "/") { // a path, for the transport unix
+	if strings.Contains(addr, "/") { // a path, for the unix transport
 		return v, nil
 	}
 	host, port, err := net.SplitHostPort(addr)
@@ -33,8 +33,9 @@ func requirePort(v any) (any, error) {
 	return nil, fmt.Errorf("%q has no port; write for example %q", addr, net.JoinHostPort(host, "4317"))
 }
 
-// addDefaultGRPCPort gives the endpoint of a gRPC client the port that gRPC uses where there is none. The
-// library wants it written; Alloy does not. After a bare name such as "tempo" it was forgotten.
+// addDefaultGRPCPort appends gRPC's default port to a client endpoint without a port. Upstream
+// requires a port, but Alloy does not. A bare name such as "tempo" is rejected, because its port
+// was probably forgotten.
 func addDefaultGRPCPort(v any) (any, error) {
 	text := fmt.Sprint(v)
 	addr := text
@@ -44,25 +45,26 @@ func addDefaultGRPCPort(v any) (any, error) {
 	switch {
 	case text == "":
 		return nil, errors.New(`it is empty; write for example "tempo:4317"`)
-	case strings.HasPrefix(text, "http") && addr != text && strings.Contains(addr, "@"): // the library would quote the password
+	case strings.HasPrefix(text, "http") && addr != text && strings.Contains(addr, "@"): // the upstream error would quote the password
 		return nil, errors.New("it has credentials, which gRPC does not send: use otelcol.auth.basic")
 	case strings.HasPrefix(text, "http") && addr != text && strings.Contains(addr, "/"):
-		return nil, fmt.Errorf("%q has a path, which gRPC has not: write host:port, or use otelcol.exporter.otlphttp", text)
+		return nil, fmt.Errorf("%q has a path, which gRPC does not support: write host:port, or use otelcol.exporter.otlphttp", text)
 	case (addr != text || strings.Contains(addr, ".")) && !strings.ContainsAny(addr, ":/"):
 		return text + ":443", nil
 	}
 	return requirePort(v)
 }
 
-// A unusableAddress is the converted value of an address that is a defect. The library gets a substitute
-// to which every request fails at once, without the network, so that the data waits on disk.
+// An unusableAddress is the converted value of an address that is reported as a defect. The
+// upstream component gets a substitute to which every request fails at once, without using the
+// network, so that the data stays in the queue.
 type unusableAddress struct {
-	argument   string // is set by translate
+	argument   string // set by translate
 	substitute string
 	err        error
 }
 
-// checkGRPCEndpoint is like addDefaultGRPCPort, and returns an unusable instead of an error.
+// checkGRPCEndpoint is like addDefaultGRPCPort, but returns an unusableAddress instead of an error.
 func checkGRPCEndpoint(v any) (any, error) {
 	address, err := addDefaultGRPCPort(v)
 	if err != nil {
@@ -71,7 +73,7 @@ func checkGRPCEndpoint(v any) (any, error) {
 	return address, nil
 }
 
-// checkURL returns an unusable for a URL to which no request can be sent.
+// checkURL returns an unusableAddress for a URL to which no request can be sent.
 func checkURL(v any) (any, error) {
 	if err := kinds.CheckURL(fmt.Sprint(v)); err != nil {
 		return unusableAddress{substitute: "none://the-configured-url-is-unusable", err: err}, nil
@@ -79,7 +81,7 @@ func checkURL(v any) (any, error) {
 	return v, nil
 }
 
-// checkOptionalURL is like checkURL, and accepts the empty text.
+// checkOptionalURL is like checkURL, but accepts the empty string.
 func checkOptionalURL(v any) (any, error) {
 	if v == "" {
 		return v, nil
@@ -90,7 +92,7 @@ func checkOptionalURL(v any) (any, error) {
 // signalEndpoints are the arguments that override the endpoint of an OTLP exporter for HTTP.
 var signalEndpoints = []string{"metrics_endpoint", "logs_endpoint", "traces_endpoint"}
 
-// replaceUnusable replaces each unusable in m with its substitute, and returns the defects.
+// replaceUnusable replaces each unusableAddress in m with its substitute, and returns the defects.
 func replaceUnusable(m values) (defects []kinds.Defect) {
 	isOverridden := slices.ContainsFunc(signalEndpoints, func(name string) bool { return m[name] != nil && m[name] != "" })
 	for _, name := range slices.Sorted(maps.Keys(m)) {
@@ -98,7 +100,7 @@ func replaceUnusable(m values) (defects []kinds.Defect) {
 		case values:
 			defects = append(defects, replaceUnusable(v)...)
 		case unusableAddress:
-			if m[name] = ""; name != "endpoint" || !isOverridden { // the language requires an endpoint in any case
+			if m[name] = ""; name != "endpoint" || !isOverridden { // Alloy always requires an endpoint
 				m[name], defects = v.substitute, append(defects, kinds.NewDefect(v.err, v.argument))
 			}
 		}

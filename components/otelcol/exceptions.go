@@ -7,24 +7,24 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 )
 
-// An exception is what the rules of shape do not say about a field.
+// An exception overrides the rules of schema for one field.
 type exception struct {
-	name         string                 // what the language calls it
-	hidden       bool                   // the language does not have it
-	hoisted      bool                   // its fields belong to the block around it
-	defaultValue any                    // the language's default, where it is not the library's
-	typ          reflect.Type           // the language's
-	convert      func(any) (any, error) // makes the configuration's value of the language's
+	name         string                 // the argument's name
+	hidden       bool                   // the field has no argument
+	hoisted      bool                   // its fields move to the enclosing block
+	defaultValue any                    // the argument's default, if it differs from upstream
+	typ          reflect.Type           // the argument's type
+	convert      func(any) (any, error) // converts the argument to the upstream value
 
-	derivedFrom reflect.Type // replaces the library's type in the rules of shape
+	derivedFrom reflect.Type // replaces the upstream type in the rules of schema
 }
 
 var stringType, secretType = reflect.TypeFor[string](), reflect.TypeFor[alloytypes.Secret]()
 
 var objectListType, boolType = reflect.TypeFor[[]map[string]any](), reflect.TypeFor[bool]()
 
-// exceptions by the type that has the field, for all components that share it, or by
-// component and place.
+// exceptions is keyed by struct type and field, which affects all components that use the type, or
+// by component and path.
 var exceptions = map[string]exception{
 	// shared by components
 	"configgrpc.KeepaliveClientConfig.time":                  {name: "ping_wait"},
@@ -65,7 +65,7 @@ var exceptions = map[string]exception{
 	"helper.BasicConfig.type":      {hidden: true},
 	"helper.WriterConfig.output":   {hidden: true},
 
-	// what no component here can be: see carried
+	// middlewares and profiles are not supported: see listCollectorKinds
 	"configgrpc.ClientConfig.middlewares":       {hidden: true},
 	"configgrpc.ServerConfig.middlewares":       {hidden: true},
 	"confighttp.ClientConfig.middlewares":       {hidden: true},
@@ -74,7 +74,7 @@ var exceptions = map[string]exception{
 	"filterprocessor.Config.profile_conditions": {hidden: true},
 	"otlphttpexporter.Config.profiles_endpoint": {hidden: true},
 
-	// of one component
+	// specific to one component
 	"otlpreceiver.Config.protocols":                {hoisted: true},
 	"otelcol.receiver.otlp grpc.endpoint":          {defaultValue: "0.0.0.0:4317", convert: requirePort},
 	"otelcol.receiver.otlp http.endpoint":          {defaultValue: "0.0.0.0:4318", convert: requirePort},
@@ -148,7 +148,7 @@ var exceptions = map[string]exception{
 	"otelcol.receiver.jaeger protocols.thrift_compact.endpoint": {defaultValue: "0.0.0.0:6831", convert: requirePort},
 }
 
-// An extraAttribute is an attribute that the language has in another block than the library.
+// An extraAttribute is an attribute that the upstream configuration lacks or has in another block.
 type extraAttribute struct {
 	name    string
 	key     []string
@@ -156,10 +156,11 @@ type extraAttribute struct {
 	convert func(any) (any, error) // see exception
 }
 
-// extraBlocks that only the language has, by component. What is in them is in additions.
+// extraBlocks lists, by component, the blocks that upstream lacks. Their attributes are in
+// extraAttributes.
 var extraBlocks = map[string][]string{"otelcol.processor.transform ": {"statements"}}
 
-// maxBytes caps the disk space of all queues of an exporter. Only divvy has it.
+// maxBytes limits the disk space of all queues of an exporter. It is a divvy extension.
 var maxBytes = extraAttribute{"max_bytes", []string{"max_bytes"}, reflect.TypeFor[int64](), func(v any) (any, error) {
 	if v.(int64) < 0 {
 		return nil, errors.New("it must not be negative")
@@ -167,7 +168,7 @@ var maxBytes = extraAttribute{"max_bytes", []string{"max_bytes"}, reflect.TypeFo
 	return v, nil
 }}
 
-// extraAttributes by component and block.
+// extraAttributes is keyed by component and block.
 var extraAttributes = map[string][]extraAttribute{
 	"otelcol.processor.resourcedetection ec2":      {{"fail_on_missing_metadata", []string{"fail_on_missing_metadata"}, reflect.TypeFor[bool](), nil}},
 	"otelcol.exporter.otlp sending_queue":          {maxBytes},

@@ -26,33 +26,33 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// balancerConfig is the configuration of otelcol.exporter.loadbalancing. It is written as one of
-// the library's, so that its arguments are derived like others, but the library's exporter
-// loses what waits for a member that leaves.
+// balancerConfig is the configuration of otelcol.exporter.loadbalancing. It has the form of an
+// upstream configuration, so that its arguments are derived in the same way. The upstream exporter
+// is not used because it loses the data queued for a member that leaves.
 type balancerConfig struct {
-	Timeout    time.Duration                                            `mapstructure:"timeout"` // no effect: that of the block otlp counts
+	Timeout    time.Duration                                            `mapstructure:"timeout"` // no effect: the otlp block's timeout applies
 	Routing    string                                                   `mapstructure:"routing_key"`
 	Attributes []string                                                 `mapstructure:"routing_attributes"`
 	Queue      configoptional.Optional[exporterhelper.QueueBatchConfig] `mapstructure:"sending_queue"`
 	Retry      configretry.BackOffConfig                                `mapstructure:"retry"`
-	OnFailure  configretry.BackOffConfig                                `mapstructure:"retry_on_failure"` // the name in Alloy; its manual has the other
+	OnFailure  configretry.BackOffConfig                                `mapstructure:"retry_on_failure"` // Alloy's name; its manual has "retry"
 	Protocol   struct {
 		OTLP otlpexporter.Config `mapstructure:"otlp"`
 	} `mapstructure:"protocol"`
 	Resolver resolverConfig `mapstructure:"resolver"`
 }
 
-// routingKeys are the ways to route that may be written.
+// routingKeys are the valid values of routing_key.
 var routingKeys = []balance.Routing{balance.ByTrace, balance.ByService, balance.ByAttributes, balance.ByResource, balance.ByMetric, balance.ByStream}
 
-// Validate reports what the types do not tell.
+// Validate checks the routing settings and the resolver.
 func (b *balancerConfig) Validate() error {
 	var errs []error
 	if !slices.Contains(routingKeys, balance.Routing(b.Routing)) {
 		errs = append(errs, fmt.Errorf("'routing_key' %q is not known; use one of %q", b.Routing, routingKeys))
 	}
 	if (b.Routing == string(balance.ByAttributes)) != (len(b.Attributes) > 0) {
-		errs = append(errs, errors.New(`'routing_attributes' goes with routing_key = "attributes"`))
+		errs = append(errs, errors.New(`'routing_attributes' must be used together with routing_key = "attributes"`))
 	}
 	r, n := &b.Resolver, 0
 	for _, has := range []bool{r.Static.HasValue(), r.DNS.HasValue(), r.Kubernetes.HasValue(), r.CloudMap.HasValue(), r.Cluster.HasValue()} {
@@ -84,7 +84,7 @@ func newBalancerConfig() component.Config {
 	b := &balancerConfig{Routing: string(balance.ByTrace), Queue: configoptional.Default(exporterhelper.NewDefaultQueueConfig())}
 	b.Retry, b.OnFailure = configretry.NewDefaultBackOffConfig(), configretry.NewDefaultBackOffConfig()
 	b.Protocol.OTLP = *otlpexporter.NewFactory().CreateDefaultConfig().(*otlpexporter.Config)
-	b.Protocol.OTLP.ClientConfig.Endpoint = "member:4317" // each has its own
+	b.Protocol.OTLP.ClientConfig.Endpoint = "member:4317" // replaced for each member
 	b.Resolver = resolverConfig{
 		Static:     configoptional.Default(staticResolver{}),
 		DNS:        configoptional.Default(dnsResolver{Port: members.DefaultPort, Interval: 5 * time.Second, Timeout: time.Second}),
@@ -95,12 +95,13 @@ func newBalancerConfig() component.Config {
 	return b
 }
 
-// newBalancerFactory knows the configuration, and makes nothing of it: see balancer.
+// newBalancerFactory returns a factory that provides only the configuration. The exporter is a
+// balancer.
 func newBalancerFactory() library.Factory {
 	return library.NewFactory(component.MustNewType("loadbalancing"), newBalancerConfig)
 }
 
-// A balancer is one otelcol.exporter.loadbalancing.
+// A balancer implements otelcol.exporter.loadbalancing.
 type balancer struct {
 	delivery.Component
 	kind    *kind
@@ -111,7 +112,6 @@ type balancer struct {
 	last    values
 }
 
-// newBalancer makes an instance that does not run yet.
 func (k *kind) newBalancer(env kinds.Env, args any) (kinds.Instance[any], error) {
 	b := &balancer{kind: k, env: env, finder: cell.New[memberFinder](nil), members: cell.New(balance.Members{})}
 	b.engine = balance.New(balance.Config{
@@ -159,8 +159,8 @@ func (b *balancer) Update(args any) error {
 	return nil
 }
 
-// buildBalancerStoreSettings returns what is said about queues and retries, for all members or in the block
-// of the protocol.
+// buildBalancerStoreSettings returns the queue and retry settings. Top-level blocks take precedence
+// over the blocks in protocol.otlp.
 func buildBalancerStoreSettings(m, otlp values, extensions []*otel.Extension) otel.StoreSettings {
 	p := instanceSpec{extensions: extensions, values: values{
 		"sending_queue": otlp["sending_queue"], "retry_on_failure": otlp["retry_on_failure"], "headers": otlp["headers"],
@@ -176,7 +176,7 @@ func buildBalancerStoreSettings(m, otlp values, extensions []*otel.Extension) ot
 	return p.buildStoreSettings()
 }
 
-// Run finds members and divides data among them until ctx is done.
+// Run discovers members and distributes data among them until ctx is done.
 func (b *balancer) Run(ctx context.Context) error {
 	group := supervise.NewGroup(ctx)
 	defer group.Wait()

@@ -11,8 +11,8 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// The nodes of a cluster bring the spans of a trace together, wherever they arrive, with one
-// configuration for all.
+// With the same configuration on all nodes, the spans of a trace are routed to one node, wherever
+// they arrive.
 func TestSpansOfATraceReachOneNode(t *testing.T) {
 	hosts := map[string]string{"a": "127.0.0.2", "b": "127.0.0.3", "c": "127.0.0.4"}
 	view := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"})
@@ -52,7 +52,7 @@ test.inbox "end" { }`, addrs[i], port, hosts[name], port), sinks[name].kind())
 	for name, end := range sinks {
 		got := end.list()
 		if len(got) == 3*traces {
-			t.Errorf("%s has everything", name)
+			t.Errorf("%s received all spans", name)
 		}
 		for _, span := range got {
 			trace, _, _ := strings.Cut(span, "/")
@@ -63,7 +63,7 @@ test.inbox "end" { }`, addrs[i], port, hosts[name], port), sinks[name].kind())
 	}
 }
 
-// The metrics of members have the names of other exporters, and stand beside theirs.
+// The metrics of members share their names with the metrics of other exporters without a conflict.
 func TestBalancerMetricsCoexistWithAnotherExporter(t *testing.T) {
 	sinks := reserveAddrs(t, 2)
 	n := startNode(t, t.TempDir(), fmt.Sprintf(`

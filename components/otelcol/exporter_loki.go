@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// exporterLoki is the kind otelcol.exporter.loki.
+// exporterLoki returns the component type otelcol.exporter.loki.
 func exporterLoki() kinds.Kind {
 	return kinds.Of[lokiArguments, consumerExports]("otelcol.exporter.loki", newLokiExporter).Shows(live.Logs)
 }
@@ -28,7 +28,7 @@ type lokiArguments struct {
 	ForwardTo []loki.Receiver `alloy:"forward_to,attr"`
 }
 
-// A lokiExporter passes log records on as lines.
+// A lokiExporter forwards log records as lines.
 type lokiExporter struct {
 	env    kinds.Env
 	gate   *otel.Gate
@@ -43,14 +43,14 @@ func newLokiExporter(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArgumen
 	return l, l.Update(a)
 }
 
-// Update replaces the receivers. Requests under way go to those before.
+// Update replaces the receivers. Requests in progress use the previous receivers.
 func (l *lokiExporter) Update(a lokiArguments) error {
 	next := logs.Fanout(loki.Sinks(a.ForwardTo))
 	l.next.Store(&next)
 	return nil
 }
 
-// Run takes logs until ctx is done.
+// Run accepts logs until ctx is done.
 func (l *lokiExporter) Run(ctx context.Context) error {
 	l.gate.Open(otel.Input{Logs: func(ctx context.Context, d plog.Logs) error {
 		return admission.Expand(l.env.Memory, func() int { return admission.EstimateLines(d) }, func() error { return l.consumeLogs(ctx, d) })
@@ -60,7 +60,7 @@ func (l *lokiExporter) Run(ctx context.Context) error {
 	return nil
 }
 
-// consumeLogs returns once the receivers are responsible for all lines.
+// consumeLogs returns once the receivers have accepted all lines.
 func (l *lokiExporter) consumeLogs(ctx context.Context, d plog.Logs) error {
 	table := l.tables.Take()
 	defer l.tables.Give(table)

@@ -24,7 +24,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// exporterPrometheus is the kind otelcol.exporter.prometheus.
+// exporterPrometheus returns the component type otelcol.exporter.prometheus.
 func exporterPrometheus() kinds.Kind {
 	return kinds.Of[prometheusArguments, consumerExports]("otelcol.exporter.prometheus", newPrometheusExporter).Shows(live.Metrics)
 }
@@ -35,11 +35,11 @@ type prometheusArguments struct {
 	TargetInfo bool            `alloy:"include_target_info,attr,optional"`
 	ScopeInfo  bool            `alloy:"include_scope_info,attr,optional"`
 
-	// ScopeLabels adds the scope to each series, if somebody writes that: the documented
-	// default has no effect in Alloy, and here every series would be another one.
+	// ScopeLabels adds the scope to each series, but only if it is set explicitly. The documented
+	// default has no effect in Alloy, so applying it would change the identity of every series.
 	ScopeLabels *bool `alloy:"include_scope_labels,attr,optional"`
 
-	GCFrequency         time.Duration `alloy:"gc_frequency,attr,optional"` // after which a series is forgotten
+	GCFrequency         time.Duration `alloy:"gc_frequency,attr,optional"` // idle time after which a series expires
 	MetricSuffixes      bool          `alloy:"add_metric_suffixes,attr,optional"`
 	ResourceLabels      bool          `alloy:"resource_to_telemetry_conversion,attr,optional"`
 	HonorMetadata       bool          `alloy:"honor_metadata,attr,optional"`
@@ -47,7 +47,7 @@ type prometheusArguments struct {
 	IdentifyingResource bool          `alloy:"keep_identifying_resource_attributes,attr,optional"`
 
 	StartZeros bool          `alloy:"start_timestamp_zero_ingestion,attr,optional"`
-	Debug      *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: there are no such metrics here
+	Debug      *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: the component has no debug metrics
 }
 
 // SetToDefault sets the documented defaults.
@@ -55,7 +55,7 @@ func (a *prometheusArguments) SetToDefault() {
 	*a = prometheusArguments{TargetInfo: true, GCFrequency: 5 * time.Minute, MetricSuffixes: true}
 }
 
-// Validate reports a frequency that is none.
+// Validate reports an invalid gc_frequency.
 func (a *prometheusArguments) Validate() error {
 	if a.GCFrequency <= 0 {
 		return errors.New("gc_frequency must be greater than 0")
@@ -63,7 +63,7 @@ func (a *prometheusArguments) Validate() error {
 	return nil
 }
 
-// buildSettings returns what the arguments say to the translator.
+// buildSettings returns the translator's settings.
 func (a *prometheusArguments) buildSettings() otlp.Settings {
 	return otlp.Settings{
 		TargetInfo: a.TargetInfo, ScopeInfo: a.ScopeInfo, Suffixes: a.MetricSuffixes, ResourceLabels: a.ResourceLabels,
@@ -71,7 +71,7 @@ func (a *prometheusArguments) buildSettings() otlp.Settings {
 	}
 }
 
-// A prometheusExporter passes metrics on as samples.
+// A prometheusExporter forwards OTLP metrics as samples.
 type prometheusExporter struct {
 	env      kinds.Env
 	gate     *otel.Gate
@@ -88,7 +88,7 @@ type prometheusExporter struct {
 
 	mu       sync.Mutex
 	settings otlp.Settings
-	logged   map[string]bool // conversion errors that are in the log
+	logged   map[string]bool // conversion errors that were already logged
 }
 
 // maxCacheBytes bounds the cache of labels, whose text is mostly shared with the receive.Receiver.
@@ -117,7 +117,7 @@ func (p *prometheusExporter) buildConfig(a prometheusArguments) receive.Config {
 	}
 }
 
-// Run takes metrics until ctx is done.
+// Run accepts metrics until ctx is done.
 func (p *prometheusExporter) Run(ctx context.Context) error {
 	group := supervise.NewGroup(ctx)
 	defer group.Wait()
@@ -294,6 +294,6 @@ func (p *prometheusExporter) reportDropped(err error) {
 	defer p.mu.Unlock()
 	if text := err.Error(); !p.logged[text] && len(p.logged) < maxLogged {
 		p.logged[text] = true
-		p.env.Log.Warn("metrics dropped: they cannot be samples of Prometheus", "err", text)
+		p.env.Log.Warn("metrics dropped: they cannot be converted to Prometheus samples", "err", text)
 	}
 }

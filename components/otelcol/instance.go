@@ -17,7 +17,7 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// An instance is one component of the library, in the pipeline.
+// An instance runs one upstream component in the pipeline.
 type instance struct {
 	kinds.Condition
 	kind   *kind
@@ -26,14 +26,15 @@ type instance struct {
 	last   instanceSpec
 }
 
-// An instanceSpec is what arguments say, but for the outputs.
+// An instanceSpec holds the translated arguments without the outputs. A change of it replaces the
+// upstream component.
 type instanceSpec struct {
 	values     values
 	extensions []*otel.Extension
-	signals    [3]bool // which of them have a target
+	signals    [3]bool // whether metrics, logs and traces have a target
 }
 
-// buildSpec returns what args say.
+// buildSpec translates args for the runner and the outlet.
 func (k *kind) buildSpec(args any) (otel.Blueprint, instanceSpec, otel.Targets, error) {
 	cfg, m, err := k.buildConfig(args)
 	to := findOutput(args).buildTargets()
@@ -41,7 +42,6 @@ func (k *kind) buildSpec(args any) (otel.Blueprint, instanceSpec, otel.Targets, 
 	return otel.Blueprint{Config: cfg, Extensions: p.extensions}, p, to, err
 }
 
-// newInstance makes an instance that does not run yet.
 func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error) {
 	blueprint, p, to, err := k.buildSpec(args)
 	if err != nil {
@@ -79,7 +79,8 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 	return i, nil
 }
 
-// findRole returns what the component does with items that it does not forward at once.
+// findRole returns the accounting role, which classifies the items that the component does not
+// forward at once.
 func (k *kind) findRole() otel.Role {
 	switch {
 	case k.isTailSampler:
@@ -90,7 +91,6 @@ func (k *kind) findRole() otel.Role {
 	return otel.Filters
 }
 
-// setHealth notes how the component is.
 func (i *instance) setHealth(err error) {
 	if err != nil {
 		i.Fail(err)
@@ -107,7 +107,8 @@ func (i *instance) HasStarted() bool {
 // Run runs the component.
 func (i *instance) Run(ctx context.Context) error { return i.runner.Run(ctx) }
 
-// startDetached runs the component until end is called, which waits for it, whether or not ctx is done.
+// startDetached runs the component until stop is called, even if ctx is done. stop waits for the
+// component to exit.
 func (i *instance) startDetached(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	wg := supervise.NewGroup(ctx)
@@ -129,20 +130,19 @@ func (i *instance) Update(args any) error {
 	if i.last = p; !same {
 		i.runner.Replace(blueprint)
 		if i.kind.compiles {
-			i.outlet.Flow.Ledger().RemoveSteps() // those of the old statements
+			i.outlet.Flow.Ledger().RemoveSteps() // the steps of the old statements
 		}
 	}
 	return nil
 }
 
-// A queuedExporter is an instance behind a store of ours.
+// A queuedExporter is an instance behind an otel.Store, which queues its data on disk.
 type queuedExporter struct {
 	delivery.Component
 	instance *instance
 	store    *otel.Store
 }
 
-// newQueuedExporter puts a store before i.
 func (k *kind) newQueuedExporter(env kinds.Env, i *instance) (kinds.Instance[any], error) {
 	s := otel.NewStore(otel.StoreConfig{
 		URL: i.last.describeEndpoint(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
@@ -152,7 +152,7 @@ func (k *kind) newQueuedExporter(env kinds.Env, i *instance) (kinds.Instance[any
 	return &queuedExporter{delivery.Component{Engine: s, ID: env.ID, Items: "items"}, i, s}, nil
 }
 
-// describeEndpoint returns where the exporter sends to, for people.
+// describeEndpoint returns the exporter's destination for display.
 func (p instanceSpec) describeEndpoint() string {
 	url, _ := p.values["endpoint"].(string)
 	if brokers, ok := p.values["brokers"].([]string); ok {
@@ -163,7 +163,7 @@ func (p instanceSpec) describeEndpoint() string {
 	return url
 }
 
-// hashDestination returns what must be equal on two nodes for one to send the other's data.
+// hashDestination returns a hash that must be equal on two nodes for one to send the other's data.
 func (p instanceSpec) hashDestination() string {
 	headers := map[string]string{}
 	all, _ := p.values["headers"].(values)
@@ -181,7 +181,8 @@ func (p instanceSpec) hashDestination() string {
 	return writer.HashDestination(p.describeEndpoint(), headers, urls...)
 }
 
-// buildStoreSettings returns what the blocks sending_queue and retry_on_failure say to the store.
+// buildStoreSettings derives the store's settings from the sending_queue and retry_on_failure
+// blocks.
 func (p instanceSpec) buildStoreSettings() otel.StoreSettings {
 	queue, _ := p.values["sending_queue"].(values)
 	retry, _ := p.values["retry_on_failure"].(values)
@@ -201,14 +202,14 @@ func (p instanceSpec) buildStoreSettings() otel.StoreSettings {
 	return s
 }
 
-// Run takes and delivers until ctx is done, then delivers what is left. The component
-// outlives the store, which needs it for that.
+// Run accepts and delivers data until ctx is done, then drains the queue. The instance outlives the
+// store, which needs it for draining.
 func (e *queuedExporter) Run(ctx context.Context) error {
 	defer e.instance.startDetached(ctx)()
 	return e.store.Run(ctx)
 }
 
-// Update replaces the component. What is on disk goes where the new one sends.
+// Update replaces the instance. Queued data is sent to the new destination.
 func (e *queuedExporter) Update(args any) error {
 	if err := e.instance.Update(args); err != nil {
 		return err
@@ -217,7 +218,7 @@ func (e *queuedExporter) Update(args any) error {
 	return nil
 }
 
-// Health is that of the component, if it does not run, else that of the delivery.
+// Health returns the instance's health if it is unhealthy, and otherwise the delivery health.
 func (e *queuedExporter) Health() kinds.Health {
 	if h := e.instance.Health(); h.State == kinds.Unhealthy {
 		return h

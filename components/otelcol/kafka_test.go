@@ -86,12 +86,12 @@ func TestKafkaExporterKeepsForbiddenDataAndSplitsLargeRequests(t *testing.T) {
 	startNode(t, t.TempDir(), receiveFor(address, "exporter.kafka", "logs")+passThroughKafka(b.Address, "logs", login, "producer { max_message_bytes = 2000 }"), end.kind())
 	var want, records []string
 	for i := range 10 {
-		want = append(want, fmt.Sprint(i, strings.Repeat("x", 1200))) // a record of Kafka has room for one
+		want = append(want, fmt.Sprint(i, strings.Repeat("x", 1200))) // only one fits in a Kafka record
 		records = append(records, fmt.Sprintf(`{"body": {"stringValue": %q}}`, want[i]))
 	}
 	postJSON(t, address, "logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [`+strings.Join(records, ",")+`]}]}]}`)
 	if end.await(t, want...); !wasForbidden.Load() {
-		t.Error("the broker has forbidden nothing")
+		t.Error("the broker never rejected a request")
 	}
 }
 

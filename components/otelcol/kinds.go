@@ -1,12 +1,12 @@
-// Package otelcol brings components of the OpenTelemetry Collector into the pipeline. No
-// component has an adapter of its own: its arguments are derived from its configuration
-// (see shape), and package otel runs it.
+// Package otelcol adapts components of the OpenTelemetry Collector ("upstream") to the pipeline.
+// They need no individual adapters: the arguments are derived from the upstream configuration (see
+// schema), and package otel runs the component.
 //
-//	factory's default configuration ─► shape ─► type of the arguments
+//	factory's default configuration ─► schema ─► type of the arguments
 //	block ─► arguments ─► values ─► factory's configuration ─► its own checks
 //
-// To add one, write its line in carried, and what its manual says to testdata/arguments.tsv.
-// The tests tell which exceptions it wants.
+// To add a component, add it to listCollectorKinds and add its documented arguments to
+// testdata/arguments.tsv. The tests then show which exceptions it needs.
 package otelcol
 
 import (
@@ -47,23 +47,24 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A kind is one component of the library.
+// A kind describes one upstream component type.
 type kind struct {
 	name          string
 	factory       func() component.Factory
-	compiles      bool               // reads expressions when it is made, so that only then mistakes are found
-	hasQueue      bool               // has a store of ours before it, instead of a queue of its own
-	isTailSampler bool               // keeps spans in memory for long, so it has a journal of ours before it
-	isBalancer    bool               // is our balancer: see balancing
-	check         func(values) error // finds mistakes that the library does not; may be nil
-	adjust        func(values)       // rewrites arguments that the library has in another form; may be nil
+	compiles      bool               // parses expressions on creation, so validation must create it
+	hasQueue      bool               // an otel.Store replaces the upstream queue
+	isTailSampler bool               // keeps spans in memory for long, so an otel.Journal precedes it
+	isBalancer    bool               // is implemented by balancer: see balancerConfig
+	check         func(values) error // finds errors that upstream misses; may be nil
+	adjust        func(values)       // rewrites arguments that have another form upstream; may be nil
 	schema        func() *schema
 
 	delegatesDeltas bool // has a deltaBypass
 	preservesDeltas bool // passes metrics on unchanged, so a deltaBypass may precede it
 }
 
-// listCollectorKinds lists the components in the order of the manual.
+// listCollectorKinds returns the component types with derived arguments, in the order of the
+// manual.
 func listCollectorKinds() []*kind {
 	openedFiles := new(sync.Map)
 	return []*kind{
@@ -111,13 +112,13 @@ func listCollectorKinds() []*kind {
 	}
 }
 
-// adaptFactory returns f for any factory.
+// adaptFactory converts the result type of f to component.Factory.
 func adaptFactory[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory { return f() }
 }
 
-// adaptLogFactory is of for receivers of lines, with what the library has only behind feature gates:
-// two documented arguments, and passing a line on before it is noted as read.
+// adaptLogFactory is adaptFactory for log receivers. It enables the upstream feature gates for two
+// documented arguments, and for forwarding a line before its position is saved.
 func adaptLogFactory[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory {
 		for _, gate := range []string{"filelog.allowFileDeletion", "filelog.allowHeaderMetadataParsing", "stanza.synchronousLogEmitter"} {
@@ -129,7 +130,7 @@ func adaptLogFactory[F component.Factory](f func() F) func() component.Factory {
 	}
 }
 
-// newDetectionFactory returns the factory of a processor that looks at this machine.
+// newDetectionFactory returns the factory of the resourcedetection processor for this machine.
 func newDetectionFactory() component.Factory {
 	return detect.NewFactory(detect.Machine{
 		Getenv: os.Getenv, Kubernetes: loadAPIConfig, KubeconfigContext: loadKubeconfigContext, Metadata: "http://169.254.169.254",
@@ -155,7 +156,7 @@ func (k *kind) isInNamespace(namespace string) bool {
 	return strings.HasPrefix(k.name, "otelcol."+namespace+".")
 }
 
-// buildSchema makes the type of the arguments.
+// buildSchema derives the type of the arguments.
 func (k *kind) buildSchema() *schema {
 	more := []reflect.StructField{{Name: "Metrics", Type: reflect.TypeFor[*debugMetrics](), Tag: `alloy:"debug_metrics,block,optional"`}}
 	if !k.isInNamespace("auth") && !k.isInNamespace("storage") && !k.isInNamespace("exporter") {
@@ -165,8 +166,9 @@ func (k *kind) buildSchema() *schema {
 	return deriveSchema(k.name, "", t, nil, more...)
 }
 
-// toComponentKind returns what the pipeline is to know. A type is derived when a configuration first
-// names its component: all of them take as much memory as a tenth of an idle process.
+// toComponentKind returns the component type for the pipeline. The schema is derived when a
+// configuration first uses the component, because all schemas together take a tenth of the memory
+// of an idle process.
 func (k *kind) toComponentKind() kinds.Kind {
 	k.schema = sync.OnceValue(k.buildSchema)
 	d := kinds.Derived{

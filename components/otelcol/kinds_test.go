@@ -26,13 +26,13 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
-// A backend is a receiver of OTLP in JSON, and a server for tokens. It notes each request as
-// text, with its headers.
+// A backend is an OTLP/JSON receiver and a token server. It records each request as text, with its
+// headers.
 type backend struct {
 	recorder
 	t   *testing.T
 	url string
-	in  any // the address that divvy listens at
+	in  any // divvy's listen address
 }
 
 func newBackend(t *testing.T) *backend {
@@ -48,8 +48,8 @@ func newBackend(t *testing.T) *backend {
 	return b
 }
 
-// buildConfig completes text, in which IN is where to listen, OUT the exporter and URL the backend.
-// If there is a component first, a receiver of OTLP sends to it.
+// buildConfig completes text, in which IN is the listen address, OUT the exporter and URL the
+// backend. If first is not empty, an OTLP receiver sends to that component.
 func (b *backend) buildConfig(first, client, text string) string {
 	if first != "" {
 		text += fmt.Sprintf(`
@@ -71,7 +71,7 @@ otelcol.exporter.otlphttp "x" {
 }`)
 }
 
-// awaitTexts waits until requests have had all of these texts.
+// awaitTexts waits until each of the texts has appeared in a request.
 func (b *backend) awaitTexts(want ...string) {
 	b.t.Helper()
 	for _, text := range want {
@@ -83,7 +83,7 @@ func attributeJSON(key, value string) string {
 	return fmt.Sprintf(`{"key":%q,"value":{"stringValue":%q}}`, key, value)
 }
 
-// checkoutTrace has a span with a parent, and behind it the root.
+// checkoutTrace has a child span followed by the root span.
 var checkoutTrace = `{"resourceSpans": [{"resource": {"attributes": [` + attributeJSON("service.name", "shop") + `,` + attributeJSON("host.id", "h1") + `]}, "scopeSpans": [{"spans": [
 	{"name": "pay", "traceId": "01020304050607080102030405060708", "parentSpanId": "0102030405060708", "events": [{"attributes": [` + attributeJSON("card", "4111") + `]}]},
 	{"name": "check out", "traceId": "01020304050607080102030405060708", "endTimeUnixNano": "12", "status": {"code": 2}, "attributes": [` + attributeJSON("card", "4111") + `]}]}]}]}`
@@ -213,7 +213,8 @@ func TestSyslogListensForUDPBesideTCP(t *testing.T) {
 	b.awaitTexts(attributeJSON("appname", "su"))
 }
 
-// Each number and duration is set to zero and below. The component refuses it, or runs.
+// Each number and duration is set to 0, -1 and 1. The component must reject the value or run
+// without crashing.
 func TestNumericArgumentsDoNotCrash(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "app.log")
 	if err := os.WriteFile(file, []byte("a line\n"), 0o600); err != nil {
@@ -246,7 +247,7 @@ func TestNumericArgumentsDoNotCrash(t *testing.T) {
 	}
 }
 
-// runBriefly starts a component, gives it a trace if it has started, and ends it.
+// runBriefly starts a component, sends it a trace if it has started, and stops it.
 func runBriefly(t *testing.T, k *kind, cfg any) {
 	nowhere, next, started := otel.NewGate("nowhere"), &otel.Outlet{}, make(chan error, 100)
 	nowhere.Close()

@@ -13,8 +13,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// Mistakes are reported where they are, in the words of the configuration. The file has
-// configurations, each with what is said of it behind a line of dashes.
+// Errors have a position and use the names in the configuration. In the golden file, each
+// configuration is followed by a line of dashes and its errors.
 func TestErrorsHavePositionAndArgumentNames(t *testing.T) {
 	const name = "testdata/mistakes.txt"
 	text, err := os.ReadFile(name)

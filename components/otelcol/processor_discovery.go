@@ -22,7 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// processorDiscovery is the kind otelcol.processor.discovery.
+// processorDiscovery returns the component type otelcol.processor.discovery.
 func processorDiscovery() kinds.Kind {
 	return kinds.Of[discoveryArguments, consumerExports]("otelcol.processor.discovery", newDiscoveryProcessor).Shows(live.OpenTelemetry)
 }
@@ -35,7 +35,7 @@ type discoveryArguments struct {
 	Output       *output       `alloy:"output,block"`
 }
 
-// associations are the ways to find the host of a span.
+// associations are the valid values of pod_associations, which identify the host of a span.
 var associations = []string{"ip", "net.host.ip", "k8s.pod.ip", "hostname", "connection"}
 
 // SetToDefault sets the documented defaults.
@@ -43,15 +43,15 @@ func (a *discoveryArguments) SetToDefault() {
 	*a = discoveryArguments{Operation: "upsert", Associations: slices.Clone(associations)}
 }
 
-// Validate reports all mistakes.
+// Validate reports all invalid arguments.
 func (a *discoveryArguments) Validate() error {
 	var errs []error
 	if !slices.Contains([]string{"insert", "update", "upsert"}, a.Operation) {
-		errs = append(errs, fmt.Errorf("operation_type %q is none of insert, update and upsert", a.Operation))
+		errs = append(errs, fmt.Errorf("operation_type %q is not one of insert, update and upsert", a.Operation))
 	}
 	for _, association := range a.Associations {
 		if !slices.Contains(associations, association) {
-			errs = append(errs, fmt.Errorf("pod_associations: %q is none of %s", association, strings.Join(associations, ", ")))
+			errs = append(errs, fmt.Errorf("pod_associations: %q is not one of %s", association, strings.Join(associations, ", ")))
 		}
 	}
 	return errors.Join(errs...)
@@ -64,7 +64,7 @@ type discoveryProcessor struct {
 	hosts  atomic.Pointer[hostIndex]
 }
 
-// hostIndex are targets by their address without the port.
+// A hostIndex holds targets by their address without the port.
 type hostIndex struct {
 	discoveryArguments
 	targets map[string]telemetry.Target
@@ -89,7 +89,7 @@ func (l *discoveryProcessor) Update(a discoveryArguments) error {
 	return nil
 }
 
-// Run passes traces on until ctx is done.
+// Run forwards traces until ctx is done.
 func (l *discoveryProcessor) Run(ctx context.Context) error {
 	l.gate.Open(otel.Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
 		for _, r := range d.ResourceSpans().All() {
@@ -102,7 +102,7 @@ func (l *discoveryProcessor) Run(ctx context.Context) error {
 	return nil
 }
 
-// addLabels adds the labels of its target to a resource.
+// addLabels adds the labels of the matching target to a resource.
 func (h *hostIndex) addLabels(resource pcommon.Map, from netip.Addr) {
 	h.targets[h.findHost(resource, from)].Range(func(l labels.Label) {
 		_, has := resource.Get(l.Name)
@@ -112,7 +112,7 @@ func (h *hostIndex) addLabels(resource pcommon.Map, from netip.Addr) {
 	})
 }
 
-// findHost returns the host by the first association that names one, or "".
+// findHost returns the host from the first association that yields one, or "".
 func (h *hostIndex) findHost(resource pcommon.Map, from netip.Addr) string {
 	for _, association := range h.Associations {
 		if association == "connection" && from.IsValid() {

@@ -22,22 +22,23 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// processorK8sAttributes is the kind otelcol.processor.k8sattributes. The library's own
-// processor needs newer modules than others here, and does not say what it misses.
+// processorK8sAttributes returns the component type otelcol.processor.k8sattributes. The upstream
+// processor is not used because it needs newer modules than the other components and does not
+// report missing metadata.
 func processorK8sAttributes() kinds.Kind {
 	return kinds.Of[podArguments, consumerExports]("otelcol.processor.k8sattributes", newPodAttributes).Shows(live.OpenTelemetry)
 }
 
-// podAttributes adds what Kubernetes knows of the pods that data come from.
+// podAttributes adds the Kubernetes metadata of the source pod to each resource.
 type podAttributes struct {
 	env     kinds.Env
 	gate    *otel.Gate
 	outlet  otel.Outlet
 	desired *cell.Cell[podArguments]
 
-	table  atomic.Pointer[attributes.Table]  // nil: data pass as they are
-	finder atomic.Pointer[attributes.Finder] // of the newest arguments
-	failed kinds.Condition                   // why there is no finder
+	table  atomic.Pointer[attributes.Table]  // nil in passthrough mode
+	finder atomic.Pointer[attributes.Finder] // for the latest arguments
+	failed kinds.Condition                   // why the finder is not running
 }
 
 func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArguments], error) {
@@ -47,8 +48,8 @@ func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArgument
 	return p, nil
 }
 
-// Update replaces the arguments. What is known by the last ones is used until the cluster
-// has been listed again.
+// Update applies new arguments. The previous pod table stays in use until the pods have been listed
+// again.
 func (p *podAttributes) Update(a podArguments) error {
 	p.outlet.Set(a.Output.buildTargets())
 	last, _ := p.desired.Get()
@@ -58,7 +59,7 @@ func (p *podAttributes) Update(a podArguments) error {
 	return nil
 }
 
-// Run passes data on until ctx is done.
+// Run forwards data until ctx is done.
 func (p *podAttributes) Run(ctx context.Context) error {
 	defer p.gate.Close()
 	for ctx.Err() == nil {
@@ -94,15 +95,15 @@ func (p *podAttributes) watchPods(ctx context.Context, f *attributes.Finder, a p
 		err = f.Run(ctx, pods, p.env.Log)
 	}
 	if err != nil && p.failed.Fail(err) {
-		p.env.Log.Error("cannot ask for pods; data pass without their attributes", "err", err)
+		p.env.Log.Error("cannot watch pods; data is forwarded without pod attributes", "err", err)
 	}
 }
 
-// relistTimeout is how long a reload keeps what the last arguments have found.
+// relistTimeout is the longest time for which a reload keeps using the previous pod table.
 const relistTimeout = 10 * time.Second
 
-// waitForSync waits until all pods are known, if somebody wants that, or if data can be treated by
-// the last arguments meanwhile.
+// waitForSync waits until all pods are listed or a timeout expires. It waits only if
+// wait_for_metadata is set or the previous table can be used in the meantime.
 func (p *podAttributes) waitForSync(ctx context.Context, f *attributes.Finder, a podArguments) {
 	wait := relistTimeout
 	if p.table.Load() == nil {
@@ -120,7 +121,7 @@ func (p *podAttributes) waitForSync(ctx context.Context, f *attributes.Finder, a
 		case <-ctx.Done():
 			return
 		case <-timeout.C:
-			p.env.Log.Warn("not all pods are known; data of others pass without their attributes", "waited", wait)
+			p.env.Log.Warn("the pod list is incomplete; data from unknown pods is forwarded without pod attributes", "waited", wait)
 			return
 		case <-poll.C:
 			if complete, _ := f.State(); complete {
@@ -130,7 +131,8 @@ func (p *podAttributes) waitForSync(ctx context.Context, f *attributes.Finder, a
 	}
 }
 
-// annotateResource adds to a resource what is known of its pod.
+// annotateResource adds the metadata of its pod to a resource, or only the sender's address in
+// passthrough mode.
 func (p *podAttributes) annotateResource(ctx context.Context, resource pcommon.Resource) {
 	sender := extractIP(client.FromContext(ctx).Addr)
 	if t := p.table.Load(); t != nil {
@@ -140,7 +142,7 @@ func (p *podAttributes) annotateResource(ctx context.Context, resource pcommon.R
 	}
 }
 
-// extractIP returns the IP address of a; none if it has none.
+// extractIP returns the IP address of a, or the zero Addr if it has none.
 func extractIP(a net.Addr) netip.Addr {
 	if a == nil {
 		return netip.Addr{}
@@ -173,11 +175,11 @@ func (p *podAttributes) consumeTraces(ctx context.Context, d ptrace.Traces) erro
 	return p.outlet.Traces(ctx, d)
 }
 
-// Health names what the API server refuses, such as a right that is missing.
+// Health reports errors from the API server, such as a missing permission.
 func (p *podAttributes) Health() kinds.Health {
 	f := p.finder.Load()
 	if f == nil {
-		return kinds.Health{State: kinds.Healthy, Message: "noting addresses only"}
+		return kinds.Health{State: kinds.Healthy, Message: "adding sender addresses only"}
 	}
 	if h := p.failed.Health(); h.State == kinds.Unhealthy {
 		return h
@@ -193,13 +195,13 @@ func (p *podAttributes) Health() kinds.Health {
 	return kinds.Health{State: kinds.Healthy, Message: fmt.Sprintf("%d pods known", pods)}
 }
 
-// podDebug is what the page shows.
+// podDebug is the debug information on the component's page.
 type podDebug struct {
 	Pods  int        `alloy:"pods,attr"`
 	Rules []podUsage `alloy:"association,block,optional"`
 }
 
-// podUsage says how well a rule works.
+// podUsage counts the hits and misses of an association rule.
 type podUsage struct {
 	By      string `alloy:"by,attr"`
 	Found   int64  `alloy:"found,attr"`
@@ -207,7 +209,7 @@ type podUsage struct {
 	Example string `alloy:"last_not_found,attr,optional"`
 }
 
-// DebugInfo tells how many pods are known, and what became of resources by each rule.
+// DebugInfo shows the number of known pods and the results of each association rule.
 func (p *podAttributes) DebugInfo() any {
 	t := p.table.Load()
 	if t == nil {

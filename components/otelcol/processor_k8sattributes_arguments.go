@@ -22,7 +22,7 @@ type podArguments struct {
 	Passthrough bool          `alloy:"passthrough,attr,optional"`
 	Wait        bool          `alloy:"wait_for_metadata,attr,optional"`
 	WaitTimeout time.Duration `alloy:"wait_for_metadata_timeout,attr,optional"`
-	SyncPeriod  time.Duration `alloy:"watch_sync_period,attr,optional"` // no effect: changes come by themselves
+	SyncPeriod  time.Duration `alloy:"watch_sync_period,attr,optional"` // no effect: a watch delivers changes
 	Grace       time.Duration `alloy:"pod_delete_grace_period,attr,optional"`
 
 	Extract extractBlock       `alloy:"extract,block,optional"`
@@ -30,10 +30,10 @@ type podArguments struct {
 	Rules   []associationBlock `alloy:"pod_association,block,optional"`
 	Exclude *excludeBlock      `alloy:"exclude,block,optional"`
 	Output  output             `alloy:"output,block"`
-	Debug   *debugMetrics      `alloy:"debug_metrics,block,optional"` // no effect: there are no such metrics here
+	Debug   *debugMetrics      `alloy:"debug_metrics,block,optional"` // no effect: the component has no debug metrics
 }
 
-// extractBlock says what to note.
+// extractBlock selects the metadata to add.
 type extractBlock struct {
 	Metadata    []string      `alloy:"metadata,attr,optional"`
 	OTel        bool          `alloy:"otel_annotations,attr,optional"`
@@ -42,7 +42,7 @@ type extractBlock struct {
 	Annotations []extractRule `alloy:"annotation,block,optional"`
 }
 
-// extractRule is a label or an annotation that is to be an attribute.
+// An extractRule copies a label or an annotation to an attribute.
 type extractRule struct {
 	Name    string `alloy:"tag_name,attr,optional"`
 	Key     string `alloy:"key,attr,optional"`
@@ -50,7 +50,7 @@ type extractRule struct {
 	From    string `alloy:"from,attr,optional"`
 }
 
-// podFilter says which pods are followed.
+// podFilter selects the pods to watch.
 type podFilter struct {
 	Node      string        `alloy:"node,attr,optional"`
 	Namespace string        `alloy:"namespace,attr,optional"`
@@ -95,7 +95,7 @@ func (a *podArguments) SetToDefault() {
 // SetToDefault sets the documented defaults.
 func (e *extractBlock) SetToDefault() { *e = extractBlock{FromReplica: true} }
 
-// SetToDefault excludes nothing: who writes the block says all that is to be excluded.
+// SetToDefault clears the list: an explicit exclude block replaces the default exclusions.
 func (e *excludeBlock) SetToDefault() { *e = excludeBlock{} }
 
 // SetToDefault sets the documented defaults.
@@ -104,10 +104,10 @@ func (n *extractRule) SetToDefault() { *n = extractRule{From: "pod"} }
 // SetToDefault sets the documented defaults.
 func (f *filterBlock) SetToDefault() { *f = filterBlock{Op: "equals"} }
 
-// authTypes are the ways to the API server.
+// authTypes are the valid values of auth_type.
 var authTypes = []string{"serviceAccount", "kubeConfig", "none"}
 
-// Validate reports what cannot be.
+// Validate reports all invalid arguments.
 func (a *podArguments) Validate() error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -137,7 +137,7 @@ func (a *podArguments) Validate() error {
 			if s.From != "connection" && s.From != "resource_attribute" {
 				fail("from %q is not known; use connection or resource_attribute", s.From)
 			} else if (s.Name != "") != (s.From == "resource_attribute") {
-				fail("a source needs a name exactly if it is from a resource_attribute")
+				fail("a source needs a name if it is from a resource_attribute, and must not have one otherwise")
 			}
 		}
 	}
@@ -164,13 +164,12 @@ func (n extractRule) validate() error {
 	return nil
 }
 
-// equalsIgnoringOutput reports whether nothing but the outputs differs.
 func (a podArguments) equalsIgnoringOutput(b podArguments) bool {
 	a.Output, b.Output = output{}, output{}
 	return reflect.DeepEqual(a, b)
 }
 
-// buildTableConfig returns what is wanted. The arguments are valid.
+// buildTableConfig returns the configuration of the pod table. The arguments must be valid.
 func (a podArguments) buildTableConfig() attributes.Wanted {
 	w := attributes.Wanted{Metadata: a.Extract.Metadata, OTel: a.Extract.OTel, DeploymentFromOwner: !a.Extract.FromReplica, Grace: a.Grace}
 	if w.Metadata == nil {
@@ -198,10 +197,10 @@ func (a podArguments) buildTableConfig() attributes.Wanted {
 	return w
 }
 
-// selectorFormats make a selector of a key and a value.
+// selectorFormats maps each op to the format of a selector term, given a key and a value.
 var selectorFormats = map[string]string{"equals": "%s=%s", "not-equals": "%s!=%s", "exists": "%[1]s", "does-not-exist": "!%[1]s"}
 
-// formatSelector returns list as kubectl takes it.
+// formatSelector returns list in kubectl's selector syntax.
 func formatSelector(list []filterBlock) string {
 	var all []string
 	for _, f := range list {
@@ -210,7 +209,7 @@ func formatSelector(list []filterBlock) string {
 	return strings.Join(all, ",")
 }
 
-// buildPodQuery returns which pods are followed, and where.
+// buildPodQuery returns the API server and the filters for watching pods.
 func (a podArguments) buildPodQuery() (attributes.Pods, error) {
 	api, err := loadAPIConfig(a.Auth)
 	return attributes.Pods{
@@ -219,7 +218,7 @@ func (a podArguments) buildPodQuery() (attributes.Pods, error) {
 	}, err
 }
 
-// loadAPIConfig returns how to reach Kubernetes with an auth_type.
+// loadAPIConfig returns the Kubernetes client configuration for an auth_type.
 func loadAPIConfig(auth string) (*rest.Config, error) {
 	var from kube.Config
 	if auth == "kubeConfig" {

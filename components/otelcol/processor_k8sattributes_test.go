@@ -13,7 +13,7 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// resourceSink is the end of a pipeline: the attributes of the resources that arrive there.
+// A resourceSink receives the attributes of the resources at the end of a pipeline.
 type resourceSink chan string
 
 func (r resourceSink) kind() kinds.Kind {
@@ -28,7 +28,6 @@ func (r resourceSink) kind() kinds.Kind {
 	})
 }
 
-// idleComponent is a component that has nothing to do.
 type idleComponent struct{}
 
 func (idleComponent) Run(ctx context.Context) error { <-ctx.Done(); return nil }
@@ -53,8 +52,8 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: lister}
 subjects: [{kind: ServiceAccount, namespace: shop, name: divvy}]
 `
 
-// Spans get the attributes of the pod that they come from, once the account may see it.
-// Until then the component says which right is missing.
+// Spans get the attributes of their pod once the service account may list pods. Until then the
+// health names the missing permissions.
 func TestSpansGetPodAttributes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a Kubernetes API server")

@@ -16,14 +16,14 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A tailSampler is an instance behind a journal of ours.
+// A tailSampler is an instance behind an otel.Journal.
 type tailSampler struct {
 	*instance
 	journal *otel.Journal
 	state   *tailsampling.Sampler // outlives each processor
 }
 
-// newTailSampler returns a sampler without a journal. Its transfers use the route of backlogs.
+// newTailSampler returns a tailSampler without a journal. Its transfers use the backlog route.
 func newTailSampler(env kinds.Env, i *instance) *tailSampler {
 	s := &tailSampler{instance: i}
 	s.state = tailsampling.New(tailsampling.Config{
@@ -58,8 +58,8 @@ func (s *tailSampler) ListCounts() []accounting.Entry {
 	return []accounting.Entry{{Unit: accounting.Spans, Counts: accounting.Counts{Dropped: dropped, Held: -dropped}}}
 }
 
-// updateRetention tells the journal how long the processor keeps spans. It decides once a second, about
-// traces of whole seconds.
+// updateRetention sets the journal's retention to the time for which the processor keeps spans. It
+// adds two seconds, because the processor decides once a second on batches of one second.
 func (s *tailSampler) updateRetention() {
 	wait, _ := s.last.values["decision_wait"].(time.Duration)
 	s.journal.Hold(cmp.Or(wait, 30*time.Second) + 2*time.Second)
@@ -79,7 +79,7 @@ func (s *tailSampler) ReceiveBacklog(ctx context.Context, request []byte) error 
 // Run samples until ctx is done. Then it transfers the traces of other nodes, and decides the rest.
 func (s *tailSampler) Run(ctx context.Context) error { return s.journal.Run(ctx, s.startDetached(ctx)) }
 
-// checkPolicies finds numeric policies without a bound, at any depth. The library takes 0 for a
+// checkPolicies finds numeric policies without a bound, at any depth. Upstream treats 0 as a
 // missing bound, and panics at its first decision if both are missing.
 func checkPolicies(m values) error {
 	var errs []error
@@ -88,7 +88,7 @@ func checkPolicies(m values) error {
 		low, _ := bounds["min_value"].(int64)
 		high, _ := bounds["max_value"].(int64)
 		if low == 0 && high == 0 {
-			errs = append(errs, fmt.Errorf("policy %q: min_value or max_value must be set to another number than 0, which means no bound", m["name"]))
+			errs = append(errs, fmt.Errorf("policy %q: min_value or max_value must be set to a number other than 0, which means no bound", m["name"]))
 		}
 	}
 	for _, v := range m {

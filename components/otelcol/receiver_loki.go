@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// receiverLoki is the kind otelcol.receiver.loki.
+// receiverLoki returns the component type otelcol.receiver.loki.
 func receiverLoki() kinds.Kind {
 	return kinds.Of[lokiReceiverArguments, lokiReceiverExports]("otelcol.receiver.loki", newLokiReceiver).Shows(live.OpenTelemetry)
 }
@@ -24,12 +24,11 @@ type lokiReceiverArguments struct {
 	Output output `alloy:"output,block"`
 }
 
-// lokiReceiverExports are its exports.
 type lokiReceiverExports struct {
 	Receiver loki.Receiver `alloy:"receiver,attr"`
 }
 
-// A lokiReceiver passes lines on as log records.
+// A lokiReceiver forwards lines as log records.
 type lokiReceiver struct {
 	env    kinds.Env
 	outlet otel.Outlet
@@ -47,18 +46,18 @@ func (l *lokiReceiver) Update(a lokiReceiverArguments) error {
 	return nil
 }
 
-// Run has nothing to do: lines are passed on by those who bring them.
+// Run only waits for ctx: lines are forwarded during Append.
 func (*lokiReceiver) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
-// Append is a logs.Sink. If the next component cannot take the lines now, whoever has them
-// keeps them; what it never will take is dropped.
+// Append implements logs.Sink. It returns retryable errors, so that the caller keeps the lines.
+// Lines that the next component rejects permanently are dropped.
 func (l *lokiReceiver) Append(ctx context.Context, list []logs.Entry) error {
 	err := l.outlet.Logs(ctx, otlp.Records(list, time.Now().UnixNano()))
 	if consumererror.IsPermanent(err) {
-		l.env.Log.Warn("lines dropped: the next component refuses them", "lines", len(list), "err", err)
+		l.env.Log.Warn("lines dropped: the next component rejected them", "lines", len(list), "err", err)
 		return nil
 	}
 	return err

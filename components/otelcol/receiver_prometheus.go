@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// receiverPrometheus is the kind otelcol.receiver.prometheus.
+// receiverPrometheus returns the component type otelcol.receiver.prometheus.
 func receiverPrometheus() kinds.Kind {
 	return kinds.Of[prometheusReceiverArguments, prometheusReceiverExports]("otelcol.receiver.prometheus", newPrometheusReceiver).Shows(live.OpenTelemetry)
 }
@@ -18,15 +18,14 @@ func receiverPrometheus() kinds.Kind {
 // prometheusReceiverArguments are the arguments of otelcol.receiver.prometheus.
 type prometheusReceiverArguments struct {
 	Output output        `alloy:"output,block"`
-	Debug  *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: there are no such metrics here
+	Debug  *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: the component has no debug metrics
 }
 
-// prometheusReceiverExports are its exports.
 type prometheusReceiverExports struct {
 	Receiver args.Receiver `alloy:"receiver,attr"`
 }
 
-// A prometheusReceiver passes samples on as metrics.
+// A prometheusReceiver forwards samples as OTLP metrics.
 type prometheusReceiver struct {
 	outlet otel.Outlet
 	sink   *otlp.Sink
@@ -45,7 +44,7 @@ func (p *prometheusReceiver) Update(a prometheusReceiverArguments) error {
 	return nil
 }
 
-// Run passes samples on until ctx is done.
+// Run forwards samples until ctx is done.
 func (p *prometheusReceiver) Run(ctx context.Context) error {
 	p.sink.Run(ctx)
 	return nil

@@ -32,8 +32,7 @@ func (s source) kind(end telemetry.Sink) kinds.Kind {
 	})
 }
 
-// Samples of prometheus components pass through those of otelcol, and are the same ones
-// behind them.
+// Samples are unchanged after a round trip through otelcol components.
 func TestSamplesPassThroughOpenTelemetry(t *testing.T) {
 	in, end := make(source, 1), sinktest.NewRecorder()
 	startNode(t, t.TempDir(), `

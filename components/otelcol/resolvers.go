@@ -18,7 +18,7 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// resolverConfig are the ways to find members, of which one is set.
+// resolverConfig selects how members are discovered. Exactly one field is set.
 type resolverConfig struct {
 	Static     configoptional.Optional[staticResolver]     `mapstructure:"static"`
 	DNS        configoptional.Optional[dnsResolver]        `mapstructure:"dns"`
@@ -41,7 +41,7 @@ type dnsResolver struct {
 type kubernetesResolver struct {
 	Service   string        `mapstructure:"service"`
 	Ports     []int32       `mapstructure:"ports"`
-	Timeout   time.Duration `mapstructure:"timeout"` // no effect: changes come by themselves
+	Timeout   time.Duration `mapstructure:"timeout"` // no effect: a watch delivers changes
 	Hostnames bool          `mapstructure:"return_hostnames"`
 }
 
@@ -55,7 +55,7 @@ type cloudMapResolver struct {
 	Owner     string        `mapstructure:"owner_account"`
 }
 
-// clusterResolver has the nodes of divvy's own cluster share the data.
+// clusterResolver distributes data among the nodes of divvy's own cluster.
 type clusterResolver struct {
 	Port uint16 `mapstructure:"port"`
 }
@@ -63,7 +63,6 @@ type clusterResolver struct {
 // A memberFinder keeps the members up to date until ctx is done.
 type memberFinder func(ctx context.Context, to *cell.Cell[balance.Members])
 
-// newFinder returns how members are found.
 func (r resolverConfig) newFinder(env kinds.Env) memberFinder {
 	switch {
 	case r.Static.HasValue():
@@ -82,7 +81,7 @@ func (r resolverConfig) newFinder(env kinds.Env) memberFinder {
 	return newClusterFinder(env, strconv.Itoa(int(r.Cluster.Get().Port)))
 }
 
-// newAddressFinder has members that are known by their addresses.
+// newAddressFinder returns a memberFinder that names each member by the address that f reports.
 func newAddressFinder(f members.Finder) memberFinder {
 	return func(ctx context.Context, to *cell.Cell[balance.Members]) {
 		var last balance.Members
@@ -99,8 +98,8 @@ func newAddressFinder(f members.Finder) memberFinder {
 	}
 }
 
-// newClusterFinder has the nodes of divvy's own cluster, each of which takes what the others send it at
-// that port.
+// newClusterFinder returns a memberFinder for the nodes of divvy's own cluster. Each node receives
+// data on port.
 func newClusterFinder(env kinds.Env, port string) memberFinder {
 	address := func(node string) string {
 		if env.Host == nil {
@@ -123,8 +122,8 @@ func newClusterFinder(env kinds.Env, port string) memberFinder {
 	}
 }
 
-// newFinder returns how members are found in Kubernetes. A service without a namespace is in
-// that of the pod.
+// newFinder returns a finder for a Kubernetes service. The namespace defaults to the namespace of
+// this pod.
 func (r kubernetesResolver) newFinder(env kinds.Env) members.Finder {
 	service, namespace, _ := strings.Cut(r.Service, ".")
 	if namespace == "" {

@@ -32,10 +32,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// waitTimeout bounds how long something may take; a test that passes never waits it.
+// waitTimeout bounds each wait. A passing test never reaches it.
 const waitTimeout = 30 * time.Second
 
-// A recorder is the end of a pipeline: the names of what has arrived there.
+// A recorder collects the names of the items that reach the end of a pipeline.
 type recorder struct {
 	mu    sync.Mutex
 	names []string
@@ -47,21 +47,21 @@ func (b *recorder) add(name string) {
 	b.names = append(b.names, name)
 }
 
-// list returns what is there, each once.
+// list returns the recorded names, sorted and without duplicates.
 func (b *recorder) list() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Compact(slices.Sorted(slices.Values(b.names)))
 }
 
-// await waits until all of want is there, and nothing else.
+// await waits until exactly the names in want are recorded.
 func (b *recorder) await(t *testing.T, want ...string) {
 	t.Helper()
 	slices.Sort(want)
 	waitFor(t, func() bool { return slices.Equal(b.list(), want) }, func() string { return fmt.Sprintf("got %q; want %q", b.list(), want) })
 }
 
-// waitFor waits for a condition; each look costs a few milliseconds.
+// waitFor polls ok until it returns true.
 func waitFor(t *testing.T, ok func() bool, describeFailure func() string) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
@@ -73,7 +73,7 @@ func waitFor(t *testing.T, ok func() bool, describeFailure func() string) {
 	}
 }
 
-// kind is the component test.inbox, which others send to.
+// kind returns the component type test.inbox, which records its input.
 func (b *recorder) kind() kinds.Kind {
 	return kinds.Of[struct{}, consumerExports]("test.inbox", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
 		d := otel.NewGate(env.ID)
@@ -82,7 +82,7 @@ func (b *recorder) kind() kinds.Kind {
 	})
 }
 
-// recordingComponent is a test.inbox.
+// A recordingComponent implements test.inbox.
 type recordingComponent struct {
 	gate *otel.Gate
 	to   *recorder
@@ -120,10 +120,9 @@ type node struct {
 	stop     func()
 }
 
-// hasMetric reports whether there is a metric of that name.
 func (n *node) hasMetric(name string) bool { return n.countSeries(name) > 0 }
 
-// countSeries returns how many of that name there are.
+// countSeries returns the number of series of the named metric.
 func (n *node) countSeries(name string) int {
 	n.t.Helper()
 	families, err := n.registry.Gather()
@@ -143,7 +142,7 @@ func startNode(t *testing.T, dir, text string, more ...kinds.Kind) *node {
 	return startNodeWithEnv(t, kinds.Env{Dir: dir}, text, more...)
 }
 
-// startNodeWithEnv does so in a cluster.
+// startNodeWithEnv is like startNode, but env may describe a cluster.
 func startNodeWithEnv(t *testing.T, env kinds.Env, text string, more ...kinds.Kind) *node {
 	t.Helper()
 	return startPipeline(t, pipeline.Config{Env: env, Kinds: more}, text)
@@ -182,7 +181,7 @@ func (n *node) load(text string) {
 	}
 }
 
-// reserveAddrs returns addresses that nobody listens at.
+// reserveAddrs returns n unused addresses.
 func reserveAddrs(t *testing.T, n int) (list []any) {
 	t.Helper()
 	for range n {
@@ -191,7 +190,7 @@ func reserveAddrs(t *testing.T, n int) (list []any) {
 	return list
 }
 
-// sendItem posts a span, a log record or a metric in JSON, again while nobody listens yet.
+// sendItem posts a span, a log record or a metric as JSON, retrying until it is accepted.
 func sendItem(t *testing.T, addr any, signal, name string) {
 	t.Helper()
 	body := fmt.Sprintf(map[string]string{
@@ -202,7 +201,7 @@ func sendItem(t *testing.T, addr any, signal, name string) {
 	postJSON(t, addr, signal, body)
 }
 
-// postJSON posts a body until it is taken.
+// postJSON posts a body, retrying until it is accepted.
 func postJSON(t *testing.T, addr any, signal, body string) {
 	t.Helper()
 	var last string
@@ -216,7 +215,7 @@ func postJSON(t *testing.T, addr any, signal, body string) {
 		text, _ := io.ReadAll(resp.Body)
 		last = resp.Status + " " + string(text)
 		return resp.StatusCode == http.StatusOK
-	}, func() string { return signal + " are not taken: " + last })
+	}, func() string { return signal + " are not accepted: " + last })
 }
 
 const receiverConfig = `
@@ -314,8 +313,8 @@ otelcol.exporter.otlp "next" {
 }
 `
 
-// What was taken while the receiver is away is delivered by the next process, though the
-// first one had no chance to do anything at its end.
+// Spans that were acknowledged while the receiver was down are delivered by the next process, even
+// without a clean shutdown.
 func TestAcknowledgedSpansSurviveKill(t *testing.T) {
 	a, end := reserveAddrs(t, 3), &recorder{}
 	before, after := t.TempDir(), t.TempDir()
@@ -325,7 +324,7 @@ func TestAcknowledgedSpansSurviveKill(t *testing.T) {
 		want = append(want, fmt.Sprintf("span %d", i))
 		sendItem(t, a[0], "traces", want[i])
 	}
-	if err := os.CopyFS(after, os.DirFS(before)); err != nil { // as the disk is at kill -9
+	if err := os.CopyFS(after, os.DirFS(before)); err != nil { // the disk's state after kill -9
 		t.Fatal(err)
 	}
 	node.stop()
@@ -334,7 +333,7 @@ func TestAcknowledgedSpansSurviveKill(t *testing.T) {
 	end.await(t, want...)
 }
 
-// A reload that changes only where data go closes no port, and loses nothing.
+// A reload that changes only the outputs keeps the port open and loses no data.
 func TestReloadOfOutputsKeepsThePort(t *testing.T) {
 	a, end := reserveAddrs(t, 1), &recorder{}
 	text := fmt.Sprintf(`
@@ -368,11 +367,10 @@ otelcol.processor.batch "extra" {
 		t.Fatal(err)
 	}
 	if response, err := io.ReadAll(conn); err != nil || !bytes.HasPrefix(response, []byte("HTTP/1.1 404")) {
-		t.Errorf("the old connection says %q, %v", response, err)
+		t.Errorf("the old connection returned %q, %v", response, err)
 	}
 }
 
-// A port that is taken is tried again until it is free.
 func TestPortInUseIsRetried(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -400,7 +398,7 @@ test.inbox "end" { }`, l.Addr()), end.kind())
 	end.await(t, "late")
 }
 
-// Metrics become samples, and logs lines, with the names and labels that people know.
+// Metrics become samples and log records become lines, with the conventional names and labels.
 func TestMetricsAndLogsAreExportedToPrometheusAndLoki(t *testing.T) {
 	a, samples := reserveAddrs(t, 1), sinktest.NewRecorder()
 	lines := make(chan string, 10)
@@ -453,7 +451,7 @@ type sinksExport struct {
 	Lines   loki.Receiver `alloy:"lines,attr"`
 }
 
-// channelSink is a sink that writes lines with their labels to a channel.
+// A channelSink sends lines with their labels on the channel.
 type channelSink chan string
 
 func (w channelSink) Append(_ context.Context, list []logs.Entry) error {

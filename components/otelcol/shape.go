@@ -19,46 +19,46 @@ import (
 	"github.com/divvy-collector/divvy/otel/detect"
 )
 
-// A schema is what the language knows of a struct of a component's configuration: a type
-// with alloy tags, and for each of its fields where the value belongs.
+// A schema describes the arguments for one struct of an upstream configuration. It holds a type
+// with alloy tags and, for each field, the key of its value in the configuration.
 //
-//	configuration                      language
-//	name of mapstructure               the same name
-//	struct, also behind a pointer      block; if it is absent, the library's default holds
+//	upstream configuration             arguments
+//	mapstructure name                  the same name
+//	struct, also behind a pointer      block; if it is absent, the upstream default applies
 //	list of structs                    blocks, with the name in the singular
 //	squashed client of gRPC or HTTP    block "client"
-//	what reads a text                  string
+//	encoding.TextUnmarshaler           string
 //	opaque string                      secret
 //	authenticator, ID of an extension  handler of otelcol.auth.*
 //
-// Each attribute is a pointer: nil is what nobody has written. What the rules do not say
-// is in exceptions. A field whose key differs from its name has the key in the tag "collector",
-// for package convert.
+// Each attribute is a pointer, which is nil if the attribute is not set. Deviations from these
+// rules are listed in exceptions. A field whose key differs from its name has the key in the tag
+// "collector", for package convert.
 type schema struct {
 	typ    reflect.Type
-	fields []field // in the order of those of typ
+	fields []field // in the same order as the fields of typ
 }
 
 // A field is an attribute or a block.
 type field struct {
 	name         string
-	key          []string               // where its value belongs in the configuration
+	key          []string               // path of the value in the upstream configuration
 	block        *schema                // nil: an attribute
-	repeated     bool                   // the block may be there several times
-	defaultValue any                    // what holds if nobody writes it, unless that is the library's own; nil: it is
-	convert      func(any) (any, error) // makes the configuration's value of the language's; may be nil
+	repeated     bool                   // the block may appear several times
+	defaultValue any                    // used if the field is not set; nil: the upstream default
+	convert      func(any) (any, error) // converts the argument to the upstream value; may be nil
 }
 
-// A schemaBuilder makes the shape of one struct.
+// A schemaBuilder builds the schema of one struct.
 type schemaBuilder struct {
-	kind      string // of component
-	path      string // of the block, each name with a dot behind it
+	kind      string // the component type
+	path      string // the block's path; each name is followed by a dot
 	ancestors []reflect.Type
 	tagged    []reflect.StructField
 	fields    []field
 }
 
-// deriveSchema returns the shape of struct type t, with more fields that have no place in the
+// deriveSchema returns the schema of struct type t. The extra fields have no key in the
 // configuration.
 func deriveSchema(kind, path string, t reflect.Type, ancestors []reflect.Type, extra ...reflect.StructField) *schema {
 	d := schemaBuilder{kind: kind, path: path, ancestors: append(slices.Clone(ancestors), t)}
@@ -86,7 +86,7 @@ func (d *schemaBuilder) appendField(f field, t reflect.Type, tag string) {
 	d.fields = append(d.fields, f)
 }
 
-// addStructFields adds what struct t has, which belongs below key.
+// addStructFields adds the fields of struct t, whose values belong below key.
 func (d *schemaBuilder) addStructFields(t reflect.Type, key []string) {
 	for f := range t.Fields() {
 		tag, flags, _ := strings.Cut(f.Tag.Get("mapstructure"), ",")
@@ -97,7 +97,7 @@ func (d *schemaBuilder) addStructFields(t reflect.Type, key []string) {
 		case squashed && (ft == reflect.TypeFor[configgrpc.ClientConfig]() || ft == reflect.TypeFor[confighttp.ClientConfig]()):
 			inner, required := deriveSchema(d.kind, d.path+"client.", ft, d.ancestors), "block"
 			if d.path != "" {
-				required = "block,optional" // the block around it may be there for something else
+				required = "block,optional" // the enclosing block may be present for other settings
 			}
 			d.appendField(field{name: "client", key: key, block: inner}, reflect.PointerTo(inner.typ), required)
 		case squashed:
@@ -147,7 +147,7 @@ func (d *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x
 	}
 }
 
-// addBlock adds a block, unless the struct is inside itself.
+// addBlock adds a block, unless its type is one of its own ancestors.
 func (d *schemaBuilder) addBlock(f field, t reflect.Type, optional, repeated bool) {
 	if repeated {
 		t, _ = unwrapType(t.Elem())
@@ -187,8 +187,8 @@ func isBlock(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && !reflect.PointerTo(t).Implements(textUnmarshalerType)
 }
 
-// unwrapType returns what is in pointers and in Optionals of the library, which it knows by
-// a method of theirs.
+// unwrapType strips pointers and configoptional.Optional from t. It recognises an Optional by its
+// GetOrInsertDefault method.
 func unwrapType(t reflect.Type) (inner reflect.Type, optional bool) {
 	for {
 		if t.Kind() == reflect.Pointer {
@@ -201,7 +201,7 @@ func unwrapType(t reflect.Type) (inner reflect.Type, optional bool) {
 	}
 }
 
-// toSingular returns the name of one of several.
+// toSingular returns the singular of a plural name.
 func toSingular(name string) string {
 	if stem, ok := strings.CutSuffix(name, "ies"); ok {
 		return stem + "y"
@@ -209,8 +209,7 @@ func toSingular(name string) string {
 	return strings.TrimSuffix(name, "s")
 }
 
-// findAttributeType returns the type that an attribute has in the language; nil if it cannot be
-// written.
+// findAttributeType returns the attribute type for the upstream type t, or nil if there is none.
 func findAttributeType(t reflect.Type) reflect.Type {
 	t, _ = unwrapType(t)
 	switch {

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/admission"
 )
 
-// This file describes the state that the library's processors keep for each series.
+// This file describes the state that the upstream processors keep for each series.
 
 func isDelta(m pmetric.Metric) bool {
 	return admission.FindTemporality(m) == pmetric.AggregationTemporalityDelta

@@ -8,8 +8,8 @@ import (
 	library "go.opentelemetry.io/collector/extension"
 )
 
-// newFileStorageFactory makes the library's extension with the defaults of the language. Its directories
-// stay empty until the component has one: see setDefaultStorageDir.
+// newFileStorageFactory returns the upstream factory with Alloy's defaults. The directories are
+// unset until the component's directory is known: see setDefaultStorageDir.
 func newFileStorageFactory() library.Factory {
 	f := filestorage.NewFactory()
 	return library.NewFactory(f.Type(), func() component.Config {
@@ -19,7 +19,7 @@ func newFileStorageFactory() library.Factory {
 	}, f.Create, f.Stability())
 }
 
-// setDefaultStorageDir has a storage use dir, unless it names another one.
+// setDefaultStorageDir makes a file storage use dir, unless it has a directory already.
 func setDefaultStorageDir(cfg component.Config, dir string) {
 	if c, ok := cfg.(*filestorage.Config); ok {
 		c.Directory = cmp.Or(c.Directory, dir)

@@ -18,10 +18,10 @@ import (
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// values is a configuration as the library reads it from a file.
+// values is an upstream configuration as it is read from YAML.
 type values = map[string]any
 
-// translate writes what a value of s.typ says into m.
+// translate writes the arguments in v, a value of s.typ, into m.
 func (s *schema) translate(v reflect.Value, m values) error {
 	var errs []error
 	for i, f := range s.fields {
@@ -73,7 +73,7 @@ func (f field) translate(v reflect.Value, m values) error {
 	return nil
 }
 
-// ensureSection returns the map at key in m, which is made if it is not there.
+// ensureSection returns the map at key in m, creating it if necessary.
 func ensureSection(m values, key []string) values {
 	for _, k := range key {
 		next, ok := m[k].(values)
@@ -86,7 +86,8 @@ func ensureSection(m values, key []string) values {
 	return m
 }
 
-// setValue sets a value. Blocks that the language has in two forms follow each other.
+// setValue sets the value at key. If two arguments map to the same list, their elements are
+// concatenated.
 func setValue(m values, key []string, value any) {
 	in, name := ensureSection(m, key[:len(key)-1]), key[len(key)-1]
 	if before, ok := in[name].([]any); ok {
@@ -95,7 +96,7 @@ func setValue(m values, key []string, value any) {
 	in[name] = value
 }
 
-// toUpstreamValue returns a value of the language as the library wants it.
+// toUpstreamValue converts secrets and handlers to plain strings.
 func toUpstreamValue(v any) any {
 	switch v := v.(type) {
 	case alloytypes.Secret:
@@ -112,8 +113,8 @@ func toUpstreamValue(v any) any {
 	return v
 }
 
-// buildConfig makes the component's own configuration of arguments, and checks it. It also
-// returns what it is made of.
+// buildConfig converts arguments to the upstream configuration and validates it. It also returns
+// the values from which the configuration was decoded.
 func (k *kind) buildConfig(args any) (component.Config, values, error) {
 	m := values{}
 	if err := k.schema().translate(reflect.ValueOf(args), m); err != nil {
@@ -138,7 +139,7 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 }
 
 func (k *kind) decodeConfig(m values) (component.Config, error) {
-	if queue, _ := m["sending_queue"].(values); queue[maxBytes.name] != nil { // the library does not know it
+	if queue, _ := m["sending_queue"].(values); queue[maxBytes.name] != nil { // not an upstream setting
 		m, queue = maps.Clone(m), maps.Clone(queue)
 		delete(queue, maxBytes.name)
 		m["sending_queue"] = queue
@@ -148,12 +149,12 @@ func (k *kind) decodeConfig(m values) (component.Config, error) {
 		return nil, err
 	}
 	if c, ok := cfg.(*attributesprocessor.Config); ok && len(c.Actions) == 0 {
-		return cfg, nil // it passes data on; Grafana's chart writes it so
+		return cfg, nil // a no-op processor, as Grafana's chart configures it
 	}
 	return cfg, confmap.Validate(cfg)
 }
 
-// findExtensions returns the extensions that arguments name.
+// findExtensions returns the extensions that the arguments refer to.
 func findExtensions(v reflect.Value) (list []*otel.Extension) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -180,21 +181,21 @@ func findExtensions(v reflect.Value) (list []*otel.Extension) {
 	return list
 }
 
-// The library says where a mistake is as "grpc::tls: message" or as "'grpc.tls' message".
+// Upstream errors give their location as "grpc::tls: message" or as "'grpc.tls' message".
 var (
 	leadingKeyPattern = regexp.MustCompile(`^([\w:\[\]]+?): `)
 	quotedKeyPattern  = regexp.MustCompile(`'([\w.\[\]]+)'`)
 	indexPattern      = regexp.MustCompile(`\[\d+\]|\b\d+\b`)
 )
 
-// messageReplacer rewrites messages of the library that name its own fields, or leave the remedy out.
+// messageReplacer rewrites upstream messages that use Go field names or omit the remedy.
 var messageReplacer = strings.NewReplacer(
 	"no TokenURL", "no token_url", "no ClientID", "no client_id", "no ClientSecret", "no client_secret",
 	"greater or equal to send_batch_size", "greater or equal to send_batch_size, or 0; it is 3000 by default",
 )
 
-// translateError returns an error of the library with the names of the language, one
-// kinds.Mistake for each line.
+// translateError rewrites an upstream error to use argument names. It returns one kinds.Mistake for
+// each line.
 func (s *schema) translateError(err error) error {
 	if err == nil {
 		return nil
@@ -205,7 +206,7 @@ func (s *schema) translateError(err error) error {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
-		var key []string // without the numbers of elements
+		var key []string // without list indices
 		if m := leadingKeyPattern.FindStringSubmatch(line); m != nil {
 			key = strings.Split(indexPattern.ReplaceAllString(m[1], ""), "::")
 			line = line[len(m[0]):]
@@ -222,8 +223,8 @@ func (s *schema) translateError(err error) error {
 	return errors.Join(errs...)
 }
 
-// findPath returns the names in the language that lead to a key of the configuration, as far
-// as they are known, and the innermost block among them.
+// findPath returns the argument path for the longest known prefix of an upstream key, and the
+// innermost block on that path.
 func (s *schema) findPath(key []string) (path []string, in *schema) {
 	for _, f := range s.fields {
 		n := len(f.key)
@@ -233,7 +234,7 @@ func (s *schema) findPath(key []string) (path []string, in *schema) {
 			return []string{f.name}, s
 		default:
 			inner, in := f.block.findPath(key[n:])
-			if n > 0 || len(inner) > 0 { // what is squashed has no key of its own
+			if n > 0 || len(inner) > 0 { // a squashed struct has no key of its own
 				return append([]string{f.name}, inner...), in
 			}
 		}
@@ -241,7 +242,7 @@ func (s *schema) findPath(key []string) (path []string, in *schema) {
 	return nil, s
 }
 
-// replaceKeyNames replaces names of the configuration in text by those of the language.
+// replaceKeyNames replaces upstream keys in text with argument names.
 func (s *schema) replaceKeyNames(text string) string {
 	for _, f := range s.fields {
 		if n := len(f.key); n > 0 && f.key[n-1] != f.name {

@@ -24,11 +24,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// waitTimeout bounds how long something may take; a test that passes never waits
-// it.
+// waitTimeout bounds each wait. A passing test never reaches it.
 const waitTimeout = 20 * time.Second
 
-// decodeArguments decodes the body of a block of a kind, which may refer to vars.
+// decodeArguments decodes the body of a component block, which may refer to vars.
 func decodeArguments(t *testing.T, kind component.Kind, body string, vars map[string]any) (any, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
@@ -44,7 +43,7 @@ func decodeArguments(t *testing.T, kind component.Kind, body string, vars map[st
 type testComponent struct {
 	component.Running
 	registry *prometheus.Registry
-	exports  any // the first
+	exports  any // the latest value
 }
 
 // startComponent builds a component and runs it until the test ends.
@@ -74,7 +73,7 @@ func startComponent(t *testing.T, kind component.Kind, body string, vars map[str
 	return c
 }
 
-// waitFor waits for ok; each look costs a millisecond.
+// waitFor polls ok every millisecond until it returns true.
 func waitFor(t *testing.T, description string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -86,7 +85,7 @@ func waitFor(t *testing.T, description string, ok func() bool) {
 	}
 }
 
-// gatherMetrics returns what the component exposes, as text.
+// gatherMetrics returns the component's metrics in the text format.
 func (c *testComponent) gatherMetrics(t *testing.T) string {
 	t.Helper()
 	all, err := c.registry.Gather()
@@ -102,9 +101,8 @@ func (c *testComponent) gatherMetrics(t *testing.T) string {
 	return b.String()
 }
 
-// What is pushed to pyroscope.receive_http goes through the rules of
-// pyroscope.relabel and arrives where pyroscope.write sends it; each of them
-// counts it.
+// A profile passes through pyroscope.receive_http, pyroscope.relabel and pyroscope.write to the
+// server, and each component counts it.
 func TestProfilesPassFromEndToEnd(t *testing.T) {
 	server := profileserver.New()
 	srv := httptest.NewServer(server)
@@ -124,7 +122,7 @@ rule {
 	in := startComponent(t, ReceiveHTTP(), fmt.Sprintf("forward_to = [rules]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}", port),
 		map[string]any{"rules": rules.exports.(relabelExports).Receiver})
 	waitFor(t, "the server listens", func() bool { h, _ := in.Health(); return h.State == component.Healthy })
-	waitFor(t, "the log is open", out.Primed)
+	waitFor(t, "the queue is open", out.Primed)
 
 	transport := &http.Transport{DisableKeepAlives: true}
 	for _, name := range []string{"shop", "shop{zone=test}"} {
@@ -160,7 +158,7 @@ rule {
 	}
 }
 
-// A configuration that cannot work is refused with the reason.
+// The error for an invalid configuration states the reason.
 func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f := func(kind component.Kind, body, want string) {
 		t.Helper()

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// EBPF is the kind pyroscope.ebpf.
+// EBPF returns the component type pyroscope.ebpf.
 func EBPF() component.Kind {
 	return component.Of[ebpfArguments, component.None]("pyroscope.ebpf", newEBPF).Shows(live.Profiles)
 }

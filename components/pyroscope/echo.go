@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/profiles/echo"
 )
 
-// Echo is the kind pyroscope.echo, which only divvy knows: it prints a line for
-// each profile, as prometheus.echo does for samples.
+// Echo returns the component type pyroscope.echo, a divvy extension. It prints a line for each
+// profile, as prometheus.echo does for samples.
 func Echo() component.Kind {
 	return component.Of[echoArguments, echoExports]("pyroscope.echo", newEcho)
 }
@@ -27,19 +27,19 @@ type echoExports struct {
 // A pyroscopeEcho prints to the standard output.
 type pyroscopeEcho struct{}
 
-// newEcho exports a receiver that stays the same.
+// newEcho exports a receiver that never changes.
 func newEcho(env component.Env, _ echoArguments) (component.Instance[echoArguments], error) {
 	env.Export(echoExports{Receiver: Receiver{Sink: countedEcho{echo.New(os.Stdout), env.Flow.Ledger()}}})
 	return pyroscopeEcho{}, nil
 }
 
-// Run has nothing to do: the sink prints when it is given something.
+// Run only waits for ctx: the sink prints during Append.
 func (pyroscopeEcho) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
-// Update has nothing to change.
+// Update is a no-op: there are no arguments.
 func (pyroscopeEcho) Update(echoArguments) error { return nil }
 
 // A countedEcho counts the profiles that it prints.

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Enrich is the kind pyroscope.enrich.
+// Enrich returns the component type pyroscope.enrich.
 func Enrich() component.Kind {
 	return component.Of[enrichArguments, enrichExports]("pyroscope.enrich", newEnrich).At(component.Experimental).Shows(live.Profiles)
 }

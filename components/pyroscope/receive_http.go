@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// ReceiveHTTP is the kind pyroscope.receive_http.
+// ReceiveHTTP returns the component type pyroscope.receive_http.
 func ReceiveHTTP() component.Kind {
 	return component.Of[receiveArguments, component.None]("pyroscope.receive_http", newReceiveHTTP).Shows(live.Profiles)
 }
@@ -23,16 +23,15 @@ type receiveArguments struct {
 	HTTP listen.HTTP  `alloy:"http,block,optional"`
 	GRPC *listen.GRPC `alloy:"grpc,block,optional"` // no effect: see listen.GRPC
 
-	// GracefulShutdown is how long requests under way may take when the
-	// component stops or listens anew.
+	// GracefulShutdown is the grace period for requests in progress when the server stops or
+	// restarts.
 	GracefulShutdown time.Duration `alloy:"graceful_shutdown_timeout,attr,optional"`
 
-	// ForwardTo gets everything; a request is answered when all of them have
-	// taken it.
+	// ForwardTo receives all profiles. The response is sent once every receiver has accepted them.
 	ForwardTo []Receiver `alloy:"forward_to,attr"`
 
-	// DebugInfoTimeout is for debug information of executables, which is not
-	// taken. It has no effect.
+	// DebugInfoTimeout has no effect: uploads of debug information for executables are not
+	// accepted.
 	DebugInfoTimeout time.Duration `alloy:"debug_info_upload_timeout,attr,optional"`
 }
 
@@ -42,7 +41,7 @@ func (a *receiveArguments) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate reports all invalid arguments.
 func (a *receiveArguments) Validate() error {
 	errs := []error{a.HTTP.Validate()}
 	if a.GracefulShutdown < 0 {
@@ -51,22 +50,21 @@ func (a *receiveArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// buildServerSettings returns what concerns the server. It always speaks HTTP/2, for senders
-// that use gRPC.
+// buildServerSettings always enables HTTP/2, for senders that use gRPC.
 func (a *receiveArguments) buildServerSettings() listen.Settings {
 	s := listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 	s.HTTP.HTTP2.Enabled = true
 	return s
 }
 
-// A receiveHTTP is a server of its own around a receiver.
+// A receiveHTTP implements pyroscope.receive_http with its own HTTP server.
 type receiveHTTP struct {
 	env      component.Env
 	receiver *receive.Receiver
 	server   *listen.Server
 }
 
-// newReceiveHTTP listens to nothing yet: Run does.
+// newReceiveHTTP builds the component. The server does not listen until Run.
 func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[receiveArguments], error) {
 	r := &receiveHTTP{env: env}
 	r.receiver = receive.New(r.buildConfig(a))
@@ -84,20 +82,18 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 	return r, nil
 }
 
-// buildConfig returns what concerns the receiver.
 func (r *receiveHTTP) buildConfig(a receiveArguments) receive.Config {
 	return receive.Config{Next: profiles.Fanout(Sinks(a.ForwardTo)), Log: r.env.Log, Live: r.env.Live, Flow: r.env.Flow, Memory: r.env.Memory}
 }
 
-// warnIgnoredGRPC says what of the arguments has no effect.
 func (r *receiveHTTP) warnIgnoredGRPC(a receiveArguments) {
 	if a.GRPC != nil {
-		r.env.Log.Warn("the block grpc has no effect: gRPC is answered at the port of the block http")
+		r.env.Log.Warn("the grpc block has no effect: gRPC is served on the port of the http block")
 	}
 }
 
-// Update listens anew only if the server's arguments changed; requests under
-// way end where they began.
+// Update restarts the server only if its arguments have changed. Requests in progress finish with
+// the old arguments.
 func (r *receiveHTTP) Update(a receiveArguments) error {
 	if err := r.server.Update(a.buildServerSettings()); err != nil {
 		return err
@@ -116,5 +112,5 @@ func (r *receiveHTTP) Run(ctx context.Context) error {
 	return nil
 }
 
-// Health is that of the server: unhealthy while it cannot listen.
+// Health is unhealthy while the server cannot listen.
 func (r *receiveHTTP) Health() component.Health { return r.server.Health() }

@@ -1,5 +1,5 @@
-// Package pyroscope adapts the engines of profiles to the pipeline: see package
-// components, of which it is a part.
+// Package pyroscope implements the pyroscope.* components by adapting the profile engines to the
+// pipeline. See package components.
 package pyroscope
 
 import (
@@ -10,18 +10,18 @@ import (
 	"github.com/divvy-collector/divvy/profiles"
 )
 
-// A Receiver is the capsule around a sink of profiles: the export `receiver`
-// and the elements of forward_to. Receivers are equal if they hold the same
-// sink; never compare sinks by what they contain.
+// A Receiver is the capsule that holds a profile sink. It is the type of the `receiver` export and
+// of the elements of forward_to. Receivers are equal if they hold the same sink; never compare
+// sinks by their contents.
 type Receiver struct{ Sink profiles.Sink }
 
 var _ syntax.Capsule = Receiver{}
 
-// AlloyCapsule marks the type as a capsule of the language.
+// AlloyCapsule marks the type as a capsule of the configuration language.
 func (Receiver) AlloyCapsule() {}
 
-// Sinks returns the sink of each of list. Those without one, null in the
-// configuration, are left out.
+// Sinks returns the sinks of the receivers in list. It skips receivers that are null in the
+// configuration.
 func Sinks(list []Receiver) []profiles.Sink {
 	out := make([]profiles.Sink, 0, len(list))
 	for _, r := range list {

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Relabel is the kind pyroscope.relabel.
+// Relabel returns the component type pyroscope.relabel.
 func Relabel() component.Kind {
 	return component.Of[relabelArguments, relabelExports]("pyroscope.relabel", newRelabel).Shows(live.Profiles)
 }
@@ -21,14 +21,14 @@ type relabelArguments struct {
 	ForwardTo []Receiver   `alloy:"forward_to,attr"`
 	Rules     []*args.Rule `alloy:"rule,block,optional"`
 
-	// MaxCacheSize is how many series the labels are remembered of, about.
+	// MaxCacheSize is the approximate number of series whose labels are cached.
 	MaxCacheSize int `alloy:"max_cache_size,attr,optional"`
 }
 
 // SetToDefault sets the documented defaults.
 func (a *relabelArguments) SetToDefault() { *a = relabelArguments{MaxCacheSize: 10_000} }
 
-// Validate reports what no cache could be.
+// Validate reports an invalid cache size.
 func (a *relabelArguments) Validate() error {
 	if a.MaxCacheSize <= 0 {
 		return errors.New("max_cache_size must be greater than 0")
@@ -42,7 +42,7 @@ type relabelExports struct {
 	Rules    args.RuleSet `alloy:"rules,attr"`
 }
 
-// pyroscopeRelabel is one pyroscope.relabel.
+// pyroscopeRelabel implements pyroscope.relabel.
 type pyroscopeRelabel struct {
 	env   component.Env
 	rules *relabel.Rules
@@ -55,7 +55,6 @@ func newRelabel(env component.Env, a relabelArguments) (component.Instance[relab
 	return c, nil
 }
 
-// buildConfig returns what the engine is to do.
 func (c *pyroscopeRelabel) buildConfig(a relabelArguments) relabel.Config {
 	return relabel.Config{
 		Rules: args.Rules(a.Rules), Next: profiles.Fanout(Sinks(a.ForwardTo)),
@@ -63,7 +62,7 @@ func (c *pyroscopeRelabel) buildConfig(a relabelArguments) relabel.Config {
 	}
 }
 
-// Run waits for ctx: profiles are passed on by those who append them.
+// Run only waits for ctx: profiles are forwarded during Append.
 func (c *pyroscopeRelabel) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil

@@ -22,13 +22,13 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Scrape is the kind pyroscope.scrape.
+// Scrape returns the component type pyroscope.scrape.
 func Scrape() component.Kind {
 	return component.Of[scrapeArguments, component.None]("pyroscope.scrape", newScrape).Shows(live.Profiles)
 }
 
-// defaultDeltaDuration is the default of delta_profiling_duration. It stands for a
-// second less than scrape_interval, whatever that is.
+// defaultDeltaDuration is the default of delta_profiling_duration. This value always means one
+// second less than scrape_interval.
 const defaultDeltaDuration = 14 * time.Second
 
 // scrapeArguments are the arguments of pyroscope.scrape.
@@ -39,11 +39,11 @@ type scrapeArguments struct {
 	JobName        string        `alloy:"job_name,attr,optional"` // empty: the component's ID
 	Params         url.Values    `alloy:"params,attr,optional"`
 	ScrapeInterval time.Duration `alloy:"scrape_interval,attr,optional"`
-	ScrapeTimeout  time.Duration `alloy:"scrape_timeout,attr,optional"` // beyond the time that a profile lasts
+	ScrapeTimeout  time.Duration `alloy:"scrape_timeout,attr,optional"` // in addition to the profile's duration
 	Scheme         string        `alloy:"scheme,attr,optional"`
 
-	// DeltaDuration is how long profiles with delta = true last, cut to whole
-	// seconds, for pprof understands no others.
+	// DeltaDuration is the duration of profiles with delta = true. It is truncated to whole
+	// seconds, as pprof requires.
 	DeltaDuration time.Duration `alloy:"delta_profiling_duration,attr,optional"`
 
 	HTTP args.HTTPClient `alloy:",squash"`
@@ -52,7 +52,7 @@ type scrapeArguments struct {
 	Clustering *scrapeClustering `alloy:"clustering,block,optional"`
 }
 
-// scrapeClustering is the block clustering.
+// scrapeClustering is the clustering block.
 type scrapeClustering struct {
 	Enabled bool `alloy:"enabled,attr"`
 }
@@ -69,7 +69,7 @@ func (a *scrapeArguments) SetToDefault() {
 	a.Profiling.SetToDefault()
 }
 
-// Validate reports every combination of arguments that cannot be, joined.
+// Validate reports all invalid arguments and combinations.
 func (a *scrapeArguments) Validate() error {
 	errs := []error{a.validateTimes(), a.HTTP.Validate()}
 	if a.Scheme != "http" && a.Scheme != "https" {
@@ -85,8 +85,7 @@ func (a *scrapeArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validateTimes requires that a profile which lasts ends before the next one
-// begins.
+// validateTimes requires that a delta profile ends before the next scrape starts.
 func (a *scrapeArguments) validateTimes() error {
 	switch {
 	case a.ScrapeTimeout <= 0:
@@ -113,7 +112,6 @@ func (a *scrapeArguments) validateTimes() error {
 // isClustered reports whether the targets are shared among the nodes of a cluster.
 func (a *scrapeArguments) isClustered() bool { return a.Clustering != nil && a.Clustering.Enabled }
 
-// buildConfig translates the arguments for the engine.
 func (a *scrapeArguments) buildConfig(env component.Env) scrape.Config {
 	c := scrape.Config{
 		JobName: telemetry.Text(a.JobName), Interval: a.ScrapeInterval, Timeout: a.ScrapeTimeout, Scheme: a.Scheme,
@@ -133,19 +131,18 @@ func (a *scrapeArguments) buildConfig(env component.Env) scrape.Config {
 	return c
 }
 
-// A pyroscopeScrape is one pyroscope.scrape.
+// A pyroscopeScrape implements pyroscope.scrape.
 type pyroscopeScrape struct {
 	env  component.Env
 	pool *scrape.Pool
 
-	primed atomic.Bool // has had targets, or needs none because it shares them with nobody
+	primed atomic.Bool // has had targets, or needs none because clustering is off
 
 	mu        sync.Mutex
 	forwardTo []profiles.Sink
 	clustered bool
 }
 
-// newScrape builds a pyroscope.scrape.
 func newScrape(env component.Env, a scrapeArguments) (component.Instance[scrapeArguments], error) {
 	pool, err := scrape.New(a.buildConfig(env))
 	if err != nil {
@@ -156,11 +153,10 @@ func newScrape(env component.Env, a scrapeArguments) (component.Instance[scrapeA
 	return c, nil
 }
 
-// Run takes profiles until ctx is done, and finishes those in flight.
+// Run scrapes profiles until ctx is done, then finishes the scrapes in flight.
 func (c *pyroscopeScrape) Run(ctx context.Context) error { return c.pool.Run(ctx) }
 
-// Update replaces the arguments. Targets that stay keep what is remembered of
-// them.
+// Update applies new arguments. The remaining targets keep their state.
 func (c *pyroscopeScrape) Update(a scrapeArguments) error {
 	if err := c.pool.Update(a.buildConfig(c.env)); err != nil {
 		return err
@@ -169,7 +165,7 @@ func (c *pyroscopeScrape) Update(a scrapeArguments) error {
 	return nil
 }
 
-// applyArguments hands receivers and targets to the pool.
+// applyArguments passes receivers and targets to the pool.
 func (c *pyroscopeScrape) applyArguments(a scrapeArguments) {
 	c.mu.Lock()
 	c.clustered = a.isClustered()
@@ -185,10 +181,10 @@ func (c *pyroscopeScrape) applyArguments(a scrapeArguments) {
 	}
 }
 
-// Primed reports whether there have been targets to share.
+// Primed reports whether the component has had targets, or needs none.
 func (c *pyroscopeScrape) Primed() bool { return c.primed.Load() }
 
-// ReceiveMessage takes what another node hands over with its targets.
+// ReceiveMessage receives a peer's handover message.
 func (c *pyroscopeScrape) ReceiveMessage(from string, message []byte) {
 	c.pool.ReceiveMessage(from, message)
 }
@@ -209,14 +205,14 @@ func (c *pyroscopeScrape) Targets() []status.Target {
 	return list
 }
 
-// Census returns which targets there are, in short: see component.Scraper.
+// Census summarises the target list: see component.Scraper.
 func (c *pyroscopeScrape) Census() status.Census {
 	census := c.pool.Census()
 	census.Component, census.Clustered = c.env.ID, c.isClustered()
 	return census
 }
 
-// Costs returns what the targets cost: see component.Weigher.
+// Costs returns the cost of each target: see component.Weigher.
 func (c *pyroscopeScrape) Costs() []status.Cost {
 	clustered, costs := c.isClustered(), c.pool.Costs()
 	for i := range costs {
@@ -231,17 +227,17 @@ func (c *pyroscopeScrape) Scrapes(key owner.Key) []status.Scrape { return c.pool
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
 func (c *pyroscopeScrape) NewProbe(key owner.Key) *probe.Target { return c.pool.NewProbe(key) }
 
-// Discovered returns the labels that a target came with: see component.Scraper.
+// Discovered returns the discovered labels of a target: see component.Scraper.
 func (c *pyroscopeScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {
 	return c.pool.Discovered(key)
 }
 
-// Origins returns the labels that targets came with: see component.Scraper.
+// Origins returns the discovered labels of the selected targets: see component.Scraper.
 func (c *pyroscopeScrape) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	return c.pool.Origins(wanted)
 }
 
-// scrapeDebug is what the component's page shows.
+// scrapeDebug is the debug information on the component's page.
 type scrapeDebug struct {
 	Targets []scrapeTarget `alloy:"target,block,optional"`
 }
@@ -256,8 +252,7 @@ type scrapeTarget struct {
 	LastScrapeDuration time.Duration     `alloy:"last_scrape_duration,attr,optional"`
 }
 
-// DebugInfo shows each profile of each target of this node, and how the last
-// one went.
+// DebugInfo shows the last scrape of each profile type for this node's targets.
 func (c *pyroscopeScrape) DebugInfo() any {
 	var d scrapeDebug
 	for _, t := range c.pool.Profiles() {

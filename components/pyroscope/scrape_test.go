@@ -72,7 +72,7 @@ func TestInvalidScrapeArgumentsAreRejected(t *testing.T) {
 	f("profiling_config {\nprofile.custom \"a\" {\nenabled = true\npath = \"/\"\n}\nprofile.custom \"a\" {\nenabled = true\npath = \"/\"\n}\n}", "twice")
 }
 
-// The duration of profiles that last follows the interval, unless it is set.
+// The duration of delta profiles follows the interval, unless it is set.
 func TestDurationFollowsTheInterval(t *testing.T) {
 	f := func(body string, want time.Duration) {
 		t.Helper()
@@ -86,13 +86,12 @@ func TestDurationFollowsTheInterval(t *testing.T) {
 	f("scrape_interval = \"1m\"\ndelta_profiling_duration = \"30s\"", 30*time.Second)
 }
 
-// countingSink is a sink that counts profiles by kind.
+// A countingSink counts profiles by type.
 type countingSink struct {
 	mu     sync.Mutex
 	byType map[string]int
 }
 
-// Append counts.
 func (c *countingSink) Append(_ context.Context, list []profiles.Profile) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,7 +101,7 @@ func (c *countingSink) Append(_ context.Context, list []profiles.Profile) error 
 	return nil
 }
 
-// Profiles of a real program arrive, and the component tells of its targets.
+// Profiles of a real program arrive, and the component reports its targets.
 func TestProgramsAreProfiled(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
@@ -129,7 +128,7 @@ profiling_config {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- c.Run(ctx) }()
-	waitFor(t, "all kinds arrive", func() bool {
+	waitFor(t, "all profile types arrive", func() bool {
 		sink.mu.Lock()
 		defer sink.mu.Unlock()
 		return len(sink.byType) == 4
@@ -151,7 +150,7 @@ profiling_config {
 	}
 }
 
-// A node takes no part before it knows what there is to share.
+// With clustering, a component is not primed until it has targets.
 func TestScrapeIsPrimedByItsFirstTargets(t *testing.T) {
 	f := func(body string, want bool) {
 		t.Helper()

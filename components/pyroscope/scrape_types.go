@@ -6,7 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/profiles/scrape"
 )
 
-// profilingConfig is the block profiling_config: which profiles are taken.
+// profilingConfig is the profiling_config block, which selects the profile types to scrape.
 type profilingConfig struct {
 	Memory            profilingTarget   `alloy:"profile.memory,block,optional"`
 	Block             profilingTarget   `alloy:"profile.block,block,optional"`
@@ -19,19 +19,18 @@ type profilingConfig struct {
 	GoDeltaProfBlock  profilingTarget   `alloy:"profile.godeltaprof_block,block,optional"`
 	Custom            []customProfiling `alloy:"profile.custom,block,optional"`
 
-	// PathPrefix stands before each path; empty: nothing does.
+	// PathPrefix is prepended to each path.
 	PathPrefix string `alloy:"path_prefix,attr,optional"`
 }
 
-// profilingTarget is one type of profile. Its defaults are those of
-// profilingConfig.
+// profilingTarget configures one profile type. profilingConfig sets its defaults.
 type profilingTarget struct {
 	Enabled bool   `alloy:"enabled,attr,optional"`
 	Path    string `alloy:"path,attr,optional"`
-	Delta   bool   `alloy:"delta,attr,optional"` // the target is asked for what happens in some seconds
+	Delta   bool   `alloy:"delta,attr,optional"` // request a profile over a number of seconds
 }
 
-// customProfiling is a type of profile that the label of its block names.
+// customProfiling is a profile type that is named by the label of its block.
 type customProfiling struct {
 	Enabled bool   `alloy:"enabled,attr"`
 	Path    string `alloy:"path,attr"`
@@ -54,7 +53,7 @@ func (c *profilingConfig) SetToDefault() {
 	}
 }
 
-// listTypes lists the types that are enabled. A custom one replaces that of its
+// listTypes returns the enabled profile types. A custom type replaces a built-in type of the same
 // name.
 func (c *profilingConfig) listTypes() []scrape.Type {
 	var list []scrape.Type

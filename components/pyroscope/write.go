@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Write is the kind pyroscope.write.
+// Write returns the component type pyroscope.write.
 func Write() component.Kind {
 	return component.Of[writeArguments, writeExports]("pyroscope.write", newWrite).Shows(live.Profiles)
 }
@@ -22,30 +22,28 @@ type writeArguments struct {
 	ExternalLabels map[string]string `alloy:"external_labels,attr,optional"`
 	Endpoints      []*writeEndpoint  `alloy:"endpoint,block,optional"`
 
-	// Tracing says how traces of requests are told to servers. It has no effect:
-	// there are no traces.
+	// Tracing selects trace context propagators. It has no effect: requests are not traced.
 	Tracing writeTracing `alloy:"tracing,block,optional"`
 
 	WAL writeWAL `alloy:"wal,block,optional"`
 }
 
-// writeEndpoint is the block endpoint: one server.
+// writeEndpoint is the endpoint block, which describes one server.
 type writeEndpoint struct {
 	Name    string            `alloy:"name,attr,optional"`
 	URL     string            `alloy:"url,attr" check:"url"`
 	Timeout time.Duration     `alloy:"remote_timeout,attr,optional"`
 	Headers map[string]string `alloy:"headers,attr,optional"`
 
-	// DebugInfoTimeout is for debug information of executables, which nothing
-	// here sends. It has no effect.
+	// DebugInfoTimeout has no effect: divvy does not upload debug information for executables.
 	DebugInfoTimeout time.Duration `alloy:"debug_info_upload_timeout,attr,optional"`
 
 	MinBackoff time.Duration `alloy:"min_backoff_period,attr,optional"`
 	MaxBackoff time.Duration `alloy:"max_backoff_period,attr,optional"`
 
-	// MaxRetries counts answers that may be about the profile. A server that is
-	// not there is tried for as long as it takes.
-	MaxRetries int  `alloy:"max_backoff_retries,attr,optional"` // 0: no bound
+	// MaxRetries counts only error responses that the profile may have caused. An unavailable
+	// server is retried indefinitely.
+	MaxRetries int  `alloy:"max_backoff_retries,attr,optional"` // 0: no limit
 	Retry429   bool `alloy:"retry_on_http_429,attr,optional"`
 
 	HTTP args.HTTPClient `alloy:",squash"`
@@ -60,17 +58,17 @@ func (e *writeEndpoint) SetToDefault() {
 	e.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong with the endpoint, all at once.
+// Validate reports all invalid arguments of the endpoint.
 func (e *writeEndpoint) Validate() error {
 	rest := *e
 	err := e.HTTP.Validate()
 	if err != nil {
-		rest.HTTP = args.HTTPClient{} // what is wrong cannot be converted
+		rest.HTTP = args.HTTPClient{} // invalid settings cannot be converted
 	}
 	return errors.Join(err, push.Config{Endpoints: []push.Endpoint{rest.toEndpoint(0)}}.Validate())
 }
 
-// toEndpoint returns e for the engine.
+// toEndpoint converts e to the engine's type.
 func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	return push.Endpoint{
 		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: e.Headers,
@@ -79,7 +77,7 @@ func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	}
 }
 
-// writeTracing is the block tracing.
+// writeTracing is the tracing block.
 type writeTracing struct {
 	Jaeger       bool `alloy:"jaeger_propagator,attr,optional"`
 	TraceContext bool `alloy:"trace_context_propagator,attr,optional"`
@@ -88,15 +86,14 @@ type writeTracing struct {
 // SetToDefault sets the documented defaults.
 func (t *writeTracing) SetToDefault() { *t = writeTracing{Jaeger: true, TraceContext: true} }
 
-// writeWAL is the block wal, which only divvy knows: what is not delivered is
-// on disk.
+// writeWAL is the wal block, a divvy extension. It configures the queue of undelivered profiles.
 type writeWAL struct {
-	// MaxBytes caps the log of each endpoint on disk; 0 is 10 GiB. Beyond it
-	// the oldest profiles are dropped and counted.
+	// MaxBytes limits the size of each endpoint's queue; 0 means 10 GiB. Beyond it the oldest
+	// profiles are dropped and counted.
 	MaxBytes int64 `alloy:"max_bytes,attr,optional"`
 }
 
-// Validate reports a cap below zero.
+// Validate reports a negative limit.
 func (w *writeWAL) Validate() error {
 	if w.MaxBytes < 0 {
 		return errors.New("max_bytes must not be negative")
@@ -115,10 +112,9 @@ func (a *writeArguments) SetToDefault() {
 	a.Tracing.SetToDefault()
 }
 
-// Validate reports endpoints that cannot be told apart.
+// Validate reports duplicate endpoints and invalid external labels.
 func (a *writeArguments) Validate() error { return a.buildConfig(component.Env{}).Validate() }
 
-// buildConfig returns what the engine is to do.
 func (a *writeArguments) buildConfig(env component.Env) push.Config {
 	c := push.Config{
 		ExternalLabels: a.ExternalLabels,
@@ -144,7 +140,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 	return c
 }
 
-// pyroscopeWrite is one pyroscope.write.
+// pyroscopeWrite implements pyroscope.write.
 type pyroscopeWrite struct {
 	delivery.Component
 	env    component.Env
@@ -160,10 +156,10 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 	return &pyroscopeWrite{Component: delivery.Component{Engine: w, ID: env.ID, Items: "profiles"}, env: env, writer: w}, nil
 }
 
-// Update replaces the endpoints; those that did not change keep running.
+// Update replaces the endpoints. Unchanged endpoints keep running.
 func (c *pyroscopeWrite) Update(a writeArguments) error { return c.writer.Update(a.buildConfig(c.env)) }
 
-// writeDebug is what the component page shows.
+// writeDebug is the debug information on the component's page.
 type writeDebug struct {
 	Endpoints []writeStatus `alloy:"endpoint,block,optional"`
 }
