@@ -37,25 +37,25 @@ func isEncodable(t time.Time) bool {
 	return err == nil
 }
 
-// later returns the one of two cursors that has more behind it.
-func later(a, b cursor) cursor {
+// maxCursor returns the one of two cursors that has more behind it.
+func maxCursor(a, b cursor) cursor {
 	if b.Version > a.Version || b.Version == a.Version && b.Time.After(a.Time) {
 		return b
 	}
 	return a
 }
 
-// wants reports whether an event is new. Where only a time is known, events of that second
+// isNew reports whether an event is new. Where only a time is known, events of that second
 // may have been sent or not, and are sent.
-func (c cursor) wants(e event) bool {
+func (c cursor) isNew(e event) bool {
 	if c.Version > 0 {
 		return e.version > c.Version
 	}
 	return !e.time.Before(c.Time.Truncate(time.Second))
 }
 
-// pass moves c behind an event.
-func (c *cursor) pass(e event) {
+// advancePast moves c behind an event.
+func (c *cursor) advancePast(e event) {
 	c.Version = max(c.Version, e.version)
 	if e.time.After(c.Time) && isEncodable(e.time) {
 		c.Time = e.time

@@ -3,4 +3,4 @@ package kubeevents
 // Told is the former name of ReceiveMessage.
 //
 // Deprecated: Use [Source.ReceiveMessage].
-func (s *Source) Told(from string, note []byte) { s.ReceiveMessage(from, note) }
+func (s *Source) Told(from string, message []byte) { s.ReceiveMessage(from, message) }

@@ -17,8 +17,8 @@ type event struct {
 	line      []byte
 }
 
-// read makes a line of an event. The error says that it has no version.
-func read(e *corev1.Event, asJSON bool) (event, error) {
+// convertEvent makes a line of an event. The error says that it has no version.
+func convertEvent(e *corev1.Event, asJSON bool) (event, error) {
 	version, err := strconv.ParseUint(e.ResourceVersion, 10, 64)
 	if err != nil {
 		return event{}, fmt.Errorf("read event %s/%s: its version %q is no number", e.Namespace, e.Name, e.ResourceVersion)
@@ -51,8 +51,8 @@ type field struct {
 	always      bool // also if it is empty
 }
 
-// fields returns those of an event but for count and msg, in the order of logfmt.
-func fields(e *corev1.Event) []field {
+// eventFields returns those of an event but for count and msg, in the order of logfmt.
+func eventFields(e *corev1.Event) []field {
 	o := e.InvolvedObject
 	return []field{
 		{"name", o.Name, true},
@@ -73,7 +73,7 @@ func fields(e *corev1.Event) []field {
 // appendLogfmt appends an event as Alloy writes it: only the message is quoted, and there is
 // a space at the end.
 func appendLogfmt(b []byte, e *corev1.Event) []byte {
-	for _, f := range fields(e) {
+	for _, f := range eventFields(e) {
 		if f.value != "" || f.always {
 			b = append(append(append(append(b, f.name...), '='), f.value...), ' ')
 		}
@@ -87,7 +87,7 @@ func appendLogfmt(b []byte, e *corev1.Event) []byte {
 // appendJSON appends an event as an object with sorted names.
 func appendJSON(b []byte, e *corev1.Event) []byte {
 	all := map[string]any{"msg": e.Message}
-	for _, f := range fields(e) {
+	for _, f := range eventFields(e) {
 		if f.value != "" || f.always {
 			all[f.name] = f.value
 		}

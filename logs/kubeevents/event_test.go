@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// at returns a time of today.
-func at(clock string) time.Time {
+// parseClock returns a time of today.
+func parseClock(clock string) time.Time {
 	t, err := time.Parse(time.RFC3339Nano, "2026-12-22T"+clock+"Z")
 	if err != nil {
 		panic(err)
@@ -18,7 +18,7 @@ func at(clock string) time.Time {
 }
 
 // The lines are those that Alloy writes, to the byte.
-func TestLinesAreThoseOfAlloy(t *testing.T) {
+func TestLinesMatchAlloy(t *testing.T) {
 	f := func(e *corev1.Event, logfmt, json string) {
 		t.Helper()
 		if got := string(appendLogfmt(nil, e)); got != logfmt {
@@ -39,42 +39,42 @@ func TestLinesAreThoseOfAlloy(t *testing.T) {
 	f(&corev1.Event{Action: "Resource Passed"}, `name= action=Resource Passed msg="" `, `{"action":"Resource Passed","msg":"","name":""}`)
 }
 
-func TestTimeIsThatOfTheLastRepetition(t *testing.T) {
+func TestTimestampIsLastOccurrence(t *testing.T) {
 	f := func(want string, e corev1.Event) {
 		t.Helper()
-		if got := timeOf(&e); !got.Equal(at(want)) {
+		if got := timeOf(&e); !got.Equal(parseClock(want)) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
-	second, micro := func(s string) metav1.Time { return metav1.NewTime(at(s)) }, func(s string) metav1.MicroTime { return metav1.NewMicroTime(at(s)) }
+	second, micro := func(s string) metav1.Time { return metav1.NewTime(parseClock(s)) }, func(s string) metav1.MicroTime { return metav1.NewMicroTime(parseClock(s)) }
 	f("10:00:05", corev1.Event{FirstTimestamp: second("10:00:01"), LastTimestamp: second("10:00:05"), EventTime: micro("10:00:05.5")})
 	f("10:00:01.5", corev1.Event{EventTime: micro("10:00:01.5"), ObjectMeta: metav1.ObjectMeta{CreationTimestamp: second("10:00:02")}})
 	f("10:40:00.25", corev1.Event{EventTime: micro("10:00:01.5"), Series: &corev1.EventSeries{Count: 9, LastObservedTime: micro("10:40:00.25")}})
 	f("10:00:02", corev1.Event{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: second("10:00:02")}})
 }
 
-func TestCursorTellsWhatIsNew(t *testing.T) {
+func TestCursorDetectsNewEvents(t *testing.T) {
 	f := func(c cursor, version uint64, clock string, want bool) {
 		t.Helper()
-		if got := c.wants(event{version: version, time: at(clock)}); got != want {
+		if got := c.wants(event{version: version, time: parseClock(clock)}); got != want {
 			t.Errorf("%s wants version %d of %s: %t", c.encode(), version, clock, got)
 		}
 	}
 	f(cursor{}, 1, "00:00:00", true)
-	f(cursor{Version: 7, Time: at("10:00:00")}, 7, "11:00:00", false)
-	f(cursor{Version: 7, Time: at("10:00:00")}, 8, "09:00:00", true)
-	f(cursor{Time: at("10:00:00.7")}, 8, "10:00:00", true)
-	f(cursor{Time: at("10:00:00.7")}, 8, "09:59:59", false)
+	f(cursor{Version: 7, Time: parseClock("10:00:00")}, 7, "11:00:00", false)
+	f(cursor{Version: 7, Time: parseClock("10:00:00")}, 8, "09:00:00", true)
+	f(cursor{Time: parseClock("10:00:00.7")}, 8, "10:00:00", true)
+	f(cursor{Time: parseClock("10:00:00.7")}, 8, "09:59:59", false)
 }
 
-func TestCursorIsReadAsItWasWritten(t *testing.T) {
+func TestCursorRoundTrip(t *testing.T) {
 	f := func(c cursor, text string) {
 		t.Helper()
 		if got := string(c.encode()); got != text || decodeCursor([]byte(text)) != c {
 			t.Errorf("%s is read as %+v; want %s", got, decodeCursor([]byte(text)), text)
 		}
 	}
-	f(cursor{Version: 1<<64 - 1, Time: at("10:00:00.5")}, `{"resourceVersion":"18446744073709551615","time":"2026-12-22T10:00:00.5Z"}`)
+	f(cursor{Version: 1<<64 - 1, Time: parseClock("10:00:00.5")}, `{"resourceVersion":"18446744073709551615","time":"2026-12-22T10:00:00.5Z"}`)
 	f(cursor{}, `{}`)
 	for _, text := range []string{"", "{", `{"resourceVersion":7}`, `{"resourceVersion":"x"}`} {
 		if c := decodeCursor([]byte(text)); c != (cursor{}) {

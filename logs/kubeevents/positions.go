@@ -10,9 +10,9 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// saveEvery is the interval at which cursors are saved. After a kill, later events are read again,
+// saveInterval is the interval at which cursors are saved. After a kill, later events are read again,
 // and queues that have them leave them out.
-const saveEvery = 2 * time.Second
+const saveInterval = 2 * time.Second
 
 // openPositions reads the cursors in dir, by namespace; "" stands for all. Without a file of its own
 // it reads Alloy's, which has the time of the newest event in microseconds for the path cursor-events

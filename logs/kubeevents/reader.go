@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	minPause = time.Second // before the API server is asked again
-	maxPause = 10 * time.Second
+	minBackoff = time.Second // before the API server is asked again
+	maxBackoff = 10 * time.Second
 
-	// grace is how long a sink may take lines after the end of a turn. The next owner
+	// gracePeriod is how long a sink may take lines after the end of a turn. The next owner
 	// waits for longer.
-	grace = 3 * time.Second
+	gracePeriod = 3 * time.Second
 
-	// lookEvery is how often it is looked what receivers have.
-	lookEvery = time.Second
+	// checkpointInterval is how often it is looked what receivers have.
+	checkpointInterval = time.Second
 )
 
 // A reader reads one namespace, or all, for one turn.
@@ -40,54 +40,54 @@ type reader struct {
 	streams   map[string]*logs.Stream // by the namespace of the objects
 
 	// What an heir can go on from once delivered says true; nil: nothing is on its way.
-	sent      cursor
-	delivered chan bool
-	waiting   supervise.Group
+	checkpoint cursor
+	delivered  chan bool
+	wg         supervise.Group
 }
 
-// follow reads a namespace until ctx is done, and returns what the next owner goes on from.
-func (s *Source) follow(ctx context.Context, turn *once.Turn, namespace string) []byte {
+// followNamespace reads a namespace until ctx is done, and returns what the next owner goes on from.
+func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace string) []byte {
 	r := &reader{
-		Source: s, namespace: namespace, turn: turn, at: later(findCursor(s.cursors, namespace), decodeCursor(turn.State)),
+		Source: s, namespace: namespace, turn: turn, at: maxCursor(findCursor(s.cursors, namespace), decodeCursor(turn.State)),
 		origin: &logs.Origin{ID: xxhash.Sum64String("events of Kubernetes in " + namespace), Moves: true},
 	}
 	s.conf.Log.Info("reading events", "namespace", namespace, "behind", r.at.Version)
-	defer s.rest(namespace)
-	retry := backoff.Backoff{Min: minPause, Max: maxPause}
+	defer s.removeState(namespace)
+	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
-		began := time.Now()
-		err := r.session(ctx)
+		start := time.Now()
+		err := r.runSession(ctx)
 		if ctx.Err() != nil {
 			break
 		}
-		if err != errChanged && err != errNotOurs {
-			s.report(namespace, err)
+		if err != errSettingsChanged && err != errNotOwner {
+			s.reportError(namespace, err)
 		}
-		if err == nil || time.Since(began) > maxPause {
+		if err == nil || time.Since(start) > maxBackoff {
 			retry.Reset()
 		}
 		backoff.Sleep(ctx, backoff.AddJitter(retry.Next()))
 	}
-	return r.end(ctx)
+	return r.finishTurn(ctx)
 }
 
-// end saves the cursor. Where another node goes on, stages here pass on what they still
+// finishTurn saves the cursor. Where another node goes on, stages here pass on what they still
 // hold; else that is read again by the next process.
-func (r *reader) end(ctx context.Context) []byte {
+func (r *reader) finishTurn(ctx context.Context) []byte {
 	var moved once.Moved
 	at := r.at
 	if errors.As(context.Cause(ctx), &moved) && moved.To != "" {
 		r.conf.Log.Info("another node reads events", "namespace", r.namespace, "node", moved.To)
 	} else {
-		at = r.safe()
+		at = r.safeCursor()
 		r.origin.Close()
 	}
 	r.cursors.Put(r.namespace, at)
 	return at.encode()
 }
 
-// safe returns the cursor before the first event that a later stage holds.
-func (r *reader) safe() cursor {
+// safeCursor returns the cursor before the first event that a later stage holds.
+func (r *reader) safeCursor() cursor {
 	at := r.at
 	if next := r.origin.Position(math.MaxInt64); next <= int64(at.Version) {
 		at.Version = uint64(next) - 1
@@ -95,34 +95,34 @@ func (r *reader) safe() cursor {
 	return at
 }
 
-// errChanged ends a session because there are other settings.
-var errChanged = errors.New("settings have changed")
+// errSettingsChanged ends a session because there are other settings.
+var errSettingsChanged = errors.New("settings have changed")
 
-// session reads events with the present settings, until the API server ends the stream or
+// runSession reads events with the present settings, until the API server ends the stream or
 // something is wrong.
-func (r *reader) session(ctx context.Context) error {
+func (r *reader) runSession(ctx context.Context) error {
 	set, changed := r.settings.Get()
-	r.set, r.streams, r.sent, r.delivered = set, map[string]*logs.Stream{}, cursor{}, nil
-	r.waiting.Attach(ctx)
-	defer r.waiting.Wait()
+	r.set, r.streams, r.checkpoint, r.delivered = set, map[string]*logs.Stream{}, cursor{}, nil
+	r.wg.Attach(ctx)
+	defer r.wg.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	r.waiting.Go(func() {
+	r.wg.Go(func() {
 		select {
 		case <-changed:
-			cancel(errChanged)
+			cancel(errSettingsChanged)
 		case <-ctx.Done():
 		}
 	})
-	err := r.read(ctx)
-	if context.Cause(ctx) == errChanged {
-		return errChanged
+	err := r.listAndWatch(ctx)
+	if context.Cause(ctx) == errSettingsChanged {
+		return errSettingsChanged
 	}
 	return err
 }
 
-// stream returns the stream of events about the objects of a namespace.
-func (r *reader) stream(namespace string) *logs.Stream {
+// streamFor returns the stream of events about the objects of a namespace.
+func (r *reader) streamFor(namespace string) *logs.Stream {
 	s := r.streams[namespace]
 	if s == nil {
 		s = &logs.Stream{Labels: labels.FromMap(map[string]string{
@@ -136,48 +136,48 @@ func (r *reader) stream(namespace string) *logs.Stream {
 	return s
 }
 
-// errNotOurs says that this process was stopped, and others may have gone on.
-var errNotOurs = errors.New("another node may read these events")
+// errNotOwner says that this process was stopped, and others may have gone on.
+var errNotOwner = errors.New("another node may read these events")
 
-// send appends events, which are in the order of their versions, to the sink.
-func (r *reader) send(ctx context.Context, list []event) error {
+// sendEvents appends events, which are in the order of their versions, to the sink.
+func (r *reader) sendEvents(ctx context.Context, list []event) error {
 	if len(list) == 0 {
 		return nil
 	}
 	if !r.turn.Mine() {
-		return errNotOurs
+		return errNotOwner
 	}
 	entries := make([]logs.Entry, len(list))
 	for i, e := range list {
 		entries[i] = logs.Entry{
-			Stream: r.stream(e.namespace), Time: e.time.UnixNano(), Line: e.line, Origin: r.origin, At: int64(e.version),
+			Stream: r.streamFor(e.namespace), Time: e.time.UnixNano(), Line: e.line, Origin: r.origin, At: int64(e.version),
 		}
 	}
-	r.waits(r.namespace)
+	r.markWaiting(r.namespace)
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(gracePeriod, cancel) })()
 	if err := r.forwarder.TryForward(sending, entries); err != nil { // a retry must first check that this node is still the owner
 		return fmt.Errorf("send events: %w", err)
 	}
 	for _, e := range list {
-		r.at.pass(e)
+		r.at.advancePast(e)
 	}
-	r.moved()
-	r.Source.sent(r.namespace, len(entries), r.at.Time)
+	r.storeCursor()
+	r.Source.markSent(r.namespace, len(entries), r.at.Time)
 	return nil
 }
 
-// moved notes that the cursor has moved.
-func (r *reader) moved() { r.cursors.Put(r.namespace, r.safe()) }
+// storeCursor notes that the cursor has moved.
+func (r *reader) storeCursor() { r.cursors.Put(r.namespace, r.safeCursor()) }
 
-// inform has heirs learn how far this is, once receivers have it.
-func (r *reader) inform(ctx context.Context) {
-	at := r.safe()
-	if r.delivered != nil || at == r.sent {
+// startCheckpoint has heirs learn how far this is, once receivers have it.
+func (r *reader) startCheckpoint(ctx context.Context) {
+	at := r.safeCursor()
+	if r.delivered != nil || at == r.checkpoint {
 		return
 	}
 	done, next := make(chan bool, 1), r.set.Next
-	r.sent, r.delivered = at, done
-	r.waiting.Go(func() { done <- logs.Delivered(ctx, next) == nil })
+	r.checkpoint, r.delivered = at, done
+	r.wg.Go(func() { done <- logs.Delivered(ctx, next) == nil })
 }

@@ -25,15 +25,15 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A rig is an API server, nodes that read its events, and the receiver that gets them. It
+// A fixture is an API server, nodes that read its events, and the receiver that gets them. It
 // lives in a synctest bubble.
-type rig struct {
+type fixture struct {
 	*kubefake.Server
-	t      *testing.T
-	client kubernetes.Interface
-	set    Settings
-	nodes  map[string]*node
-	made   int
+	t       *testing.T
+	client  kubernetes.Interface
+	set     Settings
+	nodes   map[string]*node
+	created int
 
 	mu    sync.Mutex
 	lines []string // time, labels and text
@@ -41,33 +41,33 @@ type rig struct {
 
 // A node is one process, and the disk that outlives it.
 type node struct {
-	held int // how many events it may hold; 0: as many as always
+	heldLimit int // how many events it may hold; 0: as many as always
 	*Source
-	g    *rig
+	fx   *fixture
 	name string
 	disk vfs.FS
 	view *cell.Cell[owner.View]
 	stop func()
 
-	mu      sync.Mutex
-	dead    bool
-	behind  bool     // the receiver cannot be reached from here
-	waiting []string // lines that it does not have
+	mu          sync.Mutex
+	dead        bool
+	partitioned bool     // the receiver cannot be reached from here
+	waiting     []string // lines that it does not have
 }
 
-// play runs a test with a rig.
-func play(t *testing.T, test func(*rig)) {
+// runFixture runs a test with a rig.
+func runFixture(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &rig{t: t, nodes: map[string]*node{}}
+		fx := &fixture{t: t, nodes: map[string]*node{}}
 		var stop func()
-		g.Server, stop = kubefake.StartIn(t, memnet.New())
+		fx.Server, stop = kubefake.StartIn(t, memnet.New())
 		var err error
-		if g.client, err = kubernetes.NewForConfig(g.Config()); err != nil {
+		if fx.client, err = kubernetes.NewForConfig(fx.Config()); err != nil {
 			t.Fatal(err)
 		}
-		g.set = Settings{Client: g.client, Job: "j"}
-		test(g)
-		for _, n := range g.nodes {
+		fx.set = Settings{Client: fx.client, Job: "j"}
+		test(fx)
+		for _, n := range fx.nodes {
 			if n.stop != nil {
 				n.stop()
 			}
@@ -77,23 +77,23 @@ func play(t *testing.T, test func(*rig)) {
 }
 
 // node returns a node that does not run yet.
-func (g *rig) node(name string) *node {
-	if g.nodes[name] == nil {
-		g.nodes[name] = &node{g: g, name: name, disk: vfs.NewMem(), view: cell.New(owner.Alone(name))}
+func (fx *fixture) node(name string) *node {
+	if fx.nodes[name] == nil {
+		fx.nodes[name] = &node{fx: fx, name: name, disk: vfs.NewMem(), view: cell.New(owner.Alone(name))}
 	}
-	return g.nodes[name]
+	return fx.nodes[name]
 }
 
 // start runs a node.
 func (n *node) start() {
-	set := n.g.set
+	set := n.fx.set
 	set.Next = n
 	set.Share = once.Config{
 		Self: n.name, View: n.view,
-		Reaches: func(name string) bool { return !n.g.nodes[name].killed() },
-		SendMessage: func(name string, note []byte) {
-			if !n.killed() {
-				n.g.nodes[name].ReceiveMessage(n.name, note)
+		Reaches: func(name string) bool { return !n.fx.nodes[name].isKilled() },
+		SendMessage: func(name string, message []byte) {
+			if !n.isKilled() {
+				n.fx.nodes[name].ReceiveMessage(n.name, message)
 			}
 		},
 	}
@@ -102,8 +102,8 @@ func (n *node) start() {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", n.name)
 	}
 	n.Source = New(Config{Settings: set, ID: "loki.source.kubernetes_events.x", Disk: n.disk, Dir: "data", Log: log})
-	if n.held > 0 {
-		n.maxHeld = n.held
+	if n.heldLimit > 0 {
+		n.maxHeld = n.heldLimit
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
@@ -111,13 +111,13 @@ func (n *node) start() {
 	n.stop = func() {
 		cancel()
 		if err := <-done; err != nil {
-			n.g.t.Errorf("%s: %v", n.name, err)
+			n.fx.t.Errorf("%s: %v", n.name, err)
 		}
 		n.stop = nil
 	}
 }
 
-func (n *node) killed() bool {
+func (n *node) isKilled() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.dead
@@ -131,12 +131,12 @@ func (n *node) kill() {
 	n.stop()
 }
 
-// part cuts a node from the receiver, or lets it send what waits.
-func (n *node) part(behind bool) {
+// setPartitioned cuts a node from the receiver, or lets it send what waits.
+func (n *node) setPartitioned(partitioned bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.behind = behind; !behind {
-		n.g.receive(n.waiting)
+	if n.partitioned = partitioned; !partitioned {
+		n.fx.receive(n.waiting)
 		n.waiting = nil
 	}
 }
@@ -151,8 +151,8 @@ func (n *node) Append(_ context.Context, list []logs.Entry) error {
 	for _, e := range list {
 		n.waiting = append(n.waiting, fmt.Sprintf("%s %s %s", time.Unix(0, e.Time).UTC().Format("15:04:05"), e.Stream.Labels, e.Line))
 	}
-	if !n.behind {
-		n.g.receive(n.waiting)
+	if !n.partitioned {
+		n.fx.receive(n.waiting)
 		n.waiting = nil
 	}
 	return nil
@@ -175,51 +175,51 @@ func (n *node) Delivered(ctx context.Context) error {
 	}
 }
 
-func (g *rig) receive(lines []string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.lines = append(g.lines, lines...)
+func (fx *fixture) receive(lines []string) {
+	fx.mu.Lock()
+	defer fx.mu.Unlock()
+	fx.lines = append(fx.lines, lines...)
 }
 
-// event creates or repeats an event of a namespace that happens now.
-func (g *rig) event(namespace, name string, count int32) {
-	g.made++
+// emitEvent creates or repeats an event of a namespace that happens now.
+func (fx *fixture) emitEvent(namespace, name string, count int32) {
+	fx.created++
 	now := metav1.NewTime(time.Now().UTC().Truncate(time.Second))
-	g.Set("events", &corev1.Event{
+	fx.Set("events", &corev1.Event{
 		ObjectMeta:     metav1.ObjectMeta{Namespace: namespace, Name: name},
 		InvolvedObject: corev1.ObjectReference{Namespace: namespace, Name: name, Kind: "Pod"},
-		LastTimestamp:  now, Count: count, Message: fmt.Sprintf("n=%d", g.made),
+		LastTimestamp:  now, Count: count, Message: fmt.Sprintf("n=%d", fx.created),
 	})
 }
 
 // wait lets time pass.
-func (g *rig) wait(d time.Duration) {
+func (fx *fixture) wait(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// once checks that every event that was made has arrived once.
-func (g *rig) once() {
-	g.t.Helper()
-	g.arrived(1)
+// checkExactlyOnce checks that every event that was made has arrived once.
+func (fx *fixture) checkExactlyOnce() {
+	fx.t.Helper()
+	fx.checkArrived(1)
 }
 
-// arrived checks that every event that was made has arrived, and most times at most.
-func (g *rig) arrived(most int) {
-	g.t.Helper()
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// checkArrived checks that every event that was made has arrived, and most times at most.
+func (fx *fixture) checkArrived(maxTimes int) {
+	fx.t.Helper()
+	fx.mu.Lock()
+	defer fx.mu.Unlock()
 	times := map[string]int{}
-	for _, l := range g.lines {
+	for _, l := range fx.lines {
 		_, text, _ := strings.Cut(l, "msg=")
 		times[text]++
 	}
-	for i := 1; i <= g.made; i++ {
-		if n := times[fmt.Sprintf(`"n=%d" `, i)]; n == 0 || n > most {
-			g.t.Errorf("event %d arrived %d times", i, n)
+	for i := 1; i <= fx.created; i++ {
+		if n := times[fmt.Sprintf(`"n=%d" `, i)]; n == 0 || n > maxTimes {
+			fx.t.Errorf("event %d arrived %d times", i, n)
 		}
 	}
-	if all := slices.Compact(slices.Sorted(slices.Values(g.lines))); len(all) != g.made {
-		g.t.Errorf("%d different lines of %d events", len(all), g.made)
+	if all := slices.Compact(slices.Sorted(slices.Values(fx.lines))); len(all) != fx.created {
+		fx.t.Errorf("%d different lines of %d events", len(all), fx.created)
 	}
 }

@@ -57,13 +57,13 @@ type Source struct {
 	cursors   *positions.Table[cursor] // Run opens it
 	forwarder *logsource.Forwarder
 
-	mu     sync.Mutex
-	states map[string]*state // of namespaces that are or were read here
-	disk   error             // why positions are not saved
+	mu      sync.Mutex
+	states  map[string]*namespaceState // of namespaces that are or were read here
+	saveErr error                      // why positions are not saved
 }
 
-// A state is how reading a namespace goes.
-type state struct {
+// A namespaceState is how reading a namespace goes.
+type namespaceState struct {
 	since   time.Time // of err, or of its absence
 	err     error
 	last    time.Time // of the newest event
@@ -78,10 +78,10 @@ func New(conf Config) *Source {
 	}
 	s := &Source{
 		conf: conf, maxHeld: maxHeld, settings: cell.New(conf.Settings),
-		tasks: once.New(conf.Settings.Share), states: map[string]*state{},
+		tasks: once.New(conf.Settings.Share), states: map[string]*namespaceState{},
 	}
 	s.forwarder = logsource.NewForwarder(logsource.Config{Sink: func() logs.Sink { return s.settings.Load().Next }, Live: conf.Live, Flow: conf.Flow})
-	s.tasks.Set(s.list(conf.Settings))
+	s.tasks.Set(s.buildTasks(conf.Settings))
 	return s
 }
 
@@ -89,33 +89,33 @@ func New(conf Config) *Source {
 func (s *Source) Update(set Settings) {
 	s.settings.Set(set)
 	s.tasks.Follow(set.Share.View, set.Share.Lease)
-	s.tasks.Set(s.list(set))
+	s.tasks.Set(s.buildTasks(set))
 }
 
 // keyOf returns the key by which Alloy's nodes know a namespace, too.
 func keyOf(namespace string) owner.Key { return owner.StringKey(namespace) }
 
-// namespaces returns what is read by itself: "" is all.
-func (set Settings) namespaces() []string {
+// taskNamespaces returns what is read by itself: "" is all.
+func (set Settings) taskNamespaces() []string {
 	if len(set.Namespaces) == 0 {
 		return []string{""}
 	}
 	return set.Namespaces
 }
 
-// list returns a task for each namespace.
-func (s *Source) list(set Settings) map[owner.Key]once.Do {
+// buildTasks returns a task for each namespace.
+func (s *Source) buildTasks(set Settings) map[owner.Key]once.Do {
 	tasks := map[owner.Key]once.Do{}
-	for _, namespace := range set.namespaces() {
+	for _, namespace := range set.taskNamespaces() {
 		tasks[keyOf(namespace)] = func(ctx context.Context, turn *once.Turn) []byte {
-			return s.follow(ctx, turn, namespace)
+			return s.followNamespace(ctx, turn, namespace)
 		}
 	}
 	return tasks
 }
 
 // ReceiveMessage takes a note of the source of the same name on another node.
-func (s *Source) ReceiveMessage(from string, note []byte) { s.tasks.ReceiveMessage(from, note) }
+func (s *Source) ReceiveMessage(from string, message []byte) { s.tasks.ReceiveMessage(from, message) }
 
 // Run reads events until ctx is done. An error says that there are positions that cannot be
 // read: to begin without them would send all events again.
@@ -127,16 +127,16 @@ func (s *Source) Run(ctx context.Context) error {
 	s.cursors = cursors
 	saving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	wg := supervise.NewGroup(ctx)
-	wg.Go(func() { s.save(saving) })
+	wg.Go(func() { s.runSaveLoop(saving) })
 	s.tasks.Run(ctx)
 	stop()
 	wg.Wait()
 	return nil
 }
 
-// save writes positions down until ctx is done, and once more then.
-func (s *Source) save(ctx context.Context) {
-	ticker := time.NewTicker(saveEvery)
+// runSaveLoop writes positions down until ctx is done, and once more then.
+func (s *Source) runSaveLoop(ctx context.Context) {
+	ticker := time.NewTicker(saveInterval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		select {
@@ -145,17 +145,17 @@ func (s *Source) save(ctx context.Context) {
 		}
 		err := s.cursors.Save()
 		s.mu.Lock()
-		news := (err == nil) != (s.disk == nil)
-		s.disk = err
+		changed := (err == nil) != (s.saveErr == nil)
+		s.saveErr = err
 		s.mu.Unlock()
-		if news && err != nil {
+		if changed && err != nil {
 			s.conf.Log.Error("after a restart events would come again", "err", err)
 		}
 	}
 }
 
-// report notes how reading a namespace goes, and logs what is new about that.
-func (s *Source) report(namespace string, err error) {
+// reportError notes how reading a namespace goes, and logs what is new about that.
+func (s *Source) reportError(namespace string, err error) {
 	s.mu.Lock()
 	st := s.stateLocked(namespace)
 	before := st.err
@@ -171,8 +171,8 @@ func (s *Source) report(namespace string, err error) {
 	}
 }
 
-// waits notes that there are events which the sink has not taken.
-func (s *Source) waits(namespace string) {
+// markWaiting notes that there are events which the sink has not taken.
+func (s *Source) markWaiting(namespace string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if st := s.stateLocked(namespace); st.waiting.IsZero() {
@@ -180,8 +180,8 @@ func (s *Source) waits(namespace string) {
 	}
 }
 
-// sent notes that the sink has taken so many, and the time of the newest.
-func (s *Source) sent(namespace string, lines int, last time.Time) {
+// markSent notes that the sink has taken so many, and the time of the newest.
+func (s *Source) markSent(namespace string, lines int, last time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.stateLocked(namespace)
@@ -190,17 +190,17 @@ func (s *Source) sent(namespace string, lines int, last time.Time) {
 }
 
 // stateLocked returns how reading a namespace goes. It needs mu.
-func (s *Source) stateLocked(namespace string) *state {
+func (s *Source) stateLocked(namespace string) *namespaceState {
 	st := s.states[namespace]
 	if st == nil {
-		st = &state{since: time.Now()}
+		st = &namespaceState{since: time.Now()}
 		s.states[namespace] = st
 	}
 	return st
 }
 
-// rest forgets how reading a namespace went, which goes on elsewhere.
-func (s *Source) rest(namespace string) {
+// removeState forgets how reading a namespace went, which goes on elsewhere.
+func (s *Source) removeState(namespace string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.states, namespace)
@@ -222,7 +222,7 @@ type Status struct {
 // Status returns how all namespaces do, in the order of their names.
 func (s *Source) Status() []Status {
 	var list []Status
-	for _, namespace := range s.settings.Load().namespaces() {
+	for _, namespace := range s.settings.Load().taskNamespaces() {
 		list = append(list, Status{Namespace: namespace, Reader: s.tasks.Owner(keyOf(namespace))})
 	}
 	s.mu.Lock()
@@ -240,7 +240,7 @@ func (s *Source) Status() []Status {
 func (s *Source) Err() (since time.Time, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	errs := []error{s.disk}
+	errs := []error{s.saveErr}
 	for _, namespace := range slices.Sorted(maps.Keys(s.states)) {
 		st := s.states[namespace]
 		if st.err != nil && (since.IsZero() || st.since.Before(since)) {

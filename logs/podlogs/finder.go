@@ -43,23 +43,23 @@ type Config struct {
 type Finder struct {
 	mu      sync.Mutex
 	problem string
-	wrong   map[string]string // objects that cannot be used, and why
+	invalid map[string]string // objects that cannot be used, and why
 }
 
 // Problem says why containers may be missing, and names objects that are wrong; "": all is
 // well.
-func (f *Finder) Problem() (missing string, wrong []string) {
+func (f *Finder) Problem() (missing string, invalid []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for name, why := range f.wrong {
-		wrong = append(wrong, name+": "+why)
+	for name, reason := range f.invalid {
+		invalid = append(invalid, name+": "+reason)
 	}
-	slices.Sort(wrong)
-	return f.problem, wrong
+	slices.Sort(invalid)
+	return f.problem, invalid
 }
 
-// settles is for how long changes are gathered.
-const settles = time.Second
+// debounceDelay is for how long changes are gathered.
+const debounceDelay = time.Second
 
 // Run publishes what there is until ctx is done.
 func (f *Finder) Run(ctx context.Context, cfg Config) error {
@@ -70,7 +70,7 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 	defer set.Close()
 	set.Attach(ctx)
 	changed := make(chan struct{}, 1)
-	tell := func() {
+	notify := func() {
 		select {
 		case changed <- struct{}{}:
 		default:
@@ -85,22 +85,22 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 	for i, k := range []watch.Key{{Resource: "podlogs", Label: cfg.Objects}, pods, {Resource: "namespaces"}} {
 		leases[i] = set.Lease(k)
 		defer leases[i].Close()
-		note := func(obj any) {
+		onChange := func(obj any) {
 			if name, err := cache.DeletionHandlingObjectToName(obj); err == nil && k == pods {
 				list.markChanged(name.String())
 			}
-			tell()
+			notify()
 		}
 		if _, err := leases[i].AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc: note, UpdateFunc: func(_, obj any) { note(obj) }, DeleteFunc: note,
+			AddFunc: onChange, UpdateFunc: func(_, obj any) { onChange(obj) }, DeleteFunc: onChange,
 		}); err != nil {
 			return fmt.Errorf("follow %s: %w", k.Resource, err)
 		}
 	}
 	for {
 		wait := time.Hour
-		if !f.look(cfg, leases, list) {
-			wait = settles
+		if !f.publishContainers(cfg, leases, list) {
+			wait = debounceDelay
 		}
 		select {
 		case <-ctx.Done():
@@ -112,17 +112,17 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(settles):
+		case <-time.After(debounceDelay):
 		}
 	}
 }
 
-// look publishes what there is now, and returns false if something was not listed yet.
-func (f *Finder) look(cfg Config, leases [3]*watch.Lease, list *containerList) bool {
+// publishContainers publishes what there is now, and returns false if something was not listed yet.
+func (f *Finder) publishContainers(cfg Config, leases [3]*watch.Lease, list *containerList) bool {
 	var errs []error
-	seen := true
+	synced := true
 	for _, l := range leases {
-		errs, seen = append(errs, l.Err()), seen && l.Seen()
+		errs, synced = append(errs, l.Err()), synced && l.Seen()
 	}
 	f.mu.Lock()
 	f.problem = ""
@@ -130,47 +130,47 @@ func (f *Finder) look(cfg Config, leases [3]*watch.Lease, list *containerList) b
 		f.problem = err.Error()
 	}
 	f.mu.Unlock()
-	if !seen {
+	if !synced {
 		return false
 	}
-	spaces := map[string]kube.Set{}
+	namespaces := map[string]kube.Set{}
 	for _, item := range leases[2].GetStore().List() {
 		if n, ok := item.(*corev1.Namespace); ok {
-			spaces[n.Name] = n.Labels
+			namespaces[n.Name] = n.Labels
 		}
 	}
-	cfg.Publish(list.update(f.choices(cfg, leases[0], spaces), spaces, leases[1].GetIndexer()))
+	cfg.Publish(list.update(f.loadSelections(cfg, leases[0], namespaces), namespaces, leases[1].GetIndexer()))
 	return true
 }
 
-// choices returns the objects that count, by name.
-func (f *Finder) choices(cfg Config, objects *watch.Lease, spaces map[string]kube.Set) (list []choice) {
-	wrong := map[string]string{}
+// loadSelections returns the objects that count, by name.
+func (f *Finder) loadSelections(cfg Config, objects *watch.Lease, namespaces map[string]kube.Set) (list []podSelection) {
+	invalid := map[string]string{}
 	for _, item := range objects.GetStore().List() {
 		c, ok := item.(*watch.Custom)
-		if !ok || !cfg.Namespaces.Matches(spaces[c.Namespace]) {
+		if !ok || !cfg.Namespaces.Matches(namespaces[c.Namespace]) {
 			continue
 		}
-		var one choice
+		var sel podSelection
 		err := c.Err
 		if err == nil {
-			one, err = read(c.Object.(*watch.PodLogs))
+			sel, err = parsePodLogs(c.Object.(*watch.PodLogs))
 		}
 		if err != nil {
-			wrong[c.Namespace+"/"+c.Name] = err.Error()
+			invalid[c.Namespace+"/"+c.Name] = err.Error()
 			continue
 		}
-		one.object = c
-		list = append(list, one)
+		sel.object = c
+		list = append(list, sel)
 	}
-	slices.SortFunc(list, func(a, b choice) int { return strings.Compare(a.job, b.job) })
+	slices.SortFunc(list, func(a, b podSelection) int { return strings.Compare(a.job, b.job) })
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for name, why := range wrong {
-		if f.wrong[name] != why {
-			cfg.Log.Warn("PodLogs object is left out", "object", name, "err", why)
+	for name, reason := range invalid {
+		if f.invalid[name] != reason {
+			cfg.Log.Warn("PodLogs object is left out", "object", name, "err", reason)
 		}
 	}
-	f.wrong = wrong
+	f.invalid = invalid
 	return list
 }

@@ -17,7 +17,7 @@ import (
 // affects. One goroutine calls update, and any may call markChanged.
 type containerList struct {
 	groups     targetlist.Groups // by the key of the pod
-	choices    []choice
+	selections []podSelection
 	namespaces map[string]kube.Set
 
 	mu      sync.Mutex
@@ -41,21 +41,21 @@ func (l *containerList) takeChanged() []string {
 }
 
 // update returns the labels of all chosen containers, by pod and then by choice.
-func (l *containerList) update(choices []choice, namespaces map[string]kube.Set, pods cache.Indexer) []telemetry.Labels {
-	isSameChoice := slices.EqualFunc(choices, l.choices, func(a, b choice) bool { return a.object == b.object })
+func (l *containerList) update(selections []podSelection, namespaces map[string]kube.Set, pods cache.Indexer) []telemetry.Labels {
+	isSameSelection := slices.EqualFunc(selections, l.selections, func(a, b podSelection) bool { return a.object == b.object })
 	for _, name := range pods.ListIndexFuncValues(cache.NamespaceIndex) {
 		before, existed := l.namespaces[name]
-		if now, exists := namespaces[name]; !isSameChoice || exists != existed || !maps.Equal(now, before) {
+		if now, exists := namespaces[name]; !isSameSelection || exists != existed || !maps.Equal(now, before) {
 			keys, _ := pods.IndexKeys(cache.NamespaceIndex, name) // the index exists
 			l.markChanged(keys...)
 		}
 	}
-	l.choices, l.namespaces = choices, namespaces
+	l.selections, l.namespaces = selections, namespaces
 	for _, key := range l.takeChanged() {
 		var containers []telemetry.Labels
 		item, _, _ := pods.GetByKey(key) // a cache does not fail
 		if p, ok := item.(*corev1.Pod); ok && p.Spec.NodeName != "" {
-			containers = find(choices, []*corev1.Pod{p}, namespaces)
+			containers = selectContainers(selections, []*corev1.Pod{p}, namespaces)
 		}
 		l.groups.Set(key, containers)
 	}

@@ -18,14 +18,14 @@ func TestUpdatedListEqualsANewOne(t *testing.T) {
 	makeSet := func() kube.Set { return kube.Set{"l": fmt.Sprint(random.IntN(2))} }
 	pods := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
 	var updated containerList
-	var choices []choice
+	var selections []podSelection
 	var namespaces map[string]kube.Set
 	total := 0
 	for step := range 500 {
-		switch p := pod(pick(), pick(), makeSet()); random.IntN(8) {
+		switch p := newPod(pick(), pick(), makeSet()); random.IntN(8) {
 		case 0:
-			choices = append(slices.Clone(choices[len(choices)/2:]),
-				choice{object: &watch.Custom{}, job: pick(), pods: makeSet().AsSelector(), namespaces: makeSet().AsSelector()})
+			selections = append(slices.Clone(selections[len(selections)/2:]),
+				podSelection{object: &watch.Custom{}, job: pick(), pods: makeSet().AsSelector(), namespaces: makeSet().AsSelector()})
 		case 1:
 			namespaces = map[string]kube.Set{pick(): makeSet(), pick(): makeSet()}
 		case 2, 3:
@@ -35,7 +35,7 @@ func TestUpdatedListEqualsANewOne(t *testing.T) {
 			_ = pods.Add(p)
 			updated.markChanged(p.Namespace + "/" + p.Name)
 		}
-		got, want := updated.update(choices, namespaces, pods), new(containerList).update(choices, namespaces, pods)
+		got, want := updated.update(selections, namespaces, pods), new(containerList).update(selections, namespaces, pods)
 		if total += len(got); !slices.Equal(got, want) {
 			t.Fatalf("step %d: got %v, want %v", step, got, want)
 		}

@@ -14,16 +14,16 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// A choice is a PodLogs that was read: which pods it chooses, and the rules for their labels.
-type choice struct {
+// A podSelection is a PodLogs that was read: which pods it chooses, and the rules for their labels.
+type podSelection struct {
 	object           *watch.Custom // a change of the object replaces it
 	job              string
 	pods, namespaces labels.Selector
 	rules            []*relabel.Config
 }
 
-// read returns what an object says.
-func read(p *watch.PodLogs) (c choice, err error) {
+// parsePodLogs returns what an object says.
+func parsePodLogs(p *watch.PodLogs) (c podSelection, err error) {
 	var errs [2]error
 	c.job = p.Namespace + "/" + p.Name
 	c.pods, errs[0] = metav1.LabelSelectorAsSelector(&p.Spec.Selector)
@@ -32,7 +32,7 @@ func read(p *watch.PodLogs) (c choice, err error) {
 		return c, err
 	}
 	for i, r := range p.Spec.Relabelings {
-		rule, err := ruleOf(r)
+		rule, err := convertRule(r)
 		if err != nil {
 			return c, fmt.Errorf("relabelings, rule %d: %w", i+1, err)
 		}
@@ -41,8 +41,8 @@ func read(p *watch.PodLogs) (c choice, err error) {
 	return c, nil
 }
 
-// ruleOf returns a rule of an object for the library.
-func ruleOf(r monitoringv1.RelabelConfig) (*relabel.Config, error) {
+// convertRule returns a rule of an object for the library.
+func convertRule(r monitoringv1.RelabelConfig) (*relabel.Config, error) {
 	out := relabel.DefaultRelabelConfig
 	out.NameValidationScheme = model.UTF8Validation
 	for _, name := range r.SourceLabels {

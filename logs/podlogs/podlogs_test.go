@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-func object(t *testing.T, name, spec string) *watch.PodLogs {
+func newPodLogs(t *testing.T, name, spec string) *watch.PodLogs {
 	t.Helper()
 	p := new(watch.PodLogs)
 	if err := yaml.Unmarshal([]byte("spec: "+spec), p); err != nil {
@@ -30,10 +30,10 @@ func object(t *testing.T, name, spec string) *watch.PodLogs {
 	return p
 }
 
-func pod(space, name string, labels map[string]string) *corev1.Pod {
+func newPod(namespace, name string, labels map[string]string) *corev1.Pod {
 	return &corev1.Pod{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: space, Name: name, UID: "u", Labels: labels, Annotations: map[string]string{"a/b": "c"}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: "u", Labels: labels, Annotations: map[string]string{"a/b": "c"}},
 		Spec: corev1.PodSpec{
 			NodeName:       "n1",
 			InitContainers: []corev1.Container{{Name: "prepare", Image: "i"}}, Containers: []corev1.Container{{Name: "app", Image: "i"}},
@@ -42,8 +42,8 @@ func pod(space, name string, labels map[string]string) *corev1.Pod {
 	}
 }
 
-// visible returns the labels that lines get.
-func visible(list []telemetry.Labels) (out []string) {
+// visibleLabels returns the labels that lines get.
+func visibleLabels(list []telemetry.Labels) (out []string) {
 	for _, l := range list {
 		var text []string
 		for name, value := range l.Map() {
@@ -57,16 +57,16 @@ func visible(list []telemetry.Labels) (out []string) {
 	return out
 }
 
-func TestObjectsChooseContainersAndTheirLabels(t *testing.T) {
+func TestObjectsSelectAndRelabelContainers(t *testing.T) {
 	f := func(spec string, want ...string) {
 		t.Helper()
-		c, err := read(object(t, "x", spec))
+		c, err := parsePodLogs(newPodLogs(t, "x", spec))
 		if err != nil {
 			t.Fatal(err)
 		}
-		pods := []*corev1.Pod{pod("shop", "web", map[string]string{"app": "web"}), pod("shop", "db", map[string]string{"app": "db"}), pod("test", "web", map[string]string{"app": "web"})}
-		spaces := map[string]kube.Set{"shop": {"env": "prod"}, "test": {"env": "test"}}
-		if diff := cmp.Diff(want, visible(find([]choice{c}, pods, spaces))); diff != "" {
+		pods := []*corev1.Pod{newPod("shop", "web", map[string]string{"app": "web"}), newPod("shop", "db", map[string]string{"app": "db"}), newPod("test", "web", map[string]string{"app": "web"})}
+		namespaces := map[string]kube.Set{"shop": {"env": "prod"}, "test": {"env": "test"}}
+		if diff := cmp.Diff(want, visibleLabels(selectContainers([]podSelection{c}, pods, namespaces))); diff != "" {
 			t.Errorf("%s: %s", spec, diff)
 		}
 	}
@@ -78,18 +78,18 @@ func TestObjectsChooseContainersAndTheirLabels(t *testing.T) {
 
 // A container that somebody adds to a running pod is found as well, and rules can tell it.
 func TestEphemeralContainersAreFound(t *testing.T) {
-	c, err := read(object(t, "x", `{selector: {}, relabelings: [
+	c, err := parsePodLogs(newPodLogs(t, "x", `{selector: {}, relabelings: [
 		{sourceLabels: [__meta_kubernetes_pod_container_name], targetLabel: container},
 		{sourceLabels: [__meta_kubernetes_pod_container_ephemeral], targetLabel: debug}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := pod("shop", "web", nil)
+	p := newPod("shop", "web", nil)
 	p.Spec.EphemeralContainers = []corev1.EphemeralContainer{{EphemeralContainerCommon: corev1.EphemeralContainerCommon{Name: "debugger", Image: "i"}}}
 	p.Status.EphemeralContainerStatuses = []corev1.ContainerStatus{{Name: "debugger", ContainerID: "containerd://2"}}
-	got := find([]choice{c}, []*corev1.Pod{p}, map[string]kube.Set{"shop": nil})
+	got := selectContainers([]podSelection{c}, []*corev1.Pod{p}, map[string]kube.Set{"shop": nil})
 	want := []string{"container=prepare job=shop/x", "container=app job=shop/x", "container=debugger debug=true job=shop/x"}
-	if diff := cmp.Diff(want, visible(got)); diff != "" {
+	if diff := cmp.Diff(want, visibleLabels(got)); diff != "" {
 		t.Error(diff)
 	}
 	if id := got[2].Get("__meta_kubernetes_pod_container_id"); id != "containerd://2" {
@@ -97,13 +97,13 @@ func TestEphemeralContainersAreFound(t *testing.T) {
 	}
 }
 
-func TestWrongObjectSaysWhy(t *testing.T) {
+func TestInvalidObjectReturnsReason(t *testing.T) {
 	for spec, want := range map[string]string{
 		`{selector: {}, relabelings: [{action: hashmod, targetLabel: x}]}`: "rule 1: relabel configuration for hashmod",
 		`{selector: {}, relabelings: [{regex: "(", targetLabel: x}]}`:      "rule 1: error parsing regexp",
 		`{selector: {matchExpressions: [{key: a, operator: Like}]}}`:       `"Like" is not a valid label selector operator`,
 	} {
-		if _, err := read(object(t, "x", spec)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := parsePodLogs(newPodLogs(t, "x", spec)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v", spec, err)
 		}
 	}
@@ -113,9 +113,9 @@ func TestWrongObjectSaysWhy(t *testing.T) {
 func TestFinderFollowsTheCluster(t *testing.T) {
 	api := kubefake.Start(t)
 	api.Set("namespaces", &corev1.Namespace{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Namespace"}, ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
-	api.Set("pods", pod("shop", "web", nil))
-	api.Set("podlogs", object(t, "good", `{selector: {}}`))
-	api.Set("podlogs", object(t, "bad", `{selector: {}, relabelings: [{regex: "("}]}`))
+	api.Set("pods", newPod("shop", "web", nil))
+	api.Set("podlogs", newPodLogs(t, "good", `{selector: {}}`))
+	api.Set("podlogs", newPodLogs(t, "bad", `{selector: {}, relabelings: [{regex: "("}]}`))
 	found := make(chan []telemetry.Labels, 100)
 	f := new(Finder)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -128,23 +128,23 @@ func TestFinderFollowsTheCluster(t *testing.T) {
 	}()
 	await := func(n int) {
 		t.Helper()
-		late := time.After(20 * time.Second)
+		timeout := time.After(20 * time.Second)
 		for {
 			select {
 			case list := <-found:
 				if len(list) == n {
 					return
 				}
-			case <-late:
+			case <-timeout:
 				t.Fatalf("%d containers are never found", n)
 			}
 		}
 	}
 	await(2)
-	if missing, wrong := f.Problem(); missing != "" || len(wrong) != 1 || !strings.HasPrefix(wrong[0], "shop/bad: ") {
-		t.Errorf("%q, %q", missing, wrong)
+	if missing, invalid := f.Problem(); missing != "" || len(invalid) != 1 || !strings.HasPrefix(invalid[0], "shop/bad: ") {
+		t.Errorf("%q, %q", missing, invalid)
 	}
-	api.Set("pods", pod("shop", "web2", nil))
+	api.Set("pods", newPod("shop", "web2", nil))
 	await(4)
 	api.Delete("podlogs", "shop", "good")
 	await(0)

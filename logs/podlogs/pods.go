@@ -13,18 +13,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// find returns the labels of each container that a choice has, after its rules. namespaces
+// selectContainers returns the labels of each container that a choice has, after its rules. namespaces
 // has the labels of those that exist.
-func find(choices []choice, pods []*corev1.Pod, namespaces map[string]kube.Set) (out []telemetry.Labels) {
+func selectContainers(selections []podSelection, pods []*corev1.Pod, namespaces map[string]kube.Set) (out []telemetry.Labels) {
 	b := labels.NewBuilder(labels.EmptyLabels())
-	for _, c := range choices {
+	for _, c := range selections {
 		for _, p := range pods {
-			space, exists := namespaces[p.Namespace]
-			if !exists || !c.namespaces.Matches(space) || !c.pods.Matches(kube.Set(p.Labels)) {
+			namespaceLabels, exists := namespaces[p.Namespace]
+			if !exists || !c.namespaces.Matches(namespaceLabels) || !c.pods.Matches(kube.Set(p.Labels)) {
 				continue
 			}
 			pod := podLabels(p)
-			for _, x := range containers(p) {
+			for _, x := range listContainers(p) {
 				b.Reset(pod)
 				for name, value := range map[string]string{
 					"__pod_namespace__": p.Namespace, "__pod_name__": p.Name, "__pod_uid__": string(p.UID), "__pod_container_name__": x.Name,
@@ -87,11 +87,11 @@ type container struct {
 	ephemeral string // "true": it was added to the running pod; "": it was not
 }
 
-// containers returns the containers of a pod: those that prepare it first, and those that
+// listContainers returns the containers of a pod: those that prepare it first, and those that
 // people have added to look for a mistake last.
-func containers(p *corev1.Pod) (list []container) {
-	add := func(of []corev1.Container, statuses []corev1.ContainerStatus, init bool) {
-		for _, c := range of {
+func listContainers(p *corev1.Pod) (list []container) {
+	add := func(specs []corev1.Container, statuses []corev1.ContainerStatus, init bool) {
+		for _, c := range specs {
 			x := container{Container: c, init: init}
 			for _, s := range statuses {
 				if s.Name == c.Name {
