@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// A cursor says up to where events were sent. It is written as JSON, on disk and between
-// nodes; what a newer version adds is skipped.
+// A cursor is the position up to which events have been sent. It is encoded as JSON on disk and
+// between nodes; unknown fields are ignored.
 type cursor struct {
-	Version uint64    `json:"resourceVersion,string,omitempty"` // all changes up to it; 0: only Time is known
+	Version uint64    `json:"resourceVersion,string,omitempty"` // inclusive; 0 if only Time is known
 	Time    time.Time `json:"time,omitzero"`                    // of the newest event
 }
 
@@ -17,12 +17,12 @@ type cursor struct {
 func (c cursor) encode() []byte {
 	text, err := json.Marshal(c)
 	if err != nil {
-		panic(fmt.Sprintf("BUG: a cursor is no JSON: %v", err))
+		panic(fmt.Sprintf("BUG: cannot encode a cursor as JSON: %v", err))
 	}
 	return text
 }
 
-// decodeCursor is the inverse of encode; what it cannot read is no cursor.
+// decodeCursor is the inverse of encode. It returns the zero cursor for invalid input.
 func decodeCursor(text []byte) cursor {
 	var c cursor
 	if len(text) == 0 || json.Unmarshal(text, &c) != nil || !isEncodable(c.Time) {
@@ -37,7 +37,7 @@ func isEncodable(t time.Time) bool {
 	return err == nil
 }
 
-// maxCursor returns the one of two cursors that has more behind it.
+// maxCursor returns the more advanced of two cursors.
 func maxCursor(a, b cursor) cursor {
 	if b.Version > a.Version || b.Version == a.Version && b.Time.After(a.Time) {
 		return b
@@ -45,8 +45,8 @@ func maxCursor(a, b cursor) cursor {
 	return a
 }
 
-// isNew reports whether an event is new. Where only a time is known, events of that second
-// may have been sent or not, and are sent.
+// isNew reports whether an event must be sent. If only a time is known, the events of that second
+// may or may not have been sent, and count as new.
 func (c cursor) isNew(e event) bool {
 	if c.Version > 0 {
 		return e.version > c.Version
@@ -54,7 +54,6 @@ func (c cursor) isNew(e event) bool {
 	return !e.time.Before(c.Time.Truncate(time.Second))
 }
 
-// advancePast moves c behind an event.
 func (c *cursor) advancePast(e event) {
 	c.Version = max(c.Version, e.version)
 	if e.time.After(c.Time) && isEncodable(e.time) {

@@ -1,25 +1,27 @@
-// Package kubeevents makes lines of the events of a Kubernetes cluster.
+// Package kubeevents converts the events of a Kubernetes cluster to log lines.
 //
-//	list, watch ─► changes, by version ─► Sink.Append ─► cursor ─► disk, heirs, next owner
+//	list, watch ─► changes, by version ─► Sink.Append ─► cursor ─► disk, successors, next owner
 //
-// Every creation and every repetition of an event is a line; a deletion is none. The API
-// server numbers all changes of objects, and a watch tells them in the order of these
-// versions. So the version up to which events were sent says exactly what is new: several
-// events of one second are told apart, and what comes again in a list is left out.
+// Each creation or repetition of an event yields a line; a deletion does not. The API server gives
+// every change a resource version, and a watch delivers changes in that order. The last version
+// sent therefore determines exactly which events are new: it distinguishes events within one
+// second, and filters out the duplicates in a list.
 //
-// In a cluster each namespace is a once.Task, or all of them together are one. The next
-// owner goes on from the cursor. The heirs of a killed node go on from what receivers had,
-// some seconds before, and send what came since again: with the same time and text, so that
-// Loki stores it once.
+// In a cluster, each configured namespace is a once.Task; without a list of namespaces, one task
+// covers all. The next owner resumes from the cursor. The successors of a killed node resume from a
+// position that had been delivered a few seconds earlier. They resend later events with the same
+// timestamp and text, so Loki stores them once.
 //
-// Invariant: a cursor moves when the sink has taken the events before it. What was read
-// again because the process was killed in between has the same Origin.ID and At, by which a
-// log that has it leaves it out.
-// Invariant: what the API server refuses is named by verb, resource and namespace, and asked
-// for again.
-// Invariant: at most maxHeld events are in memory for each task, whatever there is.
+// Invariant: a cursor advances only after the sink has accepted the events before it. If the
+// process is killed in between, the events are read again with the same Origin.ID and At, so that a
+// queue can drop the duplicates.
 //
-// Limitations: the API server keeps events for an hour, unless it is told otherwise; who is
-// away for longer misses some. Where the data of a cluster were restored from a copy, and
-// versions count from there again, events of the last second that was sent come again.
+// Invariant: a request that the API server rejects is reported with its verb, resource and
+// namespace, and retried.
+//
+// Invariant: maxHeld bounds the events in memory for each task, however many exist.
+//
+// Limitations: the API server keeps events for an hour by default, so a longer outage loses some.
+// If a cluster is restored from a backup and its resource versions go back, the events of the last
+// second sent are duplicated.
 package kubeevents

@@ -9,19 +9,19 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// An event is one state of an event, as a line.
+// An event is one version of a Kubernetes event, formatted as a line.
 type event struct {
 	version   uint64
 	time      time.Time
-	namespace string // of the object that it is about; "": that has none
+	namespace string // of the involved object; empty if it is cluster-scoped
 	line      []byte
 }
 
-// convertEvent makes a line of an event. The error says that it has no version.
+// convertEvent formats an event as a line. It fails if the resource version is not a number.
 func convertEvent(e *corev1.Event, asJSON bool) (event, error) {
 	version, err := strconv.ParseUint(e.ResourceVersion, 10, 64)
 	if err != nil {
-		return event{}, fmt.Errorf("read event %s/%s: its version %q is no number", e.Namespace, e.Name, e.ResourceVersion)
+		return event{}, fmt.Errorf("read event %s/%s: its version %q is not a number", e.Namespace, e.Name, e.ResourceVersion)
 	}
 	format := appendLogfmt
 	if asJSON {
@@ -30,8 +30,8 @@ func convertEvent(e *corev1.Event, asJSON bool) (event, error) {
 	return event{version: version, time: timeOf(e).UTC(), namespace: e.InvolvedObject.Namespace, line: format(nil, e)}, nil
 }
 
-// timeOf returns when an event happened last. Newer reporters, such as the scheduler, tell
-// repetitions by the series alone.
+// timeOf returns when an event last occurred. Newer reporters, such as the scheduler, record
+// repetitions only in the series.
 func timeOf(e *corev1.Event) time.Time {
 	last := e.LastTimestamp.Time
 	if e.Series != nil && e.Series.LastObservedTime.After(last) {
@@ -45,13 +45,13 @@ func timeOf(e *corev1.Event) time.Time {
 	return last
 }
 
-// A field is a part of a line.
+// A field is a key-value pair of a line.
 type field struct {
 	name, value string
-	always      bool // also if it is empty
+	always      bool // written even if empty
 }
 
-// eventFields returns those of an event but for count and msg, in the order of logfmt.
+// eventFields returns all fields except count and msg, in the order of the logfmt line.
 func eventFields(e *corev1.Event) []field {
 	o := e.InvolvedObject
 	return []field{
@@ -97,7 +97,7 @@ func appendJSON(b []byte, e *corev1.Event) []byte {
 	}
 	text, err := json.Marshal(all)
 	if err != nil {
-		panic(fmt.Sprintf("BUG: strings and a number are no JSON: %v", err))
+		panic(fmt.Sprintf("BUG: cannot encode an event as JSON: %v", err))
 	}
 	return append(b, text...)
 }

@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// parseClock returns a time of today.
+// parseClock returns a time of day on a fixed date.
 func parseClock(clock string) time.Time {
 	t, err := time.Parse(time.RFC3339Nano, "2026-12-22T"+clock+"Z")
 	if err != nil {
@@ -17,7 +17,7 @@ func parseClock(clock string) time.Time {
 	return t
 }
 
-// The lines are those that Alloy writes, to the byte.
+// The lines match Alloy's byte for byte.
 func TestLinesMatchAlloy(t *testing.T) {
 	f := func(e *corev1.Event, logfmt, json string) {
 		t.Helper()
@@ -57,7 +57,7 @@ func TestCursorDetectsNewEvents(t *testing.T) {
 	f := func(c cursor, version uint64, clock string, want bool) {
 		t.Helper()
 		if got := c.wants(event{version: version, time: parseClock(clock)}); got != want {
-			t.Errorf("%s wants version %d of %s: %t", c.encode(), version, clock, got)
+			t.Errorf("%s: isNew(version %d at %s) = %t", c.encode(), version, clock, got)
 		}
 	}
 	f(cursor{}, 1, "00:00:00", true)

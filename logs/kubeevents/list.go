@@ -18,24 +18,24 @@ import (
 )
 
 const (
-	pageSize = 500    // events in an answer
-	maxHeld  = 20_000 // events in memory, unless a test says otherwise
+	pageSize = 500    // events per response
+	maxHeld  = 20_000 // events in memory; tests override it
 	maxBatch = 1000   // events that are appended together
 
-	requestTimeout = 30 * time.Second // for an answer
+	requestTimeout = 30 * time.Second // for one page
 
-	// watchTimeout is how long a watch lasts, about: a connection that died in silence is
-	// noticed then.
+	// watchTimeout is the minimum duration of a watch, before jitter. A silently dead connection is
+	// detected when the watch expires.
 	watchTimeout = 5 * time.Minute
 )
 
-// listAndWatch asks for all events if the cursor tells no version that the API server still knows,
-// and then follows.
+// listAndWatch watches for events. It first lists them if the cursor has no version that the API
+// server still serves.
 func (r *reader) listAndWatch(ctx context.Context) error {
 	listed := false
 	if latest, err := r.fetchLatestVersion(ctx); err != nil {
 		return err
-	} else if r.at.Version == 0 || latest < r.at.Version { // or versions have begun anew
+	} else if r.at.Version == 0 || latest < r.at.Version { // no version, or the versions were reset
 		r.at.Version = 0
 		if err := r.listEvents(ctx); err != nil {
 			return err
@@ -55,12 +55,12 @@ func (r *reader) listAndWatch(ctx context.Context) error {
 	return err
 }
 
-// wrapError names what was asked.
+// wrapError adds the verb, resource and namespace of the request to err.
 func (r *reader) wrapError(verb string, err error) error {
 	return kube.Question{Verb: verb, Resource: "events", Namespace: r.namespace}.Wrap(err)
 }
 
-// listPage asks for some events.
+// listPage requests one page of events.
 func (r *reader) listPage(ctx context.Context, o metav1.ListOptions) (*corev1.EventList, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -68,7 +68,7 @@ func (r *reader) listPage(ctx context.Context, o metav1.ListOptions) (*corev1.Ev
 	return list, r.wrapError("list", err)
 }
 
-// fetchLatestVersion returns that of the latest change of anything.
+// fetchLatestVersion returns the current resource version of the cluster.
 func (r *reader) fetchLatestVersion(ctx context.Context) (uint64, error) {
 	list, err := r.listPage(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {
@@ -80,13 +80,13 @@ func (r *reader) fetchLatestVersion(ctx context.Context) (uint64, error) {
 func parseVersion(text string) (uint64, error) {
 	version, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("read version of events: %q is no number", text)
+		return 0, fmt.Errorf("read version of events: %q is not a number", text)
 	}
 	return version, nil
 }
 
-// listEvents sends all events that are new, the oldest first. Where there are too many, it takes
-// the older ones and asks again.
+// listEvents sends all new events, oldest first. If there are more than maxHeld, it sends the
+// oldest and lists again.
 func (r *reader) listEvents(ctx context.Context) error {
 	for {
 		held, version, err := r.collectNewEvents(ctx)
@@ -107,8 +107,8 @@ func (r *reader) listEvents(ctx context.Context) error {
 	}
 }
 
-// collectNewEvents returns the oldest events that are new, in the order of their versions: more than
-// maxHeld if there are others.
+// collectNewEvents returns the oldest new events, sorted by version. It returns maxHeld+1 events if
+// there are more than maxHeld.
 func (r *reader) collectNewEvents(ctx context.Context) (held []event, version uint64, err error) {
 	o := metav1.ListOptions{Limit: pageSize}
 	for {
@@ -177,8 +177,8 @@ func (r *reader) watchEvents(ctx context.Context) error {
 	}
 }
 
-// sendChanges sends the event of a change, and those that have come by now. It returns false at the
-// end of the stream.
+// sendChanges sends the events of first and of any further changes that have already arrived. It
+// returns false at the end of the stream.
 func (r *reader) sendChanges(ctx context.Context, first watch.Event, next <-chan watch.Event) (more bool, err error) {
 	changes, more := drainChanges(first, next)
 	var batch []event
@@ -195,15 +195,15 @@ func (r *reader) sendChanges(ctx context.Context, first watch.Event, next <-chan
 	if err := r.sendEvents(ctx, batch); err != nil {
 		return false, err
 	}
-	if version > r.at.Version { // something else has changed
+	if version > r.at.Version { // a bookmark or a deletion
 		r.at.Version = version
 		r.storeCursor()
 	}
 	return more, err
 }
 
-// drainChanges returns a change with those that can be had without waiting, and false at the end of
-// the stream.
+// drainChanges returns first and the changes that can be received without blocking. more is false
+// at the end of the stream.
 func drainChanges(first watch.Event, next <-chan watch.Event) (list []watch.Event, more bool) {
 	for list = []watch.Event{first}; len(list) < maxBatch; {
 		select {
@@ -219,14 +219,14 @@ func drainChanges(first watch.Event, next <-chan watch.Event) (list []watch.Even
 	return list, true
 }
 
-// convertChange reads one change. What makes no line has only a version.
+// convertChange converts a watch event. For a change that yields no line, only the version is set.
 func (r *reader) convertChange(c watch.Event) (event, error) {
 	e, ok := c.Object.(*corev1.Event)
 	switch {
 	case c.Type == watch.Error:
 		return event{}, r.wrapError("watch", apierrors.FromObject(c.Object))
 	case !ok:
-		return event{}, fmt.Errorf("read change of events: it has a %T", c.Object)
+		return event{}, fmt.Errorf("watch events: unexpected object of type %T", c.Object)
 	case c.Type == watch.Added || c.Type == watch.Modified:
 		return convertEvent(e, r.set.JSON)
 	}

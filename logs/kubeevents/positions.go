@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// saveInterval is the interval at which cursors are saved. After a kill, later events are read again,
-// and queues that have them leave them out.
+// saveInterval is how often cursors are saved. After a kill, later events are read again, and
+// queues drop the duplicates.
 const saveInterval = 2 * time.Second
 
 // openPositions reads the cursors in dir, by namespace; "" stands for all. Without a file of its own
@@ -27,7 +27,7 @@ func openPositions(disk vfs.FS, dir string) (*positions.Table[cursor], error) {
 			}
 			micros, err := strconv.ParseInt(value, 10, 64)
 			if err != nil {
-				return fmt.Errorf("position %q of %s is no number", value, path)
+				return fmt.Errorf("position %q of %s is not a number", value, path)
 			}
 			cursors[strings.TrimPrefix(namespace, "-")] = cursor{Time: time.UnixMicro(micros).UTC()}
 			return nil
@@ -35,7 +35,7 @@ func openPositions(disk vfs.FS, dir string) (*positions.Table[cursor], error) {
 	})
 }
 
-// findCursor returns the cursor of a namespace. One that has none continues at that of all.
+// findCursor returns the cursor of a namespace, falling back to the cursor for all namespaces.
 func findCursor(table *positions.Table[cursor], namespace string) cursor {
 	c, ok := table.Get(namespace)
 	if !ok {

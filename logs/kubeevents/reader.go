@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	minBackoff = time.Second // before the API server is asked again
+	minBackoff = time.Second // between attempts to list and watch
 	maxBackoff = 10 * time.Second
 
-	// gracePeriod is how long a sink may take lines after the end of a turn. The next owner
-	// waits for longer.
+	// gracePeriod is how long the sink may still accept lines after this node's turn ends. The next
+	// owner waits longer.
 	gracePeriod = 3 * time.Second
 
-	// checkpointInterval is how often it is looked what receivers have.
+	// checkpointInterval is how often a checkpoint for the successors is attempted.
 	checkpointInterval = time.Second
 )
 
-// A reader reads one namespace, or all, for one turn.
+// A reader reads one namespace, or all, for the duration of one once.Turn.
 type reader struct {
 	*Source
 	namespace string
@@ -39,13 +39,14 @@ type reader struct {
 	origin    *logs.Origin
 	streams   map[string]*logs.Stream // by the namespace of the objects
 
-	// What an heir can go on from once delivered says true; nil: nothing is on its way.
+	// A successor can resume from checkpoint once delivered yields true. delivered is nil if no
+	// checkpoint is pending.
 	checkpoint cursor
 	delivered  chan bool
 	wg         supervise.Group
 }
 
-// followNamespace reads a namespace until ctx is done, and returns what the next owner goes on from.
+// followNamespace reads a namespace until ctx is done, and returns the cursor for the next owner.
 func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace string) []byte {
 	r := &reader{
 		Source: s, namespace: namespace, turn: turn, at: maxCursor(findCursor(s.cursors, namespace), decodeCursor(turn.State)),
@@ -71,8 +72,8 @@ func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace
 	return r.finishTurn(ctx)
 }
 
-// finishTurn saves the cursor. Where another node goes on, stages here pass on what they still
-// hold; else that is read again by the next process.
+// finishTurn saves and returns the cursor. If another node takes over, the local stages forward the
+// lines that they still hold. Otherwise the next process reads these lines again.
 func (r *reader) finishTurn(ctx context.Context) []byte {
 	var moved once.Moved
 	at := r.at
@@ -95,11 +96,11 @@ func (r *reader) safeCursor() cursor {
 	return at
 }
 
-// errSettingsChanged ends a session because there are other settings.
+// errSettingsChanged ends a session after Update.
 var errSettingsChanged = errors.New("settings have changed")
 
-// runSession reads events with the present settings, until the API server ends the stream or
-// something is wrong.
+// runSession reads events with the current settings until the API server ends the stream or an
+// error occurs.
 func (r *reader) runSession(ctx context.Context) error {
 	set, changed := r.settings.Get()
 	r.set, r.streams, r.checkpoint, r.delivered = set, map[string]*logs.Stream{}, cursor{}, nil
@@ -136,10 +137,10 @@ func (r *reader) streamFor(namespace string) *logs.Stream {
 	return s
 }
 
-// errNotOwner says that this process was stopped, and others may have gone on.
+// errNotOwner means that this process was suspended, and another node may have taken over.
 var errNotOwner = errors.New("another node may read these events")
 
-// sendEvents appends events, which are in the order of their versions, to the sink.
+// sendEvents appends events, which must be sorted by version, to the sink.
 func (r *reader) sendEvents(ctx context.Context, list []event) error {
 	if len(list) == 0 {
 		return nil
@@ -168,10 +169,11 @@ func (r *reader) sendEvents(ctx context.Context, list []event) error {
 	return nil
 }
 
-// storeCursor notes that the cursor has moved.
+// storeCursor records the safe cursor for the next save.
 func (r *reader) storeCursor() { r.cursors.Put(r.namespace, r.safeCursor()) }
 
-// startCheckpoint has heirs learn how far this is, once receivers have it.
+// startCheckpoint waits in the background until the receivers have the events sent so far.
+// watchEvents then copies the cursor to the successors.
 func (r *reader) startCheckpoint(ctx context.Context) {
 	at := r.safeCursor()
 	if r.delivered != nil || at == r.checkpoint {

@@ -25,8 +25,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A fixture is an API server, nodes that read its events, and the receiver that gets them. It
-// lives in a synctest bubble.
+// A fixture is an API server, nodes that read its events, and a receiver. It runs in a synctest
+// bubble.
 type fixture struct {
 	*kubefake.Server
 	t       *testing.T
@@ -41,7 +41,7 @@ type fixture struct {
 
 // A node is one process, and the disk that outlives it.
 type node struct {
-	heldLimit int // how many events it may hold; 0: as many as always
+	heldLimit int // overrides maxHeld unless 0
 	*Source
 	fx   *fixture
 	name string
@@ -52,10 +52,10 @@ type node struct {
 	mu          sync.Mutex
 	dead        bool
 	partitioned bool     // the receiver cannot be reached from here
-	waiting     []string // lines that it does not have
+	waiting     []string // lines not yet delivered
 }
 
-// runFixture runs a test with a rig.
+// runFixture runs a test with a new fixture.
 func runFixture(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := &fixture{t: t, nodes: map[string]*node{}}
@@ -123,7 +123,7 @@ func (n *node) isKilled() bool {
 	return n.dead
 }
 
-// kill ends a node: nothing of it counts any more.
+// kill stops a node and discards its queued lines and further output.
 func (n *node) kill() {
 	n.mu.Lock()
 	n.dead, n.waiting = true, nil
@@ -131,7 +131,8 @@ func (n *node) kill() {
 	n.stop()
 }
 
-// setPartitioned cuts a node from the receiver, or lets it send what waits.
+// setPartitioned disconnects a node from the receiver, or reconnects it and delivers its queued
+// lines.
 func (n *node) setPartitioned(partitioned bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -141,7 +142,7 @@ func (n *node) setPartitioned(partitioned bool) {
 	}
 }
 
-// Append takes lines onto the node's disk, from where they go to the receiver.
+// Append queues lines, and delivers them unless the node is partitioned.
 func (n *node) Append(_ context.Context, list []logs.Entry) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -158,7 +159,7 @@ func (n *node) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// Delivered waits until nothing waits.
+// Delivered waits until the queue is empty.
 func (n *node) Delivered(ctx context.Context) error {
 	for {
 		n.mu.Lock()
@@ -181,7 +182,7 @@ func (fx *fixture) receive(lines []string) {
 	fx.lines = append(fx.lines, lines...)
 }
 
-// emitEvent creates or repeats an event of a namespace that happens now.
+// emitEvent creates or repeats an event with the current time.
 func (fx *fixture) emitEvent(namespace, name string, count int32) {
 	fx.created++
 	now := metav1.NewTime(time.Now().UTC().Truncate(time.Second))
@@ -198,13 +199,13 @@ func (fx *fixture) wait(d time.Duration) {
 	synctest.Wait()
 }
 
-// checkExactlyOnce checks that every event that was made has arrived once.
+// checkExactlyOnce checks that every event has arrived once.
 func (fx *fixture) checkExactlyOnce() {
 	fx.t.Helper()
 	fx.checkArrived(1)
 }
 
-// checkArrived checks that every event that was made has arrived, and most times at most.
+// checkArrived checks that every event has arrived at least once and at most maxTimes.
 func (fx *fixture) checkArrived(maxTimes int) {
 	fx.t.Helper()
 	fx.mu.Lock()

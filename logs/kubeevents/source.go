@@ -23,23 +23,22 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Settings say what is read. Update replaces them.
+// Settings select the events to read. Update replaces them.
 type Settings struct {
 	Client     kubernetes.Interface
-	Namespaces []string // none: all, together
-	JSON       bool     // lines are objects, not logfmt
-	Job        string   // label job
+	Namespaces []string // empty: all namespaces, as one task
+	JSON       bool     // format lines as JSON instead of logfmt
+	Job        string   // the job label
 	Next       logs.Sink
 
-	// Share says among which nodes the namespaces are shared. Only its View and its Lease
-	// can change.
+	// Share configures how the nodes share the namespaces. Only its View and Lease can change.
 	Share once.Config
 }
 
-// Config is what Update leaves alone.
+// Config holds the initial Settings and the options that Update cannot change.
 type Config struct {
 	Settings Settings
-	ID       string // of the component: label instance
+	ID       string // the component ID, used as the instance label
 	Disk     vfs.FS
 	Dir      string
 	Log      *slog.Logger // nil discards
@@ -47,8 +46,8 @@ type Config struct {
 	Flow     *live.Flow
 }
 
-// A Source sends the events of a cluster to a sink. Any number of goroutines may use it, but
-// Run is called once.
+// A Source sends the events of a cluster to a sink. It is safe for concurrent use, but Run must be
+// called only once.
 type Source struct {
 	conf      Config
 	maxHeld   int
@@ -58,20 +57,20 @@ type Source struct {
 	forwarder *logsource.Forwarder
 
 	mu      sync.Mutex
-	states  map[string]*namespaceState // of namespaces that are or were read here
+	states  map[string]*namespaceState // by namespace, for namespaces that this node reads
 	saveErr error                      // why positions are not saved
 }
 
-// A namespaceState is how reading a namespace goes.
+// A namespaceState holds the progress and health of one namespace.
 type namespaceState struct {
-	since   time.Time // of err, or of its absence
+	since   time.Time // when err last changed
 	err     error
 	last    time.Time // of the newest event
 	lines   int64
-	waiting time.Time // since when the sink has not taken what there is; zero: it has
+	waiting time.Time // since when events have been waiting for the sink; zero if none are
 }
 
-// New returns a source that reads nothing yet: Run does.
+// New returns a source, which starts reading in Run.
 func New(conf Config) *Source {
 	if conf.Log == nil {
 		conf.Log = slog.New(slog.DiscardHandler)
@@ -85,17 +84,17 @@ func New(conf Config) *Source {
 	return s
 }
 
-// Update goes on with other settings behind the last event that was sent.
+// Update replaces the settings. Reading resumes after the last event sent.
 func (s *Source) Update(set Settings) {
 	s.settings.Set(set)
 	s.tasks.Follow(set.Share.View, set.Share.Lease)
 	s.tasks.Set(s.buildTasks(set))
 }
 
-// keyOf returns the key by which Alloy's nodes know a namespace, too.
+// keyOf returns the ownership key of a namespace, which is the same as in Alloy.
 func keyOf(namespace string) owner.Key { return owner.StringKey(namespace) }
 
-// taskNamespaces returns what is read by itself: "" is all.
+// taskNamespaces returns the namespace of each task; "" means all namespaces.
 func (set Settings) taskNamespaces() []string {
 	if len(set.Namespaces) == 0 {
 		return []string{""}
@@ -114,11 +113,11 @@ func (s *Source) buildTasks(set Settings) map[owner.Key]once.Do {
 	return tasks
 }
 
-// ReceiveMessage takes a note of the source of the same name on another node.
+// ReceiveMessage handles a message from the source of the same name on another node.
 func (s *Source) ReceiveMessage(from string, message []byte) { s.tasks.ReceiveMessage(from, message) }
 
-// Run reads events until ctx is done. An error says that there are positions that cannot be
-// read: to begin without them would send all events again.
+// Run reads events until ctx is done. It fails if the saved positions are unreadable, because
+// starting without them would resend all events.
 func (s *Source) Run(ctx context.Context) error {
 	cursors, err := openPositions(s.conf.Disk, s.conf.Dir)
 	if err != nil {
@@ -134,7 +133,7 @@ func (s *Source) Run(ctx context.Context) error {
 	return nil
 }
 
-// runSaveLoop writes positions down until ctx is done, and once more then.
+// runSaveLoop saves the positions periodically, and a last time when ctx is done.
 func (s *Source) runSaveLoop(ctx context.Context) {
 	ticker := time.NewTicker(saveInterval)
 	defer ticker.Stop()
@@ -149,12 +148,12 @@ func (s *Source) runSaveLoop(ctx context.Context) {
 		s.saveErr = err
 		s.mu.Unlock()
 		if changed && err != nil {
-			s.conf.Log.Error("after a restart events would come again", "err", err)
+			s.conf.Log.Error("cannot save positions: events will be sent again after a restart", "err", err)
 		}
 	}
 }
 
-// reportError notes how reading a namespace goes, and logs what is new about that.
+// reportError records the error of a namespace, or nil, and logs changes.
 func (s *Source) reportError(namespace string, err error) {
 	s.mu.Lock()
 	st := s.stateLocked(namespace)
@@ -165,13 +164,13 @@ func (s *Source) reportError(namespace string, err error) {
 	s.mu.Unlock()
 	switch {
 	case err != nil && (before == nil || err.Error() != before.Error()):
-		s.conf.Log.Warn("cannot read events; trying on", "err", err)
+		s.conf.Log.Warn("cannot read events; retrying", "err", err)
 	case err == nil && before != nil:
-		s.conf.Log.Info("events are read again", "namespace", namespace)
+		s.conf.Log.Info("resumed reading events", "namespace", namespace)
 	}
 }
 
-// markWaiting notes that there are events which the sink has not taken.
+// markWaiting records that events are waiting for the sink.
 func (s *Source) markWaiting(namespace string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,7 +179,7 @@ func (s *Source) markWaiting(namespace string) {
 	}
 }
 
-// markSent notes that the sink has taken so many, and the time of the newest.
+// markSent records the number of events that the sink has accepted, and the time of the newest.
 func (s *Source) markSent(namespace string, lines int, last time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,7 +188,7 @@ func (s *Source) markSent(namespace string, lines int, last time.Time) {
 	st.lines += int64(lines)
 }
 
-// stateLocked returns how reading a namespace goes. It needs mu.
+// stateLocked returns the state of a namespace, creating it if needed. The caller must hold mu.
 func (s *Source) stateLocked(namespace string) *namespaceState {
 	st := s.states[namespace]
 	if st == nil {
@@ -199,27 +198,27 @@ func (s *Source) stateLocked(namespace string) *namespaceState {
 	return st
 }
 
-// removeState forgets how reading a namespace went, which goes on elsewhere.
+// removeState deletes the state of a namespace that this node no longer reads.
 func (s *Source) removeState(namespace string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.states, namespace)
 }
 
-// Status is how a namespace does.
+// Status describes the reading of one namespace.
 type Status struct {
 	Namespace string // "": all
 	Reader    string // the node that reads it; "": none does
 
-	// Only where this node reads it:
+	// The remaining fields are set only if this node is the reader.
 	Here    bool
 	Last    time.Time // of the newest event; zero: there was none
-	Lines   int64     // that were sent since it is read here
-	Waiting time.Time // since when the sink has not taken what there is; zero: it has
+	Lines   int64     // lines sent since this node started reading
+	Waiting time.Time // since when events have been waiting for the sink; zero if none are
 	Err     error     // why it is not read
 }
 
-// Status returns how all namespaces do, in the order of their names.
+// Status returns the status of all namespaces, sorted by name.
 func (s *Source) Status() []Status {
 	var list []Status
 	for _, namespace := range s.settings.Load().taskNamespaces() {
@@ -236,7 +235,8 @@ func (s *Source) Status() []Status {
 	return list
 }
 
-// Err returns all that is wrong, since when; nil if events are read.
+// Err returns all current errors and the start of the oldest read error. err is nil if the source
+// is healthy.
 func (s *Source) Err() (since time.Time, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Events of one second, repetitions, lists that are had again and restarts: each arrives once,
-// with its time and labels.
+// Each event arrives once with its timestamp and labels, despite equal timestamps, repetitions,
+// relists and restarts.
 func TestEachEventArrivesOnce(t *testing.T) {
 	runFixture(t, func(fx *fixture) {
 		a := fx.node("a")
@@ -31,7 +31,7 @@ func TestEachEventArrivesOnce(t *testing.T) {
 			t.Errorf("got  %s\nwant %s", fx.lines[1200], want)
 		}
 
-		fx.Expire() // the API server has forgotten where watches were
+		fx.Expire() // the resource versions of the watches expire
 		fx.emitEvent("shop", "web", 6)
 		fx.wait(20 * time.Second)
 		fx.Delete("events", "shop", "old-7")
@@ -43,7 +43,7 @@ func TestEachEventArrivesOnce(t *testing.T) {
 		fx.emitEvent("shop", "web", 8)
 		fx.wait(time.Minute)
 		if _, err := a.Err(); err == nil || !strings.Contains(err.Error(), "events") {
-			t.Errorf("while the API server is away: %v", err)
+			t.Errorf("while the API server is down: %v", err)
 		}
 		fx.Down(false)
 		fx.wait(20 * time.Second)
@@ -54,7 +54,7 @@ func TestEachEventArrivesOnce(t *testing.T) {
 	})
 }
 
-// What a killed process had sent since it saved its position comes with the same numbers.
+// A list of more than maxHeld events is read in several passes.
 func TestMoreEventsThanFitAreReadInParts(t *testing.T) {
 	runFixture(t, func(fx *fixture) {
 		for i := range 2345 {
@@ -62,7 +62,7 @@ func TestMoreEventsThanFitAreReadInParts(t *testing.T) {
 			if i < 1000 {
 				continue
 			}
-			fx.created-- // it takes the place of another one
+			fx.created-- // the event replaces an earlier one
 		}
 		a := fx.node("a")
 		a.heldLimit = 100
@@ -74,7 +74,7 @@ func TestMoreEventsThanFitAreReadInParts(t *testing.T) {
 	})
 }
 
-// A right that is missing is named within five seconds, and used once it is there.
+// A missing permission is reported within five seconds, and reading starts once it is granted.
 func TestMissingPermissionIsReported(t *testing.T) {
 	runFixture(t, func(fx *fixture) {
 		fx.set.Namespaces = []string{"shop", "other"}
@@ -85,12 +85,12 @@ func TestMissingPermissionIsReported(t *testing.T) {
 		_, err := a.Err()
 		for _, want := range []string{"list events in namespace shop", "list events in namespace other", "allow it in a role"} {
 			if err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%v does not say %q", err, want)
+				t.Errorf("%v does not contain %q", err, want)
 			}
 		}
 		fx.emitEvent("shop", "web", 1)
 		fx.emitEvent("hidden", "web", 1)
-		fx.created-- // nobody asked for that
+		fx.created-- // this namespace is not configured
 		fx.Deny("events", 0)
 		fx.wait(10 * time.Second)
 		if _, err := a.Err(); err != nil {
@@ -100,7 +100,7 @@ func TestMissingPermissionIsReported(t *testing.T) {
 	})
 }
 
-// The position of Alloy is a time: what is older is not sent again.
+// Alloy's position is a timestamp. Older events are not sent again.
 func TestAlloyPositionsAreImported(t *testing.T) {
 	f := func(text, wantErr string, sent int) {
 		t.Helper()
@@ -114,7 +114,7 @@ func TestAlloyPositionsAreImported(t *testing.T) {
 			cursors, err := openPositions(a.disk, "data")
 			if wantErr != "" {
 				if err == nil || !strings.Contains(err.Error(), wantErr) {
-					t.Errorf("%v does not say %q", err, wantErr)
+					t.Errorf("%v does not contain %q", err, wantErr)
 				}
 				return
 			}
@@ -131,7 +131,7 @@ func TestAlloyPositionsAreImported(t *testing.T) {
 	third := time.Date(2000, 1, 1, 0, 0, 2, 0, time.UTC).UnixMicro() // in a bubble it is the year 2000
 	f(fmt.Sprintf("positions:\n  ? path: cursor-events\n    labels: \"\"\n  : \"%d\"\n", third), "", 3)
 	f(fmt.Sprintf("positions:\n  ? path: cursor-events-other\n    labels: \"\"\n  : \"%d\"\n", third), "", 5)
-	f("positions:\n  ? path: cursor-events\n    labels: \"\"\n  : \"x\"\n", "no number", 0)
+	f("positions:\n  ? path: cursor-events\n    labels: \"\"\n  : \"x\"\n", "not a number", 0)
 	f("positions: [", "repair data/positions.yml", 0)
 }
 
@@ -150,7 +150,7 @@ func writeFile(t *testing.T, disk vfs.FS, name, text string) {
 	}
 }
 
-// setMembers shows the nodes who takes part.
+// setMembers gives all nodes a View with these members.
 func (fx *fixture) setMembers(members ...owner.Member) {
 	for name, n := range fx.nodes {
 		for i := range members {
@@ -190,8 +190,8 @@ func TestNodesShareNamespaces(t *testing.T) {
 	})
 }
 
-// A node dies while its lines wait for the receiver. The heirs send them, and what they
-// send again is the same.
+// A node is killed while its lines wait for the receiver. The successor sends them, and any
+// duplicates are identical.
 func TestSuccessorOfKilledNodeLosesNoEvents(t *testing.T) {
 	runFixture(t, func(fx *fixture) {
 		fx.node("one")

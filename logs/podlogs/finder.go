@@ -1,11 +1,10 @@
-// Package podlogs finds the containers that PodLogs objects choose, with the labels that
-// their lines get.
+// Package podlogs finds the containers that PodLogs objects select, and the labels for their lines.
 //
 //	PodLogs objects ─┐
 //	pods ────────────┼► labels of each container ─► rules of the object ─► Publish
 //	namespaces ──────┘
 //
-// Invariant: an object that is wrong costs itself only.
+// Invariant: an invalid object is skipped and does not affect the others.
 package podlogs
 
 import (
@@ -27,27 +26,27 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Config says which objects count, and who takes what they choose.
+// Config selects the PodLogs objects to use and the receiver of their containers.
 type Config struct {
 	API        *rest.Config
-	Objects    string        // selector of objects by their labels; "": all
-	Namespaces kube.Selector // of the namespaces whose objects count
-	Node       string        // whose pods are looked at; "": all
+	Objects    string        // label selector for the objects; "": all
+	Namespaces kube.Selector // selects the namespaces of the objects
+	Node       string        // restricts pods to this node; "": all nodes
 	Log        *slog.Logger
 
-	// Publish takes the labels of all containers whenever they have changed.
+	// Publish is called with the labels of all containers after each change.
 	Publish func([]telemetry.Labels)
 }
 
-// A Finder follows objects and pods.
+// A Finder watches PodLogs objects and pods.
 type Finder struct {
 	mu      sync.Mutex
 	problem string
 	invalid map[string]string // objects that cannot be used, and why
 }
 
-// Problem says why containers may be missing, and names objects that are wrong; "": all is
-// well.
+// Problem returns the reason why containers may be missing, or "", and a message for each invalid
+// object.
 func (f *Finder) Problem() (missing string, invalid []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,10 +57,10 @@ func (f *Finder) Problem() (missing string, invalid []string) {
 	return f.problem, invalid
 }
 
-// debounceDelay is for how long changes are gathered.
+// debounceDelay is how long changes are collected before they are published.
 const debounceDelay = time.Second
 
-// Run publishes what there is until ctx is done.
+// Run publishes the selected containers until ctx is done.
 func (f *Finder) Run(ctx context.Context, cfg Config) error {
 	set, err := watch.Open(cfg.API, cfg.Log)
 	if err != nil {
@@ -94,7 +93,7 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 		if _, err := leases[i].AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc: onChange, UpdateFunc: func(_, obj any) { onChange(obj) }, DeleteFunc: onChange,
 		}); err != nil {
-			return fmt.Errorf("follow %s: %w", k.Resource, err)
+			return fmt.Errorf("watch %s: %w", k.Resource, err)
 		}
 	}
 	for {
@@ -117,7 +116,8 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 	}
 }
 
-// publishContainers publishes what there is now, and returns false if something was not listed yet.
+// publishContainers publishes the current containers. It returns false if a watch has not finished
+// its initial list.
 func (f *Finder) publishContainers(cfg Config, leases [3]*watch.Lease, list *containerList) bool {
 	var errs []error
 	synced := true
@@ -143,7 +143,8 @@ func (f *Finder) publishContainers(cfg Config, leases [3]*watch.Lease, list *con
 	return true
 }
 
-// loadSelections returns the objects that count, by name.
+// loadSelections parses the objects in the selected namespaces, and returns the valid ones sorted
+// by name.
 func (f *Finder) loadSelections(cfg Config, objects *watch.Lease, namespaces map[string]kube.Set) (list []podSelection) {
 	invalid := map[string]string{}
 	for _, item := range objects.GetStore().List() {
@@ -168,7 +169,7 @@ func (f *Finder) loadSelections(cfg Config, objects *watch.Lease, namespaces map
 	defer f.mu.Unlock()
 	for name, reason := range invalid {
 		if f.invalid[name] != reason {
-			cfg.Log.Warn("PodLogs object is left out", "object", name, "err", reason)
+			cfg.Log.Warn("skipping invalid PodLogs object", "object", name, "err", reason)
 		}
 	}
 	f.invalid = invalid

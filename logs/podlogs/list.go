@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A containerList has the chosen containers, and computes them again only for pods that a change
+// A containerList holds the selected containers, and recomputes them only for pods that a change
 // affects. One goroutine calls update, and any may call markChanged.
 type containerList struct {
 	groups     targetlist.Groups // by the key of the pod
@@ -40,7 +40,7 @@ func (l *containerList) takeChanged() []string {
 	return slices.Compact(keys)
 }
 
-// update returns the labels of all chosen containers, by pod and then by choice.
+// update returns the labels of all selected containers, ordered by pod and then by selection.
 func (l *containerList) update(selections []podSelection, namespaces map[string]kube.Set, pods cache.Indexer) []telemetry.Labels {
 	isSameSelection := slices.EqualFunc(selections, l.selections, func(a, b podSelection) bool { return a.object == b.object })
 	for _, name := range pods.ListIndexFuncValues(cache.NamespaceIndex) {

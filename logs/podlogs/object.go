@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// A podSelection is a PodLogs that was read: which pods it chooses, and the rules for their labels.
+// A podSelection is a parsed PodLogs object: its selectors and relabelling rules.
 type podSelection struct {
 	object           *watch.Custom // a change of the object replaces it
 	job              string
@@ -22,7 +22,6 @@ type podSelection struct {
 	rules            []*relabel.Config
 }
 
-// parsePodLogs returns what an object says.
 func parsePodLogs(p *watch.PodLogs) (c podSelection, err error) {
 	var errs [2]error
 	c.job = p.Namespace + "/" + p.Name
@@ -41,7 +40,7 @@ func parsePodLogs(p *watch.PodLogs) (c podSelection, err error) {
 	return c, nil
 }
 
-// convertRule returns a rule of an object for the library.
+// convertRule converts a rule of a PodLogs object to a Prometheus relabelling rule.
 func convertRule(r monitoringv1.RelabelConfig) (*relabel.Config, error) {
 	out := relabel.DefaultRelabelConfig
 	out.NameValidationScheme = model.UTF8Validation

@@ -76,7 +76,7 @@ func TestObjectsSelectAndRelabelContainers(t *testing.T) {
 	f(`{selector: {}, `+names+`, {sourceLabels: [__meta_kubernetes_pod_container_init, __meta_kubernetes_pod_label_app], regex: "false;db", action: Keep}]}`, "job=shop/x of=shop/db/app")
 }
 
-// A container that somebody adds to a running pod is found as well, and rules can tell it.
+// Ephemeral containers are found as well, and rules can distinguish them.
 func TestEphemeralContainersAreFound(t *testing.T) {
 	c, err := parsePodLogs(newPodLogs(t, "x", `{selector: {}, relabelings: [
 		{sourceLabels: [__meta_kubernetes_pod_container_name], targetLabel: container},
@@ -109,7 +109,7 @@ func TestInvalidObjectReturnsReason(t *testing.T) {
 	}
 }
 
-// What objects, pods and namespaces say is followed; an object that is wrong is named.
+// Changes to objects and pods are published, and an invalid object is reported.
 func TestFinderFollowsTheCluster(t *testing.T) {
 	api := kubefake.Start(t)
 	api.Set("namespaces", &corev1.Namespace{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Namespace"}, ObjectMeta: metav1.ObjectMeta{Name: "shop"}})

@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// selectContainers returns the labels of each container that a choice has, after its rules. namespaces
-// has the labels of those that exist.
+// selectContainers returns the labels of each selected container after relabelling. namespaces
+// holds the labels of all existing namespaces.
 func selectContainers(selections []podSelection, pods []*corev1.Pod, namespaces map[string]kube.Set) (out []telemetry.Labels) {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for _, c := range selections {
@@ -48,7 +48,7 @@ func selectContainers(selections []podSelection, pods []*corev1.Pod, namespaces 
 
 const prefix = "__meta_kubernetes_pod_"
 
-// podLabels returns what is the same for all containers of a pod.
+// podLabels returns the labels that all containers of a pod share.
 func podLabels(p *corev1.Pod) telemetry.Labels {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	put := func(name, value string) { b.Set(name, telemetry.Text(value)) }
@@ -79,16 +79,15 @@ func podLabels(p *corev1.Pod) telemetry.Labels {
 	return b.Labels()
 }
 
-// A container is one of a pod.
+// A container combines the specification and status of a pod's container.
 type container struct {
 	corev1.Container
-	id        string // of its present instance; "": none is known
+	id        string // ID of the current instance; empty if unknown
 	init      bool
-	ephemeral string // "true": it was added to the running pod; "": it was not
+	ephemeral string // "true" for an ephemeral container, otherwise empty
 }
 
-// listContainers returns the containers of a pod: those that prepare it first, and those that
-// people have added to look for a mistake last.
+// listContainers returns the init, regular and ephemeral containers of a pod, in that order.
 func listContainers(p *corev1.Pod) (list []container) {
 	add := func(specs []corev1.Container, statuses []corev1.ContainerStatus, init bool) {
 		for _, c := range specs {
