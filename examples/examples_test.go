@@ -22,13 +22,13 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// logging stands for the block of that name, which is the command's own.
-type logging struct {
+// loggingArguments stands for the block of that name, which is the command's own.
+type loggingArguments struct {
 	Level  string `alloy:"level,attr,optional"`
 	Format string `alloy:"format,attr,optional"`
 }
 
-func config(t *testing.T) pipeline.Config {
+func newPipelineConfig(t *testing.T) pipeline.Config {
 	t.Helper()
 	dir, err := filepath.Abs(".")
 	if err != nil {
@@ -37,7 +37,7 @@ func config(t *testing.T) pipeline.Config {
 	return pipeline.Config{
 		Kinds: components.All(),
 		Blocks: []pipeline.Block{
-			pipeline.BlockOf("logging", func(logging) error { return nil }),
+			pipeline.BlockOf("logging", func(loggingArguments) error { return nil }),
 			pipeline.BlockOf("http", func(web.Options) error { return nil }),
 		},
 		Level: component.GenerallyAvailable,
@@ -54,8 +54,8 @@ func config(t *testing.T) pipeline.Config {
 	}
 }
 
-// each calls f with every example.
-func each(t *testing.T, f func(t *testing.T, name string, text []byte)) {
+// forEachExample calls f with every example.
+func forEachExample(t *testing.T, f func(t *testing.T, name string, text []byte)) {
 	t.Helper()
 	paths, err := filepath.Glob("*.alloy")
 	if err != nil || len(paths) < 6 {
@@ -71,8 +71,8 @@ func each(t *testing.T, f func(t *testing.T, name string, text []byte)) {
 }
 
 func TestExamplesAreValid(t *testing.T) {
-	each(t, func(t *testing.T, name string, text []byte) {
-		if err := pipeline.Validate(config(t), map[string][]byte{name: text}); err != nil {
+	forEachExample(t, func(t *testing.T, name string, text []byte) {
+		if err := pipeline.Validate(newPipelineConfig(t), map[string][]byte{name: text}); err != nil {
 			t.Error(err)
 		}
 	})
@@ -80,8 +80,8 @@ func TestExamplesAreValid(t *testing.T) {
 
 // Without any environment variable an example can be built.
 func TestExamplesCanBeBuilt(t *testing.T) {
-	each(t, func(t *testing.T, name string, text []byte) {
-		p := pipeline.New(config(t))
+	forEachExample(t, func(t *testing.T, name string, text []byte) {
+		p := pipeline.New(newPipelineConfig(t))
 		if err := p.Load(map[string][]byte{name: text}); err != nil {
 			t.Error(err)
 		}
@@ -89,14 +89,14 @@ func TestExamplesCanBeBuilt(t *testing.T) {
 }
 
 func TestExamplesAreFormatted(t *testing.T) {
-	each(t, func(t *testing.T, name string, text []byte) {
-		if got := formatted(t, name, text); got != string(text) {
+	forEachExample(t, func(t *testing.T, name string, text []byte) {
+		if got := formatConfig(t, name, text); got != string(text) {
 			t.Errorf("run divvy fmt -w examples/%s; formatted it is:\n%s", name, got)
 		}
 	})
 }
 
-func formatted(t *testing.T, name string, text []byte) string {
+func formatConfig(t *testing.T, name string, text []byte) string {
 	t.Helper()
 	file, err := parser.ParseFile(name, text)
 	if err != nil {

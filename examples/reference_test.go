@@ -19,7 +19,7 @@ func TestExamplesOfTheReferenceAreValid(t *testing.T) {
 	if err != nil || len(pages) < 50 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}
-	c := config(t)
+	c := newPipelineConfig(t)
 	c.Level = component.Experimental
 	for _, path := range pages {
 		name := strings.TrimSuffix(filepath.Base(path), ".md")
@@ -36,7 +36,7 @@ func TestExamplesOfTheReferenceAreValid(t *testing.T) {
 			if err != nil && !strings.Contains(err.Error(), "build divvy with the tag") {
 				t.Errorf("%s: %v", path, err)
 			}
-			if got := formatted(t, name, example[1]); got != string(example[1]) {
+			if got := formatConfig(t, name, example[1]); got != string(example[1]) {
 				t.Errorf("%s: formatted its example is:\n%s", path, got)
 			}
 		}

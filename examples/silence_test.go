@@ -17,37 +17,37 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A witness notes who is asked for something.
-type witness struct {
-	mu    sync.Mutex
-	asked []string
+// A requestRecorder notes who is asked for something.
+type requestRecorder struct {
+	mu       sync.Mutex
+	requests []string
 }
 
-func (w *witness) note(what string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.asked = append(w.asked, what)
+func (rec *requestRecorder) recordRequest(request string) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	rec.requests = append(rec.requests, request)
 }
 
-// all returns what was noted since it was called last.
-func (w *witness) all() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	defer func() { w.asked = nil }()
-	return w.asked
+// drainRequests returns what was noted since it was called last.
+func (rec *requestRecorder) drainRequests() []string {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	defer func() { rec.requests = nil }()
+	return rec.requests
 }
 
-// listen has the process resolve names, and ask for the metadata of its machine, at a witness.
-func listen(t *testing.T) *witness {
-	w := &witness{}
+// interceptRequests has the process resolve names, and ask for the metadata of its machine, at a witness.
+func interceptRequests(t *testing.T) *requestRecorder {
+	rec := &requestRecorder{}
 	before := net.DefaultResolver
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(_ context.Context, _, address string) (net.Conn, error) {
-		w.note("name server " + address)
+		rec.recordRequest("name server " + address)
 		return nil, errors.New("nobody resolves names here")
 	}}
 	t.Cleanup(func() { net.DefaultResolver = before })
 	srv := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		w.note("metadata " + r.URL.Path)
+		rec.recordRequest("metadata " + r.URL.Path)
 		http.Error(out, "", http.StatusNotFound)
 	}))
 	t.Cleanup(srv.Close)
@@ -58,19 +58,19 @@ func listen(t *testing.T) *witness {
 	} {
 		t.Setenv(name, value)
 	}
-	return w
+	return rec
 }
 
 // Validating a configuration asks nobody, whatever it has: no server, no resolver and no cloud.
-func TestValidatingAsksNobody(t *testing.T) {
-	w := listen(t)
+func TestValidationMakesNoRequests(t *testing.T) {
+	rec := interceptRequests(t)
 	_, err := net.DefaultResolver.LookupHost(t.Context(), "divvy.invalid.")
-	if asked := w.all(); err == nil || len(asked) == 0 {
-		t.Fatalf("the witness misses name servers: %v, %v", asked, err)
+	if requests := rec.drainRequests(); err == nil || len(requests) == 0 {
+		t.Fatalf("the witness misses name servers: %v, %v", requests, err)
 	}
 	_, err = region.Find(t.Context(), "")
-	if asked := w.all(); err == nil || len(asked) == 0 {
-		t.Fatalf("the witness misses metadata: %v, %v", asked, err)
+	if requests := rec.drainRequests(); err == nil || len(requests) == 0 {
+		t.Fatalf("the witness misses metadata: %v, %v", requests, err)
 	}
 	texts := map[string]string{
 		"regions": "discovery.ec2 \"a\" { }\ndiscovery.lightsail \"a\" { }\ndiscovery.aws \"a\" {\n role = \"rds\"\n}\n" +
@@ -89,12 +89,12 @@ func TestValidatingAsksNobody(t *testing.T) {
 			texts[path] += string(example[1])
 		}
 	}
-	c := config(t)
+	c := newPipelineConfig(t)
 	c.Level = component.Experimental
 	for name, text := range texts {
 		err := pipeline.Validate(c, map[string][]byte{name: []byte(text)})
-		if asked := w.all(); len(asked) > 0 {
-			t.Errorf("%s: asked %q", name, asked)
+		if requests := rec.drainRequests(); len(requests) > 0 {
+			t.Errorf("%s: asked %q", name, requests)
 		}
 		if name == "regions" && err != nil {
 			t.Error(err)

@@ -105,8 +105,8 @@ func goRoot() (string, error) {
 	return strings.TrimSpace(string(root)), err
 }
 
-// compress writes path.gz beside path.
-func compress(path string) error {
+// compressFile writes path.gz beside path.
+func compressFile(path string) error {
 	in, err := os.Open(path)
 	if err != nil {
 		return err

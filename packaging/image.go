@@ -25,12 +25,12 @@ import (
 // written when the image is replaced.
 const imageUser = 473
 
-// A variant is an image of the same files for another user.
-type variant struct{ suffix, user string }
+// An imageVariant is an image of the same files for another user.
+type imageVariant struct{ suffix, user string }
 
 // variants are the images of a release. That of Alloy runs as root, and its chart says
 // nothing else: whoever reads the files of a node with it needs the second one.
-var variants = []variant{
+var variants = []imageVariant{
 	{"", fmt.Sprintf("%[1]d:%[1]d", imageUser)},
 	{"-root", "0:0"},
 }
@@ -44,7 +44,7 @@ func (r *Release) writeImage(binaries []Binary, work string) error {
 	}
 	var layers []v1.Layer
 	for _, b := range binaries {
-		layer, err := r.layer(programs(b.Path))
+		layer, err := r.buildLayer(listExecutables(b.Path))
 		if err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func (r *Release) writeImage(binaries []Binary, work string) error {
 	for _, v := range variants {
 		platforms := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 		for i, b := range binaries {
-			image, err := r.image(b.Arch, v.user, base, layers[i])
+			image, err := r.buildImage(b.Arch, v.user, base, layers[i])
 			if err != nil {
 				return err
 			}
@@ -86,11 +86,11 @@ func (r *Release) writeImage(binaries []Binary, work string) error {
 	if err := os.WriteFile(filepath.Join(dir, "manifest.json"), manifest, 0o644); err != nil {
 		return err
 	}
-	return r.writeFolder(dir, filepath.Join(r.Out, "divvy-"+version+"-image.tar"))
+	return r.archiveDir(dir, filepath.Join(r.Out, "divvy-"+version+"-image.tar"))
 }
 
-// writeFolder packs what is in dir.
-func (r *Release) writeFolder(dir, name string) error {
+// archiveDir packs what is in dir.
+func (r *Release) archiveDir(dir, name string) error {
 	var files []File
 	err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -110,8 +110,8 @@ func (r *Release) writeFolder(dir, name string) error {
 	return errors.Join(writeTar(out, files, r.Time), out.Close())
 }
 
-// image returns the image of one platform.
-func (r *Release) image(arch, user string, layers ...v1.Layer) (v1.Image, error) {
+// buildImage returns the image of one platform.
+func (r *Release) buildImage(arch, user string, layers ...v1.Layer) (v1.Image, error) {
 	image := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	image, err := mutate.AppendLayers(image, layers...)
 	if err != nil {
@@ -142,8 +142,8 @@ func (r *Release) image(arch, user string, layers ...v1.Layer) (v1.Image, error)
 	return mutate.ConfigFile(image, config)
 }
 
-// programs are the names under which charts, manifests and people call divvy.
-func programs(path string) []File {
+// listExecutables are the names under which charts, manifests and people call divvy.
+func listExecutables(path string) []File {
 	return []File{
 		{Path: "/bin/divvy", Source: path, Mode: 0o755},
 		{Path: "/bin/alloy", Link: "divvy"},
@@ -162,8 +162,8 @@ func (r *Release) baseLayer() (v1.Layer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.layer(append(zones,
-		File{Path: "/etc/ssl/certs/ca-certificates.crt", Text: authorities()},
+	return r.buildLayer(append(zones,
+		File{Path: "/etc/ssl/certs/ca-certificates.crt", Text: encodeRootCAs()},
 		File{Path: "/etc/passwd", Text: fmt.Sprintf("root:x:0:0:root:/:/sbin/nologin\nalloy:x:%[1]d:%[1]d::/var/lib/alloy:/sbin/nologin\n", imageUser)},
 		File{Path: "/etc/group", Text: fmt.Sprintf("root:x:0:\nalloy:x:%d:\n", imageUser)},
 		File{Path: "/etc/alloy/config.alloy", Text: string(config)},
@@ -174,8 +174,8 @@ func (r *Release) baseLayer() (v1.Layer, error) {
 	))
 }
 
-// authorities returns the certificates that Mozilla trusts, in PEM.
-func authorities() string {
+// encodeRootCAs returns the certificates that Mozilla trusts, in PEM.
+func encodeRootCAs() string {
 	var text bytes.Buffer
 	for root := range bundle.Roots() {
 		// Writing into a buffer does not fail.
@@ -190,13 +190,13 @@ func timeZones() ([]File, error) {
 	if err != nil {
 		return nil, err
 	}
-	packed, err := zip.OpenReader(filepath.Join(root, "lib/time/zoneinfo.zip"))
+	archive, err := zip.OpenReader(filepath.Join(root, "lib/time/zoneinfo.zip"))
 	if err != nil {
 		return nil, err
 	}
-	defer packed.Close()
+	defer archive.Close()
 	var list []File
-	for _, f := range packed.File {
+	for _, f := range archive.File {
 		if strings.HasSuffix(f.Name, "/") {
 			continue
 		}
@@ -213,13 +213,13 @@ func timeZones() ([]File, error) {
 	return list, nil
 }
 
-// layer returns a layer of an image.
-func (r *Release) layer(files []File) (v1.Layer, error) {
-	var packed bytes.Buffer
-	if err := writeTar(&packed, files, r.Time); err != nil {
+// buildLayer returns a layer of an image.
+func (r *Release) buildLayer(files []File) (v1.Layer, error) {
+	var archive bytes.Buffer
+	if err := writeTar(&archive, files, r.Time); err != nil {
 		return nil, err
 	}
-	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(packed.Bytes())), nil }
+	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(archive.Bytes())), nil }
 	return tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
 }
 

@@ -35,15 +35,15 @@ func TestGoInstallFindsTheModule(t *testing.T) {
 		fmt.Sprintf("GIT_CONFIG_KEY_%d=url.file://%s.insteadOf", settings, top),
 		fmt.Sprintf("GIT_CONFIG_VALUE_%d=https://%s", settings, module))
 	out, err := cmd.Output()
-	var answer struct{ Version, Error string }
-	if jsonErr := json.Unmarshal(out, &answer); err != nil || jsonErr != nil {
-		t.Fatalf("%v: %s", err, answer.Error)
+	var result struct{ Version, Error string }
+	if jsonErr := json.Unmarshal(out, &result); err != nil || jsonErr != nil {
+		t.Fatalf("%v: %s", err, result.Error)
 	}
 	made, err := exec.Command("../.ci/version").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want, _, _ := strings.Cut(strings.TrimSpace(string(made)), "+"); answer.Version != want {
-		t.Errorf("go install has %s, make %s", answer.Version, want)
+	if want, _, _ := strings.Cut(strings.TrimSpace(string(made)), "+"); result.Version != want {
+		t.Errorf("go install has %s, make %s", result.Version, want)
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/google/licensecheck"
 )
 
-// allowed are the licences that may be linked into a program under Apache-2.0 and passed
+// allowedLicences are the licences that may be linked into a program under Apache-2.0 and passed
 // on with no more than their text.
-var allowed = map[string]bool{
+var allowedLicences = map[string]bool{
 	"0BSD": true, "Apache-2.0": true, "BSD-2-Clause": true, "BSD-2-Clause-FreeBSD": true, "BSD-2-Clause-Views": true, "BSD-3-Clause": true, "BSL-1.0": true, "CC0-1.0": true,
 	"ISC": true, "MIT": true, "MIT-0": true, "MPL-2.0": true, "Unlicense": true, "Zlib": true,
 }
@@ -29,11 +29,11 @@ var allowed = map[string]bool{
 // passed on with them.
 var licenceName = regexp.MustCompile(`(?i)^((un|mit-)?licen[sc]e|copying|copyright|notice|patents)([-._].*)?$`)
 
-// A statement is one text, and what it belongs to.
-type statement struct {
-	text  string
-	kinds []string // by SPDX
-	of    map[string]bool
+// A licenceText is one text, and what it belongs to.
+type licenceText struct {
+	text    string
+	ids     []string // by SPDX
+	modules map[string]bool
 }
 
 // writeLicences writes the licences of all packages that the binaries are linked from
@@ -44,15 +44,15 @@ func writeLicences(source, name string, binaries []Binary) error {
 	if err != nil {
 		return err
 	}
-	texts := map[string]*statement{}
+	texts := map[string]*licenceText{}
 	missing := map[string]bool{}
 	for _, b := range binaries {
-		packages, err := linked(source, b)
+		packages, err := listLinkedPackages(source, b)
 		if err != nil {
 			return err
 		}
 		for _, p := range packages {
-			if err := p.collect(root, texts, missing); err != nil {
+			if err := p.collectLicences(root, texts, missing); err != nil {
 				return err
 			}
 		}
@@ -60,22 +60,22 @@ func writeLicences(source, name string, binaries []Binary) error {
 	if len(missing) > 0 {
 		return fmt.Errorf("no licence that is allowed covers %s", strings.Join(slices.Sorted(maps.Keys(missing)), ", "))
 	}
-	list := slices.SortedFunc(maps.Values(texts), func(a, b *statement) int {
-		return cmp.Or(cmp.Compare(slices.Min(slices.Collect(maps.Keys(a.of))), slices.Min(slices.Collect(maps.Keys(b.of)))), cmp.Compare(a.text, b.text))
+	list := slices.SortedFunc(maps.Values(texts), func(a, b *licenceText) int {
+		return cmp.Or(cmp.Compare(slices.Min(slices.Collect(maps.Keys(a.modules))), slices.Min(slices.Collect(maps.Keys(b.modules)))), cmp.Compare(a.text, b.text))
 	})
 	var out bytes.Buffer
 	fmt.Fprintln(&out, "divvy is linked from the software below. Each text follows the names of what it applies to.")
 	for _, s := range list {
 		fmt.Fprintf(&out, "\n%s\n\n", strings.Repeat("=", 80))
-		for _, of := range slices.Sorted(maps.Keys(s.of)) {
-			fmt.Fprintln(&out, of)
+		for _, module := range slices.Sorted(maps.Keys(s.modules)) {
+			fmt.Fprintln(&out, module)
 		}
 		fmt.Fprintf(&out, "\n%s\n", strings.TrimRight(s.text, "\n"))
 	}
 	if err := os.WriteFile(name, out.Bytes(), 0o644); err != nil {
 		return err
 	}
-	return compress(name)
+	return compressFile(name)
 }
 
 // A goPackage is what go list says about a package.
@@ -87,8 +87,8 @@ type goPackage struct {
 	}
 }
 
-// linked returns the packages of others that b is linked from.
-func linked(source string, b Binary) ([]goPackage, error) {
+// listLinkedPackages returns the packages of others that b is linked from.
+func listLinkedPackages(source string, b Binary) ([]goPackage, error) {
 	cmd := exec.Command("go", "list", "-deps", "-tags="+b.Tags, "-json=ImportPath,Dir,Module", "./cmd/divvy")
 	cmd.Dir = source
 	cmd.Env = append(os.Environ(), "GOOS="+b.OS, "GOARCH="+b.Arch, "CGO_ENABLED=0")
@@ -112,9 +112,9 @@ func linked(source string, b Binary) ([]goPackage, error) {
 	}
 }
 
-// collect adds the statements in the folder of p and those above it, up to its module
+// collectLicences adds the statements in the folder of p and those above it, up to its module
 // or, for the standard library, to the folder that Go is in.
-func (p goPackage) collect(goRoot string, texts map[string]*statement, missing map[string]bool) error {
+func (p goPackage) collectLicences(goRoot string, texts map[string]*licenceText, missing map[string]bool) error {
 	top, owner := goRoot, "the standard library of Go"
 	if p.Module != nil {
 		top, owner = p.Module.Dir, p.Module.Path+" "+p.Module.Version
@@ -135,13 +135,13 @@ func (p goPackage) collect(goRoot string, texts map[string]*statement, missing m
 			}
 			s := texts[string(text)]
 			if s == nil {
-				s = &statement{text: string(text), kinds: kindsOf(text), of: map[string]bool{}}
+				s = &licenceText{text: string(text), ids: detectLicences(text), modules: map[string]bool{}}
 				texts[string(text)] = s
 			}
-			s.of[owner] = true
-			covered = covered || slices.ContainsFunc(s.kinds, func(kind string) bool { return allowed[kind] })
-			if i := slices.IndexFunc(s.kinds, func(kind string) bool { return strings.Contains(kind, "GPL") }); i >= 0 {
-				missing[p.ImportPath+" ("+s.kinds[i]+" in "+e.Name()+")"] = true
+			s.modules[owner] = true
+			covered = covered || slices.ContainsFunc(s.ids, func(kind string) bool { return allowedLicences[kind] })
+			if i := slices.IndexFunc(s.ids, func(kind string) bool { return strings.Contains(kind, "GPL") }); i >= 0 {
+				missing[p.ImportPath+" ("+s.ids[i]+" in "+e.Name()+")"] = true
 			}
 		}
 	}
@@ -155,15 +155,15 @@ func (p goPackage) collect(goRoot string, texts map[string]*statement, missing m
 }
 
 // addBPFLicence adds the GPL for the programs that the profiler embeds as data and loads into the kernel.
-func addBPFLicence(dir, module string, texts map[string]*statement) error {
+func addBPFLicence(dir, module string, texts map[string]*licenceText) error {
 	text, err := os.ReadFile(filepath.Join(dir, "ebpf", "LICENSE"))
 	name := "the BPF programs of " + module + ", whose source is in the folder support/ebpf of that module"
-	texts[name] = &statement{text: string(text), of: map[string]bool{name: true}}
+	texts[name] = &licenceText{text: string(text), modules: map[string]bool{name: true}}
 	return err
 }
 
-// kindsOf returns the licences that a text holds.
-func kindsOf(text []byte) (kinds []string) {
+// detectLicences returns the licences that a text holds.
+func detectLicences(text []byte) (kinds []string) {
 	for _, m := range licensecheck.Scan(text).Match {
 		kinds = append(kinds, m.ID)
 	}

@@ -117,12 +117,12 @@ func (r *Release) Pack(binaries []Binary) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	if r.common, err = r.documents(work, binaries); err != nil {
+	if r.common, err = r.generateDocs(work, binaries); err != nil {
 		return err
 	}
 	var linux []Binary
 	for _, b := range binaries {
-		if err := errors.Join(r.writeArchive(b), r.writeParts(b)); err != nil {
+		if err := errors.Join(r.writeArchive(b), r.writeSBOM(b)); err != nil {
 			return err
 		}
 		if b.OS != "linux" || b.Tags != "" && len(binaries) > 1 {
@@ -148,13 +148,13 @@ var shells = []struct{ name, path string }{
 	{"zsh", "/usr/share/zsh/site-functions/_divvy"},
 }
 
-// documents returns manuals, completions and licences, which it makes in work.
-func (r *Release) documents(work string, binaries []Binary) ([]File, error) {
+// generateDocs returns manuals, completions and licences, which it makes in work.
+func (r *Release) generateDocs(work string, binaries []Binary) ([]File, error) {
 	pages := filepath.Join(work, "man")
 	if err := os.Mkdir(pages, 0o755); err != nil {
 		return nil, err
 	}
-	if _, err := r.divvy("man", pages); err != nil {
+	if _, err := r.runDivvy("man", pages); err != nil {
 		return nil, fmt.Errorf("write manuals: %w", err)
 	}
 	made, err := os.ReadDir(pages)
@@ -164,13 +164,13 @@ func (r *Release) documents(work string, binaries []Binary) ([]File, error) {
 	var list []File
 	for _, page := range made {
 		path := filepath.Join(pages, page.Name())
-		if err := compress(path); err != nil {
+		if err := compressFile(path); err != nil {
 			return nil, err
 		}
 		list = append(list, File{Path: "/usr/share/man/man1/" + page.Name() + ".gz", Source: path + ".gz"})
 	}
 	for _, shell := range shells {
-		script, err := r.divvy("completion", shell.name)
+		script, err := r.runDivvy("completion", shell.name)
 		if err != nil {
 			return nil, fmt.Errorf("write completion of %s: %w", shell.name, err)
 		}
@@ -190,9 +190,9 @@ func (r *Release) documents(work string, binaries []Binary) ([]File, error) {
 	), nil
 }
 
-// divvy returns what the native binary writes. It gets no environment, since variables
+// runDivvy returns what the native binary writes. It gets no environment, since variables
 // change the defaults that it shows.
-func (r *Release) divvy(args ...string) ([]byte, error) {
+func (r *Release) runDivvy(args ...string) ([]byte, error) {
 	path, err := filepath.Abs(r.Native)
 	if err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (r *Release) writeSums() error {
 		if entry.Name() == name || entry.IsDir() {
 			continue
 		}
-		sum, err := sumOf(filepath.Join(r.Out, entry.Name()))
+		sum, err := hashFile(filepath.Join(r.Out, entry.Name()))
 		if err != nil {
 			return err
 		}
@@ -223,8 +223,8 @@ func (r *Release) writeSums() error {
 	return os.WriteFile(filepath.Join(r.Out, name), []byte(sums.String()), 0o644)
 }
 
-// sumOf returns the SHA-256 sum of a file.
-func sumOf(path string) ([]byte, error) {
+// hashFile returns the SHA-256 sum of a file.
+func hashFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ func (r *Release) writePackages(b Binary) error {
 }
 
 func (r *Release) writePackage(b Binary, format string) error {
-	info := nfpm.WithDefaults(r.describe(b, format))
+	info := nfpm.WithDefaults(r.describePackage(b, format))
 	if err := nfpm.PrepareForPackager(info, format); err != nil {
 		return err
 	}
@@ -38,14 +38,14 @@ func (r *Release) writePackage(b Binary, format string) error {
 	return errors.Join(packager.Package(info, out), out.Close())
 }
 
-// describe returns what nfpm needs to know. Configuration may hold passwords, so only the
+// describePackage returns what nfpm needs to know. Configuration may hold passwords, so only the
 // administrator and divvy read it.
-func (r *Release) describe(b Binary, format string) *nfpm.Info {
-	own := func(path, kind, owner, group string, mode os.FileMode) *files.Content {
+func (r *Release) describePackage(b Binary, format string) *nfpm.Info {
+	newEntry := func(path, kind, owner, group string, mode os.FileMode) *files.Content {
 		return &files.Content{Destination: path, Type: kind, FileInfo: &files.ContentFileInfo{Owner: owner, Group: group, Mode: mode, MTime: r.Time}}
 	}
-	put := func(path, source, kind string, mode os.FileMode, group string) *files.Content {
-		c := own(path, kind, "root", group, mode)
+	newFile := func(path, source, kind string, mode os.FileMode, group string) *files.Content {
+		c := newEntry(path, kind, "root", group, mode)
 		c.Source = source
 		return c
 	}
@@ -54,15 +54,15 @@ func (r *Release) describe(b Binary, format string) *nfpm.Info {
 		settings = "/etc/sysconfig/divvy"
 	}
 	contents := files.Contents{
-		put("/usr/bin/divvy", b.Path, files.TypeFile, 0o755, "root"),
-		put("/usr/lib/systemd/system/divvy.service", "linux/divvy.service", files.TypeFile, 0o644, "root"),
-		put(settings, "linux/environment", files.TypeConfigNoReplace, 0o644, "root"),
-		put("/etc/divvy/config.alloy", "linux/config.alloy", files.TypeConfigNoReplace, 0o640, "divvy"),
-		own("/etc/divvy", files.TypeDir, "root", "divvy", 0o750),
-		own("/var/lib/divvy", files.TypeDir, "divvy", "divvy", 0o750),
+		newFile("/usr/bin/divvy", b.Path, files.TypeFile, 0o755, "root"),
+		newFile("/usr/lib/systemd/system/divvy.service", "linux/divvy.service", files.TypeFile, 0o644, "root"),
+		newFile(settings, "linux/environment", files.TypeConfigNoReplace, 0o644, "root"),
+		newFile("/etc/divvy/config.alloy", "linux/config.alloy", files.TypeConfigNoReplace, 0o640, "divvy"),
+		newEntry("/etc/divvy", files.TypeDir, "root", "divvy", 0o750),
+		newEntry("/var/lib/divvy", files.TypeDir, "divvy", "divvy", 0o750),
 	}
 	for _, f := range r.common {
-		contents = append(contents, put(f.Path, f.Source, files.TypeFile, 0o644, "root"))
+		contents = append(contents, newFile(f.Path, f.Source, files.TypeFile, 0o644, "root"))
 	}
 	info := &nfpm.Info{
 		Name:        "divvy",

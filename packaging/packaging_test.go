@@ -53,7 +53,7 @@ func TestPackingTwiceGivesTheSameBytes(t *testing.T) {
 }
 
 // A binary is not packed for a platform that it does not run on.
-func TestBinaryOfAnotherPlatformIsRefused(t *testing.T) {
+func TestBinaryOfAnotherPlatformIsRejected(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func TestLicencesAreRecognised(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if kinds := kindsOf(apache); len(kinds) != 1 || kinds[0] != "Apache-2.0" {
+	if kinds := detectLicences(apache); len(kinds) != 1 || kinds[0] != "Apache-2.0" {
 		t.Errorf("divvy's licence is %v", kinds)
 	}
 }

@@ -9,61 +9,61 @@ import (
 	"time"
 )
 
-// A parts list is a software bill of materials in the form of CycloneDX 1.5.
-type parts struct {
-	Format     string `json:"bomFormat"`
-	Spec       string `json:"specVersion"`
-	Version    int    `json:"version"`
-	Metadata   about  `json:"metadata"`
-	Components []part `json:"components"`
+// A sbom list is a software bill of materials in the form of CycloneDX 1.5.
+type sbom struct {
+	Format     string          `json:"bomFormat"`
+	Spec       string          `json:"specVersion"`
+	Version    int             `json:"version"`
+	Metadata   sbomMetadata    `json:"metadata"`
+	Components []sbomComponent `json:"components"`
 }
 
-type about struct {
-	Timestamp string `json:"timestamp"`
-	Component part   `json:"component"`
+type sbomMetadata struct {
+	Timestamp string        `json:"timestamp"`
+	Component sbomComponent `json:"component"`
 }
 
-type part struct {
-	Type    string `json:"type"`
-	Ref     string `json:"bom-ref"`
-	Name    string `json:"name"`
-	Version string `json:"version"`
-	PURL    string `json:"purl"`
-	Hashes  []hash `json:"hashes,omitempty"`
+type sbomComponent struct {
+	Type    string     `json:"type"`
+	Ref     string     `json:"bom-ref"`
+	Name    string     `json:"name"`
+	Version string     `json:"version"`
+	PURL    string     `json:"purl"`
+	Hashes  []sbomHash `json:"hashes,omitempty"`
 }
 
-type hash struct {
+type sbomHash struct {
 	Kind  string `json:"alg"`
 	Value string `json:"content"`
 }
 
-// partOf returns a Go module.
-func partOf(kind, module, version string) part {
+// newSBOMComponent returns a Go module.
+func newSBOMComponent(kind, module, version string) sbomComponent {
 	purl := "pkg:golang/" + module + "@" + strings.ReplaceAll(version, "+", "%2B")
-	return part{Type: kind, Ref: purl, Name: module, Version: version, PURL: purl}
+	return sbomComponent{Type: kind, Ref: purl, Name: module, Version: version, PURL: purl}
 }
 
-// writeParts writes which modules b was linked from, as b itself says.
-func (r *Release) writeParts(b Binary) error {
-	sum, err := sumOf(b.Path)
+// writeSBOM writes which modules b was linked from, as b itself says.
+func (r *Release) writeSBOM(b Binary) error {
+	sum, err := hashFile(b.Path)
 	if err != nil {
 		return err
 	}
-	self := partOf("application", b.info.Main.Path, r.Version)
-	self.Hashes = []hash{{"SHA-256", fmt.Sprintf("%x", sum)}}
-	list := parts{
+	self := newSBOMComponent("application", b.info.Main.Path, r.Version)
+	self.Hashes = []sbomHash{{"SHA-256", fmt.Sprintf("%x", sum)}}
+	list := sbom{
 		Format:   "CycloneDX",
 		Spec:     "1.5",
 		Version:  1,
-		Metadata: about{r.Time.Format(time.RFC3339), self},
+		Metadata: sbomMetadata{r.Time.Format(time.RFC3339), self},
 		// The version of the standard library is that of the compiler, such as go1.26.5.
-		Components: []part{partOf("library", "stdlib", strings.TrimPrefix(b.info.GoVersion, "go"))},
+		Components: []sbomComponent{newSBOMComponent("library", "stdlib", strings.TrimPrefix(b.info.GoVersion, "go"))},
 	}
 	for _, m := range b.info.Deps {
 		if m.Replace != nil {
 			m = m.Replace
 		}
-		list.Components = append(list.Components, partOf("library", m.Path, m.Version))
+		list.Components = append(list.Components, newSBOMComponent("library", m.Path, m.Version))
 	}
 	text, err := json.MarshalIndent(list, "", "  ")
 	if err != nil {

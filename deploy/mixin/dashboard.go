@@ -61,7 +61,7 @@ func (d Dashboard) JSON() ([]byte, error) {
 	panels := []object{}
 	y := 0
 	for _, r := range d.Rows {
-		row, height := r.layout(y, len(panels)+1)
+		row, height := r.layOutPanels(y, len(panels)+1)
 		panels = append(panels, row...)
 		y += height
 	}
@@ -70,7 +70,7 @@ func (d Dashboard) JSON() ([]byte, error) {
 		"schemaVersion": 39, "version": 1, "editable": true, "graphTooltip": 1, "refresh": "10s", "timezone": "",
 		"time":       object{"from": "now-1h", "to": "now"},
 		"links":      []object{{"type": "dashboards", "title": "divvy", "tags": []string{"divvy"}, "asDropdown": false, "includeVars": true, "keepTime": true}},
-		"templating": object{"list": variables()},
+		"templating": object{"list": buildVariables()},
 		"panels":     panels,
 	}, "", "  ")
 	if err != nil {
@@ -79,15 +79,15 @@ func (d Dashboard) JSON() ([]byte, error) {
 	return append(out, '\n'), nil
 }
 
-// variables are those that every dashboard has. A node without clustering has
+// buildVariables are those that every dashboard has. A node without clustering has
 // no cluster_name, and one outside Kubernetes no cluster and no namespace: "All"
 // includes those.
-func variables() []object {
+func buildVariables() []object {
 	list := []object{{"name": "datasource", "label": "data source", "type": "datasource", "query": "prometheus"}}
 	selected := ""
 	for _, name := range []string{"cluster", "namespace", "job", "cluster_name", "instance"} {
 		v := object{
-			"name": name, "type": "query", "datasource": source(), "refresh": 2, "sort": 1, "multi": true, "includeAll": true,
+			"name": name, "type": "query", "datasource": dataSource(), "refresh": 2, "sort": 1, "multi": true, "includeAll": true,
 			"query":   fmt.Sprintf("label_values(divvy_config_hash{%s}, %s)", strings.TrimSuffix(selected, ", "), name),
 			"current": object{"text": "All", "value": "$__all"},
 		}
@@ -100,12 +100,12 @@ func variables() []object {
 	return list
 }
 
-func source() object { return object{"type": "prometheus", "uid": "${datasource}"} }
+func dataSource() object { return object{"type": "prometheus", "uid": "${datasource}"} }
 
-// layout places the panels of a row, of which the first is its title, from line
+// layOutPanels places the panels of a row, of which the first is its title, from line
 // y on. It returns how many lines they take.
-func (r Row) layout(y, id int) (panels []object, height int) {
-	panels = []object{{"id": id, "type": "row", "title": r.Title, "collapsed": false, "panels": []object{}, "gridPos": place(0, y, columns, 1)}}
+func (r Row) layOutPanels(y, id int) (panels []object, height int) {
+	panels = []object{{"id": id, "type": "row", "title": r.Title, "collapsed": false, "panels": []object{}, "gridPos": gridPos(0, y, columns, 1)}}
 	x, below := 0, 1
 	tallest := 0
 	for _, p := range r.Panels {
@@ -113,15 +113,15 @@ func (r Row) layout(y, id int) (panels []object, height int) {
 		if x+w > columns {
 			x, below, tallest = 0, below+tallest, 0
 		}
-		o := p.object()
-		o["id"], o["gridPos"] = id+len(panels), place(x, y+below, w, h)
+		o := p.buildObject()
+		o["id"], o["gridPos"] = id+len(panels), gridPos(x, y+below, w, h)
 		panels = append(panels, o)
 		x, tallest = x+w, max(tallest, h)
 	}
 	return panels, below + tallest
 }
 
-func place(x, y, w, h int) object { return object{"x": x, "y": y, "w": w, "h": h} }
+func gridPos(x, y, w, h int) object { return object{"x": x, "y": y, "w": w, "h": h} }
 
 // size returns the width and height of one of n panels in a row.
 func (p Panel) size(n int) (w, h int) {
@@ -134,14 +134,14 @@ func (p Panel) size(n int) (w, h int) {
 	return columns / 3, 8
 }
 
-// object returns p without its place.
-func (p Panel) object() object {
+// buildObject returns p without its place.
+func (p Panel) buildObject() object {
 	defaults := object{"unit": p.Unit, "min": 0}
 	if p.Unit == "" {
 		defaults["unit"] = "short"
 	}
 	o := object{
-		"title": p.Title, "description": p.Description, "datasource": source(), "targets": p.targets(),
+		"title": p.Title, "description": p.Description, "datasource": dataSource(), "targets": p.buildTargets(),
 		"fieldConfig": object{"defaults": defaults, "overrides": []object{}},
 	}
 	switch p.Kind {
@@ -156,16 +156,16 @@ func (p Panel) object() object {
 	case Good, Bad:
 		o["type"] = "stat"
 		o["options"] = object{"reduceOptions": object{"calcs": []string{"lastNotNull"}}, "graphMode": "area", "colorMode": "value"}
-		defaults["thresholds"] = object{"mode": "absolute", "steps": p.steps()}
+		defaults["thresholds"] = object{"mode": "absolute", "steps": p.thresholdSteps()}
 	case Table:
 		o["type"] = "table"
-		o["transformations"], o["fieldConfig"] = p.joined()
+		o["transformations"], o["fieldConfig"] = p.joinTables()
 	}
 	return o
 }
 
-// steps are the colours of a single number.
-func (p Panel) steps() []object {
+// thresholdSteps are the colours of a single number.
+func (p Panel) thresholdSteps() []object {
 	below, above := "red", "green"
 	if p.Kind == Bad {
 		below, above = above, below
@@ -173,11 +173,11 @@ func (p Panel) steps() []object {
 	return []object{{"color": below, "value": nil}, {"color": above, "value": 0.000001}}
 }
 
-// targets are the queries in Grafana's format.
-func (p Panel) targets() []object {
+// buildTargets are the queries in Grafana's format.
+func (p Panel) buildTargets() []object {
 	var list []object
 	for i, q := range p.Queries {
-		t := object{"refId": string(rune('A' + i)), "expr": strings.ReplaceAll(q.Expr, "SEL", matchers), "legendFormat": q.Legend, "datasource": source()}
+		t := object{"refId": string(rune('A' + i)), "expr": strings.ReplaceAll(q.Expr, "SEL", matchers), "legendFormat": q.Legend, "datasource": dataSource()}
 		if p.Kind == Table {
 			t["instant"], t["range"], t["format"] = true, false, "table"
 		}
@@ -186,10 +186,10 @@ func (p Panel) targets() []object {
 	return list
 }
 
-// joined makes one table of the tables that the queries return, by instance:
+// joinTables makes one table of the tables that the queries return, by instance:
 // each legend is "column" or "column, unit". A column of words is the label that
 // the legend names in braces.
-func (p Panel) joined() (transformations []object, fields object) {
+func (p Panel) joinTables() (transformations []object, fields object) {
 	names, overrides := object{}, []object{}
 	include := object{"instance": true}
 	for i, q := range p.Queries {

@@ -11,7 +11,7 @@ import (
 
 // An expression is something that the mixin asks Prometheus for.
 type expression struct {
-	where  string // what asks
+	origin string // what asks
 	record string // the name under which it is recorded, if it is
 	names  []string
 	parsed parser.Expr
@@ -29,8 +29,8 @@ type rule struct {
 	Labels, Annotations map[string]string
 }
 
-// rules returns the rules of a file.
-func rules(file string) ([]rule, error) {
+// readRules returns the rules of a file.
+func readRules(file string) ([]rule, error) {
 	text, err := Files.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("read rules: %w", err)
@@ -46,19 +46,19 @@ func rules(file string) ([]rule, error) {
 	return list, nil
 }
 
-// expressions returns all of the alerts, the recording rules and the dashboards.
-func expressions() ([]expression, error) {
+// listExpressions returns all of the alerts, the recording rules and the dashboards.
+func listExpressions() ([]expression, error) {
 	var list []expression
-	add := func(where, record, text, words string) error {
+	add := func(origin, record, text, template string) error {
 		parsed, err := parser.NewParser(parser.Options{}).ParseExpr(placeholders.Replace(text))
 		if err != nil {
-			return fmt.Errorf("parse the expression of %s: %w", where, err)
+			return fmt.Errorf("parse the expression of %s: %w", origin, err)
 		}
-		list = append(list, expression{where, record, named(words), parsed})
+		list = append(list, expression{origin, record, findLabelReferences(template), parsed})
 		return nil
 	}
 	for _, file := range []string{"alerts.yaml", "rules.yaml"} {
-		all, err := rules(file)
+		all, err := readRules(file)
 		if err != nil {
 			return nil, err
 		}
@@ -68,7 +68,7 @@ func expressions() ([]expression, error) {
 			}
 		}
 	}
-	boards, err := shown()
+	boards, err := readDashboards()
 	if err != nil {
 		return nil, err
 	}
@@ -84,8 +84,8 @@ func expressions() ([]expression, error) {
 	return list, nil
 }
 
-// A board is a dashboard as its file has it, as far as it is checked.
-type board struct {
+// A dashboardFile is a dashboard as its file has it, as far as it is checked.
+type dashboardFile struct {
 	UID    string
 	Panels []struct {
 		Title   string
@@ -94,19 +94,19 @@ type board struct {
 	}
 }
 
-// shown returns the dashboards as they are in their files.
-func shown() ([]board, error) {
+// readDashboards returns the dashboards as they are in their files.
+func readDashboards() ([]dashboardFile, error) {
 	entries, err := Files.ReadDir("dashboards")
 	if err != nil {
 		return nil, fmt.Errorf("list dashboards: %w", err)
 	}
-	var boards []board
+	var boards []dashboardFile
 	for _, e := range entries {
 		text, err := Files.ReadFile("dashboards/" + e.Name())
 		if err != nil {
 			return nil, fmt.Errorf("read dashboard: %w", err)
 		}
-		var b board
+		var b dashboardFile
 		if err := json.Unmarshal(text, &b); err != nil {
 			return nil, fmt.Errorf("parse %s: %w", e.Name(), err)
 		}
@@ -115,12 +115,12 @@ func shown() ([]board, error) {
 	return boards, nil
 }
 
-// label is how alerts and legends name a label of the result.
-var label = regexp.MustCompile(`\$labels\.(\w+)|\{\{\s*(\w+)\s*\}\}|^\{(\w+)\}$`)
+// labelReference is how alerts and legends name a label of the result.
+var labelReference = regexp.MustCompile(`\$labels\.(\w+)|\{\{\s*(\w+)\s*\}\}|^\{(\w+)\}$`)
 
-// named returns the labels that a text shows.
-func named(text string) (names []string) {
-	for _, m := range label.FindAllStringSubmatch(text, -1) {
+// findLabelReferences returns the labels that a text shows.
+func findLabelReferences(text string) (names []string) {
+	for _, m := range labelReference.FindAllStringSubmatch(text, -1) {
 		if name := m[1] + m[2] + m[3]; name != "end" { // of a template's with
 			names = append(names, name)
 		}

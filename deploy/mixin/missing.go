@@ -20,7 +20,7 @@ var targetLabels = [...]string{"cluster", "namespace", "job", "instance"}
 // Missing returns what the mixin asks for and exposed does not have: metrics,
 // labels, and values that matchers ask for. Each is a sentence.
 func Missing(exposed Metrics) ([]string, error) {
-	list, err := expressions()
+	list, err := listExpressions()
 	if err != nil {
 		return nil, err
 	}
@@ -31,11 +31,11 @@ func Missing(exposed Metrics) ([]string, error) {
 		}
 	}
 	for _, e := range list {
-		c.where = e.where
-		has := c.labels(e.parsed)
+		c.origin = e.origin
+		has := c.inferLabels(e.parsed)
 		for _, name := range e.names {
 			if !has[name] {
-				c.complain("{{%s}} is no label of the result", name)
+				c.reportMissing("{{%s}} is no label of the result", name)
 			}
 		}
 	}
@@ -46,76 +46,76 @@ func Missing(exposed Metrics) ([]string, error) {
 type checker struct {
 	exposed  Metrics
 	recorded map[string]parser.Expr
-	where    string // what is being checked
+	origin   string // what is being checked
 	missing  []string
 }
 
-func (c *checker) complain(format string, args ...any) {
-	c.missing = append(c.missing, c.where+": "+fmt.Sprintf(format, args...))
+func (c *checker) reportMissing(format string, args ...any) {
+	c.missing = append(c.missing, c.origin+": "+fmt.Sprintf(format, args...))
 }
 
-// A set of label names.
-type set map[string]bool
+// A nameSet of label names.
+type nameSet map[string]bool
 
-func setOf(names ...string) set {
-	s := set{}
+func setOf(names ...string) nameSet {
+	s := nameSet{}
 	for _, n := range names {
 		s[n] = true
 	}
 	return s
 }
 
-// labels returns those that the result of e may have.
-func (c *checker) labels(e parser.Expr) set {
+// inferLabels returns those that the result of e may have.
+func (c *checker) inferLabels(e parser.Expr) nameSet {
 	switch e := e.(type) {
 	case *parser.VectorSelector:
-		return c.selected(e)
+		return c.inferSelectorLabels(e)
 	case *parser.AggregateExpr:
-		return c.aggregated(e)
+		return c.inferAggregateLabels(e)
 	case *parser.BinaryExpr:
-		return c.combined(e)
+		return c.inferBinaryLabels(e)
 	}
-	has := set{}
+	has := nameSet{}
 	for child := range parser.ChildrenIter(e) {
 		if x, ok := child.(parser.Expr); ok {
-			maps.Copy(has, c.labels(x))
+			maps.Copy(has, c.inferLabels(x))
 		}
 	}
 	return has
 }
 
-// selected returns the labels of the series that s selects.
-func (c *checker) selected(s *parser.VectorSelector) set {
+// inferSelectorLabels returns the labels of the series that s selects.
+func (c *checker) inferSelectorLabels(s *parser.VectorSelector) nameSet {
 	if rule := c.recorded[s.Name]; rule != nil {
-		return c.labels(rule)
+		return c.inferLabels(rule)
 	}
 	series := c.exposed[s.Name]
 	if len(series) == 0 {
-		c.complain("%s is not exposed", s.Name)
+		c.reportMissing("%s is not exposed", s.Name)
 	}
 	has, found := setOf(targetLabels[:]...), false
 	for _, ls := range series {
-		if matches(s, ls) {
+		if matchesSeries(s, ls) {
 			found = true
 			ls.Range(func(l labels.Label) { has[l.Name] = true })
 		}
 	}
 	if !found && len(series) > 0 {
-		c.complain("no series matches %s", s)
+		c.reportMissing("no series matches %s", s)
 	}
 	return has
 }
 
-// matches reports whether s selects a series, whoever exposes it.
-func matches(s *parser.VectorSelector, series labels.Labels) bool {
+// matchesSeries reports whether s selects a series, whoever exposes it.
+func matchesSeries(s *parser.VectorSelector, series labels.Labels) bool {
 	return !slices.ContainsFunc(s.LabelMatchers, func(m *labels.Matcher) bool {
 		return m.Name != model.MetricNameLabel && !slices.Contains(targetLabels[:], m.Name) && !m.Matches(series.Get(m.Name))
 	})
 }
 
-// aggregated returns the labels that a keeps. Each must exist below it.
-func (c *checker) aggregated(a *parser.AggregateExpr) set {
-	below := c.labels(a.Expr)
+// inferAggregateLabels returns the labels that a keeps. Each must exist below it.
+func (c *checker) inferAggregateLabels(a *parser.AggregateExpr) nameSet {
+	below := c.inferLabels(a.Expr)
 	if a.Op == parser.TOPK || a.Op == parser.BOTTOMK { // they choose series, and change none
 		return below
 	}
@@ -127,16 +127,16 @@ func (c *checker) aggregated(a *parser.AggregateExpr) set {
 	}
 	for _, name := range a.Grouping {
 		if !below[name] {
-			c.complain("nothing in %s has a label %s", a.Expr, name)
+			c.reportMissing("nothing in %s has a label %s", a.Expr, name)
 		}
 	}
 	return setOf(a.Grouping...)
 }
 
-// combined returns the labels of two sides. Those that they are matched on must
+// inferBinaryLabels returns the labels of two sides. Those that they are matched on must
 // exist on either.
-func (c *checker) combined(b *parser.BinaryExpr) set {
-	left, right := c.labels(b.LHS), c.labels(b.RHS)
+func (c *checker) inferBinaryLabels(b *parser.BinaryExpr) nameSet {
+	left, right := c.inferLabels(b.LHS), c.inferLabels(b.RHS)
 	all := maps.Clone(left)
 	maps.Copy(all, right)
 	if b.VectorMatching == nil || !b.VectorMatching.On {
@@ -144,7 +144,7 @@ func (c *checker) combined(b *parser.BinaryExpr) set {
 	}
 	for _, name := range slices.Concat(b.VectorMatching.MatchingLabels, b.VectorMatching.Include) {
 		if !all[name] {
-			c.complain("neither side of %s has a label %s", b, name)
+			c.reportMissing("neither side of %s has a label %s", b, name)
 		}
 	}
 	if b.VectorMatching.Card == parser.CardOneToOne {

@@ -17,7 +17,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the dashboards")
 
 // The files of the dashboards are what the table says.
-func TestDashboardsAreWhatTheTableSays(t *testing.T) {
+func TestDashboardFilesAreUpToDate(t *testing.T) {
 	for _, d := range Dashboards() {
 		name := "dashboards/" + d.UID + ".json"
 		want, err := d.JSON()
@@ -42,7 +42,7 @@ func TestDashboardsAreWhatTheTableSays(t *testing.T) {
 
 // Panels have a place, and no two the same.
 func TestPanelsDoNotOverlap(t *testing.T) {
-	boards, err := shown()
+	boards, err := readDashboards()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,23 +66,23 @@ func TestPanelsDoNotOverlap(t *testing.T) {
 }
 
 // Every expression parses, and is recorded only if it is asked for twice.
-func TestRecordedIsAskedForTwice(t *testing.T) {
-	list, err := expressions()
+func TestRecordingRulesAreUsedTwice(t *testing.T) {
+	list, err := listExpressions()
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := map[string]int{}
+	uses := map[string]int{}
 	for _, e := range list {
 		parser.Inspect(e.parsed, func(n parser.Node, _ []parser.Node) error {
 			if s, ok := n.(*parser.VectorSelector); ok {
-				asked[s.Name]++
+				uses[s.Name]++
 			}
 			return nil
 		})
 	}
 	for _, e := range list {
-		if e.record != "" && asked[e.record] < 2 {
-			t.Errorf("%s is asked for %d times: write it where it is", e.record, asked[e.record])
+		if e.record != "" && uses[e.record] < 2 {
+			t.Errorf("%s is asked for %d times: write it where it is", e.record, uses[e.record])
 		}
 	}
 }
@@ -94,7 +94,7 @@ func TestAlertsAreComplete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	alerts, err := rules("alerts.yaml")
+	alerts, err := readRules("alerts.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestAlertsAreComplete(t *testing.T) {
 // Every alert is seen to fire by promtool, in a test in which it is quiet at
 // another time.
 func TestEveryAlertIsTestedBothWays(t *testing.T) {
-	alerts, err := rules("alerts.yaml")
+	alerts, err := readRules("alerts.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,10 +177,10 @@ func TestMissingIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := &checker{exposed: exposed}
-		has := c.labels(parsed)
-		for _, name := range named(legend) {
+		has := c.inferLabels(parsed)
+		for _, name := range findLabelReferences(legend) {
 			if !has[name] {
-				c.complain("no %s", name)
+				c.reportMissing("no %s", name)
 			}
 		}
 		if got := strings.TrimPrefix(strings.Join(c.missing, "|: "), ": "); got != want {
@@ -202,7 +202,7 @@ func TestMissingIsNamed(t *testing.T) {
 }
 
 // The queries of a dashboard name no node, cluster or data source.
-func TestDashboardsAreForEverybody(t *testing.T) {
+func TestDashboardsUseVariables(t *testing.T) {
 	for _, d := range Dashboards() {
 		text, err := d.JSON()
 		if err != nil {

@@ -25,16 +25,16 @@ type Config struct {
 // Validate returns what is wrong with c, or nil. It names flags.
 func (c *Config) Validate() error {
 	var errs []error
-	refuse := func(wrong bool, text string) {
+	rejectIf := func(wrong bool, text string) {
 		if wrong {
 			errs = append(errs, errors.New(text))
 		}
 	}
-	refuse(c.Nodes < 1 || c.Nodes > maxNodes, fmt.Sprintf("--nodes %d is not between 1 and %d", c.Nodes, maxNodes))
-	refuse(c.Targets < 1, "--targets: the demo needs at least one target")
-	refuse(c.Series < 1, "--series: a target needs at least one series")
-	refuse(c.Interval < 500*time.Millisecond, fmt.Sprintf("--interval %s is shorter than 500ms", c.Interval))
-	refuse(c.Duration < 0, fmt.Sprintf("--duration %s is negative", c.Duration))
+	rejectIf(c.Nodes < 1 || c.Nodes > maxNodes, fmt.Sprintf("--nodes %d is not between 1 and %d", c.Nodes, maxNodes))
+	rejectIf(c.Targets < 1, "--targets: the demo needs at least one target")
+	rejectIf(c.Series < 1, "--series: a target needs at least one series")
+	rejectIf(c.Interval < 500*time.Millisecond, fmt.Sprintf("--interval %s is shorter than 500ms", c.Interval))
+	rejectIf(c.Duration < 0, fmt.Sprintf("--duration %s is negative", c.Duration))
 	return errors.Join(errs...)
 }
 
@@ -64,11 +64,11 @@ type Script []Step
 
 // String returns s as the flag spells it.
 func (s *Script) String() string {
-	var words []string
+	var items []string
 	for _, step := range *s {
-		words = append(words, fmt.Sprintf("%s:%s", step.At, step.Do))
+		items = append(items, fmt.Sprintf("%s:%s", step.At, step.Do))
 	}
-	return strings.Join(words, ",")
+	return strings.Join(items, ",")
 }
 
 // Type names the kind of value in the help text.
@@ -77,10 +77,10 @@ func (s *Script) Type() string { return "script" }
 // Set takes the steps that text lists, in any order.
 func (s *Script) Set(text string) error {
 	var steps Script
-	for word := range strings.SplitSeq(text, ",") {
-		at, do, ok := strings.Cut(strings.TrimSpace(word), ":")
+	for item := range strings.SplitSeq(text, ",") {
+		at, do, ok := strings.Cut(strings.TrimSpace(item), ":")
 		if !ok {
-			return fmt.Errorf("%q is not TIME:ACTION, such as 5s:add", word)
+			return fmt.Errorf("%q is not TIME:ACTION, such as 5s:add", item)
 		}
 		after, err := time.ParseDuration(at)
 		if err != nil || after < 0 {

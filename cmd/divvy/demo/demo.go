@@ -19,14 +19,14 @@ const (
 	// lateAfter is how old a scrape may be when it arrives before it is late.
 	lateAfter = 10 * time.Second
 
-	// drain is how long a node may deliver what it has when it stops.
-	drain = 30 * time.Second
+	// shutdownDeadline is how long a node may deliver what it has when it stops.
+	shutdownDeadline = 30 * time.Second
 
-	// closing is how long all nodes may take to stop, before they are killed.
-	closing = time.Minute
+	// closeTimeout is how long all nodes may take to stop, before they are killed.
+	closeTimeout = time.Minute
 
-	// answering is how long a node may take to say how it is.
-	answering = 500 * time.Millisecond
+	// metricsTimeout is how long a node may take to say how it is.
+	metricsTimeout = 500 * time.Millisecond
 )
 
 // Run shows a demo on out until ctx ends, the duration is over or q is pressed
@@ -38,7 +38,7 @@ func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) (err erro
 		return fmt.Errorf("make a directory for the demo: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	d, err := open(cfg, dir)
+	d, err := startDemo(cfg, dir)
 	if err != nil {
 		return err
 	}
@@ -53,39 +53,39 @@ func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) (err erro
 	screen := openDisplay(ctx, in, out, keys)
 	// Also if the program panics: a terminal that stays raw is a nuisance.
 	defer sync.OnceFunc(screen.close)()
-	err = d.watch(ctx, screen, keys)
+	err = d.runLoop(ctx, screen, keys)
 	if err = errors.Join(err, d.close(screen, keys)); err != nil {
 		return err
 	}
-	last := d.state()
+	last := d.collectState()
 	screen.close()
-	fmt.Fprintln(out, last.summary())
-	return last.verdict()
+	fmt.Fprintln(out, last.formatSummary())
+	return last.checkGuarantees()
 }
 
 // A demo is a testbed and the nodes that scrape it. It is used by one goroutine.
 type demo struct {
-	cfg     Config
-	dir     string // of everything that the demo writes
-	config  string // path of the configuration of every node
-	bed     *testbed.Bed
-	lines   *lines
-	client  *http.Client // of nodes
-	nodes   []*node      // in the order in which they were added, without those that have left
-	named   int          // nodes that got a name
-	kills   []kill
-	stops   []kill // of nodes that had not delivered everything
-	journal *journal
-	down    bool      // the receiver refuses everything
-	frozen  time.Time // from then on slots do not count; zero: they do
-	closed  bool      // the nodes have ended; the counts stay
-	rate    rate      // of samples at the receiver
+	cfg        Config
+	dir        string // of everything that the demo writes
+	config     string // path of the configuration of every node
+	bed        *testbed.Bed
+	lines      *lineTracker
+	client     *http.Client // of nodes
+	nodes      []*node      // in the order in which they were added, without those that have left
+	created    int          // nodes that got a name
+	kills      []nodeExit
+	stops      []nodeExit // of nodes that had not delivered everything
+	journal    *journal
+	down       bool      // the receiver refuses everything
+	slotCutoff time.Time // from then on slots do not count; zero: they do
+	closed     bool      // the nodes have ended; the counts stay
+	rate       rateMeter // of samples at the receiver
 }
 
-// open starts targets and receiver, and the first node. The others follow once
+// startDemo starts targets and receiver, and the first node. The others follow once
 // that one serves: nodes that start at the same moment would each serve
 // everything until they have met.
-func open(cfg Config, dir string) (*demo, error) {
+func startDemo(cfg Config, dir string) (*demo, error) {
 	bed, err := testbed.Open(testbed.Config{
 		Fleet:    testbed.FleetConfig{Targets: cfg.Targets, Series: cfg.Series},
 		Receiver: testbed.ReceiverConfig{LateAfter: lateAfter},
@@ -93,31 +93,31 @@ func open(cfg Config, dir string) (*demo, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines, err := openLines()
+	lines, err := startLineTracker()
 	if err != nil {
 		return nil, errors.Join(err, bed.Close())
 	}
 	d := &demo{
 		cfg: cfg, dir: dir, bed: bed, lines: lines, config: filepath.Join(dir, "demo.alloy"),
-		client:  &http.Client{Transport: &http.Transport{}, Timeout: answering},
+		client:  &http.Client{Transport: &http.Transport{}, Timeout: metricsTimeout},
 		journal: &journal{started: time.Now()},
 	}
-	if err := os.WriteFile(d.config, []byte(configText(bed, lines.url(), cfg.Interval)), 0o600); err != nil {
+	if err := os.WriteFile(d.config, []byte(configText(bed, lines.pushURL(), cfg.Interval)), 0o600); err != nil {
 		d.abort()
 		return nil, fmt.Errorf("write the demo's configuration: %w", err)
 	}
-	d.journal.note("", "all nodes have one configuration: "+d.config)
+	d.journal.addEvent("", "all nodes have one configuration: "+d.config)
 	if err := d.addNode(); err != nil {
 		d.abort()
 		return nil, err
 	}
-	d.journal.note(d.nodes[0].name, "shows the whole fleet at "+pageURL(d.nodes[0].addr))
+	d.journal.addEvent(d.nodes[0].name, "shows the whole fleet at "+pageURL(d.nodes[0].addr))
 	return d, nil
 }
 
-// watch shows a state each second, takes the steps of the script and obeys keys,
+// runLoop shows a state each second, takes the steps of the script and obeys keys,
 // until ctx ends or q is pressed. An error says that a node has failed.
-func (d *demo) watch(ctx context.Context, screen display, keys <-chan byte) error {
+func (d *demo) runLoop(ctx context.Context, screen display, keys <-chan byte) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	script := d.cfg.Script
@@ -126,23 +126,23 @@ func (d *demo) watch(ctx context.Context, screen display, keys <-chan byte) erro
 		if len(script) > 0 {
 			next = time.After(time.Until(d.journal.started.Add(script[0].At)))
 		}
-		if err := d.tend(); err != nil {
+		if err := d.reconcileNodes(); err != nil {
 			return err
 		}
-		screen.show(d.state())
+		screen.show(d.collectState())
 		var err error
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
 		case <-next:
-			err = d.do(script[0].Do)
+			err = d.applyAction(script[0].Do)
 			script = script[1:]
 		case key := <-keys:
 			if isQuit(key) {
 				return nil
 			}
-			err = d.press(key)
+			err = d.handleKey(key)
 		}
 		if err != nil {
 			return err
@@ -154,22 +154,22 @@ func (d *demo) watch(ctx context.Context, screen display, keys <-chan byte) erro
 // terminal passes on.
 func isQuit(key byte) bool { return key == 'q' || key == 'Q' || key == 3 || key == 4 }
 
-// press takes the action whose first letter is key, if there is one.
-func (d *demo) press(key byte) error {
+// handleKey takes the action whose first letter is key, if there is one.
+func (d *demo) handleKey(key byte) error {
 	for _, a := range actions {
 		if key|' ' == a[0] {
-			return d.do(a)
+			return d.applyAction(a)
 		}
 	}
 	return nil
 }
 
-// do takes one action. What cannot be done now is noted in the journal; an error
+// applyAction takes one action. What cannot be done now is noted in the journal; an error
 // is about this machine.
-func (d *demo) do(a Action) error {
+func (d *demo) applyAction(a Action) error {
 	switch a {
 	case Add:
-		return d.add()
+		return d.restartOrAddNode()
 	case Stop:
 		d.stopYoungest()
 	case Kill:
@@ -180,51 +180,51 @@ func (d *demo) do(a Action) error {
 	return nil
 }
 
-// tend starts the nodes that are still to start, and forgets those that have
+// reconcileNodes starts the nodes that are still to start, and forgets those that have
 // left.
-func (d *demo) tend() error {
-	for d.named < d.cfg.Nodes && d.nodes[0].stage() == "serving" {
+func (d *demo) reconcileNodes() error {
+	for d.created < d.cfg.Nodes && d.nodes[0].stage() == "serving" {
 		if err := d.addNode(); err != nil {
 			return err
 		}
 	}
-	return d.forget()
+	return d.reapNodes()
 }
 
-// forget forgets nodes that have left, and have nothing on their disks. An error names
+// reapNodes forgets nodes that have left, and have nothing on their disks. An error names
 // one that has failed.
-func (d *demo) forget() error {
+func (d *demo) reapNodes() error {
 	var errs []error
 	d.nodes = slices.DeleteFunc(d.nodes, func(n *node) bool {
-		if n.running() || !n.gone.IsZero() {
+		if n.isRunning() || !n.gone.IsZero() {
 			return false
 		}
-		if n.leaving && n.log.hasLeft() {
+		if n.leaving && n.log.hasBacklog() {
 			n.gone = time.Now()
-			d.stops = append(d.stops, kill{n.name, n.gone})
-			d.journal.note(n.name, "has left; what it could not deliver is on its disk")
+			d.stops = append(d.stops, nodeExit{n.name, n.gone})
+			d.journal.addEvent(n.name, "has left; what it could not deliver is on its disk")
 			return false
 		}
-		errs = append(errs, n.failure())
-		d.journal.note(n.name, "has left; its process has ended")
+		errs = append(errs, n.exitError())
+		d.journal.addEvent(n.name, "has left; its process has ended")
 		return true
 	})
 	return errors.Join(errs...)
 }
 
-// add starts the first node again that has something on its disk, or a new one.
-func (d *demo) add() error {
+// restartOrAddNode starts the first node again that has something on its disk, or a new one.
+func (d *demo) restartOrAddNode() error {
 	for _, n := range d.nodes {
 		if !n.gone.IsZero() {
-			d.journal.note(n.name, "is started again, with what is on its disk")
-			if err := d.lines.begin(n.name, n.programLog()); err != nil {
+			d.journal.addEvent(n.name, "is started again, with what is on its disk")
+			if err := d.lines.startWriter(n.name, n.inputLogPath()); err != nil {
 				return err
 			}
-			return n.start(d.cfg.Divvy, d.config, d.peers(), d.journal)
+			return n.start(d.cfg.Divvy, d.config, d.listPeerAddrs(), d.journal)
 		}
 	}
 	if len(d.nodes) == maxNodes {
-		d.journal.note("", fmt.Sprintf("not added: a demo has at most %d nodes", maxNodes))
+		d.journal.addEvent("", fmt.Sprintf("not added: a demo has at most %d nodes", maxNodes))
 		return nil
 	}
 	return d.addNode()
@@ -232,27 +232,27 @@ func (d *demo) add() error {
 
 // addNode starts a new node.
 func (d *demo) addNode() error {
-	n, err := newNode(fmt.Sprintf("node%d", d.named+1), d.dir)
+	n, err := newNode(fmt.Sprintf("node%d", d.created+1), d.dir)
 	if err != nil {
 		return err
 	}
-	if err := d.lines.begin(n.name, n.programLog()); err != nil {
+	if err := d.lines.startWriter(n.name, n.inputLogPath()); err != nil {
 		return err
 	}
-	if err := n.start(d.cfg.Divvy, d.config, d.peers(), d.journal); err != nil {
+	if err := n.start(d.cfg.Divvy, d.config, d.listPeerAddrs(), d.journal); err != nil {
 		return err
 	}
-	d.named++
+	d.created++
 	d.nodes = append(d.nodes, n)
-	d.journal.note(n.name, "is started")
+	d.journal.addEvent(n.name, "is started")
 	return nil
 }
 
-// peers returns where other nodes are.
-func (d *demo) peers() []string {
+// listPeerAddrs returns where other nodes are.
+func (d *demo) listPeerAddrs() []string {
 	var addrs []string
 	for _, n := range d.nodes {
-		if n.running() {
+		if n.isRunning() {
 			addrs = append(addrs, n.addr)
 		}
 	}
@@ -262,33 +262,33 @@ func (d *demo) peers() []string {
 // stopYoungest asks the node that was added last to stop, unless it is the only
 // one.
 func (d *demo) stopYoungest() {
-	staying := d.staying()
-	if len(staying) < 2 {
-		d.journal.note("", "not stopped: the last node stays")
+	active := d.listActiveNodes()
+	if len(active) < 2 {
+		d.journal.addEvent("", "not stopped: the last node stays")
 		return
 	}
-	n := staying[len(staying)-1]
-	d.journal.note(n.name, "is asked to stop")
-	d.lines.end(n.name)
+	n := active[len(active)-1]
+	d.journal.addEvent(n.name, "is asked to stop")
+	d.lines.stopWriter(n.name)
 	n.stop()
 }
 
 // killOldest kills the node that was added first, unless no other one serves.
 func (d *demo) killOldest() {
-	serving := slices.DeleteFunc(d.staying(), func(n *node) bool { return n.stage() != "serving" })
+	serving := slices.DeleteFunc(d.listActiveNodes(), func(n *node) bool { return n.stage() != "serving" })
 	if len(serving) < 2 {
-		d.journal.note("", "not killed: no other node serves that could take over")
+		d.journal.addEvent("", "not killed: no other node serves that could take over")
 		return
 	}
 	n := serving[0]
 	n.kill()
-	d.kills = append(d.kills, kill{n.name, n.gone})
-	d.journal.note(n.name, "is killed (kill -9), and cannot tell anybody")
+	d.kills = append(d.kills, nodeExit{n.name, n.gone})
+	d.journal.addEvent(n.name, "is killed (kill -9), and cannot tell anybody")
 }
 
-// staying returns the nodes that run and have not been asked to stop.
-func (d *demo) staying() []*node {
-	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return !n.stays() })
+// listActiveNodes returns the nodes that run and have not been asked to stop.
+func (d *demo) listActiveNodes() []*node {
+	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return !n.isActive() })
 }
 
 // setReceiver takes the receiver down, or brings it back.
@@ -303,62 +303,62 @@ func (d *demo) setReceiver(down bool) {
 	d.bed.Receiver.SetFault(fault)
 	d.lines.setDown(down)
 	d.down = down
-	d.journal.note("", text)
+	d.journal.addEvent("", text)
 }
 
-// errHasty is why a demo says nothing of what was promised.
-var errHasty = errors.New("ended before the nodes had delivered what they have")
+// errAborted is why a demo says nothing of what was promised.
+var errAborted = errors.New("ended before the nodes had delivered what they have")
 
 // close brings the receiver back, lets all nodes deliver what they have and
 // leave, and ends everything but the counts. The receiver comes back first,
 // because what is still on disk when a demo ends would otherwise look lost. Whoever
 // quits again does not wait.
 func (d *demo) close(screen display, keys <-chan byte) error {
-	d.frozen = time.Now()
+	d.slotCutoff = time.Now()
 	d.setReceiver(false)
-	d.journal.note("", "the demo ends: nodes deliver, and leave; q again: at once")
-	if !d.endLogs(keys) {
-		return errHasty
+	d.journal.addEvent("", "the demo ends: nodes deliver, and leave; q again: at once")
+	if !d.finishLogs(keys) {
+		return errAborted
 	}
-	for _, n := range d.staying() {
+	for _, n := range d.listActiveNodes() {
 		n.stop()
 	}
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
-	late := time.NewTimer(closing)
-	defer late.Stop()
+	timeout := time.NewTimer(closeTimeout)
+	defer timeout.Stop()
 	for _, n := range d.nodes {
-		for n.running() {
+		for n.isRunning() {
 			select {
-			case <-n.ended:
+			case <-n.exited:
 			case <-ticker.C:
-				screen.show(d.state())
+				screen.show(d.collectState())
 			case key := <-keys:
 				if isQuit(key) {
-					return errHasty
+					return errAborted
 				}
-			case <-late.C:
-				return fmt.Errorf("%s has not stopped within %s", n.name, closing)
+			case <-timeout.C:
+				return fmt.Errorf("%s has not stopped within %s", n.name, closeTimeout)
 			}
 		}
 	}
 	d.closed = true
-	err := d.forget()
-	screen.show(d.state())
+	err := d.reapNodes()
+	screen.show(d.collectState())
 	return err
 }
 
-// endLogs ends the programs beside the nodes, and waits until the nodes have read what they
+// finishLogs ends the programs beside the nodes, and waits until the nodes have read what they
 // wrote: one that is asked to stop leaves the rest for its next start. It returns false if
 // somebody does not want to wait.
-func (d *demo) endLogs(keys <-chan byte) bool {
-	d.lines.endAll()
-	ticker := time.NewTicker(lineEvery)
+func (d *demo) finishLogs(keys <-chan byte) bool {
+	d.lines.stopWriters()
+	ticker := time.NewTicker(lineInterval)
 	defer ticker.Stop()
-	for end := time.Now().Add(catchUp); time.Now().Before(end); {
+	for end := time.Now().Add(catchUpTimeout); time.Now().Before(end); {
 		unread := false
-		for i, s := range d.look() {
-			unread = unread || d.nodes[i].stays() && s.read < d.lines.size(s.name)
+		for i, s := range d.pollNodes() {
+			unread = unread || d.nodes[i].isActive() && s.read < d.lines.writtenBytes(s.name)
 		}
 		if !unread {
 			return true
@@ -377,7 +377,7 @@ func (d *demo) endLogs(keys <-chan byte) bool {
 // abort ends what close has left.
 func (d *demo) abort() {
 	for _, n := range d.nodes {
-		if n.running() {
+		if n.isRunning() {
 			n.kill()
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // A script is steps in any order; each mistake in it is named.
-func TestScriptNamesMistakes(t *testing.T) {
+func TestScriptParsing(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		var s Script
@@ -52,13 +52,13 @@ func TestConfigNamesFlags(t *testing.T) {
 
 // A kill explains what went wrong with the killed node's targets until the
 // others have noticed, and nothing else.
-func TestKillExplainsOnlyItsOwnSlips(t *testing.T) {
+func TestKillExplainsOnlyItsOwnSlotErrors(t *testing.T) {
 	start := time.Unix(1000, 0)
-	kills := []kill{{"a", start}}
+	kills := []nodeExit{{"a", start}}
 	f := func(after time.Duration, by string, want bool) {
 		t.Helper()
 		slip := testbed.Slip{Slot: start.Add(after), By: strings.Fields(by)}
-		if got := causedBy(kills, slip, 2*time.Second); got != want {
+		if got := isCausedByKill(kills, slip, 2*time.Second); got != want {
 			t.Errorf("%s after the kill, by %s: got %t", after, by, got)
 		}
 	}
@@ -77,7 +77,7 @@ func testDemo(t *testing.T) *demo {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines, err := openLines()
+	lines, err := startLineTracker()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func (d *demo) scrape(t *testing.T, node string) {
 
 // A scrape that a target has answered and that never arrives is lost, unless it
 // was made by a node that was killed afterwards.
-func TestLossIsSeen(t *testing.T) {
+func TestLossIsDetected(t *testing.T) {
 	d := testDemo(t)
 	f := func(wantWaiting, wantKilled, wantLost int64) {
 		t.Helper()
@@ -115,7 +115,7 @@ func TestLossIsSeen(t *testing.T) {
 		for d.bed.Fleet.Answered() != wantWaiting+wantKilled+wantLost && t.Context().Err() == nil {
 			runtime.Gosched()
 		}
-		s := d.state()
+		s := d.collectState()
 		if s.waiting != wantWaiting || s.killed != wantKilled || s.lost != wantLost {
 			t.Errorf("waiting %d, killed %d, lost %d; want %d, %d, %d", s.waiting, s.killed, s.lost, wantWaiting, wantKilled, wantLost)
 		}
@@ -124,7 +124,7 @@ func TestLossIsSeen(t *testing.T) {
 	f(1, 0, 0)
 	d.closed = true
 	f(0, 0, 1)
-	d.kills = []kill{{"a", time.Now()}}
+	d.kills = []nodeExit{{"a", time.Now()}}
 	f(0, 1, 0)
 	d.scrape(t, "b")
 	f(0, 1, 1)
@@ -145,24 +145,24 @@ func TestJournalFollowsLogs(t *testing.T) {
 				t.Errorf("wrote %d, %v", n, err)
 			}
 		}
-		if got := a.now(); got != "" {
+		if got := a.currentStage(); got != "" {
 			t.Errorf("stage %q before anything was said", got)
 		}
 		write(a, `{"msg":"cluster stage","stage":"serving"}`)
 		time.Sleep(time.Second)
 		write(a, "\nnonsense\n{\"msg\":\"other\"}\n"+`{"msg":"cluster sta`)
-		if got := a.now(); got != "serving" {
+		if got := a.currentStage(); got != "serving" {
 			t.Errorf("stage %q", got)
 		}
 		write(a, `ge","stage":"viewing"}`+"\n")
-		if got := a.now(); got != "viewing" {
+		if got := a.currentStage(); got != "viewing" {
 			t.Errorf("stage %q", got)
 		}
-		if a.hasLeft() {
+		if a.hasBacklog() {
 			t.Error("something is left before the node has ended")
 		}
 		write(a, `{"msg":"stopped before everything was delivered; the rest stays on disk and is sent when the endpoint runs again"}`+"\n")
-		if !a.hasLeft() {
+		if !a.hasBacklog() {
 			t.Error("nothing is left")
 		}
 		death := `{"msg":"a node is dead; the others scrape its targets","node":"c","after":"351.2ms"}` + "\n"
@@ -176,10 +176,10 @@ func TestJournalFollowsLogs(t *testing.T) {
 			{time.Second, "c", "found dead by a" + text},
 			{61 * time.Second, "c", "found dead by b" + text},
 		}
-		if diff := cmp.Diff(want, j.all(), cmp.AllowUnexported(event{})); diff != "" {
+		if diff := cmp.Diff(want, j.listEvents(), cmp.AllowUnexported(event{})); diff != "" {
 			t.Errorf("events (-want +got):\n%s", diff)
 		}
-		if got := a.end(); strings.Count(got, "\n") != 4 || !strings.HasSuffix(got, strings.TrimSpace(death)) {
+		if got := a.lastLines(); strings.Count(got, "\n") != 4 || !strings.HasSuffix(got, strings.TrimSpace(death)) {
 			t.Errorf("end is %s", got)
 		}
 	})
@@ -200,8 +200,8 @@ func TestSumMetrics(t *testing.T) {
 }
 
 // A rate is that of the last seconds, whatever was before.
-func TestRateForgets(t *testing.T) {
-	var r rate
+func TestRateUsesSlidingWindow(t *testing.T) {
+	var r rateMeter
 	start := time.Unix(0, 0)
 	f := func(second int, count, want float64) {
 		t.Helper()

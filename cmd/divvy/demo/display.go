@@ -28,7 +28,7 @@ func (l *lineDisplay) show(s state) {
 		fmt.Fprintln(l.w, e)
 	}
 	l.events = len(s.events)
-	fmt.Fprintln(l.w, s.line())
+	fmt.Fprintln(l.w, s.formatLine())
 }
 
 func (l *lineDisplay) close() {}
@@ -52,20 +52,20 @@ const (
 // that are pressed on the terminal go to keys until ctx ends.
 func openDisplay(ctx context.Context, in io.Reader, out io.Writer, keys chan<- byte) display {
 	keyboard, inIsFile := in.(*os.File)
-	paper, outIsFile := out.(*os.File)
-	if !inIsFile || !outIsFile || !term.IsTerminal(int(keyboard.Fd())) || !term.IsTerminal(int(paper.Fd())) {
+	terminal, outIsFile := out.(*os.File)
+	if !inIsFile || !outIsFile || !term.IsTerminal(int(keyboard.Fd())) || !term.IsTerminal(int(terminal.Fd())) {
 		return &lineDisplay{w: out}
 	}
 	before, err := term.MakeRaw(int(keyboard.Fd()))
 	if err != nil {
 		return &lineDisplay{w: out}
 	}
-	fmt.Fprint(paper, enterScreen)
+	fmt.Fprint(terminal, enterScreen)
 	// A read of the terminal cannot be interrupted; this goroutine ends with
 	// the next key or with the process.
 	go readKeys(ctx, keyboard, keys)
-	return &screenDisplay{out: paper, leave: sync.OnceFunc(func() {
-		fmt.Fprint(paper, leaveScreen)
+	return &screenDisplay{out: terminal, leave: sync.OnceFunc(func() {
+		fmt.Fprint(terminal, leaveScreen)
 		_ = term.Restore(int(keyboard.Fd()), before)
 	})}
 }
@@ -89,18 +89,18 @@ func (d *screenDisplay) show(s state) {
 	if err != nil {
 		columns, rows = 80, 24
 	}
-	lines := s.screen(rows)
+	lines := s.renderScreen(rows)
 	lines = lines[:min(rows, len(lines))]
 	for i, line := range lines {
-		lines[i] = cut(line, columns)
+		lines[i] = truncateLine(line, columns)
 	}
 	fmt.Fprint(d.out, toTop+strings.Join(lines, clearLine+"\r\n")+clearLine+clearBelow)
 }
 
 func (d *screenDisplay) close() { d.leave() }
 
-// cut returns line without what does not fit into the columns.
-func cut(line string, columns int) string {
+// truncateLine returns line without what does not fit into the columns.
+func truncateLine(line string, columns int) string {
 	runes := []rune(line)
 	return string(runes[:min(columns, len(runes))])
 }

@@ -26,21 +26,21 @@ type journal struct {
 	deaths map[string]time.Time // when a node was last found dead
 }
 
-// note adds an event.
-func (j *journal) note(node, text string) {
+// addEvent adds an event.
+func (j *journal) addEvent(node, text string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.events = append(j.events, event{time.Since(j.started), node, text})
 }
 
-// found notes that by has found node dead so long after its last sign of life,
+// recordDeath notes that by has found node dead so long after its last sign of life,
 // unless another one has just said so: everybody finds out, and it is the same
 // death.
-func (j *journal) found(node, by, after string) {
-	const same = 10 * time.Second
+func (j *journal) recordDeath(node, by, after string) {
+	const dedupWindow = 10 * time.Second
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if time.Since(j.deaths[node]) < same {
+	if time.Since(j.deaths[node]) < dedupWindow {
 		return
 	}
 	if j.deaths == nil {
@@ -51,8 +51,8 @@ func (j *journal) found(node, by, after string) {
 	j.events = append(j.events, event{time.Since(j.started), node, text})
 }
 
-// all returns the events, oldest first.
-func (j *journal) all() []event {
+// listEvents returns the events, oldest first.
+func (j *journal) listEvents() []event {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return slices.Clone(j.events)
@@ -63,16 +63,16 @@ type logTail struct {
 	node    string
 	journal *journal
 	file    io.WriteCloser
-	rest    []byte // a line that has not ended
+	partial []byte // a line that has not ended
 
-	mu    sync.Mutex
-	stage string // of the node; empty: it has not said yet
-	left  bool   // it has stopped before everything was delivered
-	last  []string
+	mu      sync.Mutex
+	stage   string // of the node; empty: it has not said yet
+	backlog bool   // it has stopped before everything was delivered
+	last    []string
 }
 
 // Stages of a node that are told in the journal, in the words of its log.
-var told = map[string]string{
+var stageEvents = map[string]string{
 	"joining":   "has told the others when it begins; they serve until then",
 	"serving":   "serves its share",
 	"leaving":   "has told the others when they take over; serves until then",
@@ -84,19 +84,19 @@ var told = map[string]string{
 // Write takes part of the log. It never fails: a node goes on without a log.
 func (l *logTail) Write(text []byte) (int, error) {
 	_, _ = l.file.Write(text)
-	l.rest = append(l.rest, text...)
+	l.partial = append(l.partial, text...)
 	for {
-		end := bytes.IndexByte(l.rest, '\n')
+		end := bytes.IndexByte(l.partial, '\n')
 		if end < 0 {
 			return len(text), nil
 		}
-		l.read(l.rest[:end])
-		l.rest = l.rest[end+1:]
+		l.parseLine(l.partial[:end])
+		l.partial = l.partial[end+1:]
 	}
 }
 
-// read takes one line.
-func (l *logTail) read(text []byte) {
+// parseLine takes one line.
+func (l *logTail) parseLine(text []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	const kept = 5
@@ -108,36 +108,36 @@ func (l *logTail) read(text []byte) {
 	switch line.Msg {
 	case "cluster stage":
 		l.stage = line.Stage
-		if text, ok := told[line.Stage]; ok {
-			l.journal.note(l.node, text)
+		if text, ok := stageEvents[line.Stage]; ok {
+			l.journal.addEvent(l.node, text)
 		}
 	case "stopped before everything was delivered; the rest stays on disk and is sent when the endpoint runs again":
-		l.left = true
+		l.backlog = true
 	case "a node is dead; the others scrape its targets":
 		after := line.After
 		if d, err := time.ParseDuration(after); err == nil {
 			after = d.Round(10 * time.Millisecond).String()
 		}
-		l.journal.found(line.Node, l.node, after)
+		l.journal.recordDeath(line.Node, l.node, after)
 	}
 }
 
-// now returns the stage of the node.
-func (l *logTail) now() string {
+// currentStage returns the stage of the node.
+func (l *logTail) currentStage() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.stage
 }
 
-// hasLeft reports whether something that was not delivered is on the node's disk.
-func (l *logTail) hasLeft() bool {
+// hasBacklog reports whether something that was not delivered is on the node's disk.
+func (l *logTail) hasBacklog() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.left
+	return l.backlog
 }
 
-// end returns the last lines.
-func (l *logTail) end() string {
+// lastLines returns the last lines.
+func (l *logTail) lastLines() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Join(l.last, "\n")

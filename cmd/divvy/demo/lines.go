@@ -16,8 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/logs/receive"
 )
 
-// lineEvery is the time between two lines of a log.
-const lineEvery = 50 * time.Millisecond
+// lineInterval is the time between two lines of a log.
+const lineInterval = 50 * time.Millisecond
 
 // Lines are the logs of the nodes: a program beside each node writes numbered lines to a
 // file, divvy reads it, and a receiver notes what arrives.
@@ -26,10 +26,10 @@ const lineEvery = 50 * time.Millisecond
 //
 // The program goes on when its node is killed. Like Loki, the receiver stores a line that
 // comes again with the same time once. Any number of goroutines may use it.
-type lines struct {
-	server *testbed.Server
-	ended  chan struct{} // closed when nothing more is written
-	done   sync.WaitGroup
+type lineTracker struct {
+	server  *testbed.Server
+	closing chan struct{} // closed when nothing more is written
+	done    sync.WaitGroup
 
 	mu   sync.Mutex
 	logs map[string]*lineLog // by node
@@ -39,31 +39,31 @@ type lines struct {
 
 // A lineLog is what the program beside one node has written, and what has arrived of it.
 type lineLog struct {
-	file    *os.File // nil: the program has ended
-	bytes   int64    // of it
-	written []int64  // when, Unix ns, by number
-	came    []int64  // time that a line arrived with, by number; 0: it has not arrived
-	whole   int      // lines from the first on that have all arrived
-	doubled int64    // that arrived with several times
+	file         *os.File // nil: the program has ended
+	bytes        int64    // of it
+	written      []int64  // when, Unix ns, by number
+	arrived      []int64  // time that a line arrived with, by number; 0: it has not arrived
+	firstMissing int      // lines from the first on that have all arrived
+	doubled      int64    // that arrived with several times
 }
 
-// openLines starts the receiver.
-func openLines() (*lines, error) {
-	l := &lines{ended: make(chan struct{}), logs: map[string]*lineLog{}}
+// startLineTracker starts the receiver.
+func startLineTracker() (*lineTracker, error) {
+	l := &lineTracker{closing: make(chan struct{}), logs: map[string]*lineLog{}}
 	var err error
 	l.server, err = testbed.Serve("", 0, receive.New(receive.Config{Next: l, MaxBytes: 64 << 20, IncomingTime: true}))
 	if err != nil {
 		return nil, err
 	}
-	l.done.Go(l.write)
+	l.done.Go(l.writeLoop)
 	return l, nil
 }
 
-// url returns where the receiver takes lines.
-func (l *lines) url() string { return "http://" + l.server.Addr() + receive.PathPush }
+// pushURL returns where the receiver takes lines.
+func (l *lineTracker) pushURL() string { return "http://" + l.server.Addr() + receive.PathPush }
 
-// begin starts the program beside a node, which writes to path, unless it runs.
-func (l *lines) begin(node, path string) error {
+// startWriter starts the program beside a node, which writes to path, unless it runs.
+func (l *lineTracker) startWriter(node, path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	log := l.logs[node]
@@ -82,13 +82,13 @@ func (l *lines) begin(node, path string) error {
 	return nil
 }
 
-// write adds a line to each log from time to time.
-func (l *lines) write() {
-	ticker := time.NewTicker(lineEvery)
+// writeLoop adds a line to each log from time to time.
+func (l *lineTracker) writeLoop() {
+	ticker := time.NewTicker(lineInterval)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-l.ended:
+		case <-l.closing:
 			return
 		case now := <-ticker.C:
 			l.writeOnce(now)
@@ -97,7 +97,7 @@ func (l *lines) write() {
 }
 
 // writeOnce adds a line to each log.
-func (l *lines) writeOnce(now time.Time) {
+func (l *lineTracker) writeOnce(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for node, log := range l.logs {
@@ -108,31 +108,31 @@ func (l *lines) writeOnce(now time.Time) {
 		size, err := fmt.Fprintf(log.file, "time=%s level=info msg=\"order shipped\" order=%d\n", now.UTC().Format(time.RFC3339Nano), n)
 		if log.bytes += int64(size); err != nil {
 			l.err = fmt.Errorf("write the log of %s: %w", node, err)
-			log.end()
+			log.closeFile()
 			continue
 		}
-		log.written, log.came = append(log.written, now.UnixNano()), append(log.came, 0)
+		log.written, log.arrived = append(log.written, now.UnixNano()), append(log.arrived, 0)
 	}
 }
 
-// end ends the program beside a node.
-func (l *lines) end(node string) {
+// stopWriter ends the program beside a node.
+func (l *lineTracker) stopWriter(node string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.logs[node].end()
+	l.logs[node].closeFile()
 }
 
-// endAll ends the programs beside all nodes.
-func (l *lines) endAll() {
+// stopWriters ends the programs beside all nodes.
+func (l *lineTracker) stopWriters() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, log := range l.logs {
-		log.end()
+		log.closeFile()
 	}
 }
 
-// end ends the program.
-func (l *lineLog) end() {
+// closeFile ends the program.
+func (l *lineLog) closeFile() {
 	if l.file != nil {
 		_ = l.file.Close() // what was written is there
 		l.file = nil
@@ -140,16 +140,16 @@ func (l *lineLog) end() {
 }
 
 // close ends the programs and the receiver.
-func (l *lines) close() {
-	close(l.ended)
+func (l *lineTracker) close() {
+	close(l.closing)
 	l.done.Wait()
-	l.endAll()
+	l.stopWriters()
 	// Nobody needs it any more.
 	_ = l.server.Close()
 }
 
 // setDown makes the receiver refuse everything, or take it again.
-func (l *lines) setDown(down bool) {
+func (l *lineTracker) setDown(down bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.down = down
@@ -159,7 +159,7 @@ func (l *lines) setDown(down bool) {
 var errDown = errors.New(http.StatusText(http.StatusServiceUnavailable))
 
 // Append notes lines that have arrived: see logs.Sink.
-func (l *lines) Append(_ context.Context, list []logs.Entry) error {
+func (l *lineTracker) Append(_ context.Context, list []logs.Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.down {
@@ -170,11 +170,11 @@ func (l *lines) Append(_ context.Context, list []logs.Entry) error {
 		n, err := strconv.Atoi(number)
 		log := l.logs[list[i].Stream.Labels.Get("node")]
 		switch {
-		case err != nil || log == nil || n >= len(log.came):
+		case err != nil || log == nil || n >= len(log.arrived):
 			l.err = fmt.Errorf("a line arrived that nobody has written: %s %s", list[i].Stream.Labels, list[i].Line)
-		case log.came[n] == 0:
-			log.came[n] = list[i].Time
-		case log.came[n] != list[i].Time:
+		case log.arrived[n] == 0:
+			log.arrived[n] = list[i].Time
+		case log.arrived[n] != list[i].Time:
 			log.doubled++
 		}
 	}
@@ -191,27 +191,27 @@ type lineCount struct {
 	err     error // why these figures say nothing
 }
 
-// A reader is what is known of a node that reads a log.
-type reader struct {
+// A readerState is what is known of a node that reads a log.
+type readerState struct {
 	gone bool      // it does not run
 	due  time.Time // what was written before that must have arrived
 }
 
-// count returns where the lines are. Nodes that are not among readers have delivered all.
-func (l *lines) count(readers map[string]reader) (c lineCount) {
+// countLines returns where the lines are. Nodes that are not among readers have delivered all.
+func (l *lineTracker) countLines(readers map[string]readerState) (c lineCount) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c.err = l.err
 	for node, log := range l.logs {
 		c.written += int64(len(log.written))
 		c.doubled += log.doubled
-		for log.whole < len(log.came) && log.came[log.whole] != 0 {
-			log.whole++
+		for log.firstMissing < len(log.arrived) && log.arrived[log.firstMissing] != 0 {
+			log.firstMissing++
 		}
 		r, reads := readers[node]
-		for n := log.whole; n < len(log.came); n++ {
+		for n := log.firstMissing; n < len(log.arrived); n++ {
 			switch {
-			case log.came[n] != 0:
+			case log.arrived[n] != 0:
 			case r.gone:
 				c.gone++
 			case reads && log.written[n] >= r.due.UnixNano():
@@ -224,8 +224,8 @@ func (l *lines) count(readers map[string]reader) (c lineCount) {
 	return c
 }
 
-// size returns how many bytes were written for a node.
-func (l *lines) size(node string) int64 {
+// writtenBytes returns how many bytes were written for a node.
+func (l *lineTracker) writtenBytes(node string) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.logs[node].bytes

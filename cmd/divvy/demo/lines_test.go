@@ -14,10 +14,10 @@ import (
 // Each line that was written has arrived, waits somewhere, or is lost; one that comes again
 // is doubled only if it comes with another time.
 func TestEachLineIsAccountedFor(t *testing.T) {
-	l := &lines{logs: map[string]*lineLog{}}
+	l := &lineTracker{logs: map[string]*lineLog{}}
 	start := time.Unix(1000, 0)
 	for _, node := range []string{"a", "b"} {
-		if err := l.begin(node, filepath.Join(t.TempDir(), node)); err != nil {
+		if err := l.startWriter(node, filepath.Join(t.TempDir(), node)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -28,9 +28,9 @@ func TestEachLineIsAccountedFor(t *testing.T) {
 		e := logs.Entry{Stream: &logs.Stream{Labels: labels.FromStrings("node", node)}, Time: at, Line: fmt.Appendf(nil, "msg=x order=%d", number)}
 		return l.Append(t.Context(), []logs.Entry{e})
 	}
-	f := func(readers map[string]reader, want lineCount) {
+	f := func(readers map[string]readerState, want lineCount) {
 		t.Helper()
-		if got := l.count(readers); got != want {
+		if got := l.countLines(readers); got != want {
 			t.Errorf("got %+v; want %+v", got, want)
 		}
 	}
@@ -39,10 +39,10 @@ func TestEachLineIsAccountedFor(t *testing.T) {
 			t.Errorf("line %d: %v", i, err)
 		}
 	}
-	late, soon := reader{due: start.Add(3 * time.Second)}, reader{due: time.Unix(0, 0)}
-	f(map[string]reader{"a": late, "b": soon}, lineCount{written: 10, waiting: 6, lost: 1})
-	f(map[string]reader{"a": late, "b": {gone: true}}, lineCount{written: 10, waiting: 1, gone: 5, lost: 1})
-	f(map[string]reader{"b": soon}, lineCount{written: 10, waiting: 5, lost: 2})
+	late, soon := readerState{due: start.Add(3 * time.Second)}, readerState{due: time.Unix(0, 0)}
+	f(map[string]readerState{"a": late, "b": soon}, lineCount{written: 10, waiting: 6, lost: 1})
+	f(map[string]readerState{"a": late, "b": {gone: true}}, lineCount{written: 10, waiting: 1, gone: 5, lost: 1})
+	f(map[string]readerState{"b": soon}, lineCount{written: 10, waiting: 5, lost: 2})
 
 	l.setDown(true)
 	if err := arrive("a", 2, 3); err == nil {
@@ -54,26 +54,26 @@ func TestEachLineIsAccountedFor(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	f(map[string]reader{"a": soon, "b": soon}, lineCount{written: 10, waiting: 6, doubled: 1})
-	if err := arrive("a", 99, 1); err != nil || l.count(nil).err == nil {
+	f(map[string]readerState{"a": soon, "b": soon}, lineCount{written: 10, waiting: 6, doubled: 1})
+	if err := arrive("a", 99, 1); err != nil || l.countLines(nil).err == nil {
 		t.Error("a line that nobody has written is not noticed")
 	}
-	l.endAll()
+	l.stopWriters()
 }
 
 // A program that is started again goes on with its log.
-func TestStartedAgainALogGoesOn(t *testing.T) {
-	l := &lines{logs: map[string]*lineLog{}}
+func TestRestartedWriterContinuesLog(t *testing.T) {
+	l := &lineTracker{logs: map[string]*lineLog{}}
 	path := filepath.Join(t.TempDir(), "log")
 	for range 2 {
-		if err := l.begin("a", path); err != nil {
+		if err := l.startWriter("a", path); err != nil {
 			t.Fatal(err)
 		}
 		l.writeOnce(time.Unix(1, 0))
-		l.end("a")
+		l.stopWriter("a")
 		l.writeOnce(time.Unix(2, 0))
 	}
-	if c := l.count(nil); c.written != 2 {
+	if c := l.countLines(nil); c.written != 2 {
 		t.Errorf("%d lines are written; want 2", c.written)
 	}
 }

@@ -27,13 +27,13 @@ type node struct {
 
 	process *exec.Cmd
 	log     *logTail
-	ended   chan struct{} // closed when the process has ended
+	exited  chan struct{} // closed when the process has ended
 	err     error         // why; valid then
 	leaving bool          // it was asked to stop
 	started time.Time     // the process
 	gone    time.Time     // when it ended with something on its disk; zero: it did not
 
-	cpu, samples rate
+	cpu, samples rateMeter
 }
 
 // newNode returns a node without a process. Its storage is below dir.
@@ -62,27 +62,27 @@ func (n *node) start(divvy, config string, peers []string, journal *journal) err
 	n.process = exec.Command(divvy, "run",
 		"--server.http.listen-addr="+n.addr,
 		"--storage.path="+filepath.Join(n.dir, "data"),
-		"--feature.component-shutdown-deadline="+drain.String(),
+		"--feature.component-shutdown-deadline="+shutdownDeadline.String(),
 		"--cluster.enabled",
 		"--cluster.name=demo",
 		"--cluster.node-name="+n.name,
 		"--cluster.join-addresses="+strings.Join(peers, ","),
 		config)
-	n.process.Env = append(os.Environ(), nodeVariable+"="+n.name, logVariable+"="+n.programLog())
+	n.process.Env = append(os.Environ(), nodeVariable+"="+n.name, logVariable+"="+n.inputLogPath())
 	n.process.Stdout, n.process.Stderr = n.log, n.log
-	tether(n.process)
+	killWithParent(n.process)
 	if err := n.process.Start(); err != nil {
 		file.Close()
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
-	n.ended, n.err, n.leaving, n.started, n.gone = make(chan struct{}), nil, false, time.Now(), time.Time{}
-	n.cpu, n.samples = rate{}, rate{}
-	go n.wait(n.process, file, n.ended)
+	n.exited, n.err, n.leaving, n.started, n.gone = make(chan struct{}), nil, false, time.Now(), time.Time{}
+	n.cpu, n.samples = rateMeter{}, rateMeter{}
+	go n.wait(n.process, file, n.exited)
 	return nil
 }
 
-// programLog returns the path of the log that the program beside the node writes.
-func (n *node) programLog() string { return filepath.Join(n.dir, "program.log") }
+// inputLogPath returns the path of the log that the program beside the node writes.
+func (n *node) inputLogPath() string { return filepath.Join(n.dir, "program.log") }
 
 // wait returns when the process has ended. What it does is seen by those who
 // have waited for ended.
@@ -92,18 +92,18 @@ func (n *node) wait(process *exec.Cmd, log io.Closer, ended chan<- struct{}) {
 	close(ended)
 }
 
-// running reports whether the process has not ended.
-func (n *node) running() bool {
+// isRunning reports whether the process has not ended.
+func (n *node) isRunning() bool {
 	select {
-	case <-n.ended:
+	case <-n.exited:
 		return false
 	default:
 		return true
 	}
 }
 
-// stays reports whether the node runs and has not been asked to stop.
-func (n *node) stays() bool { return n.running() && !n.leaving }
+// isActive reports whether the node runs and has not been asked to stop.
+func (n *node) isActive() bool { return n.isRunning() && !n.leaving }
 
 // stop asks the process to stop.
 func (n *node) stop() {
@@ -115,13 +115,13 @@ func (n *node) stop() {
 // kill ends the process at once and waits for its end.
 func (n *node) kill() {
 	_ = n.process.Process.Kill()
-	<-n.ended
+	<-n.exited
 	n.gone = time.Now() // after its last scrape
 }
 
-// failure returns nil if the process has ended because it was asked to, else why
+// exitError returns nil if the process has ended because it was asked to, else why
 // it has. One that was asked before it could listen ends by the signal itself.
-func (n *node) failure() error {
+func (n *node) exitError() error {
 	if n.leaving && (n.err == nil || n.endedBy(syscall.SIGTERM)) {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (n *node) failure() error {
 	if n.err != nil {
 		why = n.err.Error()
 	}
-	return fmt.Errorf("%s has failed (%s); the end of its log:\n%s", n.name, why, n.log.end())
+	return fmt.Errorf("%s has failed (%s); the end of its log:\n%s", n.name, why, n.log.lastLines())
 }
 
 // endedBy reports whether a signal ended the process.
@@ -140,12 +140,12 @@ func (n *node) endedBy(sig syscall.Signal) bool {
 
 // stage returns in what stage of its life the node is.
 func (n *node) stage() string {
-	switch stage := n.log.now(); {
+	switch stage := n.log.currentStage(); {
 	case !n.gone.IsZero() && n.leaving:
 		return "stopped"
 	case !n.gone.IsZero():
 		return "killed"
-	case !n.running():
+	case !n.isRunning():
 		return "ended"
 	case stage == "":
 		return "starting"
@@ -154,19 +154,19 @@ func (n *node) stage() string {
 	}
 }
 
-// look returns what the node says of itself. One that does not answer at once
+// pollState returns what the node says of itself. One that does not answer at once
 // says nothing.
-func (n *node) look(client *http.Client) nodeState {
-	s := nodeState{name: n.name, stage: n.stage(), page: n.addr, gone: !n.gone.IsZero()}
-	if !n.running() {
+func (n *node) pollState(client *http.Client) nodeState {
+	s := nodeState{name: n.name, stage: n.stage(), addr: n.addr, gone: !n.gone.IsZero()}
+	if !n.isRunning() {
 		return s
 	}
-	sums, err := n.metrics(client)
+	sums, err := n.fetchMetrics(client)
 	if err != nil {
 		return s
 	}
 	now := time.Now()
-	s.answers = true
+	s.responds = true
 	s.targets = int(sums["prometheus_scrape_targets_gauge"])
 	s.backlog = int64(sums["prometheus_remote_storage_samples_pending"])
 	s.rss = uint64(sums["divvy_resources_process_resident_memory_bytes"])
@@ -177,8 +177,8 @@ func (n *node) look(client *http.Client) nodeState {
 	return s
 }
 
-// metrics asks the node for its metrics and returns the sum of each by name.
-func (n *node) metrics(client *http.Client) (map[string]float64, error) {
+// fetchMetrics asks the node for its metrics and returns the sum of each by name.
+func (n *node) fetchMetrics(client *http.Client) (map[string]float64, error) {
 	res, err := client.Get("http://" + n.addr + "/metrics")
 	if err != nil {
 		return nil, err

@@ -18,9 +18,9 @@ type state struct {
 	nodes    []nodeState
 
 	served  int64         // slots in which a target was scraped
-	planned slips         // slots that went wrong although nothing was killed
-	crashed slips         // slots that went wrong because a node was killed
-	hole    time.Duration // longest time between two scrapes of one target
+	planned slotErrors    // slots that went wrong although nothing was killed
+	crashed slotErrors    // slots that went wrong because a node was killed
+	maxGap  time.Duration // longest time between two scrapes of one target
 
 	scraped   int64         // scrapes that the targets have answered
 	delivered int64         // scrapes that the receiver has
@@ -37,35 +37,35 @@ type state struct {
 	events []event
 }
 
-// slips counts slots that were not served by exactly one node.
-type slips struct{ missed, doubled int64 }
+// slotErrors counts slots that were not served by exactly one node.
+type slotErrors struct{ missed, doubled int64 }
 
 // A nodeState is one node.
 type nodeState struct {
 	name, stage string
-	page        string // host:port
+	addr        string // host:port
 
-	gone    bool // it does not run, and has something on its disk
-	answers bool // what follows is known
-	targets int  // that it serves
-	samples float64
-	backlog int64 // samples that were not delivered yet
-	read    int64 // bytes of its log
+	gone     bool // it does not run, and has something on its disk
+	responds bool // what follows is known
+	targets  int  // that it serves
+	samples  float64
+	backlog  int64 // samples that were not delivered yet
+	read     int64 // bytes of its log
 
 	linesLate time.Duration // age of the oldest line that was not delivered yet
 	rss       uint64        // bytes
 	cpu       float64       // cores
 }
 
-// line returns the state in one line, for output that is no terminal: a script
+// formatLine returns the state in one line, for output that is no terminal: a script
 // finds each number after its name and an equals sign.
-func (s state) line() string {
+func (s state) formatLine() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%4.0fs  nodes=%d targets=%d series=%d", s.elapsed.Seconds(), len(s.nodes), s.targets, s.series)
 	fmt.Fprintf(&b, " served=%d missed=%d doubled=%d kill_missed=%d kill_doubled=%d hole=%.1fs",
-		s.served, s.planned.missed, s.planned.doubled, s.crashed.missed, s.crashed.doubled, s.hole.Seconds())
+		s.served, s.planned.missed, s.planned.doubled, s.crashed.missed, s.crashed.doubled, s.maxGap.Seconds())
 	fmt.Fprintf(&b, " scraped=%d delivered=%d waiting=%d late=%d killed=%d lost=%d receiver=%s samples_per_second=%.0f",
-		s.scraped, s.delivered, s.waiting, s.late, s.killed, s.lost, s.receiver(), s.rate)
+		s.scraped, s.delivered, s.waiting, s.late, s.killed, s.lost, s.receiverStatus(), s.rate)
 	fmt.Fprintf(&b, " lines=%d lines_waiting=%d lines_gone=%d lines_lost=%d lines_doubled=%d",
 		s.lines.written, s.lines.waiting, s.lines.gone, s.lines.lost, s.lines.doubled)
 	for _, n := range s.nodes {
@@ -75,29 +75,29 @@ func (s state) line() string {
 	return b.String()
 }
 
-// summary returns the last line of the demo.
-func (s state) summary() string {
+// formatSummary returns the last line of the demo.
+func (s state) formatSummary() string {
 	text := fmt.Sprintf("%s slots of %d targets in %s: %d missed, %d doubled. %s scrapes: %s delivered, %s late, %s lost.",
-		grouped(s.served+s.planned.missed+s.crashed.missed), s.targets, s.elapsed.Round(time.Second), s.planned.missed, s.planned.doubled,
-		grouped(s.scraped), grouped(s.delivered), grouped(s.late), grouped(s.lost))
+		groupDigits(s.served+s.planned.missed+s.crashed.missed), s.targets, s.elapsed.Round(time.Second), s.planned.missed, s.planned.doubled,
+		groupDigits(s.scraped), groupDigits(s.delivered), groupDigits(s.late), groupDigits(s.lost))
 	text += "\n" + s.lines.String() + "."
-	if s.killed > 0 || s.crashed != (slips{}) {
+	if s.killed > 0 || s.crashed != (slotErrors{}) {
 		text += fmt.Sprintf("\nBecause of killed nodes: %d slots missed, %d doubled, %s scrapes not delivered.",
-			s.crashed.missed, s.crashed.doubled, grouped(s.killed))
+			s.crashed.missed, s.crashed.doubled, groupDigits(s.killed))
 	}
 	if s.lines.gone > 0 {
-		text += fmt.Sprintf("\n%s lines wait for nodes that have ended.", grouped(s.lines.gone))
+		text += fmt.Sprintf("\n%s lines wait for nodes that have ended.", groupDigits(s.lines.gone))
 	}
 	return text
 }
 
 // String says what divvy promises of logs, and keeps.
 func (c lineCount) String() string {
-	return fmt.Sprintf("%s lines written, %s lost, %s doubled", grouped(c.written), grouped(c.lost), grouped(c.doubled))
+	return fmt.Sprintf("%s lines written, %s lost, %s doubled", groupDigits(c.written), groupDigits(c.lost), groupDigits(c.doubled))
 }
 
-// verdict returns what divvy has promised and not kept, or nil.
-func (s state) verdict() error {
+// checkGuarantees returns what divvy has promised and not kept, or nil.
+func (s state) checkGuarantees() error {
 	errs := []error{s.lines.err}
 	if s.lost > 0 {
 		errs = append(errs, fmt.Errorf("%d scrapes are lost", s.lost))
@@ -105,36 +105,36 @@ func (s state) verdict() error {
 	if s.lines.lost+s.lines.doubled > 0 {
 		errs = append(errs, fmt.Errorf("%d lines of logs are lost and %d doubled", s.lines.lost, s.lines.doubled))
 	}
-	if s.planned != (slips{}) {
+	if s.planned != (slotErrors{}) {
 		errs = append(errs, fmt.Errorf("%d slots were missed and %d doubled although no node was killed", s.planned.missed, s.planned.doubled))
 	}
 	return errors.Join(errs...)
 }
 
-// receiver says how the receiver is.
-func (s state) receiver() string {
+// receiverStatus says how the receiver is.
+func (s state) receiverStatus() string {
 	if s.down {
 		return "down"
 	}
 	return "up"
 }
 
-// screen returns the state as lines of a terminal with that many rows. The blank
+// renderScreen returns the state as lines of a terminal with that many rows. The blank
 // ones go first if there are too few, then what happened longest ago.
-func (s state) screen(rows int) []string {
-	parts := [][]string{s.head(), s.nodeLines(), s.slotLines(), s.scrapeLines(), {s.logLine()}, {s.receiverLine()}}
-	const foot = "  a add a node   s stop the youngest   k kill the oldest   r receiver   q quit"
+func (s state) renderScreen(rows int) []string {
+	parts := [][]string{s.headerLines(), s.nodeLines(), s.slotLines(), s.scrapeLines(), {s.logLine()}, {s.receiverLine()}}
+	const footer = "  a add a node   s stop the youngest   k kill the oldest   r receiver   q quit"
 	used := 2 // the title of what happened, and the foot
 	for _, p := range parts {
 		used += len(p)
 	}
 	blanks := len(parts) + 1
-	const enough = 4 // events that matter more than blank lines
-	spaced := rows-used-blanks >= enough
+	const minEvents = 4 // events that matter more than blank lines
+	spaced := rows-used-blanks >= minEvents
 	if spaced {
 		used += blanks
 	}
-	parts = append(parts, s.eventLines(max(2, rows-used)), []string{foot})
+	parts = append(parts, s.eventLines(max(2, rows-used)), []string{footer})
 	var lines []string
 	for i, p := range parts {
 		if i > 0 && spaced {
@@ -145,14 +145,14 @@ func (s state) screen(rows int) []string {
 	return lines
 }
 
-// head says what there is, and where a browser shows it: at any node, so at the
+// headerLines says what there is, and where a browser shows it: at any node, so at the
 // first that answers.
-func (s state) head() []string {
+func (s state) headerLines() []string {
 	lines := []string{fmt.Sprintf("  divvy demo %s   %d targets; each is due every %s at one node: a slot",
 		s.elapsed.Round(time.Second), s.targets, s.interval)}
 	for _, n := range s.nodes {
-		if n.answers {
-			return append(lines, "  in a browser: "+pageURL(n.page)+"   any node answers for all")
+		if n.responds {
+			return append(lines, "  in a browser: "+pageURL(n.addr)+"   any node answers for all")
 		}
 	}
 	return append(lines, "  no node answers yet that a browser could ask")
@@ -166,19 +166,19 @@ func (s state) nodeLines() []string {
 	lines := []string{"  node   stage     targets samples/s   backlog   memory  cpu"}
 	for _, n := range s.nodes {
 		line := fmt.Sprintf("  %-6s %-9s", n.name, n.stage)
-		if n.answers {
-			line += fmt.Sprintf("%8d %9s %9s %5.1f MB %2.0f %%  ", n.targets, grouped(int64(n.samples)), grouped(n.backlog), megabytes(n.rss), 100*n.cpu)
+		if n.responds {
+			line += fmt.Sprintf("%8d %9s %9s %5.1f MB %2.0f %%  ", n.targets, groupDigits(int64(n.samples)), groupDigits(n.backlog), megabytes(n.rss), 100*n.cpu)
 		} else {
 			line += fmt.Sprintf("%8s %9s %9s %8s %4s  ", "-", "-", "-", "-", "-")
 		}
-		lines = append(lines, line+n.meaning())
+		lines = append(lines, line+n.describeStage())
 	}
 	return lines
 }
 
-// meaning says what a node does in its stage; of one that serves, where its page
+// describeStage says what a node does in its stage; of one that serves, where its page
 // is.
-func (n nodeState) meaning() string {
+func (n nodeState) describeStage() string {
 	text, ok := map[string]string{
 		"starting":  "begins",
 		"viewing":   "finds the others",
@@ -192,28 +192,28 @@ func (n nodeState) meaning() string {
 		"displaced": "another node has its name",
 	}[n.stage]
 	if !ok {
-		return n.page
+		return n.addr
 	}
 	return text
 }
 
 // slotLines say whether each slot was served by exactly one node.
 func (s state) slotLines() []string {
-	slip := func(many, by int64, who string) string {
-		text := who
-		if many > 0 {
+	describe := func(withoutKill, afterKill int64, description string) string {
+		text := description
+		if withoutKill > 0 {
 			text += " WITHOUT A KILL"
 		}
-		if by > 0 {
-			text += fmt.Sprintf("; %s more while a kill was noticed", grouped(by))
+		if afterKill > 0 {
+			text += fmt.Sprintf("; %s more while a kill was noticed", groupDigits(afterKill))
 		}
 		return text
 	}
 	return []string{
-		fmt.Sprintf("  slots    served  %9s   one node came to the target", grouped(s.served)),
-		fmt.Sprintf("           missed  %9s   %s", grouped(s.planned.missed), slip(s.planned.missed, s.crashed.missed, "no node came")),
-		fmt.Sprintf("           doubled %9s   %s", grouped(s.planned.doubled), slip(s.planned.doubled, s.crashed.doubled, "two nodes came")),
-		fmt.Sprintf("           hole    %8.1fs   longest time between two scrapes of a target", s.hole.Seconds()),
+		fmt.Sprintf("  slots    served  %9s   one node came to the target", groupDigits(s.served)),
+		fmt.Sprintf("           missed  %9s   %s", groupDigits(s.planned.missed), describe(s.planned.missed, s.crashed.missed, "no node came")),
+		fmt.Sprintf("           doubled %9s   %s", groupDigits(s.planned.doubled), describe(s.planned.doubled, s.crashed.doubled, "two nodes came")),
+		fmt.Sprintf("           hole    %8.1fs   longest time between two scrapes of a target", s.maxGap.Seconds()),
 	}
 }
 
@@ -224,12 +224,12 @@ func (s state) scrapeLines() []string {
 		lost = "MISSING"
 	}
 	return []string{
-		fmt.Sprintf("  scrapes  made    %9s   answered by a target, which numbers them", grouped(s.scraped)),
-		fmt.Sprintf("           arrived %9s   half of them within %s; now %s samples/s", grouped(s.delivered), s.lag, grouped(int64(s.rate))),
-		fmt.Sprintf("           waiting %9s   %s", grouped(s.waiting), s.wait()),
-		fmt.Sprintf("           late    %9s   arrived more than %s after they were made", grouped(s.late), lateAfter),
-		fmt.Sprintf("           killed  %9s   on a killed node's disk; its last 1/4 s is gone", grouped(s.killed)),
-		fmt.Sprintf("           lost    %9s   %s", grouped(s.lost), lost),
+		fmt.Sprintf("  scrapes  made    %9s   answered by a target, which numbers them", groupDigits(s.scraped)),
+		fmt.Sprintf("           arrived %9s   half of them within %s; now %s samples/s", groupDigits(s.delivered), s.lag, groupDigits(int64(s.rate))),
+		fmt.Sprintf("           waiting %9s   %s", groupDigits(s.waiting), s.describeWaiting()),
+		fmt.Sprintf("           late    %9s   arrived more than %s after they were made", groupDigits(s.late), lateAfter),
+		fmt.Sprintf("           killed  %9s   on a killed node's disk; its last 1/4 s is gone", groupDigits(s.killed)),
+		fmt.Sprintf("           lost    %9s   %s", groupDigits(s.lost), lost),
 	}
 }
 
@@ -237,20 +237,20 @@ func (s state) scrapeLines() []string {
 func (s state) logLine() string {
 	text := "  logs     " + s.lines.String()
 	if n := s.lines.waiting; n > 0 {
-		text += fmt.Sprintf("; %s on their way", grouped(n))
+		text += fmt.Sprintf("; %s on their way", groupDigits(n))
 	}
 	if n := s.lines.gone; n > 0 {
-		text += fmt.Sprintf("; %s wait for nodes that have ended", grouped(n))
+		text += fmt.Sprintf("; %s wait for nodes that have ended", groupDigits(n))
 	}
 	return text
 }
 
-// wait explains the scrapes that wait.
-func (s state) wait() string {
+// describeWaiting explains the scrapes that wait.
+func (s state) describeWaiting() string {
 	if s.waiting <= int64(s.targets) {
 		return "on their way"
 	}
-	return bar(s.waiting, s.scraped) + " on the nodes' disks"
+	return drawBar(s.waiting, s.scraped) + " on the nodes' disks"
 }
 
 // receiverLine says how the receiver is, and what can be done about it.
@@ -262,9 +262,9 @@ func (s state) receiverLine() string {
 }
 
 // eventLines are the last things that happened, latest first: at most so many.
-func (s state) eventLines(most int) []string {
+func (s state) eventLines(limit int) []string {
 	lines := []string{"  what happened last"}
-	for i := len(s.events) - 1; i >= 0 && len(lines) <= most; i-- {
+	for i := len(s.events) - 1; i >= 0 && len(lines) <= limit; i-- {
 		lines = append(lines, s.events[i].String())
 	}
 	return lines
@@ -275,8 +275,8 @@ func (e event) String() string {
 	return fmt.Sprintf("  %6s  %-8s %s", e.at.Round(time.Second), e.node, e.text)
 }
 
-// bar draws part of whole, at most 25 wide.
-func bar(part, whole int64) string {
+// drawBar draws part of whole, at most 25 wide.
+func drawBar(part, whole int64) string {
 	if whole <= 0 || part <= 0 {
 		return ""
 	}
@@ -286,8 +286,8 @@ func bar(part, whole int64) string {
 // megabytes returns bytes in MB of a million bytes.
 func megabytes(bytes uint64) float64 { return float64(bytes) / 1e6 }
 
-// grouped returns n with commas between groups of three digits.
-func grouped(n int64) string {
+// groupDigits returns n with commas between groups of three digits.
+func groupDigits(n int64) string {
 	digits := fmt.Sprint(n)
 	var out []byte
 	for i, c := range []byte(digits) {

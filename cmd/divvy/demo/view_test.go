@@ -12,18 +12,18 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// example is a state in which there is something of everything.
-func example() state {
+// exampleState is a state in which there is something of everything.
+func exampleState() state {
 	return state{
 		elapsed: 83 * time.Second, targets: 60, series: 12060, interval: 2 * time.Second,
 		nodes: []nodeState{
-			{name: "node1", stage: "killed", page: "127.0.0.1:1"},
-			{name: "node2", stage: "serving", page: "127.0.0.1:2", answers: true,
+			{name: "node1", stage: "killed", addr: "127.0.0.1:1"},
+			{name: "node2", stage: "serving", addr: "127.0.0.1:2", responds: true,
 				targets: 43, samples: 4321.5, backlog: 1155750, rss: 31_400_000, cpu: 0.034},
-			{name: "node3", stage: "leaving", page: "127.0.0.1:3", answers: true, targets: 17, samples: 1708, rss: 30_000_000, cpu: 0.02},
-			{name: "node4", stage: "starting", page: "127.0.0.1:4"},
+			{name: "node3", stage: "leaving", addr: "127.0.0.1:3", responds: true, targets: 17, samples: 1708, rss: 30_000_000, cpu: 0.02},
+			{name: "node4", stage: "starting", addr: "127.0.0.1:4"},
 		},
-		served: 2400, crashed: slips{missed: 1, doubled: 4}, hole: 2960 * time.Millisecond,
+		served: 2400, crashed: slotErrors{missed: 1, doubled: 4}, maxGap: 2960 * time.Millisecond,
 		scraped: 2404, delivered: 1500, late: 3, waiting: 901, killed: 3, rate: 5025.4, lag: 256 * time.Millisecond, down: true,
 		lines: lineCount{written: 4800, waiting: 1200, gone: 300},
 		events: []event{
@@ -41,7 +41,7 @@ func example() state {
 func TestScreenExplainsItself(t *testing.T) {
 	f := func(s state, rows int, want string) {
 		t.Helper()
-		got := s.screen(rows)
+		got := s.renderScreen(rows)
 		if diff := cmp.Diff(strings.Split(strings.Trim(want, "\n"), "\n"), got); diff != "" {
 			t.Errorf("%d rows (-want +got):\n%s", rows, diff)
 		}
@@ -49,7 +49,7 @@ func TestScreenExplainsItself(t *testing.T) {
 			t.Errorf("%d lines on %d rows", len(got), rows)
 		}
 	}
-	f(example(), 40, `
+	f(exampleState(), 40, `
   divvy demo 1m23s   60 targets; each is due every 2s at one node: a slot
   in a browser: http://127.0.0.1:2/clustering   any node answers for all
 
@@ -85,9 +85,9 @@ func TestScreenExplainsItself(t *testing.T) {
 
   a add a node   s stop the youngest   k kill the oldest   r receiver   q quit
 `)
-	broken := example()
+	broken := exampleState()
 	broken.nodes = nil
-	broken.down, broken.waiting, broken.lost, broken.planned = false, 4, 2, slips{missed: 1, doubled: 2}
+	broken.down, broken.waiting, broken.lost, broken.planned = false, 4, 2, slotErrors{missed: 1, doubled: 2}
 	f(broken, 20, `
   divvy demo 1m23s   60 targets; each is due every 2s at one node: a slot
   no node answers yet that a browser could ask
@@ -114,10 +114,10 @@ func TestScreenExplainsItself(t *testing.T) {
 
 // Without a terminal each state is a line that a script can read, after a line
 // for each thing that has happened.
-func TestLinesTellEachEventOnce(t *testing.T) {
+func TestLineDisplayPrintsEachEventOnce(t *testing.T) {
 	var out strings.Builder
 	l := &lineDisplay{w: &out}
-	s := example()
+	s := exampleState()
 	s.nodes, s.events = s.nodes[:2], s.events[:1]
 	l.show(s)
 	s.events = append(s.events, event{84 * time.Second, "node2", "serves its share"})
@@ -135,34 +135,34 @@ func TestLinesTellEachEventOnce(t *testing.T) {
 
 // The last line says what was promised, what was kept, and what a kill has cost;
 // the exit code is about the promise.
-func TestVerdictIsAboutWhatWasPromised(t *testing.T) {
+func TestSummaryAndGuarantees(t *testing.T) {
 	f := func(s state, wantText, wantErr string) {
 		t.Helper()
-		if diff := cmp.Diff(wantText, s.summary()); diff != "" {
+		if diff := cmp.Diff(wantText, s.formatSummary()); diff != "" {
 			t.Error(diff)
 		}
-		if got := fmt.Sprint(s.verdict()); got != wantErr {
+		if got := fmt.Sprint(s.checkGuarantees()); got != wantErr {
 			t.Errorf("got error %s, want %s", got, wantErr)
 		}
 	}
 	s := state{elapsed: 30 * time.Second, targets: 60, served: 890, scraped: 900, delivered: 900, lines: lineCount{written: 1800}}
 	f(s, "890 slots of 60 targets in 30s: 0 missed, 0 doubled. 900 scrapes: 900 delivered, 0 late, 0 lost.\n"+
 		"1,800 lines written, 0 lost, 0 doubled.", "<nil>")
-	s.crashed, s.killed, s.delivered, s.lines.gone = slips{missed: 1, doubled: 2}, 3, 897, 40
+	s.crashed, s.killed, s.delivered, s.lines.gone = slotErrors{missed: 1, doubled: 2}, 3, 897, 40
 	f(s, "891 slots of 60 targets in 30s: 0 missed, 0 doubled. 900 scrapes: 897 delivered, 0 late, 0 lost.\n"+
 		"1,800 lines written, 0 lost, 0 doubled.\n"+
 		"Because of killed nodes: 1 slots missed, 2 doubled, 3 scrapes not delivered.\n"+
 		"40 lines wait for nodes that have ended.", "<nil>")
-	s = state{elapsed: 30 * time.Second, targets: 60, served: 890, scraped: 900, delivered: 898, lost: 2, planned: slips{missed: 1, doubled: 5}, lines: lineCount{written: 9, lost: 1, doubled: 2}}
+	s = state{elapsed: 30 * time.Second, targets: 60, served: 890, scraped: 900, delivered: 898, lost: 2, planned: slotErrors{missed: 1, doubled: 5}, lines: lineCount{written: 9, lost: 1, doubled: 2}}
 	f(s, "891 slots of 60 targets in 30s: 1 missed, 5 doubled. 900 scrapes: 898 delivered, 0 late, 2 lost.\n"+
 		"9 lines written, 1 lost, 2 doubled.",
 		"2 scrapes are lost\n1 lines of logs are lost and 2 doubled\n1 slots were missed and 5 doubled although no node was killed")
 }
 
 // A line that is too long for the terminal would move all others.
-func TestCutKeepsCharactersWhole(t *testing.T) {
+func TestTruncateKeepsCharactersWhole(t *testing.T) {
 	for columns, want := range map[int]string{0: "", 2: "a▇", 3: "a▇b", 9: "a▇b"} {
-		if got := cut("a▇b", columns); got != want {
+		if got := truncateLine("a▇b", columns); got != want {
 			t.Errorf("%d columns: %q, want %q", columns, got, want)
 		}
 	}

@@ -24,8 +24,8 @@ type Config struct {
 
 // New returns divvy fleet. Its errors are an *Exit.
 func New(cfg Config) *cobra.Command {
-	n := &node{Default: cmp.Or(cfg.Getenv("DIVVY_ADDR"), defaultAddr)}
-	s := &session{Config: cfg, node: n}
+	client := &apiClient{Default: cmp.Or(cfg.Getenv("DIVVY_ADDR"), defaultAddr)}
+	s := &session{Config: cfg, client: client}
 	cmd := &cobra.Command{
 		Use:   "fleet",
 		Short: "See what the nodes of a cluster do, from any one of them",
@@ -35,13 +35,13 @@ func New(cfg Config) *cobra.Command {
 			"is wrong or the node could not be asked.",
 		Example: "  divvy fleet status\n" +
 			"  divvy fleet status --addr https://divvy.example:12345/ui --username me --password-file secret",
-		Args: func(cmd *cobra.Command, args []string) error { return known(cmd, args) },
+		Args: func(cmd *cobra.Command, args []string) error { return rejectUnknownCommand(cmd, args) },
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return unasked(fmt.Errorf("%w; see %s --help", err, cmd.CommandPath()))
+		return exitFailed(fmt.Errorf("%w; see %s --help", err, cmd.CommandPath()))
 	})
-	n.flags(cmd.PersistentFlags())
+	client.registerFlags(cmd.PersistentFlags())
 	cmd.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	completeFiles(cmd, "password-file", "bearer-token-file", "tls-ca", "tls-cert", "tls-key")
 	cmd.PersistentFlags().BoolVar(&s.json, "json", false, "write JSON: the answer of the node, as it is")
@@ -52,57 +52,57 @@ func New(cfg Config) *cobra.Command {
 	return cmd
 }
 
-// known refuses what is none of the commands.
-func known(cmd *cobra.Command, args []string) error {
+// rejectUnknownCommand refuses what is none of the commands.
+func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	text := fmt.Sprintf("%s knows no %q", cmd.CommandPath(), args[0])
-	if like := cmd.SuggestionsFor(args[0]); len(like) > 0 {
-		text += fmt.Sprintf("; did you mean %s?", strings.Join(like, " or "))
+	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
+		text += fmt.Sprintf("; did you mean %s?", strings.Join(suggestions, " or "))
 	}
-	return unasked(fmt.Errorf("%s; see %s --help", text, cmd.CommandPath()))
+	return exitFailed(fmt.Errorf("%s; see %s --help", text, cmd.CommandPath()))
 }
 
 // A session is one command as it runs.
 type session struct {
 	Config
-	node *node
-	json bool
+	client *apiClient
+	json   bool
 }
 
-// paper returns what the session writes on.
-func (s *session) paper() paper { return openPaper(s.Out, s.Getenv) }
+// newPrinter returns what the session writes on.
+func (s *session) newPrinter() printer { return newPrinter(s.Out, s.Getenv) }
 
-// tell asks the node, and shows the answer: as it is with --json, else by show.
+// fetchAndShow asks the node, and shows the answer: as it is with --json, else by show.
 // show also says whether all is well. It is called in both cases, so that the
 // exit code does not depend on the form of the output.
-func tell[T any](ctx context.Context, s *session, q question, show func(p paper, a answer, v T) (well bool)) error {
+func fetchAndShow[T any](ctx context.Context, s *session, q apiRequest, show func(p printer, resp apiResponse, v T) (healthy bool)) error {
 	var v T
-	a, err := s.node.ask(ctx, q, &v)
+	resp, err := s.client.getJSON(ctx, q, &v)
 	if err != nil {
 		return err
 	}
-	p := s.paper()
+	p := s.newPrinter()
 	if s.json {
-		p = paper{w: io.Discard}
-		if err := s.pass(a); err != nil {
+		p = printer{w: io.Discard}
+		if err := s.writeRawBody(resp); err != nil {
 			return err
 		}
 	}
-	if !show(p, a, v) {
-		return wrong()
+	if !show(p, resp, v) {
+		return exitUnhealthy()
 	}
 	return nil
 }
 
-// pass writes the answer as it came, and ends its last line.
-func (s *session) pass(a answer) error {
-	if !bytes.HasSuffix(a.body, []byte("\n")) {
-		a.body = append(a.body, '\n')
+// writeRawBody writes the answer as it came, and ends its last line.
+func (s *session) writeRawBody(resp apiResponse) error {
+	if !bytes.HasSuffix(resp.body, []byte("\n")) {
+		resp.body = append(resp.body, '\n')
 	}
-	if _, err := s.Out.Write(a.body); err != nil {
-		return unasked(fmt.Errorf("write the answer: %w", err))
+	if _, err := s.Out.Write(resp.body); err != nil {
+		return exitFailed(fmt.Errorf("write the answer: %w", err))
 	}
 	return nil
 }

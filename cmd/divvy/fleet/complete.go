@@ -17,27 +17,27 @@ const completeTimeout = time.Second
 // completeFiles offers names of files for some flags.
 func completeFiles(cmd *cobra.Command, flags ...string) {
 	for _, name := range flags {
-		register(cmd, name, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault))
+		registerCompletion(cmd, name, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault))
 	}
 }
 
-// complete offers values for a flag.
-func complete(cmd *cobra.Command, flag string, values []string) {
-	register(cmd, flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+// completeValues offers values for a flag.
+func completeValues(cmd *cobra.Command, flag string, values []string) {
+	registerCompletion(cmd, flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// completeKnown offers for a flag what the nodes of the fleet know.
-func (s *session) completeKnown(cmd *cobra.Command, flag string, known func(report.Node) []string) {
-	register(cmd, flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+// completeFromFleet offers for a flag what the nodes of the fleet know.
+func (s *session) completeFromFleet(cmd *cobra.Command, flag string, valuesOf func(report.Node) []string) {
+	registerCompletion(cmd, flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
 		defer cancel()
 		var f report.Fleet
-		if _, err := s.node.ask(ctx, question{path: "status"}, &f); err != nil {
+		if _, err := s.client.getJSON(ctx, apiRequest{path: "status"}, &f); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		values := map[string]bool{}
 		for _, n := range f.Nodes {
-			for _, v := range known(n) {
+			for _, v := range valuesOf(n) {
 				values[v] = true
 			}
 		}
@@ -45,8 +45,8 @@ func (s *session) completeKnown(cmd *cobra.Command, flag string, known func(repo
 	})
 }
 
-// register completes a flag by f.
-func register(cmd *cobra.Command, flag string, f cobra.CompletionFunc) {
+// registerCompletion completes a flag by f.
+func registerCompletion(cmd *cobra.Command, flag string, f cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, f); err != nil {
 		panic("BUG: " + err.Error())
 	}

@@ -15,20 +15,20 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// pollEvery is how often events are asked for while they are followed.
-const pollEvery = 2 * time.Second
+// pollInterval is how often events are asked for while they are followed.
+const pollInterval = 2 * time.Second
 
-// An events command reads what happened.
-type events struct {
+// An eventsCommand command reads what happened.
+type eventsCommand struct {
 	*session
-	since  time.Duration // how far back; 0: as far as nodes remember
-	follow bool
-	every  time.Duration // between two questions while following
+	since    time.Duration // how far back; 0: as far as nodes remember
+	follow   bool
+	interval time.Duration // between two questions while following
 }
 
 // newEvents returns divvy fleet events.
 func newEvents(s *session) *cobra.Command {
-	e := &events{session: s, every: pollEvery}
+	e := &eventsCommand{session: s, interval: pollInterval}
 	cmd := &cobra.Command{
 		Use:   "events",
 		Short: "List nodes that joined, left or died, and targets that moved",
@@ -36,10 +36,10 @@ func newEvents(s *session) *cobra.Command {
 			"or came back, and configurations that were loaded or refused. MOVED is how many targets changed hands.\n" +
 			"Times are in UTC.",
 		Example: "  divvy fleet events --since 1h\n  divvy fleet events --follow",
-		Args:    exactly(0, "no arguments"),
+		Args:    requireArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if e.since < 0 {
-				return unasked(fmt.Errorf("--since %s is negative", e.since))
+				return exitFailed(fmt.Errorf("--since %s is negative", e.since))
 			}
 			return e.run(cmd.Context())
 		},
@@ -50,23 +50,23 @@ func newEvents(s *session) *cobra.Command {
 }
 
 // run lists events once, or until ctx is done or a signal comes.
-func (e *events) run(ctx context.Context) error {
-	var got chronicle
-	a, err := e.node.ask(ctx, question{path: "events"}, &got)
+func (e *eventsCommand) run(ctx context.Context) error {
+	var got eventList
+	resp, err := e.client.getJSON(ctx, apiRequest{path: "events"}, &got)
 	if err != nil {
 		return err
 	}
 	if e.json && !e.follow && e.since == 0 {
-		return e.pass(a)
+		return e.writeRawBody(resp)
 	}
-	news := got.after(a.at, e.since)
+	selected := got.filterRecent(resp.at, e.since)
 	switch {
 	case e.json && e.follow:
-		writeEach(e.Out, news)
+		writeJSONLines(e.Out, selected)
 	case e.json:
-		return unasked(json.NewEncoder(e.Out).Encode(news.raws()))
+		return exitFailed(json.NewEncoder(e.Out).Encode(selected.rawMessages()))
 	default:
-		e.show(a.at, news)
+		e.showTable(resp.at, selected)
 	}
 	if !e.follow {
 		return nil
@@ -77,62 +77,62 @@ func (e *events) run(ctx context.Context) error {
 	return nil
 }
 
-// show shows events as a table.
-func (e *events) show(now time.Time, news chronicle) {
-	p := e.paper()
-	if len(news) == 0 {
-		p.line("nothing has happened%s", within(e.since))
+// showTable shows events as a table.
+func (e *eventsCommand) showTable(now time.Time, selected eventList) {
+	p := e.newPrinter()
+	if len(selected) == 0 {
+		p.printLine("nothing has happened%s", describeWindow(e.since))
 		return
 	}
 	t := table{columns: eventColumns()}
-	for _, n := range news {
-		t.add(eventRow(now, n.Event)...)
+	for _, n := range selected {
+		t.addRow(eventRow(now, n.Event)...)
 	}
 	t.write(p)
 }
 
-// within says how far back was looked.
-func within(since time.Duration) string {
+// describeWindow says how far back was looked.
+func describeWindow(since time.Duration) string {
 	if since == 0 {
 		return " that nodes remember"
 	}
-	return " in the last " + span(since)
+	return " in the last " + formatDuration(since)
 }
 
 // eventColumns are those of eventRow.
 func eventColumns() []column {
 	return []column{
-		{title: "TIME"}, {title: "AGO"}, {title: "NODE", least: 8}, {title: "EVENT"}, {title: "MOVED", right: true}, {title: "", least: 20},
+		{title: "TIME"}, {title: "AGO"}, {title: "NODE", minWidth: 8}, {title: "EVENT"}, {title: "MOVED", right: true}, {title: "", minWidth: 20},
 	}
 }
 
 // eventRow returns the row of an event.
 func eventRow(now time.Time, e report.Event) []cell {
-	row := cells(human.Clock(now, e.At), ago(now, e.At), e.Node, e.Kind, moved(e.Moved), e.Text)
+	row := newRow(human.Clock(now, e.At), formatAgo(now, e.At), e.Node, e.Kind, formatMoved(e.Moved), e.Text)
 	switch e.Kind {
 	case "died", "conflict", "refused", "fenced":
-		row[3].tone = bad
+		row[3].style = bad
 	}
 	return row
 }
 
-// moved returns how many targets changed hands; nothing if that is not known.
-func moved(n int) string {
+// formatMoved returns how many targets changed hands; nothing if that is not known.
+func formatMoved(n int) string {
 	if n < 0 {
 		return ""
 	}
-	return number(n)
+	return formatNumber(n)
 }
 
 // poll shows what happens from now on, each event once. A node that gives no
 // answer is asked again: what happens to it is of interest.
-func (e *events) poll(ctx context.Context, seen chronicle) {
-	known := map[happening]bool{}
+func (e *eventsCommand) poll(ctx context.Context, seen eventList) {
+	known := map[eventKey]bool{}
 	for _, s := range seen {
-		known[s.happening()] = true
+		known[s.key()] = true
 	}
-	silent := false
-	ticker := time.NewTicker(e.every)
+	failing := false
+	ticker := time.NewTicker(e.interval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -140,85 +140,85 @@ func (e *events) poll(ctx context.Context, seen chronicle) {
 			return
 		case <-ticker.C:
 		}
-		var got chronicle
-		a, err := e.node.ask(ctx, question{path: "events"}, &got)
+		var got eventList
+		resp, err := e.client.getJSON(ctx, apiRequest{path: "events"}, &got)
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil && !silent {
+		if err != nil && !failing {
 			fmt.Fprintln(e.Err, err)
 		}
-		if silent = err != nil; silent {
+		if failing = err != nil; failing {
 			continue
 		}
-		e.report(a.at, got.without(known))
+		e.showRows(resp.at, got.filterNew(known))
 	}
 }
 
-// report shows events as they come, without knowing how wide the next are.
-func (e *events) report(now time.Time, news chronicle) {
+// showRows shows events as they come, without knowing how wide the next are.
+func (e *eventsCommand) showRows(now time.Time, selected eventList) {
 	if e.json {
-		writeEach(e.Out, news)
+		writeJSONLines(e.Out, selected)
 		return
 	}
-	p := e.paper()
-	for _, n := range news {
+	p := e.newPrinter()
+	for _, n := range selected {
 		row := eventRow(now, n.Event)
-		kind := p.tinted(row[3].tone, inCell(fmt.Sprintf("%-9s", row[3].text)))
-		p.raw(fmt.Sprintf("%s  %-12s  %s  %6s  %s", row[0].text, inCell(row[2].text), kind, row[4].text, inCell(row[5].text)))
+		kind := p.applyStyle(row[3].style, sanitiseLine(fmt.Sprintf("%-9s", row[3].text)))
+		p.printRaw(fmt.Sprintf("%s  %-12s  %s  %6s  %s", row[0].text, sanitiseLine(row[2].text), kind, row[4].text, sanitiseLine(row[5].text)))
 	}
 }
 
-// A chronicle is events, the latest last.
-type chronicle []told
+// An eventList is events, the latest last.
+type eventList []rawEvent
 
-// told is an event with the JSON that it came as.
-type told struct {
+// rawEvent is an event with the JSON that it came as.
+type rawEvent struct {
 	report.Event
 	raw json.RawMessage
 }
 
 // UnmarshalJSON keeps the text beside what it means.
-func (t *told) UnmarshalJSON(text []byte) error {
+func (t *rawEvent) UnmarshalJSON(text []byte) error {
 	t.raw = append(t.raw[:0], text...)
 	return json.Unmarshal(text, &t.Event)
 }
 
-// A happening is what makes an event the same, whoever tells it.
-type happening struct {
+// An eventKey is what makes an event the same, whoever tells it.
+type eventKey struct {
 	at               int64 // Unix ns
 	node, kind, text string
 }
 
-func (t told) happening() happening {
-	return happening{t.At.UnixNano(), t.Node, t.Kind, t.Text}
+func (t rawEvent) key() eventKey {
+	return eventKey{t.At.UnixNano(), t.Node, t.Kind, t.Text}
 }
 
-// after returns the events of the last while; of all time if that is 0.
-func (c chronicle) after(now time.Time, while time.Duration) chronicle {
-	news := chronicle{}
+// filterRecent returns the events of the last while; of all time if that is 0.
+func (c eventList) filterRecent(now time.Time, window time.Duration) eventList {
+	selected := eventList{}
 	for _, t := range c {
-		if while == 0 || t.At.After(now.Add(-while)) {
-			news = append(news, t)
+		if window == 0 || t.At.After(now.Add(-window)) {
+			selected = append(selected, t)
 		}
 	}
-	return news
+	return selected
 }
 
-// without returns the events that are not known, and makes them known.
-func (c chronicle) without(known map[happening]bool) chronicle {
-	var news chronicle
+// filterNew returns the events that are not known, and makes them known.
+func (c eventList) filterNew(known map[eventKey]bool) eventList {
+	var selected eventList
 	for _, t := range c {
-		if !known[t.happening()] {
-			known[t.happening()] = true
-			news = append(news, t)
+		if !known[t.key()] {
+			known[t.key()] = true
+			selected = append(selected, t)
 		}
 	}
-	return news
+	return selected
 }
 
-// raws returns the events as they came.
-func (c chronicle) raws() []json.RawMessage {
+// rawMessages returns the events as they came.
+func (c eventList) rawMessages() []json.RawMessage {
 	list := make([]json.RawMessage, len(c))
 	for i, t := range c {
 		list[i] = t.raw
@@ -226,9 +226,9 @@ func (c chronicle) raws() []json.RawMessage {
 	return list
 }
 
-// writeEach writes events one on each line, as they came.
-func writeEach(w io.Writer, news chronicle) {
-	for _, t := range news {
+// writeJSONLines writes events one on each line, as they came.
+func writeJSONLines(w io.Writer, selected eventList) {
+	for _, t := range selected {
 		fmt.Fprintf(w, "%s\n", t.raw)
 	}
 }

@@ -24,28 +24,28 @@ func (e *Exit) Unwrap() error { return e.Err }
 
 // Codes of an Exit.
 const (
-	codeWrong   = 1
-	codeUnasked = 2
+	codeUnhealthy = 1
+	codeFailed    = 2
 )
 
-// wrong ends a command whose output has said what is wrong with the fleet.
-func wrong() error { return &Exit{Code: codeWrong} }
+// exitUnhealthy ends a command whose output has said what is wrong with the fleet.
+func exitUnhealthy() error { return &Exit{Code: codeUnhealthy} }
 
-// unasked ends a command that could not do what it was asked to.
-func unasked(err error) error {
+// exitFailed ends a command that could not do what it was asked to.
+func exitFailed(err error) error {
 	var exit *Exit
 	if err == nil || errors.As(err, &exit) {
 		return err
 	}
-	return &Exit{Code: codeUnasked, Err: err}
+	return &Exit{Code: codeFailed, Err: err}
 }
 
-// exactly accepts n arguments, and says what they are.
-func exactly(n int, what string) cobra.PositionalArgs {
+// requireArgs accepts n arguments, and says what they are.
+func requireArgs(n int, want string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == n {
 			return nil
 		}
-		return unasked(fmt.Errorf("%s takes %s, got %d arguments; see %s --help", cmd.CommandPath(), what, len(args), cmd.CommandPath()))
+		return exitFailed(fmt.Errorf("%s takes %s, got %d arguments; see %s --help", cmd.CommandPath(), want, len(args), cmd.CommandPath()))
 	}
 }

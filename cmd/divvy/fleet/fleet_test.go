@@ -49,7 +49,7 @@ func TestSessions(t *testing.T) {
 
 // The stored answers are ones that a node could give: they have no field that
 // the API has not.
-func TestStoredAnswersAreOfTheAPI(t *testing.T) {
+func TestStoredResponsesMatchTheAPI(t *testing.T) {
 	f := func(name string, v any) {
 		t.Helper()
 		files, err := filepath.Glob("testdata/api/*/" + name + ".json")
@@ -89,28 +89,28 @@ func FuzzAnswerIsShownOrRefused(f *testing.F) {
 		}
 		f.Add(text)
 	}
-	p := paper{w: io.Discard, columns: 80, colours: true}
+	p := printer{w: io.Discard, columns: 80, colours: true}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		a := answer{body: text, at: now}
+		resp := apiResponse{body: text, at: now}
 		var fleet report.Fleet
 		if json.Unmarshal(text, &fleet) == nil {
-			showStatus(p, a, fleet)
-			showCoverage(p, a, fleet)
+			showStatus(p, resp, fleet)
+			showCoverage(p, resp, fleet)
 		}
 		var page report.Page
 		if json.Unmarshal(text, &page) == nil {
-			showTargets(p, a, page)
-			showOwners(p, a, "x", page)
+			showTargets(p, resp, page)
+			showOwners(p, resp, "x", page)
 		}
 		var logs report.LogPage
 		if json.Unmarshal(text, &logs) == nil {
-			showLogs(p, a, logs)
+			showLogs(p, resp, logs)
 		}
-		var happened chronicle
-		if json.Unmarshal(text, &happened) == nil {
-			e := &events{session: &session{Config: Config{Out: io.Discard}}}
-			e.report(now, happened.after(now, time.Hour))
-			e.show(now, happened)
+		var list eventList
+		if json.Unmarshal(text, &list) == nil {
+			e := &eventsCommand{session: &session{Config: Config{Out: io.Discard}}}
+			e.showRows(now, list.filterRecent(now, time.Hour))
+			e.showTable(now, list)
 		}
 	})
 }
@@ -127,22 +127,22 @@ func TestEachCommandHasAnExample(t *testing.T) {
 
 // A shell is one session.
 type shell struct {
-	t      *testing.T
-	root   string
-	addr   string
-	guard  [2]string
-	prefix string
-	asked  string
+	t           *testing.T
+	root        string
+	addr        string
+	credentials [2]string
+	prefix      string
+	lastRequest string
 }
 
 func (s *shell) run(c script.Command) string {
 	switch c.Words[0] {
 	case "node":
-		s.serve(c.Words[1])
+		s.startNode(c.Words[1])
 		s.prefix = strings.Join(c.Words[2:], "")
 		return ""
 	case "guard":
-		s.guard = [2]string{c.Words[1], c.Words[2]}
+		s.credentials = [2]string{c.Words[1], c.Words[2]}
 		return ""
 	case "file":
 		if err := os.WriteFile(c.Words[1], []byte(c.Input), 0o600); err != nil {
@@ -150,40 +150,40 @@ func (s *shell) run(c script.Command) string {
 		}
 		return ""
 	case "asked":
-		return s.asked + "\n"
+		return s.lastRequest + "\n"
 	case "fleet":
-		return s.fleet(c.Words)
+		return s.runFleet(c.Words)
 	case "divvy":
-		return s.fleet(c.Words[1:])
+		return s.runFleet(c.Words[1:])
 	}
 	s.t.Fatalf("unknown command %q", c.Words[0])
 	return ""
 }
 
-// serve starts a node that answers as it is stored.
-func (s *shell) serve(name string) {
+// startNode starts a node that answers as it is stored.
+func (s *shell) startNode(name string) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.asked = r.URL.RequestURI()
+		s.lastRequest = r.URL.RequestURI()
 		w.Header().Set("Date", now.Format(http.TimeFormat))
 		user, password, _ := r.BasicAuth()
-		what, ok := strings.CutPrefix(r.URL.Path, s.prefix+"/api/v0/fleet/")
+		route, ok := strings.CutPrefix(r.URL.Path, s.prefix+"/api/v0/fleet/")
 		switch {
-		case s.guard != [2]string{user, password}:
+		case s.credentials != [2]string{user, password}:
 			http.Error(w, "Unauthorized", http.StatusUnauthorized)
 		case !ok:
 			http.NotFound(w, r)
 		case r.URL.Query().Get("l") == "{":
 			http.Error(w, "selector {: the closing brace is missing", http.StatusBadRequest)
 		default:
-			http.ServeFile(w, r, filepath.Join(s.root, name, what+".json"))
+			http.ServeFile(w, r, filepath.Join(s.root, name, route+".json"))
 		}
 	}))
 	s.t.Cleanup(node.Close)
 	s.addr = strings.TrimPrefix(node.URL, "http://")
 }
 
-// fleet runs divvy fleet and returns what it shows, with $ADDR for the address.
-func (s *shell) fleet(args []string) string {
+// runFleet runs divvy fleet and returns what it shows, with $ADDR for the address.
+func (s *shell) runFleet(args []string) string {
 	var out bytes.Buffer
 	for i := range args {
 		args[i] = strings.ReplaceAll(args[i], "$ADDR", s.addr)

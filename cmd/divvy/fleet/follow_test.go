@@ -11,18 +11,18 @@ import (
 	"time"
 )
 
-// A pad is written by a command and watched by a test.
-type pad struct {
-	mu   sync.Mutex
-	text strings.Builder
-	seen func(text string)
+// A watchedBuffer is written by a command and watched by a test.
+type watchedBuffer struct {
+	mu      sync.Mutex
+	text    strings.Builder
+	onWrite func(text string)
 }
 
-func (p *pad) Write(b []byte) (int, error) {
+func (p *watchedBuffer) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.text.Write(b)
-	p.seen(p.text.String())
+	p.onWrite(p.text.String())
 	return len(b), nil
 }
 
@@ -34,17 +34,17 @@ func TestFollowListsEachEventOnce(t *testing.T) {
 	event := func(node, seen string) string {
 		return fmt.Sprintf(`{"at":"2026-01-01T11:59:00Z","seen":%q,"node":%q,"kind":"joined","text":"%s serves","moved":1}`, seen, node, node)
 	}
-	answers := []string{
+	responses := []string{
 		"[" + event("a", "a") + "]",
 		"[" + event("a", "b") + "," + event("b", "b") + "]",
 		"",
 		"[" + event("a", "a") + "," + event("b", "b") + "," + event("c", "a") + "]",
 	}
-	asked := 0
+	requests := 0
 	stub := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Date", now.Format(http.TimeFormat))
-		text := answers[min(asked, len(answers)-1)]
-		asked++
+		text := responses[min(requests, len(responses)-1)]
+		requests++
 		if text == "" {
 			http.Error(w, "starting", http.StatusServiceUnavailable)
 			return
@@ -52,17 +52,17 @@ func TestFollowListsEachEventOnce(t *testing.T) {
 		fmt.Fprint(w, text)
 	}))
 	defer stub.Close()
-	out := &pad{seen: func(text string) {
+	out := &watchedBuffer{onWrite: func(text string) {
 		if strings.Contains(text, "c serves") {
 			cancel()
 		}
 	}}
-	errs := &pad{seen: func(string) {}}
+	errs := &watchedBuffer{onWrite: func(string) {}}
 	s := &session{
 		Config: Config{Out: out, Err: errs, Getenv: func(string) string { return "" }},
-		node:   &node{Addr: stub.URL, Timeout: 10 * time.Second},
+		client: &apiClient{Addr: stub.URL, Timeout: 10 * time.Second},
 	}
-	e := &events{session: s, follow: true, every: time.Millisecond}
+	e := &eventsCommand{session: s, follow: true, interval: time.Millisecond}
 	if err := e.run(ctx); err != nil {
 		t.Fatal(err)
 	}

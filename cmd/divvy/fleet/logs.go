@@ -28,15 +28,15 @@ func newLogs(s *session) *cobra.Command {
 		Example: "  divvy fleet logs\n" +
 			"  divvy fleet logs -q shop/cart\n" +
 			"  divvy fleet logs --state failing --limit 0 --json | jq -r '.sources[].name'",
-		Args: exactly(0, "no arguments, but a part of a name with -q"),
+		Args: requireArgs(0, "no arguments, but a part of a name with -q"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case q.State != "" && !slices.Contains(status.SourceStates[:], q.State):
-				return unasked(fmt.Errorf("--state %q is none of %s", q.State, strings.Join(status.SourceStates[:], ", ")))
+				return exitFailed(fmt.Errorf("--state %q is none of %s", q.State, strings.Join(status.SourceStates[:], ", ")))
 			case q.Limit < 0:
-				return unasked(fmt.Errorf("--limit %d is negative; 0 lists all", q.Limit))
+				return exitFailed(fmt.Errorf("--limit %d is negative; 0 lists all", q.Limit))
 			}
-			return tell(cmd.Context(), s, question{"logs", logParams(q)}, showLogs)
+			return fetchAndShow(cmd.Context(), s, apiRequest{"logs", logParams(q)}, showLogs)
 		},
 	}
 	fs := cmd.Flags()
@@ -45,8 +45,8 @@ func newLogs(s *session) *cobra.Command {
 	fs.StringVar(&q.Node, "node", q.Node, "`node` that reads them")
 	fs.StringVar(&q.State, "state", q.State, "`state`: failing, behind, current or closed")
 	fs.IntVar(&q.Limit, "limit", q.Limit, "`number` of logs to list; 0 all")
-	complete(cmd, "state", status.SourceStates[:])
-	s.completeKnown(cmd, "node", nameOf)
+	completeValues(cmd, "state", status.SourceStates[:])
+	s.completeFromFleet(cmd, "node", nameOf)
 	return cmd
 }
 
@@ -66,62 +66,62 @@ func logParams(q report.LogQuery) url.Values {
 }
 
 // showLogs shows the logs as a table, and what of them was not passed on.
-func showLogs(p paper, a answer, page report.LogPage) (well bool) {
-	p.line("%s", countedLogs(page))
+func showLogs(p printer, resp apiResponse, page report.LogPage) (healthy bool) {
+	p.printLine("%s", formatLogCounts(page))
 	p.warnSilent(page.Silent)
 	for _, u := range page.Unread {
-		p.say(bad, "%s", u.Describe())
+		p.printStyled(bad, "%s", u.Describe())
 	}
 	for _, l := range page.Losses {
 		if !l.Wanted {
-			p.line("%s on %s: %s %s %s", l.Component, strings.Join(l.Nodes, ", "), human.Count(l.Count), l.Units(), l.Text())
+			p.printLine("%s on %s: %s %s %s", l.Component, strings.Join(l.Nodes, ", "), human.Count(l.Count), l.Units(), l.Text())
 		}
 	}
 	if len(page.Sources) == 0 {
 		return true
 	}
-	p.line("")
+	p.printLine("")
 	t := table{columns: []column{
-		{title: "NODE", least: 8}, {title: "STATE"}, {title: "SINCE"}, {title: "BEHIND", right: true},
-		{title: "WAITING", right: true}, {title: "LINES", right: true}, {title: "LOG", least: 24, tail: true},
-		{title: "COMPONENT", least: 12, tail: true}, {title: "REASON", least: 20},
+		{title: "NODE", minWidth: 8}, {title: "STATE"}, {title: "SINCE"}, {title: "BEHIND", right: true},
+		{title: "WAITING", right: true}, {title: "LINES", right: true}, {title: "LOG", minWidth: 24, keepTail: true},
+		{title: "COMPONENT", minWidth: 12, keepTail: true}, {title: "REASON", minWidth: 20},
 	}}
 	for _, s := range page.Sources {
-		t.add(logRow(a.at, s)...)
+		t.addRow(logRow(resp.at, s)...)
 	}
 	t.write(p)
 	return true
 }
 
-// countedLogs says how many logs there are, in which state, and how many are shown.
-func countedLogs(page report.LogPage) string {
-	text := count(page.Sum.Sources, "log")
+// formatLogCounts says how many logs there are, in which state, and how many are shown.
+func formatLogCounts(page report.LogPage) string {
+	text := formatCount(page.Sum.Sources, "log")
 	if page.Sum.Sources != page.Total {
-		text += " of " + number(page.Total)
+		text += " of " + formatNumber(page.Total)
 	}
 	var states []string
 	for _, state := range status.SourceStates {
 		if n := page.Counts[state]; n > 0 {
-			states = append(states, number(n)+" "+state)
+			states = append(states, formatNumber(n)+" "+state)
 		}
 	}
 	if len(states) > 1 && page.Sum.Sources == page.Total {
 		text += ": " + strings.Join(states, ", ")
 	}
 	if shown := len(page.Sources); shown < page.Sum.Sources {
-		text += fmt.Sprintf("; the first %s are shown, --limit 0 shows all", number(shown))
+		text += fmt.Sprintf("; the first %s are shown, --limit 0 shows all", formatNumber(shown))
 	}
 	return text
 }
 
 // logRow returns the row of a log. Logs that nodes do not share have no date.
 func logRow(now time.Time, s report.LogSource) []cell {
-	row := cells(s.Node, s.State, "", "", "", human.Count(s.Lines), s.Name, s.Component, s.Err)
+	row := newRow(s.Node, s.State, "", "", "", human.Count(s.Lines), s.Name, s.Component, s.Err)
 	if !s.Since.IsZero() {
-		row[2].text = ago(now, s.Since)
+		row[2].text = formatAgo(now, s.Since)
 	}
 	if s.Lag >= time.Second { // lines come in numbers
-		row[3].text = span(s.Lag.Truncate(time.Second))
+		row[3].text = formatDuration(s.Lag.Truncate(time.Second))
 	}
 	if s.Bytes > 0 {
 		row[4].text = human.Bytes(s.Bytes)
@@ -130,7 +130,7 @@ func logRow(now time.Time, s report.LogSource) []cell {
 		row[8].text = s.Skipped
 	}
 	if s.State == status.SourceFailing {
-		row[1].tone, row[8].tone = bad, bad
+		row[1].style, row[8].style = bad, bad
 	}
 	return row
 }

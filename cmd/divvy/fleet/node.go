@@ -24,11 +24,11 @@ import (
 // defaultAddr is where divvy run listens if nothing is said.
 const defaultAddr = "127.0.0.1:12345"
 
-// maxAnswer bounds what is read of an answer, in bytes.
-const maxAnswer = 1 << 30
+// maxResponseBytes bounds what is read of an answer, in bytes.
+const maxResponseBytes = 1 << 30
 
-// A node is the one that is asked, and how. Flags write into it.
-type node struct {
+// An apiClient is the one that is asked, and how. Flags write into it.
+type apiClient struct {
 	Addr            string // host, host:port, or a URL with the prefix of the pages; empty: Default
 	Default         string
 	Username        string
@@ -40,9 +40,9 @@ type node struct {
 	Timeout         time.Duration
 }
 
-// flags binds n to fs. There is none for a password: all users of a machine see
+// registerFlags binds n to fs. There is none for a password: all users of a machine see
 // the arguments of its processes.
-func (n *node) flags(fs *pflag.FlagSet) {
+func (n *apiClient) registerFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&n.Addr, "addr", n.Addr, "`host:port` or URL of the node to ask; default: the environment variable DIVVY_ADDR, else "+defaultAddr)
 	fs.StringVar(&n.Username, "username", n.Username, "`name` for a node that asks for one")
 	fs.StringVar(&n.PasswordFile, "password-file", n.PasswordFile, "`file` with the password for --username")
@@ -55,51 +55,51 @@ func (n *node) flags(fs *pflag.FlagSet) {
 	fs.DurationVar(&n.Timeout, "timeout", 10*time.Second, "how long to wait for the answer")
 }
 
-// A question is a path of the API with its parameters.
-type question struct {
+// An apiRequest is a path of the API with its parameters.
+type apiRequest struct {
 	path   string // below /api/v0/fleet/
 	params url.Values
 }
 
-// An answer is what a node said.
-type answer struct {
+// An apiResponse is what a node said.
+type apiResponse struct {
 	body []byte
 	at   time.Time // by the node's clock
 }
 
-// ask asks the node and reads the answer into v. Its errors are an *Exit that
+// getJSON asks the node and reads the answer into v. Its errors are an *Exit that
 // says where it asked, what went wrong, and what can be done.
-func (n *node) ask(ctx context.Context, q question, v any) (a answer, err error) {
+func (n *apiClient) getJSON(ctx context.Context, q apiRequest, v any) (result apiResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
 	defer cancel()
-	err = n.request(ctx, q, func(resp *http.Response) (err error) {
-		a, err = readAnswer(resp, v)
+	err = n.doRequest(ctx, q, func(resp *http.Response) (err error) {
+		result, err = readResponse(resp, v)
 		return err
 	})
-	return a, err
+	return result, err
 }
 
-// request passes the response to read. The timeout applies only until the response begins.
-func (n *node) request(ctx context.Context, q question, read func(*http.Response) error) error {
+// doRequest passes the response to read. The timeout applies only until the response begins.
+func (n *apiClient) doRequest(ctx context.Context, q apiRequest, read func(*http.Response) error) error {
 	base, err := parseAddr(cmp.Or(n.Addr, n.Default))
 	if err != nil {
-		return unasked(err)
+		return exitFailed(err)
 	}
-	client, err := n.client()
+	client, err := n.newHTTPClient()
 	if err != nil {
-		return unasked(err)
+		return exitFailed(err)
 	}
 	defer client.CloseIdleConnections()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timeout := time.AfterFunc(n.Timeout, func() { cancel(context.DeadlineExceeded) })
-	resp, err := send(ctx, client, base, q)
+	resp, err := sendRequest(ctx, client, base, q)
 	if timeout.Stop(); err == nil {
 		defer resp.Body.Close()
 		err = read(resp)
 	}
 	if err != nil {
-		return unasked(fmt.Errorf("ask %s: %w", base.Redacted(), n.explain(err)))
+		return exitFailed(fmt.Errorf("ask %s: %w", base.Redacted(), n.addRemedy(err)))
 	}
 	return nil
 }
@@ -125,8 +125,8 @@ func parseAddr(addr string) (*url.URL, error) {
 	return u, nil
 }
 
-// client returns a client that shows what the flags name.
-func (n *node) client() (*http.Client, error) {
+// newHTTPClient returns a client that shows what the flags name.
+func (n *apiClient) newHTTPClient() (*http.Client, error) {
 	if (n.PasswordFile == "") != (n.Username == "") {
 		return nil, errors.New("--username and --password-file go together; give both or none")
 	}
@@ -146,13 +146,13 @@ func (n *node) client() (*http.Client, error) {
 	return promconfig.NewClientFromConfig(cfg, "divvy fleet")
 }
 
-// A refusal is an answer that is no answer.
-type refusal struct {
+// A statusError is an answer that is no answer.
+type statusError struct {
 	status int
 	text   string // first line of the body
 }
 
-func (r *refusal) Error() string {
+func (r *statusError) Error() string {
 	if r.text == "" {
 		return "it answers " + statusText(r.status)
 	}
@@ -164,8 +164,8 @@ func statusText(status int) string {
 	return strings.TrimSpace(fmt.Sprintf("%d %s", status, http.StatusText(status)))
 }
 
-// send sends one request, and returns a response with status 200 or an error such as a *refusal.
-func send(ctx context.Context, client *http.Client, base *url.URL, q question) (*http.Response, error) {
+// sendRequest sends one request, and returns a response with status 200 or an error such as a *refusal.
+func sendRequest(ctx context.Context, client *http.Client, base *url.URL, q apiRequest) (*http.Response, error) {
 	u := *base
 	u.Path += "/api/v0/fleet/" + q.path
 	u.RawQuery = q.params.Encode()
@@ -180,47 +180,47 @@ func send(ctx context.Context, client *http.Client, base *url.URL, q question) (
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	text, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
-	return nil, &refusal{resp.StatusCode, text}
+	return nil, &statusError{resp.StatusCode, text}
 }
 
-// readAnswer decodes a response into v.
-func readAnswer(resp *http.Response, v any) (answer, error) {
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+// readResponse decodes a response into v.
+func readResponse(resp *http.Response, v any) (apiResponse, error) {
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return answer{}, err
+		return apiResponse{}, err
 	}
 	if err := json.Unmarshal(body, v); err != nil {
-		return answer{}, fmt.Errorf("the answer is not what a divvy node says (%w); name another address with --addr", err)
+		return apiResponse{}, fmt.Errorf("the answer is not what a divvy node says (%w); name another address with --addr", err)
 	}
-	a := answer{body: body, at: time.Now()}
+	result := apiResponse{body: body, at: time.Now()}
 	if at, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
-		a.at = at
+		result.at = at
 	}
-	return a, nil
+	return result, nil
 }
 
-// explain returns err with what can be done about it.
-func (n *node) explain(err error) error {
+// addRemedy returns err with what can be done about it.
+func (n *apiClient) addRemedy(err error) error {
 	var outer *url.Error
 	if errors.As(err, &outer) {
 		err = outer.Err // the URL is said already
 	}
-	if remedy := n.remedy(err); remedy != "" {
+	if remedy := n.suggestRemedy(err); remedy != "" {
 		return fmt.Errorf("%w; %s", err, remedy)
 	}
 	return err
 }
 
-// remedy says what can be done about an error, or nothing.
-func (n *node) remedy(err error) string {
-	var refused *refusal
+// suggestRemedy says what can be done about an error, or nothing.
+func (n *apiClient) suggestRemedy(err error) string {
+	var statusErr *statusError
 	var name *net.DNSError
 	var authority x509.UnknownAuthorityError
 	var hostname x509.HostnameError
 	var record tls.RecordHeaderError
 	switch {
-	case errors.As(err, &refused):
-		return refused.remedy()
+	case errors.As(err, &statusErr):
+		return statusErr.suggestRemedy()
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "start divvy there, or name another node with --addr or DIVVY_ADDR"
 	case errors.As(err, &name):
@@ -239,8 +239,8 @@ func (n *node) remedy(err error) string {
 	return ""
 }
 
-// remedy says what can be done about a refusal, or nothing.
-func (r *refusal) remedy() string {
+// suggestRemedy says what can be done about a refusal, or nothing.
+func (r *statusError) suggestRemedy() string {
 	switch {
 	case strings.HasPrefix(r.text, "live debugging is off"):
 		return ""

@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// said runs divvy fleet coverage with args and fails the test unless it ends with
+// checkOutput runs divvy fleet coverage with args and fails the test unless it ends with
 // code and says want.
-func said(t *testing.T, code int, want string, args ...string) {
+func checkOutput(t *testing.T, code int, want string, args ...string) {
 	t.Helper()
 	var out bytes.Buffer
 	got := execute(t, &out, "", append([]string{"fleet", "coverage"}, args...))
@@ -23,8 +23,8 @@ func said(t *testing.T, code int, want string, args ...string) {
 	}
 }
 
-// answering is a node with nothing to share out.
-var answering = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+// statusHandler is a node with nothing to share out.
+var statusHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/api/v0/fleet/status" && r.Header.Get("Authorization") == "Bearer token" {
 		w.Write([]byte(`{"nodes":[{"name":"a"}]}`))
 		return
@@ -32,8 +32,8 @@ var answering = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, "no", http.StatusForbidden)
 })
 
-func TestCertificateIsVerifiedAndATokenShown(t *testing.T) {
-	node := httptest.NewUnstartedServer(answering)
+func TestCertificateIsVerifiedAndTokenSent(t *testing.T) {
+	node := httptest.NewUnstartedServer(statusHandler)
 	node.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // handshakes are to fail
 	node.StartTLS()
 	defer node.Close()
@@ -48,27 +48,27 @@ func TestCertificateIsVerifiedAndATokenShown(t *testing.T) {
 	ca := file("ca", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: node.Certificate().Raw}))
 	token := file("token", []byte("token\n"))
 	addr := "--addr=" + node.URL
-	said(t, 2, "name the authority that signed its certificate with --tls-ca", addr)
-	said(t, 2, "say what name to expect with --tls-server-name", addr, "--tls-ca", ca, "--tls-server-name", "elsewhere")
-	said(t, 2, "403 Forbidden: no; give --username and --password-file, or --bearer-token-file", addr, "--tls-ca", ca)
-	said(t, 0, "all is well: 1 node", addr, "--tls-ca", ca, "--bearer-token-file", token)
-	said(t, 0, "all is well: 1 node", addr, "--tls-insecure-skip-verify", "--bearer-token-file", token)
+	checkOutput(t, 2, "name the authority that signed its certificate with --tls-ca", addr)
+	checkOutput(t, 2, "say what name to expect with --tls-server-name", addr, "--tls-ca", ca, "--tls-server-name", "elsewhere")
+	checkOutput(t, 2, "403 Forbidden: no; give --username and --password-file, or --bearer-token-file", addr, "--tls-ca", ca)
+	checkOutput(t, 0, "all is well: 1 node", addr, "--tls-ca", ca, "--bearer-token-file", token)
+	checkOutput(t, 0, "all is well: 1 node", addr, "--tls-insecure-skip-verify", "--bearer-token-file", token)
 }
 
-func TestNodeThatHangsIsNotWaitedFor(t *testing.T) {
+func TestRequestTimesOut(t *testing.T) {
 	done := make(chan struct{})
 	node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-done }))
 	defer node.Close()
 	defer close(done)
-	said(t, 2, "no answer came within --timeout 50ms", "--addr", node.URL, "--timeout", "50ms")
+	checkOutput(t, 2, "no answer came within --timeout 50ms", "--addr", node.URL, "--timeout", "50ms")
 }
 
-func TestAnswerOfSomethingElseIsRefused(t *testing.T) {
+func TestInvalidResponseIsRejected(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Write([]byte(text)) }))
 		defer page.Close()
-		said(t, 2, want, "--addr", page.URL)
+		checkOutput(t, 2, want, "--addr", page.URL)
 	}
 	f("<html>", "the answer is not what a divvy node says")
 	f("", "the answer is not what a divvy node says")

@@ -26,27 +26,27 @@ func newOwner(s *session) *cobra.Command {
 		Example: "  divvy fleet owner http://10.0.0.7:9100/metrics\n" +
 			"  divvy fleet owner 10.0.0.7:9100\n" +
 			"  divvy fleet owner '{job=\"api\",instance=\"10.0.0.7:9100\"}'",
-		Args: exactly(1, "one URL, selector or instance"),
+		Args: requireArgs(1, "one URL, selector or instance"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if q.Limit < 0 {
-				return unasked(fmt.Errorf("--limit %d is negative; 0 shows all", q.Limit))
+				return exitFailed(fmt.Errorf("--limit %d is negative; 0 shows all", q.Limit))
 			}
-			if err := mean(&q, args[0]); err != nil {
-				return unasked(err)
+			if err := parseTargetArg(&q, args[0]); err != nil {
+				return exitFailed(err)
 			}
-			return tell(cmd.Context(), s, question{"owner", params(q)}, func(p paper, a answer, page report.Page) bool {
-				return showOwners(p, a, status.HidePasswords(args[0]), page)
+			return fetchAndShow(cmd.Context(), s, apiRequest{"owner", targetParams(q)}, func(p printer, resp apiResponse, page report.Page) bool {
+				return showOwners(p, resp, status.HidePasswords(args[0]), page)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&q.Component, "component", q.Component, "`ID` of the component that has the target")
 	cmd.Flags().IntVar(&q.Limit, "limit", q.Limit, "`number` of targets to show; 0 all")
-	s.completeKnown(cmd, "component", componentsOf)
+	s.completeFromFleet(cmd, "component", componentsOf)
 	return cmd
 }
 
-// mean puts what an argument means into q.
-func mean(q *report.Query, text string) error {
+// parseTargetArg puts what an argument means into q.
+func parseTargetArg(q *report.Query, text string) error {
 	switch {
 	case strings.TrimSpace(text) == "":
 		return errors.New("the target is empty; give its URL, labels or instance")
@@ -63,94 +63,94 @@ func mean(q *report.Query, text string) error {
 }
 
 // showOwners says of each target who scrapes it.
-func showOwners(p paper, a answer, asked string, page report.Page) (well bool) {
+func showOwners(p printer, resp apiResponse, arg string, page report.Page) (healthy bool) {
 	p.warnSilent(page.Silent)
 	if page.Matched == 0 {
-		p.say(bad, "no node knows a target %s; there are %s, see divvy fleet targets", asked, number(page.Total))
+		p.printStyled(bad, "no node knows a target %s; there are %s, see divvy fleet targets", arg, formatNumber(page.Total))
 		return false
 	}
-	well = true
-	rivals := rivalsOf(page.Targets)
+	healthy = true
+	owners := groupOwners(page.Targets)
 	for i, pl := range page.Targets {
 		if i > 0 {
-			p.line("")
+			p.printLine("")
 		}
-		well = p.headline(pl, rivals[site(pl)]) && well
-		p.placement(a.at, pl)
+		healthy = p.showHeadline(pl, owners[placementKey(pl)]) && healthy
+		p.showPlacement(resp.at, pl)
 	}
 	if left := page.Matched - len(page.Targets); left > 0 {
-		p.line("\n%s more; --limit 0 shows all", number(left))
+		p.printLine("\n%s more; --limit 0 shows all", formatNumber(left))
 	}
-	return well
+	return healthy
 }
 
-// site says where a target is, for one component.
-func site(pl report.Placement) string { return pl.Component + " " + pl.URL }
+// placementKey says where a target is, for one component.
+func placementKey(pl report.Placement) string { return pl.Component + " " + pl.URL }
 
-// rivalsOf returns the nodes that scrape each site, of targets that are to be
+// groupOwners returns the nodes that scrape each site, of targets that are to be
 // scraped once. There are several where nodes disagree on who takes part, or where
 // labels that differ between nodes make several targets of one.
-func rivalsOf(placements []report.Placement) map[string][]string {
-	rivals := map[string][]string{}
+func groupOwners(placements []report.Placement) map[string][]string {
+	owners := map[string][]string{}
 	for _, pl := range placements {
 		if !pl.Clustered {
 			continue
 		}
 		for _, node := range append([]string{pl.Owner}, pl.Owners...) {
-			if node != "" && !slices.Contains(rivals[site(pl)], node) {
-				rivals[site(pl)] = append(rivals[site(pl)], node)
+			if node != "" && !slices.Contains(owners[placementKey(pl)], node) {
+				owners[placementKey(pl)] = append(owners[placementKey(pl)], node)
 			}
 		}
 	}
-	return rivals
+	return owners
 }
 
-// headline says who scrapes a target, and returns whether that is one node.
-func (p paper) headline(pl report.Placement, rivals []string) (well bool) {
+// showHeadline says who scrapes a target, and returns whether that is one node.
+func (p printer) showHeadline(pl report.Placement, owners []string) (healthy bool) {
 	switch {
 	case pl.Owner == "":
-		p.say(bad, "%s is scraped by nobody", pl.URL)
-	case len(rivals) > 1:
-		p.say(bad, "%s is scraped by %s", pl.URL, words.List(rivals))
+		p.printStyled(bad, "%s is scraped by nobody", pl.URL)
+	case len(owners) > 1:
+		p.printStyled(bad, "%s is scraped by %s", pl.URL, words.List(owners))
 	default:
-		p.say(good, "%s is scraped by %s", pl.URL, pl.Owner)
+		p.printStyled(good, "%s is scraped by %s", pl.URL, pl.Owner)
 		return true
 	}
 	return false
 }
 
-// placement shows all that is known of where a target is.
-func (p paper) placement(now time.Time, pl report.Placement) {
+// showPlacement shows all that is known of where a target is.
+func (p printer) showPlacement(now time.Time, pl report.Placement) {
 	row := func(name, text string) {
 		if text != "" {
-			p.line("  %-10s %s", name, text)
+			p.printLine("  %-10s %s", name, text)
 		}
 	}
 	row("labels", pl.Labels.String())
 	row("component", pl.Component)
 	row("zone", pl.Place.Location().Zone)
 	row("host", pl.Place.Location().Host)
-	row("owner", ownership(now, pl))
+	row("owner", describeOwnership(now, pl))
 	row("why", pl.Why)
 	row("known on", words.List(pl.Known))
 	if !pl.Next.IsZero() {
-		row("next slot", fmt.Sprintf("%s, %s, every %s", human.Stamp(pl.Next), ago(now, pl.Next), span(pl.Interval)))
+		row("next slot", fmt.Sprintf("%s, %s, every %s", human.Stamp(pl.Next), formatAgo(now, pl.Next), formatDuration(pl.Interval)))
 	}
 	if pl.At.IsZero() {
 		row("scraped", "not yet")
 		return
 	}
-	row("scraped", fmt.Sprintf("%s, %s, in %s: %s of %s, %s kept", human.Stamp(pl.At), ago(now, pl.At), span(pl.Duration),
-		count(pl.Samples, "sample"), human.Bytes(int64(pl.Bytes)), number(pl.Kept)))
+	row("scraped", fmt.Sprintf("%s, %s, in %s: %s of %s, %s kept", human.Stamp(pl.At), formatAgo(now, pl.At), formatDuration(pl.Duration),
+		formatCount(pl.Samples, "sample"), human.Bytes(int64(pl.Bytes)), formatNumber(pl.Kept)))
 	row("health", pl.Health)
 	row("error", pl.Err)
 }
 
-// ownership says who owns a target since when, and who did before.
-func ownership(now time.Time, pl report.Placement) string {
-	text := dash(pl.Owner)
+// describeOwnership says who owns a target since when, and who did before.
+func describeOwnership(now time.Time, pl report.Placement) string {
+	text := orDash(pl.Owner)
 	if !pl.Since.IsZero() {
-		text += fmt.Sprintf(" since %s, %s", human.Stamp(pl.Since), ago(now, pl.Since))
+		text += fmt.Sprintf(" since %s, %s", human.Stamp(pl.Since), formatAgo(now, pl.Since))
 	}
 	if pl.Previous != "" {
 		text += "; before, " + pl.Previous

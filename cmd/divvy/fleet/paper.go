@@ -12,29 +12,29 @@ import (
 	"golang.org/x/term"
 )
 
-// A tone is how a piece of text is meant.
-type tone int
+// A textStyle is how a piece of text is meant.
+type textStyle int
 
 const (
-	plain tone = iota
+	plain textStyle = iota
 	good
 	bad
 	faint
 )
 
-// codes are the escape sequences of the tones.
-var codes = map[tone]string{good: "\x1b[32m", bad: "\x1b[1;31m", faint: "\x1b[2m"}
+// styleCodes are the escape sequences of the tones.
+var styleCodes = map[textStyle]string{good: "\x1b[32m", bad: "\x1b[1;31m", faint: "\x1b[2m"}
 
-// A paper is what a command writes on.
-type paper struct {
+// A printer is what a command writes on.
+type printer struct {
 	w       io.Writer
 	columns int  // of a terminal; 0: as wide as it takes
 	colours bool // may be used
 }
 
-// openPaper looks at what out is. NO_COLOR is respected.
-func openPaper(out io.Writer, getenv func(string) string) paper {
-	p := paper{w: out}
+// newPrinter looks at what out is. NO_COLOR is respected.
+func newPrinter(out io.Writer, getenv func(string) string) printer {
+	p := printer{w: out}
 	file, ok := out.(*os.File)
 	if !ok || !term.IsTerminal(int(file.Fd())) {
 		return p
@@ -46,28 +46,28 @@ func openPaper(out io.Writer, getenv func(string) string) paper {
 	return p
 }
 
-// line writes a line.
-func (p paper) line(format string, args ...any) { p.raw(formatLine(format, args)) }
+// printLine writes a line.
+func (p printer) printLine(format string, args ...any) { p.printRaw(formatLine(format, args)) }
 
-// say writes a line in a tone.
-func (p paper) say(t tone, format string, args ...any) {
-	p.raw(p.tinted(t, formatLine(format, args)))
+// printStyled writes a line in a tone.
+func (p printer) printStyled(t textStyle, format string, args ...any) {
+	p.printRaw(p.applyStyle(t, formatLine(format, args)))
 }
 
 // formatLine returns one line without control characters, so that an argument cannot pose as a
 // line of its own. A format that begins with a newline keeps it.
 func formatLine(format string, args []any) string {
 	rest := strings.TrimPrefix(format, "\n")
-	return format[:len(format)-len(rest)] + inCell(fmt.Sprintf(rest, args...))
+	return format[:len(format)-len(rest)] + sanitiseLine(fmt.Sprintf(rest, args...))
 }
 
-// raw writes a line that is clean already.
-func (p paper) raw(text string) { fmt.Fprintln(p.w, text) }
+// printRaw writes a line that is clean already.
+func (p printer) printRaw(text string) { fmt.Fprintln(p.w, text) }
 
-// clean returns text without control characters other than the ends of lines, and
+// sanitiseText returns text without control characters other than the ends of lines, and
 // without those that turn the direction of writing: what targets and servers say must
 // not steer a terminal.
-func clean(text string) string {
+func sanitiseText(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\n' || unicode.Is(unicode.Bidi_Control, r) {
 			return utf8.RuneError
@@ -76,12 +76,12 @@ func clean(text string) string {
 	}, text)
 }
 
-// inCell returns text as it fits into one line.
-func inCell(text string) string { return clean(strings.ReplaceAll(text, "\n", " ")) }
+// sanitiseLine returns text as it fits into one line.
+func sanitiseLine(text string) string { return sanitiseText(strings.ReplaceAll(text, "\n", " ")) }
 
-// tinted returns text in a tone.
-func (p paper) tinted(t tone, text string) string {
-	if code := codes[t]; p.colours && code != "" {
+// applyStyle returns text in a tone.
+func (p printer) applyStyle(t textStyle, text string) string {
+	if code := styleCodes[t]; p.colours && code != "" {
 		return code + text + "\x1b[0m"
 	}
 	return text
@@ -89,20 +89,20 @@ func (p paper) tinted(t tone, text string) string {
 
 // A column of a table.
 type column struct {
-	title string
-	right bool // numbers are aligned at their end
-	least int  // width down to which it may be cut; 0: never cut
-	tail  bool // its end says more than its beginning, which is cut
+	title    string
+	right    bool // numbers are aligned at their end
+	minWidth int  // width down to which it may be cut; 0: never cut
+	keepTail bool // its end says more than its beginning, which is cut
 }
 
 // A cell of a table.
 type cell struct {
-	text string
-	tone tone
+	text  string
+	style textStyle
 }
 
-// cells makes plain cells.
-func cells(texts ...string) []cell {
+// newRow makes plain cells.
+func newRow(texts ...string) []cell {
 	row := make([]cell, len(texts))
 	for i, t := range texts {
 		row[i].text = t
@@ -116,27 +116,27 @@ type table struct {
 	rows    [][]cell
 }
 
-// add adds a row with a cell for each column.
-func (t *table) add(row ...cell) {
+// addRow adds a row with a cell for each column.
+func (t *table) addRow(row ...cell) {
 	for i := range row {
-		row[i].text = inCell(row[i].text)
+		row[i].text = sanitiseLine(row[i].text)
 	}
 	t.rows = append(t.rows, row)
 }
 
-// gap is between two columns.
-const gap = "  "
+// columnGap is between two columns.
+const columnGap = "  "
 
 // write writes the table on p, cut to the width of a terminal if it can be.
-func (t *table) write(p paper) {
+func (t *table) write(p printer) {
 	t.dropEmpty()
-	widths := t.widths(p.columns)
+	widths := t.computeWidths(p.columns)
 	titles := make([]cell, len(t.columns))
 	for i, c := range t.columns {
 		titles[i] = cell{c.title, faint}
 	}
 	for _, row := range append([][]cell{titles}, t.rows...) {
-		p.raw(t.format(p, row, widths))
+		p.printRaw(t.formatRow(p, row, widths))
 	}
 }
 
@@ -153,11 +153,11 @@ func (t *table) dropEmpty() {
 	}
 }
 
-// widths returns the width of each column. Where all of them do not fit into
+// computeWidths returns the width of each column. Where all of them do not fit into
 // limit, the widest that may be cut gives way first; 0 is no limit.
-func (t *table) widths(limit int) []int {
+func (t *table) computeWidths(limit int) []int {
 	widths := make([]int, len(t.columns))
-	sum := len(gap) * (len(t.columns) - 1)
+	sum := len(columnGap) * (len(t.columns) - 1)
 	for i, c := range t.columns {
 		widths[i] = utf8.RuneCountInString(c.title)
 		for _, row := range t.rows {
@@ -168,7 +168,7 @@ func (t *table) widths(limit int) []int {
 	for ; limit > 0 && sum > limit; sum-- {
 		widest := -1
 		for i, c := range t.columns {
-			if c.least > 0 && widths[i] > c.least && (widest < 0 || widths[i] > widths[widest]) {
+			if c.minWidth > 0 && widths[i] > c.minWidth && (widest < 0 || widths[i] > widths[widest]) {
 				widest = i
 			}
 		}
@@ -180,36 +180,36 @@ func (t *table) widths(limit int) []int {
 	return widths
 }
 
-// format returns a row as a line.
-func (t *table) format(p paper, row []cell, widths []int) string {
+// formatRow returns a row as a line.
+func (t *table) formatRow(p printer, row []cell, widths []int) string {
 	var b strings.Builder
 	for i, c := range row {
-		text := cut(c.text, widths[i], t.columns[i].tail)
+		text := truncateText(c.text, widths[i], t.columns[i].keepTail)
 		pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text))
 		switch {
 		case t.columns[i].right:
-			b.WriteString(pad + p.tinted(c.tone, text))
+			b.WriteString(pad + p.applyStyle(c.style, text))
 		case i == len(row)-1:
-			b.WriteString(p.tinted(c.tone, text))
+			b.WriteString(p.applyStyle(c.style, text))
 		default:
-			b.WriteString(p.tinted(c.tone, text) + pad)
+			b.WriteString(p.applyStyle(c.style, text) + pad)
 		}
 		if i < len(row)-1 {
-			b.WriteString(gap)
+			b.WriteString(columnGap)
 		}
 	}
 	return strings.TrimRight(b.String(), " ")
 }
 
-// cut returns text in at most so many columns, with an ellipsis for what is left
+// truncateText returns text in at most so many columns, with an ellipsis for what is left
 // out: the end, or the beginning if the tail counts.
-func cut(text string, columns int, tail bool) string {
+func truncateText(text string, columns int, keepTail bool) string {
 	runes := []rune(text)
 	left := len(runes) - columns + 1
 	switch {
 	case len(runes) <= columns:
 		return text
-	case tail:
+	case keepTail:
 		return "…" + string(runes[left:])
 	}
 	return string(runes[:columns-1]) + "…"

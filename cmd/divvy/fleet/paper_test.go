@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// written returns what a table looks like on a terminal that wide.
-func written(columns int, colours bool) string {
-	t := table{columns: []column{{title: "NAME", least: 4}, {title: "NONE"}, {title: "N", right: true}, {title: "TEXT", least: 6}}}
-	t.add(cell{text: "short"}, cell{}, cell{text: "1"}, cell{text: "a text that is long", tone: bad})
-	t.add(cell{text: "a-longer-name"}, cell{}, cell{text: "1,000"}, cell{text: "ü"})
+// renderTable returns what a table looks like on a terminal that wide.
+func renderTable(columns int, colours bool) string {
+	t := table{columns: []column{{title: "NAME", minWidth: 4}, {title: "NONE"}, {title: "N", right: true}, {title: "TEXT", minWidth: 6}}}
+	t.addRow(cell{text: "short"}, cell{}, cell{text: "1"}, cell{text: "a text that is long", style: bad})
+	t.addRow(cell{text: "a-longer-name"}, cell{}, cell{text: "1,000"}, cell{text: "ü"})
 	var b bytes.Buffer
-	t.write(paper{w: &b, columns: columns, colours: colours})
+	t.write(printer{w: &b, columns: columns, colours: colours})
 	return b.String()
 }
 
 func TestTableIsCutToTheTerminalAndNotInAPipe(t *testing.T) {
 	f := func(columns int, want string) {
 		t.Helper()
-		if got := written(columns, false); got != want {
+		if got := renderTable(columns, false); got != want {
 			t.Errorf("%d columns:\n%s\nwant\n%s", columns, got, want)
 		}
 	}
@@ -32,10 +32,10 @@ func TestTableIsCutToTheTerminalAndNotInAPipe(t *testing.T) {
 	f(1, "NAME      N  TEXT\nsho…      1  a tex…\na-l…  1,000  ü\n")
 }
 
-func TestCutKeepsWhatSaysMore(t *testing.T) {
+func TestTruncateKeepsHeadOrTail(t *testing.T) {
 	f := func(tail bool, columns int, want string) {
 		t.Helper()
-		if got := cut("prometheus.scrape.äpps", columns, tail); got != want {
+		if got := truncateText("prometheus.scrape.äpps", columns, tail); got != want {
 			t.Errorf("cut to %d, tail %t: %q; want %q", columns, tail, got, want)
 		}
 	}
@@ -48,36 +48,36 @@ func TestCutKeepsWhatSaysMore(t *testing.T) {
 }
 
 // Colours take no room: without them the table is the same.
-func TestColoursTakeNoRoom(t *testing.T) {
-	got := written(35, true)
-	for _, code := range codes {
+func TestColoursDoNotChangeLayout(t *testing.T) {
+	got := renderTable(35, true)
+	for _, code := range styleCodes {
 		got = strings.ReplaceAll(got, code, "")
 	}
-	if got = strings.ReplaceAll(got, "\x1b[0m", ""); got != written(35, false) {
-		t.Errorf("got\n%s\nwant\n%s", got, written(35, false))
+	if got = strings.ReplaceAll(got, "\x1b[0m", ""); got != renderTable(35, false) {
+		t.Errorf("got\n%s\nwant\n%s", got, renderTable(35, false))
 	}
 }
 
 // What a target or a server says does not steer the terminal.
-func TestControlCharactersAreNotPassedOn(t *testing.T) {
+func TestControlCharactersAreReplaced(t *testing.T) {
 	var b bytes.Buffer
-	p := paper{w: &b, colours: true}
+	p := printer{w: &b, colours: true}
 	const evil = "a\x1b[2Jb\u009bc\rd\ne"
-	p.line("%s", evil)
-	p.say(plain, "%s", evil)
+	p.printLine("%s", evil)
+	p.printStyled(plain, "%s", evil)
 	tab := table{columns: []column{{title: "T"}}}
-	tab.add(cell{text: evil})
-	tab.write(paper{w: &b})
+	tab.addRow(cell{text: evil})
+	tab.write(printer{w: &b})
 	want := "a�[2Jb�c�d e\na�[2Jb�c�d e\nT\na�[2Jb�c�d e\n"
 	if got := b.String(); got != want {
 		t.Errorf("got %q; want %q", got, want)
 	}
 }
 
-func TestSpansAreShort(t *testing.T) {
+func TestDurationsAreCompact(t *testing.T) {
 	f := func(d time.Duration, want string) {
 		t.Helper()
-		if got := span(d); got != want {
+		if got := formatDuration(d); got != want {
 			t.Errorf("%s is %q; want %q", d, got, want)
 		}
 	}
@@ -95,10 +95,10 @@ func TestSpansAreShort(t *testing.T) {
 	f(-time.Second, "-1s")
 }
 
-func TestAgoLooksBothWays(t *testing.T) {
+func TestFormatAgoHandlesPastAndFuture(t *testing.T) {
 	f := func(at time.Time, want string) {
 		t.Helper()
-		if got := ago(now, at); got != want {
+		if got := formatAgo(now, at); got != want {
 			t.Errorf("%s is %q; want %q", at, got, want)
 		}
 	}
@@ -117,7 +117,7 @@ func TestSkewIsAgainstTheMedian(t *testing.T) {
 		for i, s := range others {
 			peers[string(rune('a'+i))] = s
 		}
-		if got := aheadOf(peers); got != want*time.Millisecond {
+		if got := computeSkew(peers); got != want*time.Millisecond {
 			t.Errorf("%v gives %s; want %s", others, got, want)
 		}
 	}

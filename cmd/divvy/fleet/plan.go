@@ -27,28 +27,28 @@ func newPlan(s *session) *cobra.Command {
 			"NEW is evaluated here, with this environment. It is not sent to the node, and no server in it is contacted.\n\n" +
 			"The exit code is 1 if queued data would be left behind, and 2 if NEW is invalid.",
 		Example:           "  divvy fleet plan config.alloy\n  divvy fleet plan config.alloy --json | jq '.targetsLost | length'",
-		Args:              exactly(1, "the path of the new configuration"),
+		Args:              requireArgs(1, "the path of the new configuration"),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var running plan.State
 			if s.Evaluate == nil {
-				return unasked(errors.New("this program cannot evaluate configurations"))
+				return exitFailed(errors.New("this program cannot evaluate configurations"))
 			}
-			if _, err := s.node.ask(cmd.Context(), question{path: "plan-state"}, &running); err != nil {
+			if _, err := s.client.getJSON(cmd.Context(), apiRequest{path: "plan-state"}, &running); err != nil {
 				return err
 			}
 			next, err := s.Evaluate(args[0], running)
 			if err != nil {
-				return unasked(err)
+				return exitFailed(err)
 			}
 			result := plan.Compare(running, next)
 			if s.json {
 				_ = json.NewEncoder(s.Out).Encode(result)
 			} else {
-				showPlan(s.paper(), result)
+				showPlan(s.newPrinter(), result)
 			}
 			if slices.ContainsFunc(result.Orphans, func(o plan.Orphan) bool { return o.Items > 0 }) {
-				return wrong()
+				return exitUnhealthy()
 			}
 			return nil
 		},
@@ -58,61 +58,61 @@ func newPlan(s *session) *cobra.Command {
 // shownExamples is the length of the lists in a plan. --json has all elements.
 const shownExamples = 10
 
-func showPlan(p paper, result plan.Plan) {
-	p.line("Compared with node %s: %s in the text, apart from secrets and modules. Nothing is applied.", result.Node, count(len(result.Changes), "change"))
+func showPlan(p printer, result plan.Plan) {
+	p.printLine("Compared with node %s: %s in the text, apart from secrets and modules. Nothing is applied.", result.Node, formatCount(len(result.Changes), "change"))
 	showChanges(p, result.Changes)
-	p.line("\nTargets: %s gained, %s lost, %s relabeled", number(len(result.Gained)), number(len(result.Lost)), number(len(result.Relabeled)))
+	p.printLine("\nTargets: %s gained, %s lost, %s relabeled", formatNumber(len(result.Gained)), formatNumber(len(result.Lost)), formatNumber(len(result.Relabeled)))
 	showTargetChanges(p, "+", result.Gained)
 	showTargetChanges(p, "-", result.Lost)
 	showTargetChanges(p, "~", result.Relabeled)
 	showDroppedSeries(p, result)
-	p.line("\nQueues left behind: %d", len(result.Orphans))
+	p.printLine("\nQueues left behind: %d", len(result.Orphans))
 	for _, o := range result.Orphans {
-		p.say(bad, "  ! %s has %s %s for %s; %s", o.Component, human.Count(o.Items), o.Unit, o.URL, o.Remedy)
+		p.printStyled(bad, "  ! %s has %s %s for %s; %s", o.Component, human.Count(o.Items), o.Unit, o.URL, o.Remedy)
 	}
 	if len(result.Notes) > 0 {
-		p.line("\nNotes:")
+		p.printLine("\nNotes:")
 	}
 	for _, note := range result.Notes {
-		p.line("  %s", note)
+		p.printLine("  %s", note)
 	}
 }
 
-func showChanges(p paper, changes []configdiff.Change) {
+func showChanges(p printer, changes []configdiff.Change) {
 	for _, c := range changes {
-		name, before, after := strings.TrimSuffix(c.Component+" > "+c.Argument, " > "), cut(c.Before, 300, false), cut(c.After, 300, false)
+		name, before, after := strings.TrimSuffix(c.Component+" > "+c.Argument, " > "), truncateText(c.Before, 300, false), truncateText(c.After, 300, false)
 		switch {
 		case before == "":
-			p.say(good, "  + %s: %s", name, after)
+			p.printStyled(good, "  + %s: %s", name, after)
 		case after == "":
-			p.say(bad, "  - %s: %s", name, before)
+			p.printStyled(bad, "  - %s: %s", name, before)
 		default:
-			p.line("  ~ %s: %s => %s", name, before, after)
+			p.printLine("  ~ %s: %s => %s", name, before, after)
 		}
 	}
 }
 
-func showTargetChanges(p paper, sign string, list []plan.TargetChange) {
+func showTargetChanges(p printer, sign string, list []plan.TargetChange) {
 	for _, t := range list[:min(len(list), shownExamples)] {
 		labels := map[string]string{"+": t.After.String(), "-": t.Before.String(), "~": t.Before.String() + " => " + t.After.String()}[sign]
-		p.line("  %s %s in %s: %s", sign, t.Target, t.Component, labels)
+		p.printLine("  %s %s in %s: %s", sign, t.Target, t.Component, labels)
 	}
 	if more := len(list) - shownExamples; more > 0 {
-		p.line("  %s and %s more; --json lists all", sign, number(more))
+		p.printLine("  %s and %s more; --json lists all", sign, formatNumber(more))
 	}
 }
 
-func showDroppedSeries(p paper, result plan.Plan) {
+func showDroppedSeries(p printer, result plan.Plan) {
 	var dropped int64
 	for _, d := range result.Dropped {
 		dropped += d.Series
 	}
-	p.line("\nSeries: %s of %s dropped", human.Count(dropped), human.Count(result.Series))
+	p.printLine("\nSeries: %s of %s dropped", human.Count(dropped), human.Count(result.Series))
 	for _, d := range result.Dropped {
 		names := slices.SortedFunc(maps.Keys(d.Metrics), func(a, b string) int { return cmp.Or(cmp.Compare(d.Metrics[b], d.Metrics[a]), cmp.Compare(a, b)) })
 		for i, name := range names {
 			names[i] = fmt.Sprintf("%s (%s)", name, human.Count(d.Metrics[name]))
 		}
-		p.line("  - %s: %s, of %s", d.Cause, human.Count(d.Series), words.List(names))
+		p.printLine("  - %s: %s, of %s", d.Cause, human.Count(d.Series), words.List(names))
 	}
 }

@@ -20,12 +20,12 @@ import (
 	"github.com/divvy-collector/divvy/fleet/simulate"
 )
 
-// maxTable is the greatest number of nodes that are shown one by one.
-const maxTable = 16
+// maxTableNodes is the greatest number of nodes that are shown one by one.
+const maxTableNodes = 16
 
-// A play is what divvy fleet simulate plays. Nodes or targets that are empty are
+// A simulateCommand is what divvy fleet simulate plays. Nodes or targets that are empty are
 // asked of the running fleet.
-type play struct {
+type simulateCommand struct {
 	*session
 	nodes    string        // a number, or names
 	targets  string        // a number, or the name of a file
@@ -36,7 +36,7 @@ type play struct {
 
 // newSimulate returns divvy fleet simulate.
 func newSimulate(s *session) *cobra.Command {
-	pl := &play{session: s, interval: time.Minute}
+	sc := &simulateCommand{session: s, interval: time.Minute}
 	cmd := &cobra.Command{
 		Use:   "simulate",
 		Short: "Show what would move if nodes joined, left or died",
@@ -52,75 +52,75 @@ func newSimulate(s *session) *cobra.Command {
 		Example: "  divvy fleet simulate --nodes 3 --targets 1000 --events \"60s:join d,120s:leave a,180s:kill b\"\n" +
 			"  divvy fleet simulate --nodes a,b,c --targets targets.json --interval 15s --series 800 --events 0s:kill:a\n" +
 			"  divvy fleet simulate --addr divvy-0:12345 --events \"0s:join divvy-3\"",
-		Args: exactly(0, "no arguments"),
+		Args: requireArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := pl.config(cmd.Context())
+			cfg, err := sc.buildConfig(cmd.Context())
 			if err != nil {
-				return unasked(err)
+				return exitFailed(err)
 			}
 			result, err := simulate.Run(cfg)
 			if err != nil {
-				return unasked(err)
+				return exitFailed(err)
 			}
-			return unasked(pl.show(result))
+			return exitFailed(sc.showResult(result))
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&pl.nodes, "nodes", pl.nodes, "`number` of nodes, called a, b, c, …, or their names; empty: those of the running fleet")
-	fs.StringVar(&pl.targets, "targets", pl.targets, "`number` of targets, or a file of them; empty: those of the running fleet")
-	fs.DurationVar(&pl.interval, "interval", pl.interval, "time between two scrapes of a target that does not say")
-	fs.IntVar(&pl.series, "series", pl.series, "`number` of samples in one scrape of a target; 0: load is counted in scrapes")
-	fs.StringVar(&pl.events, "events", pl.events, "`list` of what happens, such as 60s:join d,120s:leave a")
+	fs.StringVar(&sc.nodes, "nodes", sc.nodes, "`number` of nodes, called a, b, c, …, or their names; empty: those of the running fleet")
+	fs.StringVar(&sc.targets, "targets", sc.targets, "`number` of targets, or a file of them; empty: those of the running fleet")
+	fs.DurationVar(&sc.interval, "interval", sc.interval, "time between two scrapes of a target that does not say")
+	fs.IntVar(&sc.series, "series", sc.series, "`number` of samples in one scrape of a target; 0: load is counted in scrapes")
+	fs.StringVar(&sc.events, "events", sc.events, "`list` of what happens, such as 60s:join d,120s:leave a")
 	completeFiles(cmd, "targets")
 	return cmd
 }
 
-// config reads the flags, and asks the running fleet for what they do not say.
-func (pl *play) config(ctx context.Context) (cfg simulate.Config, err error) {
-	if pl.interval <= 0 || pl.series < 0 {
-		return cfg, fmt.Errorf("--interval %s must be positive and --series %d not negative", pl.interval, pl.series)
+// buildConfig reads the flags, and asks the running fleet for what they do not say.
+func (sc *simulateCommand) buildConfig(ctx context.Context) (cfg simulate.Config, err error) {
+	if sc.interval <= 0 || sc.series < 0 {
+		return cfg, fmt.Errorf("--interval %s must be positive and --series %d not negative", sc.interval, sc.series)
 	}
-	if cfg.Events, err = simulate.ParseEvents(pl.events); err != nil {
+	if cfg.Events, err = simulate.ParseEvents(sc.events); err != nil {
 		return cfg, fmt.Errorf("read --events: %w", err)
 	}
-	if pl.nodes == "" {
-		err = pl.askNodes(ctx, &cfg)
-	} else if cfg.Nodes, err = simulate.ParseNodes(pl.nodes); err != nil {
+	if sc.nodes == "" {
+		err = sc.fetchNodes(ctx, &cfg)
+	} else if cfg.Nodes, err = simulate.ParseNodes(sc.nodes); err != nil {
 		err = fmt.Errorf("read --nodes: %w", err)
 	}
 	if err != nil {
 		return cfg, err
 	}
-	if pl.targets == "" {
-		cfg.Targets, err = pl.askTargets(ctx)
-	} else if cfg.Targets, err = pl.readTargets(); err != nil {
+	if sc.targets == "" {
+		cfg.Targets, err = sc.fetchTargets(ctx)
+	} else if cfg.Targets, err = sc.readTargets(); err != nil {
 		err = fmt.Errorf("read --targets: %w", err)
 	}
 	return cfg, err
 }
 
 // readTargets makes as many targets as a number says, or reads a file.
-func (pl *play) readTargets() ([]simulate.Target, error) {
-	each := simulate.Target{Interval: pl.interval, Samples: float64(pl.series)}
-	if n, err := strconv.Atoi(pl.targets); err == nil {
+func (sc *simulateCommand) readTargets() ([]simulate.Target, error) {
+	each := simulate.Target{Interval: sc.interval, Samples: float64(sc.series)}
+	if n, err := strconv.Atoi(sc.targets); err == nil {
 		return simulate.Targets(n, each)
 	}
-	text, err := os.ReadFile(pl.targets)
+	text, err := os.ReadFile(sc.targets)
 	if err != nil {
 		return nil, err
 	}
 	list, err := simulate.ParseTargets(text, each)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", pl.targets, err)
+		return nil, fmt.Errorf("%s: %w", sc.targets, err)
 	}
 	return list, nil
 }
 
-// askNodes gives cfg the nodes of the running fleet that take part, their loans and locality. Who is
+// fetchNodes gives cfg the nodes of the running fleet that take part, their loans and locality. Who is
 // silent may take part or not, so what would be played then is not the fleet.
-func (pl *play) askNodes(ctx context.Context, cfg *simulate.Config) error {
+func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config) error {
 	var f report.Fleet
-	if _, err := pl.node.ask(ctx, question{path: "status"}, &f); err != nil {
+	if _, err := sc.client.getJSON(ctx, apiRequest{path: "status"}, &f); err != nil {
 		return fmt.Errorf("%w; or give --nodes", err)
 	}
 	for _, s := range f.Silent {
@@ -145,11 +145,11 @@ func (pl *play) askNodes(ctx context.Context, cfg *simulate.Config) error {
 	return nil
 }
 
-// askTargets returns the targets that the running fleet shares out. Those of
+// fetchTargets returns the targets that the running fleet shares out. Those of
 // components without clustering stay where they are, whoever comes or goes.
-func (pl *play) askTargets(ctx context.Context) ([]simulate.Target, error) {
+func (sc *simulateCommand) fetchTargets(ctx context.Context) ([]simulate.Target, error) {
 	var page report.Page
-	if _, err := pl.node.ask(ctx, question{"targets", params(report.Query{})}, &page); err != nil {
+	if _, err := sc.client.getJSON(ctx, apiRequest{"targets", targetParams(report.Query{})}, &page); err != nil {
 		return nil, fmt.Errorf("%w; or give --targets", err)
 	}
 	var targets []simulate.Target
@@ -186,39 +186,39 @@ func fillSamples(targets []simulate.Target) {
 	}
 }
 
-// show shows what came of it.
-func (pl *play) show(r simulate.Result) error {
-	if pl.json {
-		return json.NewEncoder(pl.Out).Encode(r)
+// showResult shows what came of it.
+func (sc *simulateCommand) showResult(r simulate.Result) error {
+	if sc.json {
+		return json.NewEncoder(sc.Out).Encode(r)
 	}
-	p := pl.paper()
-	p.line("start: %s, %s", count(len(r.Start.Shares), "node"), count(r.Start.Targets, "target"))
-	p.division(r.Start)
+	p := sc.newPrinter()
+	p.printLine("start: %s, %s", formatCount(len(r.Start.Shares), "node"), formatCount(r.Start.Targets, "target"))
+	p.showDivision(r.Start)
 	for _, s := range r.Steps {
-		p.line("\n%s: %s", moment(s.At), story(s))
-		p.line("  %s", movement(s))
-		p.slots(s)
-		p.division(s.After)
+		p.printLine("\n%s: %s", formatOffset(s.At), describeStep(s))
+		p.printLine("  %s", describeMoves(s))
+		p.showSlots(s)
+		p.showDivision(s.After)
 	}
 	return nil
 }
 
-// story says what an event is.
-func story(s simulate.Step) string {
+// describeStep says what an event is.
+func describeStep(s simulate.Step) string {
 	switch s.Do {
 	case simulate.Join:
-		return fmt.Sprintf("%s joins, and serves from %s", s.Node, moment(s.Settled))
+		return fmt.Sprintf("%s joins, and serves from %s", s.Node, formatOffset(s.Settled))
 	case simulate.Leave:
-		return fmt.Sprintf("%s leaves, and serves until %s", s.Node, moment(s.Settled))
+		return fmt.Sprintf("%s leaves, and serves until %s", s.Node, formatOffset(s.Settled))
 	case simulate.Kill:
-		return fmt.Sprintf("%s is killed, and known to be dead by %s", s.Node, moment(s.Settled))
+		return fmt.Sprintf("%s is killed, and known to be dead by %s", s.Node, formatOffset(s.Settled))
 	default:
-		return fmt.Sprintf("%s vanishes, and is known to be dead by %s", s.Node, moment(s.Settled))
+		return fmt.Sprintf("%s vanishes, and is known to be dead by %s", s.Node, formatOffset(s.Settled))
 	}
 }
 
-// moment returns a time since the start, as one would write it.
-func moment(d time.Duration) string {
+// formatOffset returns a time since the start, as one would write it.
+func formatOffset(d time.Duration) string {
 	text := d.String()
 	for _, zero := range []string{"m0s", "h0m"} {
 		if strings.HasSuffix(text, zero) {
@@ -231,60 +231,60 @@ func moment(d time.Duration) string {
 // maxMoves is how many pairs of nodes are shown between which targets move.
 const maxMoves = 6
 
-// movement says what moves.
-func movement(s simulate.Step) string {
+// describeMoves says what moves.
+func describeMoves(s simulate.Step) string {
 	if s.Moved == 0 {
 		return "no target moves"
 	}
 	var parts []string
 	for i, m := range s.Moves {
 		if i == maxMoves {
-			parts = append(parts, fmt.Sprintf("and %s more", count(len(s.Moves)-i, "pair")))
+			parts = append(parts, fmt.Sprintf("and %s more", formatCount(len(s.Moves)-i, "pair")))
 			break
 		}
-		parts = append(parts, fmt.Sprintf("%s %s→%s", number(m.Targets), orNobody(m.From), orNobody(m.To)))
+		parts = append(parts, fmt.Sprintf("%s %s→%s", formatNumber(m.Targets), formatOwner(m.From), formatOwner(m.To)))
 	}
 	share := 100 * float64(s.Moved) / float64(s.After.Targets)
 	verb := words.Verb(s.Moved, "moves", "move")
-	return fmt.Sprintf("%s (%.1f %%) %s: %s", count(s.Moved, "target"), share, verb, strings.Join(parts, ", "))
+	return fmt.Sprintf("%s (%.1f %%) %s: %s", formatCount(s.Moved, "target"), share, verb, strings.Join(parts, ", "))
 }
 
-// orNobody returns the name of an owner, or what to call none.
-func orNobody(name string) string {
+// formatOwner returns the name of an owner, or what to call none.
+func formatOwner(name string) string {
 	if name == "" {
 		return "nobody"
 	}
 	return name
 }
 
-// slots says which slots go wrong.
-func (p paper) slots(s simulate.Step) {
+// showSlots says which slots go wrong.
+func (p printer) showSlots(s simulate.Step) {
 	if s.Late+s.Missed+s.Doubled == 0 {
-		p.say(good, "  no slot is late, missed or doubled")
+		p.printStyled(good, "  no slot is late, missed or doubled")
 		return
 	}
-	p.say(bad, "  slots: at most %s late, %s missed, %s doubled", number(s.Late), number(s.Missed), number(s.Doubled))
+	p.printStyled(bad, "  slots: at most %s late, %s missed, %s doubled", formatNumber(s.Late), formatNumber(s.Missed), formatNumber(s.Doubled))
 }
 
-// average returns a mean, with a decimal where that still says something.
-func average(mean float64) string {
+// formatMean returns a mean, with a decimal where that still says something.
+func formatMean(mean float64) string {
 	if mean < 100 {
 		return fmt.Sprintf("%.1f", mean)
 	}
-	return number(int(mean + 0.5))
+	return formatNumber(int(mean + 0.5))
 }
 
-// heir says who is busiest after a death.
-func heir(d simulate.Death) string {
+// formatBusiest says who is busiest after a death.
+func formatBusiest(d simulate.Death) string {
 	if d.Busiest == "" {
 		return ""
 	}
 	return fmt.Sprintf("%s %.2fx", d.Busiest, d.OfMean)
 }
 
-// worstDeath says what the worst death would do, now and when the work is evened out; "":
+// describeWorstDeath says what the worst death would do, now and when the work is evened out; "":
 // that is no question.
-func worstDeath(d simulate.Division) string {
+func describeWorstDeath(d simulate.Division) string {
 	worst := slices.MaxFunc(d.Shares, func(a, b simulate.Share) int { return cmp.Compare(a.Death.OfMean, b.Death.OfMean) })
 	if len(d.Shares) < 3 {
 		return ""
@@ -297,37 +297,37 @@ func worstDeath(d simulate.Division) string {
 	return text
 }
 
-// division shows how the work is shared out: in numbers, and node by node if
+// showDivision shows how the work is shared out: in numbers, and node by node if
 // there are not too many.
-func (p paper) division(d simulate.Division) {
+func (p printer) showDivision(d simulate.Division) {
 	if d.Unowned > 0 {
-		p.say(bad, "  %s without an owner", count(d.Unowned, "target"))
+		p.printStyled(bad, "  %s without an owner", formatCount(d.Unowned, "target"))
 	}
 	if len(d.Shares) == 0 {
 		return
 	}
-	p.line("  %s to %s targets a node, %s on average; the busiest is %s with %.2fx its fair share",
-		number(d.Min), number(d.Max), average(d.Mean), d.Busiest, d.OfMean)
+	p.printLine("  %s to %s targets a node, %s on average; the busiest is %s with %.2fx its fair share",
+		formatNumber(d.Min), formatNumber(d.Max), formatMean(d.Mean), d.Busiest, d.OfMean)
 	if b := d.Balanced; b.Plans > 0 {
-		p.line("  balanced: %.2fx after %s, by moving %s", b.OfMean, count(b.Plans, "minute"), count(b.Moved, "target"))
+		p.printLine("  balanced: %.2fx after %s, by moving %s", b.OfMean, formatCount(b.Plans, "minute"), formatCount(b.Moved, "target"))
 	}
-	if text := worstDeath(d); text != "" {
-		p.line("  %s", text)
+	if text := describeWorstDeath(d); text != "" {
+		p.printLine("  %s", text)
 	}
-	if len(d.Shares) > maxTable {
+	if len(d.Shares) > maxTableNodes {
 		return
 	}
 	t := table{columns: []column{
-		{title: "  NODE", least: 8}, {title: "CAPACITY", right: true}, {title: "TARGETS", right: true}, {title: "SHARE", right: true},
+		{title: "  NODE", minWidth: 8}, {title: "CAPACITY", right: true}, {title: "TARGETS", right: true}, {title: "SHARE", right: true},
 		{title: "SCRAPES/S", right: true}, {title: "SAMPLES/S", right: true}, {title: "LOAD", right: true}, {title: "IF IT DIES", right: true},
 	}}
 	if d.Balanced.Plans > 0 {
 		t.columns = append(t.columns, column{title: "BALANCED", right: true}, column{title: "IF IT DIES", right: true})
 	}
 	for _, s := range d.Shares {
-		row := cells("  "+s.Name, "", number(s.Targets), "", fmt.Sprintf("%.1f", s.SlotsPerSecond), "", fmt.Sprintf("%.2fx", s.OfMean), heir(s.Death))
+		row := newRow("  "+s.Name, "", formatNumber(s.Targets), "", fmt.Sprintf("%.1f", s.SlotsPerSecond), "", fmt.Sprintf("%.2fx", s.OfMean), formatBusiest(s.Death))
 		if d.Balanced.Plans > 0 {
-			row = append(row, cells(fmt.Sprintf("%.2fx", s.Balanced), heir(s.BalancedDeath))...)
+			row = append(row, newRow(fmt.Sprintf("%.2fx", s.Balanced), formatBusiest(s.BalancedDeath))...)
 		}
 		if s.Capacity > 0 {
 			row[1].text = fmt.Sprintf("%.3g", s.Capacity)
@@ -336,9 +336,9 @@ func (p paper) division(d simulate.Division) {
 			row[3].text = fmt.Sprintf("%.1f %%", 100*float64(s.Targets)/float64(owned))
 		}
 		if s.SamplesPerSecond > 0 {
-			row[5].text = number(int(s.SamplesPerSecond + 0.5))
+			row[5].text = formatNumber(int(s.SamplesPerSecond + 0.5))
 		}
-		t.add(row...)
+		t.addRow(row...)
 	}
 	t.write(p)
 }

@@ -27,51 +27,51 @@ func newStatus(s *session) *cobra.Command {
 			"A second table lists backlogs that are stranded on a dead node, are held by a peer, are sent through a\n" +
 			"peer, wait for a peer, or were rejected and are in a side queue.",
 		Example: "  divvy fleet status\n  divvy fleet status --json | jq -r '.nodes[] | [.name, .load.owned] | @tsv'",
-		Args:    exactly(0, "no arguments"),
+		Args:    requireArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return tell(cmd.Context(), s, question{path: "status"}, showStatus)
+			return fetchAndShow(cmd.Context(), s, apiRequest{path: "status"}, showStatus)
 		},
 	}
 }
 
 // showStatus shows the verdict, the nodes and their backlogs.
-func showStatus(p paper, a answer, f report.Fleet) (well bool) {
-	well = p.verdict(f)
-	p.line("")
+func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
+	healthy = p.showVerdict(f)
+	p.printLine("")
 	nodes := table{columns: []column{
-		{title: "NODE", least: 8}, {title: "STATE"}, {title: "SINCE"}, {title: "TARGETS", right: true},
+		{title: "NODE", minWidth: 8}, {title: "STATE"}, {title: "SINCE"}, {title: "TARGETS", right: true},
 		{title: "SAMPLES/S", right: true}, {title: "CPU", right: true}, {title: "MEMORY", right: true},
-		{title: "LAG", right: true}, {title: "SKEW", right: true}, {title: "VERSION", least: 7}, {title: "CONFIG"},
+		{title: "LAG", right: true}, {title: "SKEW", right: true}, {title: "VERSION", minWidth: 7}, {title: "CONFIG"},
 	}}
 	for _, n := range f.Nodes {
-		nodes.add(nodeRow(a.at, n, drifted(f.Drift, n.Name))...)
+		nodes.addRow(nodeRow(resp.at, n, hasDrifted(f.Drift, n.Name))...)
 	}
 	for _, s := range f.Silent {
 		row := make([]cell, len(nodes.columns))
 		row[0], row[1] = cell{text: s.Name}, cell{"silent", bad}
-		nodes.add(row...)
+		nodes.addRow(row...)
 	}
 	nodes.write(p)
-	showBacklogs(p, a.at, f.Backlogs)
+	showBacklogs(p, resp.at, f.Backlogs)
 	showZones(p, f)
-	return well
+	return healthy
 }
 
-// verdict says that all is well, or what is wrong.
-func (p paper) verdict(f report.Fleet) (well bool) {
+// showVerdict says that all is well, or what is wrong.
+func (p printer) showVerdict(f report.Fleet) (healthy bool) {
 	if len(f.Verdict) == 0 {
-		p.say(good, "all is well: %s", strings.TrimSuffix(count(len(f.Nodes), "node")+", "+covered(f), ", "))
+		p.printStyled(good, "all is well: %s", strings.TrimSuffix(formatCount(len(f.Nodes), "node")+", "+describeCoverage(f), ", "))
 		return true
 	}
-	p.say(bad, "%s %s wrong:", count(len(f.Verdict), "thing"), words.Verb(len(f.Verdict), "is", "are"))
+	p.printStyled(bad, "%s %s wrong:", formatCount(len(f.Verdict), "thing"), words.Verb(len(f.Verdict), "is", "are"))
 	for _, text := range f.Verdict {
-		p.say(bad, "- %s", text)
+		p.printStyled(bad, "- %s", text)
 	}
 	return false
 }
 
-// covered says that each target has one owner, of a fleet where it is so.
-func covered(f report.Fleet) string {
+// describeCoverage says that each target has one owner, of a fleet where it is so.
+func describeCoverage(f report.Fleet) string {
 	targets := 0
 	for _, c := range f.Coverage {
 		if c.Clustered {
@@ -80,45 +80,45 @@ func covered(f report.Fleet) string {
 	}
 	switch {
 	case targets > 0:
-	case slices.ContainsFunc(f.Nodes, sharing):
+	case slices.ContainsFunc(f.Nodes, hasClusteredTargets):
 		return "whose targets are not compared yet"
 	case !slices.ContainsFunc(f.Nodes, func(n report.Node) bool { return len(n.Targets) > 0 }):
 		return "" // the fleet scrapes nothing
 	default:
 		return "no targets to share out"
 	}
-	return count(targets, "target") + ", each scraped once"
+	return formatCount(targets, "target") + ", each scraped once"
 }
 
-// sharing reports whether a node has targets that nodes share out.
-func sharing(n report.Node) bool {
+// hasClusteredTargets reports whether a node has targets that nodes share out.
+func hasClusteredTargets(n report.Node) bool {
 	return slices.ContainsFunc(n.Targets, func(d report.Digest) bool { return d.Clustered && d.Count > 0 })
 }
 
 // nodeRow returns the row of a node. What is unusual about it is in the tone of
 // what is bad, whether or not the verdict minds it.
 func nodeRow(now time.Time, n report.Node, drifts bool) []cell {
-	lag, ahead := lagOf(n), aheadOf(n.Skew)
-	row := cells(
-		n.Name, n.Stage, ago(now, turning(n)), number(n.Load.Owned), number(int(n.Load.SamplesPerSecond+0.5)),
-		fmt.Sprintf("%.2f", n.Load.CPU), human.Bytes(cmp.Or(n.Load.Anonymous, n.Load.RSS)), "-", "-", n.Version, short(n.Config.Hash),
+	lag, ahead := maxLag(n), computeSkew(n.Skew)
+	row := newRow(
+		n.Name, n.Stage, formatAgo(now, stageTime(n)), formatNumber(n.Load.Owned), formatNumber(int(n.Load.SamplesPerSecond+0.5)),
+		fmt.Sprintf("%.2f", n.Load.CPU), human.Bytes(cmp.Or(n.Load.Anonymous, n.Load.RSS)), "-", "-", n.Version, shortHash(n.Config.Hash),
 	)
 	if len(n.Queues) > 0 {
-		row[7].text = span(lag)
+		row[7].text = formatDuration(lag)
 	}
 	if len(n.Skew) > 0 {
 		row[8].text = fmt.Sprintf("%+dms", ahead.Milliseconds())
 	}
-	for i, odd := range map[int]bool{1: n.Stage != "serving", 7: lag > longLag, 8: ahead.Abs() > longSkew, 10: drifts} {
-		if odd {
-			row[i].tone = bad
+	for i, isUnusual := range map[int]bool{1: n.Stage != "serving", 7: lag > longLag, 8: ahead.Abs() > longSkew, 10: drifts} {
+		if isUnusual {
+			row[i].style = bad
 		}
 	}
 	return row
 }
 
-// turning returns the date that matters about a node in its stage.
-func turning(n report.Node) time.Time {
+// stageTime returns the date that matters about a node in its stage.
+func stageTime(n report.Node) time.Time {
 	switch {
 	case !n.Until.IsZero():
 		return n.Until
@@ -136,18 +136,18 @@ const (
 	longSkew = 100 * time.Millisecond
 )
 
-// lagOf returns the greatest lag of a node's endpoints.
-func lagOf(n report.Node) (most time.Duration) {
+// maxLag returns the greatest lag of a node's endpoints.
+func maxLag(n report.Node) (lag time.Duration) {
 	for _, q := range n.Queues {
-		most = max(most, q.Lag)
+		lag = max(lag, q.Lag)
 	}
-	return most
+	return lag
 }
 
-// aheadOf returns by how much a node's clock is ahead of the median of all
+// computeSkew returns by how much a node's clock is ahead of the median of all
 // clocks, of which its own is one. others are the peers' clocks less its own, in
 // seconds.
-func aheadOf(others map[string]float64) time.Duration {
+func computeSkew(others map[string]float64) time.Duration {
 	clocks := []float64{0}
 	for _, s := range others {
 		clocks = append(clocks, s)
@@ -157,7 +157,7 @@ func aheadOf(others map[string]float64) time.Duration {
 	return time.Duration(math.Round(ahead*1000)) * time.Millisecond
 }
 
-// drifted reports whether a node runs another configuration than most.
-func drifted(drift []report.Drift, name string) bool {
+// hasDrifted reports whether a node runs another configuration than most.
+func hasDrifted(drift []report.Drift, name string) bool {
 	return slices.ContainsFunc(drift, func(d report.Drift) bool { return slices.Contains(d.Nodes, name) })
 }

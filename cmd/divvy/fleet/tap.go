@@ -32,13 +32,13 @@ func newTap(s *session) *cobra.Command {
 			"A node takes part only if its configuration has livedebugging { enabled = true }.",
 		Example: "  divvy fleet tap loki.process.app '{level=\"error\"}'\n" +
 			"  divvy fleet tap otelcol.processor.filter.noise service.name=cart --dropped --limit 10 --json",
-		Args: between(1, 2, "the ID of a component, and optionally a selector"),
+		Args: requireArgRange(1, 2, "the ID of a component, and optionally a selector"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !(o.sample > 0 && o.sample <= 1) {
-				return unasked(errors.New("--sample must be above 0 and at most 1"))
+				return exitFailed(errors.New("--sample must be above 0 and at most 1"))
 			}
-			q := question{"tap", url.Values{"component": args[:1], "l": args[1:], "sampleProb": {fmt.Sprint(o.sample)}}}
-			return s.node.request(cmd.Context(), q, func(resp *http.Response) error { return s.printItems(resp.Body, o) })
+			q := apiRequest{"tap", url.Values{"component": args[:1], "l": args[1:], "sampleProb": {fmt.Sprint(o.sample)}}}
+			return s.client.doRequest(cmd.Context(), q, func(resp *http.Response) error { return s.printItems(resp.Body, o) })
 		},
 	}
 	fs := cmd.Flags()
@@ -50,14 +50,14 @@ func newTap(s *session) *cobra.Command {
 
 // printItems prints a stream. Notices go to standard error.
 func (s *session) printItems(stream io.Reader, o tapOptions) error {
-	decoder, p := json.NewDecoder(stream), s.paper()
+	decoder, p := json.NewDecoder(stream), s.newPrinter()
 	for shown := 0; o.limit <= 0 || shown < o.limit; {
 		var item tap.Item
 		if err := decoder.Decode(&item); err != nil {
 			return fmt.Errorf("the node has ended the stream: %w", err)
 		}
 		if item.Outcome == tap.Notice {
-			paper{w: s.Err}.line("node %s: %s", item.Node, item.Text)
+			printer{w: s.Err}.printLine("node %s: %s", item.Node, item.Text)
 			continue
 		}
 		if o.onlyDropped && item.Outcome == tap.Passed {
@@ -70,7 +70,7 @@ func (s *session) printItems(stream io.Reader, o tapOptions) error {
 			continue
 		}
 		for row := range strings.SplitSeq(strings.ReplaceAll(item.Text, "\t", `\t`), "\n") {
-			p.say(map[string]tone{tap.Dropped: faint, tap.Failed: bad}[item.Outcome], "%s  %s", item.Node, row)
+			p.printStyled(map[string]textStyle{tap.Dropped: faint, tap.Failed: bad}[item.Outcome], "%s  %s", item.Node, row)
 		}
 	}
 	return nil

@@ -15,10 +15,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// orders are what targets can be sorted by, and healths what they can be.
+// sortOrders are what targets can be sorted by, and healths what they can be.
 var (
-	orders  = []string{"url", "owner", "health", "duration", "samples"}
-	healths = []string{status.Up, status.Down, status.Unknown}
+	sortOrders   = []string{"url", "owner", "health", "duration", "samples"}
+	healthStates = []string{status.Up, status.Down, status.Unknown}
 )
 
 // newTargets returns divvy fleet targets.
@@ -33,12 +33,12 @@ func newTargets(s *session) *cobra.Command {
 		Example: "  divvy fleet targets -l job=api --health down\n" +
 			"  divvy fleet targets --sort -duration --limit 10\n" +
 			"  divvy fleet targets --owner node3 --limit 0 --json | jq -r '.targets[].url'",
-		Args: exactly(0, "no arguments, but labels with -l"),
+		Args: requireArgs(0, "no arguments, but labels with -l"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkQuery(q); err != nil {
 				return err
 			}
-			return tell(cmd.Context(), s, question{"targets", params(q)}, showTargets)
+			return fetchAndShow(cmd.Context(), s, apiRequest{"targets", targetParams(q)}, showTargets)
 		},
 	}
 	fs := cmd.Flags()
@@ -49,28 +49,28 @@ func newTargets(s *session) *cobra.Command {
 	fs.StringVar(&q.Health, "health", q.Health, "`state`: up, down or unknown")
 	fs.StringVar(&q.Sort, "sort", q.Sort, "`order`: url, owner, health, duration or samples; with - in front, backwards")
 	fs.IntVar(&q.Limit, "limit", q.Limit, "`number` of targets to list; 0 all")
-	complete(cmd, "health", healths)
-	complete(cmd, "sort", orders)
-	s.completeKnown(cmd, "owner", nameOf)
-	s.completeKnown(cmd, "component", componentsOf)
+	completeValues(cmd, "health", healthStates)
+	completeValues(cmd, "sort", sortOrders)
+	s.completeFromFleet(cmd, "owner", nameOf)
+	s.completeFromFleet(cmd, "component", componentsOf)
 	return cmd
 }
 
 // checkQuery refuses what the node would refuse, in the words of the flags.
 func checkQuery(q report.Query) error {
 	switch {
-	case q.Health != "" && !slices.Contains(healths, q.Health):
-		return unasked(fmt.Errorf("--health %q is none of %s", q.Health, strings.Join(healths, ", ")))
-	case q.Sort != "" && !slices.Contains(orders, strings.TrimPrefix(q.Sort, "-")):
-		return unasked(fmt.Errorf("--sort %q is none of %s", q.Sort, strings.Join(orders, ", ")))
+	case q.Health != "" && !slices.Contains(healthStates, q.Health):
+		return exitFailed(fmt.Errorf("--health %q is none of %s", q.Health, strings.Join(healthStates, ", ")))
+	case q.Sort != "" && !slices.Contains(sortOrders, strings.TrimPrefix(q.Sort, "-")):
+		return exitFailed(fmt.Errorf("--sort %q is none of %s", q.Sort, strings.Join(sortOrders, ", ")))
 	case q.Limit < 0:
-		return unasked(fmt.Errorf("--limit %d is negative; 0 lists all", q.Limit))
+		return exitFailed(fmt.Errorf("--limit %d is negative; 0 lists all", q.Limit))
 	}
 	return nil
 }
 
-// params returns a query as the API takes it.
-func params(q report.Query) url.Values {
+// targetParams returns a query as the API takes it.
+func targetParams(q report.Query) url.Values {
 	v := url.Values{}
 	for name, text := range map[string]string{
 		"q": q.Text, "l": q.Matchers, "component": q.Component, "owner": q.Owner, "health": q.Health, "sort": q.Sort, "url": q.URL,
@@ -87,59 +87,59 @@ func params(q report.Query) url.Values {
 }
 
 // showTargets shows the targets as a table.
-func showTargets(p paper, a answer, page report.Page) (well bool) {
-	p.line("%s", counted(page))
+func showTargets(p printer, resp apiResponse, page report.Page) (healthy bool) {
+	p.printLine("%s", formatTargetCounts(page))
 	p.warnSilent(page.Silent)
 	if len(page.Targets) == 0 {
 		return true
 	}
-	p.line("")
+	p.printLine("")
 	t := table{columns: []column{
-		{title: "OWNER", least: 8}, {title: "HEALTH"}, {title: "SCRAPED"}, {title: "TOOK", right: true},
-		{title: "SAMPLES", right: true}, {title: "TARGET", least: 24}, {title: "COMPONENT", least: 12, tail: true}, {title: "ERROR", least: 20},
+		{title: "OWNER", minWidth: 8}, {title: "HEALTH"}, {title: "SCRAPED"}, {title: "TOOK", right: true},
+		{title: "SAMPLES", right: true}, {title: "TARGET", minWidth: 24}, {title: "COMPONENT", minWidth: 12, keepTail: true}, {title: "ERROR", minWidth: 20},
 	}}
 	for _, pl := range page.Targets {
-		t.add(placementRow(a.at, pl)...)
+		t.addRow(placementRow(resp.at, pl)...)
 	}
 	t.write(p)
 	return true
 }
 
-// counted says how many targets there are, and how many are shown.
-func counted(page report.Page) string {
-	text := count(page.Matched, "target")
+// formatTargetCounts says how many targets there are, and how many are shown.
+func formatTargetCounts(page report.Page) string {
+	text := formatCount(page.Matched, "target")
 	if page.Matched != page.Total {
-		text += " of " + number(page.Total)
+		text += " of " + formatNumber(page.Total)
 	}
 	if len(page.NoLabel) > 0 && page.Total > 0 {
 		text += ": no target has the label " + strings.Join(page.NoLabel, ", or the label ")
 	}
 	if shown := len(page.Targets); shown < page.Matched {
-		text += fmt.Sprintf("; the first %s are shown, --limit 0 shows all", number(shown))
+		text += fmt.Sprintf("; the first %s are shown, --limit 0 shows all", formatNumber(shown))
 	}
 	return text
 }
 
 // placementRow returns the row of a target.
 func placementRow(now time.Time, pl report.Placement) []cell {
-	row := cells(pl.Owner, pl.Health, ago(now, pl.At), "", "", pl.URL, pl.Component, reason(pl.Scrape))
+	row := newRow(pl.Owner, pl.Health, formatAgo(now, pl.At), "", "", pl.URL, pl.Component, formatScrapeError(pl.Scrape))
 	if pl.Owner == "" {
 		row[0] = cell{"nobody", bad}
 	}
 	if !pl.At.IsZero() {
-		row[3].text, row[4].text = span(pl.Duration), number(pl.Samples)
+		row[3].text, row[4].text = formatDuration(pl.Duration), formatNumber(pl.Samples)
 	}
 	if !pl.DownSince.IsZero() {
-		row[1].text += " " + span(now.Sub(pl.DownSince).Truncate(time.Second))
+		row[1].text += " " + formatDuration(now.Sub(pl.DownSince).Truncate(time.Second))
 	}
 	if pl.Health == status.Down {
-		row[1].tone, row[7].tone = bad, bad
+		row[1].style, row[7].style = bad, bad
 	}
 	return row
 }
 
-// reason returns why a scrape failed, without the URL, which is beside it.
-func reason(s status.Scrape) string {
+// formatScrapeError returns why a scrape failed, without the URL, which is beside it.
+func formatScrapeError(s status.Scrape) string {
 	if !strings.HasPrefix(s.Err, "Get \"") {
 		return s.Err
 	}

@@ -31,11 +31,11 @@ func newTop(s *session) *cobra.Command {
 			"all nodes. Failing components come first. With a component's ID, show its stages, rules or endpoints.\n\n" +
 			"In a terminal the table is refreshed until Ctrl-C. The exit code does not depend on failures.",
 		Example: "  divvy fleet top\n  divvy fleet top loki.process.app --once --window 15s",
-		Args:    between(0, 1, "at most the ID of one component"),
+		Args:    requireArgRange(0, 1, "at most the ID of one component"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			q := question{"balance", url.Values{"component": args, "window": {window.String()}}}
-			if once || s.json || s.paper().columns == 0 {
-				return tell(cmd.Context(), s, q, showBalances)
+			q := apiRequest{"balance", url.Values{"component": args, "window": {window.String()}}}
+			if once || s.json || s.newPrinter().columns == 0 {
+				return fetchAndShow(cmd.Context(), s, q, showBalances)
 			}
 			return s.followBalances(cmd.Context(), q)
 		},
@@ -45,28 +45,28 @@ func newTop(s *session) *cobra.Command {
 	return cmd
 }
 
-// between accepts a range of arguments, which want describes.
-func between(least, most int, want string) cobra.PositionalArgs {
+// requireArgRange accepts a range of arguments, which want describes.
+func requireArgRange(minArgs, maxArgs int, want string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		return exactly(min(max(len(args), least), most), want)(cmd, args)
+		return requireArgs(min(max(len(args), minArgs), maxArgs), want)(cmd, args)
 	}
 }
 
 // followBalances redraws the terminal until ctx is done. Only the first request must succeed.
-func (s *session) followBalances(ctx context.Context, q question) error {
+func (s *session) followBalances(ctx context.Context, q apiRequest) error {
 	const clearScreen = "\x1b[H\x1b[J"
 	for isFirst := true; ctx.Err() == nil; isFirst = false {
 		var balances report.Balances
 		var screen bytes.Buffer
-		p := s.paper()
+		p := s.newPrinter()
 		p.w = &screen
-		switch a, err := s.node.ask(ctx, q, &balances); {
+		switch resp, err := s.client.getJSON(ctx, q, &balances); {
 		case err == nil:
-			showBalances(p, a, balances)
+			showBalances(p, resp, balances)
 		case isFirst:
 			return err
 		default:
-			p.say(bad, "%v", err)
+			p.printStyled(bad, "%v", err)
 		}
 		lines := slices.Collect(strings.Lines(screen.String()))
 		if _, height, err := term.GetSize(int(s.Out.(*os.File).Fd())); err == nil && height > 2 && len(lines) >= height {
@@ -78,30 +78,30 @@ func (s *session) followBalances(ctx context.Context, q question) error {
 	return nil
 }
 
-func showBalances(p paper, a answer, balances report.Balances) (well bool) {
-	p.line("Items per second on %s, over the last %s", count(balances.Nodes, "node"), span(balances.Window))
+func showBalances(p printer, a apiResponse, balances report.Balances) (healthy bool) {
+	p.printLine("Items per second on %s, over the last %s", formatCount(balances.Nodes, "node"), formatDuration(balances.Window))
 	p.warnSilent(balances.Silent)
 	if len(balances.Components) == 0 {
-		p.line("Nothing has been counted yet.")
+		p.printLine("Nothing has been counted yet.")
 		return true
 	}
 	slices.SortFunc(balances.Components, func(a, b accounting.Balance) int {
 		return cmp.Or(rankFailures(a)-rankFailures(b), cmp.Compare(a.Component, b.Component))
 	})
 	t := table{columns: []column{
-		{title: "COMPONENT", least: 14, tail: true}, {title: "UNIT"}, {title: "IN", right: true}, {title: "OUT", right: true},
+		{title: "COMPONENT", minWidth: 14, keepTail: true}, {title: "UNIT"}, {title: "IN", right: true}, {title: "OUT", right: true},
 		{title: "MERGED", right: true}, {title: "DROPPED", right: true}, {title: "FAILED", right: true}, {title: "ERRORS", right: true}, {title: "HELD", right: true},
-		{title: "LAST ERROR", least: 12},
+		{title: "LAST ERROR", minWidth: 12},
 	}}
 	if p.columns > 0 && p.columns < 120 { // too narrow for errors
 		t.columns = t.columns[:len(t.columns)-1]
 	}
 	for _, b := range balances.Components {
 		for _, account := range slices.Concat(b.Totals, b.Steps) {
-			t.add(formatAccount(b.Component, account)[:len(t.columns)]...)
+			t.addRow(formatAccount(b.Component, account)[:len(t.columns)]...)
 		}
 	}
-	p.line("")
+	p.printLine("")
 	t.write(p)
 	if len(balances.Components) == 1 {
 		showFailures(p, a.at, balances.Components[0])
@@ -125,23 +125,23 @@ func formatAccount(name string, a accounting.Account) []cell {
 	if a.Unit == accounting.Targets {
 		r, unit = accounting.Rates{Out: float64(a.Counts.Out), Dropped: float64(a.Counts.Dropped)}, "targets now"
 	}
-	row := cells(name, unit)
+	row := newRow(name, unit)
 	for _, value := range []float64{r.In(), r.Forwarded(), r.Merged, r.Dropped, r.Failed, r.Errors, float64(a.Counts.Held)} {
 		row = append(row, cell{text: human.Short(value)})
 	}
 	if r.Failed+r.Errors == 0 {
 		return append(row, cell{})
 	}
-	row[0].tone = bad
+	row[0].style = bad
 	return append(row, cell{cmp.Or(a.Last.Error, "in a step; see divvy fleet top "+name), bad})
 }
 
-func showFailures(p paper, now time.Time, b accounting.Balance) {
+func showFailures(p printer, now time.Time, b accounting.Balance) {
 	for _, a := range slices.Concat(b.Totals, b.Steps) {
 		if f := a.Last; f.Error != "" {
-			p.line("\nLast error of %s, %s on %s: %s", cmp.Or(a.Step, string(a.Unit)), ago(now, f.At), f.Node, f.Error)
+			p.printLine("\nLast error of %s, %s on %s: %s", cmp.Or(a.Step, string(a.Unit)), formatAgo(now, f.At), f.Node, f.Error)
 			if example := strings.TrimSpace(f.Example + " " + f.Content); example != "" {
-				p.line("Example: %s", example)
+				p.printLine("Example: %s", example)
 			}
 		}
 	}

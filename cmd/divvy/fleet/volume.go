@@ -23,13 +23,13 @@ func newVolume(s *session) *cobra.Command {
 		Long: "Show the data that the fleet sends: active series by metric, job and target, with their growth and\n" +
 			"churn in the last hour; lines by stream label; OTLP by service; and the labels with most values.",
 		Example: "  divvy fleet volume\n  divvy fleet volume '{job=\"api\"}' --by path --limit 3 --rules",
-		Args:    between(0, 1, "at most one selector"),
+		Args:    requireArgRange(0, 1, "at most one selector"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if q.Limit < 1 || q.Limit > volume.MaxRows {
-				return unasked(fmt.Errorf("--limit must be from 1 to %d", volume.MaxRows))
+				return exitFailed(fmt.Errorf("--limit must be from 1 to %d", volume.MaxRows))
 			}
 			params := url.Values{"l": args, "by": {q.By}, "component": {q.Component}, "limit": {strconv.Itoa(q.Limit)}}
-			return tell(cmd.Context(), s, question{"volume", params}, func(p paper, _ answer, v report.Volume) bool {
+			return fetchAndShow(cmd.Context(), s, apiRequest{"volume", params}, func(p printer, _ apiResponse, v report.Volume) bool {
 				if q.By != "" {
 					v.Labels = nil
 				}
@@ -46,15 +46,15 @@ func newVolume(s *session) *cobra.Command {
 	return cmd
 }
 
-func showVolume(p paper, v report.Volume, withRules bool) {
+func showVolume(p printer, v report.Volume, withRules bool) {
 	p.warnSilent(v.Silent)
 	if len(v.Tables) == 0 {
-		p.line("No series, lines or OTLP data that the fleet sends match this query.")
+		p.printLine("No series, lines or OTLP data that the fleet sends match this query.")
 		return
 	}
-	p.line("Sent by %s. Growth, churn and traffic cover the last %s.", count(v.Nodes, "node"), span(v.Span))
+	p.printLine("Sent by %s. Growth, churn and traffic cover the last %s.", formatCount(v.Nodes, "node"), formatDuration(v.Span))
 	for _, t := range v.Tables {
-		p.line("\n%s %s by %s", human.Count(t.Total.Count), t.Signal, t.By)
+		p.printLine("\n%s %s by %s", human.Count(t.Total.Count), t.Signal, t.By)
 		formatVolume(t).write(p)
 		for _, row := range t.Rows {
 			if withRules {
@@ -65,10 +65,10 @@ func showVolume(p paper, v report.Volume, withRules bool) {
 	if len(v.Labels) == 0 {
 		return
 	}
-	p.line("\nLabels with most values")
-	t := table{columns: []column{{title: "VALUES", right: true}, {title: "USED BY", right: true}, {title: "LABEL", least: 20}}}
+	p.printLine("\nLabels with most values")
+	t := table{columns: []column{{title: "VALUES", right: true}, {title: "USED BY", right: true}, {title: "LABEL", minWidth: 20}}}
 	for _, l := range v.Labels {
-		t.add(cells(human.Count(l.Values), human.Count(l.Count)+" "+l.Signal, l.Name)...)
+		t.addRow(newRow(human.Count(l.Values), human.Count(l.Count)+" "+l.Signal, l.Name)...)
 	}
 	t.write(p)
 	for _, l := range v.Labels {
@@ -81,26 +81,26 @@ func showVolume(p paper, v report.Volume, withRules bool) {
 func formatVolume(v volume.Table) *table {
 	t := &table{columns: []column{
 		{title: strings.ToUpper(v.Signal), right: true}, {title: "BYTES", right: true}, {title: "SHARE", right: true},
-		{title: "GROWTH", right: true}, {title: "CHURN", right: true}, {title: inCell(strings.ToUpper(v.By)), least: 20},
+		{title: "GROWTH", right: true}, {title: "CHURN", right: true}, {title: sanitiseLine(strings.ToUpper(v.By)), minWidth: 20},
 	}}
 	for _, r := range v.Rows {
-		row := cells(human.Count(r.Count), "", fmt.Sprintf("%.1f %%", 100*r.Share), "", "", r.Name(v.By))
+		row := newRow(human.Count(r.Count), "", fmt.Sprintf("%.1f %%", 100*r.Share), "", "", r.Name(v.By))
 		if v.Total.Bytes > 0 {
 			row[1].text = human.Bytes(r.Bytes)
 		}
 		if v.HasChanges {
 			row[3].text, row[4].text = human.Count(r.Growth()), human.Count(r.Ended)
 		}
-		t.add(row...)
+		t.addRow(row...)
 	}
 	return t
 }
 
-func showSaving(p paper, signal string, items int64, s volume.Saving) {
+func showSaving(p printer, signal string, items int64, s volume.Saving) {
 	if s.Rule == "" {
-		p.line("// One rule cannot express this selector.")
+		p.printLine("// One rule cannot express this selector.")
 		return
 	}
-	p.line("\n// In %s, this saves %s %s (%.1f %% of all %s).", volume.NameComponent(signal), human.Count(items), signal, 100*s.Share, s.ShareOf)
-	p.raw(clean(strings.TrimSpace(strings.ReplaceAll(s.Rule, "\t", "  "))))
+	p.printLine("\n// In %s, this saves %s %s (%.1f %% of all %s).", volume.NameComponent(signal), human.Count(items), signal, 100*s.Share, s.ShareOf)
+	p.printRaw(sanitiseText(strings.TrimSpace(strings.ReplaceAll(s.Rule, "\t", "  "))))
 }

@@ -10,27 +10,27 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// ago returns how long at is before or after now, in one unit or two, such as
+// formatAgo returns how long at is before or after now, in one unit or two, such as
 // "3m ago"; "-" for the zero time.
-func ago(now, at time.Time) string {
+func formatAgo(now, at time.Time) string {
 	switch d := now.Sub(at); {
 	case at.IsZero():
 		return "-"
 	case d.Abs() < time.Second:
 		return "now"
 	case d < 0:
-		return "in " + span((-d).Truncate(time.Second))
+		return "in " + formatDuration((-d).Truncate(time.Second))
 	default:
-		return span(d.Truncate(time.Second)) + " ago"
+		return formatDuration(d.Truncate(time.Second)) + " ago"
 	}
 }
 
-// span returns d in the unit in which it is read best, without a space.
-func span(d time.Duration) string {
+// formatDuration returns d in the unit in which it is read best, without a space.
+func formatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d < 0:
-		return "-" + span(-d)
+		return "-" + formatDuration(-d)
 	case d == 0:
 		return "0s"
 	case d < time.Millisecond:
@@ -52,35 +52,35 @@ func span(d time.Duration) string {
 	}
 }
 
-// count returns n with its noun: "1 node", "1,234 nodes".
-func count(n int, noun string) string {
+// formatCount returns n with its noun: "1 node", "1,234 nodes".
+func formatCount(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
-	return number(n) + " " + noun + "s"
+	return formatNumber(n) + " " + noun + "s"
 }
 
-// number returns n with its digits in groups of three.
-func number(n int) string { return human.Count(int64(n)) }
+// formatNumber returns n with its digits in groups of three.
+func formatNumber(n int) string { return human.Count(int64(n)) }
 
-// dash returns text, or a dash for none.
-func dash(text string) string {
+// orDash returns text, or a dash for none.
+func orDash(text string) string {
 	if text == "" {
 		return "-"
 	}
 	return text
 }
 
-// short returns the beginning of a hash, enough to tell a handful of them apart.
-func short(hash string) string { return hash[:min(len(hash), 8)] }
+// shortHash returns the beginning of a hash, enough to tell a handful of them apart.
+func shortHash(hash string) string { return hash[:min(len(hash), 8)] }
 
 // warnSilent says who gave no answer, so that nobody takes the rest for all.
-func (p paper) warnSilent(silent []report.Silent) {
+func (p printer) warnSilent(silent []report.Silent) {
 	for _, s := range silent {
 		where := s.Name
 		if s.Addr != "" {
 			where += " at " + s.Addr
 		}
-		p.say(bad, "%s gave no answer (%s): what only it knows is missing", where, s.Reason)
+		p.printStyled(bad, "%s gave no answer (%s): what only it knows is missing", where, s.Reason)
 	}
 }

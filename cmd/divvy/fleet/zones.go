@@ -13,7 +13,7 @@ import (
 
 // showZones shows the locality, and the work of each zone. It shows nothing if no node has a zone
 // or a locality, and discovery is not shared.
-func showZones(p paper, f report.Fleet) {
+func showZones(p printer, f report.Fleet) {
 	byZone, wanted := map[string][]report.Node{}, f.Locality
 	for _, n := range f.Nodes {
 		byZone[n.Zone], wanted = append(byZone[n.Zone], n), max(wanted, n.Locality)
@@ -29,8 +29,8 @@ func showZones(p paper, f report.Fleet) {
 	if f.SharesDiscovery {
 		text += "; discovery is shared"
 	}
-	p.line("")
-	if p.line("%s", text); !hasZones {
+	p.printLine("")
+	if p.printLine("%s", text); !hasZones {
 		return
 	}
 	zones := table{columns: []column{{title: "ZONE"}, {title: "NODES", right: true}, {title: "TARGETS", right: true}, {title: "FROM OTHER ZONES", right: true}}}
@@ -42,7 +42,7 @@ func showZones(p paper, f report.Fleet) {
 		if traffic.Total() > traffic.Unknown {
 			across = fmt.Sprintf("%.0f %%", 100*traffic.Across/traffic.Total())
 		}
-		zones.add(cells(cmp.Or(zone, "-"), number(len(byZone[zone])), number(owned), across)...)
+		zones.addRow(newRow(cmp.Or(zone, "-"), formatNumber(len(byZone[zone])), formatNumber(owned), across)...)
 	}
 	zones.write(p)
 }
