@@ -22,7 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// loggingArguments stands for the block of that name, which is the command's own.
+// loggingArguments stands in for the logging block, which cmd/divvy defines.
 type loggingArguments struct {
 	Level  string `alloy:"level,attr,optional"`
 	Format string `alloy:"format,attr,optional"`
@@ -54,7 +54,6 @@ func newPipelineConfig(t *testing.T) pipeline.Config {
 	}
 }
 
-// forEachExample calls f with every example.
 func forEachExample(t *testing.T, f func(t *testing.T, name string, text []byte)) {
 	t.Helper()
 	paths, err := filepath.Glob("*.alloy")
@@ -78,7 +77,7 @@ func TestExamplesAreValid(t *testing.T) {
 	})
 }
 
-// Without any environment variable an example can be built.
+// Every example loads without environment variables.
 func TestExamplesCanBeBuilt(t *testing.T) {
 	forEachExample(t, func(t *testing.T, name string, text []byte) {
 		p := pipeline.New(newPipelineConfig(t))

@@ -13,7 +13,7 @@ import (
 
 var fenced = regexp.MustCompile("(?s)```alloy\n(.*?)```")
 
-// Each component's page in the reference shows how it is used, and that works as it is.
+// The reference page of each component has an example that is valid and formatted.
 func TestExamplesOfTheReferenceAreValid(t *testing.T) {
 	pages, err := filepath.Glob("../docs/reference/*.*.md") // others are about shared arguments
 	if err != nil || len(pages) < 50 {

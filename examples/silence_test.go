@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A requestRecorder notes who is asked for something.
+// A requestRecorder records DNS and cloud metadata requests.
 type requestRecorder struct {
 	mu       sync.Mutex
 	requests []string
@@ -29,7 +29,7 @@ func (rec *requestRecorder) recordRequest(request string) {
 	rec.requests = append(rec.requests, request)
 }
 
-// drainRequests returns what was noted since it was called last.
+// drainRequests returns the requests recorded since the previous call.
 func (rec *requestRecorder) drainRequests() []string {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
@@ -37,13 +37,13 @@ func (rec *requestRecorder) drainRequests() []string {
 	return rec.requests
 }
 
-// interceptRequests has the process resolve names, and ask for the metadata of its machine, at a witness.
+// interceptRequests redirects the DNS and cloud metadata requests of the process to a recorder.
 func interceptRequests(t *testing.T) *requestRecorder {
 	rec := &requestRecorder{}
 	before := net.DefaultResolver
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(_ context.Context, _, address string) (net.Conn, error) {
 		rec.recordRequest("name server " + address)
-		return nil, errors.New("nobody resolves names here")
+		return nil, errors.New("DNS is disabled in this test")
 	}}
 	t.Cleanup(func() { net.DefaultResolver = before })
 	srv := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
@@ -61,16 +61,16 @@ func interceptRequests(t *testing.T) *requestRecorder {
 	return rec
 }
 
-// Validating a configuration asks nobody, whatever it has: no server, no resolver and no cloud.
+// Validating a configuration contacts no server, resolver or cloud API.
 func TestValidationMakesNoRequests(t *testing.T) {
 	rec := interceptRequests(t)
 	_, err := net.DefaultResolver.LookupHost(t.Context(), "divvy.invalid.")
 	if requests := rec.drainRequests(); err == nil || len(requests) == 0 {
-		t.Fatalf("the witness misses name servers: %v, %v", requests, err)
+		t.Fatalf("the recorder misses name servers: %v, %v", requests, err)
 	}
 	_, err = region.Find(t.Context(), "")
 	if requests := rec.drainRequests(); err == nil || len(requests) == 0 {
-		t.Fatalf("the witness misses metadata: %v, %v", requests, err)
+		t.Fatalf("the recorder misses metadata: %v, %v", requests, err)
 	}
 	texts := map[string]string{
 		"regions": "discovery.ec2 \"a\" { }\ndiscovery.lightsail \"a\" { }\ndiscovery.aws \"a\" {\n role = \"rds\"\n}\n" +
@@ -94,7 +94,7 @@ func TestValidationMakesNoRequests(t *testing.T) {
 	for name, text := range texts {
 		err := pipeline.Validate(c, map[string][]byte{name: []byte(text)})
 		if requests := rec.drainRequests(); len(requests) > 0 {
-			t.Errorf("%s: asked %q", name, requests)
+			t.Errorf("%s: requested %q", name, requests)
 		}
 		if name == "regions" && err != nil {
 			t.Error(err)

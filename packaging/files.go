@@ -16,13 +16,13 @@ import (
 	"time"
 )
 
-// A File is one file, folder or link of an installed system.
+// A File is one file, directory or link of an installed system.
 type File struct {
-	Path   string      // where it is installed; a folder ends in /
-	Source string      // what it holds, on this machine
-	Text   string      // what it holds without a Source
-	Link   string      // where it leads; then it is a symbolic link
-	Mode   os.FileMode // 0: 0644, and 0755 for a folder
+	Path   string      // installed path; a directory ends in /
+	Source string      // local file with the content
+	Text   string      // content, if Source is empty
+	Link   string      // target, if it is a symbolic link
+	Mode   os.FileMode // 0: 0644, and 0755 for a directory
 	Owner  int         // its user and group
 }
 
@@ -38,7 +38,7 @@ func (f File) mode() int64 {
 	}
 }
 
-// writeTar writes files by their path, with the folders that they are in.
+// writeTar writes files and their parent directories, sorted by path.
 func writeTar(w io.Writer, files []File, at time.Time) error {
 	files = slices.Clone(files)
 	named := map[string]bool{}
@@ -99,7 +99,6 @@ func writeEntry(tw *tar.Writer, f File, at time.Time) error {
 	return err
 }
 
-// goRoot returns the folder that Go is in.
 func goRoot() (string, error) {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	return strings.TrimSpace(string(root)), err
@@ -118,7 +117,7 @@ func compressFile(path string) error {
 	})
 }
 
-// writeCompressed makes the file called name from what write writes, compressed.
+// writeCompressed creates a gzip file with the output of write.
 func writeCompressed(name string, write func(io.Writer) error) error {
 	out, err := os.Create(name)
 	if err != nil {
@@ -128,8 +127,8 @@ func writeCompressed(name string, write func(io.Writer) error) error {
 	return errors.Join(write(zip), zip.Close(), out.Close())
 }
 
-// writeArchive writes divvy-VERSION-OS-ARCH.tar.gz: the binary and what belongs to it, in
-// one folder.
+// writeArchive writes divvy-VERSION-OS-ARCH.tar.gz, with the binary and its documentation in one
+// directory.
 func (r *Release) writeArchive(b Binary) error {
 	top := r.nameFiles(b)
 	files := []File{{Path: top + "/divvy", Source: b.Path, Mode: 0o755}}

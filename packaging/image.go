@@ -21,15 +21,15 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// imageUser is the number of the user in Alloy's image, so that volumes go on being
-// written when the image is replaced.
+// imageUser is the user ID of Alloy's image, so that volumes stay writable when the image is
+// replaced.
 const imageUser = 473
 
-// An imageVariant is an image of the same files for another user.
+// An imageVariant is an image with the same files and a different user.
 type imageVariant struct{ suffix, user string }
 
-// variants are the images of a release. That of Alloy runs as root, and its chart says
-// nothing else: whoever reads the files of a node with it needs the second one.
+// variants are the images of a release. Alloy's image runs as root and its chart does not override
+// that, so deployments that read a node's files with the chart need the second variant.
 var variants = []imageVariant{
 	{"", fmt.Sprintf("%[1]d:%[1]d", imageUser)},
 	{"-root", "0:0"},
@@ -89,7 +89,7 @@ func (r *Release) writeImage(binaries []Binary, work string) error {
 	return r.archiveDir(dir, filepath.Join(r.Out, "divvy-"+version+"-image.tar"))
 }
 
-// archiveDir packs what is in dir.
+// archiveDir writes the content of dir to the tar file called name.
 func (r *Release) archiveDir(dir, name string) error {
 	var files []File
 	err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
@@ -124,7 +124,7 @@ func (r *Release) buildImage(arch, user string, layers ...v1.Layer) (v1.Image, e
 	config = config.DeepCopy()
 	config.OS, config.Architecture, config.Created = "linux", arch, v1.Time{Time: r.Time}
 	config.History = nil
-	// Without arguments it does what Alloy's image does.
+	// The default command matches that of Alloy's image.
 	config.Config = v1.Config{
 		User:         user,
 		Entrypoint:   []string{"/bin/divvy"},
@@ -142,7 +142,7 @@ func (r *Release) buildImage(arch, user string, layers ...v1.Layer) (v1.Image, e
 	return mutate.ConfigFile(image, config)
 }
 
-// listExecutables are the names under which charts, manifests and people call divvy.
+// listExecutables returns the binary and the links by which charts and manifests call it.
 func listExecutables(path string) []File {
 	return []File{
 		{Path: "/bin/divvy", Source: path, Mode: 0o755},
@@ -151,8 +151,8 @@ func listExecutables(path string) []File {
 	}
 }
 
-// baseLayer returns what divvy needs of a system: who signs certificates, time zones, and
-// folders to write into.
+// baseLayer returns the system files that divvy needs: CA certificates, time zones and writable
+// directories.
 func (r *Release) baseLayer() (v1.Layer, error) {
 	config, err := os.ReadFile("linux/image.alloy")
 	if err != nil {
@@ -184,7 +184,7 @@ func encodeRootCAs() string {
 	return text.String()
 }
 
-// timeZones returns those that come with Go.
+// timeZones returns the time zone database of the Go distribution.
 func timeZones() ([]File, error) {
 	root, err := goRoot()
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// What go install takes from a Git server is a module: no file in it has a name that Go
-// refuses, and its version is the one that make gives to the same commit.
+// go install can fetch the repository as a module: all file names are valid, and the version equals
+// the one that make gives to the same commit.
 func TestGoInstallFindsTheModule(t *testing.T) {
 	git := func(args ...string) string {
 		t.Helper()
@@ -29,7 +29,7 @@ func TestGoInstallFindsTheModule(t *testing.T) {
 	commit, top := git("rev-parse", "HEAD"), git("rev-parse", "--path-format=absolute", "--git-common-dir")
 	cmd := exec.Command("go", "mod", "download", "-json", module+"@"+commit)
 	cmd.Dir = t.TempDir()
-	settings, _ := strconv.Atoi(os.Getenv("GIT_CONFIG_COUNT")) // of whoever runs the tests
+	settings, _ := strconv.Atoi(os.Getenv("GIT_CONFIG_COUNT")) // keep the user's own settings
 	cmd.Env = append(os.Environ(), "GOMODCACHE="+filepath.Join(t.TempDir(), "mod"), "GOFLAGS=-modcacherw", "GOPRIVATE="+module,
 		fmt.Sprintf("GIT_CONFIG_COUNT=%d", settings+1),
 		fmt.Sprintf("GIT_CONFIG_KEY_%d=url.file://%s.insteadOf", settings, top),

@@ -18,21 +18,20 @@ import (
 	"github.com/google/licensecheck"
 )
 
-// allowedLicences are the licences that may be linked into a program under Apache-2.0 and passed
-// on with no more than their text.
+// allowedLicences may be linked into an Apache-2.0 program, and redistribution requires only their
+// text.
 var allowedLicences = map[string]bool{
 	"0BSD": true, "Apache-2.0": true, "BSD-2-Clause": true, "BSD-2-Clause-FreeBSD": true, "BSD-2-Clause-Views": true, "BSD-3-Clause": true, "BSL-1.0": true, "CC0-1.0": true,
 	"ISC": true, "MIT": true, "MIT-0": true, "MPL-2.0": true, "Unlicense": true, "Zlib": true,
 }
 
-// licenceName fits the files in which modules state their licence, and what else must be
-// passed on with them.
+// licenceName matches licence files and other notices that must be redistributed.
 var licenceName = regexp.MustCompile(`(?i)^((un|mit-)?licen[sc]e|copying|copyright|notice|patents)([-._].*)?$`)
 
-// A licenceText is one text, and what it belongs to.
+// A licenceText is one text and the modules that it applies to.
 type licenceText struct {
 	text    string
-	ids     []string // by SPDX
+	ids     []string // SPDX identifiers
 	modules map[string]bool
 }
 
@@ -64,7 +63,7 @@ func writeLicences(source, name string, binaries []Binary) error {
 		return cmp.Or(cmp.Compare(slices.Min(slices.Collect(maps.Keys(a.modules))), slices.Min(slices.Collect(maps.Keys(b.modules)))), cmp.Compare(a.text, b.text))
 	})
 	var out bytes.Buffer
-	fmt.Fprintln(&out, "divvy is linked from the software below. Each text follows the names of what it applies to.")
+	fmt.Fprintln(&out, "divvy is linked from the software below. Each text follows the names of the modules that it applies to.")
 	for _, s := range list {
 		fmt.Fprintf(&out, "\n%s\n\n", strings.Repeat("=", 80))
 		for _, module := range slices.Sorted(maps.Keys(s.modules)) {
@@ -78,7 +77,7 @@ func writeLicences(source, name string, binaries []Binary) error {
 	return compressFile(name)
 }
 
-// A goPackage is what go list says about a package.
+// A goPackage is the output of go list for one package.
 type goPackage struct {
 	ImportPath, Dir string
 	Module          *struct {
@@ -87,7 +86,7 @@ type goPackage struct {
 	}
 }
 
-// listLinkedPackages returns the packages of others that b is linked from.
+// listLinkedPackages returns the third-party packages that are linked into b.
 func listLinkedPackages(source string, b Binary) ([]goPackage, error) {
 	cmd := exec.Command("go", "list", "-deps", "-tags="+b.Tags, "-json=ImportPath,Dir,Module", "./cmd/divvy")
 	cmd.Dir = source
@@ -112,8 +111,8 @@ func listLinkedPackages(source string, b Binary) ([]goPackage, error) {
 	}
 }
 
-// collectLicences adds the statements in the folder of p and those above it, up to its module
-// or, for the standard library, to the folder that Go is in.
+// collectLicences adds the licence texts in the directory of p and its parents, up to the module
+// root or, for the standard library, GOROOT.
 func (p goPackage) collectLicences(goRoot string, texts map[string]*licenceText, missing map[string]bool) error {
 	top, owner := goRoot, "the standard library of Go"
 	if p.Module != nil {
@@ -157,7 +156,7 @@ func (p goPackage) collectLicences(goRoot string, texts map[string]*licenceText,
 // addBPFLicence adds the GPL for the programs that the profiler embeds as data and loads into the kernel.
 func addBPFLicence(dir, module string, texts map[string]*licenceText) error {
 	text, err := os.ReadFile(filepath.Join(dir, "ebpf", "LICENSE"))
-	name := "the BPF programs of " + module + ", whose source is in the folder support/ebpf of that module"
+	name := "the BPF programs of " + module + ", whose source is in the directory support/ebpf of that module"
 	texts[name] = &licenceText{text: string(text), modules: map[string]bool{name: true}}
 	return err
 }

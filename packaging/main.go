@@ -1,11 +1,10 @@
-// Packaging packs built binaries of divvy for those who install it: archives, packages
-// of Debian and Red Hat, a container image, what is linked and under which licences,
-// and checksums of it all. make release runs it.
+// Packaging turns built divvy binaries into release files: archives, Debian and Red Hat packages, a
+// container image, software bills of materials, licences and checksums. make release runs it.
 //
 //	packaging -version v1.2.3 -time 1800000000 -source .. -out ../dist linux/amd64=divvy …
 //
-// The same binaries give the same bytes, wherever and whenever they are packed: all files
-// get the time of the commit, and nothing of this machine is written.
+// The output is reproducible: all files have the time of the commit, and none depends on the build
+// machine.
 package main
 
 import (
@@ -22,11 +21,11 @@ import (
 	"time"
 )
 
-// A Release is what all files of one version have in common.
+// A Release holds the settings that all files of one version share.
 type Release struct {
 	Version string    // such as v1.2.3
 	Time    time.Time // of the commit
-	Source  string    // the folder of divvy's own module
+	Source  string    // the directory of divvy's own module
 	Out     string    // where files are written; made if missing
 	Native  string    // a divvy that runs here, which writes manuals and completions
 
@@ -37,11 +36,11 @@ type Release struct {
 type Binary struct {
 	OS, Arch string
 	Path     string
-	Tags     string // of the build; the full variant has some, and beside others gets no package or image
+	Tags     string // build tags, set for the full variant; it gets packages and an image only if it is the only binary
 	info     *buildinfo.BuildInfo
 }
 
-// nameFiles returns the name of a binary's archive and list of parts, without the extension.
+// nameFiles returns the name of a binary's archive and SBOM, without the extension.
 func (r *Release) nameFiles(b Binary) string {
 	variant := "divvy"
 	if b.Tags != "" {
@@ -63,8 +62,8 @@ func run(args []string) error {
 	fs := flag.NewFlagSet("packaging", flag.ContinueOnError)
 	fs.StringVar(&r.Version, "version", "v0.0.0", "`version` of the binaries")
 	fs.Int64Var(&seconds, "time", 0, "`seconds` since 1970 that all files get as their time")
-	fs.StringVar(&r.Source, "source", "..", "`folder` of divvy's module")
-	fs.StringVar(&r.Out, "out", "dist", "`folder` to write into")
+	fs.StringVar(&r.Source, "source", "..", "`directory` of divvy's module")
+	fs.StringVar(&r.Out, "out", "dist", "`directory` to write into")
 	fs.StringVar(&r.Native, "native", "../divvy", "a `divvy` that runs on this machine")
 	if err := fs.Parse(args); err != nil {
 		return err
@@ -81,7 +80,7 @@ func run(args []string) error {
 	return r.Pack(binaries)
 }
 
-// openBinary reads what arg, such as linux/amd64=PATH, names.
+// openBinary parses an argument such as linux/amd64=PATH, and checks the platform of the binary.
 func openBinary(arg string) (Binary, error) {
 	platform, path, ok := strings.Cut(arg, "=")
 	system, arch, split := strings.Cut(platform, "/")
@@ -104,7 +103,7 @@ func openBinary(arg string) (Binary, error) {
 	return b, nil
 }
 
-// Pack writes everything for the given binaries.
+// Pack writes all release files for the given binaries.
 func (r *Release) Pack(binaries []Binary) error {
 	if len(binaries) == 0 {
 		return errors.New("no binary is named")
@@ -141,14 +140,14 @@ func (r *Release) Pack(binaries []Binary) error {
 	return r.writeSums()
 }
 
-// shells are where each shell looks for completions, as both kinds of packages have them.
+// shells lists the completion path of each shell, which is the same in deb and rpm packages.
 var shells = []struct{ name, path string }{
 	{"bash", "/usr/share/bash-completion/completions/divvy"},
 	{"fish", "/usr/share/fish/vendor_completions.d/divvy.fish"},
 	{"zsh", "/usr/share/zsh/site-functions/_divvy"},
 }
 
-// generateDocs returns manuals, completions and licences, which it makes in work.
+// generateDocs creates the manual pages, completions and licences in work.
 func (r *Release) generateDocs(work string, binaries []Binary) ([]File, error) {
 	pages := filepath.Join(work, "man")
 	if err := os.Mkdir(pages, 0o755); err != nil {
@@ -190,7 +189,7 @@ func (r *Release) generateDocs(work string, binaries []Binary) ([]File, error) {
 	), nil
 }
 
-// runDivvy returns what the native binary writes. It gets no environment, since variables
+// runDivvy returns the output of the native binary. The environment is cleared, since variables
 // change the defaults that it shows.
 func (r *Release) runDivvy(args ...string) ([]byte, error) {
 	path, err := filepath.Abs(r.Native)

@@ -38,8 +38,8 @@ func (r *Release) writePackage(b Binary, format string) error {
 	return errors.Join(packager.Package(info, out), out.Close())
 }
 
-// describePackage returns what nfpm needs to know. Configuration may hold passwords, so only the
-// administrator and divvy read it.
+// describePackage returns the package description for nfpm. The configuration may hold passwords,
+// so only root and divvy can read it.
 func (r *Release) describePackage(b Binary, format string) *nfpm.Info {
 	newEntry := func(path, kind, owner, group string, mode os.FileMode) *files.Content {
 		return &files.Content{Destination: path, Type: kind, FileInfo: &files.ContentFileInfo{Owner: owner, Group: group, Mode: mode, MTime: r.Time}}
@@ -88,7 +88,7 @@ func (r *Release) describePackage(b Binary, format string) *nfpm.Info {
 	if format == "rpm" {
 		info.Depends = []string{"/usr/sbin/useradd"} // whose package has different names; Debian always has it
 	}
-	info.RPM.BuildHost = "localhost" // not this one's name
+	info.RPM.BuildHost = "localhost" // fixed, for reproducible builds
 	info.RPM.Summary = "Telemetry collector whose nodes share their targets"
 	info.RPM.Group = "Applications/System"
 	return info

@@ -65,7 +65,7 @@ func TestBinaryOfAnotherPlatformIsRejected(t *testing.T) {
 	}
 }
 
-// Texts that state other licences than those that are allowed are recognised.
+// Licence files are recognised by name, and licences by their text.
 func TestLicencesAreRecognised(t *testing.T) {
 	f := func(name string, want bool) {
 		t.Helper()
@@ -79,7 +79,7 @@ func TestLicencesAreRecognised(t *testing.T) {
 	f("UNLICENSE", true)
 	f("NOTICE", true)
 	f("COPYING.LESSER", true)
-	f("license.go", true) // left out by its ending
+	f("license.go", true) // excluded later by its extension
 	f("notices", false)
 	apache, err := os.ReadFile("../LICENSE")
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A sbom list is a software bill of materials in the form of CycloneDX 1.5.
+// An sbom is a software bill of materials in the CycloneDX 1.5 format.
 type sbom struct {
 	Format     string          `json:"bomFormat"`
 	Spec       string          `json:"specVersion"`
@@ -37,13 +37,13 @@ type sbomHash struct {
 	Value string `json:"content"`
 }
 
-// newSBOMComponent returns a Go module.
+// newSBOMComponent describes a Go module.
 func newSBOMComponent(kind, module, version string) sbomComponent {
 	purl := "pkg:golang/" + module + "@" + strings.ReplaceAll(version, "+", "%2B")
 	return sbomComponent{Type: kind, Ref: purl, Name: module, Version: version, PURL: purl}
 }
 
-// writeSBOM writes which modules b was linked from, as b itself says.
+// writeSBOM lists the modules in the build information of b.
 func (r *Release) writeSBOM(b Binary) error {
 	sum, err := hashFile(b.Path)
 	if err != nil {

@@ -1,6 +1,6 @@
 package mixin
 
-// Dashboards returns all of them.
+// Dashboards returns all dashboards of the mixin.
 func Dashboards() []Dashboard {
 	return []Dashboard{fleetDashboard(), nodeDashboard(), scrapingDashboard(), logsDashboard(), otlpAndProfiles()}
 }
@@ -10,7 +10,7 @@ func newPanel(kind Kind, title, unit, expr, legend, description string) Panel {
 	return Panel{Kind: kind, Title: title, Unit: unit, Description: description, Queries: []Query{{expr, legend}}}
 }
 
-// fleetDashboard is the page to begin with: is everything scraped once, and by whom.
+// fleetDashboard is the overview: whether each target is scraped once, and by which node.
 func fleetDashboard() Dashboard {
 	return Dashboard{
 		UID: "divvy-fleet", Title: "divvy / Fleet",
@@ -74,7 +74,7 @@ func fleetDashboard() Dashboard {
 	}
 }
 
-// nodeDashboard is about the machine, the process and its part in the gossip.
+// nodeDashboard covers the machine, the process and its gossip.
 func nodeDashboard() Dashboard {
 	return Dashboard{
 		UID: "divvy-node", Title: "divvy / Node",
@@ -134,7 +134,7 @@ func nodeDashboard() Dashboard {
 	}
 }
 
-// scrapingDashboard is the way of the samples, from the target to the receiver.
+// scrapingDashboard follows samples from the target to the receiver.
 func scrapingDashboard() Dashboard {
 	return Dashboard{
 		UID: "divvy-scraping", Title: "divvy / Scraping and delivery",

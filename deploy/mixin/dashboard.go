@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// A Dashboard is a page of Grafana, as far as ours differ from each other.
+// A Dashboard holds the settings in which divvy's Grafana dashboards differ.
 type Dashboard struct {
 	UID         string // also the name of its file
 	Title       string
@@ -24,12 +24,12 @@ type Row struct {
 type Panel struct {
 	Kind        Kind
 	Title       string
-	Description string // what it means, and what is good
+	Description string // meaning and expected values
 	Unit        string // one of Grafana's; empty: a plain number
 	Queries     []Query
 }
 
-// A Query is an expression and what a series of it is called.
+// A Query is an expression and the legend of its series.
 type Query struct {
 	Expr   string // SEL in it stands for the matchers of the variables
 	Legend string
@@ -38,7 +38,7 @@ type Query struct {
 // A Kind is how a panel shows its numbers.
 type Kind int
 
-// The kinds that we need.
+// The kinds of panels.
 const (
 	Lines Kind = iota // over time
 	Stack             // over time, added up
@@ -79,9 +79,9 @@ func (d Dashboard) JSON() ([]byte, error) {
 	return append(out, '\n'), nil
 }
 
-// buildVariables are those that every dashboard has. A node without clustering has
-// no cluster_name, and one outside Kubernetes no cluster and no namespace: "All"
-// includes those.
+// buildVariables returns the template variables of every dashboard. A node without clustering has
+// no cluster_name, and one outside Kubernetes has no cluster or namespace; "All" includes such
+// nodes.
 func buildVariables() []object {
 	list := []object{{"name": "datasource", "label": "data source", "type": "datasource", "query": "prometheus"}}
 	selected := ""
@@ -134,7 +134,7 @@ func (p Panel) size(n int) (w, h int) {
 	return columns / 3, 8
 }
 
-// buildObject returns p without its place.
+// buildObject returns p in Grafana's format, without its position.
 func (p Panel) buildObject() object {
 	defaults := object{"unit": p.Unit, "min": 0}
 	if p.Unit == "" {
@@ -164,7 +164,7 @@ func (p Panel) buildObject() object {
 	return o
 }
 
-// thresholdSteps are the colours of a single number.
+// thresholdSteps returns the colours of a stat panel.
 func (p Panel) thresholdSteps() []object {
 	below, above := "red", "green"
 	if p.Kind == Bad {
@@ -173,7 +173,7 @@ func (p Panel) thresholdSteps() []object {
 	return []object{{"color": below, "value": nil}, {"color": above, "value": 0.000001}}
 }
 
-// buildTargets are the queries in Grafana's format.
+// buildTargets returns the queries in Grafana's format.
 func (p Panel) buildTargets() []object {
 	var list []object
 	for i, q := range p.Queries {
@@ -186,9 +186,8 @@ func (p Panel) buildTargets() []object {
 	return list
 }
 
-// joinTables makes one table of the tables that the queries return, by instance:
-// each legend is "column" or "column, unit". A column of words is the label that
-// the legend names in braces.
+// joinTables joins the results of the queries by instance. Each legend is "column" or "column,
+// unit". A legend in braces names a label that is shown as a text column.
 func (p Panel) joinTables() (transformations []object, fields object) {
 	names, overrides := object{}, []object{}
 	include := object{"instance": true}

@@ -9,15 +9,15 @@ import (
 	"go.yaml.in/yaml/v2"
 )
 
-// An expression is something that the mixin asks Prometheus for.
+// An expression is a PromQL query of the mixin.
 type expression struct {
-	origin string // what asks
+	origin string // the rule or panel that contains it
 	record string // the name under which it is recorded, if it is
 	names  []string
 	parsed parser.Expr
 }
 
-// A ruleFile is a file of rules, as far as they are checked.
+// A ruleFile holds the checked fields of a rule file.
 type ruleFile struct {
 	Groups []struct{ Rules []rule }
 }
@@ -46,7 +46,7 @@ func readRules(file string) ([]rule, error) {
 	return list, nil
 }
 
-// listExpressions returns all of the alerts, the recording rules and the dashboards.
+// listExpressions returns the expressions of all alerts, recording rules and dashboards.
 func listExpressions() ([]expression, error) {
 	var list []expression
 	add := func(origin, record, text, template string) error {
@@ -84,7 +84,7 @@ func listExpressions() ([]expression, error) {
 	return list, nil
 }
 
-// A dashboardFile is a dashboard as its file has it, as far as it is checked.
+// A dashboardFile holds the checked fields of a generated dashboard.
 type dashboardFile struct {
 	UID    string
 	Panels []struct {
@@ -94,7 +94,7 @@ type dashboardFile struct {
 	}
 }
 
-// readDashboards returns the dashboards as they are in their files.
+// readDashboards parses the embedded dashboard files.
 func readDashboards() ([]dashboardFile, error) {
 	entries, err := Files.ReadDir("dashboards")
 	if err != nil {
@@ -115,7 +115,7 @@ func readDashboards() ([]dashboardFile, error) {
 	return boards, nil
 }
 
-// labelReference is how alerts and legends name a label of the result.
+// labelReference matches a reference to a label in an annotation or legend.
 var labelReference = regexp.MustCompile(`\$labels\.(\w+)|\{\{\s*(\w+)\s*\}\}|^\{(\w+)\}$`)
 
 // findLabelReferences returns the labels that a text shows.

@@ -1,6 +1,6 @@
 package mixin
 
-// logsDashboard is the way of the lines, from the file or the sender to the receiver.
+// logsDashboard follows log lines from the file or sender to the receiver.
 func logsDashboard() Dashboard {
 	return Dashboard{
 		UID: "divvy-logs", Title: "divvy / Logs",

@@ -14,11 +14,11 @@ import (
 // Metrics are the label sets under which each metric is exposed, by its name.
 type Metrics map[string][]labels.Labels
 
-// targetLabels are added by whoever scrapes divvy.
+// targetLabels are added by the scraper that monitors divvy.
 var targetLabels = [...]string{"cluster", "namespace", "job", "instance"}
 
-// Missing returns what the mixin asks for and exposed does not have: metrics,
-// labels, and values that matchers ask for. Each is a sentence.
+// Missing returns one sentence for each metric, label or matched value that the mixin uses and
+// exposed lacks.
 func Missing(exposed Metrics) ([]string, error) {
 	list, err := listExpressions()
 	if err != nil {
@@ -46,7 +46,7 @@ func Missing(exposed Metrics) ([]string, error) {
 type checker struct {
 	exposed  Metrics
 	recorded map[string]parser.Expr
-	origin   string // what is being checked
+	origin   string // of the current expression
 	missing  []string
 }
 
@@ -54,7 +54,7 @@ func (c *checker) reportMissing(format string, args ...any) {
 	c.missing = append(c.missing, c.origin+": "+fmt.Sprintf(format, args...))
 }
 
-// A nameSet of label names.
+// A nameSet is a set of label names.
 type nameSet map[string]bool
 
 func setOf(names ...string) nameSet {
@@ -65,7 +65,7 @@ func setOf(names ...string) nameSet {
 	return s
 }
 
-// inferLabels returns those that the result of e may have.
+// inferLabels returns the labels that the result of e may have.
 func (c *checker) inferLabels(e parser.Expr) nameSet {
 	switch e := e.(type) {
 	case *parser.VectorSelector:
@@ -106,7 +106,7 @@ func (c *checker) inferSelectorLabels(s *parser.VectorSelector) nameSet {
 	return has
 }
 
-// matchesSeries reports whether s selects a series, whoever exposes it.
+// matchesSeries reports whether s selects a series, ignoring target labels.
 func matchesSeries(s *parser.VectorSelector, series labels.Labels) bool {
 	return !slices.ContainsFunc(s.LabelMatchers, func(m *labels.Matcher) bool {
 		return m.Name != model.MetricNameLabel && !slices.Contains(targetLabels[:], m.Name) && !m.Matches(series.Get(m.Name))
@@ -133,8 +133,8 @@ func (c *checker) inferAggregateLabels(a *parser.AggregateExpr) nameSet {
 	return setOf(a.Grouping...)
 }
 
-// inferBinaryLabels returns the labels of two sides. Those that they are matched on must
-// exist on either.
+// inferBinaryLabels returns the labels of the result of b. Each matching label must exist on at
+// least one side.
 func (c *checker) inferBinaryLabels(b *parser.BinaryExpr) nameSet {
 	left, right := c.inferLabels(b.LHS), c.inferLabels(b.RHS)
 	all := maps.Clone(left)
@@ -153,6 +153,6 @@ func (c *checker) inferBinaryLabels(b *parser.BinaryExpr) nameSet {
 	return all
 }
 
-// placeholders are what Grafana puts values for.
+// placeholders replaces Grafana's variables with example values.
 var placeholders = strings.NewReplacer("$__rate_interval", "5m", "$__range", "1h",
 	"$cluster_name", ".*", "$cluster", ".*", "$namespace", ".*", "$job", ".*", "$instance", ".*")

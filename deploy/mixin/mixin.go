@@ -1,21 +1,18 @@
-// Package mixin is what a monitoring system needs to watch divvy: alerts and
-// recording rules for Prometheus, and dashboards for Grafana. The files can be
-// used as they are:
+// Package mixin provides Prometheus alerts, recording rules and Grafana dashboards for monitoring
+// divvy. The files can be used as they are:
 //
 //	alerts.yaml        load both as rule files
 //	rules.yaml
 //	dashboards/*.json  import, or provision
 //
-// alerts_test.yaml tests the alerts with promtool. The dashboards are written by
-// this package from a table in boards.go, because a panel is three lines there
-// and forty in Grafana's format: change the table and run the tests with -update.
-// What each alert means and what to do about it is in docs/runbooks.md.
+// alerts_test.yaml tests the alerts with promtool. The dashboards are generated from tables such as
+// the one in boards.go, because a panel is three lines there and forty in Grafana's format: change
+// the table and run the tests with -update. docs/runbooks.md explains each alert and its remedy.
 //
-// Invariant: every metric, label and value that is asked for is exposed by
-// divvy. The tests over real processes hold the files against the metrics of a
-// running cluster.
+// Invariant: divvy exposes every metric, label and value that the mixin uses. The end-to-end tests
+// check the files against the metrics of a running cluster.
 //
-// No other package imports this one; nothing of it is in the program.
+// Only tests import this package; it is not linked into divvy.
 package mixin
 
 import "embed"

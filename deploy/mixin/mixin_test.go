@@ -16,7 +16,6 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the dashboards")
 
-// The files of the dashboards are what the table says.
 func TestDashboardFilesAreUpToDate(t *testing.T) {
 	for _, d := range Dashboards() {
 		name := "dashboards/" + d.UID + ".json"
@@ -35,12 +34,11 @@ func TestDashboardFilesAreUpToDate(t *testing.T) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(string(want), string(got)); diff != "" {
-			t.Errorf("%s is not what the table says; run with -update (-want +got):\n%s", name, diff)
+			t.Errorf("%s is out of date; run with -update (-want +got):\n%s", name, diff)
 		}
 	}
 }
 
-// Panels have a place, and no two the same.
 func TestPanelsDoNotOverlap(t *testing.T) {
 	boards, err := readDashboards()
 	if err != nil {
@@ -56,7 +54,7 @@ func TestPanelsDoNotOverlap(t *testing.T) {
 			for x := g.X; x < g.X+g.W; x++ {
 				for y := g.Y; y < g.Y+g.H; y++ {
 					if other := taken[[2]int{x, y}]; other != "" {
-						t.Fatalf("%s: %s lies on %s", b.UID, p.Title, other)
+						t.Fatalf("%s: %s overlaps %s", b.UID, p.Title, other)
 					}
 					taken[[2]int{x, y}] = p.Title
 				}
@@ -65,7 +63,7 @@ func TestPanelsDoNotOverlap(t *testing.T) {
 	}
 }
 
-// Every expression parses, and is recorded only if it is asked for twice.
+// Every expression parses, and every recording rule is used at least twice.
 func TestRecordingRulesAreUsedTwice(t *testing.T) {
 	list, err := listExpressions()
 	if err != nil {
@@ -82,13 +80,12 @@ func TestRecordingRulesAreUsedTwice(t *testing.T) {
 	}
 	for _, e := range list {
 		if e.record != "" && uses[e.record] < 2 {
-			t.Errorf("%s is asked for %d times: write it where it is", e.record, uses[e.record])
+			t.Errorf("%s is used %d times: inline it", e.record, uses[e.record])
 		}
 	}
 }
 
-// Every alert says how bad it is, what it is, and where to read what to do, and
-// is neither hasty nor slow.
+// Every alert has a severity, a description and a runbook, and fires after 5 to 15 minutes.
 func TestAlertsAreComplete(t *testing.T) {
 	runbooks, err := os.ReadFile("../../docs/runbooks.md")
 	if err != nil {
@@ -106,7 +103,7 @@ func TestAlertsAreComplete(t *testing.T) {
 			t.Errorf("%s fires after %q; want 5 to 15 minutes", a.Alert, a.For)
 		}
 		if a.Annotations["summary"] == "" || a.Annotations["description"] == "" {
-			t.Errorf("%s says nothing", a.Alert)
+			t.Errorf("%s lacks a summary or description", a.Alert)
 		}
 		host := "localhost:12345"
 		if strings.Contains(a.Annotations["summary"]+a.Annotations["description"], "$labels.instance") {
@@ -121,8 +118,7 @@ func TestAlertsAreComplete(t *testing.T) {
 	}
 }
 
-// Every alert is seen to fire by promtool, in a test in which it is quiet at
-// another time.
+// Every alert has a promtool test in which it fires at one time and not at another.
 func TestEveryAlertIsTestedBothWays(t *testing.T) {
 	alerts, err := readRules("alerts.yaml")
 	if err != nil {
@@ -164,7 +160,7 @@ func TestEveryAlertIsTestedBothWays(t *testing.T) {
 	}
 }
 
-// What is not exposed is found: metrics, values of labels, and labels.
+// The checker finds missing metrics, labels and label values.
 func TestMissingIsNamed(t *testing.T) {
 	exposed := Metrics{
 		"a": {labels.FromStrings("state", "x", "peer", "p"), labels.FromStrings("state", "y")},

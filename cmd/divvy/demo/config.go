@@ -11,18 +11,18 @@ import (
 // maxNodes bounds the processes of a demo; ten fit on a laptop.
 const maxNodes = 10
 
-// Config says what a demo shows. Every field is needed but Duration and Script.
+// Config configures a demo. All fields except Duration and Script are required.
 type Config struct {
-	Divvy    string // path of the program whose run command is a node
-	Nodes    int    // to begin with
+	Divvy    string // path of the executable for the nodes
+	Nodes    int    // initial number
 	Targets  int
 	Series   int           // per target
 	Interval time.Duration // between two scrapes of a target
-	Duration time.Duration // 0: until it is ended
-	Script   Script        // what is done without a key being pressed
+	Duration time.Duration // 0: no limit
+	Script   Script        // scheduled actions
 }
 
-// Validate returns what is wrong with c, or nil. It names flags.
+// Validate returns all errors in c, joined. They name the flags.
 func (c *Config) Validate() error {
 	var errs []error
 	rejectIf := func(wrong bool, text string) {
@@ -38,28 +38,26 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// An Action is something that happens to the cluster or the receiver.
+// An Action is a change to the cluster or the receiver.
 type Action string
 
-// What there is to be done. The first letter is its key.
+// The actions. The first letter of each is its keyboard shortcut.
 const (
 	Add      Action = "add"      // a node is added, or a killed one started again
-	Stop     Action = "stop"     // the youngest node is asked to stop
+	Stop     Action = "stop"     // the youngest node is stopped gracefully
 	Kill     Action = "kill"     // the oldest node is killed
 	Receiver Action = "receiver" // the receiver is taken down, or brought back
 )
 
-// actions are all of them.
 var actions = [...]Action{Add, Stop, Kill, Receiver}
 
-// A Step is an action and when it is taken, after the start.
+// A Step is an action and its time since the start.
 type Step struct {
 	At time.Duration
 	Do Action
 }
 
-// A Script is what is done by and by, ordered by time. As a flag it is
-// "5s:add,12s:stop,20s:kill".
+// A Script is a list of steps, ordered by time. As a flag it is "5s:add,12s:stop,20s:kill".
 type Script []Step
 
 // String returns s as the flag spells it.
@@ -74,7 +72,7 @@ func (s *Script) String() string {
 // Type names the kind of value in the help text.
 func (s *Script) Type() string { return "script" }
 
-// Set takes the steps that text lists, in any order.
+// Set parses a list of steps, which may be in any order.
 func (s *Script) Set(text string) error {
 	var steps Script
 	for item := range strings.SplitSeq(text, ",") {
@@ -84,7 +82,7 @@ func (s *Script) Set(text string) error {
 		}
 		after, err := time.ParseDuration(at)
 		if err != nil || after < 0 {
-			return fmt.Errorf("%q is no time after the start, such as 5s", at)
+			return fmt.Errorf("%q is not a time after the start, such as 5s", at)
 		}
 		if !slices.Contains(actions[:], Action(do)) {
 			return fmt.Errorf("%q is none of %s, %s, %s, %s", do, Add, Stop, Kill, Receiver)

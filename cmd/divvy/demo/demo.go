@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	// lateAfter is how old a scrape may be when it arrives before it is late.
+	// lateAfter is the age above which an arriving scrape counts as late.
 	lateAfter = 10 * time.Second
 
-	// shutdownDeadline is how long a node may deliver what it has when it stops.
+	// shutdownDeadline is how long a stopping node may deliver its queued data.
 	shutdownDeadline = 30 * time.Second
 
 	// closeTimeout is how long all nodes may take to stop, before they are killed.
 	closeTimeout = time.Minute
 
-	// metricsTimeout is how long a node may take to say how it is.
+	// metricsTimeout limits a request for the metrics of a node.
 	metricsTimeout = 500 * time.Millisecond
 )
 
@@ -51,7 +51,7 @@ func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) (err erro
 	}
 	keys := make(chan byte)
 	screen := openDisplay(ctx, in, out, keys)
-	// Also if the program panics: a terminal that stays raw is a nuisance.
+	// Restore the terminal from raw mode even after a panic.
 	defer sync.OnceFunc(screen.close)()
 	err = d.runLoop(ctx, screen, keys)
 	if err = errors.Join(err, d.close(screen, keys)); err != nil {
@@ -66,25 +66,25 @@ func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) (err erro
 // A demo is a testbed and the nodes that scrape it. It is used by one goroutine.
 type demo struct {
 	cfg        Config
-	dir        string // of everything that the demo writes
+	dir        string // holds all files of the demo
 	config     string // path of the configuration of every node
 	bed        *testbed.Bed
 	lines      *lineTracker
-	client     *http.Client // of nodes
-	nodes      []*node      // in the order in which they were added, without those that have left
-	created    int          // nodes that got a name
+	client     *http.Client // for requests to nodes
+	nodes      []*node      // in the order in which they were added; nodes that left cleanly are removed
+	created    int          // number of nodes created so far
 	kills      []nodeExit
-	stops      []nodeExit // of nodes that had not delivered everything
+	stops      []nodeExit // of nodes that still had undelivered data
 	journal    *journal
-	down       bool      // the receiver refuses everything
-	slotCutoff time.Time // from then on slots do not count; zero: they do
-	closed     bool      // the nodes have ended; the counts stay
+	down       bool      // the receiver rejects all requests
+	slotCutoff time.Time // later slots are not counted; zero: no cutoff
+	closed     bool      // the nodes have exited; the counts remain available
 	rate       rateMeter // of samples at the receiver
 }
 
-// startDemo starts targets and receiver, and the first node. The others follow once
-// that one serves: nodes that start at the same moment would each serve
-// everything until they have met.
+// startDemo starts the targets, the receiver and the first node. The other nodes start once that
+// one serves: nodes that start simultaneously would each scrape all targets until they find each
+// other.
 func startDemo(cfg Config, dir string) (*demo, error) {
 	bed, err := testbed.Open(testbed.Config{
 		Fleet:    testbed.FleetConfig{Targets: cfg.Targets, Series: cfg.Series},
@@ -115,8 +115,8 @@ func startDemo(cfg Config, dir string) (*demo, error) {
 	return d, nil
 }
 
-// runLoop shows a state each second, takes the steps of the script and obeys keys,
-// until ctx ends or q is pressed. An error says that a node has failed.
+// runLoop shows the state every second, runs the script and handles keys, until ctx ends or q is
+// pressed. It returns an error if a node fails.
 func (d *demo) runLoop(ctx context.Context, screen display, keys <-chan byte) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -154,7 +154,7 @@ func (d *demo) runLoop(ctx context.Context, screen display, keys <-chan byte) er
 // terminal passes on.
 func isQuit(key byte) bool { return key == 'q' || key == 'Q' || key == 3 || key == 4 }
 
-// handleKey takes the action whose first letter is key, if there is one.
+// handleKey applies the action whose first letter is key, if there is one.
 func (d *demo) handleKey(key byte) error {
 	for _, a := range actions {
 		if key|' ' == a[0] {
@@ -164,8 +164,8 @@ func (d *demo) handleKey(key byte) error {
 	return nil
 }
 
-// applyAction takes one action. What cannot be done now is noted in the journal; an error
-// is about this machine.
+// applyAction applies one action. If it is not possible now, the journal records why; an error
+// means a failure of this machine.
 func (d *demo) applyAction(a Action) error {
 	switch a {
 	case Add:
@@ -180,8 +180,7 @@ func (d *demo) applyAction(a Action) error {
 	return nil
 }
 
-// reconcileNodes starts the nodes that are still to start, and forgets those that have
-// left.
+// reconcileNodes starts the remaining initial nodes, and removes the nodes that have exited.
 func (d *demo) reconcileNodes() error {
 	for d.created < d.cfg.Nodes && d.nodes[0].stage() == "serving" {
 		if err := d.addNode(); err != nil {
@@ -191,8 +190,8 @@ func (d *demo) reconcileNodes() error {
 	return d.reapNodes()
 }
 
-// reapNodes forgets nodes that have left, and have nothing on their disks. An error names
-// one that has failed.
+// reapNodes removes the nodes that have exited without undelivered data. The error names any that
+// failed.
 func (d *demo) reapNodes() error {
 	var errs []error
 	d.nodes = slices.DeleteFunc(d.nodes, func(n *node) bool {
@@ -202,7 +201,7 @@ func (d *demo) reapNodes() error {
 		if n.leaving && n.log.hasBacklog() {
 			n.gone = time.Now()
 			d.stops = append(d.stops, nodeExit{n.name, n.gone})
-			d.journal.addEvent(n.name, "has left; what it could not deliver is on its disk")
+			d.journal.addEvent(n.name, "has left; undelivered data is on its disk")
 			return false
 		}
 		errs = append(errs, n.exitError())
@@ -212,11 +211,12 @@ func (d *demo) reapNodes() error {
 	return errors.Join(errs...)
 }
 
-// restartOrAddNode starts the first node again that has something on its disk, or a new one.
+// restartOrAddNode restarts the first node that exited with data on its disk, or else adds a new
+// one.
 func (d *demo) restartOrAddNode() error {
 	for _, n := range d.nodes {
 		if !n.gone.IsZero() {
-			d.journal.addEvent(n.name, "is started again, with what is on its disk")
+			d.journal.addEvent(n.name, "is started again, with the data on its disk")
 			if err := d.lines.startWriter(n.name, n.inputLogPath()); err != nil {
 				return err
 			}
@@ -248,7 +248,7 @@ func (d *demo) addNode() error {
 	return nil
 }
 
-// listPeerAddrs returns where other nodes are.
+// listPeerAddrs returns the addresses of the running nodes.
 func (d *demo) listPeerAddrs() []string {
 	var addrs []string
 	for _, n := range d.nodes {
@@ -259,8 +259,7 @@ func (d *demo) listPeerAddrs() []string {
 	return addrs
 }
 
-// stopYoungest asks the node that was added last to stop, unless it is the only
-// one.
+// stopYoungest stops the node that was added last, unless it is the only one.
 func (d *demo) stopYoungest() {
 	active := d.listActiveNodes()
 	if len(active) < 2 {
@@ -283,10 +282,10 @@ func (d *demo) killOldest() {
 	n := serving[0]
 	n.kill()
 	d.kills = append(d.kills, nodeExit{n.name, n.gone})
-	d.journal.addEvent(n.name, "is killed (kill -9), and cannot tell anybody")
+	d.journal.addEvent(n.name, "is killed (kill -9), without notice to its peers")
 }
 
-// listActiveNodes returns the nodes that run and have not been asked to stop.
+// listActiveNodes returns the nodes that are running and not stopping.
 func (d *demo) listActiveNodes() []*node {
 	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return !n.isActive() })
 }
@@ -296,7 +295,7 @@ func (d *demo) setReceiver(down bool) {
 	if down == d.down {
 		return
 	}
-	fault, text := testbed.Fault{}, "the receiver is back, and takes what has waited"
+	fault, text := testbed.Fault{}, "the receiver is back, and accepts the queued data"
 	if down {
 		fault.Status, text = http.StatusServiceUnavailable, "the receiver is down; samples and lines wait on the nodes' disks"
 	}
@@ -306,13 +305,12 @@ func (d *demo) setReceiver(down bool) {
 	d.journal.addEvent("", text)
 }
 
-// errAborted is why a demo says nothing of what was promised.
-var errAborted = errors.New("ended before the nodes had delivered what they have")
+// errAborted means that the user quit before the results were complete.
+var errAborted = errors.New("ended before the nodes had delivered their queued data")
 
-// close brings the receiver back, lets all nodes deliver what they have and
-// leave, and ends everything but the counts. The receiver comes back first,
-// because what is still on disk when a demo ends would otherwise look lost. Whoever
-// quits again does not wait.
+// close brings the receiver back and lets all nodes drain their queues and leave. The counts remain
+// available. The receiver comes back first, because data still on disk would otherwise count as
+// lost. A second quit key skips the wait.
 func (d *demo) close(screen display, keys <-chan byte) error {
 	d.slotCutoff = time.Now()
 	d.setReceiver(false)
@@ -348,9 +346,8 @@ func (d *demo) close(screen display, keys <-chan byte) error {
 	return err
 }
 
-// finishLogs ends the programs beside the nodes, and waits until the nodes have read what they
-// wrote: one that is asked to stop leaves the rest for its next start. It returns false if
-// somebody does not want to wait.
+// finishLogs stops the log writers and waits until the nodes have read their files, because a
+// stopping node leaves unread lines for its next start. It returns false if the user quits.
 func (d *demo) finishLogs(keys <-chan byte) bool {
 	d.lines.stopWriters()
 	ticker := time.NewTicker(lineInterval)
@@ -374,7 +371,7 @@ func (d *demo) finishLogs(keys <-chan byte) bool {
 	return true
 }
 
-// abort ends what close has left.
+// abort kills the remaining nodes and releases all resources.
 func (d *demo) abort() {
 	for _, n := range d.nodes {
 		if n.isRunning() {
@@ -383,6 +380,6 @@ func (d *demo) abort() {
 	}
 	d.client.CloseIdleConnections()
 	d.lines.close()
-	// Nobody needs it any more.
+	// The demo is over, so an error does not matter.
 	_ = d.bed.Close()
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A script is steps in any order; each mistake in it is named.
+// Steps may be in any order, and an error names the invalid part.
 func TestScriptParsing(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
@@ -30,12 +30,12 @@ func TestScriptParsing(t *testing.T) {
 	f("2s:stop,1s:kill,2s:add", "1s:kill,2s:stop,2s:add")
 	f("add", `"add" is not TIME:ACTION, such as 5s:add`)
 	f("", "is not TIME:ACTION")
-	f("5:add", `"5" is no time after the start, such as 5s`)
-	f("-5s:add", "no time after the start")
+	f("5:add", `"5" is not a time after the start, such as 5s`)
+	f("-5s:add", "not a time after the start")
 	f("5s:pause", `"pause" is none of add, stop, kill, receiver`)
 }
 
-// What cannot be shown is refused, and everything at once.
+// All invalid flags are reported together.
 func TestConfigNamesFlags(t *testing.T) {
 	good := Config{Nodes: 3, Targets: 1, Series: 1, Interval: time.Second}
 	if err := good.Validate(); err != nil {
@@ -50,8 +50,8 @@ func TestConfigNamesFlags(t *testing.T) {
 	}
 }
 
-// A kill explains what went wrong with the killed node's targets until the
-// others have noticed, and nothing else.
+// A kill explains only failed slots of the killed node's targets, and only until its peers detect
+// it.
 func TestKillExplainsOnlyItsOwnSlotErrors(t *testing.T) {
 	start := time.Unix(1000, 0)
 	kills := []nodeExit{{"a", start}}
@@ -65,7 +65,7 @@ func TestKillExplainsOnlyItsOwnSlotErrors(t *testing.T) {
 	f(time.Second, "a", true)
 	f(time.Second, "b", false)
 	f(time.Second, "b a c", true)
-	f(-time.Second, "a a b", true) // caught up: nobody knows that it was served
+	f(-time.Second, "a a b", true) // caught up by a peer that had no record of the first scrape
 	f(-3*time.Second, "a", false)
 	f(6*time.Second, "a", true)
 	f(8*time.Second, "a", false)
@@ -86,7 +86,7 @@ func testDemo(t *testing.T) *demo {
 	return d
 }
 
-// scrape takes a scrape of the first target away, as the given node.
+// scrape scrapes the first target as the given node, and discards the result.
 func (d *demo) scrape(t *testing.T, node string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+d.bed.Addr()+"/t/0/metrics", nil)
@@ -105,13 +105,12 @@ func (d *demo) scrape(t *testing.T, node string) {
 	d.client.CloseIdleConnections()
 }
 
-// A scrape that a target has answered and that never arrives is lost, unless it
-// was made by a node that was killed afterwards.
+// A completed scrape that never arrives is lost, unless its node was killed afterwards.
 func TestLossIsDetected(t *testing.T) {
 	d := testDemo(t)
 	f := func(wantWaiting, wantKilled, wantLost int64) {
 		t.Helper()
-		// A scrape is booked a moment after its answer has come.
+		// A scrape is recorded shortly after its response arrives.
 		for d.bed.Fleet.Answered() != wantWaiting+wantKilled+wantLost && t.Context().Err() == nil {
 			runtime.Gosched()
 		}
@@ -132,8 +131,7 @@ func TestLossIsDetected(t *testing.T) {
 	f(0, 1, 2)
 }
 
-// The log of a node tells its stage, and a death that everybody finds is told
-// once.
+// The stage of a node comes from its log, and a death that several peers log is recorded once.
 func TestJournalFollowsLogs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var file fakeFile
@@ -146,7 +144,7 @@ func TestJournalFollowsLogs(t *testing.T) {
 			}
 		}
 		if got := a.currentStage(); got != "" {
-			t.Errorf("stage %q before anything was said", got)
+			t.Errorf("stage %q before the first log line", got)
 		}
 		write(a, `{"msg":"cluster stage","stage":"serving"}`)
 		time.Sleep(time.Second)
@@ -159,11 +157,11 @@ func TestJournalFollowsLogs(t *testing.T) {
 			t.Errorf("stage %q", got)
 		}
 		if a.hasBacklog() {
-			t.Error("something is left before the node has ended")
+			t.Error("a backlog is reported before the node has stopped")
 		}
 		write(a, `{"msg":"stopped before everything was delivered; the rest stays on disk and is sent when the endpoint runs again"}`+"\n")
 		if !a.hasBacklog() {
-			t.Error("nothing is left")
+			t.Error("no backlog is reported")
 		}
 		death := `{"msg":"a node is dead; the others scrape its targets","node":"c","after":"351.2ms"}` + "\n"
 		write(a, death)
@@ -185,13 +183,13 @@ func TestJournalFollowsLogs(t *testing.T) {
 	})
 }
 
-// fakeFile is a log that cannot be written: nobody minds.
+// fakeFile fails every write, which logTail must ignore.
 type fakeFile struct{}
 
 func (fakeFile) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
 func (fakeFile) Close() error              { return nil }
 
-// Metrics with labels are added up; what is no metric is passed over.
+// The series of a metric are summed, and invalid lines are skipped.
 func TestSumMetrics(t *testing.T) {
 	got, err := sumMetrics(strings.NewReader("# HELP a b 1\na 1\nb{x=\"1 2\"} 2\nb{x=\"}\"} 3e1\n\nnonsense\nc NaNa\n"))
 	if diff := cmp.Diff(map[string]float64{"a": 1, "b": 32}, got); diff != "" || err != nil {
@@ -199,7 +197,6 @@ func TestSumMetrics(t *testing.T) {
 	}
 }
 
-// A rate is that of the last seconds, whatever was before.
 func TestRateUsesSlidingWindow(t *testing.T) {
 	var r rateMeter
 	start := time.Unix(0, 0)

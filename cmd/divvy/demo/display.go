@@ -20,7 +20,7 @@ type display interface {
 // A lineDisplay writes one line for each state, and one for each event.
 type lineDisplay struct {
 	w      io.Writer
-	events int // that were written
+	events int // number of events already written
 }
 
 func (l *lineDisplay) show(s state) {
@@ -33,15 +33,15 @@ func (l *lineDisplay) show(s state) {
 
 func (l *lineDisplay) close() {}
 
-// A screenDisplay paints states over each other on a terminal's other screen.
+// A screenDisplay redraws the state on a terminal's alternate screen.
 type screenDisplay struct {
 	out   *os.File
 	leave func()
 }
 
-// Escape sequences that every terminal knows.
+// Escape sequences that all terminals support.
 const (
-	enterScreen = "\x1b[?1049h\x1b[?25l" // the other screen, no cursor
+	enterScreen = "\x1b[?1049h\x1b[?25l" // alternate screen, hidden cursor
 	leaveScreen = "\x1b[?25h\x1b[?1049l"
 	toTop       = "\x1b[H"
 	clearLine   = "\x1b[K"
@@ -99,7 +99,7 @@ func (d *screenDisplay) show(s state) {
 
 func (d *screenDisplay) close() { d.leave() }
 
-// truncateLine returns line without what does not fit into the columns.
+// truncateLine shortens line to the given number of columns.
 func truncateLine(line string, columns int) string {
 	runes := []rune(line)
 	return string(runes[:min(columns, len(runes))])

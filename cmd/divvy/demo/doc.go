@@ -1,20 +1,19 @@
-// Package demo shows a cluster at work: targets, a receiver and some nodes on
-// one machine, of which nodes come, go and are killed while one watches.
+// Package demo runs targets, a receiver and a cluster on one machine, and shows their state while
+// nodes join, leave and are killed.
 //
 //	            ┌─ node1 ─┐
 //	targets ◄───┼─ node2 ─┼───► receiver
 //	   │        └─ node3 ─┘        │
-//	   └──────► testbed ◄──────────┘   who scraped what, and what arrived
+//	   └──────► testbed ◄──────────┘   records scrapes and deliveries
 //
-// Targets and receiver are in this process. Each node is a process of its own,
-// divvy run with the same configuration, so that killing one is a real kill -9.
-// What is shown of nodes, they say themselves: their log says in what stage they
-// are, their metrics what they own. What is shown of slots and scrapes is not
-// asked of them, but counted where scrapes are answered and where they arrive. So it is
-// with logs: beside each node a program writes numbered lines to a file, see lines.
+// The targets and the receiver run in this process. Each node is a separate divvy run process with
+// the same configuration, so that a kill is a real kill -9. The stage of a node comes from its log,
+// and its load from its metrics. Slots and scrapes are counted independently of the nodes, at the
+// targets and the receiver. So are log lines: see lineTracker.
 //
-// Invariant: a demo ends with all processes that it has started. On Linux they
-// end also if it is killed itself.
-// Invariant: it is one goroutine that acts and shows; processes only add to the
-// journal, and one writes the logs.
+// Invariant: a demo stops all its processes before it ends. On Linux they also exit if the demo is
+// killed.
+//
+// Invariant: one goroutine performs all actions and updates the display. The output of the
+// processes only adds to the journal, and one other goroutine writes the log files.
 package demo

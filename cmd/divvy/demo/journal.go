@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// An event is something that happened to a node.
+// An event is an entry of the journal.
 type event struct {
 	at   time.Duration // since the start
-	node string        // empty: to the receiver, or to nobody
+	node string        // empty if the event is not about a node
 	text string
 }
 
-// A journal keeps what happened. Any number of goroutines may use it.
+// A journal records the events of a demo. It is safe for concurrent use.
 type journal struct {
 	started time.Time
 
@@ -26,16 +26,14 @@ type journal struct {
 	deaths map[string]time.Time // when a node was last found dead
 }
 
-// addEvent adds an event.
 func (j *journal) addEvent(node, text string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.events = append(j.events, event{time.Since(j.started), node, text})
 }
 
-// recordDeath notes that by has found node dead so long after its last sign of life,
-// unless another one has just said so: everybody finds out, and it is the same
-// death.
+// recordDeath records that the peer by declared node dead; after is the detection delay. Every peer
+// reports the same death, so repeated reports are ignored for a short time.
 func (j *journal) recordDeath(node, by, after string) {
 	const dedupWindow = 10 * time.Second
 	j.mu.Lock()
@@ -58,30 +56,31 @@ func (j *journal) listEvents() []event {
 	return slices.Clone(j.events)
 }
 
-// A logTail reads the log of one node while it is written, and keeps it.
+// A logTail parses the log of one node as it is written, and copies it to a file.
 type logTail struct {
 	node    string
 	journal *journal
 	file    io.WriteCloser
-	partial []byte // a line that has not ended
+	partial []byte // incomplete last line
 
 	mu      sync.Mutex
-	stage   string // of the node; empty: it has not said yet
-	backlog bool   // it has stopped before everything was delivered
+	stage   string // of the node; empty until it logs one
+	backlog bool   // the node stopped with undelivered data
 	last    []string
 }
 
-// Stages of a node that are told in the journal, in the words of its log.
+// stageEvents maps the stages in a node's log to their texts in the journal.
 var stageEvents = map[string]string{
-	"joining":   "has told the others when it begins; they serve until then",
+	"joining":   "has announced its join time; its peers serve until then",
 	"serving":   "serves its share",
-	"leaving":   "has told the others when they take over; serves until then",
-	"left":      "serves no more, and delivers what it has",
+	"leaving":   "has announced its leave time; serves until then",
+	"left":      "no longer serves, and drains its queues",
 	"fenced":    "was stopped or starved, and serves nothing until it has joined again",
 	"displaced": "serves nothing: another node has its name",
 }
 
-// Write takes part of the log. It never fails: a node goes on without a log.
+// Write consumes part of the log. It never fails, so that a node keeps running without its log
+// file.
 func (l *logTail) Write(text []byte) (int, error) {
 	_, _ = l.file.Write(text)
 	l.partial = append(l.partial, text...)
@@ -95,7 +94,7 @@ func (l *logTail) Write(text []byte) (int, error) {
 	}
 }
 
-// parseLine takes one line.
+// parseLine updates the node's state and the journal from one log line.
 func (l *logTail) parseLine(text []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -129,14 +128,13 @@ func (l *logTail) currentStage() string {
 	return l.stage
 }
 
-// hasBacklog reports whether something that was not delivered is on the node's disk.
+// hasBacklog reports whether the node left undelivered data on its disk.
 func (l *logTail) hasBacklog() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.backlog
 }
 
-// lastLines returns the last lines.
 func (l *logTail) lastLines() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,35 +19,35 @@ import (
 // lineInterval is the time between two lines of a log.
 const lineInterval = 50 * time.Millisecond
 
-// Lines are the logs of the nodes: a program beside each node writes numbered lines to a
-// file, divvy reads it, and a receiver notes what arrives.
+// A lineTracker verifies log delivery. For each node, a writer appends numbered lines to a file,
+// the node reads it, and a receiver records the lines that arrive.
 //
-//	program ─► file ─► node ─► POST /loki/api/v1/push ─► Append
+//	writer ─► file ─► node ─► POST /loki/api/v1/push ─► Append
 //
-// The program goes on when its node is killed. Like Loki, the receiver stores a line that
-// comes again with the same time once. Any number of goroutines may use it.
+// A writer continues when its node is killed. Like Loki, the receiver ignores a repeated line with
+// the same timestamp. A lineTracker is safe for concurrent use.
 type lineTracker struct {
 	server  *testbed.Server
-	closing chan struct{} // closed when nothing more is written
+	closing chan struct{} // closed to stop writeLoop
 	done    sync.WaitGroup
 
 	mu   sync.Mutex
 	logs map[string]*lineLog // by node
-	down bool                // the receiver refuses everything
-	err  error               // why a log cannot be written, or the last line that nobody has written
+	down bool                // the receiver rejects all requests
+	err  error               // the last write error or unexpected line
 }
 
-// A lineLog is what the program beside one node has written, and what has arrived of it.
+// A lineLog tracks the written and received lines of one node.
 type lineLog struct {
-	file         *os.File // nil: the program has ended
-	bytes        int64    // of it
-	written      []int64  // when, Unix ns, by number
-	arrived      []int64  // time that a line arrived with, by number; 0: it has not arrived
-	firstMissing int      // lines from the first on that have all arrived
-	doubled      int64    // that arrived with several times
+	file         *os.File // nil: the writer is stopped
+	bytes        int64    // size of the file
+	written      []int64  // write time in Unix ns, by line number
+	arrived      []int64  // received timestamp, by line number; 0: not received
+	firstMissing int      // all lines before this one have arrived
+	doubled      int64    // lines received again with another timestamp
 }
 
-// startLineTracker starts the receiver.
+// startLineTracker starts the receiver and the write loop.
 func startLineTracker() (*lineTracker, error) {
 	l := &lineTracker{closing: make(chan struct{}), logs: map[string]*lineLog{}}
 	var err error
@@ -59,10 +59,10 @@ func startLineTracker() (*lineTracker, error) {
 	return l, nil
 }
 
-// pushURL returns where the receiver takes lines.
+// pushURL returns the URL of the receiver.
 func (l *lineTracker) pushURL() string { return "http://" + l.server.Addr() + receive.PathPush }
 
-// startWriter starts the program beside a node, which writes to path, unless it runs.
+// startWriter starts writing lines to path for a node, unless its writer is already running.
 func (l *lineTracker) startWriter(node, path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +82,7 @@ func (l *lineTracker) startWriter(node, path string) error {
 	return nil
 }
 
-// writeLoop adds a line to each log from time to time.
+// writeLoop adds a line to each log every lineInterval.
 func (l *lineTracker) writeLoop() {
 	ticker := time.NewTicker(lineInterval)
 	defer ticker.Stop()
@@ -115,14 +115,12 @@ func (l *lineTracker) writeOnce(now time.Time) {
 	}
 }
 
-// stopWriter ends the program beside a node.
 func (l *lineTracker) stopWriter(node string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.logs[node].closeFile()
 }
 
-// stopWriters ends the programs beside all nodes.
 func (l *lineTracker) stopWriters() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -131,34 +129,33 @@ func (l *lineTracker) stopWriters() {
 	}
 }
 
-// closeFile ends the program.
 func (l *lineLog) closeFile() {
 	if l.file != nil {
-		_ = l.file.Close() // what was written is there
+		_ = l.file.Close() // writes are unbuffered
 		l.file = nil
 	}
 }
 
-// close ends the programs and the receiver.
+// close stops the writers and the receiver.
 func (l *lineTracker) close() {
 	close(l.closing)
 	l.done.Wait()
 	l.stopWriters()
-	// Nobody needs it any more.
+	// The demo is over, so an error does not matter.
 	_ = l.server.Close()
 }
 
-// setDown makes the receiver refuse everything, or take it again.
+// setDown sets whether the receiver rejects all requests.
 func (l *lineTracker) setDown(down bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.down = down
 }
 
-// errDown is why a receiver that is down takes nothing.
+// errDown is returned while the receiver is down.
 var errDown = errors.New(http.StatusText(http.StatusServiceUnavailable))
 
-// Append notes lines that have arrived: see logs.Sink.
+// Append records received lines. It implements logs.Sink.
 func (l *lineTracker) Append(_ context.Context, list []logs.Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -171,7 +168,7 @@ func (l *lineTracker) Append(_ context.Context, list []logs.Entry) error {
 		log := l.logs[list[i].Stream.Labels.Get("node")]
 		switch {
 		case err != nil || log == nil || n >= len(log.arrived):
-			l.err = fmt.Errorf("a line arrived that nobody has written: %s %s", list[i].Stream.Labels, list[i].Line)
+			l.err = fmt.Errorf("received a line that was never written: %s %s", list[i].Stream.Labels, list[i].Line)
 		case log.arrived[n] == 0:
 			log.arrived[n] = list[i].Time
 		case log.arrived[n] != list[i].Time:
@@ -181,23 +178,24 @@ func (l *lineTracker) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// lineCount is where the lines are that were written.
+// A lineCount counts the written lines by their state.
 type lineCount struct {
 	written int64
-	waiting int64 // on their way or on a node's disk
+	waiting int64 // in flight or on a node's disk
 	gone    int64 // on the disk of a node that does not run
-	lost    int64 // nowhere
+	lost    int64 // neither received nor waiting
 	doubled int64
-	err     error // why these figures say nothing
+	err     error // if not nil, the counts are unreliable
 }
 
-// A readerState is what is known of a node that reads a log.
+// A readerState describes a node that reads a log.
 type readerState struct {
 	gone bool      // it does not run
-	due  time.Time // what was written before that must have arrived
+	due  time.Time // lines written before this time must have arrived
 }
 
-// countLines returns where the lines are. Nodes that are not among readers have delivered all.
+// countLines classifies all written lines. Nodes that are not in readers must have delivered all
+// their lines.
 func (l *lineTracker) countLines(readers map[string]readerState) (c lineCount) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// Each line that was written has arrived, waits somewhere, or is lost; one that comes again
-// is doubled only if it comes with another time.
+// Each written line is received, waiting or lost. A repeated line is a duplicate only if its
+// timestamp differs.
 func TestEachLineIsAccountedFor(t *testing.T) {
 	l := &lineTracker{logs: map[string]*lineLog{}}
 	start := time.Unix(1000, 0)
@@ -46,7 +46,7 @@ func TestEachLineIsAccountedFor(t *testing.T) {
 
 	l.setDown(true)
 	if err := arrive("a", 2, 3); err == nil {
-		t.Error("a receiver that is down takes lines")
+		t.Error("a receiver that is down accepts lines")
 	}
 	l.setDown(false)
 	for _, at := range []int64{3, 4} {
@@ -56,12 +56,11 @@ func TestEachLineIsAccountedFor(t *testing.T) {
 	}
 	f(map[string]readerState{"a": soon, "b": soon}, lineCount{written: 10, waiting: 6, doubled: 1})
 	if err := arrive("a", 99, 1); err != nil || l.countLines(nil).err == nil {
-		t.Error("a line that nobody has written is not noticed")
+		t.Error("an unexpected line is not detected")
 	}
 	l.stopWriters()
 }
 
-// A program that is started again goes on with its log.
 func TestRestartedWriterContinuesLog(t *testing.T) {
 	l := &lineTracker{logs: map[string]*lineLog{}}
 	path := filepath.Join(t.TempDir(), "log")

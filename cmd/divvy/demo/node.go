@@ -17,9 +17,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A node is one divvy of the cluster: a place with a name, an address and
-// storage, in which one process runs after the other. Only the demo's goroutine
-// uses it; the process itself adds to the log.
+// A node is one member of the cluster. Its name, address and storage persist across restarts of its
+// process. Only the demo's goroutine uses it, except that the output of the process is written to
+// log.
 type node struct {
 	name string
 	addr string // host:port of its HTTP server, the same for every process
@@ -27,19 +27,19 @@ type node struct {
 
 	process *exec.Cmd
 	log     *logTail
-	exited  chan struct{} // closed when the process has ended
-	err     error         // why; valid then
-	leaving bool          // it was asked to stop
-	started time.Time     // the process
-	gone    time.Time     // when it ended with something on its disk; zero: it did not
+	exited  chan struct{} // closed when the process has exited
+	err     error         // result of the process; valid once exited is closed
+	leaving bool          // SIGTERM was sent
+	started time.Time     // of the current process
+	gone    time.Time     // when it exited with data on its disk; otherwise zero
 
 	cpu, samples rateMeter
 }
 
 // newNode returns a node without a process. Its storage is below dir.
 func newNode(name, dir string) (*node, error) {
-	// The kernel hands out ports in turn, so this one is still free when the
-	// node asks for it, and again when it is started a second time.
+	// The kernel does not reuse a port soon, so this one is still free when the node binds it, also
+	// after a restart.
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("find a port for %s: %w", name, err)
@@ -47,7 +47,7 @@ func newNode(name, dir string) (*node, error) {
 	defer free.Close()
 	n := &node{name: name, addr: free.Addr().String(), dir: filepath.Join(dir, name)}
 	if err := os.MkdirAll(n.dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make a folder for %s: %w", name, err)
+		return nil, fmt.Errorf("create a directory for %s: %w", name, err)
 	}
 	return n, nil
 }
@@ -81,11 +81,10 @@ func (n *node) start(divvy, config string, peers []string, journal *journal) err
 	return nil
 }
 
-// inputLogPath returns the path of the log that the program beside the node writes.
+// inputLogPath returns the path of the log file that the node reads.
 func (n *node) inputLogPath() string { return filepath.Join(n.dir, "program.log") }
 
-// wait returns when the process has ended. What it does is seen by those who
-// have waited for ended.
+// wait waits for the process to exit. Closing ended publishes n.err.
 func (n *node) wait(process *exec.Cmd, log io.Closer, ended chan<- struct{}) {
 	n.err = process.Wait()
 	log.Close()
@@ -102,13 +101,13 @@ func (n *node) isRunning() bool {
 	}
 }
 
-// isActive reports whether the node runs and has not been asked to stop.
+// isActive reports whether the node is running and not stopping.
 func (n *node) isActive() bool { return n.isRunning() && !n.leaving }
 
-// stop asks the process to stop.
+// stop sends SIGTERM to the process.
 func (n *node) stop() {
 	n.leaving = true
-	// One that has just ended cannot be asked, and need not be.
+	// This fails only if the process has already exited.
 	_ = n.process.Process.Signal(syscall.SIGTERM)
 }
 
@@ -119,8 +118,8 @@ func (n *node) kill() {
 	n.gone = time.Now() // after its last scrape
 }
 
-// exitError returns nil if the process has ended because it was asked to, else why
-// it has. One that was asked before it could listen ends by the signal itself.
+// exitError returns nil if the process exited because of stop, and otherwise the cause. A process
+// that had no signal handler yet is terminated by SIGTERM itself.
 func (n *node) exitError() error {
 	if n.leaving && (n.err == nil || n.endedBy(syscall.SIGTERM)) {
 		return nil
@@ -138,7 +137,7 @@ func (n *node) endedBy(sig syscall.Signal) bool {
 	return ok && status.Signaled() && status.Signal() == sig
 }
 
-// stage returns in what stage of its life the node is.
+// stage returns the lifecycle stage of the node.
 func (n *node) stage() string {
 	switch stage := n.log.currentStage(); {
 	case !n.gone.IsZero() && n.leaving:
@@ -154,8 +153,7 @@ func (n *node) stage() string {
 	}
 }
 
-// pollState returns what the node says of itself. One that does not answer at once
-// says nothing.
+// pollState returns the state of the node. The metrics are missing if it does not respond in time.
 func (n *node) pollState(client *http.Client) nodeState {
 	s := nodeState{name: n.name, stage: n.stage(), addr: n.addr, gone: !n.gone.IsZero()}
 	if !n.isRunning() {
@@ -177,7 +175,7 @@ func (n *node) pollState(client *http.Client) nodeState {
 	return s
 }
 
-// fetchMetrics asks the node for its metrics and returns the sum of each by name.
+// fetchMetrics scrapes the node and returns the sum of each metric by name.
 func (n *node) fetchMetrics(client *http.Client) (map[string]float64, error) {
 	res, err := client.Get("http://" + n.addr + "/metrics")
 	if err != nil {
@@ -205,7 +203,7 @@ func sumMetrics(text io.Reader) (map[string]float64, error) {
 	return sums, lines.Err()
 }
 
-// Environment variables that tell a process its node, and the log beside it.
+// Environment variables with the name of the node and the path of its input log.
 const (
 	nodeVariable = "DIVVY_DEMO_NODE"
 	logVariable  = "DIVVY_DEMO_LOG"
@@ -215,7 +213,7 @@ const (
 func configText(bed *testbed.Bed, push string, interval time.Duration) string {
 	return fmt.Sprintf(`// Written by divvy demo, the same for every node. One of your own looks like this.
 
-// The demo reads the log of every node. People prefer the default, logfmt.
+// The demo reads the log of every node. The default, logfmt, is easier for people.
 logging {
 	format = "json"
 }
@@ -226,7 +224,7 @@ discovery.http "demo" {
 	refresh_interval = "5s"
 }
 
-// What is scraped, and how often. The nodes share the targets.
+// Scrape the targets. The nodes share them.
 prometheus.scrape "demo" {
 	targets         = discovery.http.demo.targets
 	scrape_interval = %q
@@ -237,7 +235,7 @@ prometheus.scrape "demo" {
 		enabled = true
 	}
 
-	// Only here: the demo's targets want to know who has come.
+	// Only for the demo: its targets record which node scrapes them.
 	http_headers = {%q = [sys.env(%q)]}
 }
 
@@ -252,7 +250,7 @@ prometheus.remote_write "demo" {
 	}
 }
 
-// Which log is read, and its labels: each node has another one.
+// Each node reads its own log file.
 loki.source.file "demo" {
 	targets    = [{__path__ = sys.env(%q), job = "demo", node = sys.env(%q)}]
 	forward_to = [loki.write.demo.receiver]

@@ -8,28 +8,27 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A nodeExit is when a node was killed, or ended otherwise.
+// A nodeExit records when a node was killed or stopped.
 type nodeExit struct {
 	node string
 	at   time.Time
 }
 
-// detectionWindow is how long after a kill, beside one interval, slots of the killed
-// node's targets may go wrong because of it: the others have to notice.
+// detectionWindow is the time that peers may need to detect a kill. Slots of the killed node's
+// targets may fail for this long plus one interval.
 const detectionWindow = 5 * time.Second
 
-// deliveryDelay is how long a scrape may take to arrive, and to be booked.
+// deliveryDelay is how long a scrape may take to arrive and be recorded.
 const deliveryDelay = 2 * time.Second
 
-// collectState returns what there is to show now.
+// collectState returns the current state of the demo.
 //
-// A scrape that a target has answered and the receiver does not have is waiting,
-// or it was in the hands of a node that has ended, or it is lost. It can only
-// be waiting while a node says that it has a backlog, or does not say, or the
-// receiver is down, or the scrape is younger than what scraping and delivering
-// may take. Once the nodes have ended there is nothing left to wait for.
+// A completed scrape that the receiver lacks is waiting, held by a node that has exited, or lost.
+// It counts as waiting only while a node reports a backlog or does not respond, the receiver is
+// down, or the scrape is younger than deliveryDelay. After all nodes have exited, no scrape is
+// waiting.
 //
-// The nodes are asked first: what they have delivered has then arrived.
+// The nodes are polled first, so that all data that they report as delivered is at the receiver.
 func (d *demo) collectState() state {
 	s := state{
 		elapsed: time.Since(d.journal.started), interval: d.cfg.Interval,
@@ -63,12 +62,11 @@ func (d *demo) collectState() state {
 	return s
 }
 
-// catchUpTimeout is how long a node that was started again may take to read what was written
-// meanwhile.
+// catchUpTimeout is how long a restarted node may take to read the lines written while it was down.
 const catchUpTimeout = 10 * time.Second
 
-// describeReaders returns which nodes read logs, as they said of themselves. What was written after
-// settled may be on its way.
+// describeReaders returns the state of each node as a log reader. Lines written after settled may
+// still be in flight.
 func (d *demo) describeReaders(states []nodeState, settled time.Time) map[string]readerState {
 	all := map[string]readerState{}
 	for i, n := range d.nodes {
@@ -82,7 +80,7 @@ func (d *demo) describeReaders(states []nodeState, settled time.Time) map[string
 	return all
 }
 
-// pollNodes asks all nodes at the same time.
+// pollNodes polls all nodes concurrently.
 func (d *demo) pollNodes() []nodeState {
 	states := make([]nodeState, len(d.nodes))
 	var wg sync.WaitGroup
@@ -93,13 +91,13 @@ func (d *demo) pollNodes() []nodeState {
 	return states
 }
 
-// countSlots adds what the targets saw of their slots.
+// countSlots adds the slot counts that the targets recorded to s.
 func (d *demo) countSlots(s *state) {
 	before := d.slotCutoff
 	if before.IsZero() {
 		before = time.Now()
 	}
-	// A scrape counts once it is answered, which takes a moment.
+	// A scrape counts only when its response is complete.
 	slots := testbed.CheckSlots(d.bed.Fleet, d.cfg.Interval, before.Add(-d.cfg.Interval/4))
 	s.served, s.maxGap = slots.Served, slots.Hole
 	for _, slip := range slots.Slips {
@@ -115,8 +113,8 @@ func (d *demo) countSlots(s *state) {
 	}
 }
 
-// isCausedByKill reports whether one of the kills explains slip: the target was the
-// killed node's, and the others have not had the time to notice.
+// isCausedByKill reports whether one of the kills explains slip: the killed node owned the target,
+// and its peers had no time to detect the kill.
 func isCausedByKill(kills []nodeExit, slip testbed.Slip, interval time.Duration) bool {
 	return slices.ContainsFunc(kills, func(k nodeExit) bool {
 		since := slip.Slot.Sub(k.at)
@@ -124,18 +122,17 @@ func isCausedByKill(kills []nodeExit, slip testbed.Slip, interval time.Duration)
 	})
 }
 
-// isHeldByExitedNode reports whether the node that made scrape has ended afterwards.
+// isHeldByExitedNode reports whether the node that made scrape exited afterwards.
 func isHeldByExitedNode(kills []nodeExit, scrape testbed.Scrape) bool {
 	return slices.ContainsFunc(kills, func(k nodeExit) bool {
 		return scrape.By == k.node && scrape.Time.Before(k.at)
 	})
 }
 
-// rateWindow is how far back a rate looks: some intervals of a target, so that
-// the rhythm of the scrapes does not show.
+// rateWindow is the window of a rateMeter. It spans several scrape intervals to smooth the rate.
 const rateWindow = 4 * time.Second
 
-// A rateMeter turns a count into one per second.
+// A rateMeter computes the per-second rate of a counter.
 type rateMeter struct{ readings []reading }
 
 // A reading is a count at a time.
@@ -144,9 +141,8 @@ type reading struct {
 	count float64
 }
 
-// perSecond returns how fast the count has risen over the window; 0 if that is
-// too short to say. A count that falls is that of another process, and begins
-// anew.
+// perSecond records a reading and returns the rate over the window, or 0 if the readings are too
+// close together. A decrease is a counter reset, and restarts the window.
 func (r *rateMeter) perSecond(now time.Time, count float64) float64 {
 	if n := len(r.readings); n > 0 && count < r.readings[n-1].count {
 		r.readings = nil

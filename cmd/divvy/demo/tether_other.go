@@ -4,6 +4,5 @@ package demo
 
 import "os/exec"
 
-// tether cannot do here what it does on Linux: if the demo is killed, its nodes
-// go on.
-func tether(*exec.Cmd) {}
+// killWithParent is a no-op outside Linux: if the demo is killed, its nodes keep running.
+func killWithParent(*exec.Cmd) {}

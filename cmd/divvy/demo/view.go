@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// A state is what one frame of the demo shows. All counts are since the start,
-// unless they say per second. How it is shown, as a line or as a screen, is a
-// pure function of it.
+// A state is the data of one frame of the demo. Counts are totals since the start, unless they are
+// per second. The line and the screen are pure functions of it.
 type state struct {
 	elapsed  time.Duration
 	interval time.Duration // between scrapes of one target
@@ -18,35 +17,35 @@ type state struct {
 	nodes    []nodeState
 
 	served  int64         // slots in which a target was scraped
-	planned slotErrors    // slots that went wrong although nothing was killed
-	crashed slotErrors    // slots that went wrong because a node was killed
+	planned slotErrors    // failed slots that no kill explains
+	crashed slotErrors    // slots that failed because a node was killed
 	maxGap  time.Duration // longest time between two scrapes of one target
 
-	scraped   int64         // scrapes that the targets have answered
+	scraped   int64         // scrapes that the targets have served
 	delivered int64         // scrapes that the receiver has
-	late      int64         // of those, that took long
-	waiting   int64         // scrapes on their way or on a node's disk
+	late      int64         // delivered scrapes that took longer than lateAfter
+	waiting   int64         // scrapes in flight or on a node's disk
 	killed    int64         // scrapes that a node had not delivered when it ended
-	lost      int64         // scrapes that are nowhere
-	rate      float64       // samples per second that the receiver takes
-	lag       time.Duration // of half of the delivered scrapes at most
+	lost      int64         // all other scrapes
+	rate      float64       // samples per second that the receiver accepts
+	lag       time.Duration // median delivery delay
 
 	lines lineCount // of logs
 
-	down   bool // the receivers refuse everything
+	down   bool // the receivers reject all requests
 	events []event
 }
 
 // slotErrors counts slots that were not served by exactly one node.
 type slotErrors struct{ missed, doubled int64 }
 
-// A nodeState is one node.
+// A nodeState is the state of one node.
 type nodeState struct {
 	name, stage string
 	addr        string // host:port
 
-	gone     bool // it does not run, and has something on its disk
-	responds bool // what follows is known
+	gone     bool // it has exited with data on its disk
+	responds bool // the following fields are valid
 	targets  int  // that it serves
 	samples  float64
 	backlog  int64 // samples that were not delivered yet
@@ -57,8 +56,7 @@ type nodeState struct {
 	cpu       float64       // cores
 }
 
-// formatLine returns the state in one line, for output that is no terminal: a script
-// finds each number after its name and an equals sign.
+// formatLine returns the state as one line of name=value pairs, for output that is not a terminal.
 func (s state) formatLine() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%4.0fs  nodes=%d targets=%d series=%d", s.elapsed.Seconds(), len(s.nodes), s.targets, s.series)
@@ -91,12 +89,12 @@ func (s state) formatSummary() string {
 	return text
 }
 
-// String says what divvy promises of logs, and keeps.
+// String returns the numbers of written, lost and duplicated lines.
 func (c lineCount) String() string {
 	return fmt.Sprintf("%s lines written, %s lost, %s doubled", groupDigits(c.written), groupDigits(c.lost), groupDigits(c.doubled))
 }
 
-// checkGuarantees returns what divvy has promised and not kept, or nil.
+// checkGuarantees returns an error for each delivery or scheduling guarantee that was violated.
 func (s state) checkGuarantees() error {
 	errs := []error{s.lines.err}
 	if s.lost > 0 {
@@ -111,7 +109,6 @@ func (s state) checkGuarantees() error {
 	return errors.Join(errs...)
 }
 
-// receiverStatus says how the receiver is.
 func (s state) receiverStatus() string {
 	if s.down {
 		return "down"
@@ -119,12 +116,12 @@ func (s state) receiverStatus() string {
 	return "up"
 }
 
-// renderScreen returns the state as lines of a terminal with that many rows. The blank
-// ones go first if there are too few, then what happened longest ago.
+// renderScreen returns the state as lines for a terminal with the given number of rows. If they do
+// not fit, it omits the blank lines first, then the oldest events.
 func (s state) renderScreen(rows int) []string {
 	parts := [][]string{s.headerLines(), s.nodeLines(), s.slotLines(), s.scrapeLines(), {s.logLine()}, {s.receiverLine()}}
 	const footer = "  a add a node   s stop the youngest   k kill the oldest   r receiver   q quit"
-	used := 2 // the title of what happened, and the foot
+	used := 2 // the title of the events, and the footer
 	for _, p := range parts {
 		used += len(p)
 	}
@@ -145,20 +142,19 @@ func (s state) renderScreen(rows int) []string {
 	return lines
 }
 
-// headerLines says what there is, and where a browser shows it: at any node, so at the
-// first that answers.
+// headerLines returns the title and the UI address of the first node that responds.
 func (s state) headerLines() []string {
 	lines := []string{fmt.Sprintf("  divvy demo %s   %d targets; each is due every %s at one node: a slot",
 		s.elapsed.Round(time.Second), s.targets, s.interval)}
 	for _, n := range s.nodes {
 		if n.responds {
-			return append(lines, "  in a browser: "+pageURL(n.addr)+"   any node answers for all")
+			return append(lines, "  in a browser: "+pageURL(n.addr)+"   any node shows the whole fleet")
 		}
 	}
-	return append(lines, "  no node answers yet that a browser could ask")
+	return append(lines, "  no node serves the UI yet")
 }
 
-// pageURL returns where the node at an address shows the whole fleet.
+// pageURL returns the URL of the cluster page of the node at addr.
 func pageURL(addr string) string { return "http://" + addr + "/clustering" }
 
 // nodeLines is a table of the nodes.
@@ -176,19 +172,18 @@ func (s state) nodeLines() []string {
 	return lines
 }
 
-// describeStage says what a node does in its stage; of one that serves, where its page
-// is.
+// describeStage explains the stage of a node. For a serving node it returns the address.
 func (n nodeState) describeStage() string {
 	text, ok := map[string]string{
 		"starting":  "begins",
 		"viewing":   "finds the others",
-		"joining":   "serves from an instant that all know",
-		"leaving":   "serves until an instant that all know",
+		"joining":   "serves from its announced join time",
+		"leaving":   "serves until its announced leave time",
 		"left":      "delivers the rest, and ends",
-		"killed":    "a starts it again, with what is on its disk",
-		"stopped":   "a starts it again, with what is on its disk",
+		"killed":    "a starts it again, with the data on its disk",
+		"stopped":   "a starts it again, with the data on its disk",
 		"ended":     "ended",
-		"fenced":    "was stopped too long to be sure; joins again",
+		"fenced":    "was paused for too long; joins again",
 		"displaced": "another node has its name",
 	}[n.stage]
 	if !ok {
@@ -197,7 +192,7 @@ func (n nodeState) describeStage() string {
 	return text
 }
 
-// slotLines say whether each slot was served by exactly one node.
+// slotLines shows whether each slot was served by exactly one node.
 func (s state) slotLines() []string {
 	describe := func(withoutKill, afterKill int64, description string) string {
 		text := description
@@ -205,19 +200,19 @@ func (s state) slotLines() []string {
 			text += " WITHOUT A KILL"
 		}
 		if afterKill > 0 {
-			text += fmt.Sprintf("; %s more while a kill was noticed", groupDigits(afterKill))
+			text += fmt.Sprintf("; %s more before a kill was detected", groupDigits(afterKill))
 		}
 		return text
 	}
 	return []string{
-		fmt.Sprintf("  slots    served  %9s   one node came to the target", groupDigits(s.served)),
-		fmt.Sprintf("           missed  %9s   %s", groupDigits(s.planned.missed), describe(s.planned.missed, s.crashed.missed, "no node came")),
-		fmt.Sprintf("           doubled %9s   %s", groupDigits(s.planned.doubled), describe(s.planned.doubled, s.crashed.doubled, "two nodes came")),
+		fmt.Sprintf("  slots    served  %9s   scraped by one node", groupDigits(s.served)),
+		fmt.Sprintf("           missed  %9s   %s", groupDigits(s.planned.missed), describe(s.planned.missed, s.crashed.missed, "not scraped")),
+		fmt.Sprintf("           doubled %9s   %s", groupDigits(s.planned.doubled), describe(s.planned.doubled, s.crashed.doubled, "scraped twice")),
 		fmt.Sprintf("           hole    %8.1fs   longest time between two scrapes of a target", s.maxGap.Seconds()),
 	}
 }
 
-// scrapeLines say where the scrapes are that were made.
+// scrapeLines shows the delivery state of the scrapes.
 func (s state) scrapeLines() []string {
 	lost := "each has arrived, is on its way or on a disk"
 	if s.lost > 0 {
@@ -233,7 +228,7 @@ func (s state) scrapeLines() []string {
 	}
 }
 
-// logLine says where the lines of logs are.
+// logLine shows the delivery state of the log lines.
 func (s state) logLine() string {
 	text := "  logs     " + s.lines.String()
 	if n := s.lines.waiting; n > 0 {
@@ -253,17 +248,17 @@ func (s state) describeWaiting() string {
 	return drawBar(s.waiting, s.scraped) + " on the nodes' disks"
 }
 
-// receiverLine says how the receiver is, and what can be done about it.
+// receiverLine shows the status of the receiver, and the key that changes it.
 func (s state) receiverLine() string {
 	if s.down {
-		return "  receiver down   answers 503; samples and lines wait on disks. r brings it back"
+		return "  receiver down   returns 503; samples and lines wait on disks. r brings it back"
 	}
 	return "  receiver up     r takes it down, and nothing is lost"
 }
 
-// eventLines are the last things that happened, latest first: at most so many.
+// eventLines returns up to limit events, latest first.
 func (s state) eventLines(limit int) []string {
-	lines := []string{"  what happened last"}
+	lines := []string{"  recent events"}
 	for i := len(s.events) - 1; i >= 0 && len(lines) <= limit; i-- {
 		lines = append(lines, s.events[i].String())
 	}

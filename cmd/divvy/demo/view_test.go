@@ -12,7 +12,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// exampleState is a state in which there is something of everything.
+// exampleState returns a state that fills every part of the screen.
 func exampleState() state {
 	return state{
 		elapsed: 83 * time.Second, targets: 60, series: 12060, interval: 2 * time.Second,
@@ -28,7 +28,7 @@ func exampleState() state {
 		lines: lineCount{written: 4800, waiting: 1200, gone: 300},
 		events: []event{
 			{12 * time.Second, "node1", "is started"},
-			{time.Minute, "node1", "is killed (kill -9), and cannot tell anybody"},
+			{time.Minute, "node1", "is killed (kill -9), without notice to its peers"},
 			{60350 * time.Millisecond, "node1", "found dead by node2 after 350ms; others serve its targets"},
 			{70 * time.Second, "", "the receiver is down; samples wait on the nodes' disks"},
 			{81 * time.Second, "node3", "is asked to stop"},
@@ -37,7 +37,7 @@ func exampleState() state {
 	}
 }
 
-// The screen says in words what the numbers mean.
+// The screen explains each number.
 func TestScreenExplainsItself(t *testing.T) {
 	f := func(s state, rows int, want string) {
 		t.Helper()
@@ -51,17 +51,17 @@ func TestScreenExplainsItself(t *testing.T) {
 	}
 	f(exampleState(), 40, `
   divvy demo 1m23s   60 targets; each is due every 2s at one node: a slot
-  in a browser: http://127.0.0.1:2/clustering   any node answers for all
+  in a browser: http://127.0.0.1:2/clustering   any node shows the whole fleet
 
   node   stage     targets samples/s   backlog   memory  cpu
-  node1  killed          -         -         -        -    -  a starts it again, with what is on its disk
+  node1  killed          -         -         -        -    -  a starts it again, with the data on its disk
   node2  serving        43     4,321 1,155,750  31.4 MB  3 %  127.0.0.1:2
-  node3  leaving        17     1,708         0  30.0 MB  2 %  serves until an instant that all know
+  node3  leaving        17     1,708         0  30.0 MB  2 %  serves until its announced leave time
   node4  starting        -         -         -        -    -  begins
 
-  slots    served      2,400   one node came to the target
-           missed          0   no node came; 1 more while a kill was noticed
-           doubled         0   two nodes came; 4 more while a kill was noticed
+  slots    served      2,400   scraped by one node
+           missed          0   not scraped; 1 more before a kill was detected
+           doubled         0   scraped twice; 4 more before a kill was detected
            hole         3.0s   longest time between two scrapes of a target
 
   scrapes  made        2,404   answered by a target, which numbers them
@@ -73,14 +73,14 @@ func TestScreenExplainsItself(t *testing.T) {
 
   logs     4,800 lines written, 0 lost, 0 doubled; 1,200 on their way; 300 wait for nodes that have ended
 
-  receiver down   answers 503; samples and lines wait on disks. r brings it back
+  receiver down   returns 503; samples and lines wait on disks. r brings it back
 
-  what happened last
+  recent events
    1m22s  node4    is started
    1m21s  node3    is asked to stop
    1m10s           the receiver is down; samples wait on the nodes' disks
     1m0s  node1    found dead by node2 after 350ms; others serve its targets
-    1m0s  node1    is killed (kill -9), and cannot tell anybody
+    1m0s  node1    is killed (kill -9), without notice to its peers
      12s  node1    is started
 
   a add a node   s stop the youngest   k kill the oldest   r receiver   q quit
@@ -90,11 +90,11 @@ func TestScreenExplainsItself(t *testing.T) {
 	broken.down, broken.waiting, broken.lost, broken.planned = false, 4, 2, slotErrors{missed: 1, doubled: 2}
 	f(broken, 20, `
   divvy demo 1m23s   60 targets; each is due every 2s at one node: a slot
-  no node answers yet that a browser could ask
+  no node serves the UI yet
   node   stage     targets samples/s   backlog   memory  cpu
-  slots    served      2,400   one node came to the target
-           missed          1   no node came WITHOUT A KILL; 1 more while a kill was noticed
-           doubled         2   two nodes came WITHOUT A KILL; 4 more while a kill was noticed
+  slots    served      2,400   scraped by one node
+           missed          1   not scraped WITHOUT A KILL; 1 more before a kill was detected
+           doubled         2   scraped twice WITHOUT A KILL; 4 more before a kill was detected
            hole         3.0s   longest time between two scrapes of a target
   scrapes  made        2,404   answered by a target, which numbers them
            arrived     1,500   half of them within 256ms; now 5,025 samples/s
@@ -104,7 +104,7 @@ func TestScreenExplainsItself(t *testing.T) {
            lost            2   MISSING
   logs     4,800 lines written, 0 lost, 0 doubled; 1,200 on their way; 300 wait for nodes that have ended
   receiver up     r takes it down, and nothing is lost
-  what happened last
+  recent events
    1m22s  node4    is started
    1m21s  node3    is asked to stop
    1m10s           the receiver is down; samples wait on the nodes' disks
@@ -112,8 +112,7 @@ func TestScreenExplainsItself(t *testing.T) {
 `)
 }
 
-// Without a terminal each state is a line that a script can read, after a line
-// for each thing that has happened.
+// Without a terminal, each state is one machine-readable line, preceded by one line per new event.
 func TestLineDisplayPrintsEachEventOnce(t *testing.T) {
 	var out strings.Builder
 	l := &lineDisplay{w: &out}
@@ -133,8 +132,7 @@ func TestLineDisplayPrintsEachEventOnce(t *testing.T) {
 	}
 }
 
-// The last line says what was promised, what was kept, and what a kill has cost;
-// the exit code is about the promise.
+// The summary lists the effects of kills separately. Only violated guarantees cause an error.
 func TestSummaryAndGuarantees(t *testing.T) {
 	f := func(s state, wantText, wantErr string) {
 		t.Helper()

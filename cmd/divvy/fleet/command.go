@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/plan"
 )
 
-// Config is where the commands write, and what they take from their surroundings.
+// Config holds the output streams and the environment of the commands.
 type Config struct {
 	Out, Err io.Writer
 	Getenv   func(name string) string
@@ -28,11 +28,11 @@ func New(cfg Config) *cobra.Command {
 	s := &session{Config: cfg, client: client}
 	cmd := &cobra.Command{
 		Use:   "fleet",
-		Short: "See what the nodes of a cluster do, from any one of them",
-		Long: "Ask a node about all nodes of its cluster: who scrapes what, whether everything is scraped once,\n" +
-			"and what happened. Any node answers for all, also one without clustering, which is a fleet of one.\n\n" +
-			"The exit code is 0 if all is well, 1 if something is wrong with the fleet, and 2 if the command line\n" +
-			"is wrong or the node could not be asked.",
+		Short: "Inspect all nodes of a cluster through any one of them",
+		Long: "Query one node for the state of its cluster: the owners of targets, whether each target is scraped once,\n" +
+			"and recent events. Any node reports on all nodes. A node without clustering is a fleet of one.\n\n" +
+			"The exit code is 0 if the fleet is healthy, 1 if it has a problem, and 2 if the command line\n" +
+			"is invalid or the request failed.",
 		Example: "  divvy fleet status\n" +
 			"  divvy fleet status --addr https://divvy.example:12345/ui --username me --password-file secret",
 		Args: func(cmd *cobra.Command, args []string) error { return rejectUnknownCommand(cmd, args) },
@@ -44,7 +44,7 @@ func New(cfg Config) *cobra.Command {
 	client.registerFlags(cmd.PersistentFlags())
 	cmd.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	completeFiles(cmd, "password-file", "bearer-token-file", "tls-ca", "tls-cert", "tls-key")
-	cmd.PersistentFlags().BoolVar(&s.json, "json", false, "write JSON: the answer of the node, as it is")
+	cmd.PersistentFlags().BoolVar(&s.json, "json", false, "print the JSON response of the node unchanged")
 	cmd.AddCommand(
 		newStatus(s), newTargets(s), newOwner(s), newCoverage(s), newLogs(s), newEvents(s), newSimulate(s),
 		newTop(s), newVolume(s), newTap(s), newPlan(s),
@@ -52,31 +52,31 @@ func New(cfg Config) *cobra.Command {
 	return cmd
 }
 
-// rejectUnknownCommand refuses what is none of the commands.
+// rejectUnknownCommand fails if there are arguments, and suggests similar subcommands.
 func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("%s knows no %q", cmd.CommandPath(), args[0])
+	text := fmt.Sprintf("%s has no command %q", cmd.CommandPath(), args[0])
 	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
 		text += fmt.Sprintf("; did you mean %s?", strings.Join(suggestions, " or "))
 	}
 	return exitFailed(fmt.Errorf("%s; see %s --help", text, cmd.CommandPath()))
 }
 
-// A session is one command as it runs.
+// A session is the state of one command invocation.
 type session struct {
 	Config
 	client *apiClient
 	json   bool
 }
 
-// newPrinter returns what the session writes on.
+// newPrinter returns a printer for the standard output of the session.
 func (s *session) newPrinter() printer { return newPrinter(s.Out, s.Getenv) }
 
-// fetchAndShow asks the node, and shows the answer: as it is with --json, else by show.
-// show also says whether all is well. It is called in both cases, so that the
-// exit code does not depend on the form of the output.
+// fetchAndShow sends q and prints the response, unchanged with --json and otherwise through show.
+// show also reports whether the fleet is healthy. It is called in both cases, so that the exit code
+// does not depend on the output format.
 func fetchAndShow[T any](ctx context.Context, s *session, q apiRequest, show func(p printer, resp apiResponse, v T) (healthy bool)) error {
 	var v T
 	resp, err := s.client.getJSON(ctx, q, &v)
@@ -96,13 +96,13 @@ func fetchAndShow[T any](ctx context.Context, s *session, q apiRequest, show fun
 	return nil
 }
 
-// writeRawBody writes the answer as it came, and ends its last line.
+// writeRawBody prints the response body, with a final newline.
 func (s *session) writeRawBody(resp apiResponse) error {
 	if !bytes.HasSuffix(resp.body, []byte("\n")) {
 		resp.body = append(resp.body, '\n')
 	}
 	if _, err := s.Out.Write(resp.body); err != nil {
-		return exitFailed(fmt.Errorf("write the answer: %w", err))
+		return exitFailed(fmt.Errorf("write the response: %w", err))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
-// completeTimeout is how long a shell waits for what a node knows.
+// completeTimeout limits the request that a shell completion makes.
 const completeTimeout = time.Second
 
 // completeFiles offers names of files for some flags.
@@ -26,7 +26,7 @@ func completeValues(cmd *cobra.Command, flag string, values []string) {
 	registerCompletion(cmd, flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// completeFromFleet offers for a flag what the nodes of the fleet know.
+// completeFromFleet completes a flag with values from the status of the fleet's nodes.
 func (s *session) completeFromFleet(cmd *cobra.Command, flag string, valuesOf func(report.Node) []string) {
 	registerCompletion(cmd, flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
@@ -45,7 +45,6 @@ func (s *session) completeFromFleet(cmd *cobra.Command, flag string, valuesOf fu
 	})
 }
 
-// registerCompletion completes a flag by f.
 func registerCompletion(cmd *cobra.Command, flag string, f cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, f); err != nil {
 		panic("BUG: " + err.Error())

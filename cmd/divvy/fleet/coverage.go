@@ -17,10 +17,10 @@ import (
 func newCoverage(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "coverage",
-		Short: "Say whether each target has exactly one owner",
-		Long: "Say for each component whose targets are shared out whether each target has exactly one owner. If not, name\n" +
+		Short: "Check whether each target has exactly one owner",
+		Long: "For each component with clustering, check whether each target has exactly one owner. If not, name\n" +
 			"the targets, the nodes that disagree, and the label that differs between them. The exit code is then 1,\n" +
-			"and also if there are fewer nodes than --cluster.wait-for-size, or one gives no answer.",
+			"and also if there are fewer nodes than --cluster.wait-for-size, or one does not respond.",
 		Example: "  divvy fleet coverage || page-somebody",
 		Args:    requireArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -29,7 +29,7 @@ func newCoverage(s *session) *cobra.Command {
 					return !slices.ContainsFunc(list, isFaulty)
 				})
 			}
-			// The status says as much, and who gave no answer.
+			// The status includes the coverage, and also lists unresponsive nodes.
 			return fetchAndShow(cmd.Context(), s, apiRequest{path: "status"}, showCoverage)
 		},
 	}
@@ -52,7 +52,7 @@ func showCoverage(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 	belowQuorum := f.Quorum.Needed > 1 && !f.Quorum.Admits
 	switch {
 	case belowQuorum:
-		p.printStyled(bad, "nobody scrapes: there are %d of the %s that are waited for", f.Quorum.Serving, formatCount(f.Quorum.Needed, "member"))
+		p.printStyled(bad, "shared targets are not scraped: the cluster has %d of the required %s", f.Quorum.Serving, formatCount(f.Quorum.Needed, "member"))
 	case slices.ContainsFunc(f.Coverage, isUncovered):
 		p.printStyled(bad, "not every target has exactly one owner")
 	case faulty:
@@ -94,7 +94,7 @@ func coverageTable(now time.Time, coverage []report.Coverage) *table {
 	return t
 }
 
-// showFaults shows what is wrong with single targets of a component.
+// showFaults lists the targets of a component that have an ownership fault.
 func (p printer) showFaults(c report.Coverage) {
 	if len(c.Faults) == 0 {
 		return

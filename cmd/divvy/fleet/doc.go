@@ -1,21 +1,21 @@
-// Package fleet is divvy fleet: what the nodes of a cluster do, asked of any one
-// of them over HTTP, and said in words and tables.
+// Package fleet implements divvy fleet, which queries one node of a cluster over HTTP and prints
+// the state of all nodes as text and tables.
 //
-//	divvy fleet status      the nodes, and whether all is well
-//	divvy fleet targets     who scrapes what
-//	divvy fleet owner       who scrapes this, since when, and why
+//	divvy fleet status      the nodes and their problems
+//	divvy fleet targets     the targets and their owners
+//	divvy fleet owner       the owner of one target, and the reason
 //	divvy fleet coverage    whether each target has exactly one owner
-//	divvy fleet events      who came, went and died
-//	divvy fleet simulate    what would move if nodes came or went
+//	divvy fleet events      the nodes that joined, left or died
+//	divvy fleet simulate    the effect of adding or removing nodes
 //
-// The node that is asked answers for all: it asks the others. Commands read the
-// JSON of /api/v0/fleet/…, and with --json pass it on unchanged.
+// The queried node collects the data from its peers. Commands read the JSON of /api/v0/fleet/…, and
+// with --json print it unchanged.
 //
-// Each command begins with its verdict, and its exit code says the same: 0, all
-// is well; 1, something is wrong with the fleet; 2, the command line is wrong or
-// the node could not be asked.
+// Each command prints its verdict first. The exit code is 0 if the fleet is healthy, 1 if it has a
+// problem, and 2 if the command line is invalid or the request failed.
 //
-// Invariant: distances of time are told by the clock of the node that answered,
-// so they are right on a machine whose clock is not.
-// Invariant: what goes into a pipe is not coloured, and nothing is cut off.
+// Invariant: relative times use the clock of the responding node, so they are correct even if the
+// local clock is not.
+//
+// Invariant: output to a pipe is neither coloured nor truncated.
 package fleet

@@ -15,15 +15,15 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// pollInterval is how often events are asked for while they are followed.
+// pollInterval is the time between requests with --follow.
 const pollInterval = 2 * time.Second
 
-// An eventsCommand command reads what happened.
+// An eventsCommand holds the options of divvy fleet events.
 type eventsCommand struct {
 	*session
-	since    time.Duration // how far back; 0: as far as nodes remember
+	since    time.Duration // maximum age; 0: all retained events
 	follow   bool
-	interval time.Duration // between two questions while following
+	interval time.Duration // between requests with --follow
 }
 
 // newEvents returns divvy fleet events.
@@ -32,8 +32,8 @@ func newEvents(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "events",
 		Short: "List nodes that joined, left or died, and targets that moved",
-		Long: "List what happened in the cluster, as all nodes saw it, the latest last: nodes that joined, left, died\n" +
-			"or came back, and configurations that were loaded or refused. MOVED is how many targets changed hands.\n" +
+		Long: "List the cluster events that all nodes recorded, oldest first: nodes that joined, left, died\n" +
+			"or came back, and configurations that were loaded or rejected. MOVED is how many targets changed owner.\n" +
 			"Times are in UTC.",
 		Example: "  divvy fleet events --since 1h\n  divvy fleet events --follow",
 		Args:    requireArgs(0, "no arguments"),
@@ -44,8 +44,8 @@ func newEvents(s *session) *cobra.Command {
 			return e.run(cmd.Context())
 		},
 	}
-	cmd.Flags().DurationVar(&e.since, "since", e.since, "list what happened in this last `time`; 0: all that nodes remember")
-	cmd.Flags().BoolVarP(&e.follow, "follow", "f", e.follow, "go on listing what happens, until interrupted")
+	cmd.Flags().DurationVar(&e.since, "since", e.since, "list only events newer than this `duration`; 0 lists all")
+	cmd.Flags().BoolVarP(&e.follow, "follow", "f", e.follow, "keep listing new events until interrupted")
 	return cmd
 }
 
@@ -77,7 +77,6 @@ func (e *eventsCommand) run(ctx context.Context) error {
 	return nil
 }
 
-// showTable shows events as a table.
 func (e *eventsCommand) showTable(now time.Time, selected eventList) {
 	p := e.newPrinter()
 	if len(selected) == 0 {
@@ -91,7 +90,7 @@ func (e *eventsCommand) showTable(now time.Time, selected eventList) {
 	t.write(p)
 }
 
-// describeWindow says how far back was looked.
+// describeWindow describes the period that --since selects.
 func describeWindow(since time.Duration) string {
 	if since == 0 {
 		return " that nodes remember"
@@ -99,7 +98,7 @@ func describeWindow(since time.Duration) string {
 	return " in the last " + formatDuration(since)
 }
 
-// eventColumns are those of eventRow.
+// eventColumns returns the columns for eventRow.
 func eventColumns() []column {
 	return []column{
 		{title: "TIME"}, {title: "AGO"}, {title: "NODE", minWidth: 8}, {title: "EVENT"}, {title: "MOVED", right: true}, {title: "", minWidth: 20},
@@ -116,7 +115,7 @@ func eventRow(now time.Time, e report.Event) []cell {
 	return row
 }
 
-// formatMoved returns how many targets changed hands; nothing if that is not known.
+// formatMoved formats the number of targets that changed owner, or returns "" if it is unknown.
 func formatMoved(n int) string {
 	if n < 0 {
 		return ""
@@ -124,8 +123,8 @@ func formatMoved(n int) string {
 	return formatNumber(n)
 }
 
-// poll shows what happens from now on, each event once. A node that gives no
-// answer is asked again: what happens to it is of interest.
+// poll prints each new event once. It retries after a failed request, because the events around an
+// outage of the node are of interest.
 func (e *eventsCommand) poll(ctx context.Context, seen eventList) {
 	known := map[eventKey]bool{}
 	for _, s := range seen {
@@ -155,7 +154,7 @@ func (e *eventsCommand) poll(ctx context.Context, seen eventList) {
 	}
 }
 
-// showRows shows events as they come, without knowing how wide the next are.
+// showRows prints events with fixed column widths, because later rows are not known yet.
 func (e *eventsCommand) showRows(now time.Time, selected eventList) {
 	if e.json {
 		writeJSONLines(e.Out, selected)
@@ -169,22 +168,22 @@ func (e *eventsCommand) showRows(now time.Time, selected eventList) {
 	}
 }
 
-// An eventList is events, the latest last.
+// An eventList holds events, oldest first.
 type eventList []rawEvent
 
-// rawEvent is an event with the JSON that it came as.
+// A rawEvent is an event with its original JSON.
 type rawEvent struct {
 	report.Event
 	raw json.RawMessage
 }
 
-// UnmarshalJSON keeps the text beside what it means.
+// UnmarshalJSON decodes the event and keeps a copy of text.
 func (t *rawEvent) UnmarshalJSON(text []byte) error {
 	t.raw = append(t.raw[:0], text...)
 	return json.Unmarshal(text, &t.Event)
 }
 
-// An eventKey is what makes an event the same, whoever tells it.
+// An eventKey identifies an event, regardless of the node that reported it.
 type eventKey struct {
 	at               int64 // Unix ns
 	node, kind, text string
@@ -194,7 +193,7 @@ func (t rawEvent) key() eventKey {
 	return eventKey{t.At.UnixNano(), t.Node, t.Kind, t.Text}
 }
 
-// filterRecent returns the events of the last while; of all time if that is 0.
+// filterRecent returns the events of the last window, or all events if window is 0.
 func (c eventList) filterRecent(now time.Time, window time.Duration) eventList {
 	selected := eventList{}
 	for _, t := range c {
@@ -205,7 +204,7 @@ func (c eventList) filterRecent(now time.Time, window time.Duration) eventList {
 	return selected
 }
 
-// filterNew returns the events that are not known, and makes them known.
+// filterNew returns the events that are not in known, and adds them to it.
 func (c eventList) filterNew(known map[eventKey]bool) eventList {
 	var selected eventList
 	for _, t := range c {
@@ -217,7 +216,7 @@ func (c eventList) filterNew(known map[eventKey]bool) eventList {
 	return selected
 }
 
-// rawMessages returns the events as they came.
+// rawMessages returns the original JSON of the events.
 func (c eventList) rawMessages() []json.RawMessage {
 	list := make([]json.RawMessage, len(c))
 	for i, t := range c {
@@ -226,7 +225,7 @@ func (c eventList) rawMessages() []json.RawMessage {
 	return list
 }
 
-// writeJSONLines writes events one on each line, as they came.
+// writeJSONLines writes the original JSON of each event on its own line.
 func writeJSONLines(w io.Writer, selected eventList) {
 	for _, t := range selected {
 		fmt.Fprintf(w, "%s\n", t.raw)

@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// An Exit ends a command with a code that scripts tell apart.
+// An Exit is an error that sets the exit code of a command.
 type Exit struct {
-	Code int   // 1: something is wrong with the fleet; 2: it could not be asked
-	Err  error // nil: the output has said it
+	Code int   // 1: the fleet has a problem; 2: invalid usage or a failed request
+	Err  error // nil if the problem was already printed
 }
 
 func (e *Exit) Error() string {
@@ -28,10 +28,10 @@ const (
 	codeFailed    = 2
 )
 
-// exitUnhealthy ends a command whose output has said what is wrong with the fleet.
+// exitUnhealthy returns the error of a command that has printed a problem of the fleet.
 func exitUnhealthy() error { return &Exit{Code: codeUnhealthy} }
 
-// exitFailed ends a command that could not do what it was asked to.
+// exitFailed wraps err in an Exit with codeFailed, unless it is nil or already an Exit.
 func exitFailed(err error) error {
 	var exit *Exit
 	if err == nil || errors.As(err, &exit) {
@@ -40,7 +40,7 @@ func exitFailed(err error) error {
 	return &Exit{Code: codeFailed, Err: err}
 }
 
-// requireArgs accepts n arguments, and says what they are.
+// requireArgs accepts exactly n arguments, which want describes.
 func requireArgs(n int, want string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == n {

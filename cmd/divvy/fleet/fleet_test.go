@@ -23,18 +23,17 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// now is what the clock of the stored node says.
+// now is the time on the fake node's clock.
 var now = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// Each file in testdata/script is a session of someone at a shell, who asks a node
-// whose answers are stored in testdata/api/NAME. Besides divvy fleet itself a
-// session knows:
+// Each file in testdata/script is a shell session against a fake node whose responses are stored in
+// testdata/api/NAME. Besides divvy fleet, it can use these commands:
 //
-//	node NAME [PREFIX]   begin with a node that answers so, at $ADDR
-//	guard NAME PASSWORD  from now on the node demands them
+//	node NAME [PREFIX]   start a node with these responses at $ADDR
+//	guard NAME PASSWORD  require these credentials from now on
 //	file NAME            write the text below into a file
-//	asked                show what the node was asked last
-//	divvy __complete …   what a shell offers
+//	asked                print the last request
+//	divvy __complete …   print shell completions
 func TestSessions(t *testing.T) {
 	root, err := filepath.Abs("testdata/api")
 	if err != nil {
@@ -47,14 +46,13 @@ func TestSessions(t *testing.T) {
 	})
 }
 
-// The stored answers are ones that a node could give: they have no field that
-// the API has not.
+// The stored responses contain only fields of the API.
 func TestStoredResponsesMatchTheAPI(t *testing.T) {
 	f := func(name string, v any) {
 		t.Helper()
 		files, err := filepath.Glob("testdata/api/*/" + name + ".json")
 		if err != nil || len(files) == 0 {
-			t.Fatalf("no answers of %s: %v", name, err)
+			t.Fatalf("no responses of %s: %v", name, err)
 		}
 		for _, file := range files {
 			text, err := os.ReadFile(file)
@@ -76,11 +74,11 @@ func TestStoredResponsesMatchTheAPI(t *testing.T) {
 	f("logs", new(report.LogPage))
 }
 
-// Whatever is in an answer, it is shown or refused.
+// No response causes a panic.
 func FuzzAnswerIsShownOrRefused(f *testing.F) {
 	files, err := filepath.Glob("testdata/api/*/*.json")
 	if err != nil || len(files) == 0 {
-		f.Fatalf("no answers: %v", err)
+		f.Fatalf("no responses: %v", err)
 	}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -115,7 +113,6 @@ func FuzzAnswerIsShownOrRefused(f *testing.F) {
 	})
 }
 
-// Whoever asks for help gets an example.
 func TestEachCommandHasAnExample(t *testing.T) {
 	root := New(Config{Out: io.Discard, Err: io.Discard, Getenv: func(string) string { return "" }})
 	for _, cmd := range append(root.Commands(), root) {
@@ -160,7 +157,7 @@ func (s *shell) run(c script.Command) string {
 	return ""
 }
 
-// startNode starts a node that answers as it is stored.
+// startNode starts a fake node that serves the stored responses.
 func (s *shell) startNode(name string) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.lastRequest = r.URL.RequestURI()
@@ -182,7 +179,7 @@ func (s *shell) startNode(name string) {
 	s.addr = strings.TrimPrefix(node.URL, "http://")
 }
 
-// runFleet runs divvy fleet and returns what it shows, with $ADDR for the address.
+// runFleet runs divvy fleet and returns its output, with $ADDR for the address.
 func (s *shell) runFleet(args []string) string {
 	var out bytes.Buffer
 	for i := range args {

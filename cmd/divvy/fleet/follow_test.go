@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A watchedBuffer is written by a command and watched by a test.
+// A watchedBuffer passes its content to onWrite after each write.
 type watchedBuffer struct {
 	mu      sync.Mutex
 	text    strings.Builder
@@ -26,8 +26,7 @@ func (p *watchedBuffer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// What happens is listed once, whoever else tells it, and a node that is silent
-// for a while is asked again.
+// An event is listed once even if several nodes report it, and a failed request is retried.
 func TestFollowListsEachEventOnce(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -75,6 +74,6 @@ func TestFollowListsEachEventOnce(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	if got := errs.text.String(); strings.Count(got, "503 Service Unavailable: starting") != 1 {
-		t.Errorf("said of the silence: %s", got)
+		t.Errorf("standard error: %s", got)
 	}
 }

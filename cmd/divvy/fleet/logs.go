@@ -21,9 +21,9 @@ func newLogs(s *session) *cobra.Command {
 	q := report.LogQuery{Limit: 50}
 	cmd := &cobra.Command{
 		Use:   "logs",
-		Short: "List logs, who reads them, and how far behind",
+		Short: "List logs, the nodes that read them, and their lag",
 		Long: "List the files, containers and other sources of lines of the fleet: which node reads each, since when,\n" +
-			"and for how long its lines have been waiting to be read. Those that need attention come first.\n\n" +
+			"and for how long its lines have been waiting to be read. Logs that need attention come first.\n\n" +
 			"The exit code is 0 whatever the logs' state.",
 		Example: "  divvy fleet logs\n" +
 			"  divvy fleet logs -q shop/cart\n" +
@@ -44,13 +44,13 @@ func newLogs(s *session) *cobra.Command {
 	fs.StringVar(&q.Component, "component", q.Component, "`ID` of the component that reads them")
 	fs.StringVar(&q.Node, "node", q.Node, "`node` that reads them")
 	fs.StringVar(&q.State, "state", q.State, "`state`: failing, behind, current or closed")
-	fs.IntVar(&q.Limit, "limit", q.Limit, "`number` of logs to list; 0 all")
+	fs.IntVar(&q.Limit, "limit", q.Limit, "`number` of logs to list; 0 means all")
 	completeValues(cmd, "state", status.SourceStates[:])
 	s.completeFromFleet(cmd, "node", nameOf)
 	return cmd
 }
 
-// logParams returns a query as the API takes it.
+// logParams encodes q as URL parameters.
 func logParams(q report.LogQuery) url.Values {
 	v := url.Values{}
 	for name, text := range map[string]string{"q": q.Text, "component": q.Component, "node": q.Node, "state": q.State} {
@@ -65,7 +65,7 @@ func logParams(q report.LogQuery) url.Values {
 	return v
 }
 
-// showLogs shows the logs as a table, and what of them was not passed on.
+// showLogs shows the logs as a table, and any lost lines.
 func showLogs(p printer, resp apiResponse, page report.LogPage) (healthy bool) {
 	p.printLine("%s", formatLogCounts(page))
 	p.warnSilent(page.Silent)
@@ -93,7 +93,7 @@ func showLogs(p printer, resp apiResponse, page report.LogPage) (healthy bool) {
 	return true
 }
 
-// formatLogCounts says how many logs there are, in which state, and how many are shown.
+// formatLogCounts returns the number of logs in total, by state, and shown.
 func formatLogCounts(page report.LogPage) string {
 	text := formatCount(page.Sum.Sources, "log")
 	if page.Sum.Sources != page.Total {
@@ -114,13 +114,13 @@ func formatLogCounts(page report.LogPage) string {
 	return text
 }
 
-// logRow returns the row of a log. Logs that nodes do not share have no date.
+// logRow returns the row of a log. SINCE is empty for logs that nodes do not share.
 func logRow(now time.Time, s report.LogSource) []cell {
 	row := newRow(s.Node, s.State, "", "", "", human.Count(s.Lines), s.Name, s.Component, s.Err)
 	if !s.Since.IsZero() {
 		row[2].text = formatAgo(now, s.Since)
 	}
-	if s.Lag >= time.Second { // lines come in numbers
+	if s.Lag >= time.Second { // lines arrive in batches, so a shorter lag is normal
 		row[3].text = formatDuration(s.Lag.Truncate(time.Second))
 	}
 	if s.Bytes > 0 {

@@ -21,13 +21,12 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// defaultAddr is where divvy run listens if nothing is said.
+// defaultAddr is the default listen address of divvy run.
 const defaultAddr = "127.0.0.1:12345"
 
-// maxResponseBytes bounds what is read of an answer, in bytes.
 const maxResponseBytes = 1 << 30
 
-// An apiClient is the one that is asked, and how. Flags write into it.
+// An apiClient sends requests to the fleet API of one node. Flags set its fields.
 type apiClient struct {
 	Addr            string // host, host:port, or a URL with the prefix of the pages; empty: Default
 	Default         string
@@ -40,19 +39,19 @@ type apiClient struct {
 	Timeout         time.Duration
 }
 
-// registerFlags binds n to fs. There is none for a password: all users of a machine see
-// the arguments of its processes.
+// registerFlags binds the fields to fs. There is no password flag, because all users of a machine
+// can see the arguments of its processes.
 func (n *apiClient) registerFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&n.Addr, "addr", n.Addr, "`host:port` or URL of the node to ask; default: the environment variable DIVVY_ADDR, else "+defaultAddr)
-	fs.StringVar(&n.Username, "username", n.Username, "`name` for a node that asks for one")
+	fs.StringVar(&n.Addr, "addr", n.Addr, "`host:port` or URL of the node to query; default: the environment variable DIVVY_ADDR, else "+defaultAddr)
+	fs.StringVar(&n.Username, "username", n.Username, "user `name` for basic authentication")
 	fs.StringVar(&n.PasswordFile, "password-file", n.PasswordFile, "`file` with the password for --username")
-	fs.StringVar(&n.BearerTokenFile, "bearer-token-file", n.BearerTokenFile, "`file` with a token, for a proxy that asks for one")
+	fs.StringVar(&n.BearerTokenFile, "bearer-token-file", n.BearerTokenFile, "`file` with a token, for a proxy that requires one")
 	fs.StringVar(&n.CA, "tls-ca", n.CA, "PEM `file` with the authorities that sign the node's certificate; empty: the system's")
-	fs.StringVar(&n.Cert, "tls-cert", n.Cert, "PEM `file` with a certificate to show")
+	fs.StringVar(&n.Cert, "tls-cert", n.Cert, "PEM `file` with the client certificate")
 	fs.StringVar(&n.Key, "tls-key", n.Key, "PEM `file` with its key")
 	fs.StringVar(&n.ServerName, "tls-server-name", n.ServerName, "`name` expected in the node's certificate; empty: its address")
 	fs.BoolVar(&n.Insecure, "tls-insecure-skip-verify", n.Insecure, "accept any certificate of the node")
-	fs.DurationVar(&n.Timeout, "timeout", 10*time.Second, "how long to wait for the answer")
+	fs.DurationVar(&n.Timeout, "timeout", 10*time.Second, "how long to wait for the response")
 }
 
 // An apiRequest is a path of the API with its parameters.
@@ -61,14 +60,14 @@ type apiRequest struct {
 	params url.Values
 }
 
-// An apiResponse is what a node said.
+// An apiResponse is the body and time of a successful response.
 type apiResponse struct {
 	body []byte
 	at   time.Time // by the node's clock
 }
 
-// getJSON asks the node and reads the answer into v. Its errors are an *Exit that
-// says where it asked, what went wrong, and what can be done.
+// getJSON sends q and decodes the response into v. Its errors are an *Exit with the address, the
+// cause and a remedy.
 func (n *apiClient) getJSON(ctx context.Context, q apiRequest, v any) (result apiResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
 	defer cancel()
@@ -99,13 +98,13 @@ func (n *apiClient) doRequest(ctx context.Context, q apiRequest, read func(*http
 		err = read(resp)
 	}
 	if err != nil {
-		return exitFailed(fmt.Errorf("ask %s: %w", base.Redacted(), n.addRemedy(err)))
+		return exitFailed(fmt.Errorf("query %s: %w", base.Redacted(), n.addRemedy(err)))
 	}
 	return nil
 }
 
-// parseAddr returns the URL that an address means. Without a scheme it is that of
-// a node as divvy run listens: plain HTTP, and the usual port unless there is one.
+// parseAddr converts an address to a base URL. An address without a scheme uses plain HTTP, and the
+// default port if it has none.
 func parseAddr(addr string) (*url.URL, error) {
 	text := addr
 	if !strings.Contains(text, "://") {
@@ -125,7 +124,7 @@ func parseAddr(addr string) (*url.URL, error) {
 	return u, nil
 }
 
-// newHTTPClient returns a client that shows what the flags name.
+// newHTTPClient returns a client with the credentials and TLS settings of the flags.
 func (n *apiClient) newHTTPClient() (*http.Client, error) {
 	if (n.PasswordFile == "") != (n.Username == "") {
 		return nil, errors.New("--username and --password-file go together; give both or none")
@@ -146,7 +145,7 @@ func (n *apiClient) newHTTPClient() (*http.Client, error) {
 	return promconfig.NewClientFromConfig(cfg, "divvy fleet")
 }
 
-// A statusError is an answer that is no answer.
+// A statusError is a response with a status other than 200.
 type statusError struct {
 	status int
 	text   string // first line of the body
@@ -154,17 +153,17 @@ type statusError struct {
 
 func (r *statusError) Error() string {
 	if r.text == "" {
-		return "it answers " + statusText(r.status)
+		return "the server returned " + statusText(r.status)
 	}
-	return fmt.Sprintf("it answers %s: %s", statusText(r.status), r.text)
+	return fmt.Sprintf("the server returned %s: %s", statusText(r.status), r.text)
 }
 
-// statusText returns a status as people know it, such as 404 Not Found.
+// statusText formats a status code, such as 404 Not Found.
 func statusText(status int) string {
 	return strings.TrimSpace(fmt.Sprintf("%d %s", status, http.StatusText(status)))
 }
 
-// sendRequest sends one request, and returns a response with status 200 or an error such as a *refusal.
+// sendRequest returns a response with status 200, or an error such as a *statusError.
 func sendRequest(ctx context.Context, client *http.Client, base *url.URL, q apiRequest) (*http.Response, error) {
 	u := *base
 	u.Path += "/api/v0/fleet/" + q.path
@@ -190,7 +189,7 @@ func readResponse(resp *http.Response, v any) (apiResponse, error) {
 		return apiResponse{}, err
 	}
 	if err := json.Unmarshal(body, v); err != nil {
-		return apiResponse{}, fmt.Errorf("the answer is not what a divvy node says (%w); name another address with --addr", err)
+		return apiResponse{}, fmt.Errorf("the response is not from a divvy node (%w); name another address with --addr", err)
 	}
 	result := apiResponse{body: body, at: time.Now()}
 	if at, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
@@ -199,11 +198,11 @@ func readResponse(resp *http.Response, v any) (apiResponse, error) {
 	return result, nil
 }
 
-// addRemedy returns err with what can be done about it.
+// addRemedy appends a suggested remedy to err, if there is one.
 func (n *apiClient) addRemedy(err error) error {
 	var outer *url.Error
 	if errors.As(err, &outer) {
-		err = outer.Err // the URL is said already
+		err = outer.Err // the caller adds the URL
 	}
 	if remedy := n.suggestRemedy(err); remedy != "" {
 		return fmt.Errorf("%w; %s", err, remedy)
@@ -211,7 +210,7 @@ func (n *apiClient) addRemedy(err error) error {
 	return err
 }
 
-// suggestRemedy says what can be done about an error, or nothing.
+// suggestRemedy returns advice for err, or "".
 func (n *apiClient) suggestRemedy(err error) string {
 	var statusErr *statusError
 	var name *net.DNSError
@@ -226,20 +225,20 @@ func (n *apiClient) suggestRemedy(err error) string {
 	case errors.As(err, &name):
 		return "name another node with --addr or DIVVY_ADDR"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Sprintf("no answer came within --timeout %s", n.Timeout)
+		return fmt.Sprintf("no response within --timeout %s", n.Timeout)
 	case errors.As(err, &authority):
 		return "name the authority that signed its certificate with --tls-ca"
 	case errors.As(err, &hostname):
-		return "say what name to expect with --tls-server-name"
+		return "set the expected name with --tls-server-name"
 	case errors.As(err, &record), strings.Contains(err.Error(), "HTTP response to HTTPS client"):
 		return "it speaks plain HTTP: use http:// in --addr"
 	case strings.Contains(err.Error(), "tls: certificate required"):
-		return "show a certificate with --tls-cert and --tls-key"
+		return "provide a client certificate with --tls-cert and --tls-key"
 	}
 	return ""
 }
 
-// suggestRemedy says what can be done about a refusal, or nothing.
+// suggestRemedy returns advice for the status, or "".
 func (r *statusError) suggestRemedy() string {
 	switch {
 	case strings.HasPrefix(r.text, "live debugging is off"):
@@ -247,7 +246,7 @@ func (r *statusError) suggestRemedy() string {
 	case r.status == http.StatusUnauthorized, r.status == http.StatusForbidden:
 		return "give --username and --password-file, or --bearer-token-file"
 	case r.status == http.StatusNotFound:
-		return "that is no divvy node, or an older one; if it is behind a proxy, add the prefix: --addr http://host:port/prefix"
+		return "it is not a divvy node, or is an older one; if it is behind a proxy, add the prefix: --addr http://host:port/prefix"
 	case strings.Contains(r.text, "HTTP request to an HTTPS server"):
 		return "use https:// in --addr"
 	}

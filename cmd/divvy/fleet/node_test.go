@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// checkOutput runs divvy fleet coverage with args and fails the test unless it ends with
-// code and says want.
+// checkOutput runs divvy fleet coverage with args, and checks that it exits with code and prints
+// want.
 func checkOutput(t *testing.T, code int, want string, args ...string) {
 	t.Helper()
 	var out bytes.Buffer
@@ -23,7 +23,7 @@ func checkOutput(t *testing.T, code int, want string, args ...string) {
 	}
 }
 
-// statusHandler is a node with nothing to share out.
+// statusHandler serves the status of a node without targets. It requires a token.
 var statusHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/api/v0/fleet/status" && r.Header.Get("Authorization") == "Bearer token" {
 		w.Write([]byte(`{"nodes":[{"name":"a"}]}`))
@@ -34,7 +34,7 @@ var statusHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request
 
 func TestCertificateIsVerifiedAndTokenSent(t *testing.T) {
 	node := httptest.NewUnstartedServer(statusHandler)
-	node.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // handshakes are to fail
+	node.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // handshake failures are expected
 	node.StartTLS()
 	defer node.Close()
 	dir := t.TempDir()
@@ -49,7 +49,7 @@ func TestCertificateIsVerifiedAndTokenSent(t *testing.T) {
 	token := file("token", []byte("token\n"))
 	addr := "--addr=" + node.URL
 	checkOutput(t, 2, "name the authority that signed its certificate with --tls-ca", addr)
-	checkOutput(t, 2, "say what name to expect with --tls-server-name", addr, "--tls-ca", ca, "--tls-server-name", "elsewhere")
+	checkOutput(t, 2, "set the expected name with --tls-server-name", addr, "--tls-ca", ca, "--tls-server-name", "elsewhere")
 	checkOutput(t, 2, "403 Forbidden: no; give --username and --password-file, or --bearer-token-file", addr, "--tls-ca", ca)
 	checkOutput(t, 0, "all is well: 1 node", addr, "--tls-ca", ca, "--bearer-token-file", token)
 	checkOutput(t, 0, "all is well: 1 node", addr, "--tls-insecure-skip-verify", "--bearer-token-file", token)
@@ -60,7 +60,7 @@ func TestRequestTimesOut(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-done }))
 	defer node.Close()
 	defer close(done)
-	checkOutput(t, 2, "no answer came within --timeout 50ms", "--addr", node.URL, "--timeout", "50ms")
+	checkOutput(t, 2, "no response within --timeout 50ms", "--addr", node.URL, "--timeout", "50ms")
 }
 
 func TestInvalidResponseIsRejected(t *testing.T) {
@@ -70,9 +70,9 @@ func TestInvalidResponseIsRejected(t *testing.T) {
 		defer page.Close()
 		checkOutput(t, 2, want, "--addr", page.URL)
 	}
-	f("<html>", "the answer is not what a divvy node says")
-	f("", "the answer is not what a divvy node says")
-	f(`{"nodes":7}`, "the answer is not what a divvy node says")
+	f("<html>", "the response is not from a divvy node")
+	f("", "the response is not from a divvy node")
+	f(`{"nodes":7}`, "the response is not from a divvy node")
 }
 
 // A password in an address is used, and never shown.

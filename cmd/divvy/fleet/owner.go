@@ -20,9 +20,9 @@ func newOwner(s *session) *cobra.Command {
 	q := report.Query{Limit: 50}
 	cmd := &cobra.Command{
 		Use:   "owner URL|LABELS|INSTANCE",
-		Short: "Say who scrapes a target, since when, and why",
-		Long: "Say who scrapes a target: by its URL, by labels such as job=api,instance=a:9100, or by its instance.\n\n" +
-			"The exit code is 1 if no node knows such a target, or if one is scraped by nobody or by several.",
+		Short: "Show which node scrapes a target, since when, and why",
+		Long: "Show which node scrapes a target: by its URL, by labels such as job=api,instance=a:9100, or by its instance.\n\n" +
+			"The exit code is 1 if no node knows such a target, or if one has no owner or several.",
 		Example: "  divvy fleet owner http://10.0.0.7:9100/metrics\n" +
 			"  divvy fleet owner 10.0.0.7:9100\n" +
 			"  divvy fleet owner '{job=\"api\",instance=\"10.0.0.7:9100\"}'",
@@ -40,12 +40,12 @@ func newOwner(s *session) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&q.Component, "component", q.Component, "`ID` of the component that has the target")
-	cmd.Flags().IntVar(&q.Limit, "limit", q.Limit, "`number` of targets to show; 0 all")
+	cmd.Flags().IntVar(&q.Limit, "limit", q.Limit, "`number` of targets to show; 0 means all")
 	s.completeFromFleet(cmd, "component", componentsOf)
 	return cmd
 }
 
-// parseTargetArg puts what an argument means into q.
+// parseTargetArg sets the URL or the matchers of q from a URL, a selector or an instance.
 func parseTargetArg(q *report.Query, text string) error {
 	switch {
 	case strings.TrimSpace(text) == "":
@@ -53,7 +53,7 @@ func parseTargetArg(q *report.Query, text string) error {
 	case strings.HasPrefix(text, "{"):
 		q.Matchers = text
 	case strings.Contains(text, "://"):
-		q.URL = status.HidePasswords(text) // nodes know no other; so it does not travel either
+		q.URL = status.HidePasswords(text) // nodes compare masked URLs, and the password is not sent
 	case strings.Contains(text, "="):
 		q.Matchers = text
 	default:
@@ -62,7 +62,7 @@ func parseTargetArg(q *report.Query, text string) error {
 	return nil
 }
 
-// showOwners says of each target who scrapes it.
+// showOwners shows the owner and the details of each target.
 func showOwners(p printer, resp apiResponse, arg string, page report.Page) (healthy bool) {
 	p.warnSilent(page.Silent)
 	if page.Matched == 0 {
@@ -84,12 +84,12 @@ func showOwners(p printer, resp apiResponse, arg string, page report.Page) (heal
 	return healthy
 }
 
-// placementKey says where a target is, for one component.
+// placementKey identifies a target by component and URL.
 func placementKey(pl report.Placement) string { return pl.Component + " " + pl.URL }
 
-// groupOwners returns the nodes that scrape each site, of targets that are to be
-// scraped once. There are several where nodes disagree on who takes part, or where
-// labels that differ between nodes make several targets of one.
+// groupOwners returns the nodes that scrape each clustered target, by placementKey. There are
+// several if nodes disagree on membership, or if labels that differ between nodes turn one target
+// into several.
 func groupOwners(placements []report.Placement) map[string][]string {
 	owners := map[string][]string{}
 	for _, pl := range placements {
@@ -105,7 +105,7 @@ func groupOwners(placements []report.Placement) map[string][]string {
 	return owners
 }
 
-// showHeadline says who scrapes a target, and returns whether that is one node.
+// showHeadline names the owners of a target, and reports whether there is exactly one.
 func (p printer) showHeadline(pl report.Placement, owners []string) (healthy bool) {
 	switch {
 	case pl.Owner == "":
@@ -119,7 +119,7 @@ func (p printer) showHeadline(pl report.Placement, owners []string) (healthy boo
 	return false
 }
 
-// showPlacement shows all that is known of where a target is.
+// showPlacement shows the details of a target.
 func (p printer) showPlacement(now time.Time, pl report.Placement) {
 	row := func(name, text string) {
 		if text != "" {
@@ -146,7 +146,8 @@ func (p printer) showPlacement(now time.Time, pl report.Placement) {
 	row("error", pl.Err)
 }
 
-// describeOwnership says who owns a target since when, and who did before.
+// describeOwnership returns the owner of a target, the start of its ownership, and the previous
+// owner.
 func describeOwnership(now time.Time, pl report.Placement) string {
 	text := orDash(pl.Owner)
 	if !pl.Since.IsZero() {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 )
 
-// A textStyle is how a piece of text is meant.
+// A textStyle selects the colour of text.
 type textStyle int
 
 const (
@@ -22,17 +22,17 @@ const (
 	faint
 )
 
-// styleCodes are the escape sequences of the tones.
+// styleCodes are the escape sequences of the styles.
 var styleCodes = map[textStyle]string{good: "\x1b[32m", bad: "\x1b[1;31m", faint: "\x1b[2m"}
 
-// A printer is what a command writes on.
+// A printer writes the output of a command.
 type printer struct {
 	w       io.Writer
-	columns int  // of a terminal; 0: as wide as it takes
+	columns int  // width of the terminal; 0: unlimited
 	colours bool // may be used
 }
 
-// newPrinter looks at what out is. NO_COLOR is respected.
+// newPrinter detects the width and colour support of out. NO_COLOR is respected.
 func newPrinter(out io.Writer, getenv func(string) string) printer {
 	p := printer{w: out}
 	file, ok := out.(*os.File)
@@ -46,10 +46,10 @@ func newPrinter(out io.Writer, getenv func(string) string) printer {
 	return p
 }
 
-// printLine writes a line.
+// printLine prints one sanitised line.
 func (p printer) printLine(format string, args ...any) { p.printRaw(formatLine(format, args)) }
 
-// printStyled writes a line in a tone.
+// printStyled is printLine with a style.
 func (p printer) printStyled(t textStyle, format string, args ...any) {
 	p.printRaw(p.applyStyle(t, formatLine(format, args)))
 }
@@ -61,12 +61,11 @@ func formatLine(format string, args []any) string {
 	return format[:len(format)-len(rest)] + sanitiseLine(fmt.Sprintf(rest, args...))
 }
 
-// printRaw writes a line that is clean already.
+// printRaw prints a line that is already sanitised.
 func (p printer) printRaw(text string) { fmt.Fprintln(p.w, text) }
 
-// sanitiseText returns text without control characters other than the ends of lines, and
-// without those that turn the direction of writing: what targets and servers say must
-// not steer a terminal.
+// sanitiseText replaces control characters other than newline, and bidirectional controls. Text
+// from targets and servers must not control the terminal.
 func sanitiseText(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\n' || unicode.Is(unicode.Bidi_Control, r) {
@@ -76,10 +75,10 @@ func sanitiseText(text string) string {
 	}, text)
 }
 
-// sanitiseLine returns text as it fits into one line.
+// sanitiseLine is sanitiseText that also replaces newlines with spaces.
 func sanitiseLine(text string) string { return sanitiseText(strings.ReplaceAll(text, "\n", " ")) }
 
-// applyStyle returns text in a tone.
+// applyStyle colours text, if colours are enabled.
 func (p printer) applyStyle(t textStyle, text string) string {
 	if code := styleCodes[t]; p.colours && code != "" {
 		return code + text + "\x1b[0m"
@@ -90,9 +89,9 @@ func (p printer) applyStyle(t textStyle, text string) string {
 // A column of a table.
 type column struct {
 	title    string
-	right    bool // numbers are aligned at their end
-	minWidth int  // width down to which it may be cut; 0: never cut
-	keepTail bool // its end says more than its beginning, which is cut
+	right    bool // right-aligned, for numbers
+	minWidth int  // limit for truncation; 0: never truncated
+	keepTail bool // truncate the beginning instead of the end
 }
 
 // A cell of a table.
@@ -101,7 +100,7 @@ type cell struct {
 	style textStyle
 }
 
-// newRow makes plain cells.
+// newRow returns unstyled cells.
 func newRow(texts ...string) []cell {
 	row := make([]cell, len(texts))
 	for i, t := range texts {
@@ -124,10 +123,9 @@ func (t *table) addRow(row ...cell) {
 	t.rows = append(t.rows, row)
 }
 
-// columnGap is between two columns.
 const columnGap = "  "
 
-// write writes the table on p, cut to the width of a terminal if it can be.
+// write prints the table, truncated to the width of the terminal where possible.
 func (t *table) write(p printer) {
 	t.dropEmpty()
 	widths := t.computeWidths(p.columns)
@@ -153,8 +151,8 @@ func (t *table) dropEmpty() {
 	}
 }
 
-// computeWidths returns the width of each column. Where all of them do not fit into
-// limit, the widest that may be cut gives way first; 0 is no limit.
+// computeWidths returns the width of each column. If the table exceeds limit, the widest column
+// that may be truncated shrinks first; 0 is no limit.
 func (t *table) computeWidths(limit int) []int {
 	widths := make([]int, len(t.columns))
 	sum := len(columnGap) * (len(t.columns) - 1)
@@ -201,8 +199,8 @@ func (t *table) formatRow(p printer, row []cell, widths []int) string {
 	return strings.TrimRight(b.String(), " ")
 }
 
-// truncateText returns text in at most so many columns, with an ellipsis for what is left
-// out: the end, or the beginning if the tail counts.
+// truncateText shortens text to the given number of columns. An ellipsis replaces the end, or the
+// beginning if keepTail is set.
 func truncateText(text string, columns int, keepTail bool) string {
 	runes := []rune(text)
 	left := len(runes) - columns + 1

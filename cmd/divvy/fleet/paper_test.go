@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// renderTable returns what a table looks like on a terminal that wide.
+// renderTable returns an example table as printed on a terminal of the given width.
 func renderTable(columns int, colours bool) string {
 	t := table{columns: []column{{title: "NAME", minWidth: 4}, {title: "NONE"}, {title: "N", right: true}, {title: "TEXT", minWidth: 6}}}
 	t.addRow(cell{text: "short"}, cell{}, cell{text: "1"}, cell{text: "a text that is long", style: bad})
@@ -47,7 +47,6 @@ func TestTruncateKeepsHeadOrTail(t *testing.T) {
 	f(false, 1, "…")
 }
 
-// Colours take no room: without them the table is the same.
 func TestColoursDoNotChangeLayout(t *testing.T) {
 	got := renderTable(35, true)
 	for _, code := range styleCodes {
@@ -58,7 +57,7 @@ func TestColoursDoNotChangeLayout(t *testing.T) {
 	}
 }
 
-// What a target or a server says does not steer the terminal.
+// Text from a target or server cannot control the terminal.
 func TestControlCharactersAreReplaced(t *testing.T) {
 	var b bytes.Buffer
 	p := printer{w: &b, colours: true}

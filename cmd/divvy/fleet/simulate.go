@@ -23,14 +23,14 @@ import (
 // maxTableNodes is the greatest number of nodes that are shown one by one.
 const maxTableNodes = 16
 
-// A simulateCommand is what divvy fleet simulate plays. Nodes or targets that are empty are
-// asked of the running fleet.
+// A simulateCommand holds the options of divvy fleet simulate. If nodes or targets is empty, they
+// are fetched from the running fleet.
 type simulateCommand struct {
 	*session
 	nodes    string        // a number, or names
 	targets  string        // a number, or the name of a file
-	interval time.Duration // of targets that do not say
-	series   int           // samples in a scrape of a target that does not say; 0: not known
+	interval time.Duration // default scrape interval
+	series   int           // default samples per scrape; 0: unknown
 	events   string        // see simulate.ParseEvents
 }
 
@@ -40,14 +40,14 @@ func newSimulate(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate",
 		Short: "Show what would move if nodes joined, left or died",
-		Long: "Play events on nodes and targets, and show after each how targets and load divide, what moves, and\n" +
-			"which slots go wrong. Without --nodes they are those of the running fleet, and so are targets without\n" +
-			"--targets; with both, no node is asked.\n\n" +
+		Long: "Simulate events, and show after each how targets and load are divided, which targets move, and\n" +
+			"which slots fail. Nodes and targets come from the running fleet, unless they are set with --nodes and\n" +
+			"--targets; with both, no node is contacted.\n\n" +
 			"Events are join, leave, restart, kill (kill -9) and vanish (a host loses power or network), each at a time\n" +
-			"since the start. A node joins or leaves by a date five seconds ahead, and a restart is a leave and a join\n" +
-			"seven seconds later. What a death costs is the worst case.\n\n" +
-			"A file of targets holds groups as HTTP service discovery gives them, or one URL on each line. A capacity\n" +
-			"behind a node's name, as in d@2, says that twice as much would be fair; shares are judged by it, and\n" +
+			"since the start. A join or leave takes effect after five seconds, and a restart is a leave and a join\n" +
+			"seven seconds later. For a death, the worst case is shown.\n\n" +
+			"A file of targets holds groups in the format of HTTP service discovery, or one URL on each line. A capacity\n" +
+			"after a node's name, as in d@2, multiplies its fair share. Loads are shown relative to that share, and\n" +
 			"balancing follows it.",
 		Example: "  divvy fleet simulate --nodes 3 --targets 1000 --events \"60s:join d,120s:leave a,180s:kill b\"\n" +
 			"  divvy fleet simulate --nodes a,b,c --targets targets.json --interval 15s --series 800 --events 0s:kill:a\n" +
@@ -68,14 +68,14 @@ func newSimulate(s *session) *cobra.Command {
 	fs := cmd.Flags()
 	fs.StringVar(&sc.nodes, "nodes", sc.nodes, "`number` of nodes, called a, b, c, …, or their names; empty: those of the running fleet")
 	fs.StringVar(&sc.targets, "targets", sc.targets, "`number` of targets, or a file of them; empty: those of the running fleet")
-	fs.DurationVar(&sc.interval, "interval", sc.interval, "time between two scrapes of a target that does not say")
+	fs.DurationVar(&sc.interval, "interval", sc.interval, "scrape interval of targets that do not specify one")
 	fs.IntVar(&sc.series, "series", sc.series, "`number` of samples in one scrape of a target; 0: load is counted in scrapes")
-	fs.StringVar(&sc.events, "events", sc.events, "`list` of what happens, such as 60s:join d,120s:leave a")
+	fs.StringVar(&sc.events, "events", sc.events, "`list` of events, such as 60s:join d,120s:leave a")
 	completeFiles(cmd, "targets")
 	return cmd
 }
 
-// buildConfig reads the flags, and asks the running fleet for what they do not say.
+// buildConfig parses the flags, and fetches missing nodes and targets from the running fleet.
 func (sc *simulateCommand) buildConfig(ctx context.Context) (cfg simulate.Config, err error) {
 	if sc.interval <= 0 || sc.series < 0 {
 		return cfg, fmt.Errorf("--interval %s must be positive and --series %d not negative", sc.interval, sc.series)
@@ -99,7 +99,7 @@ func (sc *simulateCommand) buildConfig(ctx context.Context) (cfg simulate.Config
 	return cfg, err
 }
 
-// readTargets makes as many targets as a number says, or reads a file.
+// readTargets generates the given number of targets, or reads them from a file.
 func (sc *simulateCommand) readTargets() ([]simulate.Target, error) {
 	each := simulate.Target{Interval: sc.interval, Samples: float64(sc.series)}
 	if n, err := strconv.Atoi(sc.targets); err == nil {
@@ -116,15 +116,15 @@ func (sc *simulateCommand) readTargets() ([]simulate.Target, error) {
 	return list, nil
 }
 
-// fetchNodes gives cfg the nodes of the running fleet that take part, their loans and locality. Who is
-// silent may take part or not, so what would be played then is not the fleet.
+// fetchNodes adds the participants of the running fleet, their loans and the locality to cfg. It
+// fails if a node does not respond, because that node may or may not be a participant.
 func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config) error {
 	var f report.Fleet
 	if _, err := sc.client.getJSON(ctx, apiRequest{path: "status"}, &f); err != nil {
 		return fmt.Errorf("%w; or give --nodes", err)
 	}
 	for _, s := range f.Silent {
-		return fmt.Errorf("%s gives no answer (%s): the fleet is not known as a whole; give --nodes", s.Name, s.Reason)
+		return fmt.Errorf("%s gives no answer (%s): the list of nodes is incomplete; give --nodes", s.Name, s.Reason)
 	}
 	serving := slices.DeleteFunc(f.Nodes, func(n report.Node) bool { return n.State != "participant" })
 	if len(serving) == 0 {
@@ -145,8 +145,7 @@ func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config)
 	return nil
 }
 
-// fetchTargets returns the targets that the running fleet shares out. Those of
-// components without clustering stay where they are, whoever comes or goes.
+// fetchTargets returns the clustered targets of the running fleet. Other targets never move.
 func (sc *simulateCommand) fetchTargets(ctx context.Context) ([]simulate.Target, error) {
 	var page report.Page
 	if _, err := sc.client.getJSON(ctx, apiRequest{"targets", targetParams(report.Query{})}, &page); err != nil {
@@ -164,14 +163,14 @@ func (sc *simulateCommand) fetchTargets(ctx context.Context) ([]simulate.Target,
 		}
 	}
 	if len(targets) == 0 {
-		return nil, errors.New("the running fleet shares no targets out; give --targets")
+		return nil, errors.New("the running fleet has no clustered targets; give --targets")
 	}
 	fillSamples(targets)
 	return targets, nil
 }
 
-// fillSamples takes targets that gave no samples for ones like the mean of the
-// others: they were not scraped yet, or are down and come back.
+// fillSamples assigns the mean sample count to targets that have none, because they were not
+// scraped yet or are temporarily down.
 func fillSamples(targets []simulate.Target) {
 	var sum, known float64
 	for _, t := range targets {
@@ -186,7 +185,6 @@ func fillSamples(targets []simulate.Target) {
 	}
 }
 
-// showResult shows what came of it.
 func (sc *simulateCommand) showResult(r simulate.Result) error {
 	if sc.json {
 		return json.NewEncoder(sc.Out).Encode(r)
@@ -203,7 +201,7 @@ func (sc *simulateCommand) showResult(r simulate.Result) error {
 	return nil
 }
 
-// describeStep says what an event is.
+// describeStep describes an event and when it takes effect.
 func describeStep(s simulate.Step) string {
 	switch s.Do {
 	case simulate.Join:
@@ -217,7 +215,7 @@ func describeStep(s simulate.Step) string {
 	}
 }
 
-// formatOffset returns a time since the start, as one would write it.
+// formatOffset formats a time since the start without trailing zero units.
 func formatOffset(d time.Duration) string {
 	text := d.String()
 	for _, zero := range []string{"m0s", "h0m"} {
@@ -231,7 +229,7 @@ func formatOffset(d time.Duration) string {
 // maxMoves is how many pairs of nodes are shown between which targets move.
 const maxMoves = 6
 
-// describeMoves says what moves.
+// describeMoves summarises the targets that change owner.
 func describeMoves(s simulate.Step) string {
 	if s.Moved == 0 {
 		return "no target moves"
@@ -249,7 +247,7 @@ func describeMoves(s simulate.Step) string {
 	return fmt.Sprintf("%s (%.1f %%) %s: %s", formatCount(s.Moved, "target"), share, verb, strings.Join(parts, ", "))
 }
 
-// formatOwner returns the name of an owner, or what to call none.
+// formatOwner returns name, or a placeholder if it is empty.
 func formatOwner(name string) string {
 	if name == "" {
 		return "nobody"
@@ -257,7 +255,7 @@ func formatOwner(name string) string {
 	return name
 }
 
-// showSlots says which slots go wrong.
+// showSlots shows the numbers of late, missed and doubled slots.
 func (p printer) showSlots(s simulate.Step) {
 	if s.Late+s.Missed+s.Doubled == 0 {
 		p.printStyled(good, "  no slot is late, missed or doubled")
@@ -266,7 +264,7 @@ func (p printer) showSlots(s simulate.Step) {
 	p.printStyled(bad, "  slots: at most %s late, %s missed, %s doubled", formatNumber(s.Late), formatNumber(s.Missed), formatNumber(s.Doubled))
 }
 
-// formatMean returns a mean, with a decimal where that still says something.
+// formatMean formats a mean, with one decimal if it is below 100.
 func formatMean(mean float64) string {
 	if mean < 100 {
 		return fmt.Sprintf("%.1f", mean)
@@ -274,7 +272,7 @@ func formatMean(mean float64) string {
 	return formatNumber(int(mean + 0.5))
 }
 
-// formatBusiest says who is busiest after a death.
+// formatBusiest returns the busiest node after a death, and its relative load.
 func formatBusiest(d simulate.Death) string {
 	if d.Busiest == "" {
 		return ""
@@ -282,8 +280,8 @@ func formatBusiest(d simulate.Death) string {
 	return fmt.Sprintf("%s %.2fx", d.Busiest, d.OfMean)
 }
 
-// describeWorstDeath says what the worst death would do, now and when the work is evened out; "":
-// that is no question.
+// describeWorstDeath describes the effect of the worst single node failure, before and after
+// balancing. It returns "" for fewer than three nodes.
 func describeWorstDeath(d simulate.Division) string {
 	worst := slices.MaxFunc(d.Shares, func(a, b simulate.Share) int { return cmp.Compare(a.Death.OfMean, b.Death.OfMean) })
 	if len(d.Shares) < 3 {

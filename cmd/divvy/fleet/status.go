@@ -19,11 +19,11 @@ import (
 func newStatus(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Say whether all is well, and what each node does",
-		Long: "Say whether all is well with the fleet, or what is not, and show its nodes.\n\n" +
+		Short: "Show the health of the fleet and the load of each node",
+		Long: "List the problems of the fleet, if any, and show its nodes.\n\n" +
 			"SINCE is when a node began to serve, or will begin or end; LAG is the age of the oldest sample that is\n" +
 			"not delivered; SKEW is by how much the node's clock is ahead of the others'. The exit code is 1 if\n" +
-			"anything is wrong.\n\n" +
+			"there is a problem.\n\n" +
 			"A second table lists backlogs that are stranded on a dead node, are held by a peer, are sent through a\n" +
 			"peer, wait for a peer, or were rejected and are in a side queue.",
 		Example: "  divvy fleet status\n  divvy fleet status --json | jq -r '.nodes[] | [.name, .load.owned] | @tsv'",
@@ -57,7 +57,7 @@ func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 	return healthy
 }
 
-// showVerdict says that all is well, or what is wrong.
+// showVerdict prints the problems of the fleet, or a summary if there are none.
 func (p printer) showVerdict(f report.Fleet) (healthy bool) {
 	if len(f.Verdict) == 0 {
 		p.printStyled(good, "all is well: %s", strings.TrimSuffix(formatCount(len(f.Nodes), "node")+", "+describeCoverage(f), ", "))
@@ -70,7 +70,7 @@ func (p printer) showVerdict(f report.Fleet) (healthy bool) {
 	return false
 }
 
-// describeCoverage says that each target has one owner, of a fleet where it is so.
+// describeCoverage summarises the targets of a fleet in which each has one owner.
 func describeCoverage(f report.Fleet) string {
 	targets := 0
 	for _, c := range f.Coverage {
@@ -83,20 +83,19 @@ func describeCoverage(f report.Fleet) string {
 	case slices.ContainsFunc(f.Nodes, hasClusteredTargets):
 		return "whose targets are not compared yet"
 	case !slices.ContainsFunc(f.Nodes, func(n report.Node) bool { return len(n.Targets) > 0 }):
-		return "" // the fleet scrapes nothing
+		return "" // the fleet has no targets
 	default:
 		return "no targets to share out"
 	}
 	return formatCount(targets, "target") + ", each scraped once"
 }
 
-// hasClusteredTargets reports whether a node has targets that nodes share out.
 func hasClusteredTargets(n report.Node) bool {
 	return slices.ContainsFunc(n.Targets, func(d report.Digest) bool { return d.Clustered && d.Count > 0 })
 }
 
-// nodeRow returns the row of a node. What is unusual about it is in the tone of
-// what is bad, whether or not the verdict minds it.
+// nodeRow returns the row of a node. Unusual values are highlighted, even if the verdict does not
+// list them.
 func nodeRow(now time.Time, n report.Node, drifts bool) []cell {
 	lag, ahead := maxLag(n), computeSkew(n.Skew)
 	row := newRow(
@@ -117,7 +116,7 @@ func nodeRow(now time.Time, n report.Node, drifts bool) []cell {
 	return row
 }
 
-// stageTime returns the date that matters about a node in its stage.
+// stageTime returns the effective time of the node's current stage.
 func stageTime(n report.Node) time.Time {
 	switch {
 	case !n.Until.IsZero():
@@ -130,7 +129,7 @@ func stageTime(n report.Node) time.Time {
 	return n.Started
 }
 
-// What is more than that catches the eye.
+// Values above these thresholds are highlighted.
 const (
 	longLag  = time.Minute
 	longSkew = 100 * time.Millisecond

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// sortOrders are what targets can be sorted by, and healths what they can be.
+// The valid values of --sort and --health.
 var (
 	sortOrders   = []string{"url", "owner", "health", "duration", "samples"}
 	healthStates = []string{status.Up, status.Down, status.Unknown}
@@ -26,8 +26,8 @@ func newTargets(s *session) *cobra.Command {
 	q := report.Query{Limit: 50}
 	cmd := &cobra.Command{
 		Use:   "targets",
-		Short: "List targets and who scrapes them",
-		Long: "List the targets of the fleet, who scrapes each, and how its last scrape went.\n\n" +
+		Short: "List targets and the nodes that scrape them",
+		Long: "List the targets of the fleet, the owner of each, and the result of its last scrape.\n\n" +
 			"A selector is written as in PromQL: {job=\"api\",env=~\"p.*\"}; the braces and the quotes of simple\n" +
 			"values may be left out. The exit code is 0 whatever the targets' health.",
 		Example: "  divvy fleet targets -l job=api --health down\n" +
@@ -47,8 +47,8 @@ func newTargets(s *session) *cobra.Command {
 	fs.StringVar(&q.Component, "component", q.Component, "`ID` of the component that has them")
 	fs.StringVar(&q.Owner, "owner", q.Owner, "`node` that scrapes them")
 	fs.StringVar(&q.Health, "health", q.Health, "`state`: up, down or unknown")
-	fs.StringVar(&q.Sort, "sort", q.Sort, "`order`: url, owner, health, duration or samples; with - in front, backwards")
-	fs.IntVar(&q.Limit, "limit", q.Limit, "`number` of targets to list; 0 all")
+	fs.StringVar(&q.Sort, "sort", q.Sort, "`order`: url, owner, health, duration or samples; a leading - reverses it")
+	fs.IntVar(&q.Limit, "limit", q.Limit, "`number` of targets to list; 0 means all")
 	completeValues(cmd, "health", healthStates)
 	completeValues(cmd, "sort", sortOrders)
 	s.completeFromFleet(cmd, "owner", nameOf)
@@ -56,7 +56,7 @@ func newTargets(s *session) *cobra.Command {
 	return cmd
 }
 
-// checkQuery refuses what the node would refuse, in the words of the flags.
+// checkQuery rejects the queries that the node would reject, with errors that name the flags.
 func checkQuery(q report.Query) error {
 	switch {
 	case q.Health != "" && !slices.Contains(healthStates, q.Health):
@@ -69,7 +69,7 @@ func checkQuery(q report.Query) error {
 	return nil
 }
 
-// targetParams returns a query as the API takes it.
+// targetParams encodes q as URL parameters.
 func targetParams(q report.Query) url.Values {
 	v := url.Values{}
 	for name, text := range map[string]string{
@@ -105,7 +105,7 @@ func showTargets(p printer, resp apiResponse, page report.Page) (healthy bool) {
 	return true
 }
 
-// formatTargetCounts says how many targets there are, and how many are shown.
+// formatTargetCounts returns the numbers of matching and shown targets.
 func formatTargetCounts(page report.Page) string {
 	text := formatCount(page.Matched, "target")
 	if page.Matched != page.Total {
@@ -138,7 +138,7 @@ func placementRow(now time.Time, pl report.Placement) []cell {
 	return row
 }
 
-// formatScrapeError returns why a scrape failed, without the URL, which is beside it.
+// formatScrapeError returns the error of a scrape without the URL, which has its own column.
 func formatScrapeError(s status.Scrape) string {
 	if !strings.HasPrefix(s.Err, "Get \"") {
 		return s.Err

@@ -26,7 +26,7 @@ func newTop(s *session) *cobra.Command {
 	var window time.Duration
 	cmd := &cobra.Command{
 		Use:   "top [COMPONENT]",
-		Short: "Show what becomes of the data in each component",
+		Short: "Show the throughput, drops and failures of each component",
 		Long: "Show the items per second that enter, leave, are dropped by or fail in each component, summed over\n" +
 			"all nodes. Failing components come first. With a component's ID, show its stages, rules or endpoints.\n\n" +
 			"In a terminal the table is refreshed until Ctrl-C. The exit code does not depend on failures.",

@@ -25,7 +25,7 @@ func formatAgo(now, at time.Time) string {
 	}
 }
 
-// formatDuration returns d in the unit in which it is read best, without a space.
+// formatDuration formats d compactly, in the most readable unit.
 func formatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
@@ -71,16 +71,17 @@ func orDash(text string) string {
 	return text
 }
 
-// shortHash returns the beginning of a hash, enough to tell a handful of them apart.
+// shortHash returns a prefix that is long enough to distinguish a few hashes.
 func shortHash(hash string) string { return hash[:min(len(hash), 8)] }
 
-// warnSilent says who gave no answer, so that nobody takes the rest for all.
+// warnSilent names the nodes that did not respond, so that partial results are not mistaken for
+// complete ones.
 func (p printer) warnSilent(silent []report.Silent) {
 	for _, s := range silent {
 		where := s.Name
 		if s.Addr != "" {
 			where += " at " + s.Addr
 		}
-		p.printStyled(bad, "%s gave no answer (%s): what only it knows is missing", where, s.Reason)
+		p.printStyled(bad, "%s gave no answer (%s): its data is missing", where, s.Reason)
 	}
 }

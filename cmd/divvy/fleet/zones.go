@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// showZones shows the locality, and the work of each zone. It shows nothing if no node has a zone
-// or a locality, and discovery is not shared.
+// showZones shows the locality, and the work of each zone. The section is omitted if no node has a
+// zone or a locality, and discovery is not shared.
 func showZones(p printer, f report.Fleet) {
 	byZone, wanted := map[string][]report.Node{}, f.Locality
 	for _, n := range f.Nodes {
