@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	debian     = flag.String("debian", "", "a folder that debootstrap has filled, for TestDebian…; the test works in a copy")
+	debian     = flag.String("debian", "", "a directory that debootstrap has filled, for TestDebian…; the test works in a copy")
 	debPackage = flag.String("deb", "", "divvy's package for Debian")
 	debBefore  = flag.String("deb-before", "", "a package of an older divvy that is upgraded")
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubetest"
 )
 
-var longTrouble = flag.Bool("long-trouble", false, "in TestKubernetesLogs…, the API server is away for 60 s, a balancer cuts every 20 s, a label changes every 10 s and a container crashes for 10 minutes")
+var longTrouble = flag.Bool("long-trouble", false, "in TestKubernetesLogs…, the API server is down for 60 s, a balancer closes connections every 20 s, a label changes every 10 s and a container crashes for 10 minutes")
 
 // pickDuration returns long with -long-trouble, and otherwise short.
 func pickDuration(short, long time.Duration) time.Duration {

@@ -15,8 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A program writes numbered lines to a rotating log while the receiver has outages, responses are
-// lost and divvy is killed. Every line arrives in order. A line is repeated only after a lost
+// A program writes numbered lines to a rotating log while the receiver has outages and divvy is
+// killed. Every line arrives in order. A line is repeated only if a kill has interrupted the
 // response, with the same timestamp.
 func TestLogLinesArriveThroughKillsRotationsAndOutages(t *testing.T) {
 	t.Parallel()

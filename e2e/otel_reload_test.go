@@ -12,7 +12,7 @@ import (
 
 var (
 	reloads = flag.Int("reloads", 20, "how often TestOtelReload… reloads")
-	quiet   = flag.Bool("quiet", false, "nothing else runs on this machine: hold TestOtel… to limits of milliseconds, too")
+	quiet   = flag.Bool("quiet", false, "the machine is idle, so TestOtel… also checks latencies of milliseconds")
 )
 
 // reload reloads the process, and returns how long that took.

@@ -24,7 +24,7 @@ import (
 var (
 	soak     = flag.Duration("soak", 30*time.Second, "how long faults last in TestSoak…; the whole soak takes 10m")
 	soakSeed = flag.Uint64("soak-seed", 1, "decides what happens in TestSoak…; 0: something new each time")
-	soakWith = flag.String("soak-with", "outages,refusals,kills", "what goes wrong in TestSoak…; empty: nothing")
+	soakWith = flag.String("soak-with", "outages,refusals,kills", "the faults of TestSoak…; empty: none")
 )
 
 // soakReceivers are the receivers that a soak writes to.

@@ -54,7 +54,7 @@ func TestFullDiskLosesNothingWhileMemoryLasts(t *testing.T) {
 	}
 }
 
-// No sample is lost when the disk fills up during an outage and is freed again.
+// No sample is lost when the disk fills up during an outage.
 func TestDiskThatFillsUpLosesNothingWhileMemoryLasts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 1000})
