@@ -36,7 +36,7 @@ func (c *Collector) newMonitor() *aside.Monitor {
 }
 
 // listSharedCensuses returns the censuses of the components that share targets or logs,
-// without those whose lists differ by design.
+// except where the lists differ by design.
 func (c *Collector) listSharedCensuses() (list []status.Census) {
 	for id, l := range pipeline.Powers[component.Lister](c.pipeline) {
 		if census := l.Census(); census.Clustered && !c.hasPartialTargets(id) {

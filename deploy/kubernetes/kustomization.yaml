@@ -8,14 +8,13 @@ resources:
   - namespace.yaml
   - rbac.yaml
   - statefulset.yaml
-# The name of the ConfigMap ends in a hash of the file: another configuration is
-# another name, so that applying it replaces the nodes one after the other. That
-# misses no scrape.
+# The name of the ConfigMap ends in a hash of the file, so applying a new
+# configuration causes a rolling update. No scrape is missed.
 configMapGenerator:
   - name: divvy
     files:
       - config.alloy
 images:
   - name: divvy
-    newName: registry.example.org/divvy # yours
+    newName: registry.example.org/divvy # replace with your image
     newTag: latest

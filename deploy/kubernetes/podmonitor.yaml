@@ -1,5 +1,5 @@
-# A first PodMonitor: divvy's own pods. It is not part of the kustomization, for
-# it needs the definition of the kind.
+# A PodMonitor for divvy's own pods. It is not part of the kustomization, because it
+# needs the PodMonitor CRD.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

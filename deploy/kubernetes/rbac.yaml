@@ -1,12 +1,13 @@
-# What divvy may do, and nothing more. It changes nothing in the cluster.
+# The permissions of divvy. All are read-only.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: divvy
   namespace: divvy
 ---
-# What is listed and watched. Leave out what you do not use: the component that
-# misses it says which verb on which resource is denied, and the others go on.
+# Resources that are listed and watched. Remove the rules that you do not use: a
+# component that needs one reports the denied verb and resource, and the others keep
+# running.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -36,7 +37,7 @@ rules:
     resources: [endpointslices]
     verbs: [list, watch]
   # only with kubernetes_role = "endpoints" (the default) or role = "endpoints";
-  # Kubernetes means to give them up, use endpointslice
+  # Kubernetes has deprecated them, so prefer endpointslice
   - apiGroups: [""]
     resources: [endpoints]
     verbs: [list, watch]
@@ -66,8 +67,9 @@ subjects:
     name: divvy
     namespace: divvy
 ---
-# What is read by name: credentials and certificates that monitors refer to, and
-# what remote.kubernetes.secret and .configmap export. They are never listed.
+# Resources that are read by name: credentials and certificates that monitors refer
+# to, and the objects of remote.kubernetes.secret and .configmap. They are never
+# listed.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -77,8 +79,8 @@ rules:
     resources: [secrets, configmaps]
     verbs: [get]
 ---
-# In every namespace. To allow it in some only, put a RoleBinding with the same
-# roleRef and subjects into each of those instead of this.
+# This applies to every namespace. To restrict it, replace it with a RoleBinding with
+# the same roleRef and subjects in each allowed namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:

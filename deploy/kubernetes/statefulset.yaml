@@ -1,6 +1,6 @@
-# Three nodes that share all targets. Peers find each other by the DNS name of
-# the headless Service; nodes that do not serve yet are in it, or the first could
-# never meet.
+# Three nodes that share all targets. Peers find each other by the DNS name of the
+# headless Service. It includes pods that are not ready; otherwise the first nodes
+# could never find each other.
 apiVersion: v1
 kind: Service
 metadata:
@@ -47,11 +47,11 @@ spec:
         app.kubernetes.io/name: divvy
     spec:
       serviceAccountName: divvy
-      # A node leaves at a date that it announces: 6 to 8 seconds, and at most 15.
+      # A node leaves at an announced time, after 6 to 8 seconds and at most 15.
       # Then it has --feature.component-shutdown-deadline to deliver the rest or hand
       # it to a peer. After a crash, the volume has the backlog.
       terminationGracePeriodSeconds: 60
-      # Losing a machine is to cost one node.
+      # The loss of a machine should affect only one node.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -76,9 +76,9 @@ spec:
             - --cluster.enabled
             - --cluster.join-addresses=divvy
             - --cluster.advertise-address=$(POD_IP)
-            # The first node does not begin alone, and the smaller side of a split
-            # network waits. All replicas would be too many: a rolling update has one
-            # less, and nobody would scrape. After the timeout those that are left do.
+            # The first node does not start scraping alone, and the minority side of a partition
+            # waits. Requiring all replicas would stop scraping during a rolling update. After the
+            # timeout, the remaining nodes scrape anyway.
             - --cluster.wait-for-size=2
             - --cluster.wait-timeout=15s
             - --feature.component-shutdown-deadline=40s
@@ -96,8 +96,8 @@ spec:
             - name: http
               containerPort: 12345
           # True once the node serves its share. There is no liveness probe:
-          # a node whose components are ill is not better after a restart, and
-          # one that hangs is replaced by its peers at once.
+          # a restart does not fix unhealthy components, and peers immediately take over from a
+          # node that hangs.
           readinessProbe:
             httpGet:
               path: /-/ready
@@ -121,7 +121,7 @@ spec:
         - name: config
           configMap:
             name: divvy
-  # What is scraped and not yet delivered. It must outlive the pod.
+  # The queues of undelivered data. They must outlive the pod.
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,5 +1,4 @@
-# Alerts about divvy. Load rules.yaml beside this file: some alerts ask for what
-# is recorded there.
+# Alerts about divvy. Also load rules.yaml: some alerts use its recording rules.
 #
 # Nodes of one cluster are those with the same cluster, namespace, job and
 # cluster_name; labels that do not exist count as empty. So the same alerts are
@@ -9,7 +8,7 @@
 # alerts_test.yaml tests each of them both ways. Every node serves the runbooks; docs/runbooks.md
 # explains how to change the address of the links.
 groups:
-  # Who is in the cluster, and whether everybody thinks so.
+  # Cluster membership, and whether the nodes agree on it.
   - name: divvy-cluster
     rules:
       - alert: DivvyClusterNotConverging
@@ -21,8 +20,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Nodes do not agree on who is in the cluster ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
-          description: 'Some nodes count other peers than the rest, or have seen another cluster for over a minute. Targets may be scraped by two nodes, or by none.'
+          summary: 'Nodes do not agree on cluster membership ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
+          description: 'Some nodes count a different number of peers, or have had a different view for over a minute. Targets may be scraped by two nodes, or by none.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusternotconverging'
 
       - alert: DivvyClusterNodeCountMismatch
@@ -33,8 +32,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'The nodes know another number of nodes than monitoring sees ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
-          description: 'A node knows of {{ $value }} nodes; monitoring sees another number. If nodes know fewer, the cluster has split and targets are scraped by each part. If they know more, some node is not monitored.'
+          summary: 'The cluster size differs from the number of monitored nodes ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
+          description: 'A node counts {{ $value }} members, but a different number is monitored. If it counts fewer, the cluster has split and each part scrapes the targets. If it counts more, a node is not monitored.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusternodecountmismatch'
 
       - alert: DivvyClusterNodeUnhealthy
@@ -43,8 +42,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The gossip of {{ $labels.instance }} is slow to answer.'
-          description: 'Its health score is {{ $value }}; 0 is healthy. The node is short of CPU, or packets between it and the others are lost. Others may take it for dead.'
+          summary: 'The gossip of {{ $labels.instance }} is slow to respond.'
+          description: 'Its health score is {{ $value }}; 0 is healthy. The node is short of CPU, or packets between it and the others are lost. Its peers may declare it dead.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyclusternodeunhealthy'
 
       - alert: DivvyClusterNodeNameConflict
@@ -56,7 +55,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Two nodes have one name ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
+          summary: 'Two nodes have the same name ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
           description: 'The later one serves nothing until its name is free. Every node needs a name of its own: --cluster.node-name.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusternodenameconflict'
 
@@ -67,7 +66,7 @@ groups:
           severity: warning
         annotations:
           summary: 'A node has been leaving for 15 minutes ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
-          description: 'Leaving takes seconds, and delivering what is left at most --feature.component-shutdown-deadline. The process hangs, or nodes come and go all the time.'
+          description: 'Leaving takes seconds, and draining the queues at most --feature.component-shutdown-deadline. The process hangs, or nodes join and leave continuously.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusternodestuckterminating'
 
       - alert: DivvyClusterConfigurationDrift
@@ -84,7 +83,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Nodes of one cluster run different configurations ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
-          description: 'There are {{ $value }} configurations. Nodes whose targets differ do not share them: some are scraped twice, some by nobody.'
+          description: 'There are {{ $value }} configurations. Nodes whose targets differ do not share them: some are scraped twice, some not at all.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusterconfigurationdrift'
 
       - alert: DivvyClusterTooSmall
@@ -94,7 +93,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} serves no shared targets: there are too few nodes.'
-          description: 'Fewer nodes take part than --cluster.wait-for-size asks for, so none of them scrapes shared targets.'
+          description: 'The cluster has fewer participants than --cluster.wait-for-size requires, so no node scrapes shared targets.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyclustertoosmall'
 
       - alert: DivvyClusterPeersMissing
@@ -104,7 +103,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} expects peers and finds none.'
-          description: 'It goes on alone and serves all targets, as others may do too. Its join addresses lead nowhere, or nobody answers there.'
+          description: 'It runs alone and scrapes all targets, as other nodes may do too. Its join addresses do not resolve, or no peer responds there.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyclusterpeersmissing'
 
       - alert: DivvyClusterNodeFault
@@ -136,8 +135,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} targets of {{ $labels.component_id }} are scraped by nobody.'
-          description: 'Nodes know different targets, and who should serve these does not know them. divvy fleet coverage names them and the label that differs.'
+          summary: '{{ $value }} targets of {{ $labels.component_id }} are not scraped.'
+          description: 'Nodes discover different targets, and the owners of these targets have not discovered them. divvy fleet coverage names them and the label that differs.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvytargetsunowned'
 
       - alert: DivvyTargetsMultiplyOwned
@@ -147,7 +146,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value }} targets of {{ $labels.component_id }} are scraped by several nodes.'
-          description: 'Their labels differ from node to node, so that each takes them for targets of its own. divvy fleet coverage names them and the label that differs.'
+          description: 'Their labels differ from node to node, so each node treats them as separate targets. divvy fleet coverage names them and the label that differs.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvytargetsmultiplyowned'
 
       - alert: DivvyNodesDisagree
@@ -156,8 +155,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value }} nodes know other targets of {{ $labels.component_id }} than most.'
-          description: 'Their discovery finds something else. As long as it does, targets may be scraped twice or by nobody.'
+          summary: '{{ $value }} nodes discover different targets for {{ $labels.component_id }} than the majority.'
+          description: 'While their discovery results differ, targets may be scraped twice or not at all.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvynodesdisagree'
 
       - alert: DivvyNodesSilent
@@ -166,8 +165,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value }} nodes do not answer their peers ({{ $labels.job }}).'
-          description: 'They are members of the cluster and do not say what they do in time, so nobody can tell whether their targets are scraped.'
+          summary: '{{ $value }} nodes do not respond to their peers ({{ $labels.job }}).'
+          description: 'They are cluster members but do not report their status in time, so it is unknown whether their targets are scraped.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvynodessilent'
 
       - alert: DivvySlotsMissed
@@ -180,7 +179,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} misses slots of {{ $labels.component_id }}.'
-          description: 'It missed {{ $value | humanize }} slots in five minutes, and has done so for ten. A crash misses slots once; this goes on.'
+          description: 'It missed {{ $value | humanize }} slots in five minutes, and has done so for ten. A crash misses slots only once, so the cause is a different one.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyslotsmissed'
 
       - alert: DivvySlotsUnserved
@@ -190,7 +189,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value | humanizePercentage }} of the slots of {{ $labels.component_id }} are served.'
-          description: 'The nodes together serve fewer slots than their targets have. Some targets are scraped by nobody.'
+          description: 'The nodes together serve fewer slots than their targets have. Some targets are not scraped.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvyslotsunserved'
 
       - alert: DivvySlotsDoubled
@@ -203,7 +202,7 @@ groups:
           description: 'The nodes together serve more slots than their targets have. Some targets are scraped by several nodes.'
           runbook_url: 'http://localhost:12345/docs/runbooks#divvyslotsdoubled'
 
-  # Whether what was scraped arrives.
+  # Whether collected data is delivered.
   - name: divvy-delivery
     rules:
       # The age of the backlog includes the side queue of rejected series. While the
@@ -221,7 +220,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} is behind in sending to {{ $labels.url }}, and falls further behind.'
-          description: 'The oldest sample that was not delivered is {{ $value | humanizeDuration }} old. Nothing is lost while the log on disk has room.'
+          description: 'The oldest sample that was not delivered is {{ $value | humanizeDuration }} old. Nothing is lost while the queue has room.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvybackloggrowing'
 
       - alert: DivvySeriesRejected
@@ -265,7 +264,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} loses samples for {{ $labels.url }}.'
-          description: '{{ $value | humanize }} samples a second are lost for good: refused by the receiver, too old, or beyond the room on disk.'
+          description: '{{ $value | humanize }} samples a second are permanently lost: rejected by the receiver, too old, or dropped from a full queue.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvydatadropped'
 
       - alert: DivvyLogsBehind
@@ -277,7 +276,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} is behind in sending logs to {{ $labels.endpoint }}, and falls further behind.'
-          description: 'The oldest line that was not delivered is {{ $value | humanizeDuration }} old. Nothing is lost while the log on disk has room.'
+          description: 'The oldest line that was not delivered is {{ $value | humanizeDuration }} old. Nothing is lost while the queue has room.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvylogsbehind'
 
       - alert: DivvyLogLinesDropped
@@ -290,7 +289,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} loses log lines for {{ $labels.host }}: {{ $labels.reason }}.'
-          description: '{{ $value | humanize }} lines a second are lost for good.'
+          description: '{{ $value | humanize }} lines a second are permanently lost.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyloglinesdropped'
 
       - alert: DivvyOTLPBehind
@@ -356,11 +355,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} cannot write its log for {{ $labels.url }}.'
+          summary: '{{ $labels.instance }} cannot write its queue for {{ $labels.url }}.'
           description: 'The disk is full or read-only. Samples are kept in memory; when that is full, or if the process ends, they are lost.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvydiskrefuses'
 
-  # Whether nodes run what they were given.
+  # Whether nodes run their configuration.
   - name: divvy-configuration
     rules:
       - alert: DivvyConfigLoadFailed
@@ -369,8 +368,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} refused its configuration.'
-          description: 'It goes on with the one before. After a restart it would not start at all.'
+          summary: '{{ $labels.instance }} rejected its configuration.'
+          description: 'It keeps running the previous one. After a restart it would fail to start.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyconfigloadfailed'
 
       - alert: DivvyComponentUnhealthy
@@ -383,5 +382,5 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value }} components of {{ $labels.instance }} are {{ $labels.health_type }}.'
-          description: 'What they do is not done. The page of the node lists them with the reason.'
+          description: 'They may not be processing data. The page of the node lists them with the reason.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvycomponentunhealthy'

@@ -1,12 +1,12 @@
 # Each alert, both ways: promtool test rules alerts_test.yaml
 #
-# A test says which alerts fire at an instant: all of them, so that it also says
-# which do not. The first tests are of clusters in which all is well.
+# A test lists all alerts that fire at an instant, so it also checks that no others
+# do. The first tests cover healthy clusters.
 rule_files: [alerts.yaml, rules.yaml]
 evaluation_interval: 1m
 
 tests:
-  # All is well.
+  # Healthy clusters.
 
   - name: three nodes outside Kubernetes, without a cluster name, one restarted
     interval: 1m
@@ -105,7 +105,7 @@ tests:
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 1h}
 
-  # Something is wrong: quiet at first, then the alert, and quiet once it is mended.
+  # Faults: the alert is inactive at first, then fires, and resolves after the fix.
 
   - name: one node of three counts two, named, in Kubernetes
     interval: 1m
@@ -201,7 +201,7 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="DivvyClusterNodeCountMismatch",alertstate="firing",job="divvy",severity="critical"}', value: 1}
 
-  - name: a node whose gossip suffers
+  - name: a node with unhealthy gossip
     interval: 1m
     input_series:
       - {series: 'cluster_node_gossip_health_score{job="divvy",instance="a"}', values: '0x10 3x20 0x30'}
@@ -226,7 +226,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyClusterNodeNameConflict",alertstate="firing",job="divvy",severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 45m}
 
-  - name: a node that does not get done with leaving
+  - name: a node that is stuck leaving
     interval: 1m
     input_series:
       - {series: 'cluster_node_peers{job="divvy",instance="a",state="participant"}', values: '2x60'}
@@ -293,7 +293,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyClusterTooSmall",alertstate="firing",job="divvy",instance="a",severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
 
-  - name: a node that finds nobody
+  - name: a node that finds no peers
     interval: 1m
     input_series:
       - {series: 'divvy_cluster_peers_missing{job="divvy",instance="a"}', values: '0x10 1x20 0x30'}
@@ -321,7 +321,7 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="DivvyClockSkew",alertstate="firing",job="divvy",peer="b",severity="warning"}', value: 1}
 
-  - name: targets that nobody scrapes
+  - name: targets without an owner
     interval: 1m
     input_series:
       - {series: 'divvy_fleet_targets_unowned{job="divvy",instance="a",component_id="s"}', values: '0x10 7x20 0x30'}
@@ -334,7 +334,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyTargetsUnowned",alertstate="firing",job="divvy",component_id="s",severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
 
-  - name: targets that several scrape
+  - name: targets with several owners
     interval: 1m
     input_series:
       - {series: 'divvy_fleet_targets_multiple{job="divvy",instance="a",component_id="s"}', values: '0x10 7x20 0x30'}
@@ -347,7 +347,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyTargetsMultiplyOwned",alertstate="firing",job="divvy",component_id="s",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
 
-  - name: a node that knows other targets
+  - name: a node that discovers different targets
     interval: 1m
     input_series:
       - {series: 'divvy_fleet_nodes_disagreeing{job="divvy",instance="a",component_id="s"}', values: '0x10 1x20 0x30'}
@@ -360,7 +360,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyNodesDisagree",alertstate="firing",job="divvy",component_id="s",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
 
-  - name: a node that does not answer its peers
+  - name: a node that does not respond to its peers
     interval: 1m
     input_series:
       - {series: 'divvy_fleet_silent_nodes{job="divvy",instance="a"}', values: '0x10 1x20 0x30'}
@@ -372,7 +372,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyNodesSilent",alertstate="firing",job="divvy",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
 
-  - name: a node that goes on missing slots
+  - name: a node that keeps missing slots
     interval: 1m
     input_series:
       - {series: 'divvy_scrape_slots_missed_total{job="divvy",instance="a",component_path="/",component_id="s"}', values: '0x10 2+2x20 42x30'}
@@ -384,7 +384,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvySlotsMissed",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="s",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 45m}
 
-  - name: slots that nobody serves and nobody misses
+  - name: slots that are neither served nor counted as missed
     interval: 1m
     input_series:
       - {series: 'cluster_node_info{job="divvy",instance="a",state="participant"}', values: '1x90'}
@@ -422,7 +422,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvySlotsDoubled",alertstate="firing",job="divvy",component_path="/",component_id="s",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 85m}
 
-  - name: a receiver that is down, and then takes what has waited
+  - name: a receiver that is down, and then accepts the backlog
     interval: 1m
     input_series:
       - {series: 'divvy_remote_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x10 60+60x30 1700-200x8 0x20'}
@@ -488,7 +488,7 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="DivvyBacklogGrowing",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",severity="warning"}', value: 1}
 
-  - name: a receiver of logs that is down, and then takes what has waited
+  - name: a receiver of logs that is down, and then accepts the backlog
     interval: 1m
     input_series:
       - {series: 'divvy_loki_write_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w",endpoint="u",name="r"}', values: '0x10 60+60x30 1700-200x8 0x20'}
@@ -500,7 +500,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyLogsBehind",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",endpoint="u",name="r",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 56m}
 
-  - name: lines that the receiver refuses
+  - name: lines that the receiver rejects
     interval: 1m
     input_series:
       - {series: 'loki_write_dropped_entries_total{job="divvy",instance="a",component_path="/",component_id="w",host="u",tenant="",reason="ingester_error"}', values: '0x10 60+60x20 1260x30'}
@@ -512,7 +512,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyLogLinesDropped",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",host="u",reason="ingester_error",severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 50m}
 
-  - name: samples that the receiver refuses
+  - name: samples that the receiver rejects
     interval: 1m
     input_series:
       - {series: 'prometheus_remote_storage_samples_failed_total{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x10 60+60x20 1260x30'}
@@ -527,7 +527,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyDataDropped",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 45m}
 
-  - name: samples that the log has no room for
+  - name: samples dropped from a full queue
     interval: 1m
     input_series:
       - {series: 'prometheus_remote_storage_samples_failed_total{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x60'}
@@ -566,7 +566,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyClusterNodeFault",alertstate="firing",job="divvy",instance="a",reason="stale_discovery",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
 
-  - name: a configuration with a mistake
+  - name: an invalid configuration
     interval: 1m
     input_series:
       - {series: 'divvy_config_last_load_successful{job="divvy",instance="a"}', values: '1x10 0x20 1x30'}

@@ -1,4 +1,4 @@
-# Recording rules: what alerts and dashboards ask for more than once.
+# Recording rules for expressions that alerts and dashboards use more than once.
 #
 # Load this file beside alerts.yaml. The labels cluster and namespace are those
 # that a monitoring system in Kubernetes adds; elsewhere they are missing, and
@@ -12,7 +12,7 @@ groups:
       - record: divvy:node
         expr: max by (cluster, namespace, job, instance, cluster_name) (cluster_node_info)
 
-      # How many nodes each node knows, itself included.
+      # The cluster size according to each node, itself included.
       - record: divvy:node_peers:sum
         expr: sum by (cluster, namespace, job, instance, cluster_name) (cluster_node_peers)
 
@@ -25,7 +25,7 @@ groups:
               divvy:node
           )
 
-      # Slots per second that they share: each node says the same.
+      # Shared slots per second. Every node reports the same value.
       - record: divvy:slots_shared:max
         expr: |
           max by (cluster, namespace, job, cluster_name, component_path, component_id) (

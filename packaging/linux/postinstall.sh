@@ -1,7 +1,7 @@
 #!/bin/sh
-# $1 and $2: "configure" and the version before, or nothing, on Debian; the number of
-# installed versions on Red Hat. The first installation starts nothing: there is no
-# configuration yet.
+# On Debian, $1 is "configure" and $2 the previous version, if any. On Red Hat, $1 is
+# the number of installed versions. The first installation does not start the service,
+# because it is not configured yet.
 set -e
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload

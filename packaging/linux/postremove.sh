@@ -1,13 +1,13 @@
 #!/bin/sh
-# Removing keeps the configuration and what was not sent yet; apt-get purge does not. Only then
-# the user goes, too: nothing is left that belongs to it.
+# Removal keeps the configuration and unsent data. apt-get purge deletes them, and
+# then also the user, which no longer owns any files.
 set -e
 if [ "$1" = purge ]; then
   rm -rf /var/lib/divvy /etc/divvy
   # Without systemd running, removing could not disable the service.
   rm -f /etc/systemd/system/multi-user.target.wants/divvy.service
   if getent passwd divvy >/dev/null; then
-    userdel divvy || true # and its group; a process that somebody started as divvy keeps both
+    userdel divvy || true # also removes the group; fails while a process runs as divvy
   fi
 fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The user comes before the files that belong to it.
+# The user must exist before its files are installed.
 set -e
 if ! getent group divvy >/dev/null; then
   groupadd --system divvy
