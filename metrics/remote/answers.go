@@ -9,17 +9,17 @@ import (
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 )
 
-// A phrase is what receivers say when they refuse, and what it means.
-type phrase struct {
+// An errorPattern is what receivers say when they refuse, and what it means.
+type errorPattern struct {
 	text string // in lower case
 	deliver.Outcome
 	deliver.Blame
-	who string // receivers that say so, with a version that was looked at
+	receivers string // receivers that say so, with a version that was looked at
 }
 
-// phrases are known from these receivers. The first that a text has counts. All of
+// errorPatterns are known from these receivers. The first that a text has counts. All of
 // them belong to answers with 4xx; a status that is clear by itself needs no text.
-var phrases = []phrase{
+var errorPatterns = []errorPattern{
 	// About exemplars. They come first, for the reason may be one that samples have.
 	{"exemplar", deliver.Refused, deliver.OfValue, "Prometheus 3.14, Cortex 1.21, Thanos 0.43, Mimir 3"},
 
@@ -59,13 +59,13 @@ var phrases = []phrase{
 	{"metric name", deliver.Refused, deliver.OfSeries, "Prometheus 3.14, Cortex 1.21"},
 }
 
-// requestWords are in answers that do not tell what is wrong, but with the request
+// requestErrorTexts are in answers that do not tell what is wrong, but with the request
 // as a whole.
-var requestWords = []string{"bad request", "invalid request payload"}
+var requestErrorTexts = []string{"bad request", "invalid request payload"}
 
-// classify says what a reply means. The status decides; only where it leaves open
+// classifyResponse says what a reply means. The status decides; only where it leaves open
 // what is refused the text is asked. It is the whole policy.
-func classify(r reply, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
+func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
 	o := r.Outcome()
 	text := strings.ToLower(r.Text)
 	switch {
@@ -74,7 +74,7 @@ func classify(r reply, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
 	case r.Status == http.StatusTooManyRequests:
 		// Some receivers answer so where there is no room for one more series, and
 		// take the others all the same.
-		if p := meaning(text); p.Blame == deliver.OfSeries {
+		if p := matchErrorPattern(text); p.Blame == deliver.OfSeries {
 			return deliver.Refused, p.Blame
 		}
 		if !q.Retry429 {
@@ -86,7 +86,7 @@ func classify(r reply, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
 	case kind == wire.KindWrite2 && r.written > 0:
 		return deliver.Stored, 0
 	default:
-		p := meaning(text)
+		p := matchErrorPattern(text)
 		return p.Outcome, p.Blame
 	}
 	return o, 0
@@ -94,7 +94,7 @@ func classify(r reply, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
 
 // isConflict reports whether a rejection with the given text and blame suggests a second writer.
 func isConflict(text string, blame deliver.Blame) bool {
-	return blame == deliver.OutOfOrder || blame == deliver.OfValue && strings.Contains(meaning(strings.ToLower(text)).text, "duplicate")
+	return blame == deliver.OutOfOrder || blame == deliver.OfValue && strings.Contains(matchErrorPattern(strings.ToLower(text)).text, "duplicate")
 }
 
 // partialTexts are in the conflicts of receivers that store the rest of the request: Mimir, Thanos and Cortex.
@@ -105,16 +105,16 @@ func storesValidPart(text string) bool {
 	return slices.ContainsFunc(partialTexts, func(part string) bool { return strings.Contains(text, part) })
 }
 
-// meaning returns the phrase that a text has. One that has none is about something
+// matchErrorPattern returns the phrase that a text has. One that has none is about something
 // in the request, unless it speaks of the request.
-func meaning(text string) phrase {
-	for _, p := range phrases {
+func matchErrorPattern(text string) errorPattern {
+	for _, p := range errorPatterns {
 		if strings.Contains(text, p.text) {
 			return p
 		}
 	}
-	if slices.ContainsFunc(requestWords, func(w string) bool { return strings.Contains(text, w) }) {
-		return phrase{Outcome: deliver.Rejected}
+	if slices.ContainsFunc(requestErrorTexts, func(w string) bool { return strings.Contains(text, w) }) {
+		return errorPattern{Outcome: deliver.Rejected}
 	}
-	return phrase{Outcome: deliver.Refused}
+	return errorPattern{Outcome: deliver.Refused}
 }

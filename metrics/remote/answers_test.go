@@ -18,10 +18,10 @@ func TestClassify(t *testing.T) {
 			t.Errorf("%d %q %v of kind %d is %s; want %s", r.Status, r.Text, r.Err, kind, got, want)
 		}
 	}
-	said := func(status int, text string) reply {
+	withText := func(status int, text string) reply {
 		return reply{Reply: deliver.Reply{Status: status, Text: text}}
 	}
-	code := func(status int) reply { return said(status, "") }
+	code := func(status int) reply { return withText(status, "") }
 	for _, kind := range []uint8{rw1, rw2, md} {
 		for status, want := range map[int]deliver.Outcome{
 			200: deliver.Taken, 204: deliver.Taken,
@@ -37,23 +37,23 @@ func TestClassify(t *testing.T) {
 		f(code(401), kind, Queue{DropBarred: true}, deliver.Rejected)
 		f(code(500), kind, Queue{DropBarred: true}, deliver.Failed)
 	}
-	f(said(400, "out of order sample"), md, keep, deliver.Rejected)
-	f(said(429, "ingestion rate limit (25000) exceeded while adding 500 samples"), rw1, keep, deliver.Failed)
-	f(said(429, "per-user series limit (local limit: 0 global limit: 3000000) exceeded"), rw1, keep, deliver.Refused)
-	f(said(400, "received message larger than max (5 vs 4)"), rw1, keep, deliver.TooLarge)
-	f(said(400, "Bad Request"), rw1, keep, deliver.Rejected)
-	f(said(400, `{"code":400,"message":"Bad Request"}`), rw1, keep, deliver.Rejected)
-	f(said(400, "invalid request payload"), rw1, keep, deliver.Rejected)
-	f(said(400, "too many HA clusters (limit: 500)"), rw1, keep, deliver.Rejected)
-	f(said(400, "Client sent an HTTP request to an HTTPS server."), rw1, keep, deliver.Barred)
-	f(said(400, "<html>\r\n<head><title>400 Bad Request</title></head>"), rw1, keep, deliver.Barred)
-	f(said(400, "MemoryCircuitBreakerError"), rw1, keep, deliver.Failed)
+	f(withText(400, "out of order sample"), md, keep, deliver.Rejected)
+	f(withText(429, "ingestion rate limit (25000) exceeded while adding 500 samples"), rw1, keep, deliver.Failed)
+	f(withText(429, "per-user series limit (local limit: 0 global limit: 3000000) exceeded"), rw1, keep, deliver.Refused)
+	f(withText(400, "received message larger than max (5 vs 4)"), rw1, keep, deliver.TooLarge)
+	f(withText(400, "Bad Request"), rw1, keep, deliver.Rejected)
+	f(withText(400, `{"code":400,"message":"Bad Request"}`), rw1, keep, deliver.Rejected)
+	f(withText(400, "invalid request payload"), rw1, keep, deliver.Rejected)
+	f(withText(400, "too many HA clusters (limit: 500)"), rw1, keep, deliver.Rejected)
+	f(withText(400, "Client sent an HTTP request to an HTTPS server."), rw1, keep, deliver.Barred)
+	f(withText(400, "<html>\r\n<head><title>400 Bad Request</title></head>"), rw1, keep, deliver.Barred)
+	f(withText(400, "MemoryCircuitBreakerError"), rw1, keep, deliver.Failed)
 	f(reply{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true, written: 3}, rw2, keep, deliver.Stored)
 	f(reply{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true}, rw2, keep, deliver.Refused)
 }
 
 // What a text says is blamed on what it means, however it is written.
-func TestTextsSayWhatIsBlamed(t *testing.T) {
+func TestErrorTextDeterminesRejectionCause(t *testing.T) {
 	f := func(text string, want deliver.Blame) {
 		t.Helper()
 		if o, b := classify(reply{Reply: deliver.Reply{Status: 400, Text: text}}, wire.KindWrite1, Queue{}); o != deliver.Refused || b != want {
@@ -76,7 +76,7 @@ func TestTextsSayWhatIsBlamed(t *testing.T) {
 	f("", deliver.Unnamed)
 }
 
-func TestPhrasesAreInLowerCase(t *testing.T) {
+func TestErrorPatternsAreLowerCase(t *testing.T) {
 	for _, p := range phrases {
 		if p.text != strings.ToLower(p.text) || p.who == "" {
 			t.Errorf("%+v", p)

@@ -10,16 +10,16 @@ import (
 
 // Series that the receiver refuses are asked for once more when the process stops, which
 // takes seconds.
-func TestRefusedSeriesDoNotHoldUpTheStop(t *testing.T) {
+func TestRejectedSeriesDoNotDelayShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Drain = 10 * time.Minute })
-		g.rcv.answers(refuse(func(s string) bool { return strings.Contains(s, "3") }))
+		g.rcv.setHandler(rejectSeries(func(s string) bool { return strings.Contains(s, "3") }))
 		for n := range 60 {
-			g.tickMany(1, n, 100)
+			g.appendMany(1, n, 100)
 			time.Sleep(time.Second)
 		}
 		begin := time.Now()
-		g.end()
+		g.close()
 		if took := time.Since(begin); took > 15*time.Second {
 			t.Errorf("the stop took %s", took)
 		}
@@ -28,27 +28,27 @@ func TestRefusedSeriesDoNotHoldUpTheStop(t *testing.T) {
 
 // A receiver that calls everything too large, as one does whose proxy is set up wrong, gets
 // a request now and then, and everything when it is mended.
-func TestNothingIsLostWhereEverythingIsTooLarge(t *testing.T) {
+func TestPersistent413LosesNoSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
 		steps := 0
 		scrape := func(n int) {
 			for range n {
-				g.tickMany(1, steps, 20)
+				g.appendMany(1, steps, 20)
 				time.Sleep(time.Second)
 				steps++
 			}
 		}
 		scrape(5)
-		g.rcv.answers(answering(http.StatusRequestEntityTooLarge))
-		before := len(g.rcv.seen())
+		g.rcv.setHandler(respondWith(http.StatusRequestEntityTooLarge))
+		before := len(g.rcv.listRequests())
 		scrape(300)
-		if n := len(g.rcv.seen()) - before; n > 150 {
+		if n := len(g.rcv.listRequests()) - before; n > 150 {
 			t.Errorf("%d requests in five minutes", n)
 		}
-		g.rcv.answers(nil)
+		g.rcv.setHandler(nil)
 		scrape(120)
-		g.end()
-		inOrder(t, g.rcv.points(), 20, steps)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 20, steps)
 	})
 }

@@ -14,24 +14,24 @@ import (
 )
 
 // What an audit finds is counted, and said once.
-func TestDamageIsCountedAndSaidOnce(t *testing.T) {
-	var said bytes.Buffer
+func TestAuditFailuresAreCountedAndLoggedOnce(t *testing.T) {
+	var logged bytes.Buffer
 	w, err := New(Config{
 		Endpoints: []Endpoint{{URL: "http://a/"}}, Dir: t.TempDir(),
-		Log: slog.New(slog.NewTextHandler(&said, nil)),
+		Log: slog.New(slog.NewTextHandler(&logged, nil)),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	e := w.endpoint()
 	e.judge(wire.Verdict{Checked: 1})
-	if said.Len() > 0 {
-		t.Errorf("nothing was wrong, and it says %s", &said)
+	if logged.Len() > 0 {
+		t.Errorf("nothing was wrong, and it says %s", &logged)
 	}
 	e.judge(wire.Verdict{Checked: 2, Damaged: 1})
 	e.judge(wire.Verdict{Checked: 2, Damaged: 1, Torn: 5})
-	if n := strings.Count(said.String(), "level=ERROR"); n != 1 {
-		t.Errorf("said %d times; want once:\n%s", n, &said)
+	if n := strings.Count(logged.String(), "level=ERROR"); n != 1 {
+		t.Errorf("said %d times; want once:\n%s", n, &logged)
 	}
 	if c, d, n := valueOf(e.metrics.checked), valueOf(e.metrics.damaged), valueOf(e.metrics.torn); c != 5 || d != 2 || n != 5 {
 		t.Errorf("counted %v checked, %v damaged, %v torn; want 5, 2, 5", c, d, n)
@@ -39,7 +39,7 @@ func TestDamageIsCountedAndSaidOnce(t *testing.T) {
 }
 
 // A torn table is left behind: every series is resolved again.
-func TestTornTableIsLeft(t *testing.T) {
+func TestCorruptTableIsReplaced(t *testing.T) {
 	w, err := New(Config{Endpoints: []Endpoint{{URL: "http://a/"}}, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ func benchWriter(b *testing.B, message string) (*Writer, []telemetry.Batch) {
 	for i := range batches {
 		batches[i] = telemetry.Batch{Key: uint64(i), Epoch: w.Epoch()}
 		for n := range 200 {
-			h := w.Resolve(target(i, n), nil)
+			h := w.Resolve(targetLabels(i, n), nil)
 			batches[i].Samples = append(batches[i].Samples, telemetry.Sample{Handle: h, T: 1_700_000_000_000, V: float64(n % 7)})
 		}
 	}
@@ -49,8 +49,8 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// report tells the CPU time per sample since start.
-func report(b *testing.B, start time.Duration, samples int) {
+// reportCPUPerSample tells the CPU time per sample since start.
+func reportCPUPerSample(b *testing.B, start time.Duration, samples int) {
 	b.ReportMetric(float64(cpuTime()-start)/float64(samples), "cpu-ns/sample")
 }
 
@@ -79,7 +79,7 @@ func benchAppend(b *testing.B, message string) {
 			b.Fatal(err)
 		}
 	}
-	report(b, start, samples)
+	reportCPUPerSample(b, start, samples)
 	b.ReportMetric(float64(w.endpoint().Stats().DiskBytes)/float64(samples), "B/sample")
 }
 
@@ -102,7 +102,7 @@ func benchEncode(b *testing.B, message string) {
 		e.blocks.recycle(e.blocks.removeAll(nil))
 		e.retain(nil)
 	}
-	report(b, start, samples)
+	reportCPUPerSample(b, start, samples)
 }
 
 func BenchmarkEncode1(b *testing.B) { benchEncode(b, Message1) }
@@ -111,16 +111,16 @@ func BenchmarkEncode2(b *testing.B) { benchEncode(b, Message2) }
 // BenchmarkResolve measures a series that is held already.
 func BenchmarkResolve(b *testing.B) {
 	w, _ := benchWriter(b, Message1)
-	lset := target(1, 1)
+	lset := targetLabels(1, 1)
 	b.ReportAllocs()
 	for b.Loop() {
 		w.Resolve(lset, nil)
 	}
 }
 
-// target returns the labels of series n of a target, ten of them, as an
+// targetLabels returns the labels of series n of a target, ten of them, as an
 // exporter and a scrape make them.
-func target(i, n int) labels.Labels {
+func targetLabels(i, n int) labels.Labels {
 	return labels.FromStrings(
 		"__name__", fmt.Sprint("node_some_metric_name_", n/10), "cluster", "production", "env", "prod",
 		"instance", fmt.Sprintf("10.0.%d.%d:9100", i/256, i%256), "job", "node",

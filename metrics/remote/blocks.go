@@ -33,13 +33,13 @@ func (s *blockSet) setLanes(n int) {
 	}
 }
 
-// findRoom returns the block of a lane, with fewer than maxItems items.
-func (s *blockSet) findRoom(kind uint8, lane, maxItems int) *wire.Block {
+// getOpenBlock returns the block of a lane, with fewer than maxItems items.
+func (s *blockSet) getOpenBlock(kind uint8, lane, maxItems int) *wire.Block {
 	last := s.open[lane]
 	if last != nil && last.Kind == kind && last.Items() < maxItems {
 		return last
 	}
-	s.seal(lane)
+	s.sealLane(lane)
 	var b *wire.Block
 	if n := len(s.free); n > 0 {
 		b, s.free = s.free[n-1], s.free[:n-1]
@@ -55,8 +55,8 @@ func (s *blockSet) findRoom(kind uint8, lane, maxItems int) *wire.Block {
 	return b
 }
 
-// seal ends the open block of a lane, if there is one.
-func (s *blockSet) seal(lane int) {
+// sealLane ends the open block of a lane, if there is one.
+func (s *blockSet) sealLane(lane int) {
 	if b := s.open[lane]; b != nil {
 		b.Pack()
 		s.sealed, s.open[lane] = append(s.sealed, b), nil
@@ -65,7 +65,7 @@ func (s *blockSet) seal(lane int) {
 
 func (s *blockSet) sealAll() {
 	for lane := range s.open {
-		s.seal(lane)
+		s.sealLane(lane)
 	}
 }
 

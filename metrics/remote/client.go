@@ -51,13 +51,13 @@ type message struct {
 	buffer *httpsend.Buffer // has the body; may be nil
 }
 
-// A reply is the response to one request.
-type reply struct {
+// A response is the response to one request.
+type response struct {
 	deliver.Reply
 	confirmed bool // it says how much was written, so the receiver understands 2.0
 	written   int  // samples and histograms
 	exemplars int
-	took      time.Duration
+	duration  time.Duration
 }
 
 // The headers of the two versions. They have no spare capacity, so append copies them.
@@ -74,8 +74,8 @@ var (
 	}
 )
 
-// post sends one request. attempt counts the earlier ones with the same samples.
-func post(ctx context.Context, client *httpsend.Client, r message, attempt int) (out reply) {
+// postMessage sends one request. attempt counts the earlier ones with the same samples.
+func postMessage(ctx context.Context, client *httpsend.Client, r message, attempt int) (out response) {
 	request := httpsend.Request{Header: header1, Body: r.Body, Buffer: r.buffer, Attempt: attempt, See: out.readHeader}
 	if r.Kind == wire.KindWrite2 {
 		request.Header = header2
@@ -85,12 +85,12 @@ func post(ctx context.Context, client *httpsend.Client, r message, attempt int) 
 	}
 	start := time.Now()
 	out.Reply = client.Post(ctx, request)
-	out.took = time.Since(start)
+	out.duration = time.Since(start)
 	return out
 }
 
 // readHeader records the counts that a receiver of 2.0 reports.
-func (r *reply) readHeader(name, value []byte) {
+func (r *response) readHeader(name, value []byte) {
 	const prefix = "X-Prometheus-Remote-Write-"
 	var count *int
 	switch {

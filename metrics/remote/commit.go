@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// work is the memory of a commit, used again by the next.
-type work struct {
+// commitBuffer is the memory of a commit, used again by the next.
+type commitBuffer struct {
 	blocks  []*wire.Block
 	records []queue.Record // to be appended; those of a commit that failed come first
 	arena   []byte         // payloads of records
@@ -29,38 +29,38 @@ func (e *endpoint) commit(ctx context.Context) error {
 		return ctx.Err()
 	}
 	select {
-	case e.committing <- struct{}{}:
-		defer func() { <-e.committing }()
+	case e.commitToken <- struct{}{}:
+		defer func() { <-e.commitToken }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	begin := time.Now()
-	if err := e.work.commit(e); err != nil {
+	start := time.Now()
+	if err := e.commitBuf.commit(e); err != nil {
 		return err
 	}
-	e.commits.add(begin, time.Now())
+	e.commits.add(start, time.Now())
 	return nil
 }
 
 // commit does it; the caller has the token.
-func (w *work) commit(e *endpoint) error {
+func (w *commitBuffer) commit(e *endpoint) error {
 	e.mu.Lock()
 	w.blocks = e.blocks.removeAll(w.blocks[:0])
 	copies := e.listCopiesLocked() // the batches of the discarded ones are in the blocks
 	e.mu.Unlock()
 	defer w.saveCopies(e, copies)
 	var sum wire.Counts
-	var found wire.Verdict
+	var verdict wire.Verdict
 	for _, b := range w.blocks {
-		w.add(b)
+		w.addBlock(b)
 		sum = sum.Plus(b.Counts)
-		found = found.Plus(b.Verdict)
+		verdict = verdict.Plus(b.Verdict)
 		if b.Kind != wire.KindMetadata1 {
-			e.metrics.highest.raise(b.MaxTime)
+			e.metrics.highest.observe(b.MaxTime)
 		}
 	}
-	e.metrics.in(sum)
-	e.judge(found)
+	e.metrics.countCommitted(sum)
+	e.reportAudit(verdict)
 	e.mu.Lock()
 	e.blocks.recycle(w.blocks)
 	e.mu.Unlock()
@@ -69,38 +69,38 @@ func (w *work) commit(e *endpoint) error {
 	}
 	if err := e.Append(context.Background(), w.records...); err != nil {
 		w.arena = nil
-		e.retain(w.records)
+		e.updatePendingBytes(w.records)
 		return err
 	}
-	e.metrics.committed.Add(float64(itemsOf(w.records)))
+	e.metrics.committed.Add(float64(countItems(w.records)))
 	clear(w.records)
 	w.records, w.arena = w.records[:0], w.arena[:0]
-	e.retain(nil)
+	e.updatePendingBytes(nil)
 	return nil
 }
 
-// judge tells what audits have found. Damaged pieces were replaced already.
-func (e *endpoint) judge(v wire.Verdict) {
+// reportAudit tells what audits have found. Damaged pieces were replaced already.
+func (e *endpoint) reportAudit(v wire.Verdict) {
 	e.metrics.checked.Add(float64(v.Checked))
 	e.metrics.damaged.Add(float64(v.Damaged))
 	e.metrics.torn.Add(float64(v.Torn))
-	if v.Damaged+v.Torn > 0 && e.distrust.CompareAndSwap(false, true) {
+	if v.Damaged+v.Torn > 0 && e.auditFailed.CompareAndSwap(false, true) {
 		e.Logger().Error("samples were not encoded as they should be, which a check has found and put right; "+
 			"this endpoint is written to by a slower path from now on: please report it, and test the memory of this machine",
 			"pieces", v.Damaged, "series_with_wrong_labels", v.Torn)
 	}
 }
 
-// itemsOf returns the number of samples and histograms in recs.
-func itemsOf(recs []queue.Record) (n int) {
+// countItems returns the number of samples and histograms in recs.
+func countItems(recs []queue.Record) (n int) {
 	for _, r := range recs {
 		n += int(r.Items)
 	}
 	return n
 }
 
-// add compresses b into a record.
-func (w *work) add(b *wire.Block) {
+// addBlock compresses b into a record.
+func (w *commitBuffer) addBlock(b *wire.Block) {
 	at := len(w.arena)
 	w.arena = b.Compress(w.arena)
 	w.records = append(w.records, queue.Record{
@@ -114,8 +114,8 @@ func (w *work) add(b *wire.Block) {
 	})
 }
 
-// retain accounts for the records that the log refused.
-func (e *endpoint) retain(recs []queue.Record) {
+// updatePendingBytes accounts for the records that the log refused.
+func (e *endpoint) updatePendingBytes(recs []queue.Record) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.blocks.pending = e.blocks.sumSizes()
@@ -123,7 +123,7 @@ func (e *endpoint) retain(recs []queue.Record) {
 		e.blocks.pending += len(r.Payload)
 	}
 	if e.blocks.pending > 0 {
-		signal(e.kick)
+		notify(e.dataPending)
 	}
 }
 
@@ -132,23 +132,23 @@ func (e *endpoint) commitSoon() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.blocks.pending > 0 {
-		signal(e.full)
+		notify(e.commitNow)
 	}
 }
 
-// keepCommitting commits commitAfter after the first sample, or sooner when
+// runCommitLoop commits commitAfter after the first sample, or sooner when
 // maxSealed blocks are full or somebody says that nothing more comes, until
 // done.
-func (e *endpoint) keepCommitting(done <-chan struct{}) {
+func (e *endpoint) runCommitLoop(done <-chan struct{}) {
 	for {
 		select {
-		case <-e.kick:
+		case <-e.dataPending:
 		case <-done:
 			return
 		}
 		select {
 		case <-time.After(commitAfter):
-		case <-e.full:
+		case <-e.commitNow:
 		case <-done:
 			return
 		}
@@ -156,8 +156,8 @@ func (e *endpoint) keepCommitting(done <-chan struct{}) {
 	}
 }
 
-// settle implements telemetry.Deliverer for one endpoint.
-func (e *endpoint) settle(ctx context.Context) error {
+// waitDelivered implements telemetry.Deliverer for one endpoint.
+func (e *endpoint) waitDelivered(ctx context.Context) error {
 	if err := e.commit(ctx); err != nil {
 		return err
 	}
@@ -170,11 +170,11 @@ func (e *endpoint) settle(ctx context.Context) error {
 
 // addMetadata puts the metadata of list into blocks of their own.
 func (e *endpoint) addMetadata(list []telemetry.Metadata) {
-	set, now := e.config.Load(), time.Now().UnixMilli()
+	cfg, now := e.config.Load(), time.Now().UnixMilli()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for len(list) > 0 {
-		n := min(len(list), set.Metadata.MaxEntries)
+		n := min(len(list), cfg.Metadata.MaxEntries)
 		b := new(wire.Block)
 		b.Reset(wire.KindMetadata1, 0, uint16(len(e.blocks.open)))
 		for _, md := range list[:n] {
@@ -184,5 +184,5 @@ func (e *endpoint) addMetadata(list []telemetry.Metadata) {
 		e.blocks.sealed = append(e.blocks.sealed, b)
 		list = list[n:]
 	}
-	signal(e.kick)
+	notify(e.dataPending)
 }

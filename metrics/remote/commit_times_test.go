@@ -20,14 +20,14 @@ func TestDeliveredReturnsDuringAnOutageOnceTheOrderIsCertain(t *testing.T) {
 			c.Endpoints[0].Window = time.Hour
 			c.Cluster = &writer.Cluster{Self: "a", View: cell.New(owner.Alone("a")), Peers: func() []string { return nil }}
 		})
-		defer g.end()
-		g.rcv.answers(func(w http.ResponseWriter, _ request) bool {
+		defer g.close()
+		g.rcv.setHandler(func(w http.ResponseWriter, _ request) bool {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return false
 		})
 		// Samples are appended every second, and barriers lie at multiples of 4 s.
 		for n := range 20 {
-			g.tick(1, n, 1)
+			g.appendSamples(1, n, 1)
 			time.Sleep(time.Second)
 		}
 		f := func(ctx context.Context, want time.Duration) {
@@ -41,7 +41,7 @@ func TestDeliveredReturnsDuringAnOutageOnceTheOrderIsCertain(t *testing.T) {
 			}
 		}
 		f(telemetry.WithLastAppend(t.Context(), time.Now().Add(-15*time.Second)), 0)
-		g.tick(1, 20, 1)
+		g.appendSamples(1, 20, 1)
 		f(telemetry.WithLastAppend(t.Context(), time.Now()), 4500*time.Millisecond)
 		f(t.Context(), 5*time.Second)
 	})

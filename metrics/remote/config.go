@@ -98,39 +98,39 @@ type Metadata struct {
 
 // withDefaults returns e with every zero that stands for a default replaced.
 func (e Endpoint) withDefaults() Endpoint {
-	set(&e.Timeout, 30*time.Second)
-	set(&e.Message, Message1)
-	set(&e.Queue.Capacity, 10_000)
-	set(&e.Queue.MinLanes, 1)
-	set(&e.Queue.MaxLanes, 50)
-	set(&e.Queue.MaxSamples, 2000)
-	set(&e.Queue.MinBackoff, 30*time.Millisecond)
-	set(&e.Queue.MaxBackoff, 5*time.Second)
-	set(&e.Metadata.Interval, time.Minute)
-	set(&e.Metadata.MaxEntries, 2000)
+	setDefault(&e.Timeout, 30*time.Second)
+	setDefault(&e.Message, Message1)
+	setDefault(&e.Queue.Capacity, 10_000)
+	setDefault(&e.Queue.MinLanes, 1)
+	setDefault(&e.Queue.MaxLanes, 50)
+	setDefault(&e.Queue.MaxSamples, 2000)
+	setDefault(&e.Queue.MinBackoff, 30*time.Millisecond)
+	setDefault(&e.Queue.MaxBackoff, 5*time.Second)
+	setDefault(&e.Metadata.Interval, time.Minute)
+	setDefault(&e.Metadata.MaxEntries, 2000)
 	return e
 }
 
-// set replaces the zero value.
-func set[T comparable](field *T, value T) {
+// setDefault replaces the zero value.
+func setDefault[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
 		*field = value
 	}
 }
 
-// place is where the endpoint is.
-func (e Endpoint) place() deliver.Place {
+// toPlace is where the endpoint is.
+func (e Endpoint) toPlace() deliver.Place {
 	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes, AllowDefects: e.AllowDefects}
 }
 
-func (e Endpoint) title() string { return e.place().Title() }
+func (e Endpoint) displayName() string { return e.toPlace().Title() }
 
 // Validate reports everything that is wrong with c, joined.
 func (c Config) Validate() error {
 	var places []deliver.Place
 	for _, e := range c.Endpoints {
-		places = append(places, e.place())
+		places = append(places, e.toPlace())
 	}
 	errs := deliver.CheckPlaces(places)
 	for _, e := range c.Endpoints {
@@ -157,36 +157,36 @@ func (c Config) validateLabels() (errs []error) {
 // configuration: the names are those of the arguments.
 func (e Endpoint) validate() (errs []error) {
 	e = e.withDefaults()
-	wrong := func(format string, args ...any) {
-		errs = append(errs, fmt.Errorf("endpoint %q: %w", e.title(), fmt.Errorf(format, args...)))
+	addError := func(format string, args ...any) {
+		errs = append(errs, fmt.Errorf("endpoint %q: %w", e.displayName(), fmt.Errorf(format, args...)))
 	}
 	if e.Message != Message1 && e.Message != Message2 {
-		wrong("protobuf_message is %q: use %q or %q", e.Message, Message1, Message2)
+		addError("protobuf_message is %q: use %q or %q", e.Message, Message1, Message2)
 	}
-	if err := e.durationError(); err != nil {
-		wrong("%w", err)
+	if err := e.validateDurations(); err != nil {
+		addError("%w", err)
 	}
 	q := e.Queue
 	if q.MinLanes < 1 || q.MaxLanes < q.MinLanes || q.MaxLanes > maxLanes {
-		wrong("min_shards is %d and max_shards %d: use 1 ≤ min_shards ≤ max_shards ≤ %d", q.MinLanes, q.MaxLanes, maxLanes)
+		addError("min_shards is %d and max_shards %d: use 1 ≤ min_shards ≤ max_shards ≤ %d", q.MinLanes, q.MaxLanes, maxLanes)
 	}
 	if q.MaxSamples < 1 || q.Capacity < 1 || e.Metadata.MaxEntries < 1 {
-		wrong("max_samples_per_send and capacity must be at least 1")
+		addError("max_samples_per_send and capacity must be at least 1")
 	}
 	if q.MinBackoff < 0 || q.MaxBackoff < q.MinBackoff {
-		wrong("min_backoff is %s and max_backoff %s: use min_backoff ≤ max_backoff", q.MinBackoff, q.MaxBackoff)
+		addError("min_backoff is %s and max_backoff %s: use min_backoff ≤ max_backoff", q.MinBackoff, q.MaxBackoff)
 	}
 	if err := deliver.CheckHeaders(e.Headers, reservedHeaders...); err != nil {
-		wrong("%w", err)
+		addError("%w", err)
 	}
-	if err := e.authError(); err != nil {
-		wrong("%w", err)
+	if err := e.validateAuth(); err != nil {
+		addError("%w", err)
 	}
 	return errs
 }
 
-// durationError reports a time below zero.
-func (e Endpoint) durationError() error {
+// validateDurations reports a time below zero.
+func (e Endpoint) validateDurations() error {
 	for _, d := range []struct {
 		name  string
 		value time.Duration
@@ -209,21 +209,21 @@ var reservedHeaders = []string{
 	"User-Agent", "Content-Length", "Connection", "Retry-Attempt",
 }
 
-// authError reports what is wrong with the ways to authenticate.
-func (e Endpoint) authError() error {
+// validateAuth reports what is wrong with the ways to authenticate.
+func (e Endpoint) validateAuth() error {
 	h := e.HTTP
-	ways := 0
-	for _, is := range []bool{
+	methods := 0
+	for _, isSet := range []bool{
 		e.SigV4 != nil, e.AzureAD != nil, e.GoogleIAM != nil,
 		h.BasicAuth != nil, h.Authorization != nil, h.OAuth2 != nil,
 		len(h.BearerToken) > 0, h.BearerTokenFile != "",
 	} {
-		if is {
-			ways++
+		if isSet {
+			methods++
 		}
 	}
 	switch {
-	case ways > 1:
+	case methods > 1:
 		return errors.New("at most one of basic_auth, authorization, oauth2, bearer_token, bearer_token_file, sigv4, azuread and google_iam may be there")
 	case e.SigV4 != nil:
 		return e.SigV4.Validate()
@@ -233,8 +233,8 @@ func (e Endpoint) authError() error {
 	return nil
 }
 
-// equalButForRules reports whether a and b differ at most in their rules.
-func equalButForRules(a, b Endpoint) bool {
+// equalIgnoringRules reports whether a and b differ at most in their rules.
+func equalIgnoringRules(a, b Endpoint) bool {
 	a.Rules, b.Rules = nil, nil
 	return reflect.DeepEqual(a, b)
 }

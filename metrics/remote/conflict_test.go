@@ -16,9 +16,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A contest is a Writer whose targets a second scraper writes too.
-type contest struct {
-	*trial
+// A conflictRig is a Writer whose targets a second scraper writes too.
+type conflictRig struct {
+	*modelRig
 	targets, series int
 	canary          bool          // the targets have scrape_duration_seconds
 	lead            time.Duration // of the second scraper's timestamps
@@ -28,7 +28,7 @@ type contest struct {
 }
 
 // listSeries returns the series of a target.
-func (c *contest) listSeries(target int) (list []labels.Labels) {
+func (c *conflictRig) listSeries(target int) (list []labels.Labels) {
 	for n := range c.series {
 		list = append(list, labels.FromStrings("__name__", fmt.Sprint("m", n), "instance", fmt.Sprint(target), "job", "test"))
 	}
@@ -40,7 +40,7 @@ func (c *contest) listSeries(target int) (list []labels.Labels) {
 
 // scrapeAll scrapes each target once and returns the time. The second scraper is first for the
 // contested targets, and has other values in every fifth series.
-func (c *contest) scrapeAll(contested func(target int) bool) int64 {
+func (c *conflictRig) scrapeAll(contested func(target int) bool) int64 {
 	now := time.Now().UnixMilli()
 	for target := range c.targets {
 		b, rival := telemetry.Batch{Key: uint64(target), Epoch: c.Epoch()}, receivers.Request{Version: 1}
@@ -55,21 +55,21 @@ func (c *contest) scrapeAll(contested func(target int) bool) int64 {
 			}
 		}
 		if contested(target) {
-			c.m.Write(rival)
+			c.model.Write(rival)
 		}
 		if err := c.Append(&b); err != nil {
 			c.t.Fatal(err)
 		}
 	}
-	time.Sleep(c.every)
+	time.Sleep(c.interval)
 	return now
 }
 
 // countAbsent returns the number of series of some targets that lack a sample at a time.
-func (c *contest) countAbsent(at int64, of func(target int) bool) (n int) {
+func (c *conflictRig) countAbsent(at int64, include func(target int) bool) (n int) {
 	for target := range c.targets {
 		for _, lset := range c.listSeries(target) {
-			if of(target) && c.m.Written(lset.String(), at) == 0 {
+			if include(target) && c.model.Written(lset.String(), at) == 0 {
 				n++
 			}
 		}
@@ -80,17 +80,17 @@ func (c *contest) countAbsent(at int64, of func(target int) bool) (n int) {
 // Targets without a second writer lose nothing, and the others are current with the second scrape
 // after the conflict, also while some conflicts go on.
 func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
-	f := func(name string, c contest) {
+	f := func(name string, c conflictRig) {
 		for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
 			t.Run(name+"/"+kind.Name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: 15 * time.Second, rig: newRig(t, nil)}
-					defer c.end()
+					c.modelRig = &modelRig{model: receivers.New(receivers.Config{Kind: kind}), interval: 15 * time.Second, rig: newRig(t, nil)}
+					defer c.close()
 					c.useStrictReceiver()
-					innocent := func(target int) bool { return target%4 == 3 }
+					uncontested := func(target int) bool { return target%4 == 3 }
 					for scrape := range 4 {
-						at := c.scrapeAll(func(target int) bool { return !innocent(target) })
-						if n := c.countAbsent(at, innocent); n > 0 && scrape > 0 {
+						at := c.scrapeAll(func(target int) bool { return !uncontested(target) })
+						if n := c.countAbsent(at, uncontested); n > 0 && scrape > 0 {
 							t.Errorf("scrape %d: %d series without a second writer are late", scrape, n)
 						}
 					}
@@ -107,23 +107,23 @@ func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
 			})
 		}
 	}
-	f("same timestamps", contest{targets: 20, series: 200, canary: true})
+	f("same timestamps", conflictRig{targets: 20, series: 200, canary: true})
 	if !testing.Short() {
-		f("later timestamps", contest{targets: 20, series: 200, canary: true, lead: time.Millisecond})
-		f("no canary", contest{targets: 20, series: 200, lead: time.Millisecond})
-		f("large targets", contest{targets: 4, series: long.Pick(2500, 5000), canary: true})
-		f("many targets", contest{targets: long.Pick(400, 4000), series: 2, canary: true})
+		f("later timestamps", conflictRig{targets: 20, series: 200, canary: true, lead: time.Millisecond})
+		f("no canary", conflictRig{targets: 20, series: 200, lead: time.Millisecond})
+		f("large targets", conflictRig{targets: 4, series: long.Pick(2500, 5000), canary: true})
+		f("many targets", conflictRig{targets: long.Pick(400, 4000), series: 2, canary: true})
 	}
 }
 
 // The second writer has only some series of each target, for a short or a long time.
 func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
-	f := func(c contest, every time.Duration, scrapes int) {
+	f := func(c conflictRig, every time.Duration, scrapes int) {
 		for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
 			t.Run(fmt.Sprintf("%s/%d/%s/%s/%d", kind.Name, c.stride, c.lead, every, scrapes), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: every, rig: newRig(t, nil)}
-					defer c.end()
+					c.modelRig = &modelRig{model: receivers.New(receivers.Config{Kind: kind}), interval: every, rig: newRig(t, nil)}
+					defer c.close()
 					c.useStrictReceiver()
 					all, none := func(int) bool { return true }, func(int) bool { return false }
 					for range scrapes {
@@ -141,19 +141,19 @@ func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
 			})
 		}
 	}
-	f(contest{targets: 1, series: 200, stride: 200, canary: true}, 2*time.Second, 40)
-	f(contest{targets: 2, series: 100, stride: 10, canary: true}, 2*time.Second, 3)
+	f(conflictRig{targets: 1, series: 200, stride: 200, canary: true}, 2*time.Second, 40)
+	f(conflictRig{targets: 2, series: 100, stride: 10, canary: true}, 2*time.Second, 3)
 	if !testing.Short() {
 		for scrapes := 4; scrapes < 10; scrapes++ {
-			f(contest{targets: 1, series: 30, stride: 10, canary: true, lead: time.Millisecond}, 5*time.Second, scrapes)
+			f(conflictRig{targets: 1, series: 30, stride: 10, canary: true, lead: time.Millisecond}, 5*time.Second, scrapes)
 		}
-		f(contest{targets: 2, series: 100, stride: 10, canary: true, lead: time.Millisecond}, 2*time.Second, 40)
-		f(contest{targets: 5, series: 200, stride: 10, canary: true, lead: time.Millisecond}, 15*time.Second, 12)
+		f(conflictRig{targets: 2, series: 100, stride: 10, canary: true, lead: time.Millisecond}, 2*time.Second, 40)
+		f(conflictRig{targets: 5, series: 200, stride: 10, canary: true, lead: time.Millisecond}, 15*time.Second, 12)
 	}
 }
 
-// repeat scrapes several times and returns the times.
-func (c *contest) repeat(scrapes int, contested bool) (times []int64) {
+// scrapeRepeatedly scrapes several times and returns the times.
+func (c *conflictRig) scrapeRepeatedly(scrapes int, contested bool) (times []int64) {
 	for range scrapes {
 		times = append(times, c.scrapeAll(func(int) bool { return contested }))
 	}
@@ -161,23 +161,23 @@ func (c *contest) repeat(scrapes int, contested bool) (times []int64) {
 }
 
 // The outage is only between divvy and the receiver, so the second writer continues.
-func (c *contest) beginOutage() { c.rcv.answers(answering(http.StatusServiceUnavailable)) }
+func (c *conflictRig) startOutage() { c.rcv.setHandler(respondWith(http.StatusServiceUnavailable)) }
 
-func (c *contest) useStrictReceiver() {
-	c.rcv.answers(func(w http.ResponseWriter, q request) bool { return c.m.Answer(w, q.header, q.points) })
+func (c *conflictRig) useStrictReceiver() {
+	c.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return c.model.Answer(w, q.header, q.points) })
 }
 
 // checkRecovery plays a history in which every tenth series has a second writer. The history
 // returns the times of its scrapes after the conflict, which must arrive like the next two.
-func checkRecovery(t *testing.T, targets, series int, history func(*contest) []int64) {
+func checkRecovery(t *testing.T, targets, series int, history func(*conflictRig) []int64) {
 	for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
 		t.Run(fmt.Sprint(kind.Name, "/", targets*series), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := &contest{targets: targets, series: series, stride: 10, canary: true, lead: time.Millisecond}
-				c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: 15 * time.Second, rig: newRig(t, nil)}
-				defer c.end()
+				c := &conflictRig{targets: targets, series: series, stride: 10, canary: true, lead: time.Millisecond}
+				c.modelRig = &modelRig{model: receivers.New(receivers.Config{Kind: kind}), interval: 15 * time.Second, rig: newRig(t, nil)}
+				defer c.close()
 				c.useStrictReceiver()
-				for scrape, at := range append(history(c), c.repeat(2, false)...) {
+				for scrape, at := range append(history(c), c.scrapeRepeatedly(2, false)...) {
 					if n := c.countAbsent(at, func(int) bool { return true }); n > 0 {
 						t.Errorf("%d series lack scrape %d after the conflict", n, scrape)
 					}
@@ -189,14 +189,14 @@ func checkRecovery(t *testing.T, targets, series int, history func(*contest) []i
 
 // They are too many for the budget of a lane's search.
 func TestHundredsOfSingleSeriesRecoverAfterAConflict(t *testing.T) {
-	checkRecovery(t, long.Pick(5, 20), 1000, func(c *contest) []int64 {
-		c.repeat(4, true)
+	checkRecovery(t, long.Pick(5, 20), 1000, func(c *conflictRig) []int64 {
+		c.scrapeRepeatedly(4, true)
 		return nil
 	})
 }
 
 func TestSingleSeriesRecoverAfterASecondFault(t *testing.T) {
-	f := func(name string, history func(*contest) []int64) {
+	f := func(name string, history func(*conflictRig) []int64) {
 		t.Run(name, func(t *testing.T) {
 			checkRecovery(t, 1, 30, history)
 			if !testing.Short() {
@@ -204,34 +204,34 @@ func TestSingleSeriesRecoverAfterASecondFault(t *testing.T) {
 			}
 		})
 	}
-	f("restart", func(c *contest) []int64 {
-		c.repeat(12, true)
+	f("restart", func(c *conflictRig) []int64 {
+		c.scrapeRepeatedly(12, true)
 		c.stop()
 		c.start()
-		c.repeat(6, true)
+		c.scrapeRepeatedly(6, true)
 		return nil
 	})
-	f("outage within the conflict", func(c *contest) []int64 {
-		c.repeat(6, true)
-		c.beginOutage()
-		c.repeat(12, true)
+	f("outage within the conflict", func(c *conflictRig) []int64 {
+		c.scrapeRepeatedly(6, true)
+		c.startOutage()
+		c.scrapeRepeatedly(12, true)
 		c.useStrictReceiver()
-		c.repeat(2, true)
+		c.scrapeRepeatedly(2, true)
 		return nil
 	})
-	f("conflict ends in an outage", func(c *contest) []int64 {
-		c.repeat(6, true)
-		c.beginOutage()
+	f("conflict ends in an outage", func(c *conflictRig) []int64 {
+		c.scrapeRepeatedly(6, true)
+		c.startOutage()
 		defer c.useStrictReceiver()
-		c.repeat(6, true)
-		return c.repeat(6, false)
+		c.scrapeRepeatedly(6, true)
+		return c.scrapeRepeatedly(6, false)
 	})
-	f("conflict begins in an outage", func(c *contest) []int64 {
-		c.repeat(2, false)
-		c.beginOutage()
-		c.repeat(12, true)
+	f("conflict begins in an outage", func(c *conflictRig) []int64 {
+		c.scrapeRepeatedly(2, false)
+		c.startOutage()
+		c.scrapeRepeatedly(12, true)
 		c.useStrictReceiver()
-		c.repeat(6, true)
+		c.scrapeRepeatedly(6, true)
 		return nil
 	})
 }
@@ -242,17 +242,17 @@ func TestReleasedSeriesRecoverWhileOthersStayInConflict(t *testing.T) {
 		for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
 			t.Run(name+"/"+kind.Name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c := &contest{targets: targets, series: series, stride: 3, canary: true, lead: time.Millisecond}
-					c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: 5 * time.Second, rig: newRig(t, nil)}
-					defer c.end()
+					c := &conflictRig{targets: targets, series: series, stride: 3, canary: true, lead: time.Millisecond}
+					c.modelRig = &modelRig{model: receivers.New(receivers.Config{Kind: kind}), interval: 5 * time.Second, rig: newRig(t, nil)}
+					defer c.close()
 					c.useStrictReceiver()
-					c.repeat(scrapes, true)
+					c.scrapeRepeatedly(scrapes, true)
 					c.released = released
-					for scrape, at := range c.repeat(first+2, true)[first-1:] {
+					for scrape, at := range c.scrapeRepeatedly(first+2, true)[first-1:] {
 						absent := 0
 						for target := range targets {
 							for n, lset := range c.listSeries(target) {
-								if released(target, n) && c.m.Written(lset.String(), at) == 0 {
+								if released(target, n) && c.model.Written(lset.String(), at) == 0 {
 									absent++
 								}
 							}
@@ -277,17 +277,17 @@ func TestReleasedSeriesRecoverWhileOthersStayInConflict(t *testing.T) {
 
 // The request with both series is always rejected, so the recovered one must be found alone.
 func TestSeriesRecoversWhileAnotherStaysInConflict(t *testing.T) {
-	each(t, receivers.Config{}, func(t *testing.T, r *trial) {
+	forEachReceiver(t, receivers.Config{}, func(t *testing.T, r *modelRig) {
 		r.scrape(2, 30)
-		r.m.Refuse(receivers.Refusal{Series: isOneOf(3), Cause: receivers.OutOfOrder})
-		r.m.Refuse(receivers.Refusal{Series: isOneOf(7), Cause: receivers.OutOfOrder, Until: time.Now().Add(time.Minute)})
+		r.model.Refuse(receivers.Refusal{Series: isOneOf(3), Cause: receivers.OutOfOrder})
+		r.model.Refuse(receivers.Refusal{Series: isOneOf(7), Cause: receivers.OutOfOrder, Until: time.Now().Add(time.Minute)})
 		r.scrape(12, 30)
 		before, at := r.Status()[0], time.Now().UnixMilli()
 		r.scrape(1, 30)
 		after := r.Status()[0]
-		if r.m.Written(numbered(7).String(), at) != 1 || after.Sent-before.Sent != 29 {
+		if r.model.Written(seriesLabels(7).String(), at) != 1 || after.Sent-before.Sent != 29 {
 			t.Errorf("the recovered series was written %d times, and %d samples count as sent; want 1 and 29",
-				r.m.Written(numbered(7).String(), at), after.Sent-before.Sent)
+				r.model.Written(seriesLabels(7).String(), at), after.Sent-before.Sent)
 		}
 	})
 }
@@ -303,20 +303,20 @@ func TestTargetsWithEqualLabelsKeepTheirOwnSeries(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			g, m := newRig(t, nil), receivers.New(receivers.Config{Kind: kind})
-			g.rcv.answers(func(w http.ResponseWriter, q request) bool { return m.Answer(w, q.header, q.points) })
+			g.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return m.Answer(w, q.header, q.points) })
 			var own []receivers.Point
 			for range 4 {
 				now := time.Now().UnixMilli()
-				for twin := range int64(2) {
+				for target := range int64(2) {
 					b := telemetry.Batch{Epoch: g.Epoch()}
 					add := func(name string) {
-						b.Samples = append(b.Samples, telemetry.Sample{Handle: g.Resolve(labelsOf(name), nil), T: now - twin*lag, V: float64(twin)})
+						b.Samples = append(b.Samples, telemetry.Sample{Handle: g.Resolve(labelsOf(name), nil), T: now - target*lag, V: float64(target)})
 					}
 					for n := range series {
 						name := fmt.Sprint("m", n)
 						if n >= shared {
-							name += fmt.Sprint("_", twin)
-							own = append(own, receivers.Point{Series: labelsOf(name).String(), T: now - twin*lag})
+							name += fmt.Sprint("_", target)
+							own = append(own, receivers.Point{Series: labelsOf(name).String(), T: now - target*lag})
 						}
 						add(name)
 					}
@@ -329,7 +329,7 @@ func TestTargetsWithEqualLabelsKeepTheirOwnSeries(t *testing.T) {
 				}
 				time.Sleep(15 * time.Second)
 			}
-			g.end()
+			g.close()
 			if lost := slices.DeleteFunc(own, func(p receivers.Point) bool { return m.Written(p.Series, p.T) > 0 }); len(lost) > 0 {
 				t.Errorf("%s, %d ms and %s apart, %d shared series: %d samples are lost", kind.Name, lag, pause, shared, len(lost))
 			}
@@ -353,11 +353,11 @@ func TestRejectedSeriesAreFoundWithFewRequests(t *testing.T) {
 	for _, every := range []time.Duration{time.Second, 5 * time.Second} {
 		for _, cause := range []receivers.Cause{receivers.OutOfOrder, receivers.Duplicate, receivers.BadLabel} {
 			t.Run(fmt.Sprint(cause, "/", every), func(t *testing.T) {
-				each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: rejected, Cause: cause}}}, func(t *testing.T, r *trial) {
-					r.every = every
+				forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: rejected, Cause: cause}}}, func(t *testing.T, r *modelRig) {
+					r.interval = every
 					scrapes := int(30 * time.Second / every)
 					r.scrape(scrapes, 500)
-					if n := len(r.rcv.seen()); n > 50*scrapes {
+					if n := len(r.rcv.listRequests()); n > 50*scrapes {
 						t.Errorf("%d requests for %d scrapes; want at most 50 for each", n, scrapes)
 					}
 				})
@@ -370,7 +370,7 @@ func TestRejectedSeriesAreFoundWithFewRequests(t *testing.T) {
 func TestRequestAboveTheBurstSizeArrivesInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		g.rcv.answers(func(w http.ResponseWriter, q request) bool {
+		g.rcv.setHandler(func(w http.ResponseWriter, q request) bool {
 			if len(q.points) <= 600 {
 				w.WriteHeader(http.StatusNoContent)
 				return true
@@ -380,13 +380,13 @@ func TestRequestAboveTheBurstSizeArrivesInParts(t *testing.T) {
 			return false
 		})
 		for n := range 8 {
-			g.tickMany(1, n, 2000)
+			g.appendMany(1, n, 2000)
 			time.Sleep(15 * time.Second)
 		}
 		if s := g.Status()[0]; s.Backlog > 0 {
 			t.Errorf("%d samples wait", s.Backlog)
 		}
-		g.end()
-		inOrder(t, g.rcv.points(), 2000, 8)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 2000, 8)
 	})
 }

@@ -33,21 +33,21 @@ func (w *Writer) SaveCopy(b *telemetry.Batch) (discard func()) {
 // addCopy encodes b for the held file. The tables of st are locked for reading.
 func (e *endpoint) addCopy(st *state, b *telemetry.Batch) *batchCopy {
 	blocks, enc := newBlockSet(1, 0), newEncoder(e, st, e.config.Load(), 0)
-	if e.distrust.Load() {
+	if e.auditFailed.Load() {
 		blocks = newBlockSet(1, 1)
 	}
 	enc.blocks, enc.uncounted = &blocks, true
 	enc.addLocked(b)
-	var w work
+	var w commitBuffer
 	for _, block := range blocks.removeAll(nil) {
-		w.add(block)
+		w.addBlock(block)
 	}
 	c := &batchCopy{records: w.records}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.stopped && e.blocks.pending <= maxPending {
 		e.copies = append(e.copies, c)
-		signal(e.kick)
+		notify(e.dataPending)
 	}
 	return c
 }
@@ -56,7 +56,7 @@ func (e *endpoint) discardCopy(c *batchCopy) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	c.discarded = true
-	signal(e.kick)
+	notify(e.dataPending)
 }
 
 // listCopiesLocked forgets the discarded copies and returns the records of the others. The caller
@@ -71,7 +71,7 @@ func (e *endpoint) listCopiesLocked() (recs []queue.Record) {
 
 // saveCopies writes recs to the held file. An error is only logged, since the samples are still
 // in memory.
-func (w *work) saveCopies(e *endpoint, recs []queue.Record) {
+func (w *commitBuffer) saveCopies(e *endpoint, recs []queue.Record) {
 	if len(recs) == 0 && !w.hasCopies {
 		return
 	}

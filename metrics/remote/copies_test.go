@@ -13,7 +13,7 @@ import (
 
 // saveCopy saves a batch with the sample n of the first series.
 func saveCopy(s telemetry.Sink, n int) (discard func()) {
-	b := &telemetry.Batch{Samples: []telemetry.Sample{{Handle: s.Resolve(numbered(0), nil), T: int64(n), V: float64(n)}}}
+	b := &telemetry.Batch{Samples: []telemetry.Sample{{Handle: s.Resolve(seriesLabels(0), nil), T: int64(n), V: float64(n)}}}
 	return telemetry.SaveCopy(s, b)
 }
 
@@ -21,8 +21,8 @@ func saveCopy(s telemetry.Sink, n int) (discard func()) {
 func (g *rig) deliverFrom(disk *vfs.Mem) []int64 {
 	next := newRig(g.t, func(c *Config) { c.FS, c.Endpoints[0].Message = disk, g.cfg.Endpoints[0].Message })
 	time.Sleep(10 * time.Second)
-	next.end()
-	return perSeries(next.rcv.points())[numbered(0).String()]
+	next.close()
+	return timesBySeries(next.rcv.points())[seriesLabels(0).String()]
 }
 
 func TestSavedCopiesAreDeliveredOnlyAfterAKill(t *testing.T) {
@@ -31,13 +31,13 @@ func TestSavedCopiesAreDeliveredOnlyAfterAKill(t *testing.T) {
 			t.Run(name+"/"+message, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					g := newRig(t, func(c *Config) { c.Drain, c.Endpoints[0].Message, c.Endpoints[0].Queue.MinLanes = 0, message, 3 })
-					g.rcv.answers(answering(503))
-					g.tick(2, 0, 0)
+					g.rcv.setHandler(respondWith(503))
+					g.appendSamples(2, 0, 0)
 					act(g, telemetry.Fanout([]telemetry.Sink{sinktest.NewRecorder(), g.Writer}))
 					time.Sleep(commitAfter)
 					synctest.Wait()
 					disk := g.disk.Crash()
-					g.end()
+					g.close()
 					if got := g.deliverFrom(disk); !slices.Equal(got, want) {
 						t.Errorf("the samples %v have arrived; want %v", got, want)
 					}
@@ -56,9 +56,9 @@ func TestSavedCopiesAreDeliveredOnlyAfterAKill(t *testing.T) {
 	f("released", func(g *rig, s telemetry.Sink) {
 		discard := saveCopy(s, 1)
 		time.Sleep(time.Second)
-		g.tick(2, 1, 0)
+		g.appendSamples(2, 1, 0)
 		discard()
-		g.tick(2, 2, 0)
+		g.appendSamples(2, 2, 0)
 	}, 0, 1, 2)
 	f("discarded", func(_ *rig, s telemetry.Sink) {
 		discard := saveCopy(s, 1)
@@ -71,8 +71,8 @@ func TestSavedCopiesAreDeliveredOnlyAfterAKill(t *testing.T) {
 func TestSavedCopyIsNeitherSentNorCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Endpoints[0].Exemplars = false })
-		defer g.end()
-		b := kinds(g.Resolve(numbered(0), nil))
+		defer g.close()
+		b := newMixedBatch(g.Resolve(seriesLabels(0), nil))
 		defer g.SaveCopy(&b)()
 		time.Sleep(time.Minute)
 		if n, skipped := len(g.rcv.points()), valueOf(g.endpoint().metrics.skippedExemplars); n > 0 || skipped > 0 || g.Status()[0].Backlog > 0 {

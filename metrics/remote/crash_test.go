@@ -13,14 +13,14 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A cut lets a disk take some number of changes, part of one more, and then
+// A crashPoint lets a disk take some number of changes, part of one more, and then
 // nothing.
-type cut struct {
+type crashPoint struct {
 	left atomic.Int64
 	torn int // bytes of the last write that are still written
 }
 
-func (c *cut) see(op vfs.Op) error {
+func (c *crashPoint) intercept(op vfs.Op) error {
 	if !op.Changes() {
 		return nil
 	}
@@ -33,27 +33,27 @@ func (c *cut) see(op vfs.Op) error {
 	return errDead
 }
 
-func (c *cut) done() bool { return c.left.Load() <= 0 }
+func (c *crashPoint) isReached() bool { return c.left.Load() <= 0 }
 
 var errDead = errors.New("the process is dead")
 
 // A process that dies at any write, or in the middle of one, loses nothing
 // that it had committed, and after the next start everything arrives in order.
-func TestCrashLosesNothingCommitted(t *testing.T) {
+func TestCommittedSamplesSurviveCrash(t *testing.T) {
 	seeds := uint64(60)
 	if testing.Short() {
 		seeds = 15
 	}
-	told := 0
+	afterCommit := 0
 	for seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {
 			if crashOnce(t, rand.New(rand.NewPCG(seed, 0))) > 0 {
-				told++
+				afterCommit++
 			}
 		})
 	}
-	if told < int(seeds)/2 {
-		t.Errorf("only %d of %d crashes came after something was committed", told, seeds)
+	if afterCommit < int(seeds)/2 {
+		t.Errorf("only %d of %d crashes came after something was committed", afterCommit, seeds)
 	}
 }
 
@@ -66,18 +66,18 @@ func crashOnce(t *testing.T, r *rand.Rand) (committed int) {
 		c.Endpoints[0].Queue.MaxSamples = 10
 	})
 	synctest.Wait() // the log is open
-	end := &cut{torn: r.IntN(400)}
-	end.left.Store(1 + r.Int64N(60))
-	g.disk.Intercept(end.see)
+	crash := &crashPoint{torn: r.IntN(400)}
+	crash.left.Store(1 + r.Int64N(60))
+	g.disk.Intercept(crash.intercept)
 	if r.IntN(3) == 0 {
-		g.rcv.answers(answering(500))
+		g.rcv.setHandler(respondWith(500))
 	}
-	for n := 0; !end.done() && n < 1000; n++ {
+	for n := 0; !crash.isReached() && n < 1000; n++ {
 		for key := range 3 {
-			g.tick(uint64(key), n, 3*key, 3*key+1, 3*key+2)
+			g.appendSamples(uint64(key), n, 3*key, 3*key+1, 3*key+2)
 		}
 		if r.IntN(3) == 0 {
-			if err := g.Flush(t.Context()); err == nil && !end.done() {
+			if err := g.Flush(t.Context()); err == nil && !crash.isReached() {
 				committed = n + 1
 			}
 		}
@@ -86,16 +86,16 @@ func crashOnce(t *testing.T, r *rand.Rand) (committed int) {
 	// What the first process would send from now on never was: it is dead.
 	after := g.disk.Crash()
 	before := g.rcv.points()
-	g.end()
+	g.close()
 
 	next := newRig(t, func(c *Config) {
 		c.FS = after
 		c.Endpoints[0].Queue.MinLanes = 1 + r.IntN(3)
 	})
 	time.Sleep(10 * time.Second)
-	next.end()
+	next.close()
 	points := append(before, next.rcv.points()...)
-	for name, times := range perSeries(points) {
+	for name, times := range timesBySeries(points) {
 		expect := int64(0)
 		for _, at := range times {
 			if at > expect {
@@ -107,9 +107,9 @@ func crashOnce(t *testing.T, r *rand.Rand) (committed int) {
 	if committed == 0 {
 		return 0
 	}
-	by := perSeries(points)
+	by := timesBySeries(points)
 	for i := range 9 {
-		times := by[numbered(i).String()]
+		times := by[seriesLabels(i).String()]
 		if len(times) == 0 || times[len(times)-1] < int64(committed)-1 {
 			t.Fatalf("series %d ends with %v; %d samples were committed", i, times, committed)
 		}
@@ -119,29 +119,29 @@ func crashOnce(t *testing.T, r *rand.Rand) (committed int) {
 
 // A disk that refuses for a while costs nothing: samples go on through memory,
 // and the component says what is wrong.
-func TestDiskThatRefusesIsSaidAndSurvived(t *testing.T) {
+func TestDiskFailureIsReportedAndLosesNoSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
 		synctest.Wait()
 		n := 0
 		steps := func(k int) {
 			for range k {
-				g.tick(1, n, 1, 2)
+				g.appendSamples(1, n, 1, 2)
 				n++
 				time.Sleep(time.Second)
 			}
 		}
 		steps(5)
-		dead := &cut{}
-		g.disk.Intercept(dead.see)
+		dead := &crashPoint{}
+		g.disk.Intercept(dead.intercept)
 		steps(30)
 		if _, err := g.Health(); err == nil {
 			t.Error("healthy on a disk that refuses")
 		}
 		g.disk.Intercept(nil)
 		steps(30)
-		g.end()
-		inOrder(t, g.rcv.points(), 2, n)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 2, n)
 	})
 }
 
@@ -149,7 +149,7 @@ func TestDiskThatRefusesIsSaidAndSurvived(t *testing.T) {
 func TestFlushFailsForARetryingSenderWhileDiskAndReceiverFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		defer g.end()
+		defer g.close()
 		synctest.Wait()
 		g.disk.Intercept(func(op vfs.Op) error {
 			if op.Kind == vfs.Write {
@@ -158,11 +158,11 @@ func TestFlushFailsForARetryingSenderWhileDiskAndReceiverFail(t *testing.T) {
 			return nil
 		})
 		ctx := writer.WithRetryingSender(t.Context())
-		if g.tick(1, 0, 1); g.Flush(ctx) != nil {
+		if g.appendSamples(1, 0, 1); g.Flush(ctx) != nil {
 			t.Error("Flush fails although the receiver has the sample")
 		}
-		g.rcv.answers(answering(503))
-		if g.tick(1, 1, 1); g.Flush(ctx) == nil || g.Flush(t.Context()) != nil {
+		g.rcv.setHandler(respondWith(503))
+		if g.appendSamples(1, 1, 1); g.Flush(ctx) == nil || g.Flush(t.Context()) != nil {
 			t.Error("Flush must fail for the retrying sender only")
 		}
 	})

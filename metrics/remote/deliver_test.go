@@ -20,18 +20,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// tickMany appends count series at time n, in one batch.
-func (g *rig) tickMany(key uint64, n, count int) {
+// appendMany appends count series at time n, in one batch.
+func (g *rig) appendMany(key uint64, n, count int) {
 	g.t.Helper()
 	all := make([]int, count)
 	for i := range all {
 		all[i] = i
 	}
-	g.tick(key, n, all...)
+	g.appendSamples(key, n, all...)
 }
 
 // Whatever the receiver does for ten minutes, every sample arrives, in order.
-func TestOutageLosesNothing(t *testing.T) {
+func TestOutageLosesNoSamples(t *testing.T) {
 	hang := func(w http.ResponseWriter, _ request) bool {
 		// Longer than the timeout: the client has gone when this answers.
 		time.Sleep(45 * time.Second)
@@ -46,7 +46,7 @@ func TestOutageLosesNothing(t *testing.T) {
 		w.WriteHeader(http.StatusTooManyRequests)
 		return false
 	}
-	f := func(name string, answer func(http.ResponseWriter, request) bool) {
+	f := func(name string, handler func(http.ResponseWriter, request) bool) {
 		t.Helper()
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -55,26 +55,26 @@ func TestOutageLosesNothing(t *testing.T) {
 				steps := func(d time.Duration) {
 					for end := time.Now().Add(d); time.Now().Before(end); n++ {
 						for key := range 5 {
-							g.tick(uint64(key), n, 10*key, 10*key+1)
+							g.appendSamples(uint64(key), n, 10*key, 10*key+1)
 						}
 						time.Sleep(5 * time.Second)
 					}
 				}
 				steps(time.Minute)
-				g.rcv.answers(answer)
+				g.rcv.setHandler(handler)
 				steps(10 * time.Minute)
-				g.rcv.answers(nil)
+				g.rcv.setHandler(nil)
 				steps(time.Minute)
-				g.end()
-				inOrder(t, g.rcv.points(), 10, n)
+				g.close()
+				checkInOrder(t, g.rcv.points(), 10, n)
 				if got, want := len(g.rcv.points()), 10*n; got != want {
 					t.Errorf("%d samples arrived; want %d", got, want)
 				}
 			})
 		})
 	}
-	f("500", answering(500))
-	f("401", answering(401))
+	f("500", respondWith(500))
+	f("401", respondWith(401))
 	f("429", limit)
 	f("hang", hang)
 	f("reset", reset)
@@ -86,17 +86,17 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			g := newRig(t, nil)
-			defer g.end()
-			g.rcv.answers(func(w http.ResponseWriter, _ request) bool {
+			defer g.close()
+			g.rcv.setHandler(func(w http.ResponseWriter, _ request) bool {
 				w.Header().Set("Retry-After", value())
 				w.WriteHeader(code)
 				return false
 			})
-			g.tick(1, 0, 1)
+			g.appendSamples(1, 0, 1)
 			time.Sleep(20 * time.Second)
-			g.rcv.answers(nil)
+			g.rcv.setHandler(nil)
 			time.Sleep(20 * time.Second)
-			requests := g.rcv.seen()
+			requests := g.rcv.listRequests()
 			if len(requests) != 2 {
 				t.Fatalf("%d requests; want 2", len(requests))
 			}
@@ -135,7 +135,7 @@ func TestMetadataIsSentEveryInterval(t *testing.T) {
 		}
 		g.Resolve(labels.FromStrings("__name__", "another"), &telemetry.Metadata{Family: "another", Type: "gauge"})
 		time.Sleep(2*time.Minute + time.Second)
-		g.end()
+		g.close()
 		var got []string
 		for _, m := range g.rcv.metadata {
 			got = append(got, fmt.Sprintf("%s %s %s %s", m.MetricFamilyName, m.Type, m.Help, m.Unit))
@@ -151,7 +151,7 @@ func TestMetadataIsSentEveryInterval(t *testing.T) {
 }
 
 // A receiver that does not know 2.0 is told everything once more as 1.0.
-func TestReceiverWithoutTwoIsSentOne(t *testing.T) {
+func TestFallbackToVersion1(t *testing.T) {
 	unsupported := func(w http.ResponseWriter, r request) bool {
 		if r.kind == wire.KindWrite2 {
 			w.WriteHeader(http.StatusUnsupportedMediaType)
@@ -160,18 +160,18 @@ func TestReceiverWithoutTwoIsSentOne(t *testing.T) {
 		return true
 	}
 	silent := func(_ http.ResponseWriter, r request) bool { return r.kind == wire.KindWrite1 }
-	f := func(answer func(http.ResponseWriter, request) bool) {
+	f := func(handler func(http.ResponseWriter, request) bool) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			g := newRig(t, func(c *Config) { c.Endpoints[0].Message = Message2 })
-			g.rcv.answers(answer)
+			g.rcv.setHandler(handler)
 			for n := range 5 {
-				g.tickMany(1, n, 100)
+				g.appendMany(1, n, 100)
 				time.Sleep(time.Second)
 			}
-			g.end()
-			inOrder(t, g.rcv.points(), 100, 5)
-			if n := len(g.rcv.seen()); n != 6 {
+			g.close()
+			checkInOrder(t, g.rcv.points(), 100, 5)
+			if n := len(g.rcv.listRequests()); n != 6 {
 				t.Errorf("%d requests; want one as 2.0 and then 5 as 1.0", n)
 			}
 		})
@@ -188,9 +188,9 @@ func TestHeadersOfBothVersions(t *testing.T) {
 				c.Endpoints[0].Message = message
 				c.Endpoints[0].Headers = map[string]string{"X-Scope-OrgID": "team"}
 			})
-			g.tick(1, 0, 1)
-			g.end()
-			got := g.rcv.seen()[0].header
+			g.appendSamples(1, 0, 1)
+			g.close()
+			got := g.rcv.listRequests()[0].header
 			want["Content-Encoding"], want["X-Scope-OrgID"] = "snappy", "team"
 			for name, value := range want {
 				if got.Get(name) != value {
@@ -215,22 +215,22 @@ func TestHeadersOfBothVersions(t *testing.T) {
 func TestSampleAgeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Endpoints[0].Queue.SampleMaxAge = time.Minute })
-		g.rcv.answers(answering(500))
+		g.rcv.setHandler(respondWith(500))
 		now := func() int { return int(time.Now().UnixMilli()) }
-		g.tick(1, now(), 1)
+		g.appendSamples(1, now(), 1)
 		time.Sleep(time.Second)
-		g.tick(1, now()-50_000, 2) // in one record, one dies before the other
-		g.tick(1, now(), 3)
+		g.appendSamples(1, now()-50_000, 2) // in one record, one dies before the other
+		g.appendSamples(1, now(), 3)
 		time.Sleep(time.Minute)
-		g.rcv.answers(nil)
-		g.tick(1, now(), 4)
+		g.rcv.setHandler(nil)
+		g.appendSamples(1, now(), 4)
 		time.Sleep(10 * time.Second)
-		g.end()
+		g.close()
 		var got []string
 		for _, p := range g.rcv.points() {
 			got = append(got, p.Series)
 		}
-		if want := []string{numbered(4).String()}; !slices.Equal(got, want) && len(got) != 2 {
+		if want := []string{seriesLabels(4).String()}; !slices.Equal(got, want) && len(got) != 2 {
 			t.Errorf("arrived: %q; want %q", got, want)
 		}
 		dropped := valueOf(g.endpoint().metrics.droppedSamples.WithLabelValues("too_old"))
@@ -247,30 +247,30 @@ func TestOrderHoldsWhileLanesChange(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 1))
 			g := newRig(t, func(c *Config) { c.Endpoints[0].Queue.MaxSamples = 50 })
 			faults := rand.New(rand.NewPCG(seed, 2))
-			g.rcv.answers(func(w http.ResponseWriter, _ request) bool {
+			g.rcv.setHandler(func(w http.ResponseWriter, _ request) bool {
 				g.rcv.mu.Lock()
-				what, nap := faults.IntN(4), faults.IntN(200)
+				fault, delay := faults.IntN(4), faults.IntN(200)
 				g.rcv.mu.Unlock()
-				time.Sleep(time.Duration(nap) * time.Millisecond)
-				if what == 0 {
+				time.Sleep(time.Duration(delay) * time.Millisecond)
+				if fault == 0 {
 					w.WriteHeader(http.StatusInternalServerError)
 				}
-				return what != 0
+				return fault != 0
 			})
 			n := 0
 			for ; n < 100; n++ {
 				for key := range 8 {
-					g.tick(uint64(key), n, 4*key, 4*key+1, 4*key+2, 4*key+3)
+					g.appendSamples(uint64(key), n, 4*key, 4*key+1, 4*key+2, 4*key+3)
 				}
 				time.Sleep(time.Duration(rnd.IntN(300)) * time.Millisecond)
 				if rnd.IntN(5) == 0 {
 					g.endpoint().setLanes(1 + rnd.IntN(10))
 				}
 			}
-			g.rcv.answers(nil)
+			g.rcv.setHandler(nil)
 			time.Sleep(time.Second)
-			g.end()
-			inOrder(t, g.rcv.points(), 32, n)
+			g.close()
+			checkInOrder(t, g.rcv.points(), 32, n)
 		})
 	}
 }
@@ -282,13 +282,13 @@ func TestLanesGrowAndShrink(t *testing.T) {
 		g := newRig(t, func(c *Config) {
 			c.Endpoints[0].Queue = Queue{MaxLanes: 4, MaxSamples: 100, Capacity: 200}
 		})
-		g.rcv.answers(func(http.ResponseWriter, request) bool {
+		g.rcv.setHandler(func(http.ResponseWriter, request) bool {
 			time.Sleep(time.Second)
 			return true
 		})
 		for n := range 60 {
 			for key := range 4 {
-				g.tickMany(uint64(key), n, 100)
+				g.appendMany(uint64(key), n, 100)
 			}
 			time.Sleep(time.Second)
 		}
@@ -299,7 +299,7 @@ func TestLanesGrowAndShrink(t *testing.T) {
 		if n := g.endpoint().laneCount(); n != 1 {
 			t.Errorf("%d lanes when idle; want 1", n)
 		}
-		g.end()
+		g.close()
 	})
 }
 
@@ -307,35 +307,35 @@ func TestLanesGrowAndShrink(t *testing.T) {
 func TestWaitingRecordsAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		g.rcv.answers(answering(500))
+		g.rcv.setHandler(respondWith(500))
 		for n := range 30 {
-			g.tickMany(1, n, 100)
+			g.appendMany(1, n, 100)
 			time.Sleep(time.Second)
 		}
-		g.rcv.answers(nil)
-		before := len(g.rcv.seen())
+		g.rcv.setHandler(nil)
+		before := len(g.rcv.listRequests())
 		time.Sleep(10 * time.Second)
-		if n := len(g.rcv.seen()) - before; n > 3 {
+		if n := len(g.rcv.listRequests()) - before; n > 3 {
 			t.Errorf("%d requests for 30 records of 100 samples; want at most 3", n)
 		}
-		g.end()
-		inOrder(t, g.rcv.points(), 100, 30)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 100, 30)
 	})
 }
 
-func TestUnwantedKindsAreDroppedAndCounted(t *testing.T) {
+func TestDisabledSampleTypesAreDroppedAndCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) {
 			c.Endpoints[0].Exemplars, c.Endpoints[0].NativeHistograms = false, false
 		})
-		h := g.Resolve(numbered(1), nil)
-		b := kinds(h)
+		h := g.Resolve(seriesLabels(1), nil)
+		b := newMixedBatch(h)
 		b.Epoch = g.Epoch()
 		if err := g.Append(&b); err != nil {
 			t.Fatal(err)
 		}
-		g.end()
-		want := []sinktest.Point{{Series: numbered(1).String(), T: 1, V: 1}}
+		g.close()
+		want := []sinktest.Point{{Series: seriesLabels(1).String(), T: 1, V: 1}}
 		if got := g.rcv.points(); len(got) != 1 || got[0] != want[0] {
 			t.Errorf("arrived: %+v; want %+v", got, want)
 		}
@@ -348,11 +348,11 @@ func TestUnwantedKindsAreDroppedAndCounted(t *testing.T) {
 
 // What a version of the protocol has no room for is counted, and no request is made
 // of nothing.
-func TestWhatAVersionHasNoRoomForIsDroppedAndCounted(t *testing.T) {
+func TestItemsUnsupportedByVersionAreDroppedAndCounted(t *testing.T) {
 	f := func(message string, b telemetry.Batch, dropped func(*metrics) *prometheus.CounterVec, reason string) {
 		synctest.Test(t, func(t *testing.T) {
 			g := newRig(t, func(c *Config) { c.Endpoints[0].Message, c.Endpoints[0].Metadata.Send = message, false })
-			h := g.Resolve(numbered(1), nil)
+			h := g.Resolve(seriesLabels(1), nil)
 			b.Epoch = g.Epoch()
 			for i := range b.Histograms {
 				b.Histograms[i].Handle = h
@@ -363,9 +363,9 @@ func TestWhatAVersionHasNoRoomForIsDroppedAndCounted(t *testing.T) {
 			if err := g.Append(&b); err != nil {
 				t.Fatal(err)
 			}
-			g.end()
-			if n := valueOf(dropped(g.endpoint().metrics).WithLabelValues(reason)); n != 1 || len(g.rcv.seen()) != 0 {
-				t.Errorf("%s: %v counted as %s, %d requests", message, n, reason, len(g.rcv.seen()))
+			g.close()
+			if n := valueOf(dropped(g.endpoint().metrics).WithLabelValues(reason)); n != 1 || len(g.rcv.listRequests()) != 0 {
+				t.Errorf("%s: %v counted as %s, %d requests", message, n, reason, len(g.rcv.listRequests()))
 			}
 		})
 	}
@@ -376,12 +376,12 @@ func TestWhatAVersionHasNoRoomForIsDroppedAndCounted(t *testing.T) {
 		func(m *metrics) *prometheus.CounterVec { return m.droppedExemplars }, "without_sample")
 }
 
-func TestHealthTellsWhatIsWrong(t *testing.T) {
+func TestHealthReportsReceiverError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
 		began := time.Now()
-		g.rcv.answers(answering(500))
-		g.tick(1, 0, 1)
+		g.rcv.setHandler(respondWith(500))
+		g.appendSamples(1, 0, 1)
 		time.Sleep(30 * time.Second)
 		if since, _ := g.Health(); !since.Equal(began) {
 			t.Errorf("well since %s; want since the start, %s", since, began)
@@ -396,19 +396,19 @@ func TestHealthTellsWhatIsWrong(t *testing.T) {
 		if since, _ := g.Health(); since.Sub(began) > time.Second {
 			t.Errorf("unwell since %s; want since the first failure, %s", since, began)
 		}
-		mended := time.Now()
-		g.rcv.answers(nil)
+		fixed := time.Now()
+		g.rcv.setHandler(nil)
 		time.Sleep(10 * time.Second)
-		if since, err := g.Health(); err != nil || since.Before(mended) {
-			t.Errorf("after it was mended: %v, since %s; it was mended at %s", err, since, mended)
+		if since, err := g.Health(); err != nil || since.Before(fixed) {
+			t.Errorf("after it was mended: %v, since %s; it was mended at %s", err, since, fixed)
 		}
-		g.end()
+		g.close()
 	})
 }
 
 // A receiver that fails, and then answers but refuses: both are trouble, and
 // health says which it is.
-func TestHealthTellsRefusalFromFailure(t *testing.T) {
+func TestHealthDistinguishesRejectionFromFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
 		status := func(failing, refused bool) {
@@ -419,14 +419,14 @@ func TestHealthTellsRefusalFromFailure(t *testing.T) {
 		}
 		send := func(from, to int) {
 			for n := from; n < to; n++ {
-				g.tick(1, n, 1)
+				g.appendSamples(1, n, 1)
 				time.Sleep(5 * time.Second)
 			}
 		}
-		g.rcv.answers(answering(500))
+		g.rcv.setHandler(respondWith(500))
 		send(0, 3)
 		status(true, false)
-		g.rcv.answers(answering(400))
+		g.rcv.setHandler(respondWith(400))
 		send(3, 20)
 		status(true, true)
 		if _, err := g.Health(); err == nil || !strings.Contains(err.Error(), "rejects samples") {
@@ -435,13 +435,13 @@ func TestHealthTellsRefusalFromFailure(t *testing.T) {
 		if n := g.endpoint().Main().Failures(); n != 0 {
 			t.Errorf("%d failures, though the receiver answers", n)
 		}
-		g.rcv.answers(nil)
+		g.rcv.setHandler(nil)
 		send(20, 34) // a series that was always refused is asked for once a minute
 		status(false, false)
 		if _, err := g.Health(); err != nil {
 			t.Errorf("health when all is taken: %v", err)
 		}
-		g.end()
+		g.close()
 	})
 }
 
@@ -450,31 +450,31 @@ func TestHealthTellsRefusalFromFailure(t *testing.T) {
 func TestRedirectThatDropsTheBodyIsNotSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Endpoints[0].HTTP.FollowRedirects = true })
-		g.rcv.answers(func(w http.ResponseWriter, r request) bool {
+		g.rcv.setHandler(func(w http.ResponseWriter, r request) bool {
 			w.Header().Set("Location", "/login")
 			w.WriteHeader(http.StatusFound)
 			return false
 		})
-		g.tick(1, 0, 1)
+		g.appendSamples(1, 0, 1)
 		time.Sleep(2 * time.Minute)
 		if _, err := g.Health(); err == nil || !strings.Contains(err.Error(), "/login") {
 			t.Errorf("health: %v; want where the redirect leads", err)
 		}
-		g.rcv.answers(nil)
+		g.rcv.setHandler(nil)
 		time.Sleep(time.Minute)
-		g.end()
-		inOrder(t, g.rcv.points(), 1, 1)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 1, 1)
 	})
 }
 
 // Two collectors on one storage path: the second says so and waits.
-func TestLogOfAnotherProcessIsWaitedFor(t *testing.T) {
+func TestWriterWaitsForLockedQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
 		first := g.stop
 		synctest.Wait()
 		g.start()
-		g.tick(1, 0, 1)
+		g.appendSamples(1, 0, 1)
 		time.Sleep(10 * time.Second)
 		if _, err := g.Health(); err == nil || !strings.Contains(err.Error(), "in use by another process") {
 			t.Errorf("health: %v; want that the log is in use", err)
@@ -484,13 +484,13 @@ func TestLogOfAnotherProcessIsWaitedFor(t *testing.T) {
 		if _, err := g.Health(); err != nil {
 			t.Errorf("health after the first has gone: %v", err)
 		}
-		g.end()
-		inOrder(t, g.rcv.points(), 1, 1)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 1, 1)
 	})
 }
 
-// kinds is a batch with one sample of every kind.
-func kinds(h telemetry.Handle) telemetry.Batch {
+// newMixedBatch is a batch with one sample of every kind.
+func newMixedBatch(h telemetry.Handle) telemetry.Batch {
 	return telemetry.Batch{
 		Samples:    []telemetry.Sample{{Handle: h, T: 1, V: 1}},
 		Histograms: []telemetry.HistogramSample{{Handle: h, T: 1, H: &histogram.Histogram{}}, {Handle: h, T: 1, FH: &histogram.FloatHistogram{}}},

@@ -13,24 +13,24 @@ import (
 // methods need the tables of st locked for reading, and the lock of the endpoint
 // if they fill its blocks.
 type encoder struct {
-	e       *endpoint
-	st      *state
-	set     *Endpoint
-	blocks  *blockSet
-	lane    int
-	kind    uint8       // of the blocks
-	variant int         // of the endpoint in the current generation
-	known   bool        // the endpoint is in the current generation
-	block   *wire.Block // being filled; nil: none yet
-	before  int         // size of block when the encoder began with it
+	e         *endpoint
+	st        *state
+	cfg       *Endpoint
+	blocks    *blockSet
+	lane      int
+	kind      uint8       // of the blocks
+	variant   int         // of the endpoint in the current generation
+	known     bool        // the endpoint is in the current generation
+	block     *wire.Block // being filled; nil: none yet
+	startSize int         // size of block when the encoder began with it
 
 	uncounted bool // omitted items are not counted, because the batch is a copy
 }
 
 // newEncoder returns an encoder for one batch.
-func newEncoder(e *endpoint, st *state, set *Endpoint, lane int) encoder {
-	c := encoder{e: e, st: st, set: set, blocks: &e.blocks, lane: lane, kind: e.kind()}
-	c.variant, c.known = st.current.of[e]
+func newEncoder(e *endpoint, st *state, cfg *Endpoint, lane int) encoder {
+	c := encoder{e: e, st: st, cfg: cfg, blocks: &e.blocks, lane: lane, kind: e.recordKind()}
+	c.variant, c.known = st.current.endpointVariant[e]
 	return c
 }
 
@@ -40,14 +40,14 @@ func (c *encoder) addLocked(b *telemetry.Batch) {
 	if c.kind != wire.KindWrite2 {
 		starts = nil // it has no room for them
 	}
-	exemplars := c.exemplarsOf(b)
-	with := annotationsOf(exemplars, c.kind)
+	exemplars := c.selectExemplars(b)
+	attached := groupExemplars(exemplars, c.kind)
 	for i := 0; i < len(b.Samples); {
 		until := len(b.Samples)
 		if len(starts) > 0 {
 			until = min(until, max(i, starts[0].Index))
 		}
-		if n := with.first(b.Samples[i:until]); n >= 0 {
+		if n := attached.findFirstSample(b.Samples[i:until]); n >= 0 {
 			until = i + n
 		}
 		if i < until {
@@ -60,18 +60,18 @@ func (c *encoder) addLocked(b *telemetry.Batch) {
 		if len(starts) > 0 && starts[0].Index <= i {
 			start, starts = starts[0].T, starts[1:]
 		}
-		c.addSampleLocked(b.Samples[i], start, with.take(b.Samples[i].Handle))
+		c.addSampleLocked(b.Samples[i], start, attached.pop(b.Samples[i].Handle))
 		i++
 	}
-	c.addHistogramsLocked(b.Histograms, with)
-	c.addExemplarsLocked(exemplars, with, c.orphansOf(b, exemplars))
-	c.settle()
+	c.addHistogramsLocked(b.Histograms, attached)
+	c.addExemplarsLocked(exemplars, attached, c.findOmittedSeries(b, exemplars))
+	c.addPendingBytes()
 }
 
-// exemplarsOf returns the exemplars of b, or counts them as dropped where the
+// selectExemplars returns the exemplars of b, or counts them as dropped where the
 // endpoint wants none.
-func (c *encoder) exemplarsOf(b *telemetry.Batch) []telemetry.ExemplarSample {
-	if c.set.Exemplars {
+func (c *encoder) selectExemplars(b *telemetry.Batch) []telemetry.ExemplarSample {
+	if c.cfg.Exemplars {
 		return b.Exemplars
 	}
 	if !c.uncounted {
@@ -80,32 +80,32 @@ func (c *encoder) exemplarsOf(b *telemetry.Batch) []telemetry.ExemplarSample {
 	return nil
 }
 
-// annotations are exemplars that go with the sample of their series, by series.
-type annotations map[telemetry.Handle][]exemplar.Exemplar
+// seriesExemplars are exemplars that go with the sample of their series, by series.
+type seriesExemplars map[telemetry.Handle][]exemplar.Exemplar
 
-// annotationsOf returns list as 2.0 wants it; nil for 1.0, where each goes by
+// groupExemplars returns list as 2.0 wants it; nil for 1.0, where each goes by
 // itself.
-func annotationsOf(list []telemetry.ExemplarSample, kind uint8) annotations {
+func groupExemplars(list []telemetry.ExemplarSample, kind uint8) seriesExemplars {
 	if len(list) == 0 || kind != wire.KindWrite2 {
 		return nil
 	}
-	of := make(annotations, len(list))
+	bySeries := make(seriesExemplars, len(list))
 	for _, s := range list {
-		of[s.Handle] = append(of[s.Handle], s.Exemplar)
+		bySeries[s.Handle] = append(bySeries[s.Handle], s.Exemplar)
 	}
-	return of
+	return bySeries
 }
 
-// first returns the place of the first sample with exemplars, or less than none.
-func (a annotations) first(list []telemetry.Sample) int {
+// findFirstSample returns the place of the first sample with exemplars, or less than none.
+func (a seriesExemplars) findFirstSample(list []telemetry.Sample) int {
 	if len(a) == 0 {
 		return -1
 	}
 	return slices.IndexFunc(list, func(s telemetry.Sample) bool { return a[s.Handle] != nil })
 }
 
-// take returns the exemplars of a series, once.
-func (a annotations) take(h telemetry.Handle) []exemplar.Exemplar {
+// pop returns the exemplars of a series, once.
+func (a seriesExemplars) pop(h telemetry.Handle) []exemplar.Exemplar {
 	list := a[h]
 	delete(a, h)
 	return list
@@ -115,33 +115,33 @@ func (a annotations) take(h telemetry.Handle) []exemplar.Exemplar {
 // the current generation and a block has room. It returns how many it went
 // through, 0 if the first wants addSampleLocked.
 func (c *encoder) addRunLocked(list []telemetry.Sample) (n int) {
-	if _, ok := c.line(list[0].Handle); !ok || !c.known {
+	if _, ok := c.lookupSeries(list[0].Handle); !ok || !c.known {
 		return 0 // a block is not opened for nothing
 	}
 	g := c.st.current
 	view := wire.View{Table: g.table, ID: g.id, Variant: c.variant}
-	return c.room().AddSamplesLocked(view, list, c.set.Queue.MaxSamples)
+	return c.getOpenBlock().AddSamplesLocked(view, list, c.cfg.Queue.MaxSamples)
 }
 
 // addSampleLocked encodes one sample, if the endpoint takes it.
-func (c *encoder) addSampleLocked(s telemetry.Sample, start int64, with []exemplar.Exemplar) {
-	if l, ok := c.line(s.Handle); ok {
-		c.room().AddSample(l, s, start, with...)
+func (c *encoder) addSampleLocked(s telemetry.Sample, start int64, attached []exemplar.Exemplar) {
+	if l, ok := c.lookupSeries(s.Handle); ok {
+		c.getOpenBlock().AddSample(l, s, start, attached...)
 	}
 }
 
 // addHistogramsLocked encodes native histograms, or counts them as dropped
 // where the endpoint leaves them out.
-func (c *encoder) addHistogramsLocked(list []telemetry.HistogramSample, with annotations) {
+func (c *encoder) addHistogramsLocked(list []telemetry.HistogramSample, attached seriesExemplars) {
 	var off, custom int
 	for _, s := range list {
-		l, ok := c.line(s.Handle)
+		l, ok := c.lookupSeries(s.Handle)
 		if !ok {
 			continue
 		}
-		switch c.omits(s) {
+		switch c.findOmitReason(s) {
 		case "":
-			c.room().AddHistogram(l, s, with.take(s.Handle)...)
+			c.getOpenBlock().AddHistogram(l, s, attached.pop(s.Handle)...)
 		case histogramsOff:
 			off++
 		case customBucketsIn1:
@@ -152,29 +152,29 @@ func (c *encoder) addHistogramsLocked(list []telemetry.HistogramSample, with ann
 	c.countOmitted(customBucketsIn1, custom)
 }
 
-// An omission is why an endpoint leaves out native histograms, as metrics have
+// An omitReason is why an endpoint leaves out native histograms, as metrics have
 // it; empty: it does not.
-type omission string
+type omitReason string
 
 const (
-	histogramsOff    omission = "send_native_histograms"    // is not set
-	customBucketsIn1 omission = "nhcb_in_rw1_not_supported" // 1.0 has no room for bounds of their own
+	histogramsOff    omitReason = "send_native_histograms"    // is not set
+	customBucketsIn1 omitReason = "nhcb_in_rw1_not_supported" // 1.0 has no room for bounds of their own
 )
 
-// remedies say in the log what is left out, and how to have it sent.
-var remedies = map[omission]string{
+// omitWarnings say in the log what is left out, and how to have it sent.
+var omitWarnings = map[omitReason]string{
 	histogramsOff: "native histograms and their exemplars are not sent to this endpoint; " +
 		"to send them, set send_native_histograms = true in its block",
 	customBucketsIn1: "native histograms with custom buckets and their exemplars are not sent to this endpoint, " +
 		"because remote write 1.0 cannot carry them; if the receiver understands 2.0, set protobuf_message = \"" + Message2 + "\" in its block",
 }
 
-// omits returns why the endpoint leaves s out.
-func (c *encoder) omits(s telemetry.HistogramSample) omission {
+// findOmitReason returns why the endpoint leaves s out.
+func (c *encoder) findOmitReason(s telemetry.HistogramSample) omitReason {
 	switch {
-	case !c.set.NativeHistograms:
+	case !c.cfg.NativeHistograms:
 		return histogramsOff
-	case c.kind != wire.KindWrite2 && customBuckets(s):
+	case c.kind != wire.KindWrite2 && hasCustomBuckets(s):
 		return customBucketsIn1
 	}
 	return ""
@@ -183,66 +183,66 @@ func (c *encoder) omits(s telemetry.HistogramSample) omission {
 // countOmitted counts n native histograms as dropped. The first time it also
 // says so in the log: this one line in the life of an endpoint is all that is
 // written with its lock held.
-func (c *encoder) countOmitted(why omission, n int) {
+func (c *encoder) countOmitted(reason omitReason, n int) {
 	if n == 0 || c.uncounted {
 		return
 	}
-	counter := c.e.metrics.droppedHistograms.WithLabelValues(string(why))
-	if valueOf(counter) == 0 {
-		c.e.Logger().Warn(remedies[why])
+	counter := c.e.metrics.droppedHistograms.WithLabelValues(string(reason))
+	if readCounter(counter) == 0 {
+		c.e.Logger().Warn(omitWarnings[reason])
 	}
 	counter.Add(float64(n))
 }
 
-// customBuckets reports whether the bounds of s are its own, not those of a schema.
-func customBuckets(s telemetry.HistogramSample) bool {
+// hasCustomBuckets reports whether the bounds of s are its own, not those of a schema.
+func hasCustomBuckets(s telemetry.HistogramSample) bool {
 	return s.H != nil && s.H.UsesCustomBuckets() || s.FH != nil && s.FH.UsesCustomBuckets()
 }
 
-// orphansOf returns the series of b of which the endpoint is sent no sample,
+// findOmittedSeries returns the series of b of which the endpoint is sent no sample,
 // because it leaves out their native histograms. Their exemplars are left out,
 // too: a receiver refuses those of a series that it does not know.
-func (c *encoder) orphansOf(b *telemetry.Batch, exemplars []telemetry.ExemplarSample) map[telemetry.Handle]omission {
+func (c *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.ExemplarSample) map[telemetry.Handle]omitReason {
 	if len(exemplars) == 0 {
 		return nil
 	}
-	var orphans map[telemetry.Handle]omission
+	var omitted map[telemetry.Handle]omitReason
 	for _, s := range b.Histograms {
-		if why := c.omits(s); why != "" {
-			if orphans == nil {
-				orphans = map[telemetry.Handle]omission{}
+		if reason := c.findOmitReason(s); reason != "" {
+			if omitted == nil {
+				omitted = map[telemetry.Handle]omitReason{}
 			}
-			orphans[s.Handle] = why
+			omitted[s.Handle] = reason
 		}
 	}
-	if orphans == nil {
+	if omitted == nil {
 		return nil
 	}
 	for _, s := range b.Histograms {
-		if c.omits(s) == "" {
-			delete(orphans, s.Handle)
+		if c.findOmitReason(s) == "" {
+			delete(omitted, s.Handle)
 		}
 	}
 	for _, s := range b.Samples {
-		delete(orphans, s.Handle)
+		delete(omitted, s.Handle)
 	}
-	return orphans
+	return omitted
 }
 
 // addExemplarsLocked encodes the exemplars of list that do not go with a sample,
 // but for those of orphans. In 2.0 those are the ones whose series has none, and
 // there is no room for them.
-func (c *encoder) addExemplarsLocked(list []telemetry.ExemplarSample, with annotations, orphans map[telemetry.Handle]omission) {
+func (c *encoder) addExemplarsLocked(list []telemetry.ExemplarSample, attached seriesExemplars, omitted map[telemetry.Handle]omitReason) {
 	for _, s := range list {
-		l, ok := c.line(s.Handle)
+		l, ok := c.lookupSeries(s.Handle)
 		switch {
-		case !ok || with != nil && with[s.Handle] == nil:
-		case orphans[s.Handle] != "":
-			c.countDroppedExemplar(string(orphans[s.Handle]))
+		case !ok || attached != nil && attached[s.Handle] == nil:
+		case omitted[s.Handle] != "":
+			c.countDroppedExemplar(string(omitted[s.Handle]))
 		case c.kind == wire.KindWrite2:
 			c.countDroppedExemplar("without_sample")
 		default:
-			c.room().AddExemplar(l, s.Exemplar)
+			c.getOpenBlock().AddExemplar(l, s.Exemplar)
 		}
 	}
 }
@@ -253,33 +253,33 @@ func (c *encoder) countDroppedExemplar(reason string) {
 	}
 }
 
-// room returns a block that takes one more item.
-func (c *encoder) room() *wire.Block {
-	if c.block == nil || c.block.Items() >= c.set.Queue.MaxSamples {
-		c.settle()
-		c.block = c.blocks.findRoom(c.kind, c.lane, c.set.Queue.MaxSamples)
-		c.before = c.block.Size()
+// getOpenBlock returns a block that takes one more item.
+func (c *encoder) getOpenBlock() *wire.Block {
+	if c.block == nil || c.block.Items() >= c.cfg.Queue.MaxSamples {
+		c.addPendingBytes()
+		c.block = c.blocks.getOpenBlock(c.kind, c.lane, c.cfg.Queue.MaxSamples)
+		c.startSize = c.block.Size()
 	}
 	return c.block
 }
 
-// settle accounts for what was written into the block.
-func (c *encoder) settle() {
+// addPendingBytes accounts for what was written into the block.
+func (c *encoder) addPendingBytes() {
 	if c.block != nil {
-		c.blocks.pending += c.block.Size() - c.before
-		c.before = c.block.Size()
+		c.blocks.pending += c.block.Size() - c.startSize
+		c.startSize = c.block.Size()
 	}
 }
 
-// line returns the series of h at this endpoint, or false if it has none.
-func (c *encoder) line(h telemetry.Handle) (wire.Line, bool) {
+// lookupSeries returns the series of h at this endpoint, or false if it has none.
+func (c *encoder) lookupSeries(h telemetry.Handle) (wire.Line, bool) {
 	g, variant, known := c.st.current, c.variant, c.known
 	n, ours := g.id.Index(h)
 	if !ours {
-		if g, n = c.st.generation(h); g == nil {
+		if g, n = c.st.findGeneration(h); g == nil {
 			return wire.Line{}, false
 		}
-		variant, known = g.of[c.e]
+		variant, known = g.endpointVariant[c.e]
 	}
 	if !known {
 		return wire.Line{}, false

@@ -28,9 +28,9 @@ func newCustom() *histogram.FloatHistogram {
 // An exemplar is sent where a sample of its series is, and nowhere else: the
 // endpoint that leaves out a native histogram leaves out its exemplars, counted
 // under the same reason, and says so once.
-func TestExemplarsGoWhereTheirSeriesGoes(t *testing.T) {
+func TestExemplarsAreOmittedWithTheirSeries(t *testing.T) {
 	const classic, exponential, custom, both = 1, 2, 3, 4 // series
-	f := func(message string, native bool, want []int, dropped map[string]float64, told string) {
+	f := func(message string, native bool, want []int, dropped map[string]float64, wantLog string) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			var log bytes.Buffer
@@ -41,7 +41,7 @@ func TestExemplarsGoWhereTheirSeriesGoes(t *testing.T) {
 			for at := range int64(2) {
 				b := telemetry.Batch{Epoch: g.Epoch()}
 				for i := classic; i <= both; i++ {
-					h := g.Resolve(numbered(i), nil)
+					h := g.Resolve(seriesLabels(i), nil)
 					if i == classic || i == both {
 						b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: at})
 					}
@@ -57,7 +57,7 @@ func TestExemplarsGoWhereTheirSeriesGoes(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			g.end()
+			g.close()
 			sampled, annotated := map[string]bool{}, map[string]bool{}
 			for _, p := range g.rcv.points() {
 				if p.Exemplar != "" {
@@ -68,7 +68,7 @@ func TestExemplarsGoWhereTheirSeriesGoes(t *testing.T) {
 			}
 			wanted := map[string]bool{}
 			for _, i := range want {
-				wanted[numbered(i).String()] = true
+				wanted[seriesLabels(i).String()] = true
 			}
 			if diff := cmp.Diff(wanted, annotated); diff != "" {
 				t.Errorf("%s, %v: exemplars arrived of other series than wanted:\n%s", message, native, diff)
@@ -81,8 +81,8 @@ func TestExemplarsGoWhereTheirSeriesGoes(t *testing.T) {
 					t.Errorf("%s, %v: %v exemplars counted as %s; want %v", message, native, got, reason, n)
 				}
 			}
-			if n := strings.Count(log.String(), "not sent to this endpoint"); told == "" && n != 0 || told != "" && (n != 1 || !strings.Contains(log.String(), told)) {
-				t.Errorf("%s, %v: the log says it %d times, with %q wanted:\n%s", message, native, n, told, &log)
+			if n := strings.Count(log.String(), "not sent to this endpoint"); wantLog == "" && n != 0 || wantLog != "" && (n != 1 || !strings.Contains(log.String(), wantLog)) {
+				t.Errorf("%s, %v: the log says it %d times, with %q wanted:\n%s", message, native, n, wantLog, &log)
 			}
 		})
 	}
@@ -94,7 +94,7 @@ func TestExemplarsGoWhereTheirSeriesGoes(t *testing.T) {
 
 // What the rules drop is not counted as left out for another reason, and nobody
 // is told to have it sent.
-func TestHistogramsThatRulesDropAreNotCountedAsLeftOut(t *testing.T) {
+func TestHistogramsDroppedByRulesAreNotCountedAsOmitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		g := newRig(t, func(c *Config) {
@@ -102,12 +102,12 @@ func TestHistogramsThatRulesDropAreNotCountedAsLeftOut(t *testing.T) {
 			c.Endpoints[0].Rules = dropRule("job", "test")
 			c.Log = slog.New(slog.NewTextHandler(&log, nil))
 		})
-		b := kinds(g.Resolve(numbered(1), nil))
+		b := newMixedBatch(g.Resolve(seriesLabels(1), nil))
 		b.Epoch = g.Epoch()
 		if err := g.Append(&b); err != nil {
 			t.Fatal(err)
 		}
-		g.end()
+		g.close()
 		if n := valueOf(g.endpoint().metrics.skippedHistograms); n != 0 || strings.Contains(log.String(), "not sent") {
 			t.Errorf("%v histograms counted; log:\n%s", n, &log)
 		}

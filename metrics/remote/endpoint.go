@@ -29,19 +29,19 @@ import (
 // kilobytes.
 type endpoint struct {
 	*writer.Endpoint
-	key      string
-	config   atomic.Pointer[Endpoint]
-	metrics  *metrics
-	version  version
-	families func() []telemetry.Metadata
+	key          string
+	config       atomic.Pointer[Endpoint]
+	metrics      *metrics
+	version      versionState
+	listMetadata func() []telemetry.Metadata
 
-	kick     chan struct{} // signal: there is something to commit
-	full     chan struct{} // signal: there is enough to commit at once
-	distrust atomic.Bool   // an audit has found something, and it was said
+	dataPending chan struct{} // signal: there is something to commit
+	commitNow   chan struct{} // signal: there is enough to commit at once
+	auditFailed atomic.Bool   // an audit has found something, and it was said
 
-	committing chan struct{} // holds one token: who has it commits
-	work       work          // of who has the token
-	commits    commitTimes
+	commitToken chan struct{} // holds one token: who has it commits
+	commitBuf   commitBuffer  // of who has the token
+	commits     commitTimes
 
 	mu      sync.Mutex
 	blocks  blockSet
@@ -61,13 +61,13 @@ var errBusy = errors.New("too many samples wait for the disk")
 // newEndpoint returns an endpoint that accepts samples and does not send yet.
 func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 	e := &endpoint{
-		Endpoint:   shared,
-		key:        c.place().Key(),
-		families:   w.families,
-		kick:       make(chan struct{}, 1),
-		full:       make(chan struct{}, 1),
-		committing: make(chan struct{}, 1),
-		blocks:     newBlockSet(c.Queue.MinLanes, auditEvery),
+		Endpoint:     shared,
+		key:          c.toPlace().Key(),
+		listMetadata: w.listMetadata,
+		dataPending:  make(chan struct{}, 1),
+		commitNow:    make(chan struct{}, 1),
+		commitToken:  make(chan struct{}, 1),
+		blocks:       newBlockSet(c.Queue.MinLanes, auditEvery),
 	}
 	e.config.Store(&c)
 	e.metrics = newMetrics(e)
@@ -78,7 +78,7 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 func buildSettings(c Endpoint) writer.Settings {
 	q := c.Queue
 	return writer.Settings{
-		Place: c.place(),
+		Place: c.toPlace(),
 		Delivery: deliver.Settings{
 			Capacity: q.Capacity, MaxItems: q.MaxSamples, MinBackoff: q.MinBackoff, MaxBackoff: q.MaxBackoff, MaxAge: q.SampleMaxAge,
 		},
@@ -98,8 +98,8 @@ func (e *endpoint) Protocol() writer.Protocol {
 
 // Configure implements writer.Handler.
 func (e *endpoint) Configure(c Endpoint) {
-	if old := e.config.Swap(&c); !equalButForRules(*old, c) {
-		e.version.forget()
+	if old := e.config.Swap(&c); !equalIgnoringRules(*old, c) {
+		e.version.reset()
 	}
 	e.setLanes(max(c.Queue.MinLanes, min(e.laneCount(), c.Queue.MaxLanes)))
 }
@@ -119,9 +119,9 @@ func (e *endpoint) setLanes(n int) {
 	e.blocks.setLanes(n)
 }
 
-// append encodes b. The tables of st are locked for reading.
-func (e *endpoint) append(st *state, b *telemetry.Batch) error {
-	set := e.config.Load()
+// appendBatch encodes b. The tables of st are locked for reading.
+func (e *endpoint) appendBatch(st *state, b *telemetry.Batch) error {
+	cfg := e.config.Load()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
@@ -132,19 +132,19 @@ func (e *endpoint) append(st *state, b *telemetry.Batch) error {
 		return errBusy
 	}
 	before := e.blocks.pending
-	enc := newEncoder(e, st, set, int(b.Key%uint64(len(e.blocks.open))))
+	enc := newEncoder(e, st, cfg, int(b.Key%uint64(len(e.blocks.open))))
 	enc.addLocked(b)
 	if before == 0 && e.blocks.pending > 0 {
-		signal(e.kick)
+		notify(e.dataPending)
 	}
 	if len(e.blocks.sealed) >= maxSealed {
-		signal(e.full)
+		notify(e.commitNow)
 	}
 	return nil
 }
 
-// signal wakes the other side, at the latest when it looks again.
-func signal(c chan struct{}) {
+// notify wakes the other side, at the latest when it looks again.
+func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

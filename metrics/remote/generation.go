@@ -13,22 +13,22 @@ import (
 // as long as handles into it are held, because their staleness markers must
 // bear the labels that their samples had.
 type generation struct {
-	id       telemetry.SinkID
-	external labels.Labels
-	variants [][]*relabel.Config // distinct lists of rules
-	variant  map[string]int      // rulesKey -> index into variants
-	of       map[*endpoint]int   // the variant of each endpoint
-	table    *wire.Table
+	id              telemetry.SinkID
+	external        labels.Labels
+	variants        [][]*relabel.Config // distinct lists of rules
+	variant         map[string]int      // rulesKey -> index into variants
+	endpointVariant map[*endpoint]int   // the variant of each endpoint
+	table           *wire.Table
 }
 
 // newGeneration returns the generation that the settings of endpoints ask for,
 // without any series.
 func newGeneration(external labels.Labels, endpoints []*endpoint) *generation {
 	g := &generation{
-		id:       telemetry.NewSinkID(),
-		external: external,
-		variant:  map[string]int{},
-		of:       map[*endpoint]int{},
+		id:              telemetry.NewSinkID(),
+		external:        external,
+		variant:         map[string]int{},
+		endpointVariant: map[*endpoint]int{},
 	}
 	for _, e := range endpoints {
 		rules := e.config.Load().Rules
@@ -39,19 +39,19 @@ func newGeneration(external labels.Labels, endpoints []*endpoint) *generation {
 			g.variant[key] = v
 			g.variants = append(g.variants, rules)
 		}
-		g.of[e] = v
+		g.endpointVariant[e] = v
 	}
 	g.table = wire.NewTable(len(g.variants))
 	return g
 }
 
-// serves reports whether g is what newGeneration would return for these.
-func (g *generation) serves(external labels.Labels, endpoints []*endpoint) bool {
-	if !labels.Equal(g.external, external) || len(g.of) != len(endpoints) {
+// matchesConfig reports whether g is what newGeneration would return for these.
+func (g *generation) matchesConfig(external labels.Labels, endpoints []*endpoint) bool {
+	if !labels.Equal(g.external, external) || len(g.endpointVariant) != len(endpoints) {
 		return false
 	}
 	for _, e := range endpoints {
-		v, known := g.of[e]
+		v, known := g.endpointVariant[e]
 		if !known || rulesKey(g.variants[v]) != rulesKey(e.config.Load().Rules) {
 			return false
 		}
@@ -59,11 +59,11 @@ func (g *generation) serves(external labels.Labels, endpoints []*endpoint) bool 
 	return true
 }
 
-// apply returns the labels that a series has at each variant; those of a
+// applyRules returns the labels that a series has at each variant; those of a
 // series that the rules drop are empty.
-func (g *generation) apply(lset telemetry.Labels) []telemetry.Labels {
+func (g *generation) applyRules(lset telemetry.Labels) []telemetry.Labels {
 	out := make([]telemetry.Labels, len(g.variants))
-	base := withExternal(lset, g.external)
+	base := addExternalLabels(lset, g.external)
 	for i, rules := range g.variants {
 		out[i] = base
 		if len(rules) == 0 {
@@ -79,8 +79,8 @@ func (g *generation) apply(lset telemetry.Labels) []telemetry.Labels {
 	return out
 }
 
-// withExternal adds the labels that lset lacks.
-func withExternal(lset, external labels.Labels) labels.Labels {
+// addExternalLabels adds the labels that lset lacks.
+func addExternalLabels(lset, external labels.Labels) labels.Labels {
 	if external.IsEmpty() {
 		return lset
 	}
@@ -93,9 +93,9 @@ func withExternal(lset, external labels.Labels) labels.Labels {
 	return b.Labels()
 }
 
-// resolve returns the handle of a series, and whether it is a new one.
-func (g *generation) resolve(lset telemetry.Labels, md *telemetry.Metadata) (h telemetry.Handle, created bool) {
-	n, created, ok := g.table.Resolve(g.apply(lset), md)
+// resolveSeries returns the handle of a series, and whether it is a new one.
+func (g *generation) resolveSeries(lset telemetry.Labels, md *telemetry.Metadata) (h telemetry.Handle, created bool) {
+	n, created, ok := g.table.Resolve(g.applyRules(lset), md)
 	if !ok {
 		return telemetry.Dropped, false
 	}

@@ -16,25 +16,25 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A trial is a rig before a model of a real receiver.
-type trial struct {
+// A modelRig is a rig before a model of a real receiver.
+type modelRig struct {
 	*rig
-	m     *receivers.Receiver
-	every time.Duration // between scrapes
+	model    *receivers.Receiver
+	interval time.Duration // between scrapes
 }
 
 // scrape appends the series 0 to n-1 as of now, and waits for the next time.
-func (r *trial) scrape(times, n int) {
+func (r *modelRig) scrape(times, n int) {
 	for range times {
-		r.tickMany(1, int(time.Now().UnixMilli()), n)
-		time.Sleep(r.every)
+		r.appendMany(1, int(time.Now().UnixMilli()), n)
+		time.Sleep(r.interval)
 	}
 }
 
-// each runs f for every kind of receiver and both versions of the protocol; with
+// forEachReceiver runs f for every kind of receiver and both versions of the protocol; with
 // -short, once for each version. It fails if a sample is missing in the end that the
 // receiver would have accepted.
-func each(t *testing.T, c receivers.Config, f func(t *testing.T, r *trial)) {
+func forEachReceiver(t *testing.T, c receivers.Config, f func(t *testing.T, r *modelRig)) {
 	for i, kind := range receivers.Kinds {
 		for version, message := range []string{Message1, Message2} {
 			if testing.Short() && i != version {
@@ -44,12 +44,12 @@ func each(t *testing.T, c receivers.Config, f func(t *testing.T, r *trial)) {
 				synctest.Test(t, func(t *testing.T) {
 					c := c
 					c.Kind = kind
-					r := &trial{m: receivers.New(c), every: 15 * time.Second}
+					r := &modelRig{model: receivers.New(c), interval: 15 * time.Second}
 					r.rig = newRig(t, func(c *Config) { c.Endpoints[0].Message = message })
-					r.rcv.answers(func(w http.ResponseWriter, q request) bool { return r.m.Answer(w, q.header, q.points) })
+					r.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return r.model.Answer(w, q.header, q.points) })
 					f(t, r)
-					r.end()
-					if list := r.m.Missing(); len(list) > 0 {
+					r.close()
+					if list := r.model.Missing(); len(list) > 0 {
 						t.Errorf("%d samples are missing, the first is %+v", len(list), list[0])
 					}
 					if n := valueOf(r.endpoint().metrics.refused.WithLabelValues(unaskedReason)); n != 0 {
@@ -63,12 +63,12 @@ func each(t *testing.T, c receivers.Config, f func(t *testing.T, r *trial)) {
 
 // checkOnlyRejectedSeriesWait checks that the main queue is current, and that the lag shows the
 // samples in the side queue.
-func (r *trial) checkOnlyRejectedSeriesWait() {
+func (r *modelRig) checkOnlyRejectedSeriesWait() {
 	r.t.Helper()
 	if oldest := r.endpoint().Main().Stats().OldestTime; oldest != 0 && time.Since(time.UnixMilli(oldest)) > 20*time.Second {
 		r.t.Errorf("the main queue has a sample of %s ago", time.Since(time.UnixMilli(oldest)))
 	}
-	if s := r.Status()[0]; s.Apart > 0 && s.Lag < r.every {
+	if s := r.Status()[0]; s.Apart > 0 && s.Lag < r.interval {
 		r.t.Errorf("%d samples of rejected series wait, but the lag is %s", s.Apart, s.Lag)
 	}
 }
@@ -77,7 +77,7 @@ func (r *trial) checkOnlyRejectedSeriesWait() {
 func isOneOf(numbers ...int) func(string) bool {
 	return func(series string) bool {
 		for _, n := range numbers {
-			if series == numbered(n).String() {
+			if series == seriesLabels(n).String() {
 				return true
 			}
 		}
@@ -88,48 +88,48 @@ func isOneOf(numbers ...int) func(string) bool {
 // everyTenth is a tenth of the series.
 func everyTenth(series string) bool { return strings.HasSuffix(series, `7"}`) }
 
-func TestALostAnswerCostsNothing(t *testing.T) {
-	each(t, receivers.Config{}, func(t *testing.T, r *trial) {
+func TestLostResponseLosesNoSamples(t *testing.T) {
+	forEachReceiver(t, receivers.Config{}, func(t *testing.T, r *modelRig) {
 		r.scrape(2, 50)
-		r.m.SetFault(receivers.Fault{Status: 503})
+		r.model.SetFault(receivers.Fault{Status: 503})
 		r.scrape(80, 50)
-		r.m.SetFault(receivers.Fault{Status: 502, Lost: true, Every: 2})
+		r.model.SetFault(receivers.Fault{Status: 502, Lost: true, Every: 2})
 		r.scrape(4, 50)
-		r.m.SetFault(receivers.Fault{})
+		r.model.SetFault(receivers.Fault{})
 		r.scrape(4, 50)
 	})
 }
 
-func TestAnOutageLongerThanTheWindowCostsOnlyWhatIsTooOld(t *testing.T) {
-	each(t, receivers.Config{Window: 20 * time.Minute, Busy: true}, func(t *testing.T, r *trial) {
+func TestOutageBeyondWindowLosesOnlyTooOldSamples(t *testing.T) {
+	forEachReceiver(t, receivers.Config{Window: 20 * time.Minute, Busy: true}, func(t *testing.T, r *modelRig) {
 		r.scrape(2, 50)
-		r.m.SetFault(receivers.Fault{Status: 503})
+		r.model.SetFault(receivers.Fault{Status: 503})
 		r.scrape(4*90, 50)
-		r.m.SetFault(receivers.Fault{})
-		before := len(r.rcv.seen())
+		r.model.SetFault(receivers.Fault{})
+		before := len(r.rcv.listRequests())
 		r.scrape(4, 50)
-		if n := len(r.rcv.seen()) - before; n > 1500 {
+		if n := len(r.rcv.listRequests()) - before; n > 1500 {
 			t.Errorf("%d requests for 360 scrapes", n)
 		}
 	})
 }
 
-func TestALateExemplarCostsNoSample(t *testing.T) {
-	each(t, receivers.Config{}, func(t *testing.T, r *trial) {
+func TestLateExemplarLosesNoSamples(t *testing.T) {
+	forEachReceiver(t, receivers.Config{}, func(t *testing.T, r *modelRig) {
 		for range 20 {
 			now := time.Now().UnixMilli()
 			b := telemetry.Batch{Key: 1, Epoch: r.Epoch()}
 			for i := range 10 {
-				b.Samples = append(b.Samples, telemetry.Sample{Handle: r.Resolve(numbered(i), nil), T: now, V: 1})
+				b.Samples = append(b.Samples, telemetry.Sample{Handle: r.Resolve(seriesLabels(i), nil), T: now, V: 1})
 			}
 			for _, late := range []int64{0, 5000} {
-				b.Exemplars = append(b.Exemplars, telemetry.ExemplarSample{Handle: r.Resolve(numbered(3), nil),
+				b.Exemplars = append(b.Exemplars, telemetry.ExemplarSample{Handle: r.Resolve(seriesLabels(3), nil),
 					Exemplar: exemplar.Exemplar{Labels: labels.FromStrings("trace_id", "a"), Value: float64(late), Ts: now - late, HasTs: true}})
 			}
 			if err := r.Append(&b); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(r.every)
+			time.Sleep(r.interval)
 		}
 	})
 }
@@ -138,25 +138,25 @@ func TestALateExemplarCostsNoSample(t *testing.T) {
 // other series are written once. A rejection that a second writer may have caused can end at any
 // scrape, for any series. So it costs one more request for each scrape, and one for every second
 // series if the receiver rejects requests whole.
-func TestSeriesThatAreAlwaysRefusedDoNotHoldUpTheOthers(t *testing.T) {
+func TestPermanentlyRejectedSeriesDoNotDelayOthers(t *testing.T) {
 	const scrapes = 36
 	f := func(cause receivers.Cause, maxRequests int) {
 		t.Run(string(cause), func(t *testing.T) {
-			each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth, Cause: cause}}}, func(t *testing.T, r *trial) {
+			forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth, Cause: cause}}}, func(t *testing.T, r *modelRig) {
 				r.scrape(4, 600)
-				before, minute := len(r.rcv.seen()), time.Now().UnixMilli()
+				before, minute := len(r.rcv.listRequests()), time.Now().UnixMilli()
 				r.scrape(scrapes, 600)
 				most := maxRequests
 				if cause == receivers.OutOfOrder && strings.HasSuffix(t.Name(), "/prometheus/1.0") {
 					most += scrapes*60/2 + 60 // the first probe of a series takes two
 				}
-				if n := len(r.rcv.seen()) - before; n > most {
+				if n := len(r.rcv.listRequests()) - before; n > most {
 					t.Errorf("%d requests for %d scrapes", n, scrapes)
 				}
 				r.checkOnlyRejectedSeriesWait()
-				good := numbered(0).String()
-				for _, s := range r.m.Samples(good) {
-					if n := r.m.Written(good, s.T); n != 1 && s.T >= minute {
+				good := seriesLabels(0).String()
+				for _, s := range r.model.Samples(good) {
+					if n := r.model.Written(good, s.T); n != 1 && s.T >= minute {
 						t.Errorf("a good sample was written %d times", n)
 					}
 				}
@@ -169,16 +169,16 @@ func TestSeriesThatAreAlwaysRefusedDoNotHoldUpTheOthers(t *testing.T) {
 
 // What was refused for a while arrives once the receiver takes it, together with what
 // came since.
-func TestSeriesThatAreTakenAgainArrive(t *testing.T) {
-	each(t, receivers.Config{}, func(t *testing.T, r *trial) {
+func TestTemporarilyRejectedSeriesArrive(t *testing.T) {
+	forEachReceiver(t, receivers.Config{}, func(t *testing.T, r *modelRig) {
 		r.scrape(4, 100)
-		r.m.Refuse(receivers.Refusal{Series: everyTenth, Cause: receivers.BadLabel, Until: time.Now().Add(20 * time.Minute)})
+		r.model.Refuse(receivers.Refusal{Series: everyTenth, Cause: receivers.BadLabel, Until: time.Now().Add(20 * time.Minute)})
 		r.scrape(100, 100)
 	})
 }
 
-func TestAReceiverWithoutRoomForMoreSeriesTakesThoseThatItHas(t *testing.T) {
-	each(t, receivers.Config{Series: 80}, func(t *testing.T, r *trial) {
+func TestExistingSeriesArriveAtSeriesLimit(t *testing.T) {
+	forEachReceiver(t, receivers.Config{Series: 80}, func(t *testing.T, r *modelRig) {
 		r.scrape(4, 80)
 		r.scrape(40, 100)
 		r.checkOnlyRejectedSeriesWait()
@@ -187,38 +187,38 @@ func TestAReceiverWithoutRoomForMoreSeriesTakesThoseThatItHas(t *testing.T) {
 
 // One series makes the receiver answer 500. The others arrive; in an outage of
 // everything there is one request after each pause all the same.
-func TestASeriesThatMakesTheReceiverFailCostsItself(t *testing.T) {
-	each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: isOneOf(33), Cause: receivers.Crash}}}, func(t *testing.T, r *trial) {
+func TestSeriesCausing500DoesNotBlockOthers(t *testing.T) {
+	forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: isOneOf(33), Cause: receivers.Crash}}}, func(t *testing.T, r *modelRig) {
 		r.scrape(40, 100)
 		r.checkOnlyRejectedSeriesWait()
-		r.m.SetFault(receivers.Fault{Status: 500})
+		r.model.SetFault(receivers.Fault{Status: 500})
 		r.scrape(1, 100)
-		before := len(r.rcv.seen())
+		before := len(r.rcv.listRequests())
 		r.scrape(40, 100)
-		if n := len(r.rcv.seen()) - before; n > 250 {
+		if n := len(r.rcv.listRequests()) - before; n > 250 {
 			t.Errorf("%d requests in ten minutes of outage", n)
 		}
-		r.m.SetFault(receivers.Fault{})
+		r.model.SetFault(receivers.Fault{})
 		r.scrape(8, 100)
 	})
 }
 
 // Whatever happens for half an hour, nothing is missing in the end.
-func TestNothingIsMissingAfterAnyFaults(t *testing.T) {
+func TestRandomFaultsLoseNoSamples(t *testing.T) {
 	seeds := long.Pick[uint64](2, 10)
 	if testing.Short() {
 		seeds = 1
 	}
 	for seed := range seeds {
-		each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth}}}, func(t *testing.T, r *trial) {
+		forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth}}}, func(t *testing.T, r *modelRig) {
 			t.Logf("seed %d", seed)
 			for _, step := range receivers.Script(seed, 30*time.Minute) {
-				r.m.SetFault(step.Fault)
+				r.model.SetFault(step.Fault)
 				for end := time.Now().Add(step.For); time.Now().Before(end); {
 					r.scrape(1, 60)
 				}
 			}
-			r.m.SetFault(receivers.Fault{})
+			r.model.SetFault(receivers.Fault{})
 			r.scrape(10, 60)
 		})
 	}
@@ -226,28 +226,28 @@ func TestNothingIsMissingAfterAnyFaults(t *testing.T) {
 
 // Some series are rejected for a while, beside others that always are. The receiver would accept
 // their old samples again afterwards, so nothing after the end of a rejection may be missing.
-func TestNothingIsMissingAfterRejectionsThatEndAtAnyTime(t *testing.T) {
+func TestRandomTemporaryRejectionsLoseNoSamples(t *testing.T) {
 	for seed := range long.Pick[uint64](1, 10) {
-		each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth}}}, func(t *testing.T, r *trial) {
+		forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth}}}, func(t *testing.T, r *modelRig) {
 			t.Logf("seed %d", seed)
 			const length = 8 * time.Minute
 			rnd := rand.New(rand.NewPCG(seed, 1))
-			r.every = 5 * time.Second
+			r.interval = 5 * time.Second
 			r.scrape(1, 100)
 			for range 6 {
 				from, first := time.Now().Add(time.Duration(rnd.Int64N(int64(length/2)))), rnd.IntN(90)
-				r.m.Refuse(receivers.Refusal{
+				r.model.Refuse(receivers.Refusal{
 					Series: isOneOf(first, first+2, first+4, first+6), Cause: receivers.OutOfOrder,
 					From: from, Until: from.Add(time.Minute + time.Duration(rnd.Int64N(int64(length/4)))),
 				})
 			}
 			for _, step := range receivers.Script(seed, length) {
-				r.m.SetFault(step.Fault)
+				r.model.SetFault(step.Fault)
 				for end := time.Now().Add(step.For); time.Now().Before(end); {
 					r.scrape(1, 100)
 				}
 			}
-			r.m.SetFault(receivers.Fault{})
+			r.model.SetFault(receivers.Fault{})
 			r.scrape(30, 100)
 		})
 	}

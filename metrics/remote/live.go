@@ -6,16 +6,16 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// showLocked tells those who watch about the samples of a batch, as the first
+// publishLiveLocked tells those who watch about the samples of a batch, as the first
 // endpoint is sent them: with external labels, and after its rules. The tables of
 // st are locked for reading.
-func (w *Writer) showLocked(st *state, b *telemetry.Batch) {
+func (w *Writer) publishLiveLocked(st *state, b *telemetry.Batch) {
 	if len(st.endpoints) == 0 {
 		return
 	}
 	enc := newEncoder(st.endpoints[0], st, st.endpoints[0].config.Load(), 0)
-	say := func(h telemetry.Handle, t int64, value any) {
-		line, ok := enc.line(h)
+	publish := func(h telemetry.Handle, t int64, value any) {
+		line, ok := enc.lookupSeries(h)
 		if !ok {
 			return
 		}
@@ -24,13 +24,13 @@ func (w *Writer) showLocked(st *state, b *telemetry.Batch) {
 		})
 	}
 	for _, s := range b.Samples {
-		say(s.Handle, s.T, s.V)
+		publish(s.Handle, s.T, s.V)
 	}
 	for _, s := range b.Histograms {
 		if s.H != nil {
-			say(s.Handle, s.T, s.H)
+			publish(s.Handle, s.T, s.H)
 		} else {
-			say(s.Handle, s.T, s.FH)
+			publish(s.Handle, s.T, s.FH)
 		}
 	}
 }

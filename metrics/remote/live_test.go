@@ -10,18 +10,18 @@ import (
 )
 
 // Who watches sees samples with the labels that the receiver gets.
-func TestWatchersSeeWhatIsWritten(t *testing.T) {
+func TestLiveFeedShowsWrittenSamples(t *testing.T) {
 	var feed live.Feed
 	var flow live.Flow
 	watched := func(c *Config) {
 		c.Live, c.Flow = &feed, &flow
 		c.ExternalLabels = labels.FromStrings("cluster", "x")
 	}
-	bubble(t, watched, func(g *rig) {
-		g.tick(1, 1, 7)
+	runWithRig(t, watched, func(g *rig) {
+		g.appendSamples(1, 1, 7)
 		w := feed.Watch(1)
 		defer w.Close()
-		g.tick(1, 2, 7)
+		g.appendSamples(1, 2, 7)
 		got, _ := w.Take()
 		want := []string{`sample: ts=2, labels={__name__="m", cluster="x", job="test", n="7"}, value=2`}
 		if diff := cmp.Diff(want, got); diff != "" {

@@ -27,207 +27,207 @@ type metrics struct {
 	skippedExemplars, skippedHistograms                                  prometheus.Counter
 	bytes, metadataBytes                                                 prometheus.Counter
 	duration                                                             prometheus.Histogram
-	highest, highestSent                                                 *highWater
+	highest, highestSent                                                 *maxTimestamp
 	desired                                                              prometheus.Gauge
 	committed                                                            prometheus.Counter
-	refused                                                              *prometheus.CounterVec
+	rejected                                                             *prometheus.CounterVec
 	checked, damaged, torn                                               prometheus.Counter
 }
 
-const storage = "prometheus_remote_storage_"
+const storagePrefix = "prometheus_remote_storage_"
 
 // newMetrics returns the metrics of e, not registered yet.
 func newMetrics(e *endpoint) *metrics {
 	m := &metrics{}
-	m.addFlow()
-	m.addState(e)
-	m.addOwn(e)
+	m.addThroughputMetrics()
+	m.addStateMetrics(e)
+	m.addDivvyMetrics(e)
 	return m
 }
 
-// counter makes a counter that register registers; so do the next ones.
-func (m *metrics) counter(name, help string) prometheus.Counter {
+// addCounter makes a counter that register registers; so do the next ones.
+func (m *metrics) addCounter(name, help string) prometheus.Counter {
 	c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	m.all = append(m.all, c)
 	return c
 }
 
-// counters makes a counter for each reason.
-func (m *metrics) counters(name, help string) *prometheus.CounterVec {
+// addCounterVec makes a counter for each reason.
+func (m *metrics) addCounterVec(name, help string) *prometheus.CounterVec {
 	c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"reason"})
 	m.all = append(m.all, c)
 	return c
 }
 
-// gauge makes a gauge.
-func (m *metrics) gauge(name, help string) prometheus.Gauge {
+// addGauge makes a gauge.
+func (m *metrics) addGauge(name, help string) prometheus.Gauge {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 	m.all = append(m.all, g)
 	return g
 }
 
-// watch makes a gauge that is read when it is scraped.
-func (m *metrics) watch(name, help string, f func() float64) {
+// addGaugeFunc makes a gauge that is read when it is scraped.
+func (m *metrics) addGaugeFunc(name, help string, f func() float64) {
 	m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f))
 }
 
-// count makes a counter that is read when it is scraped.
-func (m *metrics) count(name, help string, f func() float64) {
+// addCounterFunc makes a counter that is read when it is scraped.
+func (m *metrics) addCounterFunc(name, help string, f func() float64) {
 	m.all = append(m.all, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, f))
 }
 
-// addFlow adds what counts samples on their way.
-func (m *metrics) addFlow() {
-	m.samplesIn = m.counter(storage+"samples_in_total", "Samples committed to the log of the endpoint.")
-	m.exemplarsIn = m.counter(storage+"exemplars_in_total", "Exemplars committed to the log of the endpoint.")
-	m.histogramsIn = m.counter(storage+"histograms_in_total", "Native histograms committed to the log of the endpoint.")
-	m.samplesSent = m.counter(storage+"samples_total", "Samples that the receiver took.")
-	m.exemplarsSent = m.counter(storage+"exemplars_total", "Exemplars that the receiver took.")
-	m.histogramsSent = m.counter(storage+"histograms_total", "Native histograms that the receiver took.")
-	m.metadataSent = m.counter(storage+"metadata_total", "Metadata entries that the receiver took.")
-	m.samplesFailed = m.counter(storage+"samples_failed_total", "Samples that the receiver refused for good.")
-	m.exemplarsFailed = m.counter(storage+"exemplars_failed_total", "Exemplars that the receiver refused for good.")
-	m.histogramsFailed = m.counter(storage+"histograms_failed_total", "Native histograms that the receiver refused for good.")
-	m.metadataFailed = m.counter(storage+"metadata_failed_total", "Metadata entries that the receiver refused for good.")
-	m.samplesRetried = m.counter(storage+"samples_retried_total", "Samples in requests that failed and are sent again.")
+// addThroughputMetrics adds what counts samples on their way.
+func (m *metrics) addThroughputMetrics() {
+	m.samplesIn = m.addCounter(storagePrefix+"samples_in_total", "Samples committed to the log of the endpoint.")
+	m.exemplarsIn = m.addCounter(storagePrefix+"exemplars_in_total", "Exemplars committed to the log of the endpoint.")
+	m.histogramsIn = m.addCounter(storagePrefix+"histograms_in_total", "Native histograms committed to the log of the endpoint.")
+	m.samplesSent = m.addCounter(storagePrefix+"samples_total", "Samples that the receiver took.")
+	m.exemplarsSent = m.addCounter(storagePrefix+"exemplars_total", "Exemplars that the receiver took.")
+	m.histogramsSent = m.addCounter(storagePrefix+"histograms_total", "Native histograms that the receiver took.")
+	m.metadataSent = m.addCounter(storagePrefix+"metadata_total", "Metadata entries that the receiver took.")
+	m.samplesFailed = m.addCounter(storagePrefix+"samples_failed_total", "Samples that the receiver refused for good.")
+	m.exemplarsFailed = m.addCounter(storagePrefix+"exemplars_failed_total", "Exemplars that the receiver refused for good.")
+	m.histogramsFailed = m.addCounter(storagePrefix+"histograms_failed_total", "Native histograms that the receiver refused for good.")
+	m.metadataFailed = m.addCounter(storagePrefix+"metadata_failed_total", "Metadata entries that the receiver refused for good.")
+	m.samplesRetried = m.addCounter(storagePrefix+"samples_retried_total", "Samples in requests that failed and are sent again.")
 	m.all = append(m.all, prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: storage + "samples_retries_total", Help: "The same as prometheus_remote_storage_samples_retried_total.",
-	}, func() float64 { return valueOf(m.samplesRetried) }))
-	m.exemplarsRetried = m.counter(storage+"exemplars_retried_total", "Exemplars in requests that failed and are sent again.")
-	m.histogramsRetried = m.counter(storage+"histograms_retried_total", "Native histograms in requests that failed and are sent again.")
-	m.metadataRetried = m.counter(storage+"metadata_retried_total", "Metadata entries in requests that failed and are sent again.")
-	m.droppedSamples = m.counters(storage+"samples_dropped_total", "Samples that were dropped before they were sent, by reason.")
-	m.droppedExemplars = m.counters(storage+"exemplars_dropped_total", "Exemplars that were dropped before they were sent, by reason.")
-	m.droppedHistograms = m.counters(storage+"histograms_dropped_total", "Native histograms that were dropped before they were sent, by reason.")
+		Name: storagePrefix + "samples_retries_total", Help: "The same as prometheus_remote_storage_samples_retried_total.",
+	}, func() float64 { return readCounter(m.samplesRetried) }))
+	m.exemplarsRetried = m.addCounter(storagePrefix+"exemplars_retried_total", "Exemplars in requests that failed and are sent again.")
+	m.histogramsRetried = m.addCounter(storagePrefix+"histograms_retried_total", "Native histograms in requests that failed and are sent again.")
+	m.metadataRetried = m.addCounter(storagePrefix+"metadata_retried_total", "Metadata entries in requests that failed and are sent again.")
+	m.droppedSamples = m.addCounterVec(storagePrefix+"samples_dropped_total", "Samples that were dropped before they were sent, by reason.")
+	m.droppedExemplars = m.addCounterVec(storagePrefix+"exemplars_dropped_total", "Exemplars that were dropped before they were sent, by reason.")
+	m.droppedHistograms = m.addCounterVec(storagePrefix+"histograms_dropped_total", "Native histograms that were dropped before they were sent, by reason.")
 	m.skippedExemplars = m.droppedExemplars.WithLabelValues("send_exemplars")
 	m.skippedHistograms = m.droppedHistograms.WithLabelValues("send_native_histograms")
 	m.droppedSamples.WithLabelValues("too_old")
 	m.droppedSamples.WithLabelValues("full")
-	m.bytes = m.counter(storage+"bytes_total", "Bytes of samples that the receiver took, compressed.")
-	m.metadataBytes = m.counter(storage+"metadata_bytes_total", "Bytes of metadata that the receiver took, compressed.")
-	m.counter(storage+"enqueue_retries_total", "Always 0: the log takes what a full shard would not.")
+	m.bytes = m.addCounter(storagePrefix+"bytes_total", "Bytes of samples that the receiver took, compressed.")
+	m.metadataBytes = m.addCounter(storagePrefix+"metadata_bytes_total", "Bytes of metadata that the receiver took, compressed.")
+	m.addCounter(storagePrefix+"enqueue_retries_total", "Always 0: the log takes what a full shard would not.")
 }
 
-// addState adds what shows the endpoint as it is.
-func (m *metrics) addState(e *endpoint) {
+// addStateMetrics adds what shows the endpoint as it is.
+func (m *metrics) addStateMetrics(e *endpoint) {
 	m.duration = prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name:    storage + "sent_batch_duration_seconds",
+		Name:    storagePrefix + "sent_batch_duration_seconds",
 		Help:    "How long requests took that the receiver took.",
 		Buckets: append(prometheus.DefBuckets, 25, 60, 120, 300),
 	})
 	m.all = append(m.all, m.duration)
-	m.highest = newHighWater(m.gauge(storage+"queue_highest_timestamp_seconds", "Highest timestamp committed to the log, Unix seconds."))
-	m.highestSent = newHighWater(m.gauge(storage+"queue_highest_sent_timestamp_seconds", "Highest timestamp that the receiver took, Unix seconds."))
-	m.watch(storage+"shards", "Parallel senders at work.", func() float64 { return float64(e.Main().Senders()) })
-	m.desired = m.gauge(storage+"shards_desired", "Parallel senders that new samples are written for.")
-	m.watch(storage+"samples_pending", "Samples and native histograms in the log that the receiver has not taken.",
+	m.highest = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_timestamp_seconds", "Highest timestamp committed to the log, Unix seconds."))
+	m.highestSent = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_sent_timestamp_seconds", "Highest timestamp that the receiver took, Unix seconds."))
+	m.addGaugeFunc(storagePrefix+"shards", "Parallel senders at work.", func() float64 { return float64(e.Main().Senders()) })
+	m.desired = m.addGauge(storagePrefix+"shards_desired", "Parallel senders that new samples are written for.")
+	m.addGaugeFunc(storagePrefix+"samples_pending", "Samples and native histograms in the log that the receiver has not taken.",
 		func() float64 { return float64(e.Stats().Items) })
-	m.watch(storage+"exemplars_pending", "Exemplars in the log that the receiver has not taken; unknown after a restart, then 0.",
-		func() float64 { return m.pending(m.exemplarsIn, m.exemplarsSent, m.exemplarsFailed) })
-	m.watch(storage+"histograms_pending", "Native histograms in the log that the receiver has not taken; unknown after a restart, then 0.",
-		func() float64 { return m.pending(m.histogramsIn, m.histogramsSent, m.histogramsFailed) })
-	m.watch(storage+"shard_capacity", "Samples that one sender reads ahead.",
+	m.addGaugeFunc(storagePrefix+"exemplars_pending", "Exemplars in the log that the receiver has not taken; unknown after a restart, then 0.",
+		func() float64 { return m.computePending(m.exemplarsIn, m.exemplarsSent, m.exemplarsFailed) })
+	m.addGaugeFunc(storagePrefix+"histograms_pending", "Native histograms in the log that the receiver has not taken; unknown after a restart, then 0.",
+		func() float64 { return m.computePending(m.histogramsIn, m.histogramsSent, m.histogramsFailed) })
+	m.addGaugeFunc(storagePrefix+"shard_capacity", "Samples that one sender reads ahead.",
 		func() float64 { return float64(e.config.Load().Queue.Capacity) })
-	m.watch(storage+"shards_max", "Most parallel senders.", func() float64 { return float64(e.config.Load().Queue.MaxLanes) })
-	m.watch(storage+"shards_min", "Fewest parallel senders.", func() float64 { return float64(e.config.Load().Queue.MinLanes) })
-	m.watch(storage+"max_samples_per_send", "Most samples in one request.",
+	m.addGaugeFunc(storagePrefix+"shards_max", "Most parallel senders.", func() float64 { return float64(e.config.Load().Queue.MaxLanes) })
+	m.addGaugeFunc(storagePrefix+"shards_min", "Fewest parallel senders.", func() float64 { return float64(e.config.Load().Queue.MinLanes) })
+	m.addGaugeFunc(storagePrefix+"max_samples_per_send", "Most samples in one request.",
 		func() float64 { return float64(e.config.Load().Queue.MaxSamples) })
 }
 
-// addOwn adds what Prometheus has no name for.
-func (m *metrics) addOwn(e *endpoint) {
-	m.committed = m.counter("divvy_remote_committed_samples_total", "Samples that survive the process from then on.")
-	m.refused = m.counters("divvy_remote_refused_samples_total", "Samples that were given up, by reason: http_<status> of the receiver's answer, log_full where the log of refused series was full, or unreadable.")
-	m.checked = m.counter("divvy_remote_checked_pieces_total", "Pieces of requests that were decoded again and compared with what they should say.")
-	m.damaged = m.counter("divvy_remote_damaged_pieces_total", "Pieces of requests that said something else and were written anew before they were sent.")
-	m.torn = m.counter("divvy_remote_torn_samples_total", "Samples that were left out because the labels of their series had changed in memory.")
-	m.watch("divvy_remote_backlog_bytes", "Bytes in the log that the receiver has not taken.",
+// addDivvyMetrics adds what Prometheus has no name for.
+func (m *metrics) addDivvyMetrics(e *endpoint) {
+	m.committed = m.addCounter("divvy_remote_committed_samples_total", "Samples that survive the process from then on.")
+	m.rejected = m.addCounterVec("divvy_remote_refused_samples_total", "Samples that were given up, by reason: http_<status> of the receiver's answer, log_full where the log of refused series was full, or unreadable.")
+	m.checked = m.addCounter("divvy_remote_checked_pieces_total", "Pieces of requests that were decoded again and compared with what they should say.")
+	m.damaged = m.addCounter("divvy_remote_damaged_pieces_total", "Pieces of requests that said something else and were written anew before they were sent.")
+	m.torn = m.addCounter("divvy_remote_torn_samples_total", "Samples that were left out because the labels of their series had changed in memory.")
+	m.addGaugeFunc("divvy_remote_backlog_bytes", "Bytes in the log that the receiver has not taken.",
 		func() float64 { return float64(e.Stats().Bytes) })
-	m.watch("divvy_remote_backlog_seconds", "Age of the oldest undelivered sample, including those of rejected series.", func() float64 {
+	m.addGaugeFunc("divvy_remote_backlog_seconds", "Age of the oldest undelivered sample, including those of rejected series.", func() float64 {
 		if t := e.Stats().OldestTime; t != 0 {
 			return max(0, time.Since(time.UnixMilli(t)).Seconds())
 		}
 		return 0
 	})
-	m.watch("divvy_remote_log_disk_bytes", "Bytes of the log on disk.", func() float64 { return float64(e.Stats().DiskBytes) })
-	m.watch("divvy_remote_log_degraded", "1 while the disk refuses and samples are in memory only.", func() float64 {
+	m.addGaugeFunc("divvy_remote_log_disk_bytes", "Bytes of the log on disk.", func() float64 { return float64(e.Stats().DiskBytes) })
+	m.addGaugeFunc("divvy_remote_log_degraded", "1 while the disk refuses and samples are in memory only.", func() float64 {
 		if e.Stats().Degraded != nil {
 			return 1
 		}
 		return 0
 	})
-	m.watch("divvy_remote_apart_samples", "Samples of series that the receiver refuses. They wait on disk and are sent again about once a minute.",
+	m.addGaugeFunc("divvy_remote_apart_samples", "Samples of series that the receiver refuses. They wait on disk and are sent again about once a minute.",
 		func() float64 { return float64(e.Status(time.Now()).Apart) })
-	m.count("divvy_remote_log_dropped_samples_total", "Samples lost to the cap of the log.",
+	m.addCounterFunc("divvy_remote_log_dropped_samples_total", "Samples lost to the cap of the log.",
 		func() float64 { return float64(e.Stats().DroppedItems) })
-	m.count("divvy_remote_log_damaged_records_total", "Records of the log that were found damaged.",
+	m.addCounterFunc("divvy_remote_log_damaged_records_total", "Records of the log that were found damaged.",
 		func() float64 { return float64(e.Stats().DamagedRecords) })
-	m.count("divvy_remote_log_damaged_bytes_total", "Bytes of the log that were found damaged.",
+	m.addCounterFunc("divvy_remote_log_damaged_bytes_total", "Bytes of the log that were found damaged.",
 		func() float64 { return float64(e.Stats().DamagedBytes) })
 }
 
-// pending is what came in less what went out.
-func (m *metrics) pending(in, sent, failed prometheus.Counter) float64 {
-	return max(0, valueOf(in)-valueOf(sent)-valueOf(failed))
+// computePending is what came in less what went out.
+func (m *metrics) computePending(in, sent, failed prometheus.Counter) float64 {
+	return max(0, readCounter(in)-readCounter(sent)-readCounter(failed))
 }
 
-// in counts what was committed.
-func (m *metrics) in(c wire.Counts) {
+// countCommitted counts what was committed.
+func (m *metrics) countCommitted(c wire.Counts) {
 	m.samplesIn.Add(float64(c.Samples))
 	m.exemplarsIn.Add(float64(c.Exemplars))
 	m.histogramsIn.Add(float64(c.Histograms))
 }
 
-// sent counts what the receiver took of a request with recs.
-func (m *metrics) sent(c wire.Counts, r wire.Record, took time.Duration, recs []queue.Record) {
-	m.have(c)
+// observeRequest counts what the receiver took of a request with recs.
+func (m *metrics) observeRequest(c wire.Counts, r wire.Record, duration time.Duration, recs []queue.Record) {
+	m.countSent(c)
 	if r.Kind == wire.KindMetadata1 {
 		m.metadataBytes.Add(float64(len(r.Body)))
 		return
 	}
 	m.bytes.Add(float64(len(r.Body)))
-	m.duration.Observe(took.Seconds())
+	m.duration.Observe(duration.Seconds())
 	for _, rec := range recs {
-		m.highestSent.raise(rec.MaxTime)
+		m.highestSent.observe(rec.MaxTime)
 	}
 }
 
-// have counts what the receiver has.
-func (m *metrics) have(c wire.Counts) {
+// countSent counts what the receiver has.
+func (m *metrics) countSent(c wire.Counts) {
 	m.samplesSent.Add(float64(c.Samples))
 	m.exemplarsSent.Add(float64(c.Exemplars))
 	m.histogramsSent.Add(float64(c.Histograms))
 	m.metadataSent.Add(float64(c.Metadata))
 }
 
-// sentPart counts a request of which the receiver says how much it took.
-func (m *metrics) sentPart(r wire.Record, answer reply, recs []queue.Record) {
-	took := wire.Counts{Exemplars: min(answer.exemplars, r.Exemplars)}
-	took.Samples = min(answer.written, r.Samples)
-	took.Histograms = min(answer.written-took.Samples, r.Histograms)
-	m.sent(took, r, answer.took, recs)
-	m.failed(r.Counts.Minus(took), "http_"+strconv.Itoa(answer.Status))
+// observePartialWrite counts a request of which the receiver says how much it took.
+func (m *metrics) observePartialWrite(r wire.Record, resp response, recs []queue.Record) {
+	accepted := wire.Counts{Exemplars: min(resp.exemplars, r.Exemplars)}
+	accepted.Samples = min(resp.written, r.Samples)
+	accepted.Histograms = min(resp.written-accepted.Samples, r.Histograms)
+	m.observeRequest(accepted, r, resp.duration, recs)
+	m.countFailed(r.Counts.Minus(accepted), "http_"+strconv.Itoa(resp.Status))
 }
 
-// retried counts what is to be sent once more.
-func (m *metrics) retried(c wire.Counts) {
+// countRetried counts what is to be sent once more.
+func (m *metrics) countRetried(c wire.Counts) {
 	m.samplesRetried.Add(float64(c.Samples))
 	m.exemplarsRetried.Add(float64(c.Exemplars))
 	m.histogramsRetried.Add(float64(c.Histograms))
 	m.metadataRetried.Add(float64(c.Metadata))
 }
 
-// failed counts what is given up.
-func (m *metrics) failed(c wire.Counts, reason string) {
+// countFailed counts what is given up.
+func (m *metrics) countFailed(c wire.Counts, reason string) {
 	m.samplesFailed.Add(float64(c.Samples))
 	m.exemplarsFailed.Add(float64(c.Exemplars))
 	m.histogramsFailed.Add(float64(c.Histograms))
 	m.metadataFailed.Add(float64(c.Metadata))
-	m.refused.WithLabelValues(reason).Add(float64(c.Samples + c.Histograms))
+	m.rejected.WithLabelValues(reason).Add(float64(c.Samples + c.Histograms))
 }
 
-// dropped counts what is not sent at all.
-func (m *metrics) dropped(reason string, c wire.Counts) {
+// countDropped counts what is not sent at all.
+func (m *metrics) countDropped(reason string, c wire.Counts) {
 	if c == (wire.Counts{}) {
 		return
 	}

@@ -26,7 +26,7 @@ func (d *moveDetector) detectMove(st *state, handles []telemetry.Handle) bool {
 	hasUp, hasMarker := false, false
 	for _, h := range handles {
 		_, isStale := d.stale.LoadAndDelete(h)
-		g, n := st.generation(h)
+		g, n := st.findGeneration(h)
 		hasUp, hasMarker = hasUp || g != nil && g.table.HasName(n, "up"), hasMarker || isStale
 	}
 	return hasUp && !hasMarker

@@ -42,7 +42,7 @@ type receiver struct {
 	mu       sync.Mutex
 	idle     *sync.Cond                                  // on mu: active has changed
 	active   int                                         // requests being answered
-	answer   func(w http.ResponseWriter, r request) bool // writes the answer; false: refused
+	handler  func(w http.ResponseWriter, r request) bool // writes the answer; false: refused
 	requests []request
 	got      []sinktest.Point // of requests that were taken
 	metadata []prompb.MetricMetadata
@@ -93,23 +93,23 @@ func (r *receiver) close() {
 	}
 }
 
-// enter counts a request that begins or ends.
-func (r *receiver) enter(n int) {
+// addActive counts a request that begins or ends.
+func (r *receiver) addActive(n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.active += n
 	r.idle.Broadcast()
 }
 
-// answers replaces how requests are answered; nil takes everything.
-func (r *receiver) answers(f func(http.ResponseWriter, request) bool) {
+// setHandler replaces how requests are answered; nil takes everything.
+func (r *receiver) setHandler(f func(http.ResponseWriter, request) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.answer = f
+	r.handler = f
 }
 
-// answering answers every request with a status; 2xx takes it.
-func answering(code int) func(http.ResponseWriter, request) bool {
+// respondWith answers every request with a status; 2xx takes it.
+func respondWith(code int) func(http.ResponseWriter, request) bool {
 	return func(w http.ResponseWriter, _ request) bool {
 		http.Error(w, fmt.Sprintf("because of %d", code), code)
 		return code/100 == 2
@@ -117,8 +117,8 @@ func answering(code int) func(http.ResponseWriter, request) bool {
 }
 
 func (r *receiver) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
-	r.enter(1)
-	defer r.enter(-1)
+	r.addActive(1)
+	defer r.addActive(-1)
 	if hr.Method != http.MethodPost {
 		return // a page for people, with status 200
 	}
@@ -142,16 +142,16 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 		r.t.Error(err)
 	}
 	r.mu.Lock()
-	answer := r.answer
+	handler := r.handler
 	r.requests = append(r.requests, req)
 	r.mu.Unlock()
-	taken := true
-	if answer != nil {
-		taken = answer(w, req)
+	accepted := true
+	if handler != nil {
+		accepted = handler(w, req)
 	} else if req.kind == wire.KindWrite2 {
 		w.Header().Set("X-Prometheus-Remote-Write-Samples-Written", fmt.Sprint(len(req.points)))
 	}
-	if taken {
+	if accepted {
 		r.mu.Lock()
 		r.got = append(r.got, req.points...)
 		r.metadata = append(r.metadata, req.metadata...)
@@ -165,7 +165,7 @@ func (r *receiver) points() []sinktest.Point {
 	return append([]sinktest.Point(nil), r.got...)
 }
 
-func (r *receiver) seen() []request {
+func (r *receiver) listRequests() []request {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return append([]request(nil), r.requests...)

@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 )
 
-// refuse answers 400 to every request with a series that is bad.
-func refuse(bad func(series string) bool) func(http.ResponseWriter, request) bool {
+// rejectSeries answers 400 to every request with a series that is bad.
+func rejectSeries(bad func(series string) bool) func(http.ResponseWriter, request) bool {
 	return func(w http.ResponseWriter, r request) bool {
 		for _, p := range r.points {
 			if bad(p.Series) {
@@ -32,19 +32,19 @@ func TestOnlyTheOffendingSeriesIsLost(t *testing.T) {
 	for _, message := range []string{Message1, Message2} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newRig(t, func(c *Config) { c.Endpoints[0].Message = message })
-			bad := numbered(7777).String()
-			g.rcv.answers(refuse(func(s string) bool { return s == bad }))
+			bad := seriesLabels(7777).String()
+			g.rcv.setHandler(rejectSeries(func(s string) bool { return s == bad }))
 			for n := range 3 {
-				g.tickMany(1, n, 10_000)
+				g.appendMany(1, n, 10_000)
 				time.Sleep(5 * time.Second)
 			}
-			g.end()
+			g.close()
 			points := g.rcv.points()
-			inOrder(t, points, 9_999, 3)
+			checkInOrder(t, points, 9_999, 3)
 			if len(points) != 3*9_999 {
 				t.Errorf("%d samples arrived; want %d", len(points), 3*9_999)
 			}
-			if n := len(g.rcv.seen()); n > 3*(5+2*11) {
+			if n := len(g.rcv.listRequests()); n > 3*(5+2*11) {
 				t.Errorf("%d requests; want at most 2·log2 more per block", n)
 			}
 			if got := valueOf(g.endpoint().metrics.samplesFailed); got != 3 {
@@ -58,7 +58,7 @@ func (w *Writer) endpoint() *endpoint { return w.state.Load().endpoints[0] }
 
 // Bad series at random places: exactly they are lost, whatever was merged into
 // one request.
-func TestIsolationFindsExactlyTheBad(t *testing.T) {
+func TestIsolationDropsExactlyTheBadSeries(t *testing.T) {
 	seeds := uint64(20)
 	if testing.Short() {
 		seeds = 4
@@ -69,22 +69,22 @@ func TestIsolationFindsExactlyTheBad(t *testing.T) {
 			g := newRig(t, nil)
 			bad := map[string]bool{}
 			for range rnd.IntN(8) {
-				bad[numbered(rnd.IntN(200)).String()] = true
+				bad[seriesLabels(rnd.IntN(200)).String()] = true
 			}
-			g.rcv.answers(answering(500)) // so that records pile up and are merged
+			g.rcv.setHandler(respondWith(500)) // so that records pile up and are merged
 			for n := range 10 {
-				g.tickMany(1, n, 200)
+				g.appendMany(1, n, 200)
 				time.Sleep(time.Second)
 			}
-			g.rcv.answers(refuse(func(s string) bool { return bad[s] }))
+			g.rcv.setHandler(rejectSeries(func(s string) bool { return bad[s] }))
 			time.Sleep(time.Minute)
-			g.end()
-			for s, times := range perSeries(g.rcv.points()) {
+			g.close()
+			for s, times := range timesBySeries(g.rcv.points()) {
 				if bad[s] || len(times) != 10 {
 					t.Errorf("seed %d: %s arrived %d times (bad: %v)", seed, s, len(times), bad[s])
 				}
 			}
-			if got := len(perSeries(g.rcv.points())); got != 200-len(bad) {
+			if got := len(timesBySeries(g.rcv.points())); got != 200-len(bad) {
 				t.Errorf("seed %d: %d series arrived; want %d", seed, got, 200-len(bad))
 			}
 		})
@@ -93,18 +93,18 @@ func TestIsolationFindsExactlyTheBad(t *testing.T) {
 
 // A receiver that refuses everything does not get a request for every series: it is
 // asked again after a pause, and what it would not take waits on disk.
-func TestAReceiverThatTakesNothingIsLeftAlone(t *testing.T) {
+func TestSenderBacksOffWhenAllSeriesAreRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		g.rcv.answers(func(w http.ResponseWriter, _ request) bool {
+		g.rcv.setHandler(func(w http.ResponseWriter, _ request) bool {
 			http.Error(w, "sample rejected", http.StatusBadRequest)
 			return false
 		})
 		for n := range 4 {
-			g.tickMany(1, n, 2000)
+			g.appendMany(1, n, 2000)
 			time.Sleep(15 * time.Second)
 		}
-		if n := len(g.rcv.seen()); n > 60 {
+		if n := len(g.rcv.listRequests()); n > 60 {
 			t.Errorf("%d requests in a minute", n)
 		}
 		if n := g.endpoint().Stats().Records; n != 4 {
@@ -113,9 +113,9 @@ func TestAReceiverThatTakesNothingIsLeftAlone(t *testing.T) {
 		if n := valueOf(g.endpoint().metrics.refused.WithLabelValues(unaskedReason)); n != 0 {
 			t.Errorf("%v samples were given up unasked", n)
 		}
-		g.rcv.answers(nil)
+		g.rcv.setHandler(nil)
 		time.Sleep(time.Minute)
-		g.end()
-		inOrder(t, g.rcv.points(), 2000, 4)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 2000, 4)
 	})
 }

@@ -13,21 +13,21 @@ import (
 func (e *endpoint) run(ctx context.Context) {
 	committer := supervise.NewGroup(ctx)
 	defer committer.Wait()
-	committer.Go(func() { e.keepCommitting(ctx.Done()) })
-	pace := time.NewTicker(deliver.LookEvery)
-	defer pace.Stop()
+	committer.Go(func() { e.runCommitLoop(ctx.Done()) })
+	laneTicker := time.NewTicker(deliver.LookEvery)
+	defer laneTicker.Stop()
 	metadata := time.NewTimer(e.config.Load().Metadata.Interval)
 	defer metadata.Stop()
 	for backlog := int64(0); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-pace.C:
+		case <-laneTicker.C:
 			backlog = e.adaptLanes(backlog)
 		case <-metadata.C:
 			c := e.config.Load()
-			if c.Metadata.Send && e.kind() == wire.KindWrite1 {
-				e.addMetadata(e.families())
+			if c.Metadata.Send && e.recordKind() == wire.KindWrite1 {
+				e.addMetadata(e.listMetadata())
 			}
 			metadata.Reset(c.Metadata.Interval)
 		}

@@ -14,25 +14,25 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A version is what is known of the versions of remote write that the receiver
+// A versionState is what is known of the versions of remote write that the receiver
 // takes. It is forgotten when the endpoint is configured anew.
-type version struct {
-	only  atomic.Uint32 // kind of records that it takes alone; 0: the configured one, for all that is known
-	taken atomic.Bool   // it has taken the configured one
-	tried atomic.Bool   // the other one was refused, too
+type versionState struct {
+	fallbackKind     atomic.Uint32 // kind of records that it takes alone; 0: the configured one, for all that is known
+	accepted         atomic.Bool   // it has taken the configured one
+	fallbackRejected atomic.Bool   // the other one was refused, too
 }
 
-// forget makes v that of a receiver of which nothing is known.
-func (v *version) forget() {
-	v.only.Store(0)
-	v.taken.Store(false)
-	v.tried.Store(false)
+// reset makes v that of a receiver of which nothing is known.
+func (v *versionState) reset() {
+	v.fallbackKind.Store(0)
+	v.accepted.Store(false)
+	v.fallbackRejected.Store(false)
 }
 
-// kind returns the kind of records to write for the endpoint.
-func (e *endpoint) kind() uint8 {
-	if only := e.version.only.Load(); only != 0 {
-		return uint8(only)
+// recordKind returns the kind of records to write for the endpoint.
+func (e *endpoint) recordKind() uint8 {
+	if fallback := e.version.fallbackKind.Load(); fallback != 0 {
+		return uint8(fallback)
 	}
 	if e.config.Load().Message == Message2 {
 		return wire.KindWrite2
@@ -55,31 +55,31 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	if err != nil {
 		return deliver.Answer{Outcome: deliver.Rejected, Code: "unreadable", Text: err.Error()}
 	}
-	reply := post(ctx, e.Client(), r, try.Before)
-	if e.doubts(reply, r.Kind) {
+	resp := postMessage(ctx, e.Client(), r, try.Before)
+	if e.shouldTryOtherVersion(resp, r.Kind) {
 		if other, err := r.As(otherKind(r.Kind)); err == nil {
-			if second := post(ctx, e.Client(), message{Record: other}, try.Before); e.learn(reply, second, other.Kind) {
-				r.Record, reply = other, second
+			if second := postMessage(ctx, e.Client(), message{Record: other}, try.Before); e.recordFallback(resp, second, other.Kind) {
+				r.Record, resp = other, second
 			}
 		}
 	}
-	outcome, blame := classify(reply, r.Kind, e.config.Load().Queue)
+	outcome, blame := classifyResponse(resp, r.Kind, e.config.Load().Queue)
 	tries := 0
 	if r.Kind == wire.KindMetadata1 {
 		tries = 3 // it comes again in a minute
 	}
 	switch outcome {
 	case deliver.Taken:
-		e.version.taken.Store(true)
-		e.metrics.sent(r.Counts, r.Record, reply.took, recs)
+		e.version.accepted.Store(true)
+		e.metrics.observeRequest(r.Counts, r.Record, resp.duration, recs)
 	case deliver.Stored:
-		e.metrics.sentPart(r.Record, reply, recs)
+		e.metrics.observePartialWrite(r.Record, resp, recs)
 	case deliver.Failed, deliver.Barred:
-		e.metrics.retried(r.Counts)
+		e.metrics.countRetried(r.Counts)
 	}
-	a := reply.Answer(outcome, blame)
-	a.Tries, a.Conflict = tries, outcome == deliver.Refused && isConflict(reply.Text, blame)
-	a.Partial = a.Conflict && storesValidPart(reply.Text)
+	a := resp.Answer(outcome, blame)
+	a.Tries, a.Conflict = tries, outcome == deliver.Refused && isConflict(resp.Text, blame)
+	a.Partial = a.Conflict && storesValidPart(resp.Text)
 	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
 	return a
 }
@@ -87,8 +87,8 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 // probe sends a request without samples.
 func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 	emptySnappyBlock := []byte{0}
-	reply := post(ctx, e.Client(), message{Record: wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}}, 0)
-	return reply.Answer(reply.Outcome(), deliver.Unnamed)
+	resp := postMessage(ctx, e.Client(), message{Record: wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}}, 0)
+	return resp.Answer(resp.Outcome(), deliver.Unnamed)
 }
 
 // buildRequest returns recs as one request. Several are merged in the buffer.
@@ -100,41 +100,41 @@ func (e *endpoint) buildRequest(recs []queue.Record, buffer *httpsend.Buffer) (r
 		}
 	}
 	r.Record = wire.MergeInto(buffer.Bytes, list)
-	if only := e.version.only.Load(); only != 0 {
-		r.Record, err = r.As(uint8(only))
+	if fallback := e.version.fallbackKind.Load(); fallback != 0 {
+		r.Record, err = r.As(uint8(fallback))
 	} else if len(list) > 1 {
 		r.buffer, buffer.Bytes = buffer, r.Body
 	}
 	return r, err
 }
 
-// doubts reports whether a reply may mean that the receiver does not know the
+// shouldTryOtherVersion reports whether a reply may mean that the receiver does not know the
 // version. One of 1.0 takes a request of 2.0 for an empty one.
-func (e *endpoint) doubts(r reply, kind uint8) bool {
-	if kind == wire.KindMetadata1 || r.Err != nil || r.IsMisdirected() || e.version.only.Load() != 0 {
+func (e *endpoint) shouldTryOtherVersion(r response, kind uint8) bool {
+	if kind == wire.KindMetadata1 || r.Err != nil || r.IsMisdirected() || e.version.fallbackKind.Load() != 0 {
 		return false
 	}
 	switch r.Status {
 	case 415:
-		return !e.version.tried.Load()
+		return !e.version.fallbackRejected.Load()
 	case 400:
-		return kind == wire.KindWrite2 && !e.version.taken.Load() && !e.version.tried.Load() && meaning(strings.ToLower(r.Text)).who == ""
+		return kind == wire.KindWrite2 && !e.version.accepted.Load() && !e.version.fallbackRejected.Load() && matchErrorPattern(strings.ToLower(r.Text)).receivers == ""
 	}
 	return kind == wire.KindWrite2 && r.Status/100 == 2 && !r.confirmed
 }
 
-// learn takes note of the reply to the other version. It reports whether the
+// recordFallback takes note of the reply to the other version. It reports whether the
 // receiver knows that one, and only that one.
-func (e *endpoint) learn(first, second reply, kind uint8) bool {
+func (e *endpoint) recordFallback(first, second response, kind uint8) bool {
 	if second.Outcome() != deliver.Taken {
 		if second.Status/100 == 4 {
-			e.version.tried.Store(true)
+			e.version.fallbackRejected.Store(true)
 		}
 		return false
 	}
-	e.version.only.Store(uint32(kind))
+	e.version.fallbackKind.Store(uint32(kind))
 	e.Logger().Warn("the receiver does not take the configured version of remote write; it is sent the other one from now on",
-		"status", first.Status, "answer", first.Text, "remedy", "set protobuf_message to "+messageOf(kind))
+		"status", first.Status, "answer", first.Text, "remedy", "set protobuf_message to "+protobufMessageName(kind))
 	return true
 }
 
@@ -146,8 +146,8 @@ func otherKind(kind uint8) uint8 {
 	return wire.KindWrite2
 }
 
-// messageOf returns the name of a version in the configuration.
-func messageOf(kind uint8) string {
+// protobufMessageName returns the name of a version in the configuration.
+func protobufMessageName(kind uint8) string {
 	if kind == wire.KindWrite2 {
 		return Message2
 	}
@@ -206,13 +206,13 @@ func (e *endpoint) Dropped(recs []queue.Record, reason string) {
 		r, err := wire.OpenRecord(rec)
 		switch {
 		case err != nil:
-			e.metrics.refused.WithLabelValues(reason).Add(float64(rec.Items))
+			e.metrics.rejected.WithLabelValues(reason).Add(float64(rec.Items))
 		case reason == deliver.KnownReason:
-			e.metrics.have(r.Counts)
+			e.metrics.countSent(r.Counts)
 		case reason == deliver.TooOldReason:
-			e.metrics.dropped(reason, r.Counts)
+			e.metrics.countDropped(reason, r.Counts)
 		default:
-			e.metrics.failed(r.Counts, reason)
+			e.metrics.countFailed(r.Counts, reason)
 		}
 	}
 }

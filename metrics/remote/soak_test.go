@@ -22,35 +22,35 @@ var soakSeeds = flag.Uint64("soak-seeds", 0, "how many histories TestAnyHistoryL
 // A history is an hour in the life of a collector in a minute: four targets of 60
 // series are scraped each second, while things go wrong and the process is killed.
 type history struct {
-	t    *testing.T
-	m    *receivers.Receiver
-	rig  *rig
-	dead *atomic.Bool // cuts a killed process off
-	disk *vfs.Mem
-	edit func(*Config)
+	t     *testing.T
+	model *receivers.Receiver
+	rig   *rig
+	dead  *atomic.Bool // cuts a killed process off
+	disk  *vfs.Mem
+	edit  func(*Config)
 }
 
 // start begins a life of the process on the disk that there is. It sends what waits there at
 // once, so nobody gets through to the receiver before it knows what to answer.
 func (h *history) start() {
-	dead, knows := &atomic.Bool{}, make(chan struct{})
+	dead, ready := &atomic.Bool{}, make(chan struct{})
 	h.dead = dead
 	h.rig = newRig(h.t, func(c *Config) {
 		c.FS, c.Drain = h.disk, time.Minute
 		dial := c.Dial
 		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			<-knows
+			<-ready
 			return dial(ctx, network, addr)
 		}
 		h.edit(c)
 	})
-	defer close(knows)
-	h.rig.rcv.answers(func(w http.ResponseWriter, q request) bool {
+	defer close(ready)
+	h.rig.rcv.setHandler(func(w http.ResponseWriter, q request) bool {
 		if dead.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return false
 		}
-		return h.m.Answer(w, q.header, q.points)
+		return h.model.Answer(w, q.header, q.points)
 	})
 }
 
@@ -58,7 +58,7 @@ func (h *history) start() {
 func (h *history) kill() {
 	h.dead.Store(true)
 	h.disk = h.disk.Crash()
-	h.rig.end()
+	h.rig.close()
 }
 
 // scrape lets a second pass.
@@ -68,18 +68,18 @@ func (h *history) scrape() {
 		for i := range all {
 			all[i] = 100*target + i
 		}
-		h.rig.tick(uint64(target), int(time.Now().UnixMilli()), all...)
+		h.rig.appendSamples(uint64(target), int(time.Now().UnixMilli()), all...)
 		time.Sleep(100 * time.Millisecond)
 	}
 	time.Sleep(600 * time.Millisecond)
 }
 
-// play plays a history in which things go wrong for a time, and returns what is missing in
+// runHistory plays a history in which things go wrong for a time, and returns what is missing in
 // the end. The process is killed about four times.
-func play(t *testing.T, kind receivers.Kind, message string, seed uint64, length time.Duration) (missing []receivers.Sample) {
+func runHistory(t *testing.T, kind receivers.Kind, message string, seed uint64, length time.Duration) (missing []receivers.Sample) {
 	synctest.Test(t, func(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 7))
-		h := &history{t: t, m: receivers.New(receivers.Config{Kind: kind}), disk: vfs.NewMem(), edit: func(c *Config) { c.Endpoints[0].Message = message }}
+		h := &history{t: t, model: receivers.New(receivers.Config{Kind: kind}), disk: vfs.NewMem(), edit: func(c *Config) { c.Endpoints[0].Message = message }}
 		for range 3 {
 			n, from := rnd.IntN(10), time.Now().Add(time.Duration(rnd.Int64N(int64(length/2))))
 			f := receivers.Refusal{Series: func(s string) bool { return len(s) > 4 && int(s[len(s)-3]-'0') == n }, From: from}
@@ -87,11 +87,11 @@ func play(t *testing.T, kind receivers.Kind, message string, seed uint64, length
 				f.Until = from.Add(time.Duration(rnd.Int64N(int64(length / 2))))
 			}
 			f.Cause = []receivers.Cause{"", receivers.Duplicate, receivers.Crash}[rnd.IntN(3)]
-			h.m.Refuse(f)
+			h.model.Refuse(f)
 		}
 		h.start()
 		for _, step := range receivers.Script(seed, length) {
-			h.m.SetFault(step.Fault)
+			h.model.SetFault(step.Fault)
 			for end := time.Now().Add(step.For); time.Now().Before(end); {
 				h.scrape()
 			}
@@ -100,22 +100,22 @@ func play(t *testing.T, kind receivers.Kind, message string, seed uint64, length
 				h.start()
 			}
 		}
-		h.m.SetFault(receivers.Fault{})
+		h.model.SetFault(receivers.Fault{})
 		for end := time.Now().Add(length + 4*time.Minute); time.Now().Before(end); {
 			h.scrape()
 		}
 		time.Sleep(2 * time.Minute)
 		s := h.rig.Status()[0]
-		t.Logf("seed %d: %d requests, %d samples wait, %d apart, lag %s", seed, h.m.Requests(time.Time{}, time.Now()), s.Backlog, s.Apart, s.Lag)
-		h.rig.end()
-		missing = h.m.Missing()
+		t.Logf("seed %d: %d requests, %d samples wait, %d apart, lag %s", seed, h.model.Requests(time.Time{}, time.Now()), s.Backlog, s.Apart, s.Lag)
+		h.rig.close()
+		missing = h.model.Missing()
 	})
 	return missing
 }
 
 // Whatever happens to requests, to other series and to the process, every sample that
 // the receiver would have taken arrives.
-func TestAnyHistoryLosesNothing(t *testing.T) {
+func TestRandomHistoryLosesNoSamples(t *testing.T) {
 	seeds, kinds := *soakSeeds, receivers.Kinds
 	switch {
 	case seeds > 0:
@@ -127,7 +127,7 @@ func TestAnyHistoryLosesNothing(t *testing.T) {
 	for _, kind := range kinds {
 		for _, message := range []string{Message1, Message2} {
 			for seed := range seeds {
-				if list := play(t, kind, message, seed, time.Minute); len(list) > 0 {
+				if list := runHistory(t, kind, message, seed, time.Minute); len(list) > 0 {
 					t.Errorf("%s, %s, seed %d: %d samples are missing, the first is %+v", kind.Name, message, seed, len(list), list[0])
 				}
 			}
@@ -136,13 +136,13 @@ func TestAnyHistoryLosesNothing(t *testing.T) {
 }
 
 // The same holds where it goes on for long, so that much waits of series that are refused.
-func TestALongHistoryLosesNothing(t *testing.T) {
+func TestLongHistoryLosesNoSamples(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
 	}
 	for seed := range max(1, *soakSeeds) {
 		for _, kind := range receivers.Kinds[:2] {
-			if list := play(t, kind, Message1, seed, 10*time.Minute); len(list) > 0 {
+			if list := runHistory(t, kind, Message1, seed, 10*time.Minute); len(list) > 0 {
 				t.Errorf("%s, seed %d: %d samples are missing, the first is %+v", kind.Name, seed, len(list), list[0])
 			}
 		}
@@ -151,31 +151,31 @@ func TestALongHistoryLosesNothing(t *testing.T) {
 
 // A process that is killed leaves what waits of many series that were refused, and nobody
 // knows how far it had sent them. That is found out soon, although some are refused on.
-func TestWhatWaitsOfRefusedSeriesArrivesSoonAfterAKill(t *testing.T) {
+func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &history{t: t, m: receivers.New(receivers.Config{Kind: receivers.Mimir}), disk: vfs.NewMem(), edit: func(*Config) {}}
+		h := &history{t: t, model: receivers.New(receivers.Config{Kind: receivers.Mimir}), disk: vfs.NewMem(), edit: func(*Config) {}}
 		h.start()
-		pass := func(seconds int) {
+		scrapeFor := func(seconds int) {
 			for range seconds {
 				h.scrape()
 			}
 		}
-		pass(5)
-		h.m.Refuse(receivers.Refusal{Series: func(s string) bool { return strings.Contains(s, `9"`) }})
-		h.m.Refuse(receivers.Refusal{Series: func(s string) bool { return !strings.Contains(s, `0"`) }, Until: time.Now().Add(time.Minute), Cause: receivers.BadLabel})
-		pass(50)
-		h.m.SetFault(receivers.Fault{Status: http.StatusBadGateway, Lost: true, Every: 2})
-		pass(20)
+		scrapeFor(5)
+		h.model.Refuse(receivers.Refusal{Series: func(s string) bool { return strings.Contains(s, `9"`) }})
+		h.model.Refuse(receivers.Refusal{Series: func(s string) bool { return !strings.Contains(s, `0"`) }, Until: time.Now().Add(time.Minute), Cause: receivers.BadLabel})
+		scrapeFor(50)
+		h.model.SetFault(receivers.Fault{Status: http.StatusBadGateway, Lost: true, Every: 2})
+		scrapeFor(20)
 		h.kill()
-		h.m.SetFault(receivers.Fault{})
+		h.model.SetFault(receivers.Fault{})
 		h.start()
 		begin := time.Now()
 		missing := func() (n int) {
 			for target := range 4 {
-				for _, at := range h.m.Samples(numbered(100 * target).String()) {
+				for _, at := range h.model.Samples(seriesLabels(100 * target).String()) {
 					for i := range 60 {
-						series := numbered(100*target + i).String()
-						if at.T < begin.UnixMilli() && h.m.Written(series, at.T) == 0 && h.m.Owed(series, at.T) {
+						series := seriesLabels(100*target + i).String()
+						if at.T < begin.UnixMilli() && h.model.Written(series, at.T) == 0 && h.model.Owed(series, at.T) {
 							n++
 						}
 					}
@@ -186,10 +186,10 @@ func TestWhatWaitsOfRefusedSeriesArrivesSoonAfterAKill(t *testing.T) {
 		if missing() < 1000 {
 			t.Error("hardly anything waits: the test shows nothing")
 		}
-		pass(60)
+		scrapeFor(60)
 		if n := missing(); n > 0 {
 			t.Errorf("%d samples are still missing after a minute", n)
 		}
-		h.rig.end()
+		h.rig.close()
 	})
 }

@@ -36,7 +36,7 @@ func (w *Writer) Opened() bool { return w.set.IsOpen() }
 func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
 
 // ReceiveMessage receives a message from the Writer of another node. It does not block.
-func (w *Writer) ReceiveMessage(node string, note []byte) { w.set.ReceiveMessage(node, note) }
+func (w *Writer) ReceiveMessage(node string, msg []byte) { w.set.ReceiveMessage(node, msg) }
 
 // ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
 func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
@@ -46,16 +46,16 @@ func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
 // readTotals returns the counts since the start.
 func (m *metrics) readTotals() deliver.Totals {
 	return deliver.Totals{
-		Sent: int64(valueOf(m.samplesSent) + valueOf(m.histogramsSent)), SentBytes: int64(valueOf(m.bytes)), Dropped: m.lost(),
+		Sent: int64(readCounter(m.samplesSent) + readCounter(m.histogramsSent)), SentBytes: int64(readCounter(m.bytes)), Dropped: m.readDropped(),
 	}
 }
 
-// lost returns how many samples and histograms were given up since the start, by
+// readDropped returns how many samples and histograms were given up since the start, by
 // reason.
-func (m *metrics) lost() map[string]int64 {
+func (m *metrics) readDropped() map[string]int64 {
 	lost := map[string]int64{}
-	for _, vec := range []*prometheus.CounterVec{m.droppedSamples, m.droppedHistograms, m.refused} {
-		for reason, n := range valuesOf(vec) {
+	for _, vec := range []*prometheus.CounterVec{m.droppedSamples, m.droppedHistograms, m.rejected} {
+		for reason, n := range readCounterVec(vec) {
 			lost[reason] += n
 		}
 	}
@@ -63,8 +63,8 @@ func (m *metrics) lost() map[string]int64 {
 	return lost
 }
 
-// valuesOf returns what the counters of a vector with one label stand at.
-func valuesOf(vec *prometheus.CounterVec) map[string]int64 {
+// readCounterVec returns what the counters of a vector with one label stand at.
+func readCounterVec(vec *prometheus.CounterVec) map[string]int64 {
 	values := map[string]int64{}
 	for c := range supervise.Iterate(vec.Collect) {
 		var m dto.Metric

@@ -15,28 +15,28 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-func named(c *Config) { c.Endpoints[0].Name = "test" }
+func setEndpointName(c *Config) { c.Endpoints[0].Name = "test" }
 
-// bubble plays f in virtual time.
-func bubble(t *testing.T, edit func(*Config), f func(g *rig)) {
+// runWithRig plays f in virtual time.
+func runWithRig(t *testing.T, edit func(*Config), f func(g *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, edit)
-		defer g.end()
+		defer g.close()
 		f(g)
 	})
 }
 
 // An endpoint's history is what happened, a quarter of a minute at a time.
-func TestHistoryHasWhatHappened(t *testing.T) {
-	bubble(t, named, func(g *rig) {
+func TestHistoryRecordsDeliveryCounts(t *testing.T) {
+	runWithRig(t, setEndpointName, func(g *rig) {
 		time.Sleep(time.Second)
-		g.tickMany(1, 1, 10)
+		g.appendMany(1, 1, 10)
 		time.Sleep(15 * time.Second)
-		g.rcv.answers(answering(http.StatusServiceUnavailable))
-		g.tickMany(1, 2, 7)
+		g.rcv.setHandler(respondWith(http.StatusServiceUnavailable))
+		g.appendMany(1, 2, 7)
 		time.Sleep(15 * time.Second)
-		g.rcv.answers(refuse(func(series string) bool { return series != numbered(0).String() }))
+		g.rcv.setHandler(rejectSeries(func(series string) bool { return series != seriesLabels(0).String() }))
 		time.Sleep(15 * time.Second)
 		s := g.Status()[0]
 		want := status.Endpoint{
@@ -63,7 +63,7 @@ func TestHistoryHasWhatHappened(t *testing.T) {
 
 // A history is an hour long.
 func TestHistoryEndsAfterAnHour(t *testing.T) {
-	bubble(t, named, func(g *rig) {
+	runWithRig(t, setEndpointName, func(g *rig) {
 		time.Sleep(2*time.Hour + time.Second)
 		got := g.History("test")
 		if len(got) != 240 || time.Since(got[239].At) > status.PointEvery {
@@ -78,18 +78,18 @@ func TestHistoryEndsAfterAnHour(t *testing.T) {
 }
 
 // Nothing that is told of an endpoint holds a secret.
-func TestEndpointsTellNoSecrets(t *testing.T) {
+func TestStatusAndHistoryContainNoSecrets(t *testing.T) {
 	secrets := func(c *Config) {
 		c.Endpoints[0].URL = "http://me:hush1@receiver/push?token=hush2"
 		c.Endpoints[0].HTTP.BasicAuth = &config.BasicAuth{Username: "me", Password: "hush3"}
 		c.Endpoints[0].Headers = map[string]string{"X-Key": "hush4"}
 	}
-	bubble(t, secrets, func(g *rig) {
+	runWithRig(t, secrets, func(g *rig) {
 		time.Sleep(time.Second)
-		f := func(answer func(http.ResponseWriter, request) bool) {
+		f := func(handler func(http.ResponseWriter, request) bool) {
 			t.Helper()
-			g.rcv.answers(answer)
-			g.tickMany(1, 1, 1)
+			g.rcv.setHandler(handler)
+			g.appendMany(1, 1, 1)
 			time.Sleep(20 * time.Second)
 			s := g.Status()
 			text, err := json.Marshal([]any{s, g.History(s[0].Name)})
@@ -97,14 +97,14 @@ func TestEndpointsTellNoSecrets(t *testing.T) {
 				t.Errorf("told: %s, %v", text, err)
 			}
 		}
-		f(answering(http.StatusServiceUnavailable))
+		f(respondWith(http.StatusServiceUnavailable))
 		f(func(http.ResponseWriter, request) bool { panic(http.ErrAbortHandler) })
 	})
 }
 
 // Anybody may ask at any time.
-func TestEndpointsMayBeAskedWhileSending(t *testing.T) {
-	bubble(t, named, func(g *rig) {
+func TestStatusCanBeReadWhileSending(t *testing.T) {
+	runWithRig(t, setEndpointName, func(g *rig) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -116,12 +116,12 @@ func TestEndpointsMayBeAskedWhileSending(t *testing.T) {
 		}()
 		for n := range 100 {
 			if n == 50 {
-				g.rcv.answers(answering(http.StatusServiceUnavailable))
+				g.rcv.setHandler(respondWith(http.StatusServiceUnavailable))
 			}
-			g.tick(1, n, 1)
+			g.appendSamples(1, n, 1)
 			time.Sleep(time.Second)
 		}
 		<-done
-		g.rcv.answers(nil)
+		g.rcv.setHandler(nil)
 	})
 }

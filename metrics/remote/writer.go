@@ -79,30 +79,30 @@ func (w *Writer) Update(cfg Config) error {
 		}
 	}
 	for _, e := range endpoints { // after the removed ones, whose labels they may have
-		e.metrics.register(w.cfg.Registry, e.config.Load().place())
+		e.metrics.register(w.cfg.Registry, e.config.Load().toPlace())
 	}
-	w.adopt(cfg.ExternalLabels, endpoints)
+	w.setEndpoints(cfg.ExternalLabels, endpoints)
 	return nil
 }
 
-// adopt makes endpoints the ones that samples go to.
-func (w *Writer) adopt(external labels.Labels, endpoints []*endpoint) {
+// setEndpoints makes endpoints the ones that samples go to.
+func (w *Writer) setEndpoints(external labels.Labels, endpoints []*endpoint) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	old := w.state.Load()
 	next := &state{epoch: old.epoch, endpoints: endpoints, current: old.current, older: old.older}
-	if old.current == nil || !old.current.serves(external, endpoints) {
+	if old.current == nil || !old.current.matchesConfig(external, endpoints) {
 		next.current = newGeneration(external, endpoints)
 		next.current.table.CountChurn(&w.churn)
 		next.epoch = telemetry.NextEpoch()
-		next.older = held(append(slices.Clone(old.older), old.current))
+		next.older = deleteEmptyGenerations(append(slices.Clone(old.older), old.current))
 	}
 	w.state.Store(next)
 }
 
-// renew begins a new generation, so that every series is resolved again: the
+// replaceGeneration begins a new generation, so that every series is resolved again: the
 // table of the one in st is torn.
-func (w *Writer) renew(st *state) {
+func (w *Writer) replaceGeneration(st *state) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := *w.state.Load()
@@ -112,12 +112,12 @@ func (w *Writer) renew(st *state) {
 	next.current = newGeneration(st.current.external, next.endpoints)
 	next.current.table.CountChurn(&w.churn)
 	next.epoch = telemetry.NextEpoch()
-	next.older = held(append(slices.Clone(next.older), st.current))
+	next.older = deleteEmptyGenerations(append(slices.Clone(next.older), st.current))
 	w.state.Store(&next)
 }
 
-// held returns those of list that have series.
-func held(list []*generation) []*generation {
+// deleteEmptyGenerations returns those of list that have series.
+func deleteEmptyGenerations(list []*generation) []*generation {
 	return slices.DeleteFunc(list, func(g *generation) bool { return g == nil || g.table.Size() == 0 })
 }
 
@@ -128,14 +128,14 @@ func (w *Writer) Run(ctx context.Context) error {
 	return nil
 }
 
-// families returns the metadata of the series there are.
-func (w *Writer) families() []telemetry.Metadata {
+// listMetadata returns the metadata of the series there are.
+func (w *Writer) listMetadata() []telemetry.Metadata {
 	return w.state.Load().current.table.Families()
 }
 
 // Resolve returns the handle of a series: see telemetry.Sink.
 func (w *Writer) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
-	h, created := w.state.Load().current.resolve(lset, md)
+	h, created := w.state.Load().current.resolveSeries(lset, md)
 	if created {
 		w.metrics.created.Inc()
 	}
@@ -143,12 +143,12 @@ func (w *Writer) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetr
 }
 
 // FindDrop implements accounting.DropFinder.
-func (w *Writer) FindDrop(telemetry.Labels) accounting.Drop { return drop{w.cfg.Flow.Ledger()} }
+func (w *Writer) FindDrop(telemetry.Labels) accounting.Drop { return dropCounter{w.cfg.Flow.Ledger()} }
 
-// A drop counts the samples that the rules of all endpoints drop.
-type drop struct{ ledger *accounting.Ledger }
+// A dropCounter counts the samples that the rules of all endpoints drop.
+type dropCounter struct{ ledger *accounting.Ledger }
 
-func (d drop) Count(samples int) { d.ledger.AddDropped(accounting.Samples, samples) }
+func (d dropCounter) Count(samples int) { d.ledger.AddDropped(accounting.Samples, samples) }
 
 // Epoch changes with external labels, endpoints and their rules.
 func (w *Writer) Epoch() telemetry.Epoch { return w.state.Load().epoch }
@@ -159,7 +159,7 @@ func (w *Writer) Epoch() telemetry.Epoch { return w.state.Load().epoch }
 func (w *Writer) Append(b *telemetry.Batch) error {
 	st := w.state.Load()
 	if st.current.table.Torn() {
-		w.renew(st)
+		w.replaceGeneration(st)
 		return telemetry.ErrEpoch
 	}
 	if b.Epoch != st.epoch {
@@ -168,16 +168,16 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 	st.rlock()
 	defer st.runlock()
 	var errs []error
-	taken := len(st.endpoints) == 0
+	accepted := len(st.endpoints) == 0
 	for _, e := range st.endpoints {
-		if err := e.append(st, b); err != nil {
+		if err := e.appendBatch(st, b); err != nil {
 			errs = append(errs, fmt.Errorf("append to endpoint %q: %w", e.key, err))
 			continue
 		}
-		taken = true
+		accepted = true
 	}
 	n := len(b.Samples) + len(b.Histograms)
-	if !taken {
+	if !accepted {
 		err := errors.Join(errs...)
 		w.cfg.Flow.Ledger().AddReturned(accounting.Samples, n, err)
 		return err
@@ -187,7 +187,7 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 	w.metrics.appended.Add(float64(n))
 	w.cfg.Flow.Add(n)
 	if w.cfg.Live.Watched() {
-		w.showLocked(st, b)
+		w.publishLiveLocked(st, b)
 	}
 	w.metrics.exemplars.Add(float64(len(b.Exemplars)))
 	return nil
@@ -209,8 +209,8 @@ func (st *state) runlock() {
 	}
 }
 
-// generation returns the one that resolved h, and the number of h in it.
-func (st *state) generation(h telemetry.Handle) (g *generation, n int) {
+// findGeneration returns the one that resolved h, and the number of h in it.
+func (st *state) findGeneration(h telemetry.Handle) (g *generation, n int) {
 	if n, ours := st.current.id.Index(h); ours {
 		return st.current, n
 	}
@@ -253,7 +253,7 @@ func (w *Writer) Delivered(ctx context.Context) error {
 	var wg supervise.Parallel
 	for i, e := range endpoints {
 		wg.Go(func() {
-			if err := e.settle(ctx); err != nil {
+			if err := e.waitDelivered(ctx); err != nil {
 				errs[i] = fmt.Errorf("deliver to endpoint %q: %w", e.key, err)
 			}
 		})
@@ -267,7 +267,7 @@ func (w *Writer) Release(handles []telemetry.Handle) {
 	st := w.state.Load()
 	ended, hasMoved := false, w.moves.detectMove(st, handles)
 	for _, h := range handles {
-		g, n := st.generation(h)
+		g, n := st.findGeneration(h)
 		if g == nil || !g.table.ReleaseSeries(n, hasMoved) {
 			continue
 		}
@@ -275,15 +275,15 @@ func (w *Writer) Release(handles []telemetry.Handle) {
 		ended = ended || g != st.current && g.table.Size() == 0
 	}
 	if ended {
-		w.forget()
+		w.pruneGenerations()
 	}
 }
 
-// forget drops the generations that nobody holds a series of any more.
-func (w *Writer) forget() {
+// pruneGenerations drops the generations that nobody holds a series of any more.
+func (w *Writer) pruneGenerations() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := *w.state.Load()
-	next.older = held(slices.Clone(next.older))
+	next.older = deleteEmptyGenerations(slices.Clone(next.older))
 	w.state.Store(&next)
 }

@@ -71,19 +71,19 @@ func (g *rig) start() {
 	}
 }
 
-// end stops everything.
-func (g *rig) end() {
+// close stops everything.
+func (g *rig) close() {
 	g.stop()
 	g.rcv.close()
 }
 
-// tick appends the value n of the series with these numbers at time n.
-func (g *rig) tick(key uint64, n int, series ...int) {
+// appendSamples appends the value n of the series with these numbers at time n.
+func (g *rig) appendSamples(key uint64, n int, series ...int) {
 	g.t.Helper()
 	var b telemetry.Batch
 	b.Key, b.Epoch = key, g.Epoch()
 	for _, i := range series {
-		h := g.Resolve(numbered(i), nil)
+		h := g.Resolve(seriesLabels(i), nil)
 		b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: int64(n), V: float64(n)})
 	}
 	if err := g.Append(&b); err != nil {
@@ -91,12 +91,12 @@ func (g *rig) tick(key uint64, n int, series ...int) {
 	}
 }
 
-func numbered(i int) labels.Labels {
+func seriesLabels(i int) labels.Labels {
 	return labels.FromStrings("__name__", "m", "job", "test", "n", fmt.Sprint(i))
 }
 
-// perSeries returns the times of the points of each series, in order.
-func perSeries(points []sinktest.Point) map[string][]int64 {
+// timesBySeries returns the times of the points of each series, in order.
+func timesBySeries(points []sinktest.Point) map[string][]int64 {
 	by := map[string][]int64{}
 	for _, p := range points {
 		by[p.Series] = append(by[p.Series], p.T)
@@ -104,11 +104,11 @@ func perSeries(points []sinktest.Point) map[string][]int64 {
 	return by
 }
 
-// inOrder checks that each of series has the times 0 to n-1, in order, each at
+// checkInOrder checks that each of series has the times 0 to n-1, in order, each at
 // least once.
-func inOrder(t *testing.T, points []sinktest.Point, series, n int) {
+func checkInOrder(t *testing.T, points []sinktest.Point, series, n int) {
 	t.Helper()
-	by := perSeries(points)
+	by := timesBySeries(points)
 	if len(by) != series {
 		t.Errorf("%d series arrived; want %d", len(by), series)
 	}
@@ -141,7 +141,7 @@ func TestWriterIsASink(t *testing.T) {
 					}
 				}
 				return sinktest.Fixture{Sink: g, Change: change, Received: func() []sinktest.Point {
-					g.end()
+					g.close()
 					return g.rcv.points()
 				}}
 			})
@@ -153,8 +153,8 @@ func TestWriterIsASink(t *testing.T) {
 func TestCommitsWithinAQuarterOfASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		defer g.end()
-		g.tick(1, 0, 1)
+		defer g.close()
+		g.appendSamples(1, 0, 1)
 		time.Sleep(249 * time.Millisecond)
 		synctest.Wait()
 		if n := len(g.rcv.points()); n != 0 {
@@ -169,7 +169,7 @@ func TestCommitsWithinAQuarterOfASecond(t *testing.T) {
 }
 
 // What is appended before Run is sent by it.
-func TestTakesSamplesBeforeRun(t *testing.T) {
+func TestAppendSucceedsBeforeRunAndFailsAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rcv := newReceiver(t)
 		defer rcv.close()
@@ -177,7 +177,7 @@ func TestTakesSamplesBeforeRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h := w.Resolve(numbered(1), nil)
+		h := w.Resolve(seriesLabels(1), nil)
 		if err := w.Append(&telemetry.Batch{Epoch: w.Epoch(), Samples: []telemetry.Sample{{Handle: h, T: 1}}}); err != nil {
 			t.Fatal(err)
 		}
@@ -223,15 +223,15 @@ func TestEveryEndpointHasItsOwnRules(t *testing.T) {
 			}
 			c.Endpoints = append(c.Endpoints, Endpoint{URL: other.url, Rules: dropRule("n", "1")})
 		})
-		g.tick(1, 0, 1, 2)
-		g.end()
+		g.appendSamples(1, 0, 1, 2)
+		g.close()
 		names := func(r *receiver) (list []string) {
 			for _, p := range r.points() {
 				list = append(list, p.Series)
 			}
 			return list
 		}
-		want := [][]string{{numbered(1).String(), numbered(2).String()}, {numbered(2).String()}}
+		want := [][]string{{seriesLabels(1).String(), seriesLabels(2).String()}, {seriesLabels(2).String()}}
 		if diff := cmp.Diff(want, [][]string{names(g.rcv), names(other)}); diff != "" {
 			t.Errorf("series at the endpoints (-want +got):\n%s", diff)
 		}
@@ -240,14 +240,14 @@ func TestEveryEndpointHasItsOwnRules(t *testing.T) {
 
 // A changed endpoint keeps its log, and what is in it goes where the new
 // settings say; nothing that was appended before or after is lost.
-func TestUpdateLosesNothing(t *testing.T) {
+func TestUpdateLosesNoSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		g.rcv.answers(answering(500))
+		g.rcv.setHandler(respondWith(500))
 		n := 0
 		steps := func(k int) {
 			for range k {
-				g.tick(1, n, 1, 2, 3)
+				g.appendSamples(1, n, 1, 2, 3)
 				n++
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -266,10 +266,10 @@ func TestUpdateLosesNothing(t *testing.T) {
 			}
 			steps(20)
 		}
-		g.rcv.answers(nil)
-		g.end()
-		inOrder(t, g.rcv.points(), 3, n)
-		last := g.rcv.seen()
+		g.rcv.setHandler(nil)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 3, n)
+		last := g.rcv.listRequests()
 		if got := last[len(last)-1].header.Get("X-Tenant"); got != "a" {
 			t.Errorf("header of the last request is %q; want that of the update", got)
 		}
@@ -278,24 +278,24 @@ func TestUpdateLosesNothing(t *testing.T) {
 
 // An endpoint that moves to another URL under the same name takes its log
 // along.
-func TestNamedEndpointMovesWithItsLog(t *testing.T) {
+func TestNamedEndpointKeepsQueueWhenURLChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) {
 			c.Endpoints[0].Name = "main"
 			c.Drain = time.Second
 		})
-		g.rcv.answers(answering(500))
-		g.tick(1, 0, 1)
+		g.rcv.setHandler(respondWith(500))
+		g.appendSamples(1, 0, 1)
 		time.Sleep(time.Second)
 		g.cfg.Endpoints[0].URL = "http://elsewhere/push"
 		if err := g.Update(g.cfg); err != nil {
 			t.Fatal(err)
 		}
-		g.tick(1, 1, 1)
+		g.appendSamples(1, 1, 1)
 		time.Sleep(10 * time.Second)
-		g.rcv.answers(nil)
-		g.end()
-		inOrder(t, g.rcv.points(), 1, 2)
+		g.rcv.setHandler(nil)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 1, 2)
 	})
 }
 
@@ -304,32 +304,32 @@ func TestNamedEndpointMovesWithItsLog(t *testing.T) {
 func TestRemovedEndpointKeepsItsBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Drain = time.Second })
-		g.rcv.answers(answering(500))
-		g.tick(1, 0, 1)
+		g.rcv.setHandler(respondWith(500))
+		g.appendSamples(1, 0, 1)
 		time.Sleep(time.Second)
 		without := g.cfg
 		without.Endpoints = nil
 		if err := g.Update(without); err != nil {
 			t.Fatal(err)
 		}
-		if h := g.Resolve(numbered(1), nil); h != telemetry.Dropped {
+		if h := g.Resolve(seriesLabels(1), nil); h != telemetry.Dropped {
 			t.Errorf("handle %x without endpoints; want Dropped", h)
 		}
 		time.Sleep(time.Minute)
-		g.rcv.answers(nil)
+		g.rcv.setHandler(nil)
 		if err := g.Update(g.cfg); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		g.end()
-		inOrder(t, g.rcv.points(), 1, 1)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 1, 1)
 	})
 }
 
-func TestUpdateWithEqualConfigChangesNothing(t *testing.T) {
+func TestUpdateWithEqualConfigIsNoOp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Endpoints[0].Rules = dropRule("n", "1") })
-		defer g.end()
+		defer g.close()
 		before, client := g.Epoch(), g.endpoint().Client()
 		g.cfg.Endpoints[0].Rules = dropRule("n", "1")
 		if err := g.Update(g.cfg); err != nil {
@@ -349,7 +349,7 @@ func TestReplacedEndpointHasMetrics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
 		g := newRig(t, func(c *Config) { c.Registry = registry })
-		defer g.end()
+		defer g.close()
 		count := func() int {
 			list, err := registry.Gather()
 			if err != nil {
@@ -369,10 +369,10 @@ func TestReplacedEndpointHasMetrics(t *testing.T) {
 }
 
 // A wrong Config is refused as a whole.
-func TestUpdateRefusesAsAWhole(t *testing.T) {
+func TestInvalidUpdateIsRejectedAtomically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		defer g.end()
+		defer g.close()
 		before := g.Epoch()
 		bad := g.cfg
 		bad.Endpoints = []Endpoint{{URL: "http://new/"}, {URL: "ftp://x"}}
@@ -385,11 +385,11 @@ func TestUpdateRefusesAsAWhole(t *testing.T) {
 	})
 }
 
-func TestOldGenerationsAreForgotten(t *testing.T) {
+func TestOldGenerationsAreRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		defer g.end()
-		h := g.Resolve(numbered(1), nil)
+		defer g.close()
+		h := g.Resolve(seriesLabels(1), nil)
 		g.cfg.ExternalLabels = labels.FromStrings("x", "1")
 		if err := g.Update(g.cfg); err != nil {
 			t.Fatal(err)
@@ -406,12 +406,12 @@ func TestOldGenerationsAreForgotten(t *testing.T) {
 
 // Draining gives up on a receiver that keeps failing, and everything is there
 // after the next start.
-func TestDrainGivesUpEarly(t *testing.T) {
+func TestDrainStopsEarlyIfReceiverKeepsFailing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		g.rcv.answers(answering(503))
+		g.rcv.setHandler(respondWith(503))
 		for n := range 10 {
-			g.tick(1, n, 1)
+			g.appendSamples(1, n, 1)
 		}
 		time.Sleep(time.Minute)
 		start := time.Now()
@@ -422,11 +422,11 @@ func TestDrainGivesUpEarly(t *testing.T) {
 		if n := len(g.rcv.points()); n != 0 {
 			t.Errorf("%d samples arrived", n)
 		}
-		g.rcv.answers(nil)
+		g.rcv.setHandler(nil)
 		g.start()
 		time.Sleep(time.Second)
-		g.end()
-		inOrder(t, g.rcv.points(), 1, 10)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 1, 10)
 	})
 }
 
@@ -434,17 +434,17 @@ func TestDrainGivesUpEarly(t *testing.T) {
 func TestDrainOutlivesARestartOfTheReceiver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
-		g.rcv.answers(answering(503))
-		g.tick(1, 0, 1)
+		g.rcv.setHandler(respondWith(503))
+		g.appendSamples(1, 0, 1)
 		time.Sleep(time.Minute)
-		back := time.AfterFunc(2*time.Second, func() { g.rcv.answers(nil) })
+		back := time.AfterFunc(2*time.Second, func() { g.rcv.setHandler(nil) })
 		defer back.Stop()
-		g.end()
-		inOrder(t, g.rcv.points(), 1, 1)
+		g.close()
+		checkInOrder(t, g.rcv.points(), 1, 1)
 	})
 }
 
-func TestEndpointKeysAreTold(t *testing.T) {
+func TestValidateEndpoints(t *testing.T) {
 	f := func(wantErr bool, list ...Endpoint) {
 		t.Helper()
 		if err := (Config{Endpoints: list}).Validate(); (err != nil) != wantErr {
@@ -465,7 +465,7 @@ func TestEndpointKeysAreTold(t *testing.T) {
 }
 
 // What would fail every request, or never let one end, is refused.
-func TestConfigRefusesWhatNoReceiverTakes(t *testing.T) {
+func TestValidateRejectsUnusableSettings(t *testing.T) {
 	f := func(part string, c Config) {
 		t.Helper()
 		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), part) {
@@ -500,7 +500,7 @@ func TestEveryNameHasADirectory(t *testing.T) {
 }
 
 // A disk that refuses for good is told, and what does not fit is refused.
-func TestAppendRefusesWhenTheDiskIsBehind(t *testing.T) {
+func TestAppendFailsAbovePendingLimit(t *testing.T) {
 	w, err := New(Config{Endpoints: []Endpoint{{URL: "http://a/"}}})
 	if err != nil {
 		t.Fatal(err)

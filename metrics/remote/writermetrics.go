@@ -44,7 +44,7 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 	})
 	// Dashboards subtract the series of each endpoint from this one, so it has no url label.
 	m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: storage + "highest_timestamp_in_seconds", Help: "Highest timestamp committed to the queue of any endpoint, Unix seconds.",
+		Name: storagePrefix + "highest_timestamp_in_seconds", Help: "Highest timestamp committed to the queue of any endpoint, Unix seconds.",
 	}, func() float64 {
 		var highest int64
 		for _, e := range w.state.Load().endpoints {
@@ -65,35 +65,35 @@ func (m *writerMetrics) register(registry prometheus.Registerer) {
 	}
 }
 
-// A highWater is a gauge that only rises, in Unix milliseconds.
-type highWater struct {
+// A maxTimestamp is a gauge that only rises, in Unix milliseconds.
+type maxTimestamp struct {
 	mu    sync.Mutex
-	top   int64
+	value int64
 	gauge prometheus.Gauge // in seconds
 }
 
-// newHighWater returns a mark at zero that g shows.
-func newHighWater(g prometheus.Gauge) *highWater { return &highWater{gauge: g} }
+// newMaxTimestamp returns a mark at zero that g shows.
+func newMaxTimestamp(g prometheus.Gauge) *maxTimestamp { return &maxTimestamp{gauge: g} }
 
-// raise lifts the mark to t, if that is higher.
-func (h *highWater) raise(t int64) {
+// observe lifts the mark to t, if that is higher.
+func (h *maxTimestamp) observe(t int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if t > h.top {
-		h.top = t
+	if t > h.value {
+		h.value = t
 		h.gauge.Set(float64(t) / 1000)
 	}
 }
 
 // load returns the highest time so far.
-func (h *highWater) load() int64 {
+func (h *maxTimestamp) load() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.top
+	return h.value
 }
 
-// valueOf returns what a counter stands at.
-func valueOf(c prometheus.Counter) float64 {
+// readCounter returns what a counter stands at.
+func readCounter(c prometheus.Counter) float64 {
 	var m dto.Metric
 	if err := c.Write(&m); err != nil {
 		return 0

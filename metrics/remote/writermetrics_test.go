@@ -13,12 +13,12 @@ func TestHighestTimestampShowsDelayDuringOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
 		g := newRig(t, func(c *Config) { c.Registry = registry })
-		defer g.end()
-		g.tick(1, 2000, 1)
+		defer g.close()
+		g.appendSamples(1, 2000, 1)
 		time.Sleep(time.Minute)
-		g.rcv.answers(answering(http.StatusServiceUnavailable))
-		g.tick(1, 9000, 1)
-		g.tick(1, 5000, 2)
+		g.rcv.setHandler(respondWith(http.StatusServiceUnavailable))
+		g.appendSamples(1, 9000, 1)
+		g.appendSamples(1, 5000, 2)
 		time.Sleep(time.Minute)
 		families, err := registry.Gather()
 		if err != nil {

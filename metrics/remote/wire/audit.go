@@ -33,8 +33,8 @@ type Audit struct {
 	pieces int
 }
 
-// next returns the twin that the next piece of a block wants, or nil.
-func (a *Audit) next(kind uint8) *twin {
+// nextShadow returns the twin that the next piece of a block wants, or nil.
+func (a *Audit) nextShadow(kind uint8) *shadowEncoder {
 	if a == nil || a.Every == 0 {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (a *Audit) next(kind uint8) *twin {
 	if !a.Plain && a.pieces%a.Every != 1%a.Every {
 		return nil
 	}
-	return &twin{kind: kind, series: make([]byte, 0, packBytes)}
+	return &shadowEncoder{kind: kind, series: make([]byte, 0, pieceBytes)}
 }
 
 // A Verdict is what audits of a block have found.
@@ -60,43 +60,43 @@ func (v Verdict) Plus(w Verdict) Verdict {
 // WatchedBy has a check b, which is empty.
 func (b *Block) WatchedBy(a *Audit) { b.audit = a }
 
-// begin decides whether the piece that begins is checked.
-func (b *Block) begin() {
-	if !b.begun {
-		b.begun, b.twin = true, b.audit.next(b.Kind)
+// startPiece decides whether the piece that begins is checked.
+func (b *Block) startPiece() {
+	if !b.pieceOpen {
+		b.pieceOpen, b.shadow = true, b.audit.nextShadow(b.Kind)
 	}
 }
 
-// prove makes sure that the piece whose elements are those of packed from at on
+// verifyPiece makes sure that the piece whose elements are those of packed from at on
 // says what its twin says. It returns the length that they decode to.
-func (b *Block) prove(at int) (size int) {
+func (b *Block) verifyPiece(at int) (size int) {
 	b.Checked++
-	b.Torn += b.twin.torn.Items()
-	if !b.audit.Plain && b.sameAsTwin(b.packed[at:]) {
+	b.Torn += b.shadow.omitted.Items()
+	if !b.audit.Plain && b.matchesShadow(b.compressed[at:]) {
 		return len(b.series)
 	}
 	if !b.audit.Plain {
 		b.Damaged++
 		b.audit.Plain = true
 	}
-	if b.twin.torn != (Counts{}) {
-		b.Counts = b.Counts.Minus(b.twin.torn)
-		b.twin.table.torn.Store(true)
+	if b.shadow.omitted != (Counts{}) {
+		b.Counts = b.Counts.Minus(b.shadow.omitted)
+		b.shadow.table.corrupt.Store(true)
 	}
-	request := b.twin.request(b.sym.fresh)
-	b.packed = append(b.packed[:at], b.elementsOf(request)...)
+	request := b.shadow.encodeRequest(b.sym.newAppendingLookup)
+	b.compressed = append(b.compressed[:at], b.compressFallback(request)...)
 	return len(request)
 }
 
-// sameAsTwin reports whether elements decode to what the twin of b says.
-func (b *Block) sameAsTwin(elements []byte) bool {
+// matchesShadow reports whether elements decode to what the twin of b says.
+func (b *Block) matchesShadow(elements []byte) bool {
 	raw, err := b.decodeElements(elements, len(b.series))
-	return err == nil && bytes.Equal(raw, b.twin.request(b.sym.numbers))
+	return err == nil && bytes.Equal(raw, b.shadow.encodeRequest(b.sym.newDecodedLookup))
 }
 
-// provenSymbols appends the compressed symbols to dst and makes sure that they
+// appendVerifiedSymbols appends the compressed symbols to dst and makes sure that they
 // can be decoded, if some piece of the block was checked.
-func (b *Block) provenSymbols(dst []byte) []byte {
+func (b *Block) appendVerifiedSymbols(dst []byte) []byte {
 	at := len(dst)
 	dst = b.appendElements(dst, b.sym.bytes)
 	if b.Checked == 0 {
@@ -107,7 +107,7 @@ func (b *Block) provenSymbols(dst []byte) []byte {
 		return dst
 	}
 	b.Damaged++
-	return append(dst[:at], b.elementsOf(b.sym.bytes)...)
+	return append(dst[:at], b.compressFallback(b.sym.bytes)...)
 }
 
 // decodeElements returns what elements stand for, size bytes. It uses the
@@ -120,8 +120,8 @@ func (b *Block) decodeElements(elements []byte, size int) ([]byte, error) {
 	return snappy.Decode(nil, block)
 }
 
-// elementsOf compresses raw with the library that b does not use otherwise.
-func (b *Block) elementsOf(raw []byte) []byte {
+// compressFallback compresses raw with the library that b does not use otherwise.
+func (b *Block) compressFallback(raw []byte) []byte {
 	encode := snappy.Encode
 	if b.Kind == KindWrite2 {
 		encode = s2.EncodeSnappy

@@ -16,18 +16,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// watched returns an empty block that is checked whole.
-func watched(kind uint8) (*Block, *Audit) {
+// newAuditedBlock returns an empty block that is checked whole.
+func newAuditedBlock(kind uint8) (*Block, *Audit) {
 	b, a := new(Block), &Audit{Every: 1}
 	b.Reset(kind, 0, 1)
 	b.WatchedBy(a)
 	return b, a
 }
 
-// decode reads what a receiver would read.
-func decode(t *testing.T, b *Block) []sinktest.Point {
+// decodeBlock reads what a receiver would read.
+func decodeBlock(t *testing.T, b *Block) []sinktest.Point {
 	t.Helper()
-	raw := unsnappy(t, recordOf(t, b).Body)
+	raw := decodeSnappy(t, recordOf(t, b).Body)
 	if b.Kind == KindWrite2 {
 		return decode2(t, raw)
 	}
@@ -35,14 +35,14 @@ func decode(t *testing.T, b *Block) []sinktest.Point {
 }
 
 // Where nothing is wrong, nothing is found.
-func TestTwinSaysWhatTheBlockSays(t *testing.T) {
+func TestAuditPassesIntactBlocks(t *testing.T) {
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		b, a := watched(KindWrite1 + uint8(seed%2))
+		b, a := newAuditedBlock(KindWrite1 + uint8(seed%2))
 		tab, id := NewTable(2), telemetry.NewSinkID()
 		single := NewTable(1)
 		for range 10 {
-			fill(r, single, b, 10)
+			fillBlock(r, single, b, 10)
 			list := randomRun(r, tab, id)
 			b.AddSamplesLocked(View{Table: tab, ID: id, Variant: r.IntN(2)}, list, math.MaxInt)
 			if r.IntN(3) == 0 {
@@ -57,14 +57,14 @@ func TestTwinSaysWhatTheBlockSays(t *testing.T) {
 }
 
 // A fleet of series for blocks that are damaged.
-type patient struct {
+type seriesPool struct {
 	tab  *Table
 	id   telemetry.SinkID
 	text []string // labels by number
 }
 
-func newPatient(series int) *patient {
-	p := &patient{tab: NewTable(1), id: telemetry.NewSinkID()}
+func newSeriesPool(series int) *seriesPool {
+	p := &seriesPool{tab: NewTable(1), id: telemetry.NewSinkID()}
 	for i := range series {
 		lset := labels.FromStrings("__name__", fmt.Sprint("metric_", i/10), "instance", "10.0.0.1:9100", "job", "node",
 			"le", fmt.Sprint(i%10), "path", strings.Repeat("/long", 1+i))
@@ -74,8 +74,8 @@ func newPatient(series int) *patient {
 	return p
 }
 
-// samples returns one of each series, at time at.
-func (p *patient) samples(r *rand.Rand, at int64) (list []telemetry.Sample, want []sinktest.Point) {
+// makeSamples returns one of each series, at time at.
+func (p *seriesPool) makeSamples(r *rand.Rand, at int64) (list []telemetry.Sample, want []sinktest.Point) {
 	for i, text := range p.text {
 		s := telemetry.Sample{Handle: p.id.Handle(i), T: at, V: randomValue(r)}
 		list = append(list, s)
@@ -88,23 +88,23 @@ func (p *patient) samples(r *rand.Rand, at int64) (list []telemetry.Sample, want
 // is right, then and afterwards. Of a table that is torn, no series with wrong
 // labels is sent.
 func TestAuditCatchesEveryStage(t *testing.T) {
-	f := func(stage string, kinds []uint8, torn bool, damage func(r *rand.Rand, p *patient, b *Block)) {
+	f := func(stage string, kinds []uint8, torn bool, damage func(r *rand.Rand, p *seriesPool, b *Block)) {
 		t.Helper()
 		for seed := range uint64(12) {
 			for _, kind := range kinds {
 				r := rand.New(rand.NewPCG(seed, 7))
-				p, at := newPatient(60), int64(1_700_000_000_000)
-				b, a := watched(kind)
-				list, want := p.samples(r, at)
+				p, at := newSeriesPool(60), int64(1_700_000_000_000)
+				b, a := newAuditedBlock(kind)
+				list, want := p.makeSamples(r, at)
 				b.AddSamplesLocked(View{Table: p.tab, ID: p.id}, list[:30], math.MaxInt)
 				damage(r, p, b)
 				b.AddSamplesLocked(View{Table: p.tab, ID: p.id}, list[30:], math.MaxInt)
 				b.Pack()
-				more, wantMore := p.samples(r, at+5000)
+				more, wantMore := p.makeSamples(r, at+5000)
 				b.AddSamplesLocked(View{Table: p.tab, ID: p.id}, more, math.MaxInt)
 				want = append(want, wantMore...)
 
-				got := decode(t, b)
+				got := decodeBlock(t, b)
 				if b.Damaged == 0 || !a.Plain {
 					t.Fatalf("%s, kind %d, seed %d: not found", stage, kind, seed)
 				}
@@ -115,7 +115,7 @@ func TestAuditCatchesEveryStage(t *testing.T) {
 					t.Fatalf("%s, kind %d, seed %d: block counts %d samples and has %d", stage, kind, seed, b.Samples, len(got))
 				}
 				if !torn {
-					samePoints(t, got, want)
+					checkPoints(t, got, want)
 				}
 				for _, g := range got {
 					if !slices.ContainsFunc(want, func(w sinktest.Point) bool { return samePoint(g, w) }) {
@@ -127,10 +127,10 @@ func TestAuditCatchesEveryStage(t *testing.T) {
 	}
 	both, second := []uint8{KindWrite1, KindWrite2}, []uint8{KindWrite2}
 
-	f("encoder", both, false, func(r *rand.Rand, _ *patient, b *Block) {
+	f("encoder", both, false, func(r *rand.Rand, _ *seriesPool, b *Block) {
 		b.series[r.IntN(len(b.series))] ^= 1 << r.IntN(8)
 	})
-	f("compressor, a bit", both, false, func(r *rand.Rand, _ *patient, b *Block) {
+	f("compressor, a bit", both, false, func(r *rand.Rand, _ *seriesPool, b *Block) {
 		b.encode = func(dst, raw []byte) []byte {
 			out := s2.EncodeSnappy(dst, raw)
 			_, head := binary.Uvarint(out)
@@ -138,51 +138,51 @@ func TestAuditCatchesEveryStage(t *testing.T) {
 			return out
 		}
 	})
-	f("compressor, the end", both, false, func(r *rand.Rand, _ *patient, b *Block) {
+	f("compressor, the end", both, false, func(r *rand.Rand, _ *seriesPool, b *Block) {
 		b.encode = func(dst, raw []byte) []byte {
 			out := s2.EncodeSnappy(dst, raw)
 			return out[:len(out)-1-r.IntN(10)]
 		}
 	})
-	f("references", second, false, func(r *rand.Rand, p *patient, b *Block) {
+	f("references", second, false, func(r *rand.Rand, p *seriesPool, b *Block) {
 		short, common := &b.sym.short, 1+r.IntN(2) // labels that every series has
 		short[common].bytes = short[common+r.IntN(2)+1].bytes
 	})
-	f("symbols", second, false, func(r *rand.Rand, _ *patient, b *Block) {
-		str := b.sym.str(uint32(1 + r.IntN(len(b.sym.at)-1)))
+	f("symbols", second, false, func(r *rand.Rand, _ *seriesPool, b *Block) {
+		str := b.sym.symbolAt(uint32(1 + r.IntN(len(b.sym.offsets)-1)))
 		str[r.IntN(len(str))] ^= 1
 	})
-	f("labels", both, true, func(r *rand.Rand, p *patient, _ *Block) {
-		b := p.tab.pairs.encoded(pair(r.IntN(5)))
+	f("labels", both, true, func(r *rand.Rand, p *seriesPool, _ *Block) {
+		b := p.tab.pairs.encodedLabel(pair(r.IntN(5)))
 		b[len(b)-1] ^= 1
 	})
-	f("numbers of labels", both, true, func(r *rand.Rand, p *patient, _ *Block) {
-		at := p.tab.pairs.at
+	f("numbers of labels", both, true, func(r *rand.Rand, p *seriesPool, _ *Block) {
+		at := p.tab.pairs.offsets
 		at[3], at[1+r.IntN(2)] = at[1+r.IntN(2)], at[3]
 	})
-	f("records", both, true, func(r *rand.Rand, p *patient, _ *Block) {
-		record := p.tab.record(uint32(30 + r.IntN(30)))
+	f("records", both, true, func(r *rand.Rand, p *seriesPool, _ *Block) {
+		record := p.tab.recordAt(uint32(30 + r.IntN(30)))
 		record[1+r.IntN(5)] ^= 1
 	})
-	f("entries", both, true, func(r *rand.Rand, p *patient, _ *Block) {
-		p.tab.entries[30+r.IntN(30)].at = p.tab.entries[r.IntN(30)].at
+	f("entries", both, true, func(r *rand.Rand, p *seriesPool, _ *Block) {
+		p.tab.entries[30+r.IntN(30)].offset = p.tab.entries[r.IntN(30)].offset
 	})
 }
 
 // Whatever bit of a piece is flipped, it is seen, unless it means the same.
-func TestEveryFlippedBitIsSeen(t *testing.T) {
+func TestAuditDetectsEveryFlippedBit(t *testing.T) {
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
-		p := newPatient(15)
-		b, _ := watched(kind)
-		list, _ := p.samples(rand.New(rand.NewPCG(1, 1)), 1_700_000_000_000)
+		p := newSeriesPool(15)
+		b, _ := newAuditedBlock(kind)
+		list, _ := p.makeSamples(rand.New(rand.NewPCG(1, 1)), 1_700_000_000_000)
 		b.AddSamplesLocked(View{Table: p.tab, ID: p.id}, list, math.MaxInt)
 		elements := b.appendElements(nil, b.series)
-		if !b.sameAsTwin(elements) {
+		if !b.matchesShadow(elements) {
 			t.Fatalf("kind %d: differs before anything was flipped", kind)
 		}
 		for bit := range 8 * len(elements) {
 			elements[bit/8] ^= 1 << (bit % 8)
-			if b.sameAsTwin(elements) {
+			if b.matchesShadow(elements) {
 				if raw, err := b.decodeElements(elements, len(b.series)); err != nil || string(raw) != string(b.series) {
 					t.Errorf("kind %d: bit %d of %d bytes is not seen", kind, bit, len(elements))
 				}
@@ -193,9 +193,9 @@ func TestEveryFlippedBitIsSeen(t *testing.T) {
 }
 
 // The first piece is checked, and then one in so many.
-func TestAuditLooksAtOnePieceInSome(t *testing.T) {
-	p, a := newPatient(60), &Audit{Every: 4}
-	list, _ := p.samples(rand.New(rand.NewPCG(1, 1)), 1_700_000_000_000)
+func TestAuditVerifiesEveryNthPiece(t *testing.T) {
+	p, a := newSeriesPool(60), &Audit{Every: 4}
+	list, _ := p.makeSamples(rand.New(rand.NewPCG(1, 1)), 1_700_000_000_000)
 	checked := 0
 	for piece := range 20 {
 		var b Block
@@ -216,16 +216,16 @@ func FuzzRun(f *testing.F) {
 	f.Fuzz(func(t *testing.T, name1, value1, name2, value2 string, at int64, bits uint64) {
 		lset := labels.NewBuilder(labels.EmptyLabels()).Set(name1, value1).Set(name2, value2).Set("x", "y").Labels()
 		for _, kind := range []uint8{KindWrite1, KindWrite2} {
-			p := newPatient(4)
+			p := newSeriesPool(4)
 			n, _, ok := p.tab.Resolve([]telemetry.Labels{lset}, nil)
 			if !ok {
 				t.Fatal("a series with labels is not taken")
 			}
-			b, a := watched(kind)
+			b, a := newAuditedBlock(kind)
 			s := telemetry.Sample{Handle: p.id.Handle(n), T: at, V: math.Float64frombits(bits)}
 			other := telemetry.Sample{Handle: p.id.Handle(3), T: at, V: 1}
 			b.AddSamplesLocked(View{Table: p.tab, ID: p.id}, []telemetry.Sample{other, s, other}, math.MaxInt)
-			samePoints(t, decode(t, b), []sinktest.Point{
+			checkPoints(t, decodeBlock(t, b), []sinktest.Point{
 				{Series: p.text[3], T: at, V: 1},
 				{Series: lset.String(), T: at, V: s.V},
 				{Series: p.text[3], T: at, V: 1},

@@ -39,15 +39,15 @@ func newFleetLoad(b *testing.B) *fleetLoad {
 	for round := range benchRounds {
 		var scrape [][]telemetry.Sample
 		for i := range benchTargets {
-			scrape = append(scrape, f.read(b, fleet.Exposition(i, uint64(round)), i, 1_700_000_000_000+int64(round*5000+i*25)))
+			scrape = append(scrape, f.parseScrape(b, fleet.Exposition(i, uint64(round)), i, 1_700_000_000_000+int64(round*5000+i*25)))
 		}
 		f.scrapes = append(f.scrapes, scrape)
 	}
 	return f
 }
 
-// read resolves what target i exposed at time t.
-func (f *fleetLoad) read(b *testing.B, text []byte, i int, t int64) (list []telemetry.Sample) {
+// parseScrape resolves what target i exposed at time t.
+func (f *fleetLoad) parseScrape(b *testing.B, text []byte, i int, t int64) (list []telemetry.Sample) {
 	st := labels.NewSymbolTable()
 	p, err := textparse.New(text, "text/plain", st, textparse.ParserOptions{})
 	if err != nil {
@@ -102,8 +102,8 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// perSample reports the CPU time since start, and bytes, for each sample.
-func perSample(b *testing.B, start time.Duration, samples, bytes int) {
+// reportPerSample reports the CPU time since start, and bytes, for each sample.
+func reportPerSample(b *testing.B, start time.Duration, samples, bytes int) {
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(cpuTime()-start)/float64(samples), "cpu-ns/sample")
 	b.ReportMetric(float64(bytes)/float64(samples), "B/sample")
@@ -132,7 +132,7 @@ func BenchmarkEncode(b *testing.B) {
 				}
 				round++
 			}
-			perSample(b, start, samples, bytes)
+			reportPerSample(b, start, samples, bytes)
 		})
 	}
 }
@@ -173,7 +173,7 @@ func (f *fleetLoad) benchBlock(b *testing.B, kind uint8, a *Audit) {
 	if a.Plain {
 		b.Error("a piece was found damaged")
 	}
-	perSample(b, start, samples, bytes)
+	reportPerSample(b, start, samples, bytes)
 }
 
 // rawRequests returns what is compressed, ten targets to a request.
@@ -215,7 +215,7 @@ func BenchmarkSnappy(b *testing.B) {
 						}
 						samples += benchRounds * f.samples
 					}
-					perSample(b, start, samples, bytes)
+					reportPerSample(b, start, samples, bytes)
 				})
 			}
 		}

@@ -31,18 +31,18 @@ const (
 // Receivers take several series with equal labels in one request as well as
 // one series with several samples. One goroutine at a time may use a Block.
 type Block struct {
-	Kind   uint8
-	Lane   uint16
-	Lanes  uint16
-	series []byte   // encoded TimeSeries
-	packed []byte   // elements of a snappy block with the series before
-	before int      // length of what is in packed
-	work   []byte   // memory for packing
-	sym    *symbols // of a 2.0 block
-	audit  *Audit   // nil: none
-	begun  bool     // there is a piece that is not packed yet
-	twin   *twin    // of that piece; nil: it is not checked
-	encode func(dst, raw []byte) []byte
+	Kind       uint8
+	Lane       uint16
+	Lanes      uint16
+	series     []byte         // encoded TimeSeries
+	compressed []byte         // elements of a snappy block with the series before
+	rawSize    int            // length of what is in packed
+	scratch    []byte         // memory for packing
+	sym        *symbolTable   // of a 2.0 block
+	audit      *Audit         // nil: none
+	pieceOpen  bool           // there is a piece that is not packed yet
+	shadow     *shadowEncoder // of that piece; nil: it is not checked
+	encode     func(dst, raw []byte) []byte
 	Counts
 	Verdict
 	MinTime, MaxTime int64 // Unix ms
@@ -79,7 +79,7 @@ func (c Counts) Items() int { return c.Samples + c.Histograms + c.Exemplars }
 // Reset makes b an empty block that uses the memory of what it was.
 func (b *Block) Reset(kind uint8, lane, lanes uint16) {
 	*b = Block{
-		Kind: kind, Lane: lane, Lanes: lanes, series: b.series[:0], packed: b.packed[:0], work: b.work, sym: b.sym,
+		Kind: kind, Lane: lane, Lanes: lanes, series: b.series[:0], compressed: b.compressed[:0], scratch: b.scratch, sym: b.sym,
 		MinTime: math.MaxInt64, MaxTime: math.MinInt64, encode: s2.EncodeSnappy,
 	}
 	if kind != KindWrite2 {
@@ -87,7 +87,7 @@ func (b *Block) Reset(kind uint8, lane, lanes uint16) {
 	}
 	b.encode = snappy.Encode // takes a tenth less time for references, and as many bytes
 	if b.sym == nil {
-		b.sym = newSymbols()
+		b.sym = newSymbolTable()
 	}
 	b.sym.reset()
 }
@@ -102,52 +102,52 @@ type Line struct {
 	variant int
 }
 
-// open begins a TimeSeries with the labels of l. at is for end, with 2 bytes.
-func (b *Block) open(l Line) (at int) {
-	b.begin()
+// beginSeries begins a TimeSeries with the labels of l. at is for end, with 2 bytes.
+func (b *Block) beginSeries(l Line) (at int) {
+	b.startPiece()
 	if b.Kind == KindWrite2 {
-		return b.open2(l)
+		return b.beginSeries2(l)
 	}
-	out, at := begin(b.series, tag(1, wireBytes), 2)
+	out, at := beginField(b.series, makeTag(1, wireBytes), 2)
 	for list := l.pairs; len(list) > 0; {
 		p, n := binary.Uvarint(list)
 		list = list[n:]
-		out = append(out, l.table.pairs.encoded(pair(p))...)
+		out = append(out, l.table.pairs.encodedLabel(pair(p))...)
 	}
 	b.series = out
 	return at
 }
 
-// open2 is open for 2.0: the labels are packed references to symbols, name and
+// beginSeries2 is open for 2.0: the labels are packed references to symbols, name and
 // value in turn.
-func (b *Block) open2(l Line) (at int) {
-	out, at := begin(b.series, tag(5, wireBytes), 2)
-	out, refs := begin(out, tag(1, wireBytes), 1)
-	b.sym.use(l.table)
+func (b *Block) beginSeries2(l Line) (at int) {
+	out, at := beginField(b.series, makeTag(5, wireBytes), 2)
+	out, refs := beginField(out, makeTag(1, wireBytes), 1)
+	b.sym.setTable(l.table)
 	for list := l.pairs; len(list) > 0; {
 		p, n := binary.Uvarint(list)
 		list = list[n:]
 		out = b.sym.appendRefs(out, pair(p))
 	}
-	b.series = end(out, refs, 1)
+	b.series = endField(out, refs, 1)
 	return at
 }
 
-// close ends the TimeSeries that open began.
-func (b *Block) close(at int, l Line, t int64) {
+// endSeries ends the TimeSeries that open began.
+func (b *Block) endSeries(at int, l Line, t int64) {
 	if b.Kind == KindWrite2 && l.family != 0 {
 		b.series = b.sym.appendMetadata2(b.series, &l.table.families.list[l.family])
 	}
-	b.series = end(b.series, at, 2)
+	b.series = endField(b.series, at, 2)
 	b.MinTime, b.MaxTime = min(b.MinTime, t), max(b.MaxTime, t)
-	if len(b.series) > packBytes {
+	if len(b.series) > pieceBytes {
 		b.Pack()
 	}
 }
 
-// packBytes is the length of series at which they are compressed. It is small
+// pieceBytes is the length of series at which they are compressed. It is small
 // enough for the cache of a core, and four times as far as a snappy block looks back.
-const packBytes = 256 << 10
+const pieceBytes = 256 << 10
 
 // Pack compresses the series that the block has so far. They take a tenth of
 // the memory then, and the next ones are written where the cache is warm.
@@ -157,20 +157,20 @@ func (b *Block) Pack() {
 	if len(b.series) == 0 {
 		return
 	}
-	at, size := len(b.packed), len(b.series)
-	b.packed = b.appendElements(b.packed, b.series)
-	if b.twin != nil {
-		size = b.prove(at)
+	at, size := len(b.compressed), len(b.series)
+	b.compressed = b.appendElements(b.compressed, b.series)
+	if b.shadow != nil {
+		size = b.verifyPiece(at)
 	}
-	b.before += size
+	b.rawSize += size
 	b.series = b.series[:0]
-	b.begun, b.twin = false, nil
+	b.pieceOpen, b.shadow = false, nil
 }
 
 // appendElements appends what a snappy block of raw has behind its length.
 func (b *Block) appendElements(dst, raw []byte) []byte {
-	b.work = slices.Grow(b.work[:0], snappy.MaxEncodedLen(len(raw)))
-	out := b.encode(b.work[:cap(b.work)], raw)
+	b.scratch = slices.Grow(b.scratch[:0], snappy.MaxEncodedLen(len(raw)))
+	out := b.encode(b.scratch[:cap(b.scratch)], raw)
 	_, head := binary.Uvarint(out)
 	return append(dst, out[head:]...)
 }
@@ -178,69 +178,69 @@ func (b *Block) appendElements(dst, raw []byte) []byte {
 // Follow lets b, which is empty, work in the memory that a packed block has left.
 func (b *Block) Follow(last *Block) {
 	b.series, last.series = last.series[:0], b.series
-	b.work, last.work = last.work, b.work
+	b.scratch, last.scratch = last.scratch, b.scratch
 }
 
 // AddSample writes one value. start is its start timestamp, 0 if unknown, and with
 // are its exemplars: both are for 2.0 only.
-func (b *Block) AddSample(l Line, s telemetry.Sample, start int64, with ...exemplar.Exemplar) {
-	at := b.open(l)
-	out, body := begin(b.series, tag(2, wireBytes), 1)
-	out = append(out, tag(1, wireFixed), 0, 0, 0, 0, 0, 0, 0, 0, tag(2, wireVarint))
+func (b *Block) AddSample(l Line, s telemetry.Sample, start int64, exemplars ...exemplar.Exemplar) {
+	at := b.beginSeries(l)
+	out, body := beginField(b.series, makeTag(2, wireBytes), 1)
+	out = append(out, makeTag(1, wireFixed), 0, 0, 0, 0, 0, 0, 0, 0, makeTag(2, wireVarint))
 	binary.LittleEndian.PutUint64(out[len(out)-9:], math.Float64bits(s.V))
 	out = appendVarint(out, uint64(s.T))
 	if start != 0 && b.Kind == KindWrite2 {
-		out = appendVarint(append(out, tag(3, wireVarint)), uint64(start))
+		out = appendVarint(append(out, makeTag(3, wireVarint)), uint64(start))
 	}
-	b.series = end(out, body, 1)
+	b.series = endField(out, body, 1)
 	b.Samples++
-	b.appendExemplars2(with)
-	if b.twin != nil {
-		b.twin.addSample(l, s, start, with...)
+	b.appendExemplars2(exemplars)
+	if b.shadow != nil {
+		b.shadow.addSample(l, s, start, exemplars...)
 	}
-	b.close(at, l, s.T)
+	b.endSeries(at, l, s.T)
 }
 
 // AddHistogram writes one native histogram; with is as in AddSample.
-func (b *Block) AddHistogram(l Line, s telemetry.HistogramSample, with ...exemplar.Exemplar) {
+func (b *Block) AddHistogram(l Line, s telemetry.HistogramSample, exemplars ...exemplar.Exemplar) {
 	field := byte(4)
 	if b.Kind == KindWrite2 {
 		field = 3
 	}
-	at := b.open(l)
-	out, body := begin(b.series, tag(field, wireBytes), 2)
+	at := b.beginSeries(l)
+	out, body := beginField(b.series, makeTag(field, wireBytes), 2)
 	out = appendHistogram(out, s, b.Kind == KindWrite2)
-	b.series = end(out, body, 2)
+	b.series = endField(out, body, 2)
 	b.Histograms++
-	b.appendExemplars2(with)
-	if b.twin != nil {
-		b.twin.addHistogram(l, s, with...)
+	b.appendExemplars2(exemplars)
+	if b.shadow != nil {
+		b.shadow.addHistogram(l, s, exemplars...)
 	}
-	b.close(at, l, s.T)
+	b.endSeries(at, l, s.T)
 }
 
 // AddExemplar writes one exemplar, as a series of its own without samples. It is
 // for 1.0 only: receivers of 2.0 refuse such a series.
 func (b *Block) AddExemplar(l Line, e exemplar.Exemplar) {
-	at := b.open(l)
+	at := b.beginSeries(l)
 	b.appendExemplar1(e)
 	b.Exemplars++
-	if b.twin != nil {
-		b.twin.addExemplar(l, e)
+	if b.shadow != nil {
+		b.shadow.addExemplar(l, e)
 	}
-	b.close(at, l, e.Ts)
+	b.endSeries(at, l, e.Ts)
 }
 
 // appendExemplar1 appends an exemplar with its labels spelled out.
 func (b *Block) appendExemplar1(e exemplar.Exemplar) {
-	out, body := begin(b.series, tag(3, wireBytes), 2)
+	out, body := beginField(b.series, makeTag(3, wireBytes), 2)
 	e.Labels.Range(func(l label) {
 		var at int
-		out, at = begin(out, tag(1, wireBytes), 1)
+		out, at = beginField(out, makeTag(1, wireBytes), 1)
 		out = appendString(appendString(out, 1, l.Name), 2, l.Value)
-		out = end(out, at, 1)
+		out = endField(out, at, 1)
 	})
-	b.series = end(appendExemplarValue(out, e), body, 2)
+	b.series = endField(appendExemplarValue(out, e), body, 2)
 }
 
 // appendExemplars2 appends exemplars to the series that is open.
@@ -253,20 +253,20 @@ func (b *Block) appendExemplars2(list []exemplar.Exemplar) {
 
 // appendExemplar2 appends an exemplar whose labels are references to symbols.
 func (b *Block) appendExemplar2(e exemplar.Exemplar) {
-	out, body := begin(b.series, tag(4, wireBytes), 2)
-	out, refs := begin(out, tag(1, wireBytes), 1)
+	out, body := beginField(b.series, makeTag(4, wireBytes), 2)
+	out, refs := beginField(out, makeTag(1, wireBytes), 1)
 	e.Labels.Range(func(l label) {
-		out = appendVarint(out, uint64(b.sym.ref([]byte(l.Name))))
-		out = appendVarint(out, uint64(b.sym.ref([]byte(l.Value))))
+		out = appendVarint(out, uint64(b.sym.intern([]byte(l.Name))))
+		out = appendVarint(out, uint64(b.sym.intern([]byte(l.Value))))
 	})
-	out = end(out, refs, 1)
-	b.series = end(appendExemplarValue(out, e), body, 2)
+	out = endField(out, refs, 1)
+	b.series = endField(appendExemplarValue(out, e), body, 2)
 }
 
 // appendExemplarValue appends what both versions have in common.
 func appendExemplarValue(b []byte, e exemplar.Exemplar) []byte {
-	b = appendDouble(append(b, tag(2, wireFixed)), e.Value)
-	return appendVarint(append(b, tag(3, wireVarint)), uint64(e.Ts))
+	b = appendDouble(append(b, makeTag(2, wireFixed)), e.Value)
+	return appendVarint(append(b, makeTag(3, wireVarint)), uint64(e.Ts))
 }
 
 // AddMetadata writes what describes one family; now is Unix ms. Only blocks of
@@ -279,7 +279,7 @@ func (b *Block) AddMetadata(md telemetry.Metadata, now int64) {
 
 // Size is the memory that the block's request takes so far.
 func (b *Block) Size() int {
-	size := len(b.series) + len(b.packed)
+	size := len(b.series) + len(b.compressed)
 	if b.Kind == KindWrite2 {
 		size += len(b.sym.bytes)
 	}
@@ -295,10 +295,10 @@ func (b *Block) Compress(dst []byte) (payload []byte) {
 	b.Pack()
 	dst = appendCounts(dst, b.Counts)
 	if b.Kind != KindWrite2 {
-		return append(appendVarint(dst, uint64(b.before)), b.packed...)
+		return append(appendVarint(dst, uint64(b.rawSize)), b.compressed...)
 	}
-	dst = appendVarint(dst, uint64(len(b.sym.bytes)+b.before))
-	return append(b.provenSymbols(dst), b.packed...)
+	dst = appendVarint(dst, uint64(len(b.sym.bytes)+b.rawSize))
+	return append(b.appendVerifiedSymbols(dst), b.compressed...)
 }
 
 // appendCounts appends what comes before the snappy block.

@@ -55,7 +55,7 @@ func (t *plainSymbols) appendUpgraded(out []byte, s Series) []byte {
 			refs = t.appendPair(refs, value)
 		}
 	})
-	out, at := begin(out, tag(5, wireBytes), 2)
+	out, at := beginField(out, makeTag(5, wireBytes), 2)
 	out = appendMessage(out, 1, refs)
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
 		switch num {
@@ -67,14 +67,14 @@ func (t *plainSymbols) appendUpgraded(out []byte, s Series) []byte {
 			out = appendMessage(out, 3, value)
 		}
 	})
-	return end(out, at, 2)
+	return endField(out, at, 2)
 }
 
 // appendPair appends the references of a Label message.
 func (t *plainSymbols) appendPair(refs, label []byte) []byte {
 	var pair [2]string
 	eachField(appendMessage(nil, 1, label), func(num protowire.Number, v []byte) { pair[(num-1)&1] = string(v) })
-	return appendVarint(appendVarint(refs, t.ref(pair[0])), t.ref(pair[1]))
+	return appendVarint(appendVarint(refs, t.intern(pair[0])), t.intern(pair[1]))
 }
 
 // upgradeExemplar encodes a 1.0 exemplar as one of 2.0: the labels differ.
@@ -99,24 +99,24 @@ func (t *plainSymbols) upgradeExemplar(msg []byte) []byte {
 
 // appendDowngraded appends s, which is of 2.0, as one of 1.0.
 func appendDowngraded(out []byte, s Series) []byte {
-	out, at := begin(out, tag(1, wireBytes), 2)
+	out, at := beginField(out, makeTag(1, wireBytes), 2)
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
 		switch num {
 		case 1:
 			out, _ = appendLabels1(out, value, s.strs) // what cannot be read is left to the receiver
 		case 2:
-			out = appendMessage(out, 2, without(value, 3))
+			out = appendMessage(out, 2, removeField(value, 3))
 		case 3:
-			out = appendMessage(out, 4, without(value, 17))
+			out = appendMessage(out, 4, removeField(value, 17))
 		case 4:
 			out = appendMessage(out, 3, downgradeExemplar(value, s.strs))
 		}
 	})
-	return end(out, at, 2)
+	return endField(out, at, 2)
 }
 
-// cutSymbols returns the strings of encoded symbols.
-func cutSymbols(sym []byte) (strs []string, err error) {
+// parseSymbols returns the strings of encoded symbols.
+func parseSymbols(sym []byte) (strs []string, err error) {
 	for len(sym) > 0 {
 		_, _, head := protowire.ConsumeTag(sym)
 		if head < 0 {
@@ -143,9 +143,9 @@ func appendLabels1(out, refs []byte, strs []string) ([]byte, error) {
 		refs = refs[n:]
 		if pair[i%2] = strs[ref]; i%2 == 1 {
 			var at int
-			out, at = begin(out, tag(1, wireBytes), 1)
+			out, at = beginField(out, makeTag(1, wireBytes), 1)
 			out = appendString(appendString(out, 1, pair[0]), 2, pair[1])
-			out = end(out, at, 1)
+			out = endField(out, at, 1)
 		}
 	}
 	return out, nil
@@ -153,12 +153,12 @@ func appendLabels1(out, refs []byte, strs []string) ([]byte, error) {
 
 // appendMessage appends msg as a field.
 func appendMessage(out []byte, field byte, msg []byte) []byte {
-	out = appendVarint(append(out, tag(field, wireBytes)), uint64(len(msg)))
+	out = appendVarint(append(out, makeTag(field, wireBytes)), uint64(len(msg)))
 	return append(out, msg...)
 }
 
-// without returns msg without one of its fields.
-func without(msg []byte, field protowire.Number) []byte {
+// removeField returns msg without one of its fields.
+func removeField(msg []byte, field protowire.Number) []byte {
 	var out []byte
 	for len(msg) > 0 {
 		num, _, n := protowire.ConsumeField(msg)

@@ -11,7 +11,7 @@ import (
 // them would cost as much as the copy.
 //
 // Invariant: whatever the table holds, nothing is read or written out of bounds.
-// pairsOf sees to it that list has maxPair bytes for each pair, intern that there is
+// findPairs sees to it that list has maxPair bytes for each pair, intern that there is
 // room for a label behind the last one, and the caller that out has room for the
 // longest series.
 
@@ -24,9 +24,9 @@ const (
 // copyLabels writes the labels of the first pairs of list, of which there are
 // count, to out, which has maxLabel bytes for each. It returns how many bytes they
 // are, or less than none if one is longer than maxLabel.
-func (t *pairs) copyLabels(out, list []byte, count int) (n int) {
+func (t *pairTable) copyLabels(out, list []byte, count int) (n int) {
 	to, from, all := unsafe.Pointer(unsafe.SliceData(out)), unsafe.Pointer(unsafe.SliceData(list)), unsafe.Pointer(unsafe.SliceData(t.bytes))
-	begins := t.at
+	offsets := t.offsets
 	for i := 0; count > 0; count-- {
 		p := pair(*byteAt(from, i))
 		i++
@@ -41,7 +41,7 @@ func (t *pairs) copyLabels(out, list []byte, count int) (n int) {
 				}
 			}
 		}
-		at := int(begins[p])
+		at := int(offsets[p])
 		if at >= len(t.bytes) {
 			return -1
 		}
@@ -64,7 +64,7 @@ func (t *pairs) copyLabels(out, list []byte, count int) (n int) {
 // copyRefs writes the references of the first pairs of list, of which there are
 // count, to out, which has refsSize bytes for each. It returns how many bytes they
 // are, or less than none if some are longer or a pair has a large number.
-func (s *symbols) copyRefs(out, list []byte, count int) (n int) {
+func (s *symbolTable) copyRefs(out, list []byte, count int) (n int) {
 	for i := 0; ; {
 		n, i, count = s.copyShort(out, list, n, i, count)
 		if count == 0 {
@@ -74,7 +74,7 @@ func (s *symbols) copyRefs(out, list []byte, count int) (n int) {
 		if p >= 1<<21 {
 			return -1
 		}
-		refs := s.shorten(pair(p))
+		refs := s.encodeShortRefs(pair(p))
 		if refs.size == 0 {
 			return -1
 		}
@@ -84,7 +84,7 @@ func (s *symbols) copyRefs(out, list []byte, count int) (n int) {
 
 // copyShort goes on with that from the byte i of list and n of out, up to a pair
 // that is not in short, and returns how far it has come.
-func (s *symbols) copyShort(out, list []byte, n, i, count int) (int, int, int) {
+func (s *symbolTable) copyShort(out, list []byte, n, i, count int) (int, int, int) {
 	to, from, short := unsafe.Pointer(unsafe.SliceData(out)), unsafe.Pointer(unsafe.SliceData(list)), &s.short
 	for ; count > 0; count-- {
 		p, next := pair(*byteAt(from, i)), i+1

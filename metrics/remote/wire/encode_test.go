@@ -111,8 +111,8 @@ func randomBounds(r *rand.Rand) (list []float64) {
 	return list
 }
 
-// fill puts random lines into blk and returns what a receiver must read.
-func fill(r *rand.Rand, t *Table, blk *Block, n int) (want []sinktest.Point) {
+// fillBlock puts random lines into blk and returns what a receiver must read.
+func fillBlock(r *rand.Rand, t *Table, blk *Block, n int) (want []sinktest.Point) {
 	for range n {
 		lset := randomLabels(r)
 		i, _, ok := t.Resolve([]telemetry.Labels{lset}, &telemetry.Metadata{Family: "f", Type: "gauge", Help: randomString(r)})
@@ -170,8 +170,8 @@ func recordOf(t *testing.T, blk *Block) Record {
 	return rec
 }
 
-// samePoints compares down to the bits of every float.
-func samePoints(t *testing.T, got, want []sinktest.Point) {
+// checkPoints compares down to the bits of every float.
+func checkPoints(t *testing.T, got, want []sinktest.Point) {
 	t.Helper()
 	if len(got) != len(want) {
 		t.Fatalf("decoded %d points; want %d", len(got), len(want))
@@ -219,23 +219,23 @@ func TestEncodersAgreeWithPrometheus(t *testing.T) {
 		for range 3 { // blocks are used again
 			blk1.Reset(KindWrite1, 0, 1)
 			blk2.Reset(KindWrite2, 0, 1)
-			want := fill(r, tab, &blk1, 100)
-			got := decode1(t, unsnappy(t, recordOf(t, &blk1).Body))
-			samePoints(t, got, want)
-			want = fill(r, tab, &blk2, 100)
-			samePoints(t, decode2(t, unsnappy(t, recordOf(t, &blk2).Body)), want)
+			want := fillBlock(r, tab, &blk1, 100)
+			got := decode1(t, decodeSnappy(t, recordOf(t, &blk1).Body))
+			checkPoints(t, got, want)
+			want = fillBlock(r, tab, &blk2, 100)
+			checkPoints(t, decode2(t, decodeSnappy(t, recordOf(t, &blk2).Body)), want)
 		}
 	}
 }
 
 // A run is AddSample many times over, to the last byte.
-func TestRunIsAddSampleManyTimes(t *testing.T) {
+func TestFastPathMatchesAddSample(t *testing.T) {
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		tab, id := NewTable(2), telemetry.NewSinkID()
 		if seed < 4 {
 			for i := range 1 << 14 { // the numbers of labels take three bytes then
-				tab.pairs.hold(tab.pairs.intern("held", fmt.Sprint(i)))
+				tab.pairs.addRef(tab.pairs.intern("held", fmt.Sprint(i)))
 			}
 		}
 		var fast, slow Block
@@ -265,7 +265,7 @@ func TestRunIsAddSampleManyTimes(t *testing.T) {
 			}
 		}
 		got, want := recordOf(t, &fast), recordOf(t, &slow)
-		if string(unsnappy(t, got.Body)) != string(unsnappy(t, want.Body)) {
+		if string(decodeSnappy(t, got.Body)) != string(decodeSnappy(t, want.Body)) {
 			t.Fatalf("seed %d: a run of kind %d differs from its samples one by one", seed, kind)
 		}
 		got.Body, want.Body = nil, nil
@@ -308,7 +308,7 @@ func randomRun(r *rand.Rand, tab *Table, id telemetry.SinkID) (list []telemetry.
 	return list
 }
 
-func unsnappy(t *testing.T, body []byte) []byte {
+func decodeSnappy(t *testing.T, body []byte) []byte {
 	t.Helper()
 	raw, err := snappy.Decode(nil, body)
 	if err != nil {
@@ -326,20 +326,20 @@ func TestMergedBodiesDecode(t *testing.T) {
 	for range 20 {
 		var blk Block
 		blk.Reset(KindWrite1, 0, 1)
-		want = append(want, fill(r, tab, &blk, 1+r.IntN(300))...)
+		want = append(want, fillBlock(r, tab, &blk, 1+r.IntN(300))...)
 		recs = append(recs, recordOf(t, &blk))
-		got := decode1(t, unsnappy(t, Merge(recs).Body))
-		samePoints(t, got, want)
+		got := decode1(t, decodeSnappy(t, Merge(recs).Body))
+		checkPoints(t, got, want)
 	}
 }
 
 // A 2.0 record as 1.0 says the same, but for start timestamps.
-func TestDowngradeKeepsEverythingThatOneKnows(t *testing.T) {
+func TestDowngradePreservesSamples(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var blk Block
 		blk.Reset(KindWrite2, 0, 1)
-		want := fill(r, NewTable(1), &blk, 100)
+		want := fillBlock(r, NewTable(1), &blk, 100)
 		for i := range want {
 			want[i].ST = 0
 		}
@@ -347,8 +347,8 @@ func TestDowngradeKeepsEverythingThatOneKnows(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := decode1(t, unsnappy(t, l.Body))
-		samePoints(t, got, want)
+		got := decode1(t, decodeSnappy(t, l.Body))
+		checkPoints(t, got, want)
 		if l.Counts != blk.Counts {
 			t.Errorf("Counts %+v; want %+v", l.Counts, blk.Counts)
 		}
@@ -356,13 +356,13 @@ func TestDowngradeKeepsEverythingThatOneKnows(t *testing.T) {
 }
 
 // What 1.0 knows is the same in 2.0, but for exemplars without a sample.
-func TestUpgradeKeepsEverything(t *testing.T) {
+func TestUpgradePreservesSamples(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var blk Block
 		blk.Reset(KindWrite1, 0, 1)
 		var want []sinktest.Point
-		for _, p := range fill(r, NewTable(1), &blk, 100) {
+		for _, p := range fillBlock(r, NewTable(1), &blk, 100) {
 			if p.Exemplar == "" {
 				want = append(want, p)
 			}
@@ -371,13 +371,13 @@ func TestUpgradeKeepsEverything(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		samePoints(t, decode2(t, unsnappy(t, l.Body)), want)
+		checkPoints(t, decode2(t, decodeSnappy(t, l.Body)), want)
 	}
 }
 
 // The pieces of a request are all of it, each can be sent by itself, and any of them
 // together are a record again.
-func TestPiecesAreTheWhole(t *testing.T) {
+func TestCutAndJoinRoundTrip(t *testing.T) {
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
 		decode := decode1
 		if kind == KindWrite2 {
@@ -387,7 +387,7 @@ func TestPiecesAreTheWhole(t *testing.T) {
 		tab := NewTable(1)
 		var blk Block
 		blk.Reset(kind, 0, 1)
-		want := fill(r, tab, &blk, 77)
+		want := fillBlock(r, tab, &blk, 77)
 		whole := recordOf(t, &blk)
 		list, err := Cut(kind, whole.Body)
 		if err != nil {
@@ -403,10 +403,10 @@ func TestPiecesAreTheWhole(t *testing.T) {
 			if part.Samples+part.Histograms > n {
 				t.Errorf("%d pieces hold %+v", n, part.Counts)
 			}
-			got = append(got, decode(t, unsnappy(t, part.Body))...)
+			got = append(got, decode(t, decodeSnappy(t, part.Body))...)
 			i += n
 		}
-		samePoints(t, got, want)
+		checkPoints(t, got, want)
 		again, err := OpenRecord(Join(list))
 		if err != nil || again.Counts != whole.Counts {
 			t.Errorf("the pieces together hold %+v, %v; want %+v", again.Counts, err, whole.Counts)
@@ -416,7 +416,7 @@ func TestPiecesAreTheWhole(t *testing.T) {
 
 // Pieces of one series have one key, whatever the version and the request; the
 // exemplars of a series have another one.
-func TestKeysAreThoseOfSeries(t *testing.T) {
+func TestKeyIdentifiesSeries(t *testing.T) {
 	tab := NewTable(1)
 	keys := map[uint64]int{}
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
@@ -444,7 +444,7 @@ func TestKeysAreThoseOfSeries(t *testing.T) {
 	}
 }
 
-func TestLabelsOfASeriesForTheLog(t *testing.T) {
+func TestSeriesStringFormatsLabels(t *testing.T) {
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
 		tab := NewTable(1)
 		var blk Block
@@ -466,9 +466,9 @@ func TestSymbolsAreUnique(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 0))
 	var blk Block
 	blk.Reset(KindWrite2, 0, 1)
-	fill(r, NewTable(1), &blk, 500)
+	fillBlock(r, NewTable(1), &blk, 500)
 	var req writev2.Request
-	if err := req.Unmarshal(unsnappy(t, recordOf(t, &blk).Body)); err != nil {
+	if err := req.Unmarshal(decodeSnappy(t, recordOf(t, &blk).Body)); err != nil {
 		t.Fatal(err)
 	}
 	seen := map[string]bool{}
@@ -489,7 +489,7 @@ func FuzzRecord(f *testing.F) {
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
 		var blk Block
 		blk.Reset(kind, 0, 1)
-		fill(r, NewTable(1), &blk, 5)
+		fillBlock(r, NewTable(1), &blk, 5)
 		payload := blk.Compress(nil)
 		f.Add(kind, payload)
 	}

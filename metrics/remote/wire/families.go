@@ -9,17 +9,17 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// families holds the metadata that series share, each with the number of
+// metadataTable holds the metadata that series share, each with the number of
 // series that it describes. Number 0 is no metadata.
-type families struct {
-	list  []telemetry.Metadata // index 0 is never used
-	users []int
-	free  []uint32
-	byKey map[telemetry.Metadata]uint32
+type metadataTable struct {
+	list      []telemetry.Metadata // index 0 is never used
+	refCounts []int
+	free      []uint32
+	byKey     map[telemetry.Metadata]uint32
 }
 
 // replace gives up old and returns the number of md with one more user.
-func (f *families) replace(old uint32, md telemetry.Metadata) uint32 {
+func (f *metadataTable) replace(old uint32, md telemetry.Metadata) uint32 {
 	n, known := f.byKey[md]
 	if known && n == old {
 		return n
@@ -27,17 +27,17 @@ func (f *families) replace(old uint32, md telemetry.Metadata) uint32 {
 	if !known {
 		n = f.add(md)
 	}
-	f.users[n]++
+	f.refCounts[n]++
 	f.release(old)
 	return n
 }
 
 // add gives md a number without users. The strings are copied: those of md may
 // be part of a whole scrape.
-func (f *families) add(md telemetry.Metadata) uint32 {
+func (f *metadataTable) add(md telemetry.Metadata) uint32 {
 	if f.byKey == nil {
 		f.byKey = map[telemetry.Metadata]uint32{}
-		f.list, f.users = make([]telemetry.Metadata, 1), make([]int, 1)
+		f.list, f.refCounts = make([]telemetry.Metadata, 1), make([]int, 1)
 	}
 	md = telemetry.Metadata{
 		Family: strings.Clone(md.Family),
@@ -50,26 +50,26 @@ func (f *families) add(md telemetry.Metadata) uint32 {
 		n, f.free = f.free[k-1], f.free[:k-1]
 		f.list[n] = md
 	} else {
-		f.list, f.users = append(f.list, md), append(f.users, 0)
+		f.list, f.refCounts = append(f.list, md), append(f.refCounts, 0)
 	}
 	f.byKey[md] = n
 	return n
 }
 
 // release takes one user from n.
-func (f *families) release(n uint32) {
+func (f *metadataTable) release(n uint32) {
 	if n == 0 {
 		return
 	}
-	if f.users[n]--; f.users[n] == 0 {
+	if f.refCounts[n]--; f.refCounts[n] == 0 {
 		delete(f.byKey, f.list[n])
 		f.list[n] = telemetry.Metadata{}
 		f.free = append(f.free, n)
 	}
 }
 
-// sorted returns the metadata in use, one for each name, by name.
-func (f *families) sorted() []telemetry.Metadata {
+// listSorted returns the metadata in use, one for each name, by name.
+func (f *metadataTable) listSorted() []telemetry.Metadata {
 	var list []telemetry.Metadata
 	for md := range f.byKey {
 		list = append(list, md)
@@ -104,10 +104,10 @@ func metricType(t model.MetricType) uint64 {
 
 // appendMetadata1 appends md as field 3 of a remote write 1.0 request.
 func appendMetadata1(b []byte, md telemetry.Metadata) []byte {
-	b, at := begin(b, tag(3, wireBytes), 2)
-	b = appendVarint(append(b, tag(1, wireVarint)), metricType(md.Type))
+	b, at := beginField(b, makeTag(3, wireBytes), 2)
+	b = appendVarint(append(b, makeTag(1, wireVarint)), metricType(md.Type))
 	b = appendString(b, 2, md.Family)
 	b = appendString(b, 4, md.Help)
 	b = appendString(b, 5, md.Unit)
-	return end(b, at, 2)
+	return endField(b, at, 2)
 }

@@ -14,7 +14,7 @@ func appendHistogram(b []byte, s telemetry.HistogramSample, withStart bool) []by
 	} else {
 		b = appendFloatHistogram(b, s.FH)
 	}
-	b = appendVarint(append(b, tag(15, wireVarint)), uint64(s.T))
+	b = appendVarint(append(b, makeTag(15, wireVarint)), uint64(s.T))
 	b = appendCustom(b, customValues(s))
 	if withStart && s.ST != 0 {
 		b = appendVarint(appendVarint(b, 17<<3|wireVarint), uint64(s.ST))
@@ -25,26 +25,26 @@ func appendHistogram(b []byte, s telemetry.HistogramSample, withStart bool) []by
 // appendIntHistogram appends a histogram whose buckets count in integers, each
 // as the difference to the one before.
 func appendIntHistogram(b []byte, h *histogram.Histogram) []byte {
-	b = appendVarint(append(b, tag(1, wireVarint)), h.Count)
-	b = appendDouble(append(b, tag(3, wireFixed)), h.Sum)
-	b = appendSigned(append(b, tag(4, wireVarint)), int64(h.Schema))
-	b = appendDouble(append(b, tag(5, wireFixed)), h.ZeroThreshold)
-	b = appendVarint(append(b, tag(6, wireVarint)), h.ZeroCount)
+	b = appendVarint(append(b, makeTag(1, wireVarint)), h.Count)
+	b = appendDouble(append(b, makeTag(3, wireFixed)), h.Sum)
+	b = appendSigned(append(b, makeTag(4, wireVarint)), int64(h.Schema))
+	b = appendDouble(append(b, makeTag(5, wireFixed)), h.ZeroThreshold)
+	b = appendVarint(append(b, makeTag(6, wireVarint)), h.ZeroCount)
 	b = appendDeltas(appendSpans(b, 8, h.NegativeSpans), 9, h.NegativeBuckets)
 	b = appendDeltas(appendSpans(b, 11, h.PositiveSpans), 12, h.PositiveBuckets)
-	return appendVarint(append(b, tag(14, wireVarint)), uint64(h.CounterResetHint))
+	return appendVarint(append(b, makeTag(14, wireVarint)), uint64(h.CounterResetHint))
 }
 
 // appendFloatHistogram appends a histogram whose buckets hold absolute floats.
 func appendFloatHistogram(b []byte, h *histogram.FloatHistogram) []byte {
-	b = appendDouble(append(b, tag(2, wireFixed)), h.Count)
-	b = appendDouble(append(b, tag(3, wireFixed)), h.Sum)
-	b = appendSigned(append(b, tag(4, wireVarint)), int64(h.Schema))
-	b = appendDouble(append(b, tag(5, wireFixed)), h.ZeroThreshold)
-	b = appendDouble(append(b, tag(7, wireFixed)), h.ZeroCount)
-	b = appendDoubles(appendSpans(b, 8, h.NegativeSpans), tag(10, wireBytes), h.NegativeBuckets)
-	b = appendDoubles(appendSpans(b, 11, h.PositiveSpans), tag(13, wireBytes), h.PositiveBuckets)
-	return appendVarint(append(b, tag(14, wireVarint)), uint64(h.CounterResetHint))
+	b = appendDouble(append(b, makeTag(2, wireFixed)), h.Count)
+	b = appendDouble(append(b, makeTag(3, wireFixed)), h.Sum)
+	b = appendSigned(append(b, makeTag(4, wireVarint)), int64(h.Schema))
+	b = appendDouble(append(b, makeTag(5, wireFixed)), h.ZeroThreshold)
+	b = appendDouble(append(b, makeTag(7, wireFixed)), h.ZeroCount)
+	b = appendDoubles(appendSpans(b, 8, h.NegativeSpans), makeTag(10, wireBytes), h.NegativeBuckets)
+	b = appendDoubles(appendSpans(b, 11, h.PositiveSpans), makeTag(13, wireBytes), h.PositiveBuckets)
+	return appendVarint(append(b, makeTag(14, wireVarint)), uint64(h.CounterResetHint))
 }
 
 // customValues returns the bounds of custom buckets, upper ends ascending.
@@ -73,10 +73,10 @@ func appendCustom(b []byte, list []float64) []byte {
 func appendSpans(b []byte, field byte, spans []histogram.Span) []byte {
 	for _, s := range spans {
 		var at int
-		b, at = begin(b, tag(field, wireBytes), 1)
-		b = appendSigned(append(b, tag(1, wireVarint)), int64(s.Offset))
-		b = appendVarint(append(b, tag(2, wireVarint)), uint64(s.Length))
-		b = end(b, at, 1)
+		b, at = beginField(b, makeTag(field, wireBytes), 1)
+		b = appendSigned(append(b, makeTag(1, wireVarint)), int64(s.Offset))
+		b = appendVarint(append(b, makeTag(2, wireVarint)), uint64(s.Length))
+		b = endField(b, at, 1)
 	}
 	return b
 }
@@ -86,11 +86,11 @@ func appendDeltas(b []byte, field byte, list []int64) []byte {
 	if len(list) == 0 {
 		return b
 	}
-	b, at := begin(b, tag(field, wireBytes), 1)
+	b, at := beginField(b, makeTag(field, wireBytes), 1)
 	for _, v := range list {
 		b = appendSigned(b, v)
 	}
-	return end(b, at, 1)
+	return endField(b, at, 1)
 }
 
 // appendDoubles appends a packed list of floats behind a one-byte tag.

@@ -9,7 +9,7 @@ import (
 // A pair is the number of one label, name and value, in a pairs table.
 type pair = uint32
 
-// pairs holds every label that some series has, once, encoded as it goes into
+// pairTable holds every label that some series has, once, encoded as it goes into
 // a WriteRequest (field 1 of a TimeSeries):
 //
 //	| 0x0A | length | 0x0A | length | name | 0x12 | length | value |
@@ -17,24 +17,24 @@ type pair = uint32
 // A series is then a list of numbers, and writing its labels is copying these
 // bytes. Bytes are only ever appended; a label that nobody uses any more is
 // garbage until compact.
-type pairs struct {
-	seed    maphash.Seed
-	bytes   []byte   // encoded labels, back to back
-	at      []uint32 // pair -> where in bytes it begins
-	users   []uint32 // pair -> number of series that have it
-	free    []pair
-	reuse   int // how often a number was given to another label
-	index   index
-	garbage int // bytes of labels without users
+type pairTable struct {
+	seed       maphash.Seed
+	bytes      []byte   // encoded labels, back to back
+	offsets    []uint32 // pair -> where in bytes it begins
+	refCounts  []uint32 // pair -> number of series that have it
+	free       []pair
+	reuseCount int // how often a number was given to another label
+	index      hashIndex
+	garbage    int // bytes of labels without users
 }
 
-// newPairs returns an empty table. The hash has a random key, so that nobody
+// newPairTable returns an empty table. The hash has a random key, so that nobody
 // can choose labels that collide.
-func newPairs() pairs { return pairs{seed: maphash.MakeSeed()} }
+func newPairTable() pairTable { return pairTable{seed: maphash.MakeSeed()} }
 
-// encoded returns the bytes of p.
-func (t *pairs) encoded(p pair) []byte {
-	at := t.at[p]
+// encodedLabel returns the bytes of p.
+func (t *pairTable) encodedLabel(p pair) []byte {
+	at := t.offsets[p]
 	size := uint32(t.bytes[at+1])
 	if size < 0x80 {
 		return t.bytes[at : at+2+size]
@@ -43,9 +43,9 @@ func (t *pairs) encoded(p pair) []byte {
 	return t.bytes[at : at+1+uint32(n)+uint32(long)]
 }
 
-// label returns the name and the value of p, inside the table's bytes.
-func (t *pairs) label(p pair) (name, value []byte) {
-	b := t.encoded(p)[1:]
+// decodeLabel returns the name and the value of p, inside the table's bytes.
+func (t *pairTable) decodeLabel(p pair) (name, value []byte) {
+	b := t.encodedLabel(p)[1:]
 	_, n := binary.Uvarint(b)
 	name, b = cutString(b[n:])
 	value, _ = cutString(b)
@@ -61,52 +61,52 @@ func cutString(b []byte) (s, rest []byte) {
 
 // intern returns the number of a label, a new one if need be. A new label has
 // no users yet.
-func (t *pairs) intern(name, value string) pair {
+func (t *pairTable) intern(name, value string) pair {
 	start := len(t.bytes)
 	body := 2 + varintLen(uint64(len(name))) + len(name) + varintLen(uint64(len(value))) + len(value)
-	t.bytes = appendVarint(append(t.bytes, tag(1, wireBytes)), uint64(body))
+	t.bytes = appendVarint(append(t.bytes, makeTag(1, wireBytes)), uint64(body))
 	t.bytes = appendString(t.bytes, 1, name)
 	t.bytes = appendString(t.bytes, 2, value)
 	fresh := t.bytes[start:]
 	hash := maphash.Bytes(t.seed, fresh)
-	p, known := t.index.find(hash, func(p pair) bool { return string(t.encoded(p)) == string(fresh) })
+	p, known := t.index.find(hash, func(p pair) bool { return string(t.encodedLabel(p)) == string(fresh) })
 	if known {
 		t.bytes = t.bytes[:start]
 		return p
 	}
 	t.bytes = slices.Grow(t.bytes, maxLabel) // moves of fixed size read beyond the last one
-	p = t.slot()
-	t.at[p], t.users[p] = uint32(start), 0
+	p = t.allocNumber()
+	t.offsets[p], t.refCounts[p] = uint32(start), 0
 	t.index.add(hash, p, t.hashOf)
 	return p
 }
 
 // hashOf returns the hash of what p stands for.
-func (t *pairs) hashOf(p pair) uint64 { return maphash.Bytes(t.seed, t.encoded(p)) }
+func (t *pairTable) hashOf(p pair) uint64 { return maphash.Bytes(t.seed, t.encodedLabel(p)) }
 
-// slot returns an unused number.
-func (t *pairs) slot() pair {
+// allocNumber returns an unused number.
+func (t *pairTable) allocNumber() pair {
 	if n := len(t.free); n > 0 {
 		p := t.free[n-1]
 		t.free = t.free[:n-1]
-		t.reuse++
+		t.reuseCount++
 		return p
 	}
-	t.at = append(t.at, 0)
-	t.users = append(t.users, 0)
-	return pair(len(t.at) - 1)
+	t.offsets = append(t.offsets, 0)
+	t.refCounts = append(t.refCounts, 0)
+	return pair(len(t.offsets) - 1)
 }
 
-// hold adds one user to p.
-func (t *pairs) hold(p pair) { t.users[p]++ }
+// addRef adds one user to p.
+func (t *pairTable) addRef(p pair) { t.refCounts[p]++ }
 
 // release takes one user from p. The last one takes p with it.
-func (t *pairs) release(p pair) {
-	if t.users[p]--; t.users[p] > 0 {
+func (t *pairTable) release(p pair) {
+	if t.refCounts[p]--; t.refCounts[p] > 0 {
 		return
 	}
 	t.index.remove(t.hashOf(p), p)
-	t.garbage += len(t.encoded(p))
+	t.garbage += len(t.encodedLabel(p))
 	t.free = append(t.free, p)
 	if t.garbage > 64<<10 && 2*t.garbage > len(t.bytes) {
 		t.compact()
@@ -115,12 +115,12 @@ func (t *pairs) release(p pair) {
 
 // compact copies what is used into a new slab. Readers of the old one are not
 // disturbed, for its bytes do not change.
-func (t *pairs) compact() {
+func (t *pairTable) compact() {
 	fresh := make([]byte, 0, len(t.bytes)-t.garbage+len(t.bytes)/8+maxLabel)
-	for p := range t.at {
-		if t.users[p] > 0 {
-			b := t.encoded(pair(p))
-			t.at[p] = uint32(len(fresh))
+	for p := range t.offsets {
+		if t.refCounts[p] > 0 {
+			b := t.encodedLabel(pair(p))
+			t.offsets[p] = uint32(len(fresh))
 			fresh = append(fresh, b...)
 		}
 	}

@@ -12,12 +12,12 @@ type plainSymbols struct {
 // newPlainSymbols returns a table with the empty string, which has to be the first.
 func newPlainSymbols() *plainSymbols {
 	s := &plainSymbols{numbers: map[string]uint64{}}
-	s.ref("")
+	s.intern("")
 	return s
 }
 
-// ref returns the number of a string.
-func (t *plainSymbols) ref(str string) uint64 {
+// intern returns the number of a string.
+func (t *plainSymbols) intern(str string) uint64 {
 	n, known := t.numbers[str]
 	if !known {
 		n = uint64(len(t.numbers))
@@ -29,24 +29,24 @@ func (t *plainSymbols) ref(str string) uint64 {
 
 // appendSeries appends s, which is of 2.0, with references into t.
 func (t *plainSymbols) appendSeries(out []byte, s Series) []byte {
-	out, at := begin(out, tag(5, wireBytes), 2)
+	out, at := beginField(out, makeTag(5, wireBytes), 2)
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
 		switch num {
 		case 1:
-			out = appendMessage(out, 1, t.renumber(value, s.strs))
+			out = appendMessage(out, 1, t.remapRefs(value, s.strs))
 		case 4:
-			out = appendMessage(out, 4, t.rewrite(value, s.strs, 1, 0))
+			out = appendMessage(out, 4, t.remapMessage(value, s.strs, 1, 0))
 		case 5:
-			out = appendMessage(out, 5, t.rewrite(value, s.strs, 0, 3, 4))
+			out = appendMessage(out, 5, t.remapMessage(value, s.strs, 0, 3, 4))
 		default:
 			out = appendMessage(out, byte(num), value)
 		}
 	})
-	return end(out, at, 2)
+	return endField(out, at, 2)
 }
 
-// renumber returns packed references into strs as ones into t.
-func (t *plainSymbols) renumber(refs []byte, strs []string) (out []byte) {
+// remapRefs returns packed references into strs as ones into t.
+func (t *plainSymbols) remapRefs(refs []byte, strs []string) (out []byte) {
 	for len(refs) > 0 {
 		ref, n := protowire.ConsumeVarint(refs)
 		if n < 0 {
@@ -56,15 +56,15 @@ func (t *plainSymbols) renumber(refs []byte, strs []string) (out []byte) {
 		if ref < uint64(len(strs)) {
 			str = strs[ref]
 		}
-		out = appendVarint(out, t.ref(str))
+		out = appendVarint(out, t.intern(str))
 		refs = refs[n:]
 	}
 	return out
 }
 
-// rewrite returns a message with new references: field packed has several, the
+// remapMessage returns a message with new references: field packed has several, the
 // fields single have one each.
-func (t *plainSymbols) rewrite(msg []byte, strs []string, packed protowire.Number, single ...protowire.Number) (out []byte) {
+func (t *plainSymbols) remapMessage(msg []byte, strs []string, packed protowire.Number, single ...protowire.Number) (out []byte) {
 	for len(msg) > 0 {
 		num, _, n := protowire.ConsumeField(msg)
 		if n < 0 {
@@ -74,9 +74,9 @@ func (t *plainSymbols) rewrite(msg []byte, strs []string, packed protowire.Numbe
 		switch {
 		case num == packed:
 			refs, _ := protowire.ConsumeBytes(msg[head:n])
-			out = appendMessage(out, byte(num), t.renumber(refs, strs))
+			out = appendMessage(out, byte(num), t.remapRefs(refs, strs))
 		case num == single[0] || num == single[len(single)-1]:
-			out = append(append(out, tag(byte(num), wireVarint)), t.renumber(msg[head:n], strs)...)
+			out = append(append(out, makeTag(byte(num), wireVarint)), t.remapRefs(msg[head:n], strs)...)
 		default:
 			out = append(out, msg[:n]...)
 		}

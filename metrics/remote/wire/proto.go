@@ -13,8 +13,8 @@ const (
 	wireBytes  = 2 // a length and that many bytes: strings, messages, packed numbers
 )
 
-// tag returns the one-byte tag of field numbers 1 to 15.
-func tag(field, wire byte) byte { return field<<3 | wire }
+// makeTag returns the one-byte tag of field numbers 1 to 15.
+func makeTag(field, wire byte) byte { return field<<3 | wire }
 
 // appendVarint appends v in groups of seven bits, the lowest first.
 func appendVarint(b []byte, v uint64) []byte { return binary.AppendUvarint(b, v) }
@@ -31,7 +31,7 @@ func appendDouble(b []byte, v float64) []byte {
 
 // appendString appends a field of type string.
 func appendString(b []byte, field byte, s string) []byte {
-	b = appendVarint(append(b, tag(field, wireBytes)), uint64(len(s)))
+	b = appendVarint(append(b, makeTag(field, wireBytes)), uint64(len(s)))
 	return append(b, s...)
 }
 
@@ -51,15 +51,15 @@ func varintLen(v uint64) int {
 //	b = append(b, …)
 //	b = end(b, at, 2)
 
-// begin appends tag and room for a length of size bytes; at is where it lies.
-func begin(b []byte, tag byte, size int) (_ []byte, at int) {
+// beginField appends tag and room for a length of size bytes; at is where it lies.
+func beginField(b []byte, tag byte, size int) (_ []byte, at int) {
 	b = append(b, tag)
 	at = len(b)
 	return append(b, "\x00\x00\x00\x00"[:size]...), at
 }
 
-// end writes the length of what follows the room of size bytes at at.
-func end(b []byte, at, size int) []byte {
+// endField writes the length of what follows the room of size bytes at at.
+func endField(b []byte, at, size int) []byte {
 	body := len(b) - at - size
 	if size == 2 && body >= 1<<7 && body < 1<<14 {
 		b[at], b[at+1] = byte(body)|0x80, byte(body>>7)

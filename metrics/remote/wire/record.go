@@ -16,8 +16,8 @@ type Record struct {
 	Counts
 }
 
-// errForeign says that a record of the log is not one that this package wrote.
-var errForeign = errors.New("record has an unknown form")
+// errUnknownFormat says that a record of the log is not one that this package wrote.
+var errUnknownFormat = errors.New("record has an unknown form")
 
 // OpenRecord reads what Block.Compress and Join wrote.
 func OpenRecord(q queue.Record) (Record, error) {
@@ -26,12 +26,12 @@ func OpenRecord(q queue.Record) (Record, error) {
 	for _, field := range []*int{&r.Histograms, &r.Exemplars, &r.Metadata} {
 		v, n := binary.Uvarint(b)
 		if n <= 0 || v > math.MaxInt32 {
-			return Record{}, errForeign
+			return Record{}, errUnknownFormat
 		}
 		*field, b = int(v), b[n:]
 	}
 	if r.Kind < KindWrite1 || r.Kind > KindMetadata1 {
-		return Record{}, errForeign
+		return Record{}, errUnknownFormat
 	}
 	r.Samples = max(0, int(q.Items)-r.Histograms)
 	r.Body = b

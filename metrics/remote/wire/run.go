@@ -21,10 +21,10 @@ type View struct {
 // over, without start timestamps, at less than half of the cost. The table is
 // locked for reading.
 func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n int) {
-	r := run{View: v}
+	r := sampleRun{View: v}
 	if b.Kind == KindWrite2 {
-		b.sym.use(v.Table)
-		b.sym.about = b.sym.about[:0]
+		b.sym.setTable(v.Table)
+		b.sym.metadata = b.sym.metadata[:0]
 	}
 	for room := limit - b.Items(); room > 0 && n < len(list); room = limit - b.Items() {
 		k, ours := v.ID.Index(list[n].Handle)
@@ -36,28 +36,28 @@ func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n 
 			n++
 			continue
 		}
-		b.begin()
+		b.startPiece()
 		next := list[n:min(len(list), n+room)]
-		if b.twin != nil {
+		if b.shadow != nil {
 			next = next[:1]
 		}
-		passed := b.addUsual(&r, next)
+		consumed := b.addRun(&r, next)
 		switch {
-		case passed == 0:
-			b.AddSample(v.Table.line(k, v.Variant, pairs), list[n], 0)
-			passed = 1
-		case b.twin != nil:
-			b.twin.addSample(v.Table.line(k, v.Variant, pairs), list[n], 0)
+		case consumed == 0:
+			b.AddSample(v.Table.makeLine(k, v.Variant, pairs), list[n], 0)
+			consumed = 1
+		case b.shadow != nil:
+			b.shadow.addSample(v.Table.makeLine(k, v.Variant, pairs), list[n], 0)
 		}
-		n += passed
-		if len(b.series) > packBytes {
+		n += consumed
+		if len(b.series) > pieceBytes {
 			b.Pack()
 		}
 	}
 	return n
 }
 
-// A run is what there is to know from one sample to the next. It has series of
+// A sampleRun is what there is to know from one sample to the next. It has series of
 // the usual form written without a look at every byte; others are left to
 // AddSample:
 //
@@ -68,66 +68,66 @@ func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n 
 //
 // What is written may reach beyond the end of what counts: moves of a fixed
 // size cost less than one of the right size.
-type run struct {
+type sampleRun struct {
 	View
-	time   int64  // of the samples
-	tail   uint64 // the field with that time; 0: there is none yet, or it has another length
-	family uint32 // that sym.about describes; 0: none
+	time      int64  // of the samples
+	timeField uint64 // the field with that time; 0: there is none yet, or it has another length
+	family    uint32 // that sym.about describes; 0: none
 }
 
 const (
-	sampleSize = 18
-	sampleHead = 2<<3 | wireBytes | (sampleSize-2)<<8 | (1<<3|wireFixed)<<16
-	runRoom    = 129 * maxLabel // free bytes with which a run goes on at least
+	sampleSize  = 18
+	sampleHead  = 2<<3 | wireBytes | (sampleSize-2)<<8 | (1<<3|wireFixed)<<16
+	runHeadroom = 129 * maxLabel // free bytes with which a run goes on at least
 )
 
-// addUsual writes the series that list begins with, as far as they are usual and
+// addRun writes the series that list begins with, as far as they are usual and
 // have one time, and returns how many samples it went through: none if the first
 // is not.
-func (b *Block) addUsual(r *run, list []telemetry.Sample) (passed int) {
-	if !r.at(list[0].T) {
+func (b *Block) addRun(r *sampleRun, list []telemetry.Sample) (consumed int) {
+	if !r.setTime(list[0].T) {
 		return 0
 	}
-	b.series = slices.Grow(b.series, runRoom)
+	b.series = slices.Grow(b.series, runHeadroom)
 	written := 0
 	if b.Kind == KindWrite1 {
-		passed, written = b.run1(r, list)
+		consumed, written = b.addRun1(r, list)
 	} else {
-		passed, written = b.run2(r, list)
+		consumed, written = b.addRun2(r, list)
 	}
 	if written > 0 {
 		b.Samples += written
 		b.MinTime, b.MaxTime = min(b.MinTime, r.time), max(b.MaxTime, r.time)
 	}
-	return passed
+	return consumed
 }
 
-// at makes t the time of what follows, and reports whether it has six bytes, as
+// setTime makes t the time of what follows, and reports whether it has six bytes, as
 // it has from 1971 to 2109.
-func (r *run) at(t int64) bool {
-	if t != r.time || r.tail == 0 {
-		r.time, r.tail = t, 0
+func (r *sampleRun) setTime(t int64) bool {
+	if t != r.time || r.timeField == 0 {
+		r.time, r.timeField = t, 0
 		if t < 1<<35 || t >= 1<<42 {
 			return false
 		}
-		field := [8]byte{tag(2, wireVarint)}
+		field := [8]byte{makeTag(2, wireVarint)}
 		binary.PutUvarint(field[1:], uint64(t))
-		r.tail = binary.LittleEndian.Uint64(field[:])
+		r.timeField = binary.LittleEndian.Uint64(field[:])
 	}
 	return true
 }
 
-// pairsOf returns where in the table's slab the pairs of a sample's series are,
+// findPairs returns where in the table's slab the pairs of a sample's series are,
 // and how many it has: none if it is dropped, or less than none if the sample is
 // no usual one. family is what describes the series.
-func (r *run) pairsOf(s *telemetry.Sample) (i, count int, family uint32) {
+func (r *sampleRun) findPairs(s *telemetry.Sample) (i, count int, family uint32) {
 	k, ours := r.ID.Index(s.Handle)
 	if !ours || s.T != r.time || k >= len(r.Table.entries) {
 		return 0, -1, 0
 	}
 	e := &r.Table.entries[k]
-	slab := r.Table.slab[e.at:]
-	if e.holds == 0 || slab[0]|slab[1] >= 0x80 {
+	slab := r.Table.slab[e.offset:]
+	if e.refCount == 0 || slab[0]|slab[1] >= 0x80 {
 		return 0, -1, 0
 	}
 	i = 1
@@ -137,35 +137,35 @@ func (r *run) pairsOf(s *telemetry.Sample) (i, count int, family uint32) {
 	if count = int(slab[i]); count >= 0x80 || i+1+maxPair*count > len(slab) {
 		return 0, -1, 0
 	}
-	return int(e.at) + i + 1, count, r.Table.findFamily(k)
+	return int(e.offset) + i + 1, count, r.Table.findFamily(k)
 }
 
-// run1 is addUsual for 1.0.
-func (b *Block) run1(r *run, list []telemetry.Sample) (passed, written int) {
+// addRun1 is addRun for 1.0.
+func (b *Block) addRun1(r *sampleRun, list []telemetry.Sample) (consumed, written int) {
 	out, at := b.series[:cap(b.series)], len(b.series)
-	for ; passed < len(list) && at <= packBytes && at+runRoom <= len(out); passed++ {
-		i, count, _ := r.pairsOf(&list[passed])
+	for ; consumed < len(list) && at <= pieceBytes && at+runHeadroom <= len(out); consumed++ {
+		i, count, _ := r.findPairs(&list[consumed])
 		if count == 0 {
 			continue
 		}
 		if count < 0 {
 			break
 		}
-		n := r.Table.pairs.copyLabels(out[at+3:at+runRoom], r.Table.slab[i:], count)
+		n := r.Table.pairs.copyLabels(out[at+3:at+runHeadroom], r.Table.slab[i:], count)
 		if n < 0 {
 			break
 		}
-		at = closeSeries(out, at, r.sample(out, at+3+n, list[passed].V))
+		at = putSeriesHeader(out, at, r.putSample(out, at+3+n, list[consumed].V))
 		written++
 	}
 	b.series = out[:at]
-	return passed, written
+	return consumed, written
 }
 
-// closeSeries writes the head of a series of 1.0 that begins at the one place and
+// putSeriesHeader writes the head of a series of 1.0 that begins at the one place and
 // ends at the other, with room for a length of 2 bytes, and returns where it ends.
-func closeSeries(out []byte, at, end int) int {
-	out[at] = tag(1, wireBytes)
+func putSeriesHeader(out []byte, at, end int) int {
+	out[at] = makeTag(1, wireBytes)
 	size := end - at - 3
 	if size < 1<<7 {
 		out[at+1] = byte(size)
@@ -176,46 +176,46 @@ func closeSeries(out []byte, at, end int) int {
 	return end
 }
 
-// sample writes a Sample into out from n on, and returns where it ends.
-func (r *run) sample(out []byte, n int, v float64) int {
+// putSample writes a Sample into out from n on, and returns where it ends.
+func (r *sampleRun) putSample(out []byte, n int, v float64) int {
 	b := out[n : n+sampleSize+1]
 	binary.LittleEndian.PutUint32(b, sampleHead)
 	binary.LittleEndian.PutUint64(b[3:], math.Float64bits(v))
-	binary.LittleEndian.PutUint64(b[sampleSize-7:], r.tail)
+	binary.LittleEndian.PutUint64(b[sampleSize-7:], r.timeField)
 	return n + sampleSize
 }
 
-// run2 is addUsual for 2.0.
-func (b *Block) run2(r *run, list []telemetry.Sample) (passed, written int) {
+// addRun2 is addRun for 2.0.
+func (b *Block) addRun2(r *sampleRun, list []telemetry.Sample) (consumed, written int) {
 	out, at := b.series[:cap(b.series)], len(b.series)
-	for ; passed < len(list) && at <= packBytes && at+runRoom <= len(out); passed++ {
-		i, count, family := r.pairsOf(&list[passed])
+	for ; consumed < len(list) && at <= pieceBytes && at+runHeadroom <= len(out); consumed++ {
+		i, count, family := r.findPairs(&list[consumed])
 		if count == 0 {
 			continue
 		}
 		if count < 0 {
 			break
 		}
-		n := b.sym.copyRefs(out[at+4:at+runRoom], r.Table.slab[i:], count)
+		n := b.sym.copyRefs(out[at+4:at+runHeadroom], r.Table.slab[i:], count)
 		if n < 0 {
 			break
 		}
-		end := r.sample(out, at+4+n, list[passed].V)
+		end := r.putSample(out, at+4+n, list[consumed].V)
 		if family != r.family {
 			r.family = family
-			b.sym.aboutFamily(r.Table, family)
+			b.sym.cacheMetadata(r.Table, family)
 		}
 		if family != 0 {
-			end += copy(out[end:], b.sym.about)
+			end += copy(out[end:], b.sym.metadata)
 		}
 		if end-at-2 >= 1<<7 {
 			break
 		}
-		out[at], out[at+1] = tag(5, wireBytes), byte(end-at-2)
-		out[at+2], out[at+3] = tag(1, wireBytes), byte(n)
+		out[at], out[at+1] = makeTag(5, wireBytes), byte(end-at-2)
+		out[at+2], out[at+3] = makeTag(1, wireBytes), byte(n)
 		at = end
 		written++
 	}
 	b.series = out[:at]
-	return passed, written
+	return consumed, written
 }

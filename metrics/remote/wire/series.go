@@ -25,11 +25,11 @@ func Cut(kind uint8, body []byte) ([]Series, error) {
 	if err != nil {
 		return nil, fmt.Errorf("decode record: %w", err)
 	}
-	sym, series, err := cutRequest(request, kind)
+	sym, series, err := splitRequest(request, kind)
 	if err != nil {
 		return nil, err
 	}
-	strs, err := cutSymbols(sym)
+	strs, err := parseSymbols(sym)
 	list := make([]Series, len(series))
 	for i, encoded := range series {
 		list[i] = Series{Kind: kind, encoded: encoded, strs: strs}
@@ -37,9 +37,9 @@ func Cut(kind uint8, body []byte) ([]Series, error) {
 	return list, err
 }
 
-// cutRequest cuts a write request into the encoded symbols and the encoded series,
+// splitRequest cuts a write request into the encoded symbols and the encoded series,
 // tags included.
-func cutRequest(request []byte, kind uint8) (sym []byte, series [][]byte, err error) {
+func splitRequest(request []byte, kind uint8) (sym []byte, series [][]byte, err error) {
 	field := protowire.Number(1)
 	if kind == KindWrite2 {
 		field = 5
@@ -108,9 +108,9 @@ func eachField(b []byte, f func(num protowire.Number, value []byte)) {
 	}
 }
 
-// fieldsOf returns the numbers of samples, histograms and exemplars in a
+// fieldNumbers returns the numbers of samples, histograms and exemplars in a
 // TimeSeries.
-func fieldsOf(kind uint8) (samples, histograms, exemplars protowire.Number) {
+func fieldNumbers(kind uint8) (samples, histograms, exemplars protowire.Number) {
 	if kind == KindWrite2 {
 		return 2, 3, 4
 	}
@@ -119,7 +119,7 @@ func fieldsOf(kind uint8) (samples, histograms, exemplars protowire.Number) {
 
 // Counts says what the series holds.
 func (s Series) Counts() (c Counts) {
-	samples, histograms, exemplars := fieldsOf(s.Kind)
+	samples, histograms, exemplars := fieldNumbers(s.Kind)
 	eachField(s.encoded, func(num protowire.Number, _ []byte) {
 		switch num {
 		case samples:
@@ -135,33 +135,33 @@ func (s Series) Counts() (c Counts) {
 
 // Newest returns the time of the newest value, in Unix ms.
 func (s Series) Newest() int64 {
-	samples, histograms, exemplars := fieldsOf(s.Kind)
+	samples, histograms, exemplars := fieldNumbers(s.Kind)
 	newest := int64(math.MinInt64)
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
-		at := protowire.Number(0)
+		field := protowire.Number(0)
 		switch num {
 		case samples:
-			at = 2
+			field = 2
 		case exemplars:
-			at = 3
+			field = 3
 		case histograms:
-			at = 15
+			field = 15
 		default:
 			return
 		}
-		newest = max(newest, timeIn(value, at))
+		newest = max(newest, readVarintField(value, field))
 	})
 	return newest
 }
 
-// timeIn returns the integer in field at of a message.
-func timeIn(msg []byte, at protowire.Number) (t int64) {
+// readVarintField returns the integer in field at of a message.
+func readVarintField(msg []byte, field protowire.Number) (t int64) {
 	for len(msg) > 0 {
 		num, typ, n := protowire.ConsumeField(msg)
 		if n < 0 {
 			return t
 		}
-		if num == at && typ == protowire.VarintType {
+		if num == field && typ == protowire.VarintType {
 			_, _, head := protowire.ConsumeTag(msg)
 			v, _ := protowire.ConsumeVarint(msg[head:])
 			t = int64(v)
@@ -171,15 +171,15 @@ func timeIn(msg []byte, at protowire.Number) (t int64) {
 	return t
 }
 
-// onlyExemplars makes the Key of exemplars another one than that of their series:
+// exemplarKeyMask makes the Key of exemplars another one than that of their series:
 // receivers refuse them for reasons of their own.
-const onlyExemplars = 0x9E3779B97F4A7C15
+const exemplarKeyMask = 0x9E3779B97F4A7C15
 
 // Key is equal for pieces of one series, whichever request they were in.
 func (s Series) Key() uint64 {
-	key := xxhash.Sum64(s.labels())
+	key := xxhash.Sum64(s.encodeLabels())
 	if s.Kind == KindWrite1 && s.Counts() == (Counts{Exemplars: 1}) {
-		key ^= onlyExemplars
+		key ^= exemplarKeyMask
 	}
 	return key
 }
@@ -187,7 +187,7 @@ func (s Series) Key() uint64 {
 // Target is equal for series with the same labels job and instance, and never 0. name is the
 // metric's name.
 func (s Series) Target() (target uint64, name []byte) {
-	for list := s.labels(); len(list) > 0; {
+	for list := s.encodeLabels(); len(list) > 0; {
 		_, _, n := protowire.ConsumeField(list)
 		if n < 0 {
 			break
@@ -206,8 +206,8 @@ func (s Series) Target() (target uint64, name []byte) {
 	return target | 1, name
 }
 
-// labels returns the labels as 1.0 encodes them, one message after the other.
-func (s Series) labels() (out []byte) {
+// encodeLabels returns the labels as 1.0 encodes them, one message after the other.
+func (s Series) encodeLabels() (out []byte) {
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
 		switch {
 		case num != 1:
@@ -223,7 +223,7 @@ func (s Series) labels() (out []byte) {
 // String returns the labels as people write them.
 func (s Series) String() string {
 	var b []byte
-	for list := s.labels(); len(list) > 0; {
+	for list := s.encodeLabels(); len(list) > 0; {
 		_, _, n := protowire.ConsumeField(list)
 		if n < 0 {
 			break

@@ -27,35 +27,35 @@ type Table struct {
 	variants int // in each record
 
 	mu       sync.RWMutex
-	pairs    pairs
-	families families
+	pairs    pairTable
+	families metadataTable
 	slab     []byte
-	garbage  int      // bytes of slab that no entry refers to
-	entries  []series // entries without holds are in free
-	familyOf []uint32 // numbers in families, by entry; it ends with the last entry that has metadata
+	garbage  int           // bytes of slab that no entry refers to
+	entries  []seriesEntry // entries without holds are in free
+	familyOf []uint32      // numbers in families, by entry; it ends with the last entry that has metadata
 	free     []uint32
-	index    index
+	index    hashIndex
 	live     int
 	scratch  []byte
 	churn    churnCounter
 
 	// Hashes of the labels of a few series, by number * variants + variant:
 	// see Audit.
-	witnesses map[int]uint64
-	torn      atomic.Bool
+	labelHashes map[int]uint64
+	corrupt     atomic.Bool
 }
 
 type label = labels.Label
 
-// A series is one entry of a table.
-type series struct {
-	at    uint32 // where its record begins in slab
-	holds uint32 // Resolves less Releases
+// A seriesEntry is one entry of a table.
+type seriesEntry struct {
+	offset   uint32 // where its record begins in slab
+	refCount uint32 // Resolves less Releases
 }
 
 // NewTable returns a table of series that each have this many variants.
 func NewTable(variants int) *Table {
-	return &Table{variants: variants, pairs: newPairs(), witnesses: map[int]uint64{}}
+	return &Table{variants: variants, pairs: newPairTable(), labelHashes: map[int]uint64{}}
 }
 
 // Resolve returns the number of the series that has these labels at each
@@ -69,16 +69,16 @@ func (t *Table) Resolve(variants []telemetry.Labels, md *telemetry.Metadata) (n 
 		return 0, false, false
 	}
 	hash := maphash.Bytes(t.pairs.seed, record)
-	i, known := t.index.find(hash, func(n uint32) bool { return string(t.record(n)) == string(record) })
+	i, known := t.index.find(hash, func(n uint32) bool { return string(t.recordAt(n)) == string(record) })
 	if !known {
 		i = t.addLocked(record)
 		t.index.add(hash, i, t.hashOf)
 		t.countAddedLocked(i)
 		if i < 64 || hash>>58 == 0 {
-			t.witnessLocked(i, variants)
+			t.storeLabelHashesLocked(i, variants)
 		}
 	}
-	t.entries[i].holds++
+	t.entries[i].refCount++
 	if md != nil {
 		for len(t.familyOf) <= int(i) {
 			t.familyOf = append(growSlowly(t.familyOf, 1), 0)
@@ -114,7 +114,7 @@ func (t *Table) encodeLocked(variants []telemetry.Labels) (record []byte, empty 
 
 // addLocked makes an entry of record, whose pairs it holds.
 func (t *Table) addLocked(record []byte) uint32 {
-	eachPair(record, t.pairs.hold)
+	eachPair(record, t.pairs.addRef)
 	at := uint32(len(t.slab))
 	t.slab = appendVarint(growSlowly(t.slab, len(record)+binary.MaxVarintLen32), uint64(len(record)))
 	t.slab = append(t.slab, record...)
@@ -122,10 +122,10 @@ func (t *Table) addLocked(record []byte) uint32 {
 	if n := len(t.free); n > 0 {
 		i := t.free[n-1]
 		t.free = t.free[:n-1]
-		t.entries[i] = series{at: at}
+		t.entries[i] = seriesEntry{offset: at}
 		return i
 	}
-	t.entries = append(growSlowly(t.entries, 1), series{at: at})
+	t.entries = append(growSlowly(t.entries, 1), seriesEntry{offset: at})
 	return uint32(len(t.entries) - 1)
 }
 
@@ -145,9 +145,9 @@ func (t *Table) findFamily(n int) uint32 {
 	return t.familyOf[n]
 }
 
-// record returns the record of entry i without its size.
-func (t *Table) record(i uint32) []byte {
-	b := t.slab[t.entries[i].at:]
+// recordAt returns the record of entry i without its size.
+func (t *Table) recordAt(i uint32) []byte {
+	b := t.slab[t.entries[i].offset:]
 	if size := b[0]; size < 0x80 {
 		return b[1 : 1+size]
 	}
@@ -156,7 +156,7 @@ func (t *Table) record(i uint32) []byte {
 }
 
 // hashOf returns the hash of the record of entry i.
-func (t *Table) hashOf(i uint32) uint64 { return maphash.Bytes(t.pairs.seed, t.record(i)) }
+func (t *Table) hashOf(i uint32) uint64 { return maphash.Bytes(t.pairs.seed, t.recordAt(i)) }
 
 // Release gives up one hold on series n. It reports whether that was the last.
 func (t *Table) Release(n int) (gone bool) { return t.ReleaseSeries(n, false) }
@@ -165,15 +165,15 @@ func (t *Table) Release(n int) (gone bool) { return t.ReleaseSeries(n, false) }
 func (t *Table) ReleaseSeries(n int, hasMoved bool) (gone bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n >= len(t.entries) || t.entries[n].holds == 0 {
+	if n >= len(t.entries) || t.entries[n].refCount == 0 {
 		return false
 	}
 	e := &t.entries[n]
-	if e.holds--; e.holds > 0 {
+	if e.refCount--; e.refCount > 0 {
 		return false
 	}
 	i := uint32(n)
-	record := t.record(i)
+	record := t.recordAt(i)
 	t.countEndedLocked(i, hasMoved)
 	t.index.remove(t.hashOf(i), i)
 	eachPair(record, t.pairs.release)
@@ -182,9 +182,9 @@ func (t *Table) ReleaseSeries(n int, hasMoved bool) (gone bool) {
 		t.familyOf[n] = 0
 	}
 	t.garbage += len(record) + varintLen(uint64(len(record)))
-	*e = series{}
+	*e = seriesEntry{}
 	for v := range t.variants {
-		delete(t.witnesses, n*t.variants+v)
+		delete(t.labelHashes, n*t.variants+v)
 	}
 	t.free = append(t.free, i)
 	t.live--
@@ -199,11 +199,11 @@ func (t *Table) compactLocked() {
 	fresh := make([]byte, 0, len(t.slab)-t.garbage+len(t.slab)/8)
 	for i := range t.entries {
 		e := &t.entries[i]
-		if e.holds == 0 {
+		if e.refCount == 0 {
 			continue
 		}
-		record := t.record(uint32(i))
-		e.at = uint32(len(fresh))
+		record := t.recordAt(uint32(i))
+		e.offset = uint32(len(fresh))
 		fresh = appendVarint(fresh, uint64(len(record)))
 		fresh = append(fresh, record...)
 	}
@@ -220,10 +220,10 @@ func (t *Table) Size() int {
 // pairsLocked returns the encoded pairs of series n at a variant: none if the
 // series is unknown or dropped there.
 func (t *Table) pairsLocked(n, variant int) []byte {
-	if n >= len(t.entries) || t.entries[n].holds == 0 {
+	if n >= len(t.entries) || t.entries[n].refCount == 0 {
 		return nil
 	}
-	b := t.record(uint32(n))
+	b := t.recordAt(uint32(n))
 	for range variant {
 		b = b[len(firstVariant(b)):]
 	}
@@ -251,19 +251,19 @@ func (t *Table) LineLocked(n, variant int) (Line, bool) {
 	if len(pairs) == 0 {
 		return Line{}, false
 	}
-	return t.line(n, variant, pairs), true
+	return t.makeLine(n, variant, pairs), true
 }
 
-// line returns the line of series n, which has these pairs at a variant.
-func (t *Table) line(n, variant int, pairs []byte) Line {
+// makeLine returns the line of series n, which has these pairs at a variant.
+func (t *Table) makeLine(n, variant int, pairs []byte) Line {
 	return Line{table: t, pairs: pairs, family: t.findFamily(n), number: uint32(n), variant: variant}
 }
 
-// witness is the number of l in witnesses.
-func (l Line) witness() int { return int(l.number)*l.table.variants + l.variant }
+// labelHashKey is the number of l in witnesses.
+func (l Line) labelHashKey() int { return int(l.number)*l.table.variants + l.variant }
 
-// witnessLocked remembers a hash of what a series was resolved with.
-func (t *Table) witnessLocked(n uint32, variants []telemetry.Labels) {
+// storeLabelHashesLocked remembers a hash of what a series was resolved with.
+func (t *Table) storeLabelHashesLocked(n uint32, variants []telemetry.Labels) {
 	for i, lset := range variants {
 		var h maphash.Hash
 		h.SetSeed(t.pairs.seed)
@@ -272,7 +272,7 @@ func (t *Table) witnessLocked(n uint32, variants []telemetry.Labels) {
 				hashLabel(&h, l.Name, l.Value)
 			}
 		})
-		t.witnesses[int(n)*t.variants+i] = h.Sum64()
+		t.labelHashes[int(n)*t.variants+i] = h.Sum64()
 	}
 }
 
@@ -288,7 +288,7 @@ func hashLabel[S string | []byte](h *maphash.Hash, name, value S) {
 
 // Torn reports whether a series was found that does not have the labels that
 // Resolve was given.
-func (t *Table) Torn() bool { return t.torn.Load() }
+func (t *Table) Torn() bool { return t.corrupt.Load() }
 
 // LabelsLocked returns the labels of a line. The table is locked for reading.
 func (l Line) LabelsLocked() telemetry.Labels {
@@ -296,7 +296,7 @@ func (l Line) LabelsLocked() telemetry.Labels {
 	for list := l.pairs; len(list) > 0; {
 		p, n := binary.Uvarint(list)
 		list = list[n:]
-		name, value := l.table.pairs.label(pair(p))
+		name, value := l.table.pairs.decodeLabel(pair(p))
 		b.Add(string(name), string(value))
 	}
 	b.Sort()
@@ -307,7 +307,7 @@ func (l Line) LabelsLocked() telemetry.Labels {
 func (t *Table) Families() []telemetry.Metadata {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.families.sorted()
+	return t.families.listSorted()
 }
 
 // firstVariant returns the variant that a record begins with, n included.

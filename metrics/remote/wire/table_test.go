@@ -17,7 +17,7 @@ func textOf(t *Table, n, variant int) string {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for list := t.pairsLocked(n, variant); len(list) > 0; {
 		p, size := binary.Uvarint(list)
-		name, value := t.pairs.label(pair(p))
+		name, value := t.pairs.decodeLabel(pair(p))
 		b.Set(string(name), string(value))
 		list = list[size:]
 	}
@@ -28,14 +28,14 @@ func textOf(t *Table, n, variant int) string {
 // share one number while they are held, and every number reads back as what it
 // was given for, however often slots were used again and slabs compacted.
 func TestTableAgreesWithAMap(t *testing.T) {
-	type twin struct {
+	type modelEntry struct {
 		text  string
 		holds int
 	}
 	for seed := range uint64(5) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		tab := NewTable(2)
-		byNumber, byText := map[int]*twin{}, map[string]int{}
+		byNumber, byText := map[int]*modelEntry{}, map[string]int{}
 		var held []int
 		for range 20_000 {
 			if len(held) > 0 && (r.IntN(2) == 0 || len(held) > 3000) {
@@ -65,14 +65,14 @@ func TestTableAgreesWithAMap(t *testing.T) {
 				t.Fatalf("seed %d: %s is %d (new: %v); want %d (known: %v)", seed, text, n, created, before, known)
 			}
 			if !known {
-				byText[text], byNumber[n] = n, &twin{text: text}
+				byText[text], byNumber[n] = n, &modelEntry{text: text}
 			}
 			byNumber[n].holds++
 			held = append(held, n)
 		}
-		for n, tw := range byNumber {
-			if got := textOf(tab, n, 0) + textOf(tab, n, 1); got != tw.text {
-				t.Fatalf("seed %d: number %d reads %s; want %s", seed, n, got, tw.text)
+		for n, entry := range byNumber {
+			if got := textOf(tab, n, 0) + textOf(tab, n, 1); got != entry.text {
+				t.Fatalf("seed %d: number %d reads %s; want %s", seed, n, got, entry.text)
 			}
 		}
 		if tab.Size() != len(byNumber) {
@@ -81,13 +81,13 @@ func TestTableAgreesWithAMap(t *testing.T) {
 		for _, n := range held {
 			tab.Release(n)
 		}
-		if len(tab.families.sorted()) != 0 || tab.Size() != 0 || tab.pairs.index.live != 0 {
+		if len(tab.families.listSorted()) != 0 || tab.Size() != 0 || tab.pairs.index.live != 0 {
 			t.Errorf("seed %d: something is left: %d series, %d pairs", seed, tab.Size(), tab.pairs.index.live)
 		}
 	}
 }
 
-func TestTableTakesNoEmptySeries(t *testing.T) {
+func TestTableRejectsEmptySeries(t *testing.T) {
 	f := func(want bool, variants ...telemetry.Labels) {
 		t.Helper()
 		tab := NewTable(len(variants))
@@ -110,14 +110,14 @@ func TestMetadataFollowsTheLastResolve(t *testing.T) {
 	if n != again {
 		t.Errorf("number %d; want %d", again, n)
 	}
-	if list := tab.families.sorted(); len(list) != 1 || list[0].Help != "new" {
+	if list := tab.families.listSorted(); len(list) != 1 || list[0].Help != "new" {
 		t.Errorf("metadata %v; want the new one alone", list)
 	}
 }
 
-// target returns the labels of series n of a target, ten of them, as an
+// targetLabels returns the labels of series n of a target, ten of them, as an
 // exporter and a scrape make them.
-func target(i, n int) labels.Labels {
+func targetLabels(i, n int) labels.Labels {
 	return labels.FromStrings(
 		"__name__", fmt.Sprint("node_some_metric_name_", n/10), "cluster", "production", "env", "prod",
 		"instance", fmt.Sprintf("10.0.%d.%d:9100", i/256, i%256), "job", "node",
@@ -141,7 +141,7 @@ func TestBytesPerSeries(t *testing.T) {
 	before := heap()
 	for i := range 200 {
 		for n := range 1000 {
-			tab.Resolve([]telemetry.Labels{target(i, n)}, nil)
+			tab.Resolve([]telemetry.Labels{targetLabels(i, n)}, nil)
 		}
 	}
 	per := float64(heap()-before) / 200_000

@@ -10,24 +10,24 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A twin is what one piece of a block should say: its series as 1.0 spells
+// A shadowEncoder is what one piece of a block should say: its series as 1.0 spells
 // them, or as 2.0 would if it had strings in the place of references:
 //
 //	1.0, 0x0A:  | Label … | Sample, Histogram or Exemplar |
 //	2.0, 0x2A:  | Label … | Sample or Histogram | Exemplar … | Metadata, with help and unit as strings |
 //
 // Here nothing is remembered and nothing is moved in bulk.
-type twin struct {
-	kind   uint8
-	series []byte
-	table  *Table // of the last series that is torn
-	torn   Counts // what was left out
-	value  []byte // memory for a Sample, Histogram or Exemplar
-	fields []byte // memory for a TimeSeries
+type shadowEncoder struct {
+	kind    uint8
+	series  []byte
+	table   *Table // of the last series that is torn
+	omitted Counts // what was left out
+	value   []byte // memory for a Sample, Histogram or Exemplar
+	fields  []byte // memory for a TimeSeries
 }
 
 // addSample adds one value with its exemplars.
-func (w *twin) addSample(l Line, s telemetry.Sample, start int64, with ...exemplar.Exemplar) {
+func (w *shadowEncoder) addSample(l Line, s telemetry.Sample, start int64, exemplars ...exemplar.Exemplar) {
 	msg := appendDouble(protowire.AppendTag(w.value[:0], 1, protowire.Fixed64Type), s.V)
 	msg = protowire.AppendTag(msg, 2, protowire.VarintType)
 	msg = protowire.AppendVarint(msg, uint64(s.T))
@@ -36,45 +36,45 @@ func (w *twin) addSample(l Line, s telemetry.Sample, start int64, with ...exempl
 		msg = protowire.AppendVarint(msg, uint64(start))
 	}
 	w.value = msg
-	w.add(l, 2, msg, Counts{Samples: 1}, with...)
+	w.addSeries(l, 2, msg, Counts{Samples: 1}, exemplars...)
 }
 
 // addHistogram adds one native histogram with its exemplars.
-func (w *twin) addHistogram(l Line, s telemetry.HistogramSample, with ...exemplar.Exemplar) {
-	_, field, _ := fieldsOf(w.kind)
-	w.add(l, field, appendHistogram(nil, s, w.kind == KindWrite2), Counts{Histograms: 1}, with...)
+func (w *shadowEncoder) addHistogram(l Line, s telemetry.HistogramSample, exemplars ...exemplar.Exemplar) {
+	_, field, _ := fieldNumbers(w.kind)
+	w.addSeries(l, field, appendHistogram(nil, s, w.kind == KindWrite2), Counts{Histograms: 1}, exemplars...)
 }
 
 // addExemplar adds one exemplar by itself.
-func (w *twin) addExemplar(l Line, e exemplar.Exemplar) {
-	_, _, field := fieldsOf(w.kind)
-	w.add(l, field, spelledExemplar(e), Counts{Exemplars: 1})
+func (w *shadowEncoder) addExemplar(l Line, e exemplar.Exemplar) {
+	_, _, field := fieldNumbers(w.kind)
+	w.addSeries(l, field, encodeInlineExemplar(e), Counts{Exemplars: 1})
 }
 
-// spelledExemplar returns an Exemplar with its labels spelled out.
-func spelledExemplar(e exemplar.Exemplar) (msg []byte) {
+// encodeInlineExemplar returns an Exemplar with its labels spelled out.
+func encodeInlineExemplar(e exemplar.Exemplar) (msg []byte) {
 	e.Labels.Range(func(l label) { msg = appendLabel(msg, l.Name, l.Value) })
 	return appendExemplarValue(msg, e)
 }
 
-// add adds a series with one field besides its labels, and exemplars, or leaves
+// addSeries adds a series with one field besides its labels, and exemplars, or leaves
 // it out if the labels are not the ones that it was resolved with.
-func (w *twin) add(l Line, field protowire.Number, body []byte, one Counts, with ...exemplar.Exemplar) {
-	one.Exemplars += len(with)
-	lset, ok := l.appendSpelled(w.fields[:0])
+func (w *shadowEncoder) addSeries(l Line, field protowire.Number, body []byte, counts Counts, exemplars ...exemplar.Exemplar) {
+	counts.Exemplars += len(exemplars)
+	lset, ok := l.appendVerifiedLabels(w.fields[:0])
 	if !ok {
-		w.table, w.torn = l.table, w.torn.Plus(one)
+		w.table, w.omitted = l.table, w.omitted.Plus(counts)
 		return
 	}
 	msg := protowire.AppendTag(lset, field, protowire.BytesType)
 	msg = protowire.AppendBytes(msg, body)
-	for _, e := range with {
-		_, _, field := fieldsOf(w.kind)
-		msg = protowire.AppendBytes(protowire.AppendTag(msg, field, protowire.BytesType), spelledExemplar(e))
+	for _, e := range exemplars {
+		_, _, field := fieldNumbers(w.kind)
+		msg = protowire.AppendBytes(protowire.AppendTag(msg, field, protowire.BytesType), encodeInlineExemplar(e))
 	}
 	if w.kind == KindWrite2 && l.family != 0 {
 		md := l.table.families.list[l.family]
-		msg = appendAbout(msg, metricType(md.Type), md.Help, md.Unit)
+		msg = appendInlineMetadata(msg, metricType(md.Type), md.Help, md.Unit)
 	}
 	w.series = protowire.AppendTag(w.series, seriesField(w.kind), protowire.BytesType)
 	w.series = protowire.AppendBytes(w.series, msg)
@@ -89,18 +89,18 @@ func seriesField(kind uint8) protowire.Number {
 	return 1
 }
 
-// appendSpelled appends the encoded labels of l, or returns false if the table
+// appendVerifiedLabels appends the encoded labels of l, or returns false if the table
 // knows that Resolve was given others.
-func (l Line) appendSpelled(b []byte) (_ []byte, ok bool) {
-	want, known := l.table.witnesses[l.witness()]
+func (l Line) appendVerifiedLabels(b []byte) (_ []byte, ok bool) {
+	want, known := l.table.labelHashes[l.labelHashKey()]
 	var h maphash.Hash
 	h.SetSeed(l.table.pairs.seed)
 	for list := l.pairs; len(list) > 0; {
 		p, n := binary.Uvarint(list)
-		if n <= 0 || p >= uint64(len(l.table.pairs.at)) {
+		if n <= 0 || p >= uint64(len(l.table.pairs.offsets)) {
 			return b, false
 		}
-		name, value := l.table.pairs.label(pair(p))
+		name, value := l.table.pairs.decodeLabel(pair(p))
 		if known {
 			hashLabel(&h, name, value)
 		}
@@ -119,8 +119,8 @@ func appendLabel[S string | []byte](b []byte, name, value S) []byte {
 	return append(protowire.AppendVarint(b, uint64(len(value))), value...)
 }
 
-// appendAbout appends a Metadata with strings as field 5.
-func appendAbout(b []byte, kind uint64, help, unit string) []byte {
+// appendInlineMetadata appends a Metadata with strings as field 5.
+func appendInlineMetadata(b []byte, kind uint64, help, unit string) []byte {
 	size := 1 + protowire.SizeVarint(kind) + 1 + protowire.SizeBytes(len(help)) + 1 + protowire.SizeBytes(len(unit))
 	b = protowire.AppendTag(b, 5, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(size))
@@ -132,20 +132,20 @@ func appendAbout(b []byte, kind uint64, help, unit string) []byte {
 	return protowire.AppendString(b, unit)
 }
 
-// request returns the series as they go into the request. 2.0 asks for a look-up
+// encodeRequest returns the series as they go into the request. 2.0 asks for a look-up
 // of the numbers of symbols.
-func (w *twin) request(lookup func() (ref func(str []byte) uint64)) (out []byte) {
+func (w *shadowEncoder) encodeRequest(lookup func() (ref func(str []byte) uint64)) (out []byte) {
 	if w.kind != KindWrite2 {
 		return w.series
 	}
 	ref := lookup()
-	_, list, err := cutRequest(w.series, w.kind)
+	_, list, err := splitRequest(w.series, w.kind)
 	if err != nil {
 		panic("BUG: cut a twin: " + err.Error())
 	}
 	var refs, rest []byte
 	for _, s := range list {
-		refs, rest = referFields(refs[:0], rest[:0], s, ref)
+		refs, rest = symbolizeSeries(refs[:0], rest[:0], s, ref)
 		size := 1 + protowire.SizeBytes(len(refs)) + len(rest)
 		out = appendVarint(protowire.AppendTag(out, 5, protowire.BytesType), uint64(size))
 		out = append(appendMessage(out, 1, refs), rest...)
@@ -153,9 +153,9 @@ func (w *twin) request(lookup func() (ref func(str []byte) uint64)) (out []byte)
 	return out
 }
 
-// referFields appends the references to the labels of a TimeSeries to refs, and
+// symbolizeSeries appends the references to the labels of a TimeSeries to refs, and
 // the other fields to rest.
-func referFields(refs, rest, s []byte, ref func([]byte) uint64) (_, _ []byte) {
+func symbolizeSeries(refs, rest, s []byte, ref func([]byte) uint64) (_, _ []byte) {
 	eachField(s, func(num protowire.Number, value []byte) {
 		switch num {
 		case 1:
@@ -163,9 +163,9 @@ func referFields(refs, rest, s []byte, ref func([]byte) uint64) (_, _ []byte) {
 		case 2, 3:
 			rest = appendMessage(rest, byte(num), value)
 		case 4:
-			rest = appendMessage(rest, 4, referExemplar(value, ref))
+			rest = appendMessage(rest, 4, symbolizeExemplar(value, ref))
 		case 5:
-			rest = appendMessage(rest, 5, referAbout(value, ref))
+			rest = appendMessage(rest, 5, symbolizeMetadata(value, ref))
 		}
 	})
 	return refs, rest
@@ -178,8 +178,8 @@ func appendLabelRefs(refs, msg []byte, ref func([]byte) uint64) []byte {
 	return protowire.AppendVarint(protowire.AppendVarint(refs, ref(name)), ref(value))
 }
 
-// referExemplar returns an Exemplar with references.
-func referExemplar(msg []byte, ref func([]byte) uint64) []byte {
+// symbolizeExemplar returns an Exemplar with references.
+func symbolizeExemplar(msg []byte, ref func([]byte) uint64) []byte {
 	var refs, rest []byte
 	for len(msg) > 0 {
 		num, _, n := protowire.ConsumeField(msg)
@@ -198,9 +198,9 @@ func referExemplar(msg []byte, ref func([]byte) uint64) []byte {
 	return append(appendMessage(nil, 1, refs), rest...)
 }
 
-// referAbout returns a Metadata with references.
-func referAbout(msg []byte, ref func([]byte) uint64) (out []byte) {
-	kind := uint64(timeIn(msg, 1))
+// symbolizeMetadata returns a Metadata with references.
+func symbolizeMetadata(msg []byte, ref func([]byte) uint64) (out []byte) {
+	kind := uint64(readVarintField(msg, 1))
 	_, _, head := protowire.ConsumeField(msg)
 	help, rest := cutString(msg[head:])
 	unit, _ := cutString(rest)

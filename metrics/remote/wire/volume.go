@@ -13,14 +13,14 @@ import (
 func (t *Table) TakeSnapshot() volume.Snapshot {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	frozen := &Table{variants: t.variants, slab: t.slab, entries: slices.Clone(t.entries), pairs: pairs{bytes: t.pairs.bytes, at: slices.Clone(t.pairs.at)}}
-	return volume.Snapshot{Size: t.live, Labels: len(frozen.pairs.at), Label: frozen.pairs.label, Series: func(yield func([]uint32) bool) {
+	frozen := &Table{variants: t.variants, slab: t.slab, entries: slices.Clone(t.entries), pairs: pairTable{bytes: t.pairs.bytes, offsets: slices.Clone(t.pairs.offsets)}}
+	return volume.Snapshot{Size: t.live, Labels: len(frozen.pairs.offsets), Label: frozen.pairs.decodeLabel, Series: func(yield func([]uint32) bool) {
 		var ids []pair
 		for i, e := range frozen.entries {
-			if e.holds == 0 {
+			if e.refCount == 0 {
 				continue
 			}
-			if ids = appendFirstPairs(ids[:0], frozen.record(uint32(i))); !yield(ids) {
+			if ids = appendFirstPairs(ids[:0], frozen.recordAt(uint32(i))); !yield(ids) {
 				return
 			}
 		}
@@ -66,7 +66,7 @@ func (t *Table) countChangeLocked(record []byte, change volume.Amount) {
 	}
 	var buffer [32]pair
 	for _, p := range appendFirstPairs(buffer[:0], record) {
-		switch name, value := t.pairs.label(p); string(name) {
+		switch name, value := t.pairs.decodeLabel(p); string(name) {
 		case "__name__":
 			origin.Metric = reuse(c.origin.Metric, value)
 		case "job":
@@ -82,7 +82,7 @@ func (t *Table) countChangeLocked(record []byte, change volume.Amount) {
 // countAddedLocked counts a new series.
 func (t *Table) countAddedLocked(i uint32) {
 	t.churn.newest, t.churn.added = i, time.Now()
-	t.countChangeLocked(t.record(i), volume.Amount{Added: 1})
+	t.countChangeLocked(t.recordAt(i), volume.Amount{Added: 1})
 }
 
 // countEndedLocked counts a series that ends. A scrape releases a series beyond its limit as soon as
@@ -92,19 +92,19 @@ func (t *Table) countEndedLocked(i uint32, hasMoved bool) {
 	if hasMoved || i == t.churn.newest && time.Since(t.churn.added) < 50*time.Millisecond {
 		change = volume.Amount{Added: -1}
 	}
-	t.countChangeLocked(t.record(i), change)
+	t.countChangeLocked(t.recordAt(i), change)
 }
 
 // HasName reports whether series n exists and has the given metric name.
 func (t *Table) HasName(n int, metric string) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if n >= len(t.entries) || t.entries[n].holds == 0 {
+	if n >= len(t.entries) || t.entries[n].refCount == 0 {
 		return false
 	}
 	var buffer [32]pair
-	for _, p := range appendFirstPairs(buffer[:0], t.record(uint32(n))) {
-		if name, value := t.pairs.label(p); string(name) == "__name__" {
+	for _, p := range appendFirstPairs(buffer[:0], t.recordAt(uint32(n))) {
+		if name, value := t.pairs.decodeLabel(p); string(name) == "__name__" {
 			return string(value) == metric
 		}
 	}
