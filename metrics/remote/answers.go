@@ -9,27 +9,27 @@ import (
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 )
 
-// An errorPattern is what receivers say when they refuse, and what it means.
+// An errorPattern maps a substring of an error response to its classification.
 type errorPattern struct {
 	text string // in lower case
 	deliver.Outcome
 	deliver.Blame
-	receivers string // receivers that say so, with a version that was looked at
+	receivers string // receivers that use this text, with the version checked
 }
 
-// errorPatterns are known from these receivers. The first that a text has counts. All of
-// them belong to answers with 4xx; a status that is clear by itself needs no text.
+// errorPatterns lists the known error texts. The first match wins. They apply only to 4xx responses
+// whose status is ambiguous.
 var errorPatterns = []errorPattern{
-	// About exemplars. They come first, for the reason may be one that samples have.
+	// Exemplar errors come first, because their text may also match a sample error.
 	{"exemplar", deliver.Refused, deliver.OfValue, "Prometheus 3.14, Cortex 1.21, Thanos 0.43, Mimir 3"},
 
-	// About the size of the request.
+	// Request size errors.
 	{"larger than max", deliver.TooLarge, 0, "Cortex 1.21, Mimir 2"},
 	{"larger than the allowed limit", deliver.TooLarge, 0, "Mimir 3"},
 	{"bytes limit", deliver.TooLarge, 0, "Prometheus 3.14"},
 	{"too big unpacked request", deliver.TooLarge, 0, "VictoriaMetrics 1.150"},
 
-	// About the tenant, or the receiver as a whole.
+	// Errors of the tenant or of the whole receiver.
 	{"too many ha", deliver.Rejected, 0, "Cortex 1.21, Mimir 3, Amazon's service"},
 	{"too-many-ha", deliver.Rejected, 0, "Mimir 3"},
 	{"circuitbreaker", deliver.Failed, 0, "OpenObserve 0.93"},
@@ -37,7 +37,7 @@ var errorPatterns = []errorPattern{
 	{"not an ingester", deliver.Failed, 0, "OpenObserve 0.93"},
 	{"quota exceeded", deliver.Failed, 0, "OpenObserve 0.93"},
 
-	// About single samples.
+	// Errors of single samples.
 	{"duplicate sample", deliver.Refused, deliver.OfValue, "Prometheus 3.14, Cortex 1.21, Thanos 0.43"},
 	{"sample-duplicate", deliver.Refused, deliver.OfValue, "Mimir 3"},
 	{"in the future", deliver.Refused, deliver.OfValue, "Prometheus 3.14"},
@@ -50,7 +50,7 @@ var errorPatterns = []errorPattern{
 	{"out of order sample", deliver.Refused, deliver.OutOfOrder, "Prometheus 3.14, Cortex 1.21, Thanos 0.43"},
 	{"out-of-order", deliver.Refused, deliver.OutOfOrder, "Mimir 3"},
 
-	// About series.
+	// Errors of series.
 	{"series limit", deliver.Refused, deliver.OfSeries, "Cortex 1.21, Mimir 3, Amazon's service"},
 	{"active series", deliver.Refused, deliver.OfSeries, "Thanos 0.43"},
 	{"max-series", deliver.Refused, deliver.OfSeries, "Mimir 2"},
@@ -59,12 +59,11 @@ var errorPatterns = []errorPattern{
 	{"metric name", deliver.Refused, deliver.OfSeries, "Prometheus 3.14, Cortex 1.21"},
 }
 
-// requestErrorTexts are in answers that do not tell what is wrong, but with the request
-// as a whole.
+// requestErrorTexts occur in responses that reject the whole request without a reason.
 var requestErrorTexts = []string{"bad request", "invalid request payload"}
 
-// classifyResponse says what a reply means. The status decides; only where it leaves open
-// what is refused the text is asked. It is the whole policy.
+// classifyResponse returns the outcome of a response and the cause of a rejection. The text is
+// examined only if the status is ambiguous. This function holds the whole retry policy.
 func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
 	o := r.Outcome()
 	text := strings.ToLower(r.Text)
@@ -72,8 +71,8 @@ func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver
 	case o == deliver.Barred && q.DropBarred && !r.IsMisdirected():
 		return deliver.Rejected, 0
 	case r.Status == http.StatusTooManyRequests:
-		// Some receivers answer so where there is no room for one more series, and
-		// take the others all the same.
+		// Some receivers return 429 at their series limit and still accept samples of existing
+		// series.
 		if p := matchErrorPattern(text); p.Blame == deliver.OfSeries {
 			return deliver.Refused, p.Blame
 		}
@@ -82,7 +81,7 @@ func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver
 		}
 	case o != deliver.Refused:
 	case kind == wire.KindMetadata1:
-		return deliver.Rejected, 0 // it comes again in a minute anyway
+		return deliver.Rejected, 0 // metadata is resent periodically
 	case kind == wire.KindWrite2 && r.written > 0:
 		return deliver.Stored, 0
 	default:
@@ -97,16 +96,18 @@ func isConflict(text string, blame deliver.Blame) bool {
 	return blame == deliver.OutOfOrder || blame == deliver.OfValue && strings.Contains(matchErrorPattern(strings.ToLower(text)).text, "duplicate")
 }
 
-// partialTexts are in the conflicts of receivers that store the rest of the request: Mimir, Thanos and Cortex.
+// partialTexts occur in the conflict errors of receivers that store the rest of the request: Mimir,
+// Thanos and Cortex.
 var partialTexts = []string{"err-mimir-", "store locally for endpoint", ". timestamp="}
 
-// storesValidPart reports whether a rejection comes from such a receiver.
+// storesValidPart reports whether a rejection comes from a receiver that stores the rest of the
+// request.
 func storesValidPart(text string) bool {
 	return slices.ContainsFunc(partialTexts, func(part string) bool { return strings.Contains(text, part) })
 }
 
-// matchErrorPattern returns the phrase that a text has. One that has none is about something
-// in the request, unless it speaks of the request.
+// matchErrorPattern returns the first pattern that text contains. An unknown text is attributed to
+// some of the samples, unless it matches requestErrorTexts.
 func matchErrorPattern(text string) errorPattern {
 	for _, p := range errorPatterns {
 		if strings.Contains(text, p.text) {

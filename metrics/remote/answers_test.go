@@ -52,12 +52,12 @@ func TestClassify(t *testing.T) {
 	f(reply{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true}, rw2, keep, deliver.Refused)
 }
 
-// What a text says is blamed on what it means, however it is written.
+// Receivers word the same cause differently.
 func TestErrorTextDeterminesRejectionCause(t *testing.T) {
 	f := func(text string, want deliver.Blame) {
 		t.Helper()
 		if o, b := classify(reply{Reply: deliver.Reply{Status: 400, Text: text}}, wire.KindWrite1, Queue{}); o != deliver.Refused || b != want {
-			t.Errorf("%q is %s, about %d; want it to be refused for %d", text, o, b, want)
+			t.Errorf("%q is %s with blame %d; want Refused with blame %d", text, o, b, want)
 		}
 	}
 	f("out of order sample", deliver.OutOfOrder)

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// Series that the receiver refuses are asked for once more when the process stops, which
-// takes seconds.
+// Rejected series are retried once at shutdown, which takes only seconds.
 func TestRejectedSeriesDoNotDelayShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Drain = 10 * time.Minute })
@@ -26,8 +25,8 @@ func TestRejectedSeriesDoNotDelayShutdown(t *testing.T) {
 	})
 }
 
-// A receiver that calls everything too large, as one does whose proxy is set up wrong, gets
-// a request now and then, and everything when it is mended.
+// A receiver that rejects every request as too large, as with a misconfigured proxy, gets only
+// occasional requests, and all samples once it is fixed.
 func TestPersistent413LosesNoSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)

@@ -13,7 +13,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// What an audit finds is counted, and said once.
 func TestAuditFailuresAreCountedAndLoggedOnce(t *testing.T) {
 	var logged bytes.Buffer
 	w, err := New(Config{
@@ -26,19 +25,19 @@ func TestAuditFailuresAreCountedAndLoggedOnce(t *testing.T) {
 	e := w.endpoint()
 	e.judge(wire.Verdict{Checked: 1})
 	if logged.Len() > 0 {
-		t.Errorf("nothing was wrong, and it says %s", &logged)
+		t.Errorf("a successful audit logged %s", &logged)
 	}
 	e.judge(wire.Verdict{Checked: 2, Damaged: 1})
 	e.judge(wire.Verdict{Checked: 2, Damaged: 1, Torn: 5})
 	if n := strings.Count(logged.String(), "level=ERROR"); n != 1 {
-		t.Errorf("said %d times; want once:\n%s", n, &logged)
+		t.Errorf("logged %d times; want once:\n%s", n, &logged)
 	}
 	if c, d, n := valueOf(e.metrics.checked), valueOf(e.metrics.damaged), valueOf(e.metrics.torn); c != 5 || d != 2 || n != 5 {
 		t.Errorf("counted %v checked, %v damaged, %v torn; want 5, 2, 5", c, d, n)
 	}
 }
 
-// A torn table is left behind: every series is resolved again.
+// Every series of a corrupt table is resolved again.
 func TestCorruptTableIsReplaced(t *testing.T) {
 	w, err := New(Config{Endpoints: []Endpoint{{URL: "http://a/"}}, Dir: t.TempDir()})
 	if err != nil {
@@ -47,17 +46,17 @@ func TestCorruptTableIsReplaced(t *testing.T) {
 	lset := labels.FromStrings("a", "b")
 	h, epoch, st := w.Resolve(lset, nil), w.Epoch(), w.state.Load()
 	w.renew(st)
-	w.renew(st) // whoever comes second
+	w.renew(st) // a second caller has no effect
 	b := &telemetry.Batch{Epoch: epoch, Samples: []telemetry.Sample{{Handle: h}}}
 	if err := w.Append(b); !errors.Is(err, telemetry.ErrEpoch) {
-		t.Errorf("append says %v; want ErrEpoch", err)
+		t.Errorf("Append returned %v; want ErrEpoch", err)
 	}
 	again := w.Resolve(lset, nil)
 	if again == h || w.state.Load().current == st.current {
-		t.Error("the series is still in the torn table")
+		t.Error("the series is still in the corrupt table")
 	}
 	w.Release([]telemetry.Handle{h})
 	if n := len(w.state.Load().older); n != 0 {
-		t.Errorf("%d older generations; want none once nothing is held", n)
+		t.Errorf("%d older generations; want none after the release", n)
 	}
 }

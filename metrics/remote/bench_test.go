@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// benchWriter returns a Writer that does not send, with its log open, and the
-// batches of 50 targets of 200 series.
+// benchWriter returns a Writer with an open queue and suspended delivery, and the batches of 50
+// targets with 200 series each.
 func benchWriter(b *testing.B, message string) (*Writer, []telemetry.Batch) {
 	w, err := New(Config{Endpoints: []Endpoint{{URL: "http://a/", Message: message, MaxBytes: 256 << 20}}, Dir: b.TempDir()})
 	if err != nil {
@@ -39,8 +39,7 @@ func benchWriter(b *testing.B, message string) (*Writer, []telemetry.Batch) {
 	return w, batches
 }
 
-// cpuTime is what this process has used, so that a busy machine does not spoil
-// the figures.
+// cpuTime returns the CPU time of this process, which a busy machine distorts less than wall time.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -49,12 +48,11 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// reportCPUPerSample tells the CPU time per sample since start.
 func reportCPUPerSample(b *testing.B, start time.Duration, samples int) {
 	b.ReportMetric(float64(cpuTime()-start)/float64(samples), "cpu-ns/sample")
 }
 
-// benchAppend measures what a sample costs from Append until it is on disk.
+// benchAppend measures the cost of a sample from Append until it is on disk.
 func benchAppend(b *testing.B, message string) {
 	w, batches := benchWriter(b, message)
 	b.ReportAllocs()
@@ -74,7 +72,7 @@ func benchAppend(b *testing.B, message string) {
 		if err := w.Flush(b.Context()); err != nil {
 			b.Fatal(err)
 		}
-		// Nothing sends: what was written is taken for delivered.
+		// Delivery is suspended, so discard the queued records.
 		if err := w.endpoint().Main().Export(func([]queue.Record) error { return nil }); err != nil {
 			b.Fatal(err)
 		}
@@ -118,8 +116,7 @@ func BenchmarkResolve(b *testing.B) {
 	}
 }
 
-// targetLabels returns the labels of series n of a target, ten of them, as an
-// exporter and a scrape make them.
+// targetLabels returns ten realistic labels for series n of target i.
 func targetLabels(i, n int) labels.Labels {
 	return labels.FromStrings(
 		"__name__", fmt.Sprint("node_some_metric_name_", n/10), "cluster", "production", "env", "prod",

@@ -3,24 +3,24 @@ package remote
 import "github.com/divvy-collector/divvy/metrics/remote/wire"
 
 const (
-	// maxSealed full blocks are committed without waiting for more.
+	// maxSealed is the number of full blocks that triggers an immediate commit.
 	maxSealed = 8
 
-	// maxFree bounds the blocks that are kept for reuse: those of a commit, and those that are
-	// filled meanwhile.
+	// maxFree limits the blocks kept for reuse. It covers one commit plus the blocks filled during
+	// it.
 	maxFree = maxSealed + 2
 )
 
-// A blockSet has the encoded samples that are not records yet. It is not safe for concurrent use.
+// A blockSet holds encoded samples that are not yet committed. It is not safe for concurrent use.
 type blockSet struct {
 	open    []*wire.Block // by lane; nil: none
-	sealed  []*wire.Block // full, or of another number of lanes
+	sealed  []*wire.Block // full, or written for a different number of lanes
 	free    []*wire.Block
 	pending int // bytes that wait for a commit
 	audit   wire.Audit
 }
 
-// newBlockSet returns a set that checks one in auditEvery pieces of its blocks; 0: none.
+// newBlockSet returns a set that verifies one in auditEvery pieces, or none if auditEvery is 0.
 func newBlockSet(lanes, auditEvery int) blockSet {
 	return blockSet{open: make([]*wire.Block, lanes), audit: wire.Audit{Every: auditEvery}}
 }
@@ -33,7 +33,8 @@ func (s *blockSet) setLanes(n int) {
 	}
 }
 
-// getOpenBlock returns the block of a lane, with fewer than maxItems items.
+// getOpenBlock returns a block of the lane with fewer than maxItems items, opening one if
+// necessary.
 func (s *blockSet) getOpenBlock(kind uint8, lane, maxItems int) *wire.Block {
 	last := s.open[lane]
 	if last != nil && last.Kind == kind && last.Items() < maxItems {
@@ -55,7 +56,7 @@ func (s *blockSet) getOpenBlock(kind uint8, lane, maxItems int) *wire.Block {
 	return b
 }
 
-// sealLane ends the open block of a lane, if there is one.
+// sealLane seals the open block of a lane, if there is one.
 func (s *blockSet) sealLane(lane int) {
 	if b := s.open[lane]; b != nil {
 		b.Pack()
@@ -69,7 +70,8 @@ func (s *blockSet) sealAll() {
 	}
 }
 
-// removeAll moves all blocks to list. Those of a lane are in the order in which they were filled.
+// removeAll moves all blocks to list. The blocks of each lane stay in the order in which they were
+// filled.
 func (s *blockSet) removeAll(list []*wire.Block) []*wire.Block {
 	s.sealAll()
 	list = append(list, s.sealed...)

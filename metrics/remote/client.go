@@ -20,7 +20,7 @@ import (
 // buildClientConfig returns the configuration of the endpoint's HTTP client.
 func (e Endpoint) buildClientConfig() *httpsend.Config {
 	c := &httpsend.Config{Name: "remote_write", URL: e.URL, Timeout: e.Timeout, Headers: e.Headers, HTTP: e.HTTP, RoundRobinDNS: e.RoundRobinDNS}
-	c.PreferHTTP2 = e.HTTP.EnableHTTP2 // it is off by default, so the user has asked for it
+	c.PreferHTTP2 = e.HTTP.EnableHTTP2 // off by default, so true is an explicit choice
 	if signer := (cloudSigner{e.SigV4, e.AzureAD, e.GoogleIAM}); signer != (cloudSigner{}) {
 		c.Signer = signer
 	}
@@ -48,13 +48,13 @@ func (s cloudSigner) WrapTransport(next http.RoundTripper) (http.RoundTripper, e
 // A message is the record that is sent.
 type message struct {
 	wire.Record
-	buffer *httpsend.Buffer // has the body; may be nil
+	buffer *httpsend.Buffer // holds the body; may be nil
 }
 
-// A response is the response to one request.
+// A response is the result of one request.
 type response struct {
 	deliver.Reply
-	confirmed bool // it says how much was written, so the receiver understands 2.0
+	confirmed bool // written counts are present, so the receiver supports 2.0
 	written   int  // samples and histograms
 	exemplars int
 	duration  time.Duration
@@ -74,7 +74,7 @@ var (
 	}
 )
 
-// postMessage sends one request. attempt counts the earlier ones with the same samples.
+// postMessage sends one request. attempt is the number of earlier requests with the same samples.
 func postMessage(ctx context.Context, client *httpsend.Client, r message, attempt int) (out response) {
 	request := httpsend.Request{Header: header1, Body: r.Body, Buffer: r.buffer, Attempt: attempt, See: out.readHeader}
 	if r.Kind == wire.KindWrite2 {
@@ -89,7 +89,7 @@ func postMessage(ctx context.Context, client *httpsend.Client, r message, attemp
 	return out
 }
 
-// readHeader records the counts that a receiver of 2.0 reports.
+// readHeader records the written counts that a 2.0 receiver reports.
 func (r *response) readHeader(name, value []byte) {
 	const prefix = "X-Prometheus-Remote-Write-"
 	var count *int

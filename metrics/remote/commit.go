@@ -9,19 +9,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// commitBuffer is the memory of a commit, used again by the next.
+// A commitBuffer holds the state and memory that successive commits reuse.
 type commitBuffer struct {
 	blocks  []*wire.Block
-	records []queue.Record // to be appended; those of a commit that failed come first
+	records []queue.Record // to be appended; records of a failed commit come first
 	arena   []byte         // payloads of records
 
 	hasCopies  bool // the held file may exist
 	copiesFail bool // its last write has failed
 }
 
-// commit writes everything that was appended before to the log, with one
-// Append. What the log refuses is kept for the next commit. The wait for the
-// token is a wait for the disk, so it can be cancelled, unlike that for a lock.
+// commit writes all previously appended samples to the queue in one Append. If that fails, the
+// records are kept for the next commit. Commits are serialised by a token rather than a mutex, so
+// that a caller waiting for a slow disk can cancel.
 func (e *endpoint) commit(ctx context.Context) error {
 	select {
 	case <-e.Opened():
@@ -42,11 +42,12 @@ func (e *endpoint) commit(ctx context.Context) error {
 	return nil
 }
 
-// commit does it; the caller has the token.
+// commit compresses the blocks of e and appends them to its queue. The caller must hold the commit
+// token.
 func (w *commitBuffer) commit(e *endpoint) error {
 	e.mu.Lock()
 	w.blocks = e.blocks.removeAll(w.blocks[:0])
-	copies := e.listCopiesLocked() // the batches of the discarded ones are in the blocks
+	copies := e.listCopiesLocked() // the batches of discarded copies are in the blocks
 	e.mu.Unlock()
 	defer w.saveCopies(e, copies)
 	var sum wire.Counts
@@ -79,14 +80,15 @@ func (w *commitBuffer) commit(e *endpoint) error {
 	return nil
 }
 
-// reportAudit tells what audits have found. Damaged pieces were replaced already.
+// reportAudit counts audit results and logs the first failure. Damaged pieces have already been
+// replaced.
 func (e *endpoint) reportAudit(v wire.Verdict) {
 	e.metrics.checked.Add(float64(v.Checked))
 	e.metrics.damaged.Add(float64(v.Damaged))
 	e.metrics.torn.Add(float64(v.Torn))
 	if v.Damaged+v.Torn > 0 && e.auditFailed.CompareAndSwap(false, true) {
-		e.Logger().Error("samples were not encoded as they should be, which a check has found and put right; "+
-			"this endpoint is written to by a slower path from now on: please report it, and test the memory of this machine",
+		e.Logger().Error("a self-check found and corrected wrongly encoded samples; "+
+			"this endpoint now uses a slower encoder: please report this and test the memory of this machine",
 			"pieces", v.Damaged, "series_with_wrong_labels", v.Torn)
 	}
 }
@@ -114,7 +116,7 @@ func (w *commitBuffer) addBlock(b *wire.Block) {
 	})
 }
 
-// updatePendingBytes accounts for the records that the log refused.
+// updatePendingBytes recomputes the uncommitted bytes, including recs, which the queue rejected.
 func (e *endpoint) updatePendingBytes(recs []queue.Record) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -127,7 +129,7 @@ func (e *endpoint) updatePendingBytes(recs []queue.Record) {
 	}
 }
 
-// commitSoon ends the wait for more, if there is anything to commit.
+// commitSoon triggers an immediate commit if any data is pending.
 func (e *endpoint) commitSoon() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -136,9 +138,8 @@ func (e *endpoint) commitSoon() {
 	}
 }
 
-// runCommitLoop commits commitAfter after the first sample, or sooner when
-// maxSealed blocks are full or somebody says that nothing more comes, until
-// done.
+// runCommitLoop commits until done is closed. A commit starts commitAfter after the first sample,
+// or earlier when maxSealed blocks are full or commitSoon is called.
 func (e *endpoint) runCommitLoop(done <-chan struct{}) {
 	for {
 		select {
@@ -168,7 +169,7 @@ func (e *endpoint) waitDelivered(ctx context.Context) error {
 	return e.WaitOrdered(ctx, written)
 }
 
-// addMetadata puts the metadata of list into blocks of their own.
+// addMetadata encodes list into separate metadata blocks.
 func (e *endpoint) addMetadata(list []telemetry.Metadata) {
 	cfg, now := e.config.Load(), time.Now().UnixMilli()
 	e.mu.Lock()

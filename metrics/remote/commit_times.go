@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// commitTimes has the times of recent commits, which tell when a sample has reached the queue.
-// It is safe for concurrent use.
+// commitTimes holds the times of recent commits, to determine when a sample reached the queue. It
+// is safe for concurrent use.
 type commitTimes struct {
 	mu   sync.Mutex
 	ring [64]struct{ begin, end time.Time }
@@ -24,8 +24,8 @@ func (c *commitTimes) add(begin, end time.Time) {
 	}
 }
 
-// findWriteTime returns a time at which the samples that were appended up to the given time were
-// in the queue. The caller has just committed them, so that is the present at the latest.
+// findWriteTime returns a time by which all samples appended up to the given time were in the
+// queue. The caller has just committed them, so the result is at most the current time.
 func (c *commitTimes) findWriteTime(appended time.Time) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -31,34 +31,33 @@ const (
 	Message2 = "io.prometheus.write.v2.Request"
 )
 
-// Config says what a Writer sends, where to, and where it keeps what is not
-// sent yet. Update ignores the fields after Endpoints.
+// Config configures a Writer. Update ignores the fields after Endpoints.
 type Config struct {
 	ExternalLabels labels.Labels // added to series that lack them, before the endpoints' rules
 	Endpoints      []Endpoint    // none: every series is dropped
 
-	Dir      string                // each endpoint has its log in a directory of its own below
+	Dir      string                // parent of the endpoints' queue directories
 	FS       vfs.FS                // nil: the disk
-	Log      *slog.Logger          // nil: silence
+	Log      *slog.Logger          // nil: no logging
 	Registry prometheus.Registerer // nil: no metrics
-	Drain    time.Duration         // how long Run delivers what is left after its ctx is done
-	Live     *live.Feed            // told of the samples as they are written; may be nil
-	Flow     *live.Flow            // how many there are; may be nil
+	Drain    time.Duration         // how long Run keeps delivering after its ctx is done
+	Live     *live.Feed            // receives appended samples for live debugging; may be nil
+	Flow     *live.Flow            // counts appended samples; may be nil
 	Dial     func(ctx context.Context, network, addr string) (net.Conn, error)
 	Cluster  *writer.Cluster // nil: there are no other nodes
 }
 
 // An Endpoint is one receiver.
 type Endpoint struct {
-	Name             string // remote_name in metrics and name of the log's directory; empty: a hash of URL
+	Name             string // remote_name in metrics and name of the queue directory; empty: a hash of URL
 	URL              string
 	Timeout          time.Duration     // of one request; 0: 30 s
 	Headers          map[string]string // added to every request
 	Message          string            // Message1 or Message2; empty: Message1
 	Exemplars        bool              // send exemplars; else they are dropped and counted
 	NativeHistograms bool              // send native histograms; else they are dropped and counted
-	MaxBytes         int64             // cap of the log on disk; 0: the default of package queue
-	Window           time.Duration     // how much older than its newest sample the receiver accepts one; 0: any age and order
+	MaxBytes         int64             // size limit of the queue on disk; 0: the default of package queue
+	Window           time.Duration     // the receiver's out-of-order window; 0: any age and order
 	RoundRobinDNS    bool              // connect to a random address of the host, not the first
 
 	Queue    Queue
@@ -75,28 +74,28 @@ type Endpoint struct {
 	AllowDefects bool
 }
 
-// Queue says how an endpoint is sent to.
+// Queue configures batching, parallelism and retries for an endpoint.
 type Queue struct {
 	Capacity     int           // samples read ahead for each lane; 0: 10,000
-	MinLanes     int           // parallel senders to begin with; 0: 1
-	MaxLanes     int           // parallel senders at most; 0: 50
+	MinLanes     int           // initial and minimum parallel senders; 0: 1
+	MaxLanes     int           // maximum parallel senders; 0: 50
 	MaxSamples   int           // samples, histograms and exemplars of one request; 0: 2,000
-	MinBackoff   time.Duration // wait before the first retry, doubled with each; 0: 30 ms
-	MaxBackoff   time.Duration // longest wait that the receiver did not ask for; 0: 5 s
-	Retry429     bool          // retry 429; else what was refused so is dropped
-	DropBarred   bool          // drop what is answered with 401, 403, 404 and the like; else it is kept
-	SampleMaxAge time.Duration // older samples are dropped when it is their turn; 0: none is
+	MinBackoff   time.Duration // backoff before the first retry, doubled for each further one; 0: 30 ms
+	MaxBackoff   time.Duration // maximum backoff, except with Retry-After; 0: 5 s
+	Retry429     bool          // retry after 429; otherwise the samples are dropped
+	DropBarred   bool          // drop samples after 401, 403, 404 and similar; otherwise they are kept
+	SampleMaxAge time.Duration // samples that are older at send time are dropped; 0: no limit
 }
 
-// Metadata says how type, unit and help go to a receiver of remote write 1.0.
-// With 2.0 they go with each series.
+// Metadata configures how type, unit and help are sent with remote write 1.0. With 2.0 they are
+// part of each series.
 type Metadata struct {
 	Send       bool
 	Interval   time.Duration // 0: 1 min
 	MaxEntries int           // of one request; 0: 2,000
 }
 
-// withDefaults returns e with every zero that stands for a default replaced.
+// withDefaults returns e with unset fields replaced by their defaults.
 func (e Endpoint) withDefaults() Endpoint {
 	setDefault(&e.Timeout, 30*time.Second)
 	setDefault(&e.Message, Message1)
@@ -111,7 +110,7 @@ func (e Endpoint) withDefaults() Endpoint {
 	return e
 }
 
-// setDefault replaces the zero value.
+// setDefault sets *field to value if it is zero.
 func setDefault[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
@@ -119,14 +118,14 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// toPlace is where the endpoint is.
+// toPlace returns the settings that identify the endpoint and its queue.
 func (e Endpoint) toPlace() deliver.Place {
 	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes, AllowDefects: e.AllowDefects}
 }
 
 func (e Endpoint) displayName() string { return e.toPlace().Title() }
 
-// Validate reports everything that is wrong with c, joined.
+// Validate returns all errors in c, joined.
 func (c Config) Validate() error {
 	var places []deliver.Place
 	for _, e := range c.Endpoints {
@@ -139,8 +138,7 @@ func (c Config) Validate() error {
 	return errors.Join(append(errs, c.validateLabels()...)...)
 }
 
-// validateLabels reports external labels that every receiver would refuse, and
-// with them every sample.
+// validateLabels reports external labels that would make any receiver reject every sample.
 func (c Config) validateLabels() (errs []error) {
 	c.ExternalLabels.Range(func(l labels.Label) {
 		switch {
@@ -153,8 +151,7 @@ func (c Config) validateLabels() (errs []error) {
 	return errs
 }
 
-// validate reports what is wrong with e, each in the words of the
-// configuration: the names are those of the arguments.
+// validate returns the errors in e. The messages use the argument names of the configuration file.
 func (e Endpoint) validate() (errs []error) {
 	e = e.withDefaults()
 	addError := func(format string, args ...any) {
@@ -185,7 +182,7 @@ func (e Endpoint) validate() (errs []error) {
 	return errs
 }
 
-// validateDurations reports a time below zero.
+// validateDurations reports the first negative duration.
 func (e Endpoint) validateDurations() error {
 	for _, d := range []struct {
 		name  string
@@ -200,16 +197,16 @@ func (e Endpoint) validateDurations() error {
 	return nil
 }
 
-// maxLanes is what a record of the log can say.
+// maxLanes is the largest number of lanes that a queue record can store.
 const maxLanes = 1 << 15
 
-// reservedHeaders are those that the protocol fixes.
+// reservedHeaders are set by the protocol and cannot be configured.
 var reservedHeaders = []string{
 	"Content-Encoding", "Content-Type", "X-Prometheus-Remote-Write-Version",
 	"User-Agent", "Content-Length", "Connection", "Retry-Attempt",
 }
 
-// validateAuth reports what is wrong with the ways to authenticate.
+// validateAuth reports conflicting or invalid authentication settings.
 func (e Endpoint) validateAuth() error {
 	h := e.HTTP
 	methods := 0
@@ -224,7 +221,7 @@ func (e Endpoint) validateAuth() error {
 	}
 	switch {
 	case methods > 1:
-		return errors.New("at most one of basic_auth, authorization, oauth2, bearer_token, bearer_token_file, sigv4, azuread and google_iam may be there")
+		return errors.New("at most one of basic_auth, authorization, oauth2, bearer_token, bearer_token_file, sigv4, azuread and google_iam may be set")
 	case e.SigV4 != nil:
 		return e.SigV4.Validate()
 	case e.AzureAD != nil:

@@ -16,15 +16,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A conflictRig is a Writer whose targets a second scraper writes too.
+// A conflictRig is a Writer whose series are also written by a second scraper.
 type conflictRig struct {
 	*modelRig
 	targets, series int
 	canary          bool          // the targets have scrape_duration_seconds
 	lead            time.Duration // of the second scraper's timestamps
-	stride          int           // the second writer has only every such series; 0: all
+	stride          int           // the second writer writes every stride-th series; 0: all
 
-	released func(target, series int) bool // the second writer has left it; nil: none
+	released func(target, series int) bool // series that the second writer no longer writes; nil: none
 }
 
 // listSeries returns the series of a target.
@@ -38,8 +38,8 @@ func (c *conflictRig) listSeries(target int) (list []labels.Labels) {
 	return list
 }
 
-// scrapeAll scrapes each target once and returns the time. The second scraper is first for the
-// contested targets, and has other values in every fifth series.
+// scrapeAll scrapes each target once and returns the timestamp. For contested targets the second
+// scraper writes first, with a different value in every fifth series.
 func (c *conflictRig) scrapeAll(contested func(target int) bool) int64 {
 	now := time.Now().UnixMilli()
 	for target := range c.targets {
@@ -65,7 +65,8 @@ func (c *conflictRig) scrapeAll(contested func(target int) bool) int64 {
 	return now
 }
 
-// countAbsent returns the number of series of some targets that lack a sample at a time.
+// countAbsent returns the number of series of the included targets that have no sample at the given
+// time.
 func (c *conflictRig) countAbsent(at int64, include func(target int) bool) (n int) {
 	for target := range c.targets {
 		for _, lset := range c.listSeries(target) {
@@ -77,8 +78,8 @@ func (c *conflictRig) countAbsent(at int64, include func(target int) bool) (n in
 	return n
 }
 
-// Targets without a second writer lose nothing, and the others are current with the second scrape
-// after the conflict, also while some conflicts go on.
+// Targets without a second writer lose no samples. The others are current by the second scrape
+// after their conflict, even while other conflicts continue.
 func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
 	f := func(name string, c conflictRig) {
 		for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
@@ -167,8 +168,8 @@ func (c *conflictRig) useStrictReceiver() {
 	c.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return c.model.Answer(w, q.header, q.points) })
 }
 
-// checkRecovery plays a history in which every tenth series has a second writer. The history
-// returns the times of its scrapes after the conflict, which must arrive like the next two.
+// checkRecovery runs a history in which every tenth series has a second writer. The history returns
+// the times of its scrapes after the conflict; these scrapes and the next two must arrive.
 func checkRecovery(t *testing.T, targets, series int, history func(*conflictRig) []int64) {
 	for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
 		t.Run(fmt.Sprint(kind.Name, "/", targets*series), func(t *testing.T) {
@@ -187,7 +188,7 @@ func checkRecovery(t *testing.T, targets, series int, history func(*conflictRig)
 	}
 }
 
-// They are too many for the budget of a lane's search.
+// The number of series exceeds the budget of a lane's search.
 func TestHundredsOfSingleSeriesRecoverAfterAConflict(t *testing.T) {
 	checkRecovery(t, long.Pick(5, 20), 1000, func(c *conflictRig) []int64 {
 		c.scrapeRepeatedly(4, true)
@@ -292,8 +293,8 @@ func TestSeriesRecoversWhileAnotherStaysInConflict(t *testing.T) {
 	})
 }
 
-// Two different targets have the same job and instance, so their reports collide, and some series
-// that both expose. Their other series lose nothing.
+// Two targets have the same job and instance, so their report series and some exposed series
+// collide. Their other series lose no samples.
 func TestTargetsWithEqualLabelsKeepTheirOwnSeries(t *testing.T) {
 	const series = 150
 	labelsOf := func(name string) labels.Labels {
@@ -366,7 +367,8 @@ func TestRejectedSeriesAreFoundWithFewRequests(t *testing.T) {
 	}
 }
 
-// Mimir answers 429 with Retry-After to a request above its burst size, however long the sender waits.
+// Mimir returns 429 with Retry-After for a request above its burst size, however long the sender
+// waits.
 func TestRequestAboveTheBurstSizeArrivesInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)

@@ -30,7 +30,7 @@ func (w *Writer) SaveCopy(b *telemetry.Batch) (discard func()) {
 	}
 }
 
-// addCopy encodes b for the held file. The tables of st are locked for reading.
+// addCopy encodes b for the held file. The caller must hold the read locks of st.
 func (e *endpoint) addCopy(st *state, b *telemetry.Batch) *batchCopy {
 	blocks, enc := newBlockSet(1, 0), newEncoder(e, st, e.config.Load(), 0)
 	if e.auditFailed.Load() {
@@ -59,8 +59,8 @@ func (e *endpoint) discardCopy(c *batchCopy) {
 	notify(e.dataPending)
 }
 
-// listCopiesLocked forgets the discarded copies and returns the records of the others. The caller
-// holds e.mu.
+// listCopiesLocked removes the discarded copies and returns the records of the others. The caller
+// must hold e.mu.
 func (e *endpoint) listCopiesLocked() (recs []queue.Record) {
 	e.copies = slices.DeleteFunc(e.copies, func(c *batchCopy) bool { return c.discarded })
 	for _, c := range e.copies {

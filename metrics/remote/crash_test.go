@@ -13,8 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A crashPoint lets a disk take some number of changes, part of one more, and then
-// nothing.
+// A crashPoint allows a number of disk changes and part of one more, then fails all further ones.
 type crashPoint struct {
 	left atomic.Int64
 	torn int // bytes of the last write that are still written
@@ -37,8 +36,8 @@ func (c *crashPoint) isReached() bool { return c.left.Load() <= 0 }
 
 var errDead = errors.New("the process is dead")
 
-// A process that dies at any write, or in the middle of one, loses nothing
-// that it had committed, and after the next start everything arrives in order.
+// A crash at or during any write loses no committed samples, and they arrive in order after the
+// restart.
 func TestCommittedSamplesSurviveCrash(t *testing.T) {
 	seeds := uint64(60)
 	if testing.Short() {
@@ -53,19 +52,19 @@ func TestCommittedSamplesSurviveCrash(t *testing.T) {
 		})
 	}
 	if afterCommit < int(seeds)/2 {
-		t.Errorf("only %d of %d crashes came after something was committed", afterCommit, seeds)
+		t.Errorf("only %d of %d crashes came after a commit", afterCommit, seeds)
 	}
 }
 
-// crashOnce lets a process die at a random write and starts the next one on
-// what it left. It returns how many samples of each series were committed.
+// crashOnce crashes a process at a random write and restarts it on the same disk. It returns the
+// number of committed samples per series.
 func crashOnce(t *testing.T, r *rand.Rand) (committed int) {
 	g := newRig(t, func(c *Config) {
 		c.Drain = 0
 		c.Endpoints[0].Queue.MinLanes = 1 + r.IntN(3)
 		c.Endpoints[0].Queue.MaxSamples = 10
 	})
-	synctest.Wait() // the log is open
+	synctest.Wait() // the queue is open
 	crash := &crashPoint{torn: r.IntN(400)}
 	crash.left.Store(1 + r.Int64N(60))
 	g.disk.Intercept(crash.intercept)
@@ -83,7 +82,7 @@ func crashOnce(t *testing.T, r *rand.Rand) (committed int) {
 		}
 		time.Sleep(time.Duration(r.IntN(600)) * time.Millisecond)
 	}
-	// What the first process would send from now on never was: it is dead.
+	// The first process is dead from here on, so its later requests are ignored.
 	after := g.disk.Crash()
 	before := g.rcv.points()
 	g.close()
@@ -117,8 +116,7 @@ func crashOnce(t *testing.T, r *rand.Rand) (committed int) {
 	return committed
 }
 
-// A disk that refuses for a while costs nothing: samples go on through memory,
-// and the component says what is wrong.
+// While disk writes fail, samples are delivered from memory and the component is unhealthy.
 func TestDiskFailureIsReportedAndLosesNoSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
@@ -136,7 +134,7 @@ func TestDiskFailureIsReportedAndLosesNoSamples(t *testing.T) {
 		g.disk.Intercept(dead.intercept)
 		steps(30)
 		if _, err := g.Health(); err == nil {
-			t.Error("healthy on a disk that refuses")
+			t.Error("healthy although disk writes fail")
 		}
 		g.disk.Intercept(nil)
 		steps(30)
@@ -145,7 +143,7 @@ func TestDiskFailureIsReportedAndLosesNoSamples(t *testing.T) {
 	})
 }
 
-// A sender that retries is told that its samples are in memory only.
+// A sender that retries gets an error if its samples are only in memory.
 func TestFlushFailsForARetryingSenderWhileDiskAndReceiverFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)

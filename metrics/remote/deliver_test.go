@@ -30,10 +30,10 @@ func (g *rig) appendMany(key uint64, n, count int) {
 	g.appendSamples(key, n, all...)
 }
 
-// Whatever the receiver does for ten minutes, every sample arrives, in order.
+// After any ten-minute outage, every sample arrives in order.
 func TestOutageLosesNoSamples(t *testing.T) {
 	hang := func(w http.ResponseWriter, _ request) bool {
-		// Longer than the timeout: the client has gone when this answers.
+		// Respond only after the client has timed out.
 		time.Sleep(45 * time.Second)
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return false
@@ -80,7 +80,7 @@ func TestOutageLosesNoSamples(t *testing.T) {
 	f("reset", reset)
 }
 
-// Retry-After is kept to the millisecond, as seconds and as a date.
+// Retry-After is followed exactly, both in seconds and as a date.
 func TestRetryAfterIsHonoured(t *testing.T) {
 	f := func(code int, value func() string) {
 		t.Helper()
@@ -100,7 +100,7 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 			if len(requests) != 2 {
 				t.Fatalf("%d requests; want 2", len(requests))
 			}
-			// A date is cut to seconds.
+			// A date is truncated to seconds.
 			if wait := requests[1].at.Sub(requests[0].at); wait > 30*time.Second || wait <= 29*time.Second {
 				t.Errorf("the second came %s after the first; want 30s", wait)
 			}
@@ -116,7 +116,7 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 	f(503, date)
 }
 
-// unaskedReason is one for which no sample is ever given up.
+// unaskedReason is a drop reason that must never be counted.
 const unaskedReason = "unasked"
 
 func TestMetadataIsSentEveryInterval(t *testing.T) {
@@ -150,7 +150,7 @@ func TestMetadataIsSentEveryInterval(t *testing.T) {
 	})
 }
 
-// A receiver that does not know 2.0 is told everything once more as 1.0.
+// If the receiver does not support 2.0, the samples are resent as 1.0.
 func TestFallbackToVersion1(t *testing.T) {
 	unsupported := func(w http.ResponseWriter, r request) bool {
 		if r.kind == wire.KindWrite2 {
@@ -210,8 +210,7 @@ func TestHeadersOfBothVersions(t *testing.T) {
 	})
 }
 
-// Samples that are older than the limit when it is their turn are dropped and
-// counted, the others are sent.
+// Samples that exceed the age limit at send time are dropped and counted; the others are sent.
 func TestSampleAgeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Endpoints[0].Queue.SampleMaxAge = time.Minute })
@@ -219,7 +218,7 @@ func TestSampleAgeLimit(t *testing.T) {
 		now := func() int { return int(time.Now().UnixMilli()) }
 		g.appendSamples(1, now(), 1)
 		time.Sleep(time.Second)
-		g.appendSamples(1, now()-50_000, 2) // in one record, one dies before the other
+		g.appendSamples(1, now()-50_000, 2) // two samples in one record expire at different times
 		g.appendSamples(1, now(), 3)
 		time.Sleep(time.Minute)
 		g.rcv.setHandler(nil)
@@ -275,8 +274,7 @@ func TestOrderHoldsWhileLanesChange(t *testing.T) {
 	}
 }
 
-// A backlog that grows gets more senders, up to the maximum, and an idle
-// endpoint gives them back.
+// A growing backlog adds lanes up to the maximum, and an idle endpoint removes them.
 func TestLanesGrowAndShrink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) {
@@ -303,7 +301,7 @@ func TestLanesGrowAndShrink(t *testing.T) {
 	})
 }
 
-// Waiting records of one lane go out together, decoded by no one.
+// Queued records of one lane are sent in one request without being decoded.
 func TestWaitingRecordsAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
@@ -346,8 +344,7 @@ func TestDisabledSampleTypesAreDroppedAndCounted(t *testing.T) {
 	})
 }
 
-// What a version of the protocol has no room for is counted, and no request is made
-// of nothing.
+// Items that the protocol version cannot carry are counted, and no empty request is sent.
 func TestItemsUnsupportedByVersionAreDroppedAndCounted(t *testing.T) {
 	f := func(message string, b telemetry.Batch, dropped func(*metrics) *prometheus.CounterVec, reason string) {
 		synctest.Test(t, func(t *testing.T) {
@@ -384,30 +381,29 @@ func TestHealthReportsReceiverError(t *testing.T) {
 		g.appendSamples(1, 0, 1)
 		time.Sleep(30 * time.Second)
 		if since, _ := g.Health(); !since.Equal(began) {
-			t.Errorf("well since %s; want since the start, %s", since, began)
+			t.Errorf("healthy since %s; want since the start, %s", since, began)
 		}
 		if _, err := g.Health(); err != nil {
 			t.Errorf("after half a minute: %v", err)
 		}
 		time.Sleep(time.Minute)
 		if _, err := g.Health(); err == nil || !strings.Contains(err.Error(), "because of 500") {
-			t.Errorf("after a minute and a half: %v; want the receiver's words", err)
+			t.Errorf("after a minute and a half: %v; want the receiver's error text", err)
 		}
 		if since, _ := g.Health(); since.Sub(began) > time.Second {
-			t.Errorf("unwell since %s; want since the first failure, %s", since, began)
+			t.Errorf("unhealthy since %s; want since the first failure, %s", since, began)
 		}
 		fixed := time.Now()
 		g.rcv.setHandler(nil)
 		time.Sleep(10 * time.Second)
 		if since, err := g.Health(); err != nil || since.Before(fixed) {
-			t.Errorf("after it was mended: %v, since %s; it was mended at %s", err, since, fixed)
+			t.Errorf("after it was fixed: %v, since %s; it was fixed at %s", err, since, fixed)
 		}
 		g.close()
 	})
 }
 
-// A receiver that fails, and then answers but refuses: both are trouble, and
-// health says which it is.
+// The receiver first fails, then rejects samples. Health and status show which is the case.
 func TestHealthDistinguishesRejectionFromFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
@@ -430,23 +426,22 @@ func TestHealthDistinguishesRejectionFromFailure(t *testing.T) {
 		send(3, 20)
 		status(true, true)
 		if _, err := g.Health(); err == nil || !strings.Contains(err.Error(), "rejects samples") {
-			t.Errorf("health: %v; want that samples are refused", err)
+			t.Errorf("health: %v; want an error about rejected samples", err)
 		}
 		if n := g.endpoint().Main().Failures(); n != 0 {
-			t.Errorf("%d failures, though the receiver answers", n)
+			t.Errorf("%d failures, though the receiver responds", n)
 		}
 		g.rcv.setHandler(nil)
-		send(20, 34) // a series that was always refused is asked for once a minute
+		send(20, 34) // a series that was always rejected is retried once a minute
 		status(false, false)
 		if _, err := g.Health(); err != nil {
-			t.Errorf("health when all is taken: %v", err)
+			t.Errorf("health when all samples are accepted: %v", err)
 		}
 		g.close()
 	})
 }
 
-// A redirect that turns POST into GET is not taken for a success, wherever it
-// leads.
+// A redirect that turns POST into GET never counts as a success.
 func TestRedirectThatDropsTheBodyIsNotSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Endpoints[0].HTTP.FollowRedirects = true })
@@ -458,7 +453,7 @@ func TestRedirectThatDropsTheBodyIsNotSuccess(t *testing.T) {
 		g.appendSamples(1, 0, 1)
 		time.Sleep(2 * time.Minute)
 		if _, err := g.Health(); err == nil || !strings.Contains(err.Error(), "/login") {
-			t.Errorf("health: %v; want where the redirect leads", err)
+			t.Errorf("health: %v; want the redirect's location", err)
 		}
 		g.rcv.setHandler(nil)
 		time.Sleep(time.Minute)
@@ -467,7 +462,7 @@ func TestRedirectThatDropsTheBodyIsNotSuccess(t *testing.T) {
 	})
 }
 
-// Two collectors on one storage path: the second says so and waits.
+// With two collectors on one storage path, the second reports the conflict and waits.
 func TestWriterWaitsForLockedQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
@@ -477,7 +472,7 @@ func TestWriterWaitsForLockedQueue(t *testing.T) {
 		g.appendSamples(1, 0, 1)
 		time.Sleep(10 * time.Second)
 		if _, err := g.Health(); err == nil || !strings.Contains(err.Error(), "in use by another process") {
-			t.Errorf("health: %v; want that the log is in use", err)
+			t.Errorf("health: %v; want an error that the queue is in use", err)
 		}
 		first()
 		time.Sleep(10 * time.Second)
@@ -489,7 +484,7 @@ func TestWriterWaitsForLockedQueue(t *testing.T) {
 	})
 }
 
-// newMixedBatch is a batch with one sample of every kind.
+// newMixedBatch returns a batch with one sample of every type.
 func newMixedBatch(h telemetry.Handle) telemetry.Batch {
 	return telemetry.Batch{
 		Samples:    []telemetry.Sample{{Handle: h, T: 1, V: 1}},

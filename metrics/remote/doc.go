@@ -1,37 +1,37 @@
-// Package remote sends samples to receivers of Prometheus remote write, and
-// keeps them on disk until the receiver has them.
+// Package remote sends samples to Prometheus remote write receivers and keeps them on disk until
+// they are delivered.
 //
-// The log is the wire. Append encodes a batch straight into the write request
-// that will be sent, which is compressed piece by piece. At the latest 250 ms
-// after its first sample it is appended to the endpoint's log, with one write
-// for all that is open; from then on the samples survive the process. Senders
-// read the log in order and move its cursor when the receiver has answered.
+// The queue stores requests in their wire format. Append encodes a batch directly into the write
+// request that will be sent, which is compressed piece by piece. At most 250 ms after the first
+// sample, all open requests are appended to the endpoint's queue in one write; from then on the
+// samples survive a crash of the process. Senders read the queue in order and advance its cursor
+// when the receiver has responded.
 //
 //	Resolve ─► table of series        once per series and generation of rules
-//	Append  ─► block of a lane        per sample: copy its labels, put the number
+//	Append  ─► block of a lane        per sample: copy its labels, append the value
 //	commit  ─► queue.Log              every 250 ms, CommitSoon or Flush
-//	dispatch ─► lanes ─► HTTP         each lane one request at a time
+//	dispatch ─► lanes ─► HTTP         one request at a time per lane
 //
-// A lane is chosen by the batch's key, so a series stays in one lane and its
-// samples in order. The number of lanes follows the load; each record says how
-// many there were when it was written, and where that number changes delivery
-// waits until everything before has arrived.
+// The batch's key selects the lane, so a series stays in one lane and its samples stay in order.
+// The number of lanes adapts to the load. Each record stores the number of lanes it was written
+// for, and when that number changes, delivery waits until all earlier records have arrived.
 //
-// What the receiver answers decides what happens (classify); package deliver does it.
+// classifyResponse maps each response to an outcome, which package deliver acts on.
 //
-// One piece of a request in some is checked before it is written to the log
-// (wire.Audit), since a receiver would take wrong samples like right ones.
+// A fraction of the pieces is verified before it is written to the queue (wire.Audit), since a
+// receiver cannot detect wrongly encoded samples.
 //
-// Samples are delivered at least once: after a crash, those whose answer was
-// not noted on disk yet are sent again, with equal values and times.
+// Samples are delivered at least once: after a crash, samples whose acknowledgement was not yet
+// recorded on disk are sent again, with the same values and timestamps.
 //
-// Invariant: a batch is in every endpoint's blocks whole or not at all.
-// Invariant: what a commit wrote is dropped only by the receiver's refusal, by
-// sample_age_limit or by the cap of the log, and always counted.
-// Invariant: no label is touched and nothing is allocated per sample.
+// Invariant: a batch is added to an endpoint's blocks completely or not at all.
 //
-// Limitations: requests are built when samples come, not when they are sent,
-// so batch_send_deadline is an upper bound that always holds, requests of 2.0
-// are not merged, and new external labels or rules do not reach what is in the
-// log already.
+// Invariant: committed samples are dropped only because of a rejection by the receiver,
+// sample_age_limit or the queue's size limit, and are always counted.
+//
+// Invariant: appending a sample neither processes labels nor allocates.
+//
+// Limitations: requests are built when samples are appended, not when they are sent. Therefore
+// batch_send_deadline is an upper bound that always holds, 2.0 requests are not merged, and new
+// external labels or rules do not apply to queued samples.
 package remote

@@ -9,9 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// An encoder writes one batch into the blocks of one lane of one endpoint. Its
-// methods need the tables of st locked for reading, and the lock of the endpoint
-// if they fill its blocks.
+// An encoder writes one batch into the blocks of one lane of one endpoint. The caller must hold the
+// read locks of st, and the endpoint's lock if the encoder fills the endpoint's blocks.
 type encoder struct {
 	e         *endpoint
 	st        *state
@@ -22,7 +21,7 @@ type encoder struct {
 	variant   int         // of the endpoint in the current generation
 	known     bool        // the endpoint is in the current generation
 	block     *wire.Block // being filled; nil: none yet
-	startSize int         // size of block when the encoder began with it
+	startSize int         // bytes of block already counted as pending
 
 	uncounted bool // omitted items are not counted, because the batch is a copy
 }
@@ -34,11 +33,11 @@ func newEncoder(e *endpoint, st *state, cfg *Endpoint, lane int) encoder {
 	return c
 }
 
-// addLocked encodes all of b that the endpoint takes.
+// addLocked encodes the items of b that are sent to the endpoint.
 func (c *encoder) addLocked(b *telemetry.Batch) {
 	starts := b.Starts
 	if c.kind != wire.KindWrite2 {
-		starts = nil // it has no room for them
+		starts = nil // 1.0 has no start timestamps
 	}
 	exemplars := c.selectExemplars(b)
 	attached := groupExemplars(exemplars, c.kind)
@@ -68,8 +67,8 @@ func (c *encoder) addLocked(b *telemetry.Batch) {
 	c.addPendingBytes()
 }
 
-// selectExemplars returns the exemplars of b, or counts them as dropped where the
-// endpoint wants none.
+// selectExemplars returns the exemplars of b. If the endpoint has exemplars disabled, it counts
+// them as dropped and returns nil.
 func (c *encoder) selectExemplars(b *telemetry.Batch) []telemetry.ExemplarSample {
 	if c.cfg.Exemplars {
 		return b.Exemplars
@@ -80,11 +79,11 @@ func (c *encoder) selectExemplars(b *telemetry.Batch) []telemetry.ExemplarSample
 	return nil
 }
 
-// seriesExemplars are exemplars that go with the sample of their series, by series.
+// seriesExemplars maps a series to the exemplars to attach to its sample.
 type seriesExemplars map[telemetry.Handle][]exemplar.Exemplar
 
-// groupExemplars returns list as 2.0 wants it; nil for 1.0, where each goes by
-// itself.
+// groupExemplars groups list by series for 2.0. It returns nil for 1.0, which sends each exemplar
+// separately.
 func groupExemplars(list []telemetry.ExemplarSample, kind uint8) seriesExemplars {
 	if len(list) == 0 || kind != wire.KindWrite2 {
 		return nil
@@ -96,7 +95,7 @@ func groupExemplars(list []telemetry.ExemplarSample, kind uint8) seriesExemplars
 	return bySeries
 }
 
-// findFirstSample returns the place of the first sample with exemplars, or less than none.
+// findFirstSample returns the index of the first sample with exemplars, or -1.
 func (a seriesExemplars) findFirstSample(list []telemetry.Sample) int {
 	if len(a) == 0 {
 		return -1
@@ -104,34 +103,34 @@ func (a seriesExemplars) findFirstSample(list []telemetry.Sample) int {
 	return slices.IndexFunc(list, func(s telemetry.Sample) bool { return a[s.Handle] != nil })
 }
 
-// pop returns the exemplars of a series, once.
+// pop removes and returns the exemplars of a series.
 func (a seriesExemplars) pop(h telemetry.Handle) []exemplar.Exemplar {
 	list := a[h]
 	delete(a, h)
 	return list
 }
 
-// addRunLocked encodes the samples that list begins with, as far as they are of
-// the current generation and a block has room. It returns how many it went
-// through, 0 if the first wants addSampleLocked.
+// addRunLocked encodes the leading samples of list that belong to the current generation and fit in
+// one block. It returns the number of samples consumed, or 0 if the first one needs
+// addSampleLocked.
 func (c *encoder) addRunLocked(list []telemetry.Sample) (n int) {
 	if _, ok := c.lookupSeries(list[0].Handle); !ok || !c.known {
-		return 0 // a block is not opened for nothing
+		return 0 // avoid opening a block that stays empty
 	}
 	g := c.st.current
 	view := wire.View{Table: g.table, ID: g.id, Variant: c.variant}
 	return c.getOpenBlock().AddSamplesLocked(view, list, c.cfg.Queue.MaxSamples)
 }
 
-// addSampleLocked encodes one sample, if the endpoint takes it.
+// addSampleLocked encodes one sample, unless its series is dropped for the endpoint.
 func (c *encoder) addSampleLocked(s telemetry.Sample, start int64, attached []exemplar.Exemplar) {
 	if l, ok := c.lookupSeries(s.Handle); ok {
 		c.getOpenBlock().AddSample(l, s, start, attached...)
 	}
 }
 
-// addHistogramsLocked encodes native histograms, or counts them as dropped
-// where the endpoint leaves them out.
+// addHistogramsLocked encodes native histograms, or counts them as dropped if the endpoint omits
+// them.
 func (c *encoder) addHistogramsLocked(list []telemetry.HistogramSample, attached seriesExemplars) {
 	var off, custom int
 	for _, s := range list {
@@ -152,16 +151,16 @@ func (c *encoder) addHistogramsLocked(list []telemetry.HistogramSample, attached
 	c.countOmitted(customBucketsIn1, custom)
 }
 
-// An omitReason is why an endpoint leaves out native histograms, as metrics have
-// it; empty: it does not.
+// An omitReason is the reason label for native histograms that an endpoint omits. The empty string
+// means not omitted.
 type omitReason string
 
 const (
-	histogramsOff    omitReason = "send_native_histograms"    // is not set
-	customBucketsIn1 omitReason = "nhcb_in_rw1_not_supported" // 1.0 has no room for bounds of their own
+	histogramsOff    omitReason = "send_native_histograms"    // the argument is false
+	customBucketsIn1 omitReason = "nhcb_in_rw1_not_supported" // 1.0 does not support custom buckets
 )
 
-// omitWarnings say in the log what is left out, and how to have it sent.
+// omitWarnings holds the log message, with a remedy, for each reason.
 var omitWarnings = map[omitReason]string{
 	histogramsOff: "native histograms and their exemplars are not sent to this endpoint; " +
 		"to send them, set send_native_histograms = true in its block",
@@ -169,7 +168,7 @@ var omitWarnings = map[omitReason]string{
 		"because remote write 1.0 cannot carry them; if the receiver understands 2.0, set protobuf_message = \"" + Message2 + "\" in its block",
 }
 
-// findOmitReason returns why the endpoint leaves s out.
+// findOmitReason returns why the endpoint omits s, or "" if s is sent.
 func (c *encoder) findOmitReason(s telemetry.HistogramSample) omitReason {
 	switch {
 	case !c.cfg.NativeHistograms:
@@ -180,9 +179,8 @@ func (c *encoder) findOmitReason(s telemetry.HistogramSample) omitReason {
 	return ""
 }
 
-// countOmitted counts n native histograms as dropped. The first time it also
-// says so in the log: this one line in the life of an endpoint is all that is
-// written with its lock held.
+// countOmitted counts n native histograms as dropped and logs a warning the first time. This is the
+// only message logged with the endpoint's lock held.
 func (c *encoder) countOmitted(reason omitReason, n int) {
 	if n == 0 || c.uncounted {
 		return
@@ -194,14 +192,13 @@ func (c *encoder) countOmitted(reason omitReason, n int) {
 	counter.Add(float64(n))
 }
 
-// hasCustomBuckets reports whether the bounds of s are its own, not those of a schema.
 func hasCustomBuckets(s telemetry.HistogramSample) bool {
 	return s.H != nil && s.H.UsesCustomBuckets() || s.FH != nil && s.FH.UsesCustomBuckets()
 }
 
-// findOmittedSeries returns the series of b of which the endpoint is sent no sample,
-// because it leaves out their native histograms. Their exemplars are left out,
-// too: a receiver refuses those of a series that it does not know.
+// findOmittedSeries returns the series of b for which no sample is sent because the endpoint omits
+// their native histograms. Their exemplars must be omitted too, since receivers reject exemplars of
+// unknown series.
 func (c *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.ExemplarSample) map[telemetry.Handle]omitReason {
 	if len(exemplars) == 0 {
 		return nil
@@ -229,9 +226,8 @@ func (c *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.Ex
 	return omitted
 }
 
-// addExemplarsLocked encodes the exemplars of list that do not go with a sample,
-// but for those of orphans. In 2.0 those are the ones whose series has none, and
-// there is no room for them.
+// addExemplarsLocked encodes the exemplars of list that were not attached to a sample, except for
+// omitted series. 2.0 cannot carry an exemplar without a sample, so there they are dropped.
 func (c *encoder) addExemplarsLocked(list []telemetry.ExemplarSample, attached seriesExemplars, omitted map[telemetry.Handle]omitReason) {
 	for _, s := range list {
 		l, ok := c.lookupSeries(s.Handle)
@@ -253,7 +249,7 @@ func (c *encoder) countDroppedExemplar(reason string) {
 	}
 }
 
-// getOpenBlock returns a block that takes one more item.
+// getOpenBlock returns a block with space for at least one more item.
 func (c *encoder) getOpenBlock() *wire.Block {
 	if c.block == nil || c.block.Items() >= c.cfg.Queue.MaxSamples {
 		c.addPendingBytes()
@@ -263,7 +259,7 @@ func (c *encoder) getOpenBlock() *wire.Block {
 	return c.block
 }
 
-// addPendingBytes accounts for what was written into the block.
+// addPendingBytes adds the growth of the current block to the pending bytes.
 func (c *encoder) addPendingBytes() {
 	if c.block != nil {
 		c.blocks.pending += c.block.Size() - c.startSize
@@ -271,7 +267,7 @@ func (c *encoder) addPendingBytes() {
 	}
 }
 
-// lookupSeries returns the series of h at this endpoint, or false if it has none.
+// lookupSeries returns the series of h for this endpoint, or false if it is unknown or dropped.
 func (c *encoder) lookupSeries(h telemetry.Handle) (wire.Line, bool) {
 	g, variant, known := c.st.current, c.variant, c.known
 	n, ours := g.id.Index(h)

@@ -15,8 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// newExponential and newCustom return native histograms: one whose bounds come
-// from a schema, and one that has its own.
+// newExponential and newCustom return native histograms with exponential and custom buckets.
 func newExponential() *histogram.FloatHistogram { return &histogram.FloatHistogram{} }
 func newCustom() *histogram.FloatHistogram {
 	return &histogram.FloatHistogram{
@@ -25,9 +24,8 @@ func newCustom() *histogram.FloatHistogram {
 	}
 }
 
-// An exemplar is sent where a sample of its series is, and nowhere else: the
-// endpoint that leaves out a native histogram leaves out its exemplars, counted
-// under the same reason, and says so once.
+// An exemplar is sent only if a sample of its series is. An endpoint that omits a native histogram
+// also omits its exemplars, counts them under the same reason and logs one warning.
 func TestExemplarsAreOmittedWithTheirSeries(t *testing.T) {
 	const classic, exponential, custom, both = 1, 2, 3, 4 // series
 	f := func(message string, native bool, want []int, dropped map[string]float64, wantLog string) {
@@ -82,7 +80,7 @@ func TestExemplarsAreOmittedWithTheirSeries(t *testing.T) {
 				}
 			}
 			if n := strings.Count(log.String(), "not sent to this endpoint"); wantLog == "" && n != 0 || wantLog != "" && (n != 1 || !strings.Contains(log.String(), wantLog)) {
-				t.Errorf("%s, %v: the log says it %d times, with %q wanted:\n%s", message, native, n, wantLog, &log)
+				t.Errorf("%s, %v: logged %d warnings; want %q:\n%s", message, native, n, wantLog, &log)
 			}
 		})
 	}
@@ -92,8 +90,7 @@ func TestExemplarsAreOmittedWithTheirSeries(t *testing.T) {
 	f(Message2, true, []int{classic, exponential, custom, both}, map[string]float64{"without_sample": 0}, "")
 }
 
-// What the rules drop is not counted as left out for another reason, and nobody
-// is told to have it sent.
+// Histograms that the rules drop are not counted under another reason and cause no warning.
 func TestHistogramsDroppedByRulesAreNotCountedAsOmitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

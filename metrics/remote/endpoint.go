@@ -14,19 +14,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// An endpoint is one receiver. It writes samples to the log that the engine delivers.
+// An endpoint encodes samples for one receiver and writes them to the queue that package deliver
+// sends from.
 //
-//	append ─► open blocks ─► commit ─► log ─► deliver.Endpoint
+//	appendBatch ─► open blocks ─► commit ─► queue ─► deliver.Endpoint
 //
-// Any goroutine may call append and commit. run starts the others.
+// Any goroutine may call appendBatch and commit. run starts the background work.
 //
-// Order is kept link by link: blocks of a lane are sealed in the order in which
-// they were filled, whoever has the token commits them in that order, and the
-// engine sends what is in a lane in the order of the log.
+// Each stage preserves order: the blocks of a lane are sealed in the order in which they were
+// filled, the holder of the commit token commits them in that order, and each lane is sent in queue
+// order.
 //
-// Invariant: a field below mu is read and written with mu held; mu is never
-// held over disk or network, nor over the compression of more than a hundred
-// kilobytes.
+// Invariant: mu guards the fields below it. It is never held during disk or network I/O, or while
+// compressing more than a hundred kilobytes.
 type endpoint struct {
 	*writer.Endpoint
 	key          string
@@ -35,12 +35,12 @@ type endpoint struct {
 	version      versionState
 	listMetadata func() []telemetry.Metadata
 
-	dataPending chan struct{} // signal: there is something to commit
-	commitNow   chan struct{} // signal: there is enough to commit at once
-	auditFailed atomic.Bool   // an audit has found something, and it was said
+	dataPending chan struct{} // signals that there is data to commit
+	commitNow   chan struct{} // signals that the commit should not wait
+	auditFailed atomic.Bool   // an audit has failed, and the failure was logged
 
-	commitToken chan struct{} // holds one token: who has it commits
-	commitBuf   commitBuffer  // of who has the token
+	commitToken chan struct{} // semaphore of size 1, held during a commit
+	commitBuf   commitBuffer  // guarded by commitToken
 	commits     commitTimes
 
 	mu      sync.Mutex
@@ -52,11 +52,11 @@ type endpoint struct {
 const (
 	commitAfter = 250 * time.Millisecond // longest time that a sample is in memory only
 	maxPending  = 64 << 20               // bytes of samples that wait for a commit
-	auditEvery  = 512                    // pieces of blocks, of which one is checked: less than 1 % of the work
+	auditEvery  = 512                    // one in this many pieces is verified, which adds less than 1 % of work
 )
 
-// errBusy says that the disk, or a log that cannot be opened, is behind.
-var errBusy = errors.New("too many samples wait for the disk")
+// errBusy is returned above maxPending, when the disk is too slow or the queue cannot be opened.
+var errBusy = errors.New("too many samples are waiting to be written to disk")
 
 // newEndpoint returns an endpoint that accepts samples and does not send yet.
 func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
@@ -104,22 +104,22 @@ func (e *endpoint) Configure(c Endpoint) {
 	e.setLanes(max(c.Queue.MinLanes, min(e.laneCount(), c.Queue.MaxLanes)))
 }
 
-// laneCount returns the number of lanes that samples are written for now.
-// Delivery may still be at records of another number.
+// laneCount returns the number of lanes for new samples. Records being delivered may have a
+// different number.
 func (e *endpoint) laneCount() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return len(e.blocks.open)
 }
 
-// setLanes changes the number of lanes for what is appended from now on.
+// setLanes changes the number of lanes for new samples.
 func (e *endpoint) setLanes(n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.blocks.setLanes(n)
 }
 
-// appendBatch encodes b. The tables of st are locked for reading.
+// appendBatch encodes b. The caller must hold the read locks of st.
 func (e *endpoint) appendBatch(st *state, b *telemetry.Batch) error {
 	cfg := e.config.Load()
 	e.mu.Lock()
@@ -143,7 +143,7 @@ func (e *endpoint) appendBatch(st *state, b *telemetry.Batch) error {
 	return nil
 }
 
-// notify wakes the other side, at the latest when it looks again.
+// notify signals c without blocking. Pending signals are coalesced.
 func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

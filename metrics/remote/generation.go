@@ -8,21 +8,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A generation is one state of the rules, with the series that were resolved
-// under it. When the rules change, the next one begins; the last lives on for
-// as long as handles into it are held, because their staleness markers must
-// bear the labels that their samples had.
+// A generation is one version of the rules, with the series resolved under it. A rule change starts
+// a new generation. The old one is kept while any of its handles is held, because staleness markers
+// must have the same labels as the earlier samples.
 type generation struct {
 	id              telemetry.SinkID
 	external        labels.Labels
 	variants        [][]*relabel.Config // distinct lists of rules
 	variant         map[string]int      // rulesKey -> index into variants
-	endpointVariant map[*endpoint]int   // the variant of each endpoint
+	endpointVariant map[*endpoint]int   // index into variants
 	table           *wire.Table
 }
 
-// newGeneration returns the generation that the settings of endpoints ask for,
-// without any series.
+// newGeneration returns an empty generation for the current settings of endpoints.
 func newGeneration(external labels.Labels, endpoints []*endpoint) *generation {
 	g := &generation{
 		id:              telemetry.NewSinkID(),
@@ -45,7 +43,8 @@ func newGeneration(external labels.Labels, endpoints []*endpoint) *generation {
 	return g
 }
 
-// matchesConfig reports whether g is what newGeneration would return for these.
+// matchesConfig reports whether g has the given external labels, the given endpoints and their
+// current rules.
 func (g *generation) matchesConfig(external labels.Labels, endpoints []*endpoint) bool {
 	if !labels.Equal(g.external, external) || len(g.endpointVariant) != len(endpoints) {
 		return false
@@ -59,8 +58,8 @@ func (g *generation) matchesConfig(external labels.Labels, endpoints []*endpoint
 	return true
 }
 
-// applyRules returns the labels that a series has at each variant; those of a
-// series that the rules drop are empty.
+// applyRules returns the labels of a series for each variant. They are empty if the variant's rules
+// drop the series.
 func (g *generation) applyRules(lset telemetry.Labels) []telemetry.Labels {
 	out := make([]telemetry.Labels, len(g.variants))
 	base := addExternalLabels(lset, g.external)

@@ -16,14 +16,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A modelRig is a rig before a model of a real receiver.
+// A modelRig is a rig that sends to a model of a real receiver.
 type modelRig struct {
 	*rig
 	model    *receivers.Receiver
 	interval time.Duration // between scrapes
 }
 
-// scrape appends the series 0 to n-1 as of now, and waits for the next time.
+// scrape appends the series 0 to n-1 the given number of times, sleeping one interval after each.
 func (r *modelRig) scrape(times, n int) {
 	for range times {
 		r.appendMany(1, int(time.Now().UnixMilli()), n)
@@ -31,9 +31,8 @@ func (r *modelRig) scrape(times, n int) {
 	}
 }
 
-// forEachReceiver runs f for every kind of receiver and both versions of the protocol; with
-// -short, once for each version. It fails if a sample is missing in the end that the
-// receiver would have accepted.
+// forEachReceiver runs f for every kind of receiver and both protocol versions; with -short, once
+// per version. It fails if a sample that the receiver would have accepted is missing at the end.
 func forEachReceiver(t *testing.T, c receivers.Config, f func(t *testing.T, r *modelRig)) {
 	for i, kind := range receivers.Kinds {
 		for version, message := range []string{Message1, Message2} {
@@ -53,7 +52,7 @@ func forEachReceiver(t *testing.T, c receivers.Config, f func(t *testing.T, r *m
 						t.Errorf("%d samples are missing, the first is %+v", len(list), list[0])
 					}
 					if n := valueOf(r.endpoint().metrics.refused.WithLabelValues(unaskedReason)); n != 0 {
-						t.Errorf("%v samples were given up unasked", n)
+						t.Errorf("%v samples were dropped without being sent", n)
 					}
 				})
 			})
@@ -73,7 +72,7 @@ func (r *modelRig) checkOnlyRejectedSeriesWait() {
 	}
 }
 
-// isOneOf reports for a series whether its number is one of those.
+// isOneOf returns a predicate that matches the series with the given numbers.
 func isOneOf(numbers ...int) func(string) bool {
 	return func(series string) bool {
 		for _, n := range numbers {
@@ -85,7 +84,7 @@ func isOneOf(numbers ...int) func(string) bool {
 	}
 }
 
-// everyTenth is a tenth of the series.
+// everyTenth matches a tenth of the series.
 func everyTenth(series string) bool { return strings.HasSuffix(series, `7"}`) }
 
 func TestLostResponseLosesNoSamples(t *testing.T) {
@@ -167,8 +166,7 @@ func TestPermanentlyRejectedSeriesDoNotDelayOthers(t *testing.T) {
 	f(receivers.OutOfOrder, scrapes*3/2+scrapes)
 }
 
-// What was refused for a while arrives once the receiver takes it, together with what
-// came since.
+// Rejected samples and all later ones arrive once the receiver accepts their series again.
 func TestTemporarilyRejectedSeriesArrive(t *testing.T) {
 	forEachReceiver(t, receivers.Config{}, func(t *testing.T, r *modelRig) {
 		r.scrape(4, 100)
@@ -185,8 +183,8 @@ func TestExistingSeriesArriveAtSeriesLimit(t *testing.T) {
 	})
 }
 
-// One series makes the receiver answer 500. The others arrive; in an outage of
-// everything there is one request after each pause all the same.
+// One series makes the receiver return 500, and the others arrive. A full outage still causes only
+// one request per backoff.
 func TestSeriesCausing500DoesNotBlockOthers(t *testing.T) {
 	forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: isOneOf(33), Cause: receivers.Crash}}}, func(t *testing.T, r *modelRig) {
 		r.scrape(40, 100)
@@ -203,7 +201,7 @@ func TestSeriesCausing500DoesNotBlockOthers(t *testing.T) {
 	})
 }
 
-// Whatever happens for half an hour, nothing is missing in the end.
+// No sample is missing after half an hour of random faults.
 func TestRandomFaultsLoseNoSamples(t *testing.T) {
 	seeds := long.Pick[uint64](2, 10)
 	if testing.Short() {
@@ -224,8 +222,8 @@ func TestRandomFaultsLoseNoSamples(t *testing.T) {
 	}
 }
 
-// Some series are rejected for a while, beside others that always are. The receiver would accept
-// their old samples again afterwards, so nothing after the end of a rejection may be missing.
+// Some series are rejected temporarily and others permanently. The receiver accepts old samples
+// once a rejection ends, so no later sample may be missing.
 func TestRandomTemporaryRejectionsLoseNoSamples(t *testing.T) {
 	for seed := range long.Pick[uint64](1, 10) {
 		forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth}}}, func(t *testing.T, r *modelRig) {

@@ -6,9 +6,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// publishLiveLocked tells those who watch about the samples of a batch, as the first
-// endpoint is sent them: with external labels, and after its rules. The tables of
-// st are locked for reading.
+// publishLiveLocked sends the samples of b to the live debugging feed as the first endpoint
+// receives them: with external labels and after its rules. The caller must hold the read locks of
+// st.
 func (w *Writer) publishLiveLocked(st *state, b *telemetry.Batch) {
 	if len(st.endpoints) == 0 {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Who watches sees samples with the labels that the receiver gets.
+// The live feed shows samples with the labels that the receiver gets.
 func TestLiveFeedShowsWrittenSamples(t *testing.T) {
 	var feed live.Feed
 	var flow live.Flow

@@ -11,12 +11,11 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// metrics are those of one endpoint, under the names that Prometheus gives
-// them where it has them. Counters move once per block or request, never once
-// per sample.
+// metrics holds the metrics of one endpoint, named as in Prometheus where an equivalent exists.
+// Counters are updated per block or request, never per sample.
 type metrics struct {
-	registry prometheus.Registerer // nil: they are not registered
-	url      string                // the label with which they are
+	registry prometheus.Registerer // nil: not registered
+	url      string                // value of the url label at registration
 	all      []prometheus.Collector
 
 	samplesIn, exemplarsIn, histogramsIn                                 prometheus.Counter
@@ -45,50 +44,47 @@ func newMetrics(e *endpoint) *metrics {
 	return m
 }
 
-// addCounter makes a counter that register registers; so do the next ones.
+// addCounter creates a counter and adds it to the collectors to register.
 func (m *metrics) addCounter(name, help string) prometheus.Counter {
 	c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	m.all = append(m.all, c)
 	return c
 }
 
-// addCounterVec makes a counter for each reason.
+// addCounterVec is like addCounter, with a reason label.
 func (m *metrics) addCounterVec(name, help string) *prometheus.CounterVec {
 	c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"reason"})
 	m.all = append(m.all, c)
 	return c
 }
 
-// addGauge makes a gauge.
 func (m *metrics) addGauge(name, help string) prometheus.Gauge {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 	m.all = append(m.all, g)
 	return g
 }
 
-// addGaugeFunc makes a gauge that is read when it is scraped.
 func (m *metrics) addGaugeFunc(name, help string, f func() float64) {
 	m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f))
 }
 
-// addCounterFunc makes a counter that is read when it is scraped.
 func (m *metrics) addCounterFunc(name, help string, f func() float64) {
 	m.all = append(m.all, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, f))
 }
 
-// addThroughputMetrics adds what counts samples on their way.
+// addThroughputMetrics adds the counters of committed, sent, failed, retried and dropped data.
 func (m *metrics) addThroughputMetrics() {
-	m.samplesIn = m.addCounter(storagePrefix+"samples_in_total", "Samples committed to the log of the endpoint.")
-	m.exemplarsIn = m.addCounter(storagePrefix+"exemplars_in_total", "Exemplars committed to the log of the endpoint.")
-	m.histogramsIn = m.addCounter(storagePrefix+"histograms_in_total", "Native histograms committed to the log of the endpoint.")
-	m.samplesSent = m.addCounter(storagePrefix+"samples_total", "Samples that the receiver took.")
-	m.exemplarsSent = m.addCounter(storagePrefix+"exemplars_total", "Exemplars that the receiver took.")
-	m.histogramsSent = m.addCounter(storagePrefix+"histograms_total", "Native histograms that the receiver took.")
-	m.metadataSent = m.addCounter(storagePrefix+"metadata_total", "Metadata entries that the receiver took.")
-	m.samplesFailed = m.addCounter(storagePrefix+"samples_failed_total", "Samples that the receiver refused for good.")
-	m.exemplarsFailed = m.addCounter(storagePrefix+"exemplars_failed_total", "Exemplars that the receiver refused for good.")
-	m.histogramsFailed = m.addCounter(storagePrefix+"histograms_failed_total", "Native histograms that the receiver refused for good.")
-	m.metadataFailed = m.addCounter(storagePrefix+"metadata_failed_total", "Metadata entries that the receiver refused for good.")
+	m.samplesIn = m.addCounter(storagePrefix+"samples_in_total", "Samples committed to the queue of the endpoint.")
+	m.exemplarsIn = m.addCounter(storagePrefix+"exemplars_in_total", "Exemplars committed to the queue of the endpoint.")
+	m.histogramsIn = m.addCounter(storagePrefix+"histograms_in_total", "Native histograms committed to the queue of the endpoint.")
+	m.samplesSent = m.addCounter(storagePrefix+"samples_total", "Samples that the receiver accepted.")
+	m.exemplarsSent = m.addCounter(storagePrefix+"exemplars_total", "Exemplars that the receiver accepted.")
+	m.histogramsSent = m.addCounter(storagePrefix+"histograms_total", "Native histograms that the receiver accepted.")
+	m.metadataSent = m.addCounter(storagePrefix+"metadata_total", "Metadata entries that the receiver accepted.")
+	m.samplesFailed = m.addCounter(storagePrefix+"samples_failed_total", "Samples that the receiver rejected permanently.")
+	m.exemplarsFailed = m.addCounter(storagePrefix+"exemplars_failed_total", "Exemplars that the receiver rejected permanently.")
+	m.histogramsFailed = m.addCounter(storagePrefix+"histograms_failed_total", "Native histograms that the receiver rejected permanently.")
+	m.metadataFailed = m.addCounter(storagePrefix+"metadata_failed_total", "Metadata entries that the receiver rejected permanently.")
 	m.samplesRetried = m.addCounter(storagePrefix+"samples_retried_total", "Samples in requests that failed and are sent again.")
 	m.all = append(m.all, prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: storagePrefix + "samples_retries_total", Help: "The same as prometheus_remote_storage_samples_retried_total.",
@@ -103,45 +99,45 @@ func (m *metrics) addThroughputMetrics() {
 	m.skippedHistograms = m.droppedHistograms.WithLabelValues("send_native_histograms")
 	m.droppedSamples.WithLabelValues("too_old")
 	m.droppedSamples.WithLabelValues("full")
-	m.bytes = m.addCounter(storagePrefix+"bytes_total", "Bytes of samples that the receiver took, compressed.")
-	m.metadataBytes = m.addCounter(storagePrefix+"metadata_bytes_total", "Bytes of metadata that the receiver took, compressed.")
-	m.addCounter(storagePrefix+"enqueue_retries_total", "Always 0: the log takes what a full shard would not.")
+	m.bytes = m.addCounter(storagePrefix+"bytes_total", "Bytes of samples that the receiver accepted, compressed.")
+	m.metadataBytes = m.addCounter(storagePrefix+"metadata_bytes_total", "Bytes of metadata that the receiver accepted, compressed.")
+	m.addCounter(storagePrefix+"enqueue_retries_total", "Always 0: samples are queued on disk, so a shard is never full.")
 }
 
-// addStateMetrics adds what shows the endpoint as it is.
+// addStateMetrics adds the request duration and the gauges of the endpoint's current state.
 func (m *metrics) addStateMetrics(e *endpoint) {
 	m.duration = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    storagePrefix + "sent_batch_duration_seconds",
-		Help:    "How long requests took that the receiver took.",
+		Help:    "Duration of requests that the receiver accepted.",
 		Buckets: append(prometheus.DefBuckets, 25, 60, 120, 300),
 	})
 	m.all = append(m.all, m.duration)
-	m.highest = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_timestamp_seconds", "Highest timestamp committed to the log, Unix seconds."))
-	m.highestSent = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_sent_timestamp_seconds", "Highest timestamp that the receiver took, Unix seconds."))
-	m.addGaugeFunc(storagePrefix+"shards", "Parallel senders at work.", func() float64 { return float64(e.Main().Senders()) })
+	m.highest = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_timestamp_seconds", "Highest timestamp committed to the queue, Unix seconds."))
+	m.highestSent = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_sent_timestamp_seconds", "Highest timestamp that the receiver accepted, Unix seconds."))
+	m.addGaugeFunc(storagePrefix+"shards", "Active parallel senders.", func() float64 { return float64(e.Main().Senders()) })
 	m.desired = m.addGauge(storagePrefix+"shards_desired", "Parallel senders that new samples are written for.")
-	m.addGaugeFunc(storagePrefix+"samples_pending", "Samples and native histograms in the log that the receiver has not taken.",
+	m.addGaugeFunc(storagePrefix+"samples_pending", "Samples and native histograms in the queue that the receiver has not accepted.",
 		func() float64 { return float64(e.Stats().Items) })
-	m.addGaugeFunc(storagePrefix+"exemplars_pending", "Exemplars in the log that the receiver has not taken; unknown after a restart, then 0.",
+	m.addGaugeFunc(storagePrefix+"exemplars_pending", "Exemplars in the queue that the receiver has not accepted; unknown after a restart, then 0.",
 		func() float64 { return m.computePending(m.exemplarsIn, m.exemplarsSent, m.exemplarsFailed) })
-	m.addGaugeFunc(storagePrefix+"histograms_pending", "Native histograms in the log that the receiver has not taken; unknown after a restart, then 0.",
+	m.addGaugeFunc(storagePrefix+"histograms_pending", "Native histograms in the queue that the receiver has not accepted; unknown after a restart, then 0.",
 		func() float64 { return m.computePending(m.histogramsIn, m.histogramsSent, m.histogramsFailed) })
 	m.addGaugeFunc(storagePrefix+"shard_capacity", "Samples that one sender reads ahead.",
 		func() float64 { return float64(e.config.Load().Queue.Capacity) })
-	m.addGaugeFunc(storagePrefix+"shards_max", "Most parallel senders.", func() float64 { return float64(e.config.Load().Queue.MaxLanes) })
-	m.addGaugeFunc(storagePrefix+"shards_min", "Fewest parallel senders.", func() float64 { return float64(e.config.Load().Queue.MinLanes) })
-	m.addGaugeFunc(storagePrefix+"max_samples_per_send", "Most samples in one request.",
+	m.addGaugeFunc(storagePrefix+"shards_max", "Maximum number of parallel senders.", func() float64 { return float64(e.config.Load().Queue.MaxLanes) })
+	m.addGaugeFunc(storagePrefix+"shards_min", "Minimum number of parallel senders.", func() float64 { return float64(e.config.Load().Queue.MinLanes) })
+	m.addGaugeFunc(storagePrefix+"max_samples_per_send", "Maximum number of samples in one request.",
 		func() float64 { return float64(e.config.Load().Queue.MaxSamples) })
 }
 
-// addDivvyMetrics adds what Prometheus has no name for.
+// addDivvyMetrics adds the metrics that have no equivalent in Prometheus.
 func (m *metrics) addDivvyMetrics(e *endpoint) {
-	m.committed = m.addCounter("divvy_remote_committed_samples_total", "Samples that survive the process from then on.")
-	m.rejected = m.addCounterVec("divvy_remote_refused_samples_total", "Samples that were given up, by reason: http_<status> of the receiver's answer, log_full where the log of refused series was full, or unreadable.")
-	m.checked = m.addCounter("divvy_remote_checked_pieces_total", "Pieces of requests that were decoded again and compared with what they should say.")
-	m.damaged = m.addCounter("divvy_remote_damaged_pieces_total", "Pieces of requests that said something else and were written anew before they were sent.")
-	m.torn = m.addCounter("divvy_remote_torn_samples_total", "Samples that were left out because the labels of their series had changed in memory.")
-	m.addGaugeFunc("divvy_remote_backlog_bytes", "Bytes in the log that the receiver has not taken.",
+	m.committed = m.addCounter("divvy_remote_committed_samples_total", "Samples and native histograms committed to the queue, where they survive a crash.")
+	m.rejected = m.addCounterVec("divvy_remote_refused_samples_total", "Samples that were dropped as undeliverable, by reason: http_<status> of the receiver's response, log_full if the queue of rejected series was full, or unreadable.")
+	m.checked = m.addCounter("divvy_remote_checked_pieces_total", "Pieces of requests that were decoded again and compared with a second encoding.")
+	m.damaged = m.addCounter("divvy_remote_damaged_pieces_total", "Pieces of requests that failed verification and were re-encoded before they were sent.")
+	m.torn = m.addCounter("divvy_remote_torn_samples_total", "Samples that were dropped because the labels of their series had changed in memory.")
+	m.addGaugeFunc("divvy_remote_backlog_bytes", "Bytes in the queue that the receiver has not accepted.",
 		func() float64 { return float64(e.Stats().Bytes) })
 	m.addGaugeFunc("divvy_remote_backlog_seconds", "Age of the oldest undelivered sample, including those of rejected series.", func() float64 {
 		if t := e.Stats().OldestTime; t != 0 {
@@ -149,36 +145,35 @@ func (m *metrics) addDivvyMetrics(e *endpoint) {
 		}
 		return 0
 	})
-	m.addGaugeFunc("divvy_remote_log_disk_bytes", "Bytes of the log on disk.", func() float64 { return float64(e.Stats().DiskBytes) })
-	m.addGaugeFunc("divvy_remote_log_degraded", "1 while the disk refuses and samples are in memory only.", func() float64 {
+	m.addGaugeFunc("divvy_remote_log_disk_bytes", "Bytes of the queue on disk.", func() float64 { return float64(e.Stats().DiskBytes) })
+	m.addGaugeFunc("divvy_remote_log_degraded", "1 while disk writes fail and samples are in memory only.", func() float64 {
 		if e.Stats().Degraded != nil {
 			return 1
 		}
 		return 0
 	})
-	m.addGaugeFunc("divvy_remote_apart_samples", "Samples of series that the receiver refuses. They wait on disk and are sent again about once a minute.",
+	m.addGaugeFunc("divvy_remote_apart_samples", "Samples of series that the receiver rejects. They wait on disk and are sent again about once a minute.",
 		func() float64 { return float64(e.Status(time.Now()).Apart) })
-	m.addCounterFunc("divvy_remote_log_dropped_samples_total", "Samples lost to the cap of the log.",
+	m.addCounterFunc("divvy_remote_log_dropped_samples_total", "Samples dropped because the queue reached its size limit.",
 		func() float64 { return float64(e.Stats().DroppedItems) })
-	m.addCounterFunc("divvy_remote_log_damaged_records_total", "Records of the log that were found damaged.",
+	m.addCounterFunc("divvy_remote_log_damaged_records_total", "Records of the queue that were found damaged.",
 		func() float64 { return float64(e.Stats().DamagedRecords) })
-	m.addCounterFunc("divvy_remote_log_damaged_bytes_total", "Bytes of the log that were found damaged.",
+	m.addCounterFunc("divvy_remote_log_damaged_bytes_total", "Bytes of the queue that were found damaged.",
 		func() float64 { return float64(e.Stats().DamagedBytes) })
 }
 
-// computePending is what came in less what went out.
+// computePending returns the number of committed items that have been neither sent nor rejected.
 func (m *metrics) computePending(in, sent, failed prometheus.Counter) float64 {
 	return max(0, readCounter(in)-readCounter(sent)-readCounter(failed))
 }
 
-// countCommitted counts what was committed.
 func (m *metrics) countCommitted(c wire.Counts) {
 	m.samplesIn.Add(float64(c.Samples))
 	m.exemplarsIn.Add(float64(c.Exemplars))
 	m.histogramsIn.Add(float64(c.Histograms))
 }
 
-// observeRequest counts what the receiver took of a request with recs.
+// observeRequest records a request built from recs, of which the receiver accepted c.
 func (m *metrics) observeRequest(c wire.Counts, r wire.Record, duration time.Duration, recs []queue.Record) {
 	m.countSent(c)
 	if r.Kind == wire.KindMetadata1 {
@@ -192,7 +187,7 @@ func (m *metrics) observeRequest(c wire.Counts, r wire.Record, duration time.Dur
 	}
 }
 
-// countSent counts what the receiver has.
+// countSent counts items that the receiver has stored.
 func (m *metrics) countSent(c wire.Counts) {
 	m.samplesSent.Add(float64(c.Samples))
 	m.exemplarsSent.Add(float64(c.Exemplars))
@@ -200,7 +195,8 @@ func (m *metrics) countSent(c wire.Counts) {
 	m.metadataSent.Add(float64(c.Metadata))
 }
 
-// observePartialWrite counts a request of which the receiver says how much it took.
+// observePartialWrite records a request that the receiver accepted in part, using the counts in its
+// response.
 func (m *metrics) observePartialWrite(r wire.Record, resp response, recs []queue.Record) {
 	accepted := wire.Counts{Exemplars: min(resp.exemplars, r.Exemplars)}
 	accepted.Samples = min(resp.written, r.Samples)
@@ -209,7 +205,6 @@ func (m *metrics) observePartialWrite(r wire.Record, resp response, recs []queue
 	m.countFailed(r.Counts.Minus(accepted), "http_"+strconv.Itoa(resp.Status))
 }
 
-// countRetried counts what is to be sent once more.
 func (m *metrics) countRetried(c wire.Counts) {
 	m.samplesRetried.Add(float64(c.Samples))
 	m.exemplarsRetried.Add(float64(c.Exemplars))
@@ -217,7 +212,7 @@ func (m *metrics) countRetried(c wire.Counts) {
 	m.metadataRetried.Add(float64(c.Metadata))
 }
 
-// countFailed counts what is given up.
+// countFailed counts items that are dropped after a failed delivery.
 func (m *metrics) countFailed(c wire.Counts, reason string) {
 	m.samplesFailed.Add(float64(c.Samples))
 	m.exemplarsFailed.Add(float64(c.Exemplars))
@@ -226,7 +221,7 @@ func (m *metrics) countFailed(c wire.Counts, reason string) {
 	m.rejected.WithLabelValues(reason).Add(float64(c.Samples + c.Histograms))
 }
 
-// countDropped counts what is not sent at all.
+// countDropped counts items that are dropped without being sent.
 func (m *metrics) countDropped(reason string, c wire.Counts) {
 	if c == (wire.Counts{}) {
 		return
@@ -250,7 +245,7 @@ func (m *metrics) register(registry prometheus.Registerer, place deliver.Place) 
 	}
 }
 
-// unregister takes them out; once more does nothing.
+// unregister removes the metrics from the registry. It is idempotent.
 func (m *metrics) unregister() {
 	for _, c := range m.all {
 		if m.registry != nil {

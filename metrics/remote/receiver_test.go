@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 )
 
-// A request is what a receiver was sent.
+// A request is a decoded remote write request.
 type request struct {
 	header   http.Header
 	kind     uint8
@@ -28,8 +28,8 @@ type request struct {
 	at       time.Time
 }
 
-// A receiver is an HTTP server in memory that takes remote write of both
-// versions, decoded by the libraries of others.
+// A receiver is an in-memory HTTP server that accepts both remote write versions and decodes them
+// with third-party libraries.
 type receiver struct {
 	t   *testing.T
 	url string
@@ -41,10 +41,10 @@ type receiver struct {
 
 	mu       sync.Mutex
 	idle     *sync.Cond                                  // on mu: active has changed
-	active   int                                         // requests being answered
-	handler  func(w http.ResponseWriter, r request) bool // writes the answer; false: refused
+	active   int                                         // requests in flight
+	handler  func(w http.ResponseWriter, r request) bool // writes the response; false: rejected
 	requests []request
-	got      []sinktest.Point // of requests that were taken
+	got      []sinktest.Point // from accepted requests
 	metadata []prompb.MetricMetadata
 }
 
@@ -56,7 +56,7 @@ func newReceiver(t *testing.T) *receiver {
 	return r
 }
 
-// pipeListener hands out the far ends of dialled pipes.
+// pipeListener accepts the server ends of dialled pipes.
 type pipeListener struct{ r *receiver }
 
 func (l pipeListener) Accept() (net.Conn, error) {
@@ -93,7 +93,7 @@ func (r *receiver) close() {
 	}
 }
 
-// addActive counts a request that begins or ends.
+// addActive adjusts the number of requests in flight.
 func (r *receiver) addActive(n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,14 +101,15 @@ func (r *receiver) addActive(n int) {
 	r.idle.Broadcast()
 }
 
-// setHandler replaces how requests are answered; nil takes everything.
+// setHandler replaces the request handler. With nil, every request is accepted.
 func (r *receiver) setHandler(f func(http.ResponseWriter, request) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.handler = f
 }
 
-// respondWith answers every request with a status; 2xx takes it.
+// respondWith returns a handler that always responds with code. It accepts the samples if code is
+// 2xx.
 func respondWith(code int) func(http.ResponseWriter, request) bool {
 	return func(w http.ResponseWriter, _ request) bool {
 		http.Error(w, fmt.Sprintf("because of %d", code), code)
@@ -120,7 +121,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	r.addActive(1)
 	defer r.addActive(-1)
 	if hr.Method != http.MethodPost {
-		return // a page for people, with status 200
+		return // like a login page, with status 200
 	}
 	body, err := io.ReadAll(hr.Body)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 )
 
-// rejectSeries answers 400 to every request with a series that is bad.
+// rejectSeries returns a handler that responds with 400 to every request containing a bad series.
 func rejectSeries(bad func(series string) bool) func(http.ResponseWriter, request) bool {
 	return func(w http.ResponseWriter, r request) bool {
 		for _, p := range r.points {
@@ -27,7 +27,7 @@ func rejectSeries(bad func(series string) bool) func(http.ResponseWriter, reques
 	}
 }
 
-// One bad series in ten thousand costs itself, and a few requests.
+// One bad series in ten thousand is isolated with few extra requests.
 func TestOnlyTheOffendingSeriesIsLost(t *testing.T) {
 	for _, message := range []string{Message1, Message2} {
 		synctest.Test(t, func(t *testing.T) {
@@ -48,7 +48,7 @@ func TestOnlyTheOffendingSeriesIsLost(t *testing.T) {
 				t.Errorf("%d requests; want at most 2·log2 more per block", n)
 			}
 			if got := valueOf(g.endpoint().metrics.samplesFailed); got != 3 {
-				t.Errorf("%v samples were counted as refused; want 3", got)
+				t.Errorf("%v samples were counted as rejected; want 3", got)
 			}
 		})
 	}
@@ -56,8 +56,7 @@ func TestOnlyTheOffendingSeriesIsLost(t *testing.T) {
 
 func (w *Writer) endpoint() *endpoint { return w.state.Load().endpoints[0] }
 
-// Bad series at random places: exactly they are lost, whatever was merged into
-// one request.
+// Only the randomly chosen bad series are lost, however the records were merged.
 func TestIsolationDropsExactlyTheBadSeries(t *testing.T) {
 	seeds := uint64(20)
 	if testing.Short() {
@@ -91,8 +90,8 @@ func TestIsolationDropsExactlyTheBadSeries(t *testing.T) {
 	}
 }
 
-// A receiver that refuses everything does not get a request for every series: it is
-// asked again after a pause, and what it would not take waits on disk.
+// A receiver that rejects every request does not get one request per series. The sender backs off,
+// and the samples stay on disk.
 func TestSenderBacksOffWhenAllSeriesAreRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
@@ -111,7 +110,7 @@ func TestSenderBacksOffWhenAllSeriesAreRejected(t *testing.T) {
 			t.Errorf("%d records wait; want all 4", n)
 		}
 		if n := valueOf(g.endpoint().metrics.refused.WithLabelValues(unaskedReason)); n != 0 {
-			t.Errorf("%v samples were given up unasked", n)
+			t.Errorf("%v samples were dropped without being sent", n)
 		}
 		g.rcv.setHandler(nil)
 		time.Sleep(time.Minute)

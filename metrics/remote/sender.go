@@ -14,15 +14,14 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A versionState is what is known of the versions of remote write that the receiver
-// takes. It is forgotten when the endpoint is configured anew.
+// A versionState tracks which remote write version the receiver supports. It is reset when the
+// endpoint is reconfigured.
 type versionState struct {
-	fallbackKind     atomic.Uint32 // kind of records that it takes alone; 0: the configured one, for all that is known
-	accepted         atomic.Bool   // it has taken the configured one
-	fallbackRejected atomic.Bool   // the other one was refused, too
+	fallbackKind     atomic.Uint32 // the only record kind that the receiver accepts; 0: use the configured one
+	accepted         atomic.Bool   // the receiver has accepted the configured version
+	fallbackRejected atomic.Bool   // the other version was rejected too
 }
 
-// reset makes v that of a receiver of which nothing is known.
 func (v *versionState) reset() {
 	v.fallbackKind.Store(0)
 	v.accepted.Store(false)
@@ -40,14 +39,14 @@ func (e *endpoint) recordKind() uint8 {
 	return wire.KindWrite1
 }
 
-// Open checks a record of the log.
+// Open validates a queue record and returns its number of items.
 func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 	r, err := wire.OpenRecord(rec)
 	return r.Items(), err
 }
 
-// Post sends recs as the version that the receiver takes. One that may not know the
-// version is asked with the other one, once.
+// Post sends recs in the version that the receiver supports. If the response suggests an
+// unsupported version, Post tries the other version once.
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
 	buffer := httpsend.NewBuffer()
 	defer buffer.Release()
@@ -66,7 +65,7 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	outcome, blame := classifyResponse(resp, r.Kind, e.config.Load().Queue)
 	tries := 0
 	if r.Kind == wire.KindMetadata1 {
-		tries = 3 // it comes again in a minute
+		tries = 3 // metadata is resent periodically
 	}
 	switch outcome {
 	case deliver.Taken:
@@ -108,8 +107,8 @@ func (e *endpoint) buildRequest(recs []queue.Record, buffer *httpsend.Buffer) (r
 	return r, err
 }
 
-// shouldTryOtherVersion reports whether a reply may mean that the receiver does not know the
-// version. One of 1.0 takes a request of 2.0 for an empty one.
+// shouldTryOtherVersion reports whether r suggests that the receiver does not support the version.
+// A 1.0 receiver decodes a 2.0 request as an empty one.
 func (e *endpoint) shouldTryOtherVersion(r response, kind uint8) bool {
 	if kind == wire.KindMetadata1 || r.Err != nil || r.IsMisdirected() || e.version.fallbackKind.Load() != 0 {
 		return false
@@ -123,8 +122,8 @@ func (e *endpoint) shouldTryOtherVersion(r response, kind uint8) bool {
 	return kind == wire.KindWrite2 && r.Status/100 == 2 && !r.confirmed
 }
 
-// recordFallback takes note of the reply to the other version. It reports whether the
-// receiver knows that one, and only that one.
+// recordFallback records the second response, to the request in the other version. If that request
+// was accepted, it switches the endpoint to that version and returns true.
 func (e *endpoint) recordFallback(first, second response, kind uint8) bool {
 	if second.Outcome() != deliver.Taken {
 		if second.Status/100 == 4 {
@@ -133,7 +132,7 @@ func (e *endpoint) recordFallback(first, second response, kind uint8) bool {
 		return false
 	}
 	e.version.fallbackKind.Store(uint32(kind))
-	e.Logger().Warn("the receiver does not take the configured version of remote write; it is sent the other one from now on",
+	e.Logger().Warn("the receiver does not accept the configured version of remote write; switching to the other version",
 		"status", first.Status, "answer", first.Text, "remedy", "set protobuf_message to "+protobufMessageName(kind))
 	return true
 }
@@ -146,7 +145,7 @@ func otherKind(kind uint8) uint8 {
 	return wire.KindWrite2
 }
 
-// protobufMessageName returns the name of a version in the configuration.
+// protobufMessageName returns the protobuf_message value for a record kind.
 func protobufMessageName(kind uint8) string {
 	if kind == wire.KindWrite2 {
 		return Message2
@@ -154,7 +153,7 @@ func protobufMessageName(kind uint8) string {
 	return Message1
 }
 
-// Cut takes records apart into series, mostly of one sample each.
+// Cut splits records into series, usually with one sample each.
 func (e *endpoint) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
 	for _, rec := range recs {
 		if rec.Kind == wire.KindMetadata1 {
@@ -200,7 +199,7 @@ func (e *endpoint) Name(p deliver.Piece) string {
 	return "metadata"
 }
 
-// Dropped counts what is given up.
+// Dropped counts records that are removed from the queue for the given reason.
 func (e *endpoint) Dropped(recs []queue.Record, reason string) {
 	for _, rec := range recs {
 		r, err := wire.OpenRecord(rec)

@@ -17,21 +17,21 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-var soakSeeds = flag.Uint64("soak-seeds", 0, "how many histories TestAnyHistoryLosesNothing plays; 0: a few")
+var soakSeeds = flag.Uint64("soak-seeds", 0, "how many histories TestRandomHistoryLosesNoSamples runs; 0: a few")
 
-// A history is an hour in the life of a collector in a minute: four targets of 60
-// series are scraped each second, while things go wrong and the process is killed.
+// A history simulates a collector under frequent faults and kills. Four targets with 60 series each
+// are scraped every second.
 type history struct {
 	t     *testing.T
 	model *receivers.Receiver
 	rig   *rig
-	dead  *atomic.Bool // cuts a killed process off
+	dead  *atomic.Bool // disconnects a killed process from the receiver
 	disk  *vfs.Mem
 	edit  func(*Config)
 }
 
-// start begins a life of the process on the disk that there is. It sends what waits there at
-// once, so nobody gets through to the receiver before it knows what to answer.
+// start starts a process on the current disk. The process sends its backlog immediately, so dials
+// block until the receiver's handler is set.
 func (h *history) start() {
 	dead, ready := &atomic.Bool{}, make(chan struct{})
 	h.dead = dead
@@ -61,7 +61,7 @@ func (h *history) kill() {
 	h.rig.close()
 }
 
-// scrape lets a second pass.
+// scrape scrapes every target once, which takes one second.
 func (h *history) scrape() {
 	for target := range 4 {
 		all := make([]int, 60)
@@ -74,8 +74,8 @@ func (h *history) scrape() {
 	time.Sleep(600 * time.Millisecond)
 }
 
-// runHistory plays a history in which things go wrong for a time, and returns what is missing in
-// the end. The process is killed about four times.
+// runHistory injects faults for the given duration and returns the samples missing at the end. The
+// process is killed about four times.
 func runHistory(t *testing.T, kind receivers.Kind, message string, seed uint64, length time.Duration) (missing []receivers.Sample) {
 	synctest.Test(t, func(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 7))
@@ -113,8 +113,8 @@ func runHistory(t *testing.T, kind receivers.Kind, message string, seed uint64, 
 	return missing
 }
 
-// Whatever happens to requests, to other series and to the process, every sample that
-// the receiver would have taken arrives.
+// Every sample that the receiver would accept arrives, despite failed requests, rejected series and
+// kills.
 func TestRandomHistoryLosesNoSamples(t *testing.T) {
 	seeds, kinds := *soakSeeds, receivers.Kinds
 	switch {
@@ -135,7 +135,7 @@ func TestRandomHistoryLosesNoSamples(t *testing.T) {
 	}
 }
 
-// The same holds where it goes on for long, so that much waits of series that are refused.
+// A long history builds up a large backlog of rejected series.
 func TestLongHistoryLosesNoSamples(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
@@ -149,8 +149,8 @@ func TestLongHistoryLosesNoSamples(t *testing.T) {
 	}
 }
 
-// A process that is killed leaves what waits of many series that were refused, and nobody
-// knows how far it had sent them. That is found out soon, although some are refused on.
+// A killed process leaves a backlog of many rejected series without a record of how far each was
+// sent. The next process catches up quickly, although some series are still rejected.
 func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &history{t: t, model: receivers.New(receivers.Config{Kind: receivers.Mimir}), disk: vfs.NewMem(), edit: func(*Config) {}}
@@ -184,7 +184,7 @@ func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
 			return n
 		}
 		if missing() < 1000 {
-			t.Error("hardly anything waits: the test shows nothing")
+			t.Error("the backlog is too small for a meaningful test")
 		}
 		scrapeFor(60)
 		if n := missing(); n > 0 {

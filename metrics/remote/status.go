@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Status is the state of one endpoint, which counts samples.
+// Status is the state of one endpoint. Its counts are in samples.
 type Status = deliver.Status
 
 // Status returns the state of each endpoint, in the order of the Config.
@@ -26,13 +26,13 @@ func (w *Writer) Status() (list []Status) {
 	return list
 }
 
-// History returns the last hour of an endpoint that Status names.
+// History returns the last hour of statistics for an endpoint, named as in Status.
 func (w *Writer) History(name string) []status.Point { return w.set.History(name) }
 
 // Opened reports whether appended samples survive a crash. Run opens the queues.
 func (w *Writer) Opened() bool { return w.set.IsOpen() }
 
-// Health returns why the Writer does not do its work, or nil, and since when that is so.
+// Health returns why the Writer is unhealthy, or nil, and when that state began.
 func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
 
 // ReceiveMessage receives a message from the Writer of another node. It does not block.
@@ -50,8 +50,7 @@ func (m *metrics) readTotals() deliver.Totals {
 	}
 }
 
-// readDropped returns how many samples and histograms were given up since the start, by
-// reason.
+// readDropped returns the number of samples and histograms dropped since the start, by reason.
 func (m *metrics) readDropped() map[string]int64 {
 	lost := map[string]int64{}
 	for _, vec := range []*prometheus.CounterVec{m.droppedSamples, m.droppedHistograms, m.rejected} {
@@ -59,11 +58,11 @@ func (m *metrics) readDropped() map[string]int64 {
 			lost[reason] += n
 		}
 	}
-	delete(lost, "send_native_histograms") // is what the configuration asks for
+	delete(lost, "send_native_histograms") // intended by the configuration
 	return lost
 }
 
-// readCounterVec returns what the counters of a vector with one label stand at.
+// readCounterVec returns the values of a vector with one label, by label value.
 func readCounterVec(vec *prometheus.CounterVec) map[string]int64 {
 	values := map[string]int64{}
 	for c := range supervise.Iterate(vec.Collect) {

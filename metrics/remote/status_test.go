@@ -17,7 +17,7 @@ import (
 
 func setEndpointName(c *Config) { c.Endpoints[0].Name = "test" }
 
-// runWithRig plays f in virtual time.
+// runWithRig calls f with a new rig, in virtual time.
 func runWithRig(t *testing.T, edit func(*Config), f func(g *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -27,7 +27,7 @@ func runWithRig(t *testing.T, edit func(*Config), f func(g *rig)) {
 	})
 }
 
-// An endpoint's history is what happened, a quarter of a minute at a time.
+// An endpoint's history has one point every 15 seconds.
 func TestHistoryRecordsDeliveryCounts(t *testing.T) {
 	runWithRig(t, setEndpointName, func(g *rig) {
 		time.Sleep(time.Second)
@@ -56,12 +56,11 @@ func TestHistoryRecordsDeliveryCounts(t *testing.T) {
 			t.Errorf("history: %+v", got)
 		}
 		if g.History("other") != nil {
-			t.Error("an endpoint that is not there has a history")
+			t.Error("an unknown endpoint has a history")
 		}
 	})
 }
 
-// A history is an hour long.
 func TestHistoryEndsAfterAnHour(t *testing.T) {
 	runWithRig(t, setEndpointName, func(g *rig) {
 		time.Sleep(2*time.Hour + time.Second)
@@ -77,7 +76,6 @@ func TestHistoryEndsAfterAnHour(t *testing.T) {
 	})
 }
 
-// Nothing that is told of an endpoint holds a secret.
 func TestStatusAndHistoryContainNoSecrets(t *testing.T) {
 	secrets := func(c *Config) {
 		c.Endpoints[0].URL = "http://me:hush1@receiver/push?token=hush2"
@@ -94,7 +92,7 @@ func TestStatusAndHistoryContainNoSecrets(t *testing.T) {
 			s := g.Status()
 			text, err := json.Marshal([]any{s, g.History(s[0].Name)})
 			if err != nil || strings.Contains(string(text), "hush") || len(g.History(s[0].Name)) == 0 {
-				t.Errorf("told: %s, %v", text, err)
+				t.Errorf("status and history: %s, %v", text, err)
 			}
 		}
 		f(respondWith(http.StatusServiceUnavailable))
@@ -102,7 +100,6 @@ func TestStatusAndHistoryContainNoSecrets(t *testing.T) {
 	})
 }
 
-// Anybody may ask at any time.
 func TestStatusCanBeReadWhileSending(t *testing.T) {
 	runWithRig(t, setEndpointName, func(g *rig) {
 		done := make(chan struct{})

@@ -17,9 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Writer sends samples to the endpoints of its Config. It is a
-// telemetry.Sink. Any number of goroutines may use it at the same time, but
-// for Update and Run: see there.
+// A Writer sends samples to the endpoints of its Config. It implements telemetry.Sink. It is safe
+// for concurrent use, except as documented for Update and Run.
 type Writer struct {
 	moves   moveDetector
 	cfg     Config
@@ -27,10 +26,10 @@ type Writer struct {
 	state   atomic.Pointer[state]
 	set     *writer.Set[Endpoint, *endpoint]
 	churn   volume.Churn
-	mu      sync.Mutex // one change of state at a time
+	mu      sync.Mutex // serialises changes of state
 }
 
-// A state is what Resolve and Append work with. It is replaced, never changed.
+// A state is an immutable snapshot of the endpoints and generations, used by Resolve and Append.
 type state struct {
 	epoch     telemetry.Epoch
 	endpoints []*endpoint
@@ -41,8 +40,8 @@ type state struct {
 // errStopped is returned by Append and Flush after Run has returned.
 var errStopped = errors.New("remote write has stopped")
 
-// New returns a Writer. It reads no more than the certificates that cfg names;
-// logs are opened by Run. Until then it takes what fits its memory.
+// New returns a Writer. It reads only the certificates that cfg names. Until Run opens the queues,
+// the Writer buffers a limited number of samples in memory.
 func New(cfg Config) (*Writer, error) {
 	w := &Writer{cfg: cfg}
 	w.set = writer.NewSet(writer.Config{
@@ -57,9 +56,10 @@ func New(cfg Config) (*Writer, error) {
 	return w, nil
 }
 
-// Update replaces external labels and endpoints. An endpoint with the same name, or with the same
-// URL and no name, keeps running with its queue. A removed one is drained, and the rest stays on
-// disk. After an error nothing has changed. Update must not be called concurrently with itself.
+// Update replaces the external labels and endpoints. An endpoint with the same name, or with the
+// same URL and no name, keeps running with its queue. A removed endpoint is drained, and
+// undelivered samples stay on disk. On error, the Writer is unchanged. Update must not be called
+// concurrently with itself.
 func (w *Writer) Update(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (w *Writer) Update(cfg Config) error {
 	return nil
 }
 
-// setEndpoints makes endpoints the ones that samples go to.
+// setEndpoints routes new samples to endpoints, starting a new generation if necessary.
 func (w *Writer) setEndpoints(external labels.Labels, endpoints []*endpoint) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -100,8 +100,8 @@ func (w *Writer) setEndpoints(external labels.Labels, endpoints []*endpoint) {
 	w.state.Store(next)
 }
 
-// replaceGeneration begins a new generation, so that every series is resolved again: the
-// table of the one in st is torn.
+// replaceGeneration replaces the current generation of st, whose table is corrupt, so that every
+// series is resolved again.
 func (w *Writer) replaceGeneration(st *state) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -116,7 +116,7 @@ func (w *Writer) replaceGeneration(st *state) {
 	w.state.Store(&next)
 }
 
-// deleteEmptyGenerations returns those of list that have series.
+// deleteEmptyGenerations removes nil generations and generations without series from list.
 func deleteEmptyGenerations(list []*generation) []*generation {
 	return slices.DeleteFunc(list, func(g *generation) bool { return g == nil || g.table.Size() == 0 })
 }
@@ -128,7 +128,7 @@ func (w *Writer) Run(ctx context.Context) error {
 	return nil
 }
 
-// listMetadata returns the metadata of the series there are.
+// listMetadata returns the metadata of the active series.
 func (w *Writer) listMetadata() []telemetry.Metadata {
 	return w.state.Load().current.table.Families()
 }
@@ -153,9 +153,8 @@ func (d dropCounter) Count(samples int) { d.ledger.AddDropped(accounting.Samples
 // Epoch changes with external labels, endpoints and their rules.
 func (w *Writer) Epoch() telemetry.Epoch { return w.state.Load().epoch }
 
-// Append encodes b into the open block of its lane at every endpoint. It
-// returns an error if no endpoint has room; an endpoint without room drops the
-// batch, counted, where another one has it.
+// Append encodes b into the open block of its lane at every endpoint. An endpoint whose buffer is
+// full drops the batch and counts it. Append returns an error if no endpoint accepts the batch.
 func (w *Writer) Append(b *telemetry.Batch) error {
 	st := w.state.Load()
 	if st.current.table.Torn() {
@@ -193,7 +192,7 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 	return nil
 }
 
-// rlock keeps the tables as they are while a batch is encoded.
+// rlock locks the tables of all generations for reading, while a batch is encoded.
 func (st *state) rlock() {
 	st.current.table.RLock()
 	for _, g := range st.older {
@@ -209,7 +208,8 @@ func (st *state) runlock() {
 	}
 }
 
-// findGeneration returns the one that resolved h, and the number of h in it.
+// findGeneration returns the generation that resolved h, or nil, and the number of the series in
+// it.
 func (st *state) findGeneration(h telemetry.Handle) (g *generation, n int) {
 	if n, ours := st.current.id.Index(h); ours {
 		return st.current, n
@@ -222,8 +222,8 @@ func (st *state) findGeneration(h telemetry.Handle) (g *generation, n int) {
 	return nil, 0
 }
 
-// Flush returns nil once what was appended before is in every endpoint's queue. For a sender
-// that retries, a queue in memory is not enough.
+// Flush returns nil once all previously appended samples are in every endpoint's queue. For a
+// sender that retries, a queue in memory is not enough.
 func (w *Writer) Flush(ctx context.Context) error {
 	var errs []error
 	for _, e := range w.state.Load().endpoints {
@@ -238,15 +238,15 @@ func (w *Writer) Flush(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// CommitSoon has every endpoint commit what was appended.
+// CommitSoon makes every endpoint commit its pending samples without the usual delay.
 func (w *Writer) CommitSoon() {
 	for _, e := range w.state.Load().endpoints {
 		e.commitSoon()
 	}
 }
 
-// Delivered returns nil once the receivers have what was appended before, or
-// refused it: see telemetry.Deliverer.
+// Delivered returns nil once the receivers have accepted or rejected all previously appended
+// samples: see telemetry.Deliverer.
 func (w *Writer) Delivered(ctx context.Context) error {
 	endpoints := w.state.Load().endpoints
 	errs := make([]error, len(endpoints))
@@ -262,7 +262,7 @@ func (w *Writer) Delivered(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Release gives up holds: see telemetry.Sink.
+// Release releases handles: see telemetry.Sink.
 func (w *Writer) Release(handles []telemetry.Handle) {
 	st := w.state.Load()
 	ended, hasMoved := false, w.moves.detectMove(st, handles)
@@ -279,7 +279,7 @@ func (w *Writer) Release(handles []telemetry.Handle) {
 	}
 }
 
-// pruneGenerations drops the generations that nobody holds a series of any more.
+// pruneGenerations removes older generations whose series have all been released.
 func (w *Writer) pruneGenerations() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -22,8 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A rig is a Writer that runs, and the receiver that it sends to. It lives in
-// a synctest bubble.
+// A rig is a running Writer and its receiver. It must be used in a synctest bubble.
 type rig struct {
 	*Writer
 	t    *testing.T
@@ -71,13 +70,13 @@ func (g *rig) start() {
 	}
 }
 
-// close stops everything.
+// close stops the Writer and the receiver.
 func (g *rig) close() {
 	g.stop()
 	g.rcv.close()
 }
 
-// appendSamples appends the value n of the series with these numbers at time n.
+// appendSamples appends a sample with timestamp and value n to each of the given series.
 func (g *rig) appendSamples(key uint64, n int, series ...int) {
 	g.t.Helper()
 	var b telemetry.Batch
@@ -104,8 +103,8 @@ func timesBySeries(points []sinktest.Point) map[string][]int64 {
 	return by
 }
 
-// checkInOrder checks that each of series has the times 0 to n-1, in order, each at
-// least once.
+// checkInOrder checks that the given number of series arrived, each with the timestamps 0 to n-1 in
+// order. Duplicates are allowed.
 func checkInOrder(t *testing.T, points []sinktest.Point, series, n int) {
 	t.Helper()
 	by := timesBySeries(points)
@@ -133,7 +132,7 @@ func TestWriterIsASink(t *testing.T) {
 				g := newRig(t, func(c *Config) { c.Endpoints[0].Message = message })
 				external := 0
 				change := func() {
-					// A label that every series has already changes nothing but the epoch.
+					// An external label that every series already has changes only the epoch.
 					external++
 					g.cfg.ExternalLabels = labels.FromStrings("n", fmt.Sprint(external))
 					if err := g.Update(g.cfg); err != nil {
@@ -168,7 +167,6 @@ func TestCommitsWithinAQuarterOfASecond(t *testing.T) {
 	})
 }
 
-// What is appended before Run is sent by it.
 func TestAppendSucceedsBeforeRunAndFailsAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rcv := newReceiver(t)
@@ -206,7 +204,6 @@ func TestExternalLabelsAndRules(t *testing.T) {
 	f(labels.FromStrings("a", "2", "z", "9"), labels.FromStrings("b", "1"), `{a="2", b="1", z="9"}`)
 }
 
-// Several endpoints each get what their own rules leave of a series.
 func TestEveryEndpointHasItsOwnRules(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other := newReceiver(t)
@@ -238,8 +235,8 @@ func TestEveryEndpointHasItsOwnRules(t *testing.T) {
 	})
 }
 
-// A changed endpoint keeps its log, and what is in it goes where the new
-// settings say; nothing that was appended before or after is lost.
+// A changed endpoint keeps its queue and sends it with the new settings. No sample from before or
+// after the update is lost.
 func TestUpdateLosesNoSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
@@ -276,8 +273,6 @@ func TestUpdateLosesNoSamples(t *testing.T) {
 	})
 }
 
-// An endpoint that moves to another URL under the same name takes its log
-// along.
 func TestNamedEndpointKeepsQueueWhenURLChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) {
@@ -299,8 +294,7 @@ func TestNamedEndpointKeepsQueueWhenURLChanges(t *testing.T) {
 	})
 }
 
-// An endpoint that is taken out of the configuration leaves what it could not
-// deliver on disk, and delivers it when it comes back.
+// A removed endpoint leaves its backlog on disk and delivers it when it is added again.
 func TestRemovedEndpointKeepsItsBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Drain = time.Second })
@@ -344,7 +338,7 @@ func TestUpdateWithEqualConfigIsNoOp(t *testing.T) {
 	})
 }
 
-// An endpoint that takes the place of another one is counted under its labels.
+// An endpoint that replaces another one registers metrics with the same labels.
 func TestReplacedEndpointHasMetrics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
@@ -368,7 +362,6 @@ func TestReplacedEndpointHasMetrics(t *testing.T) {
 	})
 }
 
-// A wrong Config is refused as a whole.
 func TestInvalidUpdateIsRejectedAtomically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
@@ -380,7 +373,7 @@ func TestInvalidUpdateIsRejectedAtomically(t *testing.T) {
 			t.Fatal("no error")
 		}
 		if g.Epoch() != before || len(g.Status()) != 1 {
-			t.Error("something changed")
+			t.Error("the epoch or the endpoints changed")
 		}
 	})
 }
@@ -404,8 +397,7 @@ func TestOldGenerationsAreRemoved(t *testing.T) {
 	})
 }
 
-// Draining gives up on a receiver that keeps failing, and everything is there
-// after the next start.
+// The samples that draining leaves behind are delivered after the next start.
 func TestDrainStopsEarlyIfReceiverKeepsFailing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
@@ -417,7 +409,7 @@ func TestDrainStopsEarlyIfReceiverKeepsFailing(t *testing.T) {
 		start := time.Now()
 		g.stop()
 		if took := time.Since(start); took > 10*time.Second || took < (3*time.Second) {
-			t.Errorf("draining took %s; want it to give up", took)
+			t.Errorf("draining took %s; want 3s to 10s", took)
 		}
 		if n := len(g.rcv.points()); n != 0 {
 			t.Errorf("%d samples arrived", n)
@@ -430,7 +422,7 @@ func TestDrainStopsEarlyIfReceiverKeepsFailing(t *testing.T) {
 	})
 }
 
-// A receiver that comes back while we drain is given what is left.
+// A receiver that recovers during draining gets the backlog.
 func TestDrainOutlivesARestartOfTheReceiver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, nil)
@@ -464,7 +456,7 @@ func TestValidateEndpoints(t *testing.T) {
 	f(true, Endpoint{URL: "http://a/", Queue: Queue{MinBackoff: time.Minute}})
 }
 
-// What would fail every request, or never let one end, is refused.
+// These settings would make every request fail or hang.
 func TestValidateRejectsUnusableSettings(t *testing.T) {
 	f := func(part string, c Config) {
 		t.Helper()
@@ -499,7 +491,7 @@ func TestEveryNameHasADirectory(t *testing.T) {
 	}
 }
 
-// A disk that refuses for good is told, and what does not fit is refused.
+// The queue is never opened, so the samples accumulate in memory.
 func TestAppendFailsAbovePendingLimit(t *testing.T) {
 	w, err := New(Config{Endpoints: []Endpoint{{URL: "http://a/"}}})
 	if err != nil {
@@ -515,5 +507,5 @@ func TestAppendFailsAbovePendingLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	t.Error("never refused")
+	t.Error("Append never returned errBusy")
 }

@@ -7,8 +7,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// writerMetrics are those of the Writer as a whole. Their names speak of a WAL
-// because dashboards do; the log and the table of series have taken its place.
+// writerMetrics holds the metrics of the whole Writer. Their names contain "wal" for compatibility
+// with dashboards; the queue and the series table replace the WAL.
 type writerMetrics struct {
 	all                 []prometheus.Collector
 	created, removed    prometheus.Counter
@@ -33,7 +33,7 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 	m.appended = counter("samples_appended_total", "Samples and native histograms that were appended.")
 	m.exemplars = counter("exemplars_appended_total", "Exemplars that were appended.")
 	counter("metadata_updates_total", "Always 0: metadata is kept with the series.")
-	counter("out_of_order_samples_total", "Always 0: the receiver decides what is out of order.")
+	counter("out_of_order_samples_total", "Always 0: only the receiver detects out-of-order samples.")
 	gauge("storage_active_series", "Series that are held.", func(st *state) float64 { return float64(st.current.table.Size()) })
 	gauge("storage_deleted_series", "Series that are held under rules that have changed since.", func(st *state) float64 {
 		n := 0
@@ -55,7 +55,7 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 	return m
 }
 
-// register adds them to a registry; nil is none.
+// register adds the metrics to a registry, which may be nil.
 func (m *writerMetrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
@@ -65,17 +65,17 @@ func (m *writerMetrics) register(registry prometheus.Registerer) {
 	}
 }
 
-// A maxTimestamp is a gauge that only rises, in Unix milliseconds.
+// A maxTimestamp tracks the highest timestamp observed, in Unix milliseconds.
 type maxTimestamp struct {
 	mu    sync.Mutex
 	value int64
 	gauge prometheus.Gauge // in seconds
 }
 
-// newMaxTimestamp returns a mark at zero that g shows.
+// newMaxTimestamp returns a maxTimestamp that starts at zero and is exported through g.
 func newMaxTimestamp(g prometheus.Gauge) *maxTimestamp { return &maxTimestamp{gauge: g} }
 
-// observe lifts the mark to t, if that is higher.
+// observe raises the maximum to t if t is higher.
 func (h *maxTimestamp) observe(t int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -92,7 +92,7 @@ func (h *maxTimestamp) load() int64 {
 	return h.value
 }
 
-// readCounter returns what a counter stands at.
+// readCounter returns the current value of c.
 func readCounter(c prometheus.Counter) float64 {
 	var m dto.Metric
 	if err := c.Write(&m); err != nil {

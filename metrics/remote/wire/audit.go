@@ -7,33 +7,31 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// An Audit looks for pieces of blocks that say something else than they should,
-// whatever the reason: a mistake of the encoder or of the compressor, a number
-// that stands for the wrong label, memory that was overwritten.
+// An Audit detects wrongly encoded pieces of blocks, whether the cause is a bug in the encoder or
+// compressor, a reference to the wrong label or corrupted memory.
 //
-//	sample ─┬─► run, Table, symbols ─► series ─► compressor ─► elements ─► another ─┐
-//	        └─► twin: labels one by one ──────────────────────────────────────── equal?
+//	sample ─┬─► sampleRun, Table, symbols ─► series ─► compress ─► decompress ─┐
+//	        └─► shadowEncoder: labels one by one ─────────────────────────── equal?
 //
-// Of one piece in Every a twin is written at the same time, by code that is as
-// simple as can be and shares next to nothing with the encoder. The piece is
-// compressed and decoded again with another library, and compared with it. Of
-// one series in 64 the Table remembers a hash of the labels that Resolve was
-// given, which is compared with those that the twin reads back.
+// One in Every pieces is also written by a shadowEncoder, which is as simple as possible and shares
+// almost no code with the main encoder. The piece is compressed, decompressed with a different
+// library and compared with the shadow encoding. For one series in 64, the Table stores a hash of
+// the labels passed to Resolve, which is compared with the labels that the shadowEncoder reads
+// back.
 //
-// A piece that differs is replaced by its twin before anything of it leaves the
-// block, and all that come after it are their twins, which is slow and safe. A
-// series with the wrong labels is left out. A number that stands for no label at
-// all ends the process: nothing that comes after it could be trusted.
+// A piece that differs is replaced by its shadow encoding before it leaves the block, and so are
+// all later pieces, which is slow but safe. A series with wrong labels is omitted. A reference to a
+// nonexistent label terminates the process, because later output could not be trusted.
 //
 // The lock that guards the blocks guards their Audit.
 type Audit struct {
-	Every int  // one piece of so many is checked, the first one first; 0: none
-	Plain bool // a piece was wrong: only twins are sent
+	Every int  // one in this many pieces is verified, starting with the first; 0: none
+	Plain bool // verification has failed, so only shadow encodings are sent
 
 	pieces int
 }
 
-// nextShadow returns the twin that the next piece of a block wants, or nil.
+// nextShadow returns a shadowEncoder if the next piece is to be verified, or nil.
 func (a *Audit) nextShadow(kind uint8) *shadowEncoder {
 	if a == nil || a.Every == 0 {
 		return nil
@@ -45,11 +43,11 @@ func (a *Audit) nextShadow(kind uint8) *shadowEncoder {
 	return &shadowEncoder{kind: kind, series: make([]byte, 0, pieceBytes)}
 }
 
-// A Verdict is what audits of a block have found.
+// A Verdict holds the audit results of a block.
 type Verdict struct {
 	Checked int // pieces that were compared
 	Damaged int // pieces that were replaced
-	Torn    int // samples of series whose labels were not what Resolve was given
+	Torn    int // samples of series whose labels differed from the labels passed to Resolve
 }
 
 // Plus returns the sum.
@@ -57,18 +55,18 @@ func (v Verdict) Plus(w Verdict) Verdict {
 	return Verdict{Checked: v.Checked + w.Checked, Damaged: v.Damaged + w.Damaged, Torn: v.Torn + w.Torn}
 }
 
-// WatchedBy has a check b, which is empty.
+// WatchedBy sets the Audit that verifies b, which must be empty.
 func (b *Block) WatchedBy(a *Audit) { b.audit = a }
 
-// startPiece decides whether the piece that begins is checked.
+// startPiece starts a piece, if none is open, and decides whether it is verified.
 func (b *Block) startPiece() {
 	if !b.pieceOpen {
 		b.pieceOpen, b.shadow = true, b.audit.nextShadow(b.Kind)
 	}
 }
 
-// verifyPiece makes sure that the piece whose elements are those of packed from at on
-// says what its twin says. It returns the length that they decode to.
+// verifyPiece compares the piece in b.compressed[at:] with its shadow encoding, and replaces it if they
+// differ. It returns the uncompressed length of the piece.
 func (b *Block) verifyPiece(at int) (size int) {
 	b.Checked++
 	b.Torn += b.shadow.omitted.Items()
@@ -88,14 +86,14 @@ func (b *Block) verifyPiece(at int) (size int) {
 	return len(request)
 }
 
-// matchesShadow reports whether elements decode to what the twin of b says.
+// matchesShadow reports whether elements decompress to the shadow encoding.
 func (b *Block) matchesShadow(elements []byte) bool {
 	raw, err := b.decodeElements(elements, len(b.series))
 	return err == nil && bytes.Equal(raw, b.shadow.encodeRequest(b.sym.newDecodedLookup))
 }
 
-// appendVerifiedSymbols appends the compressed symbols to dst and makes sure that they
-// can be decoded, if some piece of the block was checked.
+// appendVerifiedSymbols appends the compressed symbols to dst. If any piece of the block was
+// verified, it also verifies that they decompress correctly.
 func (b *Block) appendVerifiedSymbols(dst []byte) []byte {
 	at := len(dst)
 	dst = b.appendElements(dst, b.sym.bytes)
@@ -110,8 +108,8 @@ func (b *Block) appendVerifiedSymbols(dst []byte) []byte {
 	return append(dst[:at], b.compressFallback(b.sym.bytes)...)
 }
 
-// decodeElements returns what elements stand for, size bytes. It uses the
-// library that b does not compress with.
+// decodeElements decompresses snappy elements to size bytes. It uses the library that b does not
+// compress with.
 func (b *Block) decodeElements(elements []byte, size int) ([]byte, error) {
 	block := append(appendVarint(nil, uint64(size)), elements...)
 	if b.Kind == KindWrite2 {

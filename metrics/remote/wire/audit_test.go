@@ -16,7 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// newAuditedBlock returns an empty block that is checked whole.
+// newAuditedBlock returns an empty block in which every piece is verified.
 func newAuditedBlock(kind uint8) (*Block, *Audit) {
 	b, a := new(Block), &Audit{Every: 1}
 	b.Reset(kind, 0, 1)
@@ -24,7 +24,7 @@ func newAuditedBlock(kind uint8) (*Block, *Audit) {
 	return b, a
 }
 
-// decodeBlock reads what a receiver would read.
+// decodeBlock decodes b as a receiver would.
 func decodeBlock(t *testing.T, b *Block) []sinktest.Point {
 	t.Helper()
 	raw := decodeSnappy(t, recordOf(t, b).Body)
@@ -34,7 +34,6 @@ func decodeBlock(t *testing.T, b *Block) []sinktest.Point {
 	return decode1(t, raw)
 }
 
-// Where nothing is wrong, nothing is found.
 func TestAuditPassesIntactBlocks(t *testing.T) {
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -51,12 +50,12 @@ func TestAuditPassesIntactBlocks(t *testing.T) {
 		}
 		recordOf(t, b)
 		if b.Checked == 0 || b.Damaged != 0 || b.Torn != 0 || a.Plain {
-			t.Fatalf("seed %d: verdict %+v, plain is %v; want nothing found", seed, b.Verdict, a.Plain)
+			t.Fatalf("seed %d: verdict %+v, plain is %v; want no damage", seed, b.Verdict, a.Plain)
 		}
 	}
 }
 
-// A fleet of series for blocks that are damaged.
+// A seriesPool holds the series for blocks that a test corrupts.
 type seriesPool struct {
 	tab  *Table
 	id   telemetry.SinkID
@@ -74,7 +73,7 @@ func newSeriesPool(series int) *seriesPool {
 	return p
 }
 
-// makeSamples returns one of each series, at time at.
+// makeSamples returns one sample per series with the given timestamp.
 func (p *seriesPool) makeSamples(r *rand.Rand, at int64) (list []telemetry.Sample, want []sinktest.Point) {
 	for i, text := range p.text {
 		s := telemetry.Sample{Handle: p.id.Handle(i), T: at, V: randomValue(r)}
@@ -84,9 +83,8 @@ func (p *seriesPool) makeSamples(r *rand.Rand, at int64) (list []telemetry.Sampl
 	return list, want
 }
 
-// Damage at any stage is found in the piece that has it; what the receiver gets
-// is right, then and afterwards. Of a table that is torn, no series with wrong
-// labels is sent.
+// Corruption at any stage is detected in the affected piece, and the receiver gets correct data
+// then and afterwards. If the table is corrupt, no series with wrong labels is sent.
 func TestAuditCatchesEveryStage(t *testing.T) {
 	f := func(stage string, kinds []uint8, torn bool, damage func(r *rand.Rand, p *seriesPool, b *Block)) {
 		t.Helper()
@@ -169,7 +167,7 @@ func TestAuditCatchesEveryStage(t *testing.T) {
 	})
 }
 
-// Whatever bit of a piece is flipped, it is seen, unless it means the same.
+// A flipped bit is detected unless the piece still decodes to the same bytes.
 func TestAuditDetectsEveryFlippedBit(t *testing.T) {
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
 		p := newSeriesPool(15)
@@ -184,7 +182,7 @@ func TestAuditDetectsEveryFlippedBit(t *testing.T) {
 			elements[bit/8] ^= 1 << (bit % 8)
 			if b.matchesShadow(elements) {
 				if raw, err := b.decodeElements(elements, len(b.series)); err != nil || string(raw) != string(b.series) {
-					t.Errorf("kind %d: bit %d of %d bytes is not seen", kind, bit, len(elements))
+					t.Errorf("kind %d: bit %d of %d bytes is not detected", kind, bit, len(elements))
 				}
 			}
 			elements[bit/8] ^= 1 << (bit % 8)
@@ -192,7 +190,7 @@ func TestAuditDetectsEveryFlippedBit(t *testing.T) {
 	}
 }
 
-// The first piece is checked, and then one in so many.
+// Verification starts with the first piece.
 func TestAuditVerifiesEveryNthPiece(t *testing.T) {
 	p, a := newSeriesPool(60), &Audit{Every: 4}
 	list, _ := p.makeSamples(rand.New(rand.NewPCG(1, 1)), 1_700_000_000_000)
@@ -209,7 +207,7 @@ func TestAuditVerifiesEveryNthPiece(t *testing.T) {
 	}
 }
 
-// Labels, times and values of any kind arrive as they are.
+// Arbitrary labels, timestamps and values arrive unchanged.
 func FuzzRun(f *testing.F) {
 	f.Add("a", "b", "c", strings.Repeat("long", 20), int64(1_700_000_000_000), uint64(0))
 	f.Add("__name__", "up", "", "", int64(-1), math.Float64bits(math.NaN()))
@@ -219,7 +217,7 @@ func FuzzRun(f *testing.F) {
 			p := newSeriesPool(4)
 			n, _, ok := p.tab.Resolve([]telemetry.Labels{lset}, nil)
 			if !ok {
-				t.Fatal("a series with labels is not taken")
+				t.Fatal("a series with labels is not accepted")
 			}
 			b, a := newAuditedBlock(kind)
 			s := telemetry.Sample{Handle: p.id.Handle(n), T: at, V: math.Float64frombits(bits)}

@@ -17,8 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A load is what a fleet of exporters gives: so many targets that the caches
-// are cold again when it is a target's turn.
+// A fleetLoad holds scrapes of so many targets that the CPU caches are cold for each target.
 type fleetLoad struct {
 	tab     *Table
 	id      telemetry.SinkID
@@ -46,7 +45,7 @@ func newFleetLoad(b *testing.B) *fleetLoad {
 	return f
 }
 
-// parseScrape resolves what target i exposed at time t.
+// parseScrape parses the response of target i and returns its samples with timestamp t.
 func (f *fleetLoad) parseScrape(b *testing.B, text []byte, i int, t int64) (list []telemetry.Sample) {
 	st := labels.NewSymbolTable()
 	p, err := textparse.New(text, "text/plain", st, textparse.ParserOptions{})
@@ -78,7 +77,7 @@ func (f *fleetLoad) parseScrape(b *testing.B, text []byte, i int, t int64) (list
 	}
 }
 
-// resolve adds what a scrape adds to the labels of an exposed series.
+// resolve adds the target labels to an exposed series and resolves it.
 func (f *fleetLoad) resolve(lset labels.Labels, i int, md telemetry.Metadata) telemetry.Handle {
 	lb := labels.NewBuilder(lset)
 	lb.Set("instance", fmt.Sprintf("127.0.%d.%d:12398", 1+i/250, 1+i%250))
@@ -92,8 +91,7 @@ func (f *fleetLoad) add(blk *Block, list []telemetry.Sample) {
 	blk.AddSamplesLocked(View{Table: f.tab, ID: f.id}, list, 1<<30)
 }
 
-// cpuTime is what this process has used, so that a busy machine does not spoil
-// the figures.
+// cpuTime returns the CPU time of this process, which a busy machine distorts less than wall time.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -109,8 +107,7 @@ func reportPerSample(b *testing.B, start time.Duration, samples, bytes int) {
 	b.ReportMetric(float64(bytes)/float64(samples), "B/sample")
 }
 
-// BenchmarkEncode measures encoding alone: what is written is thrown away
-// before it would be compressed.
+// BenchmarkEncode measures encoding alone. The output is discarded before compression.
 func BenchmarkEncode(b *testing.B) {
 	f := newFleetLoad(b)
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
@@ -137,8 +134,8 @@ func BenchmarkEncode(b *testing.B) {
 	}
 }
 
-// BenchmarkBlock measures encoding and compression, ten targets to a block,
-// without checks and with one of every piece.
+// BenchmarkBlock measures encoding and compression with ten targets per block, both without audits
+// and with every piece verified.
 func BenchmarkBlock(b *testing.B) {
 	f := newFleetLoad(b)
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
@@ -176,7 +173,7 @@ func (f *fleetLoad) benchBlock(b *testing.B, kind uint8, a *Audit) {
 	reportPerSample(b, start, samples, bytes)
 }
 
-// rawRequests returns what is compressed, ten targets to a request.
+// rawRequests returns uncompressed requests with ten targets each.
 func (f *fleetLoad) rawRequests(b *testing.B, kind uint8) (list [][]byte) {
 	for _, scrape := range f.scrapes {
 		for i := 0; i < len(scrape); i += 10 {

@@ -12,15 +12,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Kinds of records in the log.
+// Kinds of queue records.
 const (
 	KindWrite1    uint8 = 1 // samples as remote write 1.0
 	KindWrite2    uint8 = 2 // samples as remote write 2.0
 	KindMetadata1 uint8 = 3 // metadata as remote write 1.0
 )
 
-// A Block is one record of the log while it is being built: an encoded write
-// request of one lane. Its series are appended as they come, one per sample:
+// A Block is a queue record under construction: an encoded write request of one lane. One series is
+// appended per sample, in arrival order:
 //
 //	1.0:  | series | series | …                     each with its labels in full
 //	2.0:  | symbols … | series | series | …         each with references to symbols
@@ -28,27 +28,27 @@ const (
 //	series 1.0:  | 0x0A | length | Label … | Sample, Histogram or Exemplar |
 //	series 2.0:  | 0x2A | length | references | the same | Metadata |
 //
-// Receivers take several series with equal labels in one request as well as
-// one series with several samples. One goroutine at a time may use a Block.
+// Receivers treat several series with equal labels in one request like one series with several
+// samples. A Block is not safe for concurrent use.
 type Block struct {
 	Kind       uint8
 	Lane       uint16
 	Lanes      uint16
 	series     []byte         // encoded TimeSeries
-	compressed []byte         // elements of a snappy block with the series before
-	rawSize    int            // length of what is in packed
-	scratch    []byte         // memory for packing
+	compressed []byte         // snappy elements of the earlier pieces
+	rawSize    int            // uncompressed length of the earlier pieces
+	scratch    []byte         // buffer for compression
 	sym        *symbolTable   // of a 2.0 block
 	audit      *Audit         // nil: none
-	pieceOpen  bool           // there is a piece that is not packed yet
-	shadow     *shadowEncoder // of that piece; nil: it is not checked
+	pieceOpen  bool           // a piece is started and not yet compressed
+	shadow     *shadowEncoder // of the open piece; nil: it is not verified
 	encode     func(dst, raw []byte) []byte
 	Counts
 	Verdict
 	MinTime, MaxTime int64 // Unix ms
 }
 
-// Counts says what a block holds.
+// Counts holds the number of items of each type in a block.
 type Counts struct {
 	Samples, Histograms, Exemplars, Metadata int
 }
@@ -73,10 +73,10 @@ func (c Counts) Minus(d Counts) Counts {
 	}
 }
 
-// Items is what max_samples_per_send limits.
+// Items returns the count that max_samples_per_send limits.
 func (c Counts) Items() int { return c.Samples + c.Histograms + c.Exemplars }
 
-// Reset makes b an empty block that uses the memory of what it was.
+// Reset empties b and keeps its memory.
 func (b *Block) Reset(kind uint8, lane, lanes uint16) {
 	*b = Block{
 		Kind: kind, Lane: lane, Lanes: lanes, series: b.series[:0], compressed: b.compressed[:0], scratch: b.scratch, sym: b.sym,
@@ -85,15 +85,15 @@ func (b *Block) Reset(kind uint8, lane, lanes uint16) {
 	if kind != KindWrite2 {
 		return
 	}
-	b.encode = snappy.Encode // takes a tenth less time for references, and as many bytes
+	b.encode = snappy.Encode // a tenth faster for references, with the same output size
 	if b.sym == nil {
 		b.sym = newSymbolTable()
 	}
 	b.sym.reset()
 }
 
-// A Line is a series at one endpoint, about to be written: its packed pairs,
-// the table that they are in, and what describes it (0: nothing).
+// A Line is a series as it is written for one endpoint: its packed pairs, their table and the
+// number of its metadata (0: none).
 type Line struct {
 	table   *Table
 	pairs   []byte
@@ -102,7 +102,8 @@ type Line struct {
 	variant int
 }
 
-// beginSeries begins a TimeSeries with the labels of l. at is for end, with 2 bytes.
+// beginSeries begins a TimeSeries with the labels of l. It returns the offset of the 2-byte length,
+// for endSeries.
 func (b *Block) beginSeries(l Line) (at int) {
 	b.startPiece()
 	if b.Kind == KindWrite2 {
@@ -118,8 +119,8 @@ func (b *Block) beginSeries(l Line) (at int) {
 	return at
 }
 
-// beginSeries2 is open for 2.0: the labels are packed references to symbols, name and
-// value in turn.
+// beginSeries2 is beginSeries for 2.0. The labels are packed symbol references, alternating between
+// name and value.
 func (b *Block) beginSeries2(l Line) (at int) {
 	out, at := beginField(b.series, makeTag(5, wireBytes), 2)
 	out, refs := beginField(out, makeTag(1, wireBytes), 1)
@@ -133,7 +134,7 @@ func (b *Block) beginSeries2(l Line) (at int) {
 	return at
 }
 
-// endSeries ends the TimeSeries that open began.
+// endSeries completes the TimeSeries started by beginSeries.
 func (b *Block) endSeries(at int, l Line, t int64) {
 	if b.Kind == KindWrite2 && l.family != 0 {
 		b.series = b.sym.appendMetadata2(b.series, &l.table.families.list[l.family])
@@ -145,14 +146,13 @@ func (b *Block) endSeries(at int, l Line, t int64) {
 	}
 }
 
-// pieceBytes is the length of series at which they are compressed. It is small
-// enough for the cache of a core, and four times as far as a snappy block looks back.
+// pieceBytes is the length at which the encoded series are compressed. It fits in a core's cache
+// and is four times the snappy window.
 const pieceBytes = 256 << 10
 
-// Pack compresses the series that the block has so far. They take a tenth of
-// the memory then, and the next ones are written where the cache is warm.
-// Elements of a snappy block refer backwards only, so that blocks can be put
-// one behind the other.
+// Pack compresses the series encoded so far. This reduces their memory to a tenth, and lets the
+// next series reuse a buffer that is in the CPU cache. Snappy elements only refer backwards, so
+// compressed pieces can be concatenated.
 func (b *Block) Pack() {
 	if len(b.series) == 0 {
 		return
@@ -167,7 +167,7 @@ func (b *Block) Pack() {
 	b.pieceOpen, b.shadow = false, nil
 }
 
-// appendElements appends what a snappy block of raw has behind its length.
+// appendElements appends the snappy encoding of raw without its length prefix.
 func (b *Block) appendElements(dst, raw []byte) []byte {
 	b.scratch = slices.Grow(b.scratch[:0], snappy.MaxEncodedLen(len(raw)))
 	out := b.encode(b.scratch[:cap(b.scratch)], raw)
@@ -175,14 +175,15 @@ func (b *Block) appendElements(dst, raw []byte) []byte {
 	return append(dst, out[head:]...)
 }
 
-// Follow lets b, which is empty, work in the memory that a packed block has left.
+// Follow makes b, which must be empty, reuse the buffers of last, on which Pack must have been
+// called.
 func (b *Block) Follow(last *Block) {
 	b.series, last.series = last.series[:0], b.series
 	b.scratch, last.scratch = last.scratch, b.scratch
 }
 
-// AddSample writes one value. start is its start timestamp, 0 if unknown, and with
-// are its exemplars: both are for 2.0 only.
+// AddSample writes one sample. start is its start timestamp, or 0 if unknown. Both start and
+// exemplars are for 2.0 only.
 func (b *Block) AddSample(l Line, s telemetry.Sample, start int64, exemplars ...exemplar.Exemplar) {
 	at := b.beginSeries(l)
 	out, body := beginField(b.series, makeTag(2, wireBytes), 1)
@@ -201,7 +202,7 @@ func (b *Block) AddSample(l Line, s telemetry.Sample, start int64, exemplars ...
 	b.endSeries(at, l, s.T)
 }
 
-// AddHistogram writes one native histogram; with is as in AddSample.
+// AddHistogram writes one native histogram. The exemplars are for 2.0 only.
 func (b *Block) AddHistogram(l Line, s telemetry.HistogramSample, exemplars ...exemplar.Exemplar) {
 	field := byte(4)
 	if b.Kind == KindWrite2 {
@@ -219,8 +220,8 @@ func (b *Block) AddHistogram(l Line, s telemetry.HistogramSample, exemplars ...e
 	b.endSeries(at, l, s.T)
 }
 
-// AddExemplar writes one exemplar, as a series of its own without samples. It is
-// for 1.0 only: receivers of 2.0 refuse such a series.
+// AddExemplar writes one exemplar as a separate series without samples. It is for 1.0 only, because
+// 2.0 receivers reject such a series.
 func (b *Block) AddExemplar(l Line, e exemplar.Exemplar) {
 	at := b.beginSeries(l)
 	b.appendExemplar1(e)
@@ -231,7 +232,7 @@ func (b *Block) AddExemplar(l Line, e exemplar.Exemplar) {
 	b.endSeries(at, l, e.Ts)
 }
 
-// appendExemplar1 appends an exemplar with its labels spelled out.
+// appendExemplar1 appends an exemplar with inline labels.
 func (b *Block) appendExemplar1(e exemplar.Exemplar) {
 	out, body := beginField(b.series, makeTag(3, wireBytes), 2)
 	e.Labels.Range(func(l label) {
@@ -263,21 +264,21 @@ func (b *Block) appendExemplar2(e exemplar.Exemplar) {
 	b.series = endField(appendExemplarValue(out, e), body, 2)
 }
 
-// appendExemplarValue appends what both versions have in common.
+// appendExemplarValue appends the value and timestamp, which both versions encode alike.
 func appendExemplarValue(b []byte, e exemplar.Exemplar) []byte {
 	b = appendDouble(append(b, makeTag(2, wireFixed)), e.Value)
 	return appendVarint(append(b, makeTag(3, wireVarint)), uint64(e.Ts))
 }
 
-// AddMetadata writes what describes one family; now is Unix ms. Only blocks of
-// KindMetadata1 have room for it.
+// AddMetadata writes the metadata of one family; now is in Unix ms. The block must be of
+// KindMetadata1.
 func (b *Block) AddMetadata(md telemetry.Metadata, now int64) {
 	b.series = appendMetadata1(b.series, md)
 	b.Metadata++
 	b.MinTime, b.MaxTime = now, now
 }
 
-// Size is the memory that the block's request takes so far.
+// Size returns the bytes that the block's request currently occupies.
 func (b *Block) Size() int {
 	size := len(b.series) + len(b.compressed)
 	if b.Kind == KindWrite2 {
@@ -301,7 +302,7 @@ func (b *Block) Compress(dst []byte) (payload []byte) {
 	return append(b.appendVerifiedSymbols(dst), b.compressed...)
 }
 
-// appendCounts appends what comes before the snappy block.
+// appendCounts appends the payload header that precedes the snappy block.
 func appendCounts(dst []byte, c Counts) []byte {
 	dst = appendVarint(dst, uint64(c.Histograms))
 	dst = appendVarint(dst, uint64(c.Exemplars))

@@ -7,9 +7,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// As returns r as a request of another version, for a receiver that knows no other.
-// What 1.0 has no room for, start timestamps and metadata of series, is left out on
-// the way there, and exemplars without a sample on the way to 2.0.
+// As converts r to the given version, for a receiver that supports only that one. Conversion to 1.0
+// drops start timestamps and per-series metadata. Conversion to 2.0 drops exemplars without a
+// sample.
 func (r Record) As(kind uint8) (Record, error) {
 	if r.Kind == kind || r.Kind == KindMetadata1 {
 		return r, nil
@@ -31,7 +31,7 @@ func (r Record) As(kind uint8) (Record, error) {
 	return out, nil
 }
 
-// appendAs appends s as one of a kind, whose symbols t has if it is of 2.0.
+// appendAs appends s encoded as the given kind. For 2.0, its symbols are added to the table.
 func (t *plainSymbols) appendAs(kind uint8, out []byte, s Series) []byte {
 	switch {
 	case kind == KindWrite2 && s.Kind == KindWrite2:
@@ -44,7 +44,7 @@ func (t *plainSymbols) appendAs(kind uint8, out []byte, s Series) []byte {
 	return append(out, s.encoded...)
 }
 
-// appendUpgraded appends s, which is of 1.0, as one of 2.0.
+// appendUpgraded appends the 1.0 series s encoded as 2.0.
 func (t *plainSymbols) appendUpgraded(out []byte, s Series) []byte {
 	if c := s.Counts(); c.Samples+c.Histograms == 0 {
 		return out
@@ -77,7 +77,7 @@ func (t *plainSymbols) appendPair(refs, label []byte) []byte {
 	return appendVarint(appendVarint(refs, t.intern(pair[0])), t.intern(pair[1]))
 }
 
-// upgradeExemplar encodes a 1.0 exemplar as one of 2.0: the labels differ.
+// upgradeExemplar converts a 1.0 exemplar to 2.0. Only the labels differ.
 func (t *plainSymbols) upgradeExemplar(msg []byte) []byte {
 	var refs, rest []byte
 	for len(msg) > 0 {
@@ -97,13 +97,13 @@ func (t *plainSymbols) upgradeExemplar(msg []byte) []byte {
 	return append(appendMessage(nil, 1, refs), rest...)
 }
 
-// appendDowngraded appends s, which is of 2.0, as one of 1.0.
+// appendDowngraded appends the 2.0 series s encoded as 1.0.
 func appendDowngraded(out []byte, s Series) []byte {
 	out, at := beginField(out, makeTag(1, wireBytes), 2)
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
 		switch num {
 		case 1:
-			out, _ = appendLabels1(out, value, s.strs) // what cannot be read is left to the receiver
+			out, _ = appendLabels1(out, value, s.strs) // the receiver handles malformed labels
 		case 2:
 			out = appendMessage(out, 2, removeField(value, 3))
 		case 3:
@@ -173,7 +173,7 @@ func removeField(msg []byte, field protowire.Number) []byte {
 	return out
 }
 
-// downgradeExemplar encodes a 2.0 exemplar as one of 1.0: the labels differ.
+// downgradeExemplar converts a 2.0 exemplar to 1.0. Only the labels differ.
 func downgradeExemplar(msg []byte, strs []string) []byte {
 	var out []byte
 	for rest := msg; len(rest) > 0; {

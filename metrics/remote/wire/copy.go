@@ -5,15 +5,13 @@ import (
 	"unsafe"
 )
 
-// To copy the labels of series is most of the work of an encoder. It is done here
-// in loops that are short of registers, so they have pointers with an index in the
-// place of slices, and each reads the numbers of pairs itself: a call for each of
-// them would cost as much as the copy.
+// Copying labels is most of an encoder's work. The loops in this file are short of registers, so
+// they use a pointer and an index instead of slices. They decode pair numbers inline, because a
+// call per pair would cost as much as the copy.
 //
-// Invariant: whatever the table holds, nothing is read or written out of bounds.
-// findPairs sees to it that list has maxPair bytes for each pair, intern that there is
-// room for a label behind the last one, and the caller that out has room for the
-// longest series.
+// Invariant: no access is out of bounds, regardless of the table's contents. findPairs ensures that
+// list has maxPair bytes per pair, intern that there is spare capacity for one label after the
+// last, and the caller that out has space for the longest series.
 
 const (
 	maxLabel = 128 // bytes of the longest Label that is copied here
@@ -21,9 +19,8 @@ const (
 	refsSize = 4   // bytes of the longest references to a label, in 2.0
 )
 
-// copyLabels writes the labels of the first pairs of list, of which there are
-// count, to out, which has maxLabel bytes for each. It returns how many bytes they
-// are, or less than none if one is longer than maxLabel.
+// copyLabels writes the labels of the first count pairs of list to out, which must have maxLabel
+// bytes per pair. It returns the number of bytes written, or -1 if a label is longer than maxLabel.
 func (t *pairTable) copyLabels(out, list []byte, count int) (n int) {
 	to, from, all := unsafe.Pointer(unsafe.SliceData(out)), unsafe.Pointer(unsafe.SliceData(list)), unsafe.Pointer(unsafe.SliceData(t.bytes))
 	offsets := t.offsets
@@ -61,9 +58,9 @@ func (t *pairTable) copyLabels(out, list []byte, count int) (n int) {
 	return n
 }
 
-// copyRefs writes the references of the first pairs of list, of which there are
-// count, to out, which has refsSize bytes for each. It returns how many bytes they
-// are, or less than none if some are longer or a pair has a large number.
+// copyRefs writes the references of the first count pairs of list to out, which must have refsSize
+// bytes per pair. It returns the number of bytes written, or -1 if a pair's references are longer
+// or its number is too large.
 func (s *symbolTable) copyRefs(out, list []byte, count int) (n int) {
 	for i := 0; ; {
 		n, i, count = s.copyShort(out, list, n, i, count)
@@ -82,8 +79,8 @@ func (s *symbolTable) copyRefs(out, list []byte, count int) (n int) {
 	}
 }
 
-// copyShort goes on with that from the byte i of list and n of out, up to a pair
-// that is not in short, and returns how far it has come.
+// copyShort copies cached references from list[i:] to out[n:] until it reaches a pair that is not
+// in s.short. It returns the updated n, i and count.
 func (s *symbolTable) copyShort(out, list []byte, n, i, count int) (int, int, int) {
 	to, from, short := unsafe.Pointer(unsafe.SliceData(out)), unsafe.Pointer(unsafe.SliceData(list)), &s.short
 	for ; count > 0; count-- {

@@ -1,32 +1,32 @@
-// Package wire is what remote write sends: series as labels that are encoded
-// already, requests while they are built, and requests on their way out.
+// Package wire encodes remote write requests. It stores series as pre-encoded labels, builds
+// requests from them, and merges, splits and converts requests for sending.
 //
 //	Table   labels and metadata of every series, encoded once
 //	Block   a write request that samples are being appended to
-//	Record  a Block as the log of package queue keeps it, compressed
-//	Load    what one HTTP request carries: Records, or a part of one
-//	Audit   the check that Blocks say what they should
+//	Record  a compressed Block, as stored in the queue
+//	Series  one TimeSeries of a Record that has been split
+//	Audit   the run-time verification of Blocks
 //
-// A sample costs copying the bytes of its labels out of the Table, or their
-// references in 2.0, and writing its number behind them. On the way out
-// nothing is decoded, unless the receiver refuses a request and the offending
-// series has to be found, or it turns out to know only 1.0.
+// Encoding a sample copies its label bytes from the Table, or their references in 2.0, and appends
+// the value. A request is decoded again only to find a series that the receiver rejects, or to
+// convert it to the other protocol version.
 //
-// The usual series is written by moves of fixed size (run), the others byte by
-// byte. Whether this, the Table and the compressor do what they should is
-// checked while they do it: one piece in some is encoded twice and compared.
+// Typical series are written with fixed-size copies (sampleRun), the others byte by byte. This fast
+// path, the Table and the compressor are verified at run time: a fraction of the pieces is encoded
+// twice and compared. A piece is the part of a Block that is compressed in one step.
 //
-// Both versions of the protocol are in the comments by their numbers: 1.0 is
-// the message prometheus.WriteRequest, where every series has its labels
-// spelled out; 2.0 is io.prometheus.write.v2.Request, where labels are numbers
-// of strings in a table that the request begins with.
+// Comments refer to the protocol versions by number. 1.0 is the message prometheus.WriteRequest, in
+// which every series contains its labels in full. 2.0 is io.prometheus.write.v2.Request, in which
+// labels are references into a symbol table at the start of the request.
 //
-// Nothing here reads a clock, does I/O or starts a goroutine.
+// The package does no I/O and starts no goroutines. It reads the clock only to count churn.
 //
-// Invariant: what is encoded is what was given, down to the bits of every
-// value: staleness markers, other NaNs and negative zero arrive as they are.
-// Invariant: a piece that was found to say something else than it should is not
-// sent, and from then on the endpoint's pieces are made by the simplest code.
-// Invariant: a reference into a Table means the same label for as long as some
-// series uses it; numbers of labels without users are given to others.
+// Invariant: encoding preserves every bit of a value, including staleness markers, other NaNs and
+// negative zero.
+//
+// Invariant: a piece that fails verification is not sent, and from then on the endpoint's pieces
+// come from the shadow encoder.
+//
+// Invariant: a reference into a Table denotes the same label while any series uses it; the numbers
+// of unused labels are reused.
 package wire

@@ -111,7 +111,7 @@ func randomBounds(r *rand.Rand) (list []float64) {
 	return list
 }
 
-// fillBlock puts random lines into blk and returns what a receiver must read.
+// fillBlock adds random series to blk and returns the points that a receiver must decode.
 func fillBlock(r *rand.Rand, t *Table, blk *Block, n int) (want []sinktest.Point) {
 	for range n {
 		lset := randomLabels(r)
@@ -147,7 +147,7 @@ func fillBlock(r *rand.Rand, t *Table, blk *Block, n int) (want []sinktest.Point
 		}
 		want = append(want, p)
 		if r.IntN(3) == 0 {
-			t.Release(i) // numbers are given to others while the block is open
+			t.Release(i) // numbers are reused while the block is open
 		}
 	}
 	return want
@@ -210,7 +210,6 @@ func decode2(t *testing.T, raw []byte) []sinktest.Point {
 	return points
 }
 
-// What the encoders write is what the libraries of Prometheus read.
 func TestEncodersAgreeWithPrometheus(t *testing.T) {
 	for seed := range uint64(50) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -228,7 +227,7 @@ func TestEncodersAgreeWithPrometheus(t *testing.T) {
 	}
 }
 
-// A run is AddSample many times over, to the last byte.
+// The output of AddSamplesLocked is byte for byte that of repeated AddSample calls.
 func TestFastPathMatchesAddSample(t *testing.T) {
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -275,8 +274,8 @@ func TestFastPathMatchesAddSample(t *testing.T) {
 	}
 }
 
-// randomRun resolves series, some of them dropped at a variant, and returns
-// samples of them and of a strange one now and then.
+// randomRun resolves random series, some dropped in one variant, and returns their samples. A few
+// samples have a handle of another sink.
 func randomRun(r *rand.Rand, tab *Table, id telemetry.SinkID) (list []telemetry.Sample) {
 	at := randomTime(r)
 	for range r.IntN(30) {
@@ -317,7 +316,7 @@ func decodeSnappy(t *testing.T, body []byte) []byte {
 	return raw
 }
 
-// Snappy blocks behind each other are one that golang/snappy reads.
+// golang/snappy can decode concatenated snappy blocks.
 func TestMergedBodiesDecode(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 0))
 	tab := NewTable(1)
@@ -333,7 +332,7 @@ func TestMergedBodiesDecode(t *testing.T) {
 	}
 }
 
-// A 2.0 record as 1.0 says the same, but for start timestamps.
+// Conversion from 2.0 to 1.0 changes only the start timestamps of the points.
 func TestDowngradePreservesSamples(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -355,7 +354,7 @@ func TestDowngradePreservesSamples(t *testing.T) {
 	}
 }
 
-// What 1.0 knows is the same in 2.0, but for exemplars without a sample.
+// Conversion from 1.0 to 2.0 drops only exemplars without a sample.
 func TestUpgradePreservesSamples(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -375,8 +374,8 @@ func TestUpgradePreservesSamples(t *testing.T) {
 	}
 }
 
-// The pieces of a request are all of it, each can be sent by itself, and any of them
-// together are a record again.
+// The series from Cut cover the whole request, and any group of them can be joined into a valid
+// record.
 func TestCutAndJoinRoundTrip(t *testing.T) {
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
 		decode := decode1
@@ -414,8 +413,7 @@ func TestCutAndJoinRoundTrip(t *testing.T) {
 	}
 }
 
-// Pieces of one series have one key, whatever the version and the request; the
-// exemplars of a series have another one.
+// A series has the same key in every version and request. Its exemplars have a different key.
 func TestKeyIdentifiesSeries(t *testing.T) {
 	tab := NewTable(1)
 	keys := map[uint64]int{}
@@ -461,7 +459,7 @@ func TestSeriesStringFormatsLabels(t *testing.T) {
 	}
 }
 
-// 2.0 wants each string once and the empty one first.
+// 2.0 requires unique symbols, with the empty string first.
 func TestSymbolsAreUnique(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 0))
 	var blk Block
@@ -483,7 +481,7 @@ func TestSymbolsAreUnique(t *testing.T) {
 	}
 }
 
-// Whatever is in a record, reading it neither panics nor hangs.
+// Reading an arbitrary record neither panics nor hangs.
 func FuzzRecord(f *testing.F) {
 	r := rand.New(rand.NewPCG(4, 0))
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {

@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// metadataTable holds the metadata that series share, each with the number of
-// series that it describes. Number 0 is no metadata.
+// A metadataTable holds the reference-counted metadata that series share. Number 0 means no
+// metadata.
 type metadataTable struct {
 	list      []telemetry.Metadata // index 0 is never used
 	refCounts []int
@@ -18,7 +18,7 @@ type metadataTable struct {
 	byKey     map[telemetry.Metadata]uint32
 }
 
-// replace gives up old and returns the number of md with one more user.
+// replace releases old, adds a reference to md and returns its number.
 func (f *metadataTable) replace(old uint32, md telemetry.Metadata) uint32 {
 	n, known := f.byKey[md]
 	if known && n == old {
@@ -32,8 +32,8 @@ func (f *metadataTable) replace(old uint32, md telemetry.Metadata) uint32 {
 	return n
 }
 
-// add gives md a number without users. The strings are copied: those of md may
-// be part of a whole scrape.
+// add assigns md a number with no references. It copies the strings, because they may point into a
+// whole scrape response.
 func (f *metadataTable) add(md telemetry.Metadata) uint32 {
 	if f.byKey == nil {
 		f.byKey = map[telemetry.Metadata]uint32{}
@@ -56,7 +56,7 @@ func (f *metadataTable) add(md telemetry.Metadata) uint32 {
 	return n
 }
 
-// release takes one user from n.
+// release removes one reference to n, and frees n after the last.
 func (f *metadataTable) release(n uint32) {
 	if n == 0 {
 		return
@@ -68,7 +68,7 @@ func (f *metadataTable) release(n uint32) {
 	}
 }
 
-// listSorted returns the metadata in use, one for each name, by name.
+// listSorted returns the metadata in use, one entry per family, sorted by name.
 func (f *metadataTable) listSorted() []telemetry.Metadata {
 	var list []telemetry.Metadata
 	for md := range f.byKey {

@@ -6,8 +6,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// appendHistogram appends the fields of the message Histogram, which are the
-// same in both versions but for the start timestamp, which only 2.0 knows.
+// appendHistogram appends the fields of a Histogram message. They are the same in both versions,
+// except that only 2.0 has a start timestamp.
 func appendHistogram(b []byte, s telemetry.HistogramSample, withStart bool) []byte {
 	if s.H != nil {
 		b = appendIntHistogram(b, s.H)
@@ -22,8 +22,7 @@ func appendHistogram(b []byte, s telemetry.HistogramSample, withStart bool) []by
 	return b
 }
 
-// appendIntHistogram appends a histogram whose buckets count in integers, each
-// as the difference to the one before.
+// appendIntHistogram appends a histogram with delta-encoded integer buckets.
 func appendIntHistogram(b []byte, h *histogram.Histogram) []byte {
 	b = appendVarint(append(b, makeTag(1, wireVarint)), h.Count)
 	b = appendDouble(append(b, makeTag(3, wireFixed)), h.Sum)
@@ -47,7 +46,7 @@ func appendFloatHistogram(b []byte, h *histogram.FloatHistogram) []byte {
 	return appendVarint(append(b, makeTag(14, wireVarint)), uint64(h.CounterResetHint))
 }
 
-// customValues returns the bounds of custom buckets, upper ends ascending.
+// customValues returns the ascending upper bounds of custom buckets.
 func customValues(s telemetry.HistogramSample) []float64 {
 	if s.H != nil {
 		return s.H.CustomValues
@@ -69,7 +68,7 @@ func appendCustom(b []byte, list []float64) []byte {
 	return b
 }
 
-// appendSpans appends runs of buckets: the gap to the run before, and how many.
+// appendSpans appends the offset and length of each bucket span.
 func appendSpans(b []byte, field byte, spans []histogram.Span) []byte {
 	for _, s := range spans {
 		var at int
@@ -81,7 +80,7 @@ func appendSpans(b []byte, field byte, spans []histogram.Span) []byte {
 	return b
 }
 
-// appendDeltas appends the counts of buckets, each less the one before, packed.
+// appendDeltas appends delta-encoded bucket counts as a packed field.
 func appendDeltas(b []byte, field byte, list []int64) []byte {
 	if len(list) == 0 {
 		return b
@@ -93,7 +92,7 @@ func appendDeltas(b []byte, field byte, list []int64) []byte {
 	return endField(b, at, 1)
 }
 
-// appendDoubles appends a packed list of floats behind a one-byte tag.
+// appendDoubles appends a packed list of floats after a one-byte tag.
 func appendDoubles(b []byte, tag byte, list []float64) []byte {
 	if len(list) == 0 {
 		return b

@@ -2,25 +2,24 @@ package wire
 
 import "math/bits"
 
-// A hashIndex finds numbers by the hash of what they stand for. It is a table
-// with open addressing and linear probing that holds nothing but the numbers:
-// four bytes per slot, nothing for the garbage collector to follow. Whoever
-// uses it keeps the things themselves and compares them.
+// A hashIndex finds entry numbers by the hash of their keys. It uses open addressing with linear
+// probing and stores only the numbers: four bytes per slot, and no pointers for the garbage
+// collector to scan. The caller stores and compares the keys.
 //
-// The zero index is empty and ready.
+// The zero value is an empty index.
 type hashIndex struct {
-	slots []uint32 // number + 2, or one of the two marks below
+	slots []uint32 // number + slotFirst, or slotEmpty or slotTombstone
 	live  int      // slots that hold a number
-	used  int      // live slots and graves
+	used  int      // live slots and tombstones
 }
 
 const (
-	slotEmpty     = 0 // nothing here and nothing behind
-	slotTombstone = 1 // something was here: look further
+	slotEmpty     = 0 // never used; probing stops
+	slotTombstone = 1 // deleted; probing continues
 	slotFirst     = 2 // the number 0
 )
 
-// find returns the number with this hash for which same answers true.
+// find returns the number with this hash for which same returns true.
 func (x *hashIndex) find(hash uint64, same func(n uint32) bool) (n uint32, ok bool) {
 	if len(x.slots) == 0 {
 		return 0, false
@@ -33,8 +32,7 @@ func (x *hashIndex) find(hash uint64, same func(n uint32) bool) (n uint32, ok bo
 	return 0, false
 }
 
-// add stores n, which must not be there yet. hashOf is asked for the hash of
-// every number when the table has to grow.
+// add stores n, which must not be present. hashOf is called for every number when the table grows.
 func (x *hashIndex) add(hash uint64, n uint32, hashOf func(n uint32) uint64) {
 	if 4*(x.used+1) > 3*len(x.slots) {
 		x.rebuild(hashOf)
@@ -42,7 +40,7 @@ func (x *hashIndex) add(hash uint64, n uint32, hashOf func(n uint32) uint64) {
 	x.put(hash, n)
 }
 
-// put stores n in the first slot that is free. There is one.
+// put stores n in the first free slot. The table must not be full.
 func (x *hashIndex) put(hash uint64, n uint32) {
 	i := x.firstSlot(hash)
 	for x.slots[i] >= slotFirst {
@@ -55,7 +53,7 @@ func (x *hashIndex) put(hash uint64, n uint32) {
 	x.live++
 }
 
-// remove takes n out, if it is there.
+// remove deletes n if it is present.
 func (x *hashIndex) remove(hash uint64, n uint32) {
 	if len(x.slots) == 0 {
 		return
@@ -69,14 +67,14 @@ func (x *hashIndex) remove(hash uint64, n uint32) {
 	}
 }
 
-// firstSlot returns the slot where a hash is looked for first. It needs no power of
-// two, so a table that outgrows its slots need not become twice as large.
+// firstSlot returns the slot at which probing for hash starts. The size need not be a power of two,
+// so the table can grow by less than double.
 func (x *hashIndex) firstSlot(hash uint64) int {
 	i, _ := bits.Mul64(hash, uint64(len(x.slots)))
 	return int(i)
 }
 
-// nextSlot returns the slot behind i.
+// nextSlot returns the slot after i, wrapping around.
 func (x *hashIndex) nextSlot(i int) int {
 	if i++; i < len(x.slots) {
 		return i
@@ -84,7 +82,7 @@ func (x *hashIndex) nextSlot(i int) int {
 	return 0
 }
 
-// rebuild drops the graves and makes the table half full.
+// rebuild drops the tombstones and resizes the table to be half full.
 func (x *hashIndex) rebuild(hashOf func(n uint32) uint64) {
 	old := x.slots
 	*x = hashIndex{slots: make([]uint32, max(16, 2*(x.live+1)))}

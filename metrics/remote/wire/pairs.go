@@ -6,30 +6,29 @@ import (
 	"slices"
 )
 
-// A pair is the number of one label, name and value, in a pairs table.
+// A pair is the number of one label (name and value) in a pairTable.
 type pair = uint32
 
-// pairTable holds every label that some series has, once, encoded as it goes into
-// a WriteRequest (field 1 of a TimeSeries):
+// A pairTable interns the labels of all series, encoded as in a WriteRequest (field 1 of a
+// TimeSeries):
 //
 //	| 0x0A | length | 0x0A | length | name | 0x12 | length | value |
 //
-// A series is then a list of numbers, and writing its labels is copying these
-// bytes. Bytes are only ever appended; a label that nobody uses any more is
-// garbage until compact.
+// A series is then a list of numbers, and its labels are written by copying these bytes. The bytes
+// are append-only; an unreferenced label remains as garbage until compact runs.
 type pairTable struct {
 	seed       maphash.Seed
 	bytes      []byte   // encoded labels, back to back
-	offsets    []uint32 // pair -> where in bytes it begins
+	offsets    []uint32 // pair -> offset in bytes
 	refCounts  []uint32 // pair -> number of series that have it
 	free       []pair
-	reuseCount int // how often a number was given to another label
+	reuseCount int // times that a number was reassigned to another label
 	index      hashIndex
-	garbage    int // bytes of labels without users
+	garbage    int // bytes of unreferenced labels
 }
 
-// newPairTable returns an empty table. The hash has a random key, so that nobody
-// can choose labels that collide.
+// newPairTable returns an empty table. The hash seed is random, so that an attacker cannot choose
+// colliding labels.
 func newPairTable() pairTable { return pairTable{seed: maphash.MakeSeed()} }
 
 // encodedLabel returns the bytes of p.
@@ -43,7 +42,7 @@ func (t *pairTable) encodedLabel(p pair) []byte {
 	return t.bytes[at : at+1+uint32(n)+uint32(long)]
 }
 
-// decodeLabel returns the name and the value of p, inside the table's bytes.
+// decodeLabel returns the name and value of p as slices of the table's bytes.
 func (t *pairTable) decodeLabel(p pair) (name, value []byte) {
 	b := t.encodedLabel(p)[1:]
 	_, n := binary.Uvarint(b)
@@ -59,8 +58,8 @@ func cutString(b []byte) (s, rest []byte) {
 	return b[:size], b[size:]
 }
 
-// intern returns the number of a label, a new one if need be. A new label has
-// no users yet.
+// intern returns the number of a label, adding the label if necessary. A new label has no
+// references.
 func (t *pairTable) intern(name, value string) pair {
 	start := len(t.bytes)
 	body := 2 + varintLen(uint64(len(name))) + len(name) + varintLen(uint64(len(value))) + len(value)
@@ -74,14 +73,14 @@ func (t *pairTable) intern(name, value string) pair {
 		t.bytes = t.bytes[:start]
 		return p
 	}
-	t.bytes = slices.Grow(t.bytes, maxLabel) // moves of fixed size read beyond the last one
+	t.bytes = slices.Grow(t.bytes, maxLabel) // fixed-size copies read past the last label
 	p = t.allocNumber()
 	t.offsets[p], t.refCounts[p] = uint32(start), 0
 	t.index.add(hash, p, t.hashOf)
 	return p
 }
 
-// hashOf returns the hash of what p stands for.
+// hashOf returns the hash of the encoded label p.
 func (t *pairTable) hashOf(p pair) uint64 { return maphash.Bytes(t.seed, t.encodedLabel(p)) }
 
 // allocNumber returns an unused number.
@@ -97,10 +96,9 @@ func (t *pairTable) allocNumber() pair {
 	return pair(len(t.offsets) - 1)
 }
 
-// addRef adds one user to p.
 func (t *pairTable) addRef(p pair) { t.refCounts[p]++ }
 
-// release takes one user from p. The last one takes p with it.
+// release removes one reference to p, and frees p after the last.
 func (t *pairTable) release(p pair) {
 	if t.refCounts[p]--; t.refCounts[p] > 0 {
 		return
@@ -113,8 +111,8 @@ func (t *pairTable) release(p pair) {
 	}
 }
 
-// compact copies what is used into a new slab. Readers of the old one are not
-// disturbed, for its bytes do not change.
+// compact copies the referenced labels into a new slab. The old slab is not modified, so its
+// readers are unaffected.
 func (t *pairTable) compact() {
 	fresh := make([]byte, 0, len(t.bytes)-t.garbage+len(t.bytes)/8+maxLabel)
 	for p := range t.offsets {

@@ -2,10 +2,9 @@ package wire
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// plainSymbols are the symbol table of a 2.0 request that is put together from parts of
-// others.
+// plainSymbols is the symbol table of a 2.0 request that is assembled from parts of other requests.
 type plainSymbols struct {
-	encoded []byte // field 4 of the request, once for each
+	encoded []byte // field 4 of the request, once per symbol
 	numbers map[string]uint64
 }
 
@@ -27,7 +26,7 @@ func (t *plainSymbols) intern(str string) uint64 {
 	return n
 }
 
-// appendSeries appends s, which is of 2.0, with references into t.
+// appendSeries appends the 2.0 series s with references into this table.
 func (t *plainSymbols) appendSeries(out []byte, s Series) []byte {
 	out, at := beginField(out, makeTag(5, wireBytes), 2)
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
@@ -45,7 +44,7 @@ func (t *plainSymbols) appendSeries(out []byte, s Series) []byte {
 	return endField(out, at, 2)
 }
 
-// remapRefs returns packed references into strs as ones into t.
+// remapRefs translates packed references into strs to references into this table.
 func (t *plainSymbols) remapRefs(refs []byte, strs []string) (out []byte) {
 	for len(refs) > 0 {
 		ref, n := protowire.ConsumeVarint(refs)
@@ -62,8 +61,8 @@ func (t *plainSymbols) remapRefs(refs []byte, strs []string) (out []byte) {
 	return out
 }
 
-// remapMessage returns a message with new references: field packed has several, the
-// fields single have one each.
+// remapMessage returns msg with its references translated. The field packed holds a list of
+// references, and the fields in single hold one each.
 func (t *plainSymbols) remapMessage(msg []byte, strs []string, packed protowire.Number, single ...protowire.Number) (out []byte) {
 	for len(msg) > 0 {
 		num, _, n := protowire.ConsumeField(msg)

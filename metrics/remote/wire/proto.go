@@ -24,7 +24,7 @@ func appendSigned(b []byte, v int64) []byte {
 	return binary.AppendUvarint(b, uint64(v)<<1^uint64(v>>63))
 }
 
-// appendDouble appends the bits of v: a staleness marker stays one.
+// appendDouble appends the exact bits of v, which preserves staleness markers.
 func appendDouble(b []byte, v float64) []byte {
 	return binary.LittleEndian.AppendUint64(b, math.Float64bits(v))
 }
@@ -44,21 +44,21 @@ func varintLen(v uint64) int {
 	return n
 }
 
-// A message is encoded in place: begin leaves room for its length, end fills
-// it in and moves the body only where the guess was wrong.
+// A message is encoded in place: beginField reserves space for its length, and endField fills it
+// in, moving the body only if the reserved size was wrong.
 //
-//	b, at := begin(b, tag, 2)
+//	b, at := beginField(b, tag, 2)
 //	b = append(b, …)
-//	b = end(b, at, 2)
+//	b = endField(b, at, 2)
 
-// beginField appends tag and room for a length of size bytes; at is where it lies.
+// beginField appends tag and reserves size bytes for a length, whose offset it returns.
 func beginField(b []byte, tag byte, size int) (_ []byte, at int) {
 	b = append(b, tag)
 	at = len(b)
 	return append(b, "\x00\x00\x00\x00"[:size]...), at
 }
 
-// endField writes the length of what follows the room of size bytes at at.
+// endField writes the length of the field's body into the size bytes reserved at offset at.
 func endField(b []byte, at, size int) []byte {
 	body := len(b) - at - size
 	if size == 2 && body >= 1<<7 && body < 1<<14 {

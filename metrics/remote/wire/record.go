@@ -9,17 +9,17 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A Record is one record of the log as it is sent.
+// A Record is a queue record that is ready to be sent.
 type Record struct {
 	Kind uint8
 	Body []byte // snappy block of a whole request
 	Counts
 }
 
-// errUnknownFormat says that a record of the log is not one that this package wrote.
-var errUnknownFormat = errors.New("record has an unknown form")
+// errUnknownFormat reports a queue record that this package did not write.
+var errUnknownFormat = errors.New("record has an unknown format")
 
-// OpenRecord reads what Block.Compress and Join wrote.
+// OpenRecord parses a record written by Block.Compress or Join.
 func OpenRecord(q queue.Record) (Record, error) {
 	r := Record{Kind: q.Kind}
 	b := q.Payload
@@ -38,10 +38,10 @@ func OpenRecord(q queue.Record) (Record, error) {
 	return r, nil
 }
 
-// Merge returns one request with all that list has, which is one record, or
-// several of KindWrite1. It makes one snappy block of theirs without decoding them:
-// a block is the decoded length and then elements that refer backwards only, and
-// messages that follow each other are one message with all their fields.
+// Merge combines list, which must be a single record or several of KindWrite1, into one request. It
+// concatenates the snappy blocks without decoding them. This works because a block is a length
+// followed by elements that only refer backwards, and concatenated protobuf messages form one
+// message.
 func Merge(list []Record) Record { return MergeInto(nil, list) }
 
 // MergeInto is like Merge, and uses the memory of buffer for the body of several records.

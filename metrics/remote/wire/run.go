@@ -8,18 +8,17 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A View is a Table as one endpoint sees it.
+// A View selects the variant of a Table that one endpoint uses.
 type View struct {
 	Table   *Table
 	ID      telemetry.SinkID // of the handles whose series are in Table
 	Variant int
 }
 
-// AddSamplesLocked writes the values that list begins with, and returns how
-// many it went through: up to the first that is not of v, or until b has limit
-// items. Series that the rules drop are passed over. It is AddSample many times
-// over, without start timestamps, at less than half of the cost. The table is
-// locked for reading.
+// AddSamplesLocked writes the leading samples of list and returns the number consumed. It stops at
+// the first sample that does not belong to v, or when b has limit items, and skips series that the
+// rules drop. It is equivalent to repeated AddSample calls without start timestamps, at less than
+// half the cost. The caller must hold the table's read lock.
 func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n int) {
 	r := sampleRun{View: v}
 	if b.Kind == KindWrite2 {
@@ -57,33 +56,31 @@ func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n 
 	return n
 }
 
-// A sampleRun is what there is to know from one sample to the next. It has series of
-// the usual form written without a look at every byte; others are left to
-// AddSample:
+// A sampleRun holds the state that the fast path keeps between consecutive samples. The fast path
+// handles series of the following forms and leaves the others to AddSample:
 //
 //	1.0:  | 0x0A | length, 1 or 2 bytes | Label … | Sample |
 //	2.0:  | 0x2A | length | 0x0A | length | references | Sample | Metadata |
 //
 //	Sample:  | 0x12 | 16 | 0x09 | value, 8 bytes | 0x10 | time, 6 bytes |
 //
-// What is written may reach beyond the end of what counts: moves of a fixed
-// size cost less than one of the right size.
+// Writes may extend past the end of the valid data, because fixed-size copies are cheaper than
+// exact ones.
 type sampleRun struct {
 	View
 	time      int64  // of the samples
-	timeField uint64 // the field with that time; 0: there is none yet, or it has another length
-	family    uint32 // that sym.about describes; 0: none
+	timeField uint64 // encoded timestamp field; 0: not set, or the timestamp is not 6 bytes long
+	family    uint32 // the family encoded in sym.metadata; 0: none
 }
 
 const (
 	sampleSize  = 18
 	sampleHead  = 2<<3 | wireBytes | (sampleSize-2)<<8 | (1<<3|wireFixed)<<16
-	runHeadroom = 129 * maxLabel // free bytes with which a run goes on at least
+	runHeadroom = 129 * maxLabel // minimum free bytes to continue a run
 )
 
-// addRun writes the series that list begins with, as far as they are usual and
-// have one time, and returns how many samples it went through: none if the first
-// is not.
+// addRun writes the leading samples of list that share a timestamp and suit the fast path. It
+// returns the number consumed, which may be 0.
 func (b *Block) addRun(r *sampleRun, list []telemetry.Sample) (consumed int) {
 	if !r.setTime(list[0].T) {
 		return 0
@@ -102,8 +99,8 @@ func (b *Block) addRun(r *sampleRun, list []telemetry.Sample) (consumed int) {
 	return consumed
 }
 
-// setTime makes t the time of what follows, and reports whether it has six bytes, as
-// it has from 1971 to 2109.
+// setTime sets the timestamp of the following samples. It reports whether t encodes to six bytes,
+// which holds from 1971 to 2109.
 func (r *sampleRun) setTime(t int64) bool {
 	if t != r.time || r.timeField == 0 {
 		r.time, r.timeField = t, 0
@@ -117,9 +114,8 @@ func (r *sampleRun) setTime(t int64) bool {
 	return true
 }
 
-// findPairs returns where in the table's slab the pairs of a sample's series are,
-// and how many it has: none if it is dropped, or less than none if the sample is
-// no usual one. family is what describes the series.
+// findPairs returns the slab offset and the count of the pairs of a sample's series, and the number
+// of its metadata. count is 0 if the series is dropped, and -1 if the sample needs the slow path.
 func (r *sampleRun) findPairs(s *telemetry.Sample) (i, count int, family uint32) {
 	k, ours := r.ID.Index(s.Handle)
 	if !ours || s.T != r.time || k >= len(r.Table.entries) {
@@ -162,8 +158,8 @@ func (b *Block) addRun1(r *sampleRun, list []telemetry.Sample) (consumed, writte
 	return consumed, written
 }
 
-// putSeriesHeader writes the head of a series of 1.0 that begins at the one place and
-// ends at the other, with room for a length of 2 bytes, and returns where it ends.
+// putSeriesHeader writes the tag and length of the 1.0 series in out[at:end], which reserves 2
+// bytes for the length. It returns the new end offset.
 func putSeriesHeader(out []byte, at, end int) int {
 	out[at] = makeTag(1, wireBytes)
 	size := end - at - 3
@@ -176,7 +172,7 @@ func putSeriesHeader(out []byte, at, end int) int {
 	return end
 }
 
-// putSample writes a Sample into out from n on, and returns where it ends.
+// putSample writes a Sample at out[n:] and returns its end offset.
 func (r *sampleRun) putSample(out []byte, n int, v float64) int {
 	b := out[n : n+sampleSize+1]
 	binary.LittleEndian.PutUint32(b, sampleHead)

@@ -11,15 +11,14 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A Series is one TimeSeries of a request that was taken apart: mostly one sample
-// with the labels of its series.
+// A Series is one TimeSeries of a split request, usually one sample with its labels.
 type Series struct {
 	Kind    uint8  // of the request
 	encoded []byte // with its tag
 	strs    []string
 }
 
-// Cut takes a request apart, which is a snappy block. Kinds with series have them.
+// Cut splits a snappy-compressed request into its series. A metadata request has none.
 func Cut(kind uint8, body []byte) ([]Series, error) {
 	request, err := s2.Decode(nil, body)
 	if err != nil {
@@ -37,8 +36,8 @@ func Cut(kind uint8, body []byte) ([]Series, error) {
 	return list, err
 }
 
-// splitRequest cuts a write request into the encoded symbols and the encoded series,
-// tags included.
+// splitRequest splits a write request into the encoded symbols and the encoded series, including
+// their tags.
 func splitRequest(request []byte, kind uint8) (sym []byte, series [][]byte, err error) {
 	field := protowire.Number(1)
 	if kind == KindWrite2 {
@@ -60,8 +59,8 @@ func splitRequest(request []byte, kind uint8) (sym []byte, series [][]byte, err 
 	return sym, series, nil
 }
 
-// Join is the inverse of Cut: a record of the log with all of list, as the version that
-// the last one has.
+// Join is the inverse of Cut. It returns a queue record with all series of list, in the version of
+// the last one.
 func Join(list []Series) queue.Record {
 	r := queue.Record{Kind: list[len(list)-1].Kind, MinTime: math.MaxInt64, MaxTime: math.MinInt64}
 	var sum Counts
@@ -81,9 +80,8 @@ func Join(list []Series) queue.Record {
 	return r
 }
 
-// eachField calls f for the fields of a message; b is a field that holds it. value
-// is the content of a field of bytes, and the raw bytes of another. What cannot be
-// read ends the walk.
+// eachField calls f for each field of the message that the field b contains. value is the content
+// of a length-delimited field, or the raw bytes of any other. Iteration stops at malformed data.
 func eachField(b []byte, f func(num protowire.Number, value []byte)) {
 	_, _, head := protowire.ConsumeTag(b)
 	if head < 0 {
@@ -108,8 +106,7 @@ func eachField(b []byte, f func(num protowire.Number, value []byte)) {
 	}
 }
 
-// fieldNumbers returns the numbers of samples, histograms and exemplars in a
-// TimeSeries.
+// fieldNumbers returns the field numbers of samples, histograms and exemplars in a TimeSeries.
 func fieldNumbers(kind uint8) (samples, histograms, exemplars protowire.Number) {
 	if kind == KindWrite2 {
 		return 2, 3, 4
@@ -117,7 +114,7 @@ func fieldNumbers(kind uint8) (samples, histograms, exemplars protowire.Number) 
 	return 2, 4, 3
 }
 
-// Counts says what the series holds.
+// Counts returns the number of items of each type in s.
 func (s Series) Counts() (c Counts) {
 	samples, histograms, exemplars := fieldNumbers(s.Kind)
 	eachField(s.encoded, func(num protowire.Number, _ []byte) {
@@ -154,7 +151,7 @@ func (s Series) Newest() int64 {
 	return newest
 }
 
-// readVarintField returns the integer in field at of a message.
+// readVarintField returns the value of an integer field of msg, or 0 if it is absent.
 func readVarintField(msg []byte, field protowire.Number) (t int64) {
 	for len(msg) > 0 {
 		num, typ, n := protowire.ConsumeField(msg)
@@ -171,11 +168,11 @@ func readVarintField(msg []byte, field protowire.Number) (t int64) {
 	return t
 }
 
-// exemplarKeyMask makes the Key of exemplars another one than that of their series:
-// receivers refuse them for reasons of their own.
+// exemplarKeyMask gives exemplars a different Key from their series, because receivers reject them
+// for different reasons.
 const exemplarKeyMask = 0x9E3779B97F4A7C15
 
-// Key is equal for pieces of one series, whichever request they were in.
+// Key returns a hash that identifies the series across requests.
 func (s Series) Key() uint64 {
 	key := xxhash.Sum64(s.encodeLabels())
 	if s.Kind == KindWrite1 && s.Counts() == (Counts{Exemplars: 1}) {
@@ -184,8 +181,7 @@ func (s Series) Key() uint64 {
 	return key
 }
 
-// Target is equal for series with the same labels job and instance, and never 0. name is the
-// metric's name.
+// Target returns a nonzero hash of the job and instance labels, and the metric name.
 func (s Series) Target() (target uint64, name []byte) {
 	for list := s.encodeLabels(); len(list) > 0; {
 		_, _, n := protowire.ConsumeField(list)
@@ -220,7 +216,7 @@ func (s Series) encodeLabels() (out []byte) {
 	return out
 }
 
-// String returns the labels as people write them.
+// String returns the labels in PromQL notation.
 func (s Series) String() string {
 	var b []byte
 	for list := s.encodeLabels(); len(list) > 0; {

@@ -7,29 +7,29 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// symbolTable is the symbol table of one remote write 2.0 block: every string
-// once, in the order of first use, encoded as field 4 of the request.
-// Symbol 0 is the empty string, as the protocol wants it.
+// A symbolTable holds the symbols of one remote write 2.0 block: every string once, in order of
+// first use, encoded as field 4 of the request. Symbol 0 is the empty string, as the protocol
+// requires.
 type symbolTable struct {
 	seed       maphash.Seed
 	bytes      []byte   // encoded, back to back
-	offsets    []uint32 // symbol -> where in bytes it begins
+	offsets    []uint32 // symbol -> offset in bytes
 	index      hashIndex
 	pairs      pairCache
 	short      [1024]shortRefs
 	metadata   []byte // Metadata of one family, encoded
-	table      *Table // whose pairs the cache knows
-	reuseCount int    // state of that table's numbers
+	table      *Table // the table whose pairs are cached
+	reuseCount int    // that table's reuseCount when the caches were cleared
 }
 
-// newSymbolTable returns a table with the empty string alone.
+// newSymbolTable returns a table that contains only the empty string.
 func newSymbolTable() *symbolTable {
 	s := &symbolTable{seed: maphash.MakeSeed()}
 	s.reset()
 	return s
 }
 
-// reset makes it so again and keeps the memory.
+// reset restores the initial state and keeps the memory.
 func (s *symbolTable) reset() {
 	s.bytes, s.offsets = append(s.bytes[:0], makeTag(4, wireBytes), 0), append(s.offsets[:0], 0)
 	s.index.reset()
@@ -38,8 +38,8 @@ func (s *symbolTable) reset() {
 	s.table = nil
 }
 
-// setTable makes the cache one of t's pairs. A number that t has given to another
-// label since would stand for the wrong strings.
+// setTable selects the Table that pairs refer to. It clears the caches if the table differs or has
+// reassigned a pair number, since they would return the wrong strings.
 func (s *symbolTable) setTable(t *Table) {
 	if s.table != t || s.reuseCount != t.pairs.reuseCount {
 		s.pairs.reset()
@@ -66,8 +66,8 @@ func (s *symbolTable) intern(str []byte) uint32 {
 	return n
 }
 
-// newDecodedLookup returns a look-up of the symbols as a receiver reads them. A string
-// that is not among them has a number that no symbol has.
+// newDecodedLookup returns a function that looks up symbols as a receiver would decode them. An
+// unknown string maps to an out-of-range number.
 func (s *symbolTable) newDecodedLookup() (ref func(str []byte) uint64) {
 	list, _ := parseSymbols(s.bytes)
 	numbers := make(map[string]uint64, len(list))
@@ -82,8 +82,8 @@ func (s *symbolTable) newDecodedLookup() (ref func(str []byte) uint64) {
 	}
 }
 
-// newAppendingLookup returns a look-up that gives every string a new number: those that
-// there are may be wrong.
+// newAppendingLookup returns a function that appends each distinct string as a new symbol, because
+// the existing symbols may be corrupt.
 func (s *symbolTable) newAppendingLookup() (ref func(str []byte) uint64) {
 	numbers := map[string]uint64{"": 0}
 	return func(str []byte) uint64 {
@@ -120,16 +120,16 @@ func (s *symbolTable) appendRefs(b []byte, p pair) []byte {
 	return appendVarint(appendVarint(b, name), value)
 }
 
-// shortRefs are the encoded references of a pair, if they are short. Each pair
-// has one place among them where it may be.
+// shortRefs is an entry of a direct-mapped cache that holds the encoded references of a pair, if
+// they fit in refsSize bytes.
 type shortRefs struct {
 	pair  pair
-	bytes uint32 // the first comes first in memory
-	size  uint8  // how many count; 0: none
+	bytes uint32 // in native byte order
+	size  uint8  // valid bytes; 0: empty entry
 }
 
-// encodeShortRefs returns the references of a pair of the table in use, none if they
-// take more than refsSize bytes.
+// encodeShortRefs returns the references of a pair of the current table, or an empty entry if they
+// exceed refsSize bytes.
 func (s *symbolTable) encodeShortRefs(p pair) shortRefs {
 	var memory [2 * binary.MaxVarintLen32]byte
 	b := s.appendRefs(memory[:0], p)
@@ -139,7 +139,7 @@ func (s *symbolTable) encodeShortRefs(p pair) shortRefs {
 	return shortRefs{pair: p, bytes: binary.NativeEndian.Uint32(memory[:]), size: uint8(len(b))}
 }
 
-// cacheMetadata puts the field with the metadata of a family into about.
+// cacheMetadata encodes the metadata field of a family into s.metadata.
 func (s *symbolTable) cacheMetadata(t *Table, family uint32) {
 	s.metadata = s.metadata[:0]
 	if family != 0 {
@@ -147,7 +147,7 @@ func (s *symbolTable) cacheMetadata(t *Table, family uint32) {
 	}
 }
 
-// appendMetadata2 appends what describes a series.
+// appendMetadata2 appends md as the metadata field of a 2.0 series.
 func (s *symbolTable) appendMetadata2(b []byte, md *telemetry.Metadata) []byte {
 	b, at := beginField(b, makeTag(5, wireBytes), 1)
 	b = appendVarint(append(b, makeTag(1, wireVarint)), metricType(md.Type))
@@ -156,8 +156,8 @@ func (s *symbolTable) appendMetadata2(b []byte, md *telemetry.Metadata) []byte {
 	return endField(b, at, 1)
 }
 
-// A pairCache remembers the references of the pairs that a block has seen: a
-// table with open addressing by pair + 1, where 0 marks a free slot.
+// A pairCache caches the references of the pairs used in a block. It is an open-addressing table
+// keyed by pair + 1, where 0 marks a free slot.
 type pairCache struct {
 	slots []struct{ key, refs uint64 }
 	used  int
@@ -203,5 +203,5 @@ func (c *pairCache) reset() {
 	c.used = 0
 }
 
-// hashKey makes neighbouring keys far from each other (Fibonacci hashing).
+// hashKey scatters adjacent keys (Fibonacci hashing).
 func hashKey(key uint64) uint64 { return key * 0x9E3779B97F4A7C15 >> 20 }

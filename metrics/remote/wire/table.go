@@ -11,18 +11,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Table holds the series of one generation of rules, each as the labels that
-// it has at the endpoints:
+// A Table holds the series of one generation of rules, with the labels that they have at each
+// endpoint:
 //
 //	one record per series in slab:   | size | variant 0 | variant 1 | …
 //	one variant:                     | n | n pairs |        all numbers are varints
 //
-// A variant is the outcome of one list of write_relabel rules; endpoints with
-// equal rules share it. n is 0 where the rules drop the series. Two series
-// whose records are equal are one, whatever they were called before the rules.
+// A variant is the result of one list of write_relabel rules; endpoints with equal rules share it.
+// n is 0 if the rules drop the series. Series with equal records are the same series, regardless of
+// their labels before the rules.
 //
-// With ten labels a series takes about 20 bytes of slab, 8 of entry and 7 of
-// index: no pointer, so the garbage collector has nothing to do here.
+// With ten labels, a series uses about 20 bytes of slab, 8 of entry and 7 of index. There are no
+// pointers for the garbage collector to scan.
 type Table struct {
 	variants int // in each record
 
@@ -31,7 +31,7 @@ type Table struct {
 	families metadataTable
 	slab     []byte
 	garbage  int           // bytes of slab that no entry refers to
-	entries  []seriesEntry // entries without holds are in free
+	entries  []seriesEntry // unreferenced entries are listed in free
 	familyOf []uint32      // numbers in families, by entry; it ends with the last entry that has metadata
 	free     []uint32
 	index    hashIndex
@@ -49,8 +49,8 @@ type label = labels.Label
 
 // A seriesEntry is one entry of a table.
 type seriesEntry struct {
-	offset   uint32 // where its record begins in slab
-	refCount uint32 // Resolves less Releases
+	offset   uint32 // of its record in slab
+	refCount uint32 // Resolve calls minus Release calls
 }
 
 // NewTable returns a table of series that each have this many variants.
@@ -58,9 +58,8 @@ func NewTable(variants int) *Table {
 	return &Table{variants: variants, pairs: newPairTable(), labelHashes: map[int]uint64{}}
 }
 
-// Resolve returns the number of the series that has these labels at each
-// variant and adds a hold, or false if every variant drops it. Labels with an
-// empty value are none.
+// Resolve adds a reference to the series with the given labels per variant and returns its number.
+// ok is false if every variant drops the series. Labels with an empty value are ignored.
 func (t *Table) Resolve(variants []telemetry.Labels, md *telemetry.Metadata) (n int, created, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -112,7 +111,7 @@ func (t *Table) encodeLocked(variants []telemetry.Labels) (record []byte, empty 
 	return b, empty
 }
 
-// addLocked makes an entry of record, whose pairs it holds.
+// addLocked creates an entry for record and adds a reference to each of its pairs.
 func (t *Table) addLocked(record []byte) uint32 {
 	eachPair(record, t.pairs.addRef)
 	at := uint32(len(t.slab))
@@ -158,7 +157,7 @@ func (t *Table) recordAt(i uint32) []byte {
 // hashOf returns the hash of the record of entry i.
 func (t *Table) hashOf(i uint32) uint64 { return maphash.Bytes(t.pairs.seed, t.recordAt(i)) }
 
-// Release gives up one hold on series n. It reports whether that was the last.
+// Release removes one reference to series n and reports whether it was the last.
 func (t *Table) Release(n int) (gone bool) { return t.ReleaseSeries(n, false) }
 
 // ReleaseSeries is like Release. A series that has moved to another node does not count as churn.
@@ -237,15 +236,14 @@ func (t *Table) pairsLocked(n, variant int) []byte {
 	return b[head:]
 }
 
-// RLock keeps the table as it is until RUnlock.
+// RLock locks the table for reading.
 func (t *Table) RLock() { t.mu.RLock() }
 
-// RUnlock lets the table change again.
+// RUnlock undoes RLock.
 func (t *Table) RUnlock() { t.mu.RUnlock() }
 
-// LineLocked returns series n as it is at a variant, or false if the series is
-// unknown or dropped there. The table is locked for reading, and so it stays
-// while the line is used.
+// LineLocked returns a variant of series n, or false if the series is unknown or dropped in that
+// variant. The caller must hold the table's read lock for as long as it uses the Line.
 func (t *Table) LineLocked(n, variant int) (Line, bool) {
 	pairs := t.pairsLocked(n, variant)
 	if len(pairs) == 0 {
@@ -259,10 +257,10 @@ func (t *Table) makeLine(n, variant int, pairs []byte) Line {
 	return Line{table: t, pairs: pairs, family: t.findFamily(n), number: uint32(n), variant: variant}
 }
 
-// labelHashKey is the number of l in witnesses.
+// labelHashKey returns the key of l in labelHashes.
 func (l Line) labelHashKey() int { return int(l.number)*l.table.variants + l.variant }
 
-// storeLabelHashesLocked remembers a hash of what a series was resolved with.
+// storeLabelHashesLocked stores a hash of each variant's labels as they were passed to Resolve.
 func (t *Table) storeLabelHashesLocked(n uint32, variants []telemetry.Labels) {
 	for i, lset := range variants {
 		var h maphash.Hash
@@ -286,11 +284,11 @@ func hashLabel[S string | []byte](h *maphash.Hash, name, value S) {
 	}
 }
 
-// Torn reports whether a series was found that does not have the labels that
-// Resolve was given.
+// Torn reports whether the table is corrupt: an audit found a series whose labels differ from the
+// labels passed to Resolve.
 func (t *Table) Torn() bool { return t.corrupt.Load() }
 
-// LabelsLocked returns the labels of a line. The table is locked for reading.
+// LabelsLocked returns the labels of l. The caller must hold the table's read lock.
 func (l Line) LabelsLocked() telemetry.Labels {
 	b := labels.NewScratchBuilder(16)
 	for list := l.pairs; len(list) > 0; {
@@ -303,7 +301,7 @@ func (l Line) LabelsLocked() telemetry.Labels {
 	return b.Labels()
 }
 
-// Families returns the metadata of the series, one for each family, by name.
+// Families returns the metadata of the series, one entry per family, sorted by name.
 func (t *Table) Families() []telemetry.Metadata {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

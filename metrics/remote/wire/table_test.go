@@ -24,9 +24,9 @@ func textOf(t *Table, n, variant int) string {
 	return b.Labels().String()
 }
 
-// The table against a map, under random resolves and releases: equal labels
-// share one number while they are held, and every number reads back as what it
-// was given for, however often slots were used again and slabs compacted.
+// The table is compared with a map under random resolves and releases. Equal labels share one
+// number while they are held, and every number reads back as its labels despite slot reuse and
+// compaction.
 func TestTableAgreesWithAMap(t *testing.T) {
 	type modelEntry struct {
 		text  string
@@ -45,7 +45,7 @@ func TestTableAgreesWithAMap(t *testing.T) {
 				held = held[:len(held)-1]
 				gone := tab.Release(n)
 				if byNumber[n].holds--; gone != (byNumber[n].holds == 0) {
-					t.Fatalf("seed %d: release says %v with %d holds left", seed, gone, byNumber[n].holds)
+					t.Fatalf("seed %d: Release returned %v with %d references left", seed, gone, byNumber[n].holds)
 				}
 				if gone {
 					delete(byText, byNumber[n].text)
@@ -82,7 +82,7 @@ func TestTableAgreesWithAMap(t *testing.T) {
 			tab.Release(n)
 		}
 		if len(tab.families.listSorted()) != 0 || tab.Size() != 0 || tab.pairs.index.live != 0 {
-			t.Errorf("seed %d: something is left: %d series, %d pairs", seed, tab.Size(), tab.pairs.index.live)
+			t.Errorf("seed %d: the table is not empty: %d series, %d pairs", seed, tab.Size(), tab.pairs.index.live)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestTableRejectsEmptySeries(t *testing.T) {
 	f(true, labels.EmptyLabels(), labels.FromStrings("a", "1"))
 }
 
-// Metadata that changes is that of the series from then on; the number stays.
+// New metadata replaces the old, and the series keeps its number.
 func TestMetadataFollowsTheLastResolve(t *testing.T) {
 	tab := NewTable(1)
 	lset := []telemetry.Labels{labels.FromStrings("a", "1")}
@@ -115,8 +115,7 @@ func TestMetadataFollowsTheLastResolve(t *testing.T) {
 	}
 }
 
-// targetLabels returns the labels of series n of a target, ten of them, as an
-// exporter and a scrape make them.
+// targetLabels returns ten realistic labels for series n of target i.
 func targetLabels(i, n int) labels.Labels {
 	return labels.FromStrings(
 		"__name__", fmt.Sprint("node_some_metric_name_", n/10), "cluster", "production", "env", "prod",

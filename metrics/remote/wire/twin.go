@@ -10,18 +10,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A shadowEncoder is what one piece of a block should say: its series as 1.0 spells
-// them, or as 2.0 would if it had strings in the place of references:
+// A shadowEncoder builds the expected content of one piece of a block. It encodes series as in 1.0,
+// or as in 2.0 with inline strings instead of references:
 //
 //	1.0, 0x0A:  | Label … | Sample, Histogram or Exemplar |
 //	2.0, 0x2A:  | Label … | Sample or Histogram | Exemplar … | Metadata, with help and unit as strings |
 //
-// Here nothing is remembered and nothing is moved in bulk.
+// It uses no caches and no bulk copies.
 type shadowEncoder struct {
 	kind    uint8
 	series  []byte
-	table   *Table // of the last series that is torn
-	omitted Counts // what was left out
+	table   *Table // of the last corrupt series
+	omitted Counts // items of corrupt series
 	value   []byte // memory for a Sample, Histogram or Exemplar
 	fields  []byte // memory for a TimeSeries
 }
@@ -51,14 +51,14 @@ func (w *shadowEncoder) addExemplar(l Line, e exemplar.Exemplar) {
 	w.addSeries(l, field, encodeInlineExemplar(e), Counts{Exemplars: 1})
 }
 
-// encodeInlineExemplar returns an Exemplar with its labels spelled out.
+// encodeInlineExemplar returns an Exemplar message with inline labels.
 func encodeInlineExemplar(e exemplar.Exemplar) (msg []byte) {
 	e.Labels.Range(func(l label) { msg = appendLabel(msg, l.Name, l.Value) })
 	return appendExemplarValue(msg, e)
 }
 
-// addSeries adds a series with one field besides its labels, and exemplars, or leaves
-// it out if the labels are not the ones that it was resolved with.
+// addSeries adds a series with its labels, one value field and exemplars. It omits the series if
+// the labels differ from the labels passed to Resolve.
 func (w *shadowEncoder) addSeries(l Line, field protowire.Number, body []byte, counts Counts, exemplars ...exemplar.Exemplar) {
 	counts.Exemplars += len(exemplars)
 	lset, ok := l.appendVerifiedLabels(w.fields[:0])
@@ -89,8 +89,8 @@ func seriesField(kind uint8) protowire.Number {
 	return 1
 }
 
-// appendVerifiedLabels appends the encoded labels of l, or returns false if the table
-// knows that Resolve was given others.
+// appendVerifiedLabels appends the encoded labels of l. It returns false if a pair number is
+// invalid or the labels do not match their stored hash.
 func (l Line) appendVerifiedLabels(b []byte) (_ []byte, ok bool) {
 	want, known := l.table.labelHashes[l.labelHashKey()]
 	var h maphash.Hash
@@ -132,8 +132,8 @@ func appendInlineMetadata(b []byte, kind uint64, help, unit string) []byte {
 	return protowire.AppendString(b, unit)
 }
 
-// encodeRequest returns the series as they go into the request. 2.0 asks for a look-up
-// of the numbers of symbols.
+// encodeRequest returns the series in wire format. For 2.0 it calls lookup to get the mapping from
+// strings to symbols.
 func (w *shadowEncoder) encodeRequest(lookup func() (ref func(str []byte) uint64)) (out []byte) {
 	if w.kind != KindWrite2 {
 		return w.series
@@ -141,7 +141,7 @@ func (w *shadowEncoder) encodeRequest(lookup func() (ref func(str []byte) uint64
 	ref := lookup()
 	_, list, err := splitRequest(w.series, w.kind)
 	if err != nil {
-		panic("BUG: cut a twin: " + err.Error())
+		panic("BUG: split a shadow encoding: " + err.Error())
 	}
 	var refs, rest []byte
 	for _, s := range list {
