@@ -8,9 +8,9 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 )
 
-// account enters a scrape in the ledger. The samples of a failed scrape are not counted, since
+// recordInLedger enters a scrape in the ledger. The samples of a failed scrape are not counted, since
 // their number is rarely known.
-func (s *settings) account(id *identity, r *walk.Result) {
+func (s *settings) recordInLedger(id *identity, r *walk.Result) {
 	ledger := s.cfg.Flow.Ledger()
 	fail := func(samples int, format string, args ...any) {
 		ledger.AddFailed(accounting.Samples, samples, accounting.Failure{Error: fmt.Sprintf(format, args...), Example: id.Shown})

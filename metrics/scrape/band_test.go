@@ -18,21 +18,21 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A band is a cluster of pools over one farm, with Views made by hand.
-type band struct {
-	*farm
+// A testCluster is a cluster of pools over one farm, with Views made by hand.
+type testCluster struct {
+	*fakeTargets
 	t       *testing.T
 	hosts   []string
-	players map[string]*player // those that live
-	all     []*player
+	nodes   map[string]*poolNode // those that live
+	all     []*poolNode
 	members map[string]owner.Member
 	dead    map[string]bool // those that crashed, once that is known
 
-	filter func(from, to string, note []byte) []byte // changes messages in transit; called with mu; nil: none
+	filter func(from, to string, payload []byte) []byte // changes messages in transit; called with mu; nil: none
 }
 
-// A player is one node's pool.
-type player struct {
+// A poolNode is one node's pool.
+type poolNode struct {
 	name     string
 	pool     *Pool
 	sink     *recorder
@@ -43,167 +43,167 @@ type player struct {
 }
 
 const (
-	noteTime = 30 * time.Millisecond
-	lead     = 5 * time.Second
+	messageDelay = 30 * time.Millisecond
+	leadTime     = 5 * time.Second
 )
 
 // advance lets time pass in the bubble.
-func (b *band) advance(d time.Duration) { time.Sleep(d) }
+func (c *testCluster) advance(d time.Duration) { time.Sleep(d) }
 
-// play calls f in a bubble with three settled nodes, a, b and c, and n targets
+// runCluster calls f in a bubble with three settled nodes, a, b and c, and n targets
 // h0:80, h1:80, … with the series x and y.
-func play(t *testing.T, n int, f func(b *band)) {
+func runCluster(t *testing.T, n int, f func(c *testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &band{farm: newFarm(t), t: t, players: map[string]*player{}, members: map[string]owner.Member{}, dead: map[string]bool{}}
+		c := &testCluster{fakeTargets: newFakeTargets(t), t: t, nodes: map[string]*poolNode{}, members: map[string]owner.Member{}, dead: map[string]bool{}}
 		for i := range n {
-			b.hosts = append(b.hosts, fmt.Sprintf("h%d:80", i))
-			b.text(b.hosts[i], "x 1\ny 2\n")
+			c.hosts = append(c.hosts, fmt.Sprintf("h%d:80", i))
+			c.serveText(c.hosts[i], "x 1\ny 2\n")
 		}
 		for _, name := range []string{"a", "b", "c"} {
-			b.members[name] = owner.Member{Name: name}
-			b.start(name)
+			c.members[name] = owner.Member{Name: name}
+			c.startNode(name)
 		}
-		b.agree()
+		c.publishView()
 		time.Sleep(25 * time.Second)
-		f(b)
-		for _, p := range b.all {
+		f(c)
+		for _, p := range c.all {
 			p.stop()
 			<-p.done
 			for _, fault := range p.sink.faults {
 				t.Error(fault)
 			}
-			if held := p.sink.held(); len(held) > 0 {
+			if held := p.sink.heldSeries(); len(held) > 0 {
 				t.Errorf("%s still holds %v", p.name, held)
 			}
 		}
 	})
 }
 
-// start runs a pool with all targets. It sees the members of the moment.
-func (b *band) start(name string) { b.startWith(name, b.hosts) }
+// startNode runs a pool with all targets. It sees the members of the moment.
+func (c *testCluster) startNode(name string) { c.startWith(name, c.hosts) }
 
 // startWith runs a pool that lists only the given hosts.
-func (b *band) startWith(name string, hosts []string) {
-	p := &player{
+func (c *testCluster) startWith(name string, hosts []string) {
+	p := &poolNode{
 		name: name, sink: newRecorder(), registry: prometheus.NewRegistry(),
-		view: cell.New(b.now()), done: make(chan struct{}),
+		view: cell.New(c.currentView()), done: make(chan struct{}),
 	}
-	cfg := plain()
-	cfg.Self, cfg.View, cfg.Dial, cfg.Registry = name, p.view, b.dial, p.registry
-	cfg.SendMessage = func(node string, note []byte) {
+	cfg := defaultConfig()
+	cfg.Self, cfg.View, cfg.Dial, cfg.Registry = name, p.view, c.dial, p.registry
+	cfg.SendMessage = func(node string, payload []byte) {
 		go func() {
-			time.Sleep(noteTime)
-			if to := b.player(node); to != nil {
-				to.pool.ReceiveMessage(name, b.applyFilter(name, node, note))
+			time.Sleep(messageDelay)
+			if to := c.node(node); to != nil {
+				to.pool.ReceiveMessage(name, c.applyFilter(name, node, payload))
 			}
 		}()
 	}
 	cfg.Reaches = func(node string) bool {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return !b.dead[node]
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return !c.dead[node]
 	}
 	var err error
 	if p.pool, err = New(cfg); err != nil {
-		b.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	p.pool.SetSink(p.sink)
-	p.pool.SetTargets(targets(hosts...))
-	ctx, cancel := context.WithCancel(b.t.Context())
+	p.pool.SetTargets(makeTargets(hosts...))
+	ctx, cancel := context.WithCancel(c.t.Context())
 	p.stop = cancel
 	go func() { defer close(p.done); _ = p.pool.Run(ctx) }()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.players[name] = p
-	b.all = append(b.all, p)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes[name] = p
+	c.all = append(c.all, p)
 }
 
 // applyFilter returns a message as its receiver gets it.
-func (b *band) applyFilter(from, to string, note []byte) []byte {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.filter == nil {
-		return note
+func (c *testCluster) applyFilter(from, to string, payload []byte) []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.filter == nil {
+		return payload
 	}
-	return b.filter(from, to, note)
+	return c.filter(from, to, payload)
 }
 
-func (b *band) player(name string) *player {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.players[name]
+func (c *testCluster) node(name string) *poolNode {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nodes[name]
 }
 
-// now is the View that the members make.
-func (b *band) now() owner.View {
-	return owner.NewView(slices.Collect(maps.Values(b.members))...)
+// currentView is the View that the members make.
+func (c *testCluster) currentView() owner.View {
+	return owner.NewView(slices.Collect(maps.Values(c.members))...)
 }
 
-// agree shows the members to the named nodes, or to all.
-func (b *band) agree(names ...string) {
-	for name, p := range b.players {
+// publishView shows the members to the named nodes, or to all.
+func (c *testCluster) publishView(names ...string) {
+	for name, p := range c.nodes {
 		if len(names) == 0 || slices.Contains(names, name) {
-			p.view.Set(b.now())
+			p.view.Set(c.currentView())
 		}
 	}
 }
 
 // join adds a node a lead ahead, and lets the lead pass.
-func (b *band) join(name string) time.Time {
-	from := time.Now().Round(0).Add(lead)
-	b.members[name] = owner.Member{Name: name, From: from}
-	b.start(name)
-	b.agree()
-	time.Sleep(lead)
+func (c *testCluster) join(name string) time.Time {
+	from := time.Now().Round(0).Add(leadTime)
+	c.members[name] = owner.Member{Name: name, From: from}
+	c.startNode(name)
+	c.publishView()
+	time.Sleep(leadTime)
 	return from
 }
 
 // leave removes a node a lead ahead, and stops it when its last slot was served.
-func (b *band) leave(name string) time.Time {
-	m := b.members[name]
-	m.Until = time.Now().Round(0).Add(lead)
-	b.members[name] = m
-	b.agree()
-	time.Sleep(lead)
-	b.kill(name)
+func (c *testCluster) leave(name string) time.Time {
+	m := c.members[name]
+	m.Until = time.Now().Round(0).Add(leadTime)
+	c.members[name] = m
+	c.publishView()
+	time.Sleep(leadTime)
+	c.kill(name)
 	return m.Until
 }
 
 // kill ends a node. Nobody is told.
-func (b *band) kill(name string) {
-	p := b.player(name)
-	b.mu.Lock()
-	delete(b.players, name)
-	b.mu.Unlock()
+func (c *testCluster) kill(name string) {
+	p := c.node(name)
+	c.mu.Lock()
+	delete(c.nodes, name)
+	c.mu.Unlock()
 	p.stop()
 	<-p.done
 }
 
 // crash kills a node, which the others find out after a while.
-func (b *band) crash(name string, after time.Duration) {
+func (c *testCluster) crash(name string, after time.Duration) {
 	died := time.Now().Round(0)
-	b.kill(name)
+	c.kill(name)
 	time.Sleep(after)
-	b.mu.Lock()
-	b.dead[name] = true
-	b.mu.Unlock()
-	m := b.members[name]
+	c.mu.Lock()
+	c.dead[name] = true
+	c.mu.Unlock()
+	m := c.members[name]
 	m.Until = died
-	b.members[name] = m
-	b.agree()
+	c.members[name] = m
+	c.publishView()
 }
 
-// owner returns who has the next slot of a host.
-func (b *band) owner(host string) string {
-	key := owner.TargetKey(targets(host)[0])
-	m, _ := b.now().Owner(key, owner.NextSlot(key, 10*time.Second, time.Now().Round(0)))
+// nextOwner returns who has the next slot of a host.
+func (c *testCluster) nextOwner(host string) string {
+	key := owner.TargetKey(makeTargets(host)[0])
+	m, _ := c.currentView().Owner(key, owner.NextSlot(key, 10*time.Second, time.Now().Round(0)))
 	return m.Name
 }
 
-// down makes a host refuse.
-func (b *band) down(host string) {
-	b.serve(host, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
+// failHost makes a host refuse.
+func (c *testCluster) failHost(host string) {
+	c.serve(host, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
 }
 
 // A point is a sample as it arrived.
@@ -216,10 +216,10 @@ type point struct {
 func (p point) String() string { return fmt.Sprintf("%s at %d by %s", p.value, p.ms, p.node) }
 
 // points returns what arrived of a series of a host, in the order of time.
-func (b *band) points(host, series string) []point {
+func (c *testCluster) points(host, series string) []point {
 	var list []point
 	prefix := fmt.Sprintf("{__name__=%q, instance=%q, ", series, host)
-	for _, p := range b.all {
+	for _, p := range c.all {
 		p.sink.mu.Lock()
 		for _, rec := range p.sink.batches {
 			for _, l := range rec.lines {
@@ -232,53 +232,53 @@ func (b *band) points(host, series string) []point {
 		}
 		p.sink.mu.Unlock()
 	}
-	slices.SortStableFunc(list, func(a, b point) int { return int(a.ms - b.ms) })
+	slices.SortStableFunc(list, func(a, c point) int { return int(a.ms - c.ms) })
 	return list
 }
 
 // markers returns the markers of a series of a host.
-func (b *band) markers(host, series string) []point {
-	return slices.DeleteFunc(b.points(host, series), func(p point) bool { return p.value != "stale" })
+func (c *testCluster) markers(host, series string) []point {
+	return slices.DeleteFunc(c.points(host, series), func(p point) bool { return p.value != "stale" })
 }
 
 // expectEverySlotOnce requires a sample of up for each slot of each host
 // between two times, and no marker.
-func (b *band) expectEverySlotOnce(from, to time.Time) {
-	b.t.Helper()
-	for _, host := range b.hosts {
-		key := owner.TargetKey(targets(host)[0])
+func (c *testCluster) expectEverySlotOnce(from, to time.Time) {
+	c.t.Helper()
+	for _, host := range c.hosts {
+		key := owner.TargetKey(makeTargets(host)[0])
 		got := map[int64]int{}
-		for _, p := range b.points(host, "up") {
+		for _, p := range c.points(host, "up") {
 			got[p.ms]++
 		}
 		for s := owner.NextSlot(key, 10*time.Second, from); s.Before(to); s = s.Add(10 * time.Second) {
 			if n := got[s.UnixMilli()]; n != 1 {
-				b.t.Errorf("%s: slot %s served %d times", host, s, n)
+				c.t.Errorf("%s: slot %s served %d times", host, s, n)
 			}
 		}
 	}
-	b.expectNoMarkers()
+	c.expectNoMarkers()
 }
 
-func (b *band) expectNoMarkers() {
-	b.t.Helper()
-	for _, host := range b.hosts {
+func (c *testCluster) expectNoMarkers() {
+	c.t.Helper()
+	for _, host := range c.hosts {
 		for _, series := range []string{"x", "y", "up"} {
-			if m := b.markers(host, series); len(m) > 0 {
-				b.t.Errorf("%s: %s is marked: %v", host, series, m)
+			if m := c.markers(host, series); len(m) > 0 {
+				c.t.Errorf("%s: %s is marked: %v", host, series, m)
 			}
 		}
 	}
 }
 
-// metric returns the sum of a metric over all nodes that there were.
-func (b *band) metric(name string) float64 {
-	b.t.Helper()
+// sumMetric returns the sum of a metric over all nodes that there were.
+func (c *testCluster) sumMetric(name string) float64 {
+	c.t.Helper()
 	sum := 0.0
-	for _, p := range b.all {
+	for _, p := range c.all {
 		families, err := p.registry.Gather()
 		if err != nil {
-			b.t.Fatal(err)
+			c.t.Fatal(err)
 		}
 		for _, f := range families {
 			if f.GetName() == name {

@@ -49,8 +49,8 @@ func processTime() time.Duration {
 // all in one tick.
 func BenchmarkPool(b *testing.B) {
 	const n = 10
-	f := &farm{hosts: map[string]http.Handler{}}
-	cfg := plain()
+	f := &fakeTargets{hosts: map[string]http.Handler{}}
+	cfg := defaultConfig()
 	cfg.Dial = f.dial
 	cfg.Compression = false
 	p, err := New(cfg)
@@ -62,11 +62,11 @@ func BenchmarkPool(b *testing.B) {
 	body := string(textPage(1000))
 	for i := range n {
 		addrs = append(addrs, fmt.Sprintf("t%d:80", i))
-		f.text(addrs[i], body)
+		f.serveText(addrs[i], body)
 	}
-	p.SetTargets(targets(addrs...))
+	p.SetTargets(makeTargets(addrs...))
 	var due []schedule.Due
-	for _, t := range targets(addrs...) {
+	for _, t := range makeTargets(addrs...) {
 		due = append(due, schedule.Due{Key: owner.TargetKey(t)})
 	}
 	b.ReportAllocs()

@@ -19,8 +19,8 @@ type census struct {
 	isPartial bool // some come from shared discovery
 }
 
-// countLocked takes the census anew. It needs mu.
-func (p *Pool) countLocked(now time.Time) {
+// updateCensusLocked takes the census anew. It needs mu.
+func (p *Pool) updateCensusLocked(now time.Time) {
 	c := census{changed: p.census.changed}
 	for _, e := range p.list.entries {
 		if e.isLocal {

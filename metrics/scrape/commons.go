@@ -23,14 +23,14 @@ import (
 // walks, as many as there are processors, room for large bodies, and the notes
 // to other nodes. Any number of goroutines may use it.
 type Commons struct {
-	name    string // label scrape_job of metrics; empty: each pool has its own
-	metrics *metrics
-	walks   chan *walk.Walk
-	seed    maphash.Seed // of all walks
-	depot   *fetch.Depot
-	room    int64      // bytes of a body without a limit
-	ends    sync.Mutex // held while the series of a target end; taken before a target's mu
-	deleted deletedTargets
+	name             string // label scrape_job of metrics; empty: each pool has its own
+	metrics          *metrics
+	walks            chan *walk.Walk
+	seed             maphash.Seed // of all walks
+	depot            *fetch.Depot
+	defaultBodyLimit int64      // bytes of a body without a limit
+	staleMu          sync.Mutex // held while the series of a target end; taken before a target's mu
+	deleted          deletedTargets
 
 	mu     sync.Mutex
 	pools  map[*Pool]struct{} // that have not ended
@@ -44,13 +44,13 @@ type Commons struct {
 func NewCommons(r prometheus.Registerer, name string) (*Commons, error) {
 	c := &Commons{
 		name: name, depot: fetch.NewDepot(), pools: map[*Pool]struct{}{},
-		walks: make(chan *walk.Walk, runtime.GOMAXPROCS(0)), room: bodyRoom(), seed: maphash.MakeSeed(),
+		walks: make(chan *walk.Walk, runtime.GOMAXPROCS(0)), defaultBodyLimit: defaultBodyLimit(), seed: maphash.MakeSeed(),
 	}
 	for range cap(c.walks) {
 		c.walks <- walk.New(c.seed)
 	}
 	var err error
-	if c.metrics, err = newMetrics(r, c.sum((*Pool).owned), c.sum((*Pool).shared), c.sum((*Pool).leftOutCount)); err != nil {
+	if c.metrics, err = newMetrics(r, c.sumOverPools((*Pool).countOwned), c.sumOverPools((*Pool).sharedSlotRate), c.sumOverPools((*Pool).countInvalid)); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
 	return c, nil
@@ -71,19 +71,19 @@ func (c *Commons) Slots() (served, missed int64) {
 // SetSender sets the function that sends messages to other nodes, in place of the
 // Config.SendMessage of the first pool. A Commons needs it to respond to queries while it
 // has no pool. SetSender must be called before the first pool is made.
-func (c *Commons) SetSender(tell func(node string, note []byte)) {
+func (c *Commons) SetSender(send func(node string, payload []byte)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.outbox = post.New(tell)
+	c.outbox = post.New(send)
 }
 
-func (c *Commons) add(p *Pool) {
+func (c *Commons) addPool(p *Pool) {
 	c.metrics.pools.Inc()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pools[p] = struct{}{}
 	if c.loop == nil {
-		c.loop = fetch.New(c.depot, dialer(&p.set.cfg), c.commitSoon)
+		c.loop = fetch.New(c.depot, chooseDialer(&p.set.cfg), c.commitSoon)
 	}
 	if c.outbox == nil {
 		c.outbox = post.New(p.set.cfg.SendMessage)
@@ -91,7 +91,7 @@ func (c *Commons) add(p *Pool) {
 	p.loop, p.outbox = c.loop, c.outbox
 }
 
-func (c *Commons) remove(p *Pool) {
+func (c *Commons) removePool(p *Pool) {
 	c.mu.Lock()
 	delete(c.pools, p)
 	var loop *fetch.Loop
@@ -107,7 +107,7 @@ func (c *Commons) remove(p *Pool) {
 // commitSoon has what was scraped in one go committed in one go.
 func (c *Commons) commitSoon() {
 	var last telemetry.Sink
-	for _, p := range c.list() {
+	for _, p := range c.listPools() {
 		p.mu.Lock()
 		sink := p.sink
 		p.mu.Unlock()
@@ -118,17 +118,17 @@ func (c *Commons) commitSoon() {
 	}
 }
 
-// list returns the pools that have not ended.
-func (c *Commons) list() []*Pool {
+// listPools returns the pools that have not ended.
+func (c *Commons) listPools() []*Pool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Keys(c.pools))
 }
 
-// sum returns a function that adds up a number of each pool.
-func (c *Commons) sum(of func(*Pool) float64) func() float64 {
+// sumOverPools returns a function that adds up a number of each pool.
+func (c *Commons) sumOverPools(of func(*Pool) float64) func() float64 {
 	return func() (n float64) {
-		for _, p := range c.list() {
+		for _, p := range c.listPools() {
 			n += of(p)
 		}
 		return n
@@ -137,25 +137,25 @@ func (c *Commons) sum(of func(*Pool) float64) func() float64 {
 
 // ReceiveMessage takes a note from another node about targets of any of the pools: see
 // Pool.ReceiveMessage.
-func (c *Commons) ReceiveMessage(log *slog.Logger, from string, note []byte) {
-	words := post.Decode(log, from, note)
-	scheduled := handover.FindScheduled(words)
-	for _, p := range c.list() {
+func (c *Commons) ReceiveMessage(log *slog.Logger, from string, payload []byte) {
+	messages := post.Decode(log, from, payload)
+	scheduled := handover.FindScheduled(messages)
+	for _, p := range c.listPools() {
 		p.clock.Align(scheduled)
-		p.receive(from, words)
+		p.handleMessages(from, messages)
 	}
-	c.answerQueries(from, words)
+	c.answerQueries(from, messages)
 }
 
-// twins returns the targets of other pools than p that have the labels of t,
+// findTwins returns the targets of other pools than p that have the labels of t,
 // lset, and are not gone.
-func (c *Commons) twins(p *Pool, t *target, lset telemetry.Labels) (list []*target) {
-	for _, other := range c.list() {
+func (c *Commons) findTwins(p *Pool, t *target, lset telemetry.Labels) (list []*target) {
+	for _, other := range c.listPools() {
 		if other == p {
 			continue
 		}
 		other.mu.Lock()
-		list = append(list, other.twinsLocked(t, lset)...)
+		list = append(list, other.findTwinsLocked(t, lset)...)
 		other.mu.Unlock()
 	}
 	return list

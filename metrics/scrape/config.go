@@ -81,14 +81,14 @@ type Config struct {
 
 	// SendMessage sends a note to the pool of the same name on another node, which
 	// gets it by ReceiveMessage, or not. It returns at once. Nil: there is nobody.
-	SendMessage func(node string, note []byte)
+	SendMessage func(node string, payload []byte)
 
 	// Reaches reports whether notes to a node may arrive: it lives and knows
 	// what they mean. Nil: none may.
 	Reaches func(node string) bool
 
 	// Deprecated: Use SendMessage.
-	Tell func(node string, note []byte)
+	Tell func(node string, payload []byte)
 }
 
 // Validate reports everything that is wrong with c, joined. It changes nothing.
@@ -105,11 +105,11 @@ func (c *Config) Validate() error {
 		fail("scrape timeout %s is greater than the scrape interval %s", c.Timeout, c.Interval)
 	}
 	for _, p := range c.Protocols {
-		if p.media() == "" {
+		if p.contentType() == "" {
 			fail("unknown scrape protocol %q", p)
 		}
 	}
-	if c.Fallback != "" && c.Fallback.media() == "" {
+	if c.Fallback != "" && c.Fallback.contentType() == "" {
 		fail("unknown fallback protocol %q", c.Fallback)
 	}
 	if c.ValidationScheme == model.UnsetValidation {

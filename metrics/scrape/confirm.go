@@ -60,7 +60,7 @@ func (m *pendingMove) dropExpired(view owner.View, slot time.Time) bool {
 
 // checkMoveLocked advances the pending move of t by a slot that this node does not
 // scrape. heir is the owner of the slot, or "" if this node owns it. It needs mu.
-func (p *Pool) checkMoveLocked(t *target, slot time.Time, heir string) {
+func (p *Pool) checkMoveLocked(t *target, slot time.Time, newOwner string) {
 	m := t.move
 	if !slot.After(m.checked) {
 		return
@@ -77,8 +77,8 @@ func (p *Pool) checkMoveLocked(t *target, slot time.Time, heir string) {
 		return
 	}
 	m.checked = slot
-	if heir != "" && m.findQuery(heir) < 0 {
-		m.open = append(m.open, openQuery{node: heir})
+	if newOwner != "" && m.findQuery(newOwner) < 0 {
+		m.open = append(m.open, openQuery{node: newOwner})
 	}
 	for i := range m.open {
 		m.open[i].sent++
@@ -115,20 +115,20 @@ func (t *target) receiveUnserved(from string, first time.Time) {
 }
 
 // receiveResultLocked handles the result of a slot that another node owned. It needs mu.
-func (p *Pool) receiveResultLocked(t *target, from string, w handover.Message) {
+func (p *Pool) receiveResultLocked(t *target, from string, msg handover.Message) {
 	m := t.move
-	if w.Kind == handover.Failed && (t.confirmed || m != nil && m.findQuery(from) > 0) {
+	if msg.Kind == handover.Failed && (t.confirmed || m != nil && m.findQuery(from) > 0) {
 		return // an earlier owner has or may have scraped the target, and then marks the series
 	}
-	if s := t.custody.Answered(w.Slot, w.Kind); s.Do != handover.Nothing {
+	if s := t.custody.Answered(msg.Slot, msg.Kind); s.Do != handover.Nothing {
 		p.driver.Apply(t, s)
 		return
 	}
-	if m == nil || w.Slot.UnixMilli() < m.first.UnixMilli() {
+	if m == nil || msg.Slot.UnixMilli() < m.first.UnixMilli() {
 		return
 	}
 	if _, overdue := p.overdue[t]; overdue {
-		p.releaseLocked(t, w.Slot)
+		p.releaseLocked(t, msg.Slot)
 		return
 	}
 	t.confirmed = true
@@ -161,7 +161,7 @@ func (p *Pool) checkOverdue() {
 	defer p.wg.Supervisor().Recover()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.deaf {
+	if p.closing {
 		return
 	}
 	p.recheckAt = time.Time{}
@@ -169,7 +169,7 @@ func (p *Pool) checkOverdue() {
 		view, now := p.set.cfg.View.Load(), time.Now().Round(0)
 		for t := range p.overdue {
 			slot := owner.Slot(t.id.key, t.id.Interval, now)
-			switch m, ok := t.id.owner(view, slot); {
+			switch m, ok := t.id.findOwner(view, slot); {
 			case ok && m.Name == p.set.cfg.Self && !m.Peer: // the clock reports this slot
 			case p.driver.Reachable(m.Name) == "":
 				p.releaseLocked(t, slot)
@@ -183,25 +183,25 @@ func (p *Pool) checkOverdue() {
 	})
 }
 
-// loseLocked handles a slot of t that belongs to another node. It needs mu.
-func (p *Pool) loseLocked(t *target, l schedule.Lost) {
+// handleLostSlotLocked handles a slot of t that belongs to another node. It needs mu.
+func (p *Pool) handleLostSlotLocked(t *target, l schedule.Lost) {
 	if l.Slots == 1 && l.Owner != "" && !t.isGone() {
 		p.set.metrics.moved.Inc()
 	}
-	heir := p.driver.Reachable(l.Owner)
+	newOwner := p.driver.Reachable(l.Owner)
 	switch {
 	case t.move == nil:
 		served := t.custody.Ours()
-		p.driver.Release(t, l.Slot, heir, l.Slots == schedule.MaxLost)
-		if !served || heir == "" {
+		p.driver.Release(t, l.Slot, newOwner, l.Slots == schedule.MaxLost)
+		if !served || newOwner == "" {
 			return
 		}
 		t.move = &pendingMove{first: l.Slot}
-	case heir == "":
+	case newOwner == "":
 		p.releaseLocked(t, l.Slot)
 		return
 	}
-	p.checkMoveLocked(t, l.Slot, heir)
+	p.checkMoveLocked(t, l.Slot, newOwner)
 	if t.move != nil && l.Slots == schedule.MaxLost {
 		p.addOverdueLocked(t)
 	}

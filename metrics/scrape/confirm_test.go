@@ -16,16 +16,16 @@ import (
 
 // dropMessages drops the messages for which drop returns true. drop is called once
 // per packet and target, with the messages about that target.
-func (b *band) dropMessages(drop func(from, to string, words []handover.Message) bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.filter = func(from, to string, note []byte) []byte {
-		words, err := handover.Decode(note)
+func (c *testCluster) dropMessages(drop func(from, to string, messages []handover.Message) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.filter = func(from, to string, payload []byte) []byte {
+		messages, err := handover.Decode(payload)
 		if err != nil {
-			b.t.Error(err)
+			c.t.Error(err)
 		}
 		byKey := map[owner.Key][]handover.Message{}
-		for _, w := range words {
+		for _, w := range messages {
 			byKey[w.Key] = append(byKey[w.Key], w)
 		}
 		maps.DeleteFunc(byKey, func(_ owner.Key, list []handover.Message) bool { return drop(from, to, list) })
@@ -34,58 +34,58 @@ func (b *band) dropMessages(drop func(from, to string, words []handover.Message)
 }
 
 // dropFirstPacket drops the first packet about each target that a node sends.
-func (b *band) dropFirstPacket(node string) {
+func (c *testCluster) dropFirstPacket(node string) {
 	seen := map[owner.Key]bool{}
-	b.dropMessages(func(from, _ string, words []handover.Message) bool {
-		if from != node || seen[words[0].Key] {
+	c.dropMessages(func(from, _ string, messages []handover.Message) bool {
+		if from != node || seen[messages[0].Key] {
 			return false
 		}
-		seen[words[0].Key] = true
+		seen[messages[0].Key] = true
 		return true
 	})
 }
 
 // joinWith adds a node that lists only the given hosts, and lets the lead pass.
-func (b *band) joinWith(name string, hosts ...string) {
-	b.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(lead)}
-	b.startWith(name, hosts)
-	b.agree()
-	b.advance(lead)
-	if !slices.ContainsFunc(b.hosts, func(h string) bool { return b.owner(h) == name }) {
-		b.t.Errorf("no target moves to %s", name)
+func (c *testCluster) joinWith(name string, hosts ...string) {
+	c.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(leadTime)}
+	c.startWith(name, hosts)
+	c.publishView()
+	c.advance(leadTime)
+	if !slices.ContainsFunc(c.hosts, func(h string) bool { return c.nextOwner(h) == name }) {
+		c.t.Errorf("no target moves to %s", name)
 	}
 }
 
 // withdraw ends the membership of a node a lead ahead. Its pool keeps running.
-func (b *band) withdraw(name string) {
-	m := b.members[name]
-	m.Until = time.Now().Round(0).Add(lead)
-	b.members[name] = m
-	b.agree()
+func (c *testCluster) withdraw(name string) {
+	m := c.members[name]
+	m.Until = time.Now().Round(0).Add(leadTime)
+	c.members[name] = m
+	c.publishView()
 }
 
 // setTargets replaces the targets of the named nodes.
-func (b *band) setTargets(hosts []string, names ...string) {
+func (c *testCluster) setTargets(hosts []string, names ...string) {
 	for _, name := range names {
-		b.player(name).pool.SetTargets(targets(hosts...))
+		c.node(name).pool.SetTargets(makeTargets(hosts...))
 	}
 }
 
 // expectMarkedOnce requires every series to end with its only marker, and every
 // pool to be empty.
-func (b *band) expectMarkedOnce() {
-	b.t.Helper()
-	for _, h := range b.hosts {
+func (c *testCluster) expectMarkedOnce() {
+	c.t.Helper()
+	for _, h := range c.hosts {
 		for _, series := range []string{"x", "up"} {
-			points, m := b.points(h, series), b.markers(h, series)
+			points, m := c.points(h, series), c.markers(h, series)
 			if len(m) != 1 || points[len(points)-1] != m[0] || points[len(points)-2].ms == m[0].ms {
-				b.t.Errorf("%s: %s has the markers %v and ends with %v", h, series, m, points[max(len(points)-3, 0):])
+				c.t.Errorf("%s: %s has the markers %v and ends with %v", h, series, m, points[max(len(points)-3, 0):])
 			}
 		}
 	}
-	for name, p := range b.players {
-		if held := p.sink.held(); len(held) > 0 || !p.pool.Idle() {
-			b.t.Errorf("%s holds %d series; idle: %t", name, len(held), p.pool.Idle())
+	for name, p := range c.nodes {
+		if held := p.sink.heldSeries(); len(held) > 0 || !p.pool.Idle() {
+			c.t.Errorf("%s holds %d series; idle: %t", name, len(held), p.pool.Idle())
 		}
 	}
 }
@@ -95,13 +95,13 @@ func (b *band) expectMarkedOnce() {
 func TestTargetUnknownToNewOwnerIsMarkedByOldOwner(t *testing.T) {
 	for _, delay := range []time.Duration{0, 4 * time.Second, 15 * time.Second, 35 * time.Second, 5 * time.Minute} {
 		t.Run(delay.String(), func(t *testing.T) {
-			play(t, 24, func(b *band) {
-				b.joinWith("d")
-				b.advance(delay)
-				b.expectNoMarkers()
-				b.setTargets(nil, "a", "b", "c")
-				b.advance(2*interval + time.Second)
-				b.expectMarkedOnce()
+			runCluster(t, 24, func(c *testCluster) {
+				c.joinWith("d")
+				c.advance(delay)
+				c.expectNoMarkers()
+				c.setTargets(nil, "a", "b", "c")
+				c.advance(2*interval + time.Second)
+				c.expectMarkedOnce()
 			})
 		})
 	}
@@ -111,22 +111,22 @@ func TestTargetUnknownToNewOwnerIsMarkedByOldOwner(t *testing.T) {
 // without markers, and leave the later removal to the new owner.
 func TestTargetDiscoveredLateIsMarkedByNewOwner(t *testing.T) {
 	for _, delay := range []time.Duration{4 * time.Second, time.Minute} {
-		play(t, 24, func(b *band) {
-			b.joinWith("d")
-			b.advance(delay)
-			b.setTargets(b.hosts, "d")
-			b.advance(3 * interval)
-			b.expectNoMarkers()
+		runCluster(t, 24, func(c *testCluster) {
+			c.joinWith("d")
+			c.advance(delay)
+			c.setTargets(c.hosts, "d")
+			c.advance(3 * interval)
+			c.expectNoMarkers()
 			held := 0
-			for _, p := range b.players {
-				held += len(p.sink.held())
+			for _, p := range c.nodes {
+				held += len(p.sink.heldSeries())
 			}
 			if held != 24*7 {
 				t.Errorf("%d series are held; want %d", held, 24*7)
 			}
-			b.setTargets(nil, "a", "b", "c", "d")
-			b.advance(3 * interval)
-			b.expectMarkedOnce()
+			c.setTargets(nil, "a", "b", "c", "d")
+			c.advance(3 * interval)
+			c.expectMarkedOnce()
 		})
 	}
 }
@@ -134,20 +134,20 @@ func TestTargetDiscoveredLateIsMarkedByNewOwner(t *testing.T) {
 // The target returns to its old owner from a node that never listed it.
 func TestTargetThatReturnsUnscrapedIsMarkedOnce(t *testing.T) {
 	for _, fails := range []bool{false, true} {
-		play(t, 24, func(b *band) {
-			b.joinWith("d")
-			b.advance(interval)
-			b.withdraw("d")
-			b.advance(lead)
+		runCluster(t, 24, func(c *testCluster) {
+			c.joinWith("d")
+			c.advance(interval)
+			c.withdraw("d")
+			c.advance(leadTime)
 			if fails {
-				for _, h := range b.hosts {
-					b.down(h)
+				for _, h := range c.hosts {
+					c.failHost(h)
 				}
-				b.advance(2 * interval)
+				c.advance(2 * interval)
 			}
-			b.setTargets(nil, "a", "b", "c")
-			b.advance(3 * interval)
-			b.expectMarkedOnce()
+			c.setTargets(nil, "a", "b", "c")
+			c.advance(3 * interval)
+			c.expectMarkedOnce()
 		})
 	}
 }
@@ -156,19 +156,19 @@ func TestTargetThatReturnsUnscrapedIsMarkedOnce(t *testing.T) {
 // next scrape fails. The node in between has either scraped the target or not.
 func TestTargetThatReturnsUnconfirmedAndFailsIsMarkedOnce(t *testing.T) {
 	for _, listed := range []int{0, 24} {
-		play(t, 24, func(b *band) {
-			b.dropFirstPacket("d")
-			b.joinWith("d", b.hosts[:listed]...)
-			b.advance(interval - lead)
-			b.withdraw("d")
-			b.advance(lead)
-			for _, h := range b.hosts {
-				b.down(h)
+		runCluster(t, 24, func(c *testCluster) {
+			c.dropFirstPacket("d")
+			c.joinWith("d", c.hosts[:listed]...)
+			c.advance(interval - leadTime)
+			c.withdraw("d")
+			c.advance(leadTime)
+			for _, h := range c.hosts {
+				c.failHost(h)
 			}
-			b.advance(2 * interval)
-			b.setTargets(nil, "a", "b", "c", "d")
-			b.advance(3 * interval)
-			b.expectMarkedOnce()
+			c.advance(2 * interval)
+			c.setTargets(nil, "a", "b", "c", "d")
+			c.advance(3 * interval)
+			c.expectMarkedOnce()
 		})
 	}
 }
@@ -176,49 +176,49 @@ func TestTargetThatReturnsUnconfirmedAndFailsIsMarkedOnce(t *testing.T) {
 // The target moves twice and fails at its third owner. The second owner marks the
 // series, although its responses to the first owner are lost for a while.
 func TestTargetThatFailsAfterTwoMovesIsMarkedOnce(t *testing.T) {
-	play(t, 60, func(b *band) {
-		restored := time.Now().Add(lead + 2*interval)
-		b.dropMessages(func(from, _ string, _ []handover.Message) bool { return from == "d" && time.Now().Before(restored) })
-		b.joinWith("d", b.hosts...)
-		b.advance(interval - lead)
-		b.withdraw("d")
-		b.joinWith("e", b.hosts...)
-		for _, h := range b.hosts {
-			b.down(h)
+	runCluster(t, 60, func(c *testCluster) {
+		restored := time.Now().Add(leadTime + 2*interval)
+		c.dropMessages(func(from, _ string, _ []handover.Message) bool { return from == "d" && time.Now().Before(restored) })
+		c.joinWith("d", c.hosts...)
+		c.advance(interval - leadTime)
+		c.withdraw("d")
+		c.joinWith("e", c.hosts...)
+		for _, h := range c.hosts {
+			c.failHost(h)
 		}
-		b.advance(3 * interval)
-		b.setTargets(nil, "a", "b", "c", "d", "e")
-		b.advance(3 * interval)
-		b.expectMarkedOnce()
+		c.advance(3 * interval)
+		c.setTargets(nil, "a", "b", "c", "d", "e")
+		c.advance(3 * interval)
+		c.expectMarkedOnce()
 	})
 }
 
 // A node that stops marks the removed targets that their new owner never scraped.
 func TestStoppingNodeMarksUnscrapedTargets(t *testing.T) {
-	play(t, 24, func(b *band) {
-		b.joinWith("d")
-		b.advance(4 * interval)
-		b.setTargets(nil, "a", "b", "c")
-		b.advance(time.Millisecond)
+	runCluster(t, 24, func(c *testCluster) {
+		c.joinWith("d")
+		c.advance(4 * interval)
+		c.setTargets(nil, "a", "b", "c")
+		c.advance(time.Millisecond)
 		for _, name := range []string{"a", "b", "c"} {
-			b.kill(name)
+			c.kill(name)
 		}
-		b.advance(time.Second) // for the messages in transit
-		b.expectMarkedOnce()
+		c.advance(time.Second) // for the messages in transit
+		c.expectMarkedOnce()
 	})
 }
 
 func TestLostResponseNeitherDropsNorDoublesMarkers(t *testing.T) {
 	f := func(first, last []string) {
 		t.Helper()
-		play(t, 24, func(b *band) {
-			b.dropFirstPacket("d")
-			b.joinWith("d", b.hosts...)
-			b.setTargets(nil, first...)
-			b.advance(3 * interval)
-			b.setTargets(nil, last...)
-			b.advance(3 * interval)
-			b.expectMarkedOnce()
+		runCluster(t, 24, func(c *testCluster) {
+			c.dropFirstPacket("d")
+			c.joinWith("d", c.hosts...)
+			c.setTargets(nil, first...)
+			c.advance(3 * interval)
+			c.setTargets(nil, last...)
+			c.advance(3 * interval)
+			c.expectMarkedOnce()
 		})
 	}
 	f([]string{"d"}, []string{"a", "b", "c"})
@@ -228,58 +228,58 @@ func TestLostResponseNeitherDropsNorDoublesMarkers(t *testing.T) {
 // The new owner scrapes once, marks the series and deletes the target before one of
 // its responses arrives.
 func TestDeletedTargetIsStillReportedAsScraped(t *testing.T) {
-	play(t, 24, func(b *band) {
-		b.joinWith("d", b.hosts...)
+	runCluster(t, 24, func(c *testCluster) {
+		c.joinWith("d", c.hosts...)
 		restored := time.Now().Add(2 * interval)
-		b.dropMessages(func(from, _ string, _ []handover.Message) bool { return from == "d" && time.Now().Before(restored) })
-		b.advance(interval)
-		b.setTargets(nil, "d")
-		b.advance(3 * interval)
-		b.setTargets(nil, "a", "b", "c")
-		b.advance(3 * interval)
-		b.expectMarkedOnce()
+		c.dropMessages(func(from, _ string, _ []handover.Message) bool { return from == "d" && time.Now().Before(restored) })
+		c.advance(interval)
+		c.setTargets(nil, "d")
+		c.advance(3 * interval)
+		c.setTargets(nil, "a", "b", "c")
+		c.advance(3 * interval)
+		c.expectMarkedOnce()
 	})
 }
 
 // A query that arrives during the first scrape gets the result of that scrape.
 func TestSlowFirstScrapeIsNotReportedAsUnserved(t *testing.T) {
-	play(t, 24, func(b *band) {
-		for _, h := range b.hosts {
-			b.serve(h, func(w http.ResponseWriter, _ *http.Request) {
-				b.advance(2 * time.Second)
+	runCluster(t, 24, func(c *testCluster) {
+		for _, h := range c.hosts {
+			c.serve(h, func(w http.ResponseWriter, _ *http.Request) {
+				c.advance(2 * time.Second)
 				_, _ = w.Write([]byte("x 1\n"))
 			})
 		}
-		b.dropMessages(func(_, _ string, words []handover.Message) bool {
-			if slices.ContainsFunc(words, func(w handover.Message) bool { return w.Kind == handover.Unserved }) {
-				t.Errorf("got %v", words)
+		c.dropMessages(func(_, _ string, messages []handover.Message) bool {
+			if slices.ContainsFunc(messages, func(w handover.Message) bool { return w.Kind == handover.Unserved }) {
+				t.Errorf("got %v", messages)
 			}
 			return false
 		})
-		b.joinWith("d", b.hosts...)
-		b.advance(3 * interval)
+		c.joinWith("d", c.hosts...)
+		c.advance(3 * interval)
 	})
 }
 
 // Older versions skip queries and send none. Their silence causes no marker, and
 // the old owner does not keep the series forever.
 func TestNewOwnerOfOlderVersionMarksAlone(t *testing.T) {
-	play(t, 24, func(b *band) {
-		b.filter = func(from, to string, note []byte) []byte {
-			words, _ := handover.Decode(note)
-			return handover.Encode(slices.DeleteFunc(words, func(w handover.Message) bool {
+	runCluster(t, 24, func(c *testCluster) {
+		c.filter = func(from, to string, payload []byte) []byte {
+			messages, _ := handover.Decode(payload)
+			return handover.Encode(slices.DeleteFunc(messages, func(w handover.Message) bool {
 				return w.Kind > handover.Copied && (from == "d" || to == "d")
 			}))
 		}
-		b.joinWith("d")
-		b.advance(interval)
-		b.setTargets(b.hosts, "d")
-		b.advance(interval)
-		b.setTargets(nil, "a", "b", "c")
-		b.advance(4 * interval)
-		b.setTargets(nil, "d")
-		b.advance(3 * interval)
-		b.expectMarkedOnce()
+		c.joinWith("d")
+		c.advance(interval)
+		c.setTargets(c.hosts, "d")
+		c.advance(interval)
+		c.setTargets(nil, "a", "b", "c")
+		c.advance(4 * interval)
+		c.setTargets(nil, "d")
+		c.advance(3 * interval)
+		c.expectMarkedOnce()
 	})
 }
 
@@ -288,22 +288,22 @@ func TestNewOwnerOfOlderVersionMarksAlone(t *testing.T) {
 func TestRandomRemovalsDuringMovesAreMarkedOnce(t *testing.T) {
 	for seed := range long.Pick[uint64](40, 2000) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			play(t, 24, func(b *band) {
+			runCluster(t, 24, func(c *testCluster) {
 				r := rand.New(rand.NewPCG(seed, 8))
 				if seed%2 == 1 {
-					b.dropOnePacketPerTarget(r)
+					c.dropOnePacketPerTarget(r)
 				}
-				living := b.hosts[:4]
-				b.playRemovals(r, living)
-				for _, h := range b.hosts {
+				living := c.hosts[:4]
+				c.simulateRemovals(r, living)
+				for _, h := range c.hosts {
 					for _, series := range []string{"x", "up"} {
-						if err := checkMarkers(b.points(h, series), slices.Contains(living, h)); err != nil {
-							t.Errorf("%s of %s: %v: %v", series, h, err, b.points(h, series))
+						if err := checkMarkers(c.points(h, series), slices.Contains(living, h)); err != nil {
+							t.Errorf("%s of %s: %v: %v", series, h, err, c.points(h, series))
 						}
 					}
 				}
-				for name, p := range b.players {
-					if n := len(p.sink.held()); n > 7*len(living) {
+				for name, p := range c.nodes {
+					if n := len(p.sink.heldSeries()); n > 7*len(living) {
 						t.Errorf("%s holds %d series", name, n)
 					}
 				}
@@ -313,26 +313,26 @@ func TestRandomRemovalsDuringMovesAreMarkedOnce(t *testing.T) {
 }
 
 // dropOnePacketPerTarget drops one of the first packets about each target.
-func (b *band) dropOnePacketPerTarget(r *rand.Rand) {
+func (c *testCluster) dropOnePacketPerTarget(r *rand.Rand) {
 	left := map[owner.Key]int{}
-	for _, target := range targets(b.hosts...) {
+	for _, target := range makeTargets(c.hosts...) {
 		left[owner.TargetKey(target)] = 1 + r.IntN(6)
 	}
-	b.dropMessages(func(_, _ string, words []handover.Message) bool {
-		left[words[0].Key]--
-		return left[words[0].Key] == 0
+	c.dropMessages(func(_, _ string, messages []handover.Message) bool {
+		left[messages[0].Key]--
+		return left[messages[0].Key] == 0
 	})
 }
 
-// playRemovals changes the cluster up to three times within a minute. Meanwhile all
+// simulateRemovals changes the cluster up to three times within a minute. Meanwhile all
 // hosts but the living ones are removed from all nodes, and half of them stop
 // responding.
-func (b *band) playRemovals(r *rand.Rand, living []string) {
+func (c *testCluster) simulateRemovals(r *rand.Rand, living []string) {
 	const steps, step = 120, 500 * time.Millisecond
 	type listing struct{ from, until int } // in steps
 	names := []string{"a", "b", "c", "d", "e"}
 	listed, downAt := map[[2]string]listing{}, map[int][]string{}
-	for _, h := range b.hosts {
+	for _, h := range c.hosts {
 		deleted, spread := r.IntN(steps/2), []int{2, 20, steps / 2}[r.IntN(3)]
 		if !slices.Contains(living, h) && r.IntN(2) == 0 {
 			downAt[deleted] = append(downAt[deleted], h)
@@ -348,36 +348,36 @@ func (b *band) playRemovals(r *rand.Rand, living []string) {
 			listed[[2]string{name, h}] = l
 		}
 	}
-	b.startWith("d", nil)
-	b.startWith("e", nil)
-	current := map[string][]string{"a": b.hosts, "b": b.hosts, "c": b.hosts}
+	c.startWith("d", nil)
+	c.startWith("e", nil)
+	current := map[string][]string{"a": c.hosts, "b": c.hosts, "c": c.hosts}
 	joins := map[int]string{r.IntN(steps): "e", r.IntN(steps / 2): "d"}
 	withdrawal, leaver := r.IntN(2*steps), names[r.IntN(len(names))]
-	b.advance(time.Duration(1+r.IntN(249)) * time.Millisecond)
+	c.advance(time.Duration(1+r.IntN(249)) * time.Millisecond)
 	for i := range steps {
 		for _, h := range downAt[i] {
-			b.down(h)
+			c.failHost(h)
 		}
 		if name, ok := joins[i]; ok {
-			b.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(lead)}
-			b.agree()
+			c.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(leadTime)}
+			c.publishView()
 		}
-		if _, ok := b.members[leaver]; ok && i == withdrawal {
-			b.withdraw(leaver)
+		if _, ok := c.members[leaver]; ok && i == withdrawal {
+			c.withdraw(leaver)
 		}
 		for _, name := range names {
-			hosts := slices.DeleteFunc(slices.Clone(b.hosts), func(h string) bool {
+			hosts := slices.DeleteFunc(slices.Clone(c.hosts), func(h string) bool {
 				l := listed[[2]string{name, h}]
 				return i < l.from || i >= l.until
 			})
 			if !slices.Equal(hosts, current[name]) {
-				b.setTargets(hosts, name)
+				c.setTargets(hosts, name)
 				current[name] = hosts
 			}
 		}
-		b.advance(step)
+		c.advance(step)
 	}
-	b.advance(6 * interval)
+	c.advance(6 * interval)
 }
 
 // checkMarkers checks the points of a series. A removed series ends with one marker.

@@ -7,9 +7,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// twinsLocked returns the active targets that have the labels of t, lset, and are not
+// findTwinsLocked returns the active targets that have the labels of t, lset, and are not
 // gone. It needs mu.
-func (p *Pool) twinsLocked(t *target, lset telemetry.Labels) []*target {
+func (p *Pool) findTwinsLocked(t *target, lset telemetry.Labels) []*target {
 	if p.byLabels == nil {
 		p.byLabels = make(map[uint64][]*target, len(p.targets))
 		for _, other := range p.targets {
@@ -33,8 +33,8 @@ func (p *Pool) indexLabelsLocked(t *target) {
 	}
 }
 
-// An ending says which series of a target are to be marked, and when.
-type ending struct {
+// A staleRequest says which series of a target are to be marked, and when.
+type staleRequest struct {
 	set     *settings
 	t       *target
 	id      *identity
@@ -43,22 +43,22 @@ type ending struct {
 	twins   []*target
 }
 
-// end marks the series of a target, but for those that one of its twins,
+// markStale marks the series of a target, but for those that one of its twins,
 // targets with the same labels in this pool or in another of the component, goes
 // on with. Then it gives them up. One ends at a time: of twins that end together
 // the last marks what they have in common.
-func (p *Pool) end(e ending) {
-	t := e.t
-	if e.reports {
-		e.twins = append(e.twins, p.commons.twins(p, t, e.id.Labels)...)
+func (p *Pool) markStale(req staleRequest) {
+	t := req.t
+	if req.reports {
+		req.twins = append(req.twins, p.commons.findTwins(p, t, req.id.Labels)...)
 	}
-	p.commons.ends.Lock()
-	defer p.commons.ends.Unlock()
-	goesOn := map[telemetry.Handle]bool{}
-	for _, twin := range e.twins {
+	p.commons.staleMu.Lock()
+	defer p.commons.staleMu.Unlock()
+	continued := map[telemetry.Handle]bool{}
+	for _, twin := range req.twins {
 		twin.mu.Lock()
-		for _, h := range twin.memory.Holds() {
-			goesOn[h] = true
+		for _, h := range twin.cache.Holds() {
+			continued[h] = true
 		}
 		twin.mu.Unlock()
 	}
@@ -66,9 +66,9 @@ func (p *Pool) end(e ending) {
 	defer t.mu.Unlock()
 	w := <-p.walks
 	defer func() { p.walks <- w }()
-	n, err := w.End(&t.memory, walk.Ending{Target: &e.id.Target, At: e.at, Reports: e.reports, GoesOn: goesOn})
+	n, err := w.End(&t.cache, walk.Ending{Target: &req.id.Target, At: req.at, Reports: req.reports, GoesOn: continued})
 	if err != nil {
-		e.set.log.Warn("cannot send staleness markers of a target", "target", e.id.Shown, "err", err)
+		req.set.log.Warn("cannot send staleness markers of a target", "target", req.id.Shown, "err", err)
 	}
-	e.set.metrics.forwarded.Add(float64(n))
+	req.set.metrics.forwarded.Add(float64(n))
 }

@@ -10,8 +10,8 @@ import (
 // A failureLog is a file with a line of JSON for each failed scrape. Any number
 // of goroutines may use it. Nil is a log that keeps nothing.
 type failureLog struct {
-	path  string
-	outer *slog.Logger // where it is said that the file cannot be written
+	path     string
+	errorLog *slog.Logger // where it is said that the file cannot be written
 
 	mu   sync.Mutex
 	file *os.File // nil: not open yet, or closed
@@ -25,11 +25,11 @@ func newFailureLog(path string, outer *slog.Logger) *failureLog {
 	if path == "" {
 		return nil
 	}
-	return &failureLog{path: path, outer: outer}
+	return &failureLog{path: path, errorLog: outer}
 }
 
-// add logs that a scrape failed. What it is given has no passwords.
-func (f *failureLog) add(job, target, reason string) {
+// logFailure logs that a scrape failed. What it is given has no passwords.
+func (f *failureLog) logFailure(job, target, reason string) {
 	if f == nil {
 		return
 	}
@@ -38,7 +38,7 @@ func (f *failureLog) add(job, target, reason string) {
 	if f.file == nil && !f.done {
 		if openErr := f.openLocked(); openErr != nil {
 			f.done = true
-			f.outer.Error("cannot write scrape_failure_log_file; failed scrapes are not logged there", "err", openErr)
+			f.errorLog.Error("cannot write scrape_failure_log_file; failed scrapes are not logged there", "err", openErr)
 		}
 	}
 	if !f.done {

@@ -31,18 +31,18 @@ import (
 type recorder struct {
 	id telemetry.SinkID
 
-	mu      sync.Mutex
-	epoch   telemetry.Epoch
-	byText  map[string]int
-	series  []string // by index
-	holds   []int
-	md      map[string]*telemetry.Metadata
-	batches []record
-	refuse  error // returned by Append
-	flips   int   // how many times Append finds that the rules have just changed
-	faults  []string
-	lag     time.Duration // between an Append and the arrival at the receiver
-	copies  int           // saved and not discarded
+	mu           sync.Mutex
+	epoch        telemetry.Epoch
+	byText       map[string]int
+	series       []string // by index
+	holds        []int
+	md           map[string]*telemetry.Metadata
+	batches      []record
+	appendErr    error // returned by Append
+	epochChanges int   // how many times Append finds that the rules have just changed
+	faults       []string
+	lag          time.Duration // between an Append and the arrival at the receiver
+	copies       int           // saved and not discarded
 }
 
 // SaveCopy checks that the batch is appended before its copy is discarded.
@@ -60,8 +60,8 @@ func (r *recorder) SaveCopy(*telemetry.Batch) (discard func()) {
 	}
 }
 
-// stamp returns the timestamp of a line of a record.
-func stamp(line string) int64 {
+// parseTimestamp returns the timestamp of a line of a record.
+func parseTimestamp(line string) int64 {
 	_, text, _ := strings.Cut(line, "@")
 	ms, _ := strconv.ParseInt(text, 10, 64)
 	return ms
@@ -126,41 +126,41 @@ func (r *recorder) Epoch() telemetry.Epoch {
 	return r.epoch
 }
 
-// change makes everything that was resolved out of date: equal labels get
+// advanceEpoch makes everything that was resolved out of date: equal labels get
 // other handles from now on.
-func (r *recorder) change() {
+func (r *recorder) advanceEpoch() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.changeLocked()
+	r.advanceEpochLocked()
 }
 
-func (r *recorder) changeLocked() {
+func (r *recorder) advanceEpochLocked() {
 	r.epoch, r.byText = telemetry.NextEpoch(), map[string]int{}
 }
 
-// tell sets what Append does from now on.
-func (r *recorder) tell(refuse error, flips int) {
+// injectFaults sets what Append does from now on.
+func (r *recorder) injectFaults(appendErr error, epochChanges int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.refuse, r.flips = refuse, flips
+	r.appendErr, r.epochChanges = appendErr, epochChanges
 }
 
 func (r *recorder) Append(b *telemetry.Batch) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.refuse != nil {
-		return r.refuse
+	if r.appendErr != nil {
+		return r.appendErr
 	}
-	if r.flips > 0 {
-		r.flips--
-		r.changeLocked()
+	if r.epochChanges > 0 {
+		r.epochChanges--
+		r.advanceEpochLocked()
 	}
 	if b.Epoch != r.epoch {
 		return telemetry.ErrEpoch
 	}
 	rec := record{at: time.Now()}
 	for _, s := range b.Samples {
-		rec.lines = append(rec.lines, fmt.Sprintf("%s %s @%d", r.nameLocked(s.Handle), number(s.V), s.T))
+		rec.lines = append(rec.lines, fmt.Sprintf("%s %s @%d", r.nameLocked(s.Handle), formatValue(s.V), s.T))
 	}
 	for _, h := range b.Histograms {
 		count := any(nil)
@@ -205,8 +205,8 @@ func (r *recorder) Release(handles []telemetry.Handle) {
 	}
 }
 
-// held lists the series that are held, with the number of holds.
-func (r *recorder) held() map[string]int {
+// heldSeries lists the series that are held, with the number of holds.
+func (r *recorder) heldSeries() map[string]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := map[string]int{}
@@ -218,8 +218,8 @@ func (r *recorder) held() map[string]int {
 	return out
 }
 
-// take returns the batches so far and forgets them.
-func (r *recorder) take() []record {
+// drainBatches returns the batches so far and forgets them.
+func (r *recorder) drainBatches() []record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := r.batches
@@ -227,12 +227,12 @@ func (r *recorder) take() []record {
 	return out
 }
 
-// lines returns the lines of the batches so far without their labels job and
+// drainLines returns the lines of the batches so far without their labels job and
 // instance, without the report series, and without timestamps equal to that
 // of the batch; one text per batch.
-func (r *recorder) lines() []string {
+func (r *recorder) drainLines() []string {
 	var out []string
-	for _, b := range r.take() {
+	for _, b := range r.drainBatches() {
 		var keep []string
 		up := b.reportTime()
 		for _, l := range b.lines {
@@ -258,8 +258,8 @@ func (r *record) reportTime() string {
 	return ""
 }
 
-// report returns the value of a report series.
-func (r *record) report(name string) string {
+// reportValue returns the value of a report series.
+func (r *record) reportValue(name string) string {
 	for _, l := range r.lines {
 		if strings.HasPrefix(l, `{__name__="`+name+`"`) {
 			f := strings.Fields(l)
@@ -273,8 +273,8 @@ func isReport(line string) bool {
 	return strings.HasPrefix(line, `{__name__="up"`) || strings.HasPrefix(line, `{__name__="scrape_`)
 }
 
-// number formats a value, so that a staleness marker shows.
-func number(v float64) string {
+// formatValue formats a value, so that a staleness marker shows.
+func formatValue(v float64) string {
 	if value.IsStaleNaN(v) {
 		return "stale"
 	}
@@ -287,22 +287,22 @@ func number(v float64) string {
 // basicReports is how many report series every target has.
 const basicReports = 5
 
-// A farm is a set of HTTP servers in memory, one per host name.
-type farm struct {
+// A fakeTargets is a set of HTTP servers in memory, one per host name.
+type fakeTargets struct {
 	mu    sync.Mutex
 	hosts map[string]http.Handler
 	wg    sync.WaitGroup
 	conns []net.Conn
 }
 
-func newFarm(t *testing.T) *farm {
-	f := &farm{hosts: map[string]http.Handler{}}
+func newFakeTargets(t *testing.T) *fakeTargets {
+	f := &fakeTargets{hosts: map[string]http.Handler{}}
 	t.Cleanup(f.close)
 	return f
 }
 
 // close ends every connection.
-func (f *farm) close() {
+func (f *fakeTargets) close() {
 	f.mu.Lock()
 	for _, c := range f.conns {
 		c.Close()
@@ -312,14 +312,14 @@ func (f *farm) close() {
 }
 
 // serve makes host answer with h.
-func (f *farm) serve(host string, h http.HandlerFunc) {
+func (f *fakeTargets) serve(host string, h http.HandlerFunc) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hosts[host] = h
 }
 
-// text makes host answer with body in the text format.
-func (f *farm) text(host, body string) {
+// serveText makes host answer with body in the text format.
+func (f *fakeTargets) serveText(host, body string) {
 	f.serve(host, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 		_, _ = w.Write([]byte(body))
@@ -327,7 +327,7 @@ func (f *farm) text(host, body string) {
 }
 
 // dial connects to a host of the farm.
-func (f *farm) dial(_ context.Context, _, addr string) (net.Conn, error) {
+func (f *fakeTargets) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.hosts[addr] == nil {
@@ -378,8 +378,8 @@ func (l *oneConn) Accept() (net.Conn, error) {
 func (l *oneConn) Close() error   { l.end.Do(func() { close(l.closed) }); return nil }
 func (l *oneConn) Addr() net.Addr { return l.conn.LocalAddr() }
 
-// plain is a configuration with Prometheus' defaults and an interval of 10 s.
-func plain() Config {
+// defaultConfig is a configuration with Prometheus' defaults and an interval of 10 s.
+func defaultConfig() Config {
 	return Config{
 		JobName: "j", Interval: 10 * time.Second, Timeout: 5 * time.Second,
 		MetricsPath: "/metrics", Scheme: "http", Compression: true,
@@ -391,8 +391,8 @@ func plain() Config {
 	}
 }
 
-// targets returns one target for each address.
-func targets(addrs ...string) []telemetry.Target {
+// makeTargets returns one target for each address.
+func makeTargets(addrs ...string) []telemetry.Target {
 	var out []telemetry.Target
 	for _, a := range addrs {
 		out = append(out, labels.FromStrings("__address__", a))
@@ -400,20 +400,20 @@ func targets(addrs ...string) []telemetry.Target {
 	return out
 }
 
-// A rig is a pool that runs in a bubble, with a farm and a recorder.
-type rig struct {
-	*farm
+// A runningPool is a pool that runs in a bubble, with a farm and a recorder.
+type runningPool struct {
+	*fakeTargets
 	pool *Pool
 	sink *recorder
 	view *cell.Cell[owner.View]
 }
 
-// run calls f in a bubble with a running pool that scrapes a:80, and checks
+// runPool calls f in a bubble with a running pool that scrapes a:80, and checks
 // afterwards that the pool has given everything back.
-func run(t *testing.T, cfg Config, f func(r *rig)) {
+func runPool(t *testing.T, cfg Config, f func(r *runningPool)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{farm: newFarm(t), sink: newRecorder()}
+		r := &runningPool{fakeTargets: newFakeTargets(t), sink: newRecorder()}
 		r.view = cell.New(cfg.View.Load()) // of this bubble
 		cfg.View, cfg.Dial = r.view, r.dial
 		p, err := New(cfg)
@@ -422,14 +422,14 @@ func run(t *testing.T, cfg Config, f func(r *rig)) {
 		}
 		r.pool = p
 		p.SetSink(r.sink)
-		p.SetTargets(targets("a:80"))
+		p.SetTargets(makeTargets("a:80"))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); _ = p.Run(ctx) }()
 		f(r)
 		cancel()
 		<-done
-		if held := r.sink.held(); len(held) != 0 {
+		if held := r.sink.heldSeries(); len(held) != 0 {
 			t.Errorf("still held after Run: %v", held)
 		}
 		for _, fault := range r.sink.faults {
@@ -438,19 +438,19 @@ func run(t *testing.T, cfg Config, f func(r *rig)) {
 	})
 }
 
-// next lets one interval pass and returns what was appended in it.
-func (r *rig) next() []string {
+// nextInterval lets one interval pass and returns what was appended in it.
+func (r *runningPool) nextInterval() []string {
 	time.Sleep(10 * time.Second)
 	synctest.Wait()
-	return r.sink.lines()
+	return r.sink.drainLines()
 }
 
 // nextBatch is next with the report series.
-func (r *rig) nextBatch(t *testing.T) record {
+func (r *runningPool) nextBatch(t *testing.T) record {
 	t.Helper()
 	time.Sleep(10 * time.Second)
 	synctest.Wait()
-	b := r.sink.take()
+	b := r.sink.drainBatches()
 	if len(b) != 1 {
 		t.Fatalf("%d batches in an interval; want 1: %v", len(b), b)
 	}

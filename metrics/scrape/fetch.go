@@ -10,9 +10,9 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 )
 
-// fetch asks the target for its page. ctx bounds the whole answer, so that a
+// fetchPage asks the target for its page. ctx bounds the whole answer, so that a
 // body that drips does not outlast it. The page is to be discarded after use.
-func (s *settings) fetch(ctx context.Context, j *job) (fetch.Page, error) {
+func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 	id := j.id
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, id.url, http.NoBody)
 	if err != nil {

@@ -24,16 +24,16 @@ import (
 // target stops exposing them exactly at the move. Such series go stale at the receiver
 // some minutes later.
 
-// nothing is the state that moves with a target: its next page has all its series.
-type nothing struct{}
+// noState is the state that moves with a target: its next page has all its series.
+type noState struct{}
 
 // newDriver returns the driver of p, which is guarded by mu.
-func (p *Pool) newDriver(cfg Config) *ownership.Driver[*target, nothing] {
-	return ownership.NewDriver(ownership.Config[nothing]{
+func (p *Pool) newDriver(cfg Config) *ownership.Driver[*target, noState] {
+	return ownership.NewDriver(ownership.Config[noState]{
 		Self: cfg.Self, Reaches: cfg.Reaches, Timeout: holdTime,
 		Send: func(node string, m handover.Message) { p.outbox.Say(node, m) },
-	}, func(t *target) ownership.Item[nothing] {
-		return ownership.Item[nothing]{Custody: &t.custody, Spot: t.id.spot(), Interval: t.id.Interval, IsLocal: t.id.here != ""}
+	}, func(t *target) ownership.Item[noState] {
+		return ownership.Item[noState]{Custody: &t.custody, Spot: t.id.spot(), Interval: t.id.Interval, IsLocal: t.id.localNode != ""}
 	}, p.applyLocked)
 }
 
@@ -45,30 +45,30 @@ func (p *Pool) driveLocked(f func()) {
 	if at := p.driver.Next(); !at.IsZero() {
 		p.armRecheckLocked(at)
 	}
-	p.finishLocked()
+	p.finishHandoversLocked()
 	p.scheduleLocked(nil)
 }
 
 // ReceiveMessage handles messages from another node's pool of the same name. It returns at once.
-func (p *Pool) ReceiveMessage(from string, note []byte) {
+func (p *Pool) ReceiveMessage(from string, payload []byte) {
 	p.mu.Lock()
-	log, ended := p.set.log, p.deaf
+	log, ended := p.set.log, p.closing
 	p.mu.Unlock()
 	if ended {
 		return
 	}
-	messages := post.Decode(log, from, note)
+	messages := post.Decode(log, from, payload)
 	p.clock.Align(handover.FindScheduled(messages))
-	p.receive(from, messages)
+	p.handleMessages(from, messages)
 	p.commons.answerQueries(from, messages)
 }
 
-// receive handles messages, some of which may be about the targets of other pools. A pool that is
+// handleMessages handles messages, some of which may be about the targets of other pools. A pool that is
 // stopping ignores them, because Run waits only for work that began before.
-func (p *Pool) receive(from string, messages []handover.Message) {
+func (p *Pool) handleMessages(from string, messages []handover.Message) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.deaf {
+	if p.closing {
 		return
 	}
 	p.driveLocked(func() {
@@ -91,27 +91,27 @@ func (p *Pool) receive(from string, messages []handover.Message) {
 }
 
 // applyLocked performs a step of the custody of t. It needs mu.
-func (p *Pool) applyLocked(t *target, s handover.Step[nothing]) {
+func (p *Pool) applyLocked(t *target, s handover.Step[noState]) {
 	if s.Do == handover.Serve {
 		return
 	}
 	p.endHoldLocked(t)
-	e := ending{set: p.set, t: t, id: t.id, at: s.At.UnixMilli()}
+	e := staleRequest{set: p.set, t: t, id: t.id, at: s.At.UnixMilli()}
 	switch s.Do {
 	case handover.Wait:
 		t.hold = &walk.Hold{}
 	case handover.Finish:
-		t.back = true
+		t.returned = true
 		if s.Peer != "" {
 			p.released = append(p.released, t)
 		}
 	case handover.Mark:
-		p.turnLocked(t, func() { p.end(e) })
+		p.enqueueTaskLocked(t, func() { p.markStale(e) })
 	case handover.End:
-		e.reports, e.twins = true, p.twinsLocked(t, t.id.Labels)
-		p.turnLocked(t, func() { p.end(e) })
+		e.reports, e.twins = true, p.findTwinsLocked(t, t.id.Labels)
+		p.enqueueTaskLocked(t, func() { p.markStale(e) })
 	case handover.Disown, handover.Forget:
-		p.turnLocked(t, t.forget)
+		p.enqueueTaskLocked(t, t.releaseCache)
 	}
 	if t.custody.Stage() != handover.Away {
 		return
@@ -130,9 +130,9 @@ func (p *Pool) deleteLocked(t *target) {
 	p.commons.deleted.add(t.id.key, t.history, t.id.Interval)
 }
 
-// endGone marks the series of targets that are gone and would have been marked
+// markRemovedStale marks the series of targets that are gone and would have been marked
 // in time, for nobody who comes after knows them.
-func (p *Pool) endGone() {
+func (p *Pool) markRemovedStale() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -145,20 +145,20 @@ func (p *Pool) endGone() {
 	}
 }
 
-// inherits reports whether the next slot of a shared target is ours and the one
+// isNextOwner reports whether the next slot of a shared target is ours and the one
 // before was another node's: then its end is ours to tell, too.
-func (p *Pool) inherits(spot owner.Spot, interval time.Duration, now time.Time) bool {
+func (p *Pool) isNextOwner(spot owner.Spot, interval time.Duration, now time.Time) bool {
 	view := p.set.cfg.View.Load()
 	next := owner.NextSlot(spot.Key, interval, now)
-	heir, ok := view.OwnerOf(spot, next)
+	newOwner, ok := view.OwnerOf(spot, next)
 	former, owned := view.OwnerOf(spot, next.Add(-interval))
 	self := p.set.cfg.Self
-	return ok && heir.Name == self && !heir.Peer && owned && former.Name != self
+	return ok && newOwner.Name == self && !newOwner.Peer && owned && former.Name != self
 }
 
-// settle takes notice of how a scrape went: it counts the slot, and tells the
+// finishScrape takes notice of how a scrape went: it counts the slot, and tells the
 // target's former owner, once.
-func (p *Pool) settle(j *job, r walk.Result) {
+func (p *Pool) finishScrape(j *job, r walk.Result) {
 	m := j.set.metrics
 	if r.Kept {
 		m.slotsServed.Inc()
@@ -173,21 +173,21 @@ func (p *Pool) settle(j *job, r walk.Result) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	j.t.turns--
+	j.t.pendingScrapes--
 	if r.Err != nil {
 		j.t.failed = time.Now().UnixNano()
 	}
-	j.t.size, j.t.contentType, j.t.rejection = j.size, j.contentType, j.t.rejection.follow(r.Err)
+	j.t.size, j.t.contentType, j.t.backoff = j.size, j.contentType, j.t.backoff.nextState(r.Err)
 	failed := r.Ended && !j.unconfirmed // the former owner has to mark the series
 	if r.Kept {
-		j.t.history.record(j.slot, j.back, failed)
+		j.t.history.recordScrape(j.slot, j.returned, failed)
 	}
-	if r.Kept && j.t.custody.Answer(j.from) {
+	if r.Kept && j.t.custody.Answer(j.previousOwner) {
 		kind := handover.Answered
 		if failed {
 			kind = handover.Failed
 		}
-		p.outbox.Say(j.from, handover.Message{Kind: kind, Key: j.id.key, Slot: j.slot})
+		p.outbox.Say(j.previousOwner, handover.Message{Kind: kind, Key: j.id.key, Slot: j.slot})
 	}
 	p.answerDeferredLocked(j.t)
 }

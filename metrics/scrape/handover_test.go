@@ -21,43 +21,43 @@ import (
 
 const interval = 10 * time.Second
 
-func TestPlannedChangesMissDoubleAndMarkNothing(t *testing.T) {
-	play(t, 60, func(b *band) {
+func TestPlannedChangesServeEverySlotOnce(t *testing.T) {
+	runCluster(t, 60, func(c *testCluster) {
 		start := time.Now()
-		b.join("d")
+		c.join("d")
 		time.Sleep(12 * time.Second)
-		b.leave("a")
+		c.leave("a")
 		time.Sleep(3 * time.Second)
-		b.join("e")
-		b.leave("d")
+		c.join("e")
+		c.leave("d")
 		time.Sleep(4 * time.Second)
-		b.join("a") // again, with what the others remember of its time
-		b.leave("b")
+		c.join("a") // again, with what the others remember of its time
+		c.leave("b")
 		time.Sleep(40 * time.Second)
-		b.expectEverySlotOnce(start, time.Now().Add(-time.Second))
-		if late := b.metric("divvy_scrape_slots_late_total") + b.metric("divvy_scrape_slots_missed_total"); late > 0 {
+		c.expectEverySlotOnce(start, time.Now().Add(-time.Second))
+		if late := c.sumMetric("divvy_scrape_slots_late_total") + c.sumMetric("divvy_scrape_slots_missed_total"); late > 0 {
 			t.Errorf("%v slots late or missed", late)
 		}
-		if moved := b.metric("prometheus_scrape_targets_moved_total"); moved < 25 {
+		if moved := c.sumMetric("prometheus_scrape_targets_moved_total"); moved < 25 {
 			t.Errorf("%v targets moved", moved)
 		}
-		if owned := b.metric("prometheus_scrape_targets_gauge"); owned != 60 {
+		if owned := c.sumMetric("prometheus_scrape_targets_gauge"); owned != 60 {
 			t.Errorf("%v targets owned; want 60", owned)
 		}
 	})
 }
 
-func TestStandingAsideMissesDoublesAndMarksNothing(t *testing.T) {
-	play(t, 30, func(b *band) {
+func TestTemporaryWithdrawalServesEverySlotOnce(t *testing.T) {
+	runCluster(t, 30, func(c *testCluster) {
 		start := time.Now()
-		b.members["b"] = owner.Member{Name: "b", Until: start.Round(0).Add(lead)}
-		b.agree()
+		c.members["b"] = owner.Member{Name: "b", Until: start.Round(0).Add(leadTime)}
+		c.publishView()
 		time.Sleep(2 * time.Minute)
-		b.members["b again"] = owner.Member{Name: "b", From: time.Now().Round(0).Add(lead)}
-		b.agree()
+		c.members["b again"] = owner.Member{Name: "b", From: time.Now().Round(0).Add(leadTime)}
+		c.publishView()
 		time.Sleep(4 * interval)
-		b.expectEverySlotOnce(start, time.Now().Add(-time.Second))
-		if moved, expired := b.metric("prometheus_scrape_targets_moved_total"), b.metric("divvy_scrape_holds_expired_total"); moved == 0 || expired > 0 {
+		c.expectEverySlotOnce(start, time.Now().Add(-time.Second))
+		if moved, expired := c.sumMetric("prometheus_scrape_targets_moved_total"), c.sumMetric("divvy_scrape_holds_expired_total"); moved == 0 || expired > 0 {
 			t.Errorf("%v targets moved, %v holds expired", moved, expired)
 		}
 	})
@@ -65,12 +65,12 @@ func TestStandingAsideMissesDoublesAndMarksNothing(t *testing.T) {
 
 // What all nodes together serve in a second is what each says is shared: a
 // monitoring system needs no more to see that slots are missed or doubled.
-func TestSharedSlotsAreWhatAllServeTogether(t *testing.T) {
-	play(t, 40, func(b *band) {
-		before := b.metric("divvy_scrape_slots_served_total")
+func TestSharedSlotRateEqualsServedRate(t *testing.T) {
+	runCluster(t, 40, func(c *testCluster) {
+		before := c.sumMetric("divvy_scrape_slots_served_total")
 		time.Sleep(10 * interval)
-		served := b.metric("divvy_scrape_slots_served_total") - before
-		shared := b.metric("divvy_scrape_slots_shared_per_second") / 3 // each says the same
+		served := c.sumMetric("divvy_scrape_slots_served_total") - before
+		shared := c.sumMetric("divvy_scrape_slots_shared_per_second") / 3 // each says the same
 		if want := shared * (10 * interval).Seconds(); math.Abs(served-want) > 1e-6 || served != 400 {
 			t.Errorf("%v slots served; want %v", served, want)
 		}
@@ -78,28 +78,28 @@ func TestSharedSlotsAreWhatAllServeTogether(t *testing.T) {
 }
 
 // Random histories of planned changes.
-func TestPlannedHistoriesMissDoubleAndMarkNothing(t *testing.T) {
+func TestRandomPlannedChangesServeEverySlotOnce(t *testing.T) {
 	for seed := range uint64(4) {
-		play(t, 20, func(b *band) {
+		runCluster(t, 20, func(c *testCluster) {
 			r := rand.New(rand.NewPCG(seed, 5))
 			start, serial := time.Now(), 0
 			for range 12 {
 				names := []string{}
-				for name := range b.players {
+				for name := range c.nodes {
 					names = append(names, name)
 				}
 				slices.Sort(names)
 				if len(names) < 2 || len(names) < 6 && r.IntN(2) == 0 {
 					serial++
-					b.join(fmt.Sprintf("n%d", serial))
+					c.join(fmt.Sprintf("n%d", serial))
 				} else {
-					b.leave(names[r.IntN(len(names))])
+					c.leave(names[r.IntN(len(names))])
 				}
 				time.Sleep(time.Duration(r.IntN(15000)) * time.Millisecond)
 			}
 			time.Sleep(30 * time.Second)
-			b.expectEverySlotOnce(start, time.Now().Add(-time.Second))
-			if b.t.Failed() {
+			c.expectEverySlotOnce(start, time.Now().Add(-time.Second))
+			if c.t.Failed() {
 				t.Errorf("seed %d", seed)
 			}
 		})
@@ -107,22 +107,22 @@ func TestPlannedHistoriesMissDoubleAndMarkNothing(t *testing.T) {
 }
 
 func TestCrashLeavesOneLateSlotAndNoMarker(t *testing.T) {
-	play(t, 60, func(b *band) {
+	runCluster(t, 60, func(c *testCluster) {
 		start := time.Now()
 		const known = 4 * time.Second
 		var orphans []string
-		for _, h := range b.hosts {
-			if b.owner(h) == "b" {
+		for _, h := range c.hosts {
+			if c.nextOwner(h) == "b" {
 				orphans = append(orphans, h)
 			}
 		}
-		b.crash("b", known)
+		c.crash("b", known)
 		time.Sleep(40 * time.Second)
 		caught := 0
-		for _, h := range b.hosts {
+		for _, h := range c.hosts {
 			late, last := 0, start.UnixMilli()
-			key := owner.TargetKey(targets(h)[0])
-			for _, p := range b.points(h, "up") {
+			key := owner.TargetKey(makeTargets(h)[0])
+			for _, p := range c.points(h, "up") {
 				if p.ms < start.UnixMilli() {
 					last = p.ms
 					continue
@@ -139,38 +139,38 @@ func TestCrashLeavesOneLateSlotAndNoMarker(t *testing.T) {
 				t.Errorf("%s: %d late slots", h, late)
 			}
 		}
-		if n := b.metric("divvy_scrape_slots_caught_up_total"); int(n) != caught || caught == 0 {
+		if n := c.sumMetric("divvy_scrape_slots_caught_up_total"); int(n) != caught || caught == 0 {
 			t.Errorf("%v caught up; counted %d", n, caught)
 		}
-		b.expectNoMarkers()
+		c.expectNoMarkers()
 	})
 }
 
-func TestPartsOfAPartitionCoverAllAndMarkNothing(t *testing.T) {
-	play(t, 40, func(b *band) {
+func TestBothSidesOfPartitionScrapeAllTargets(t *testing.T) {
+	runCluster(t, 40, func(c *testCluster) {
 		cut := time.Now().Round(0)
 		all := map[string]owner.Member{}
 		time.Sleep(3 * time.Second)
-		for name, m := range b.members {
+		for name, m := range c.members {
 			all[name] = m
 		}
 		gone := func(names ...string) {
 			for name, m := range all {
-				b.members[name] = m
+				c.members[name] = m
 				if slices.Contains(names, name) {
 					m.Until = cut
-					b.members[name] = m
+					c.members[name] = m
 				}
 			}
 		}
 		gone("b", "c")
-		b.agree("a")
+		c.publishView("a")
 		gone("a")
-		b.agree("b", "c")
+		c.publishView("b", "c")
 		time.Sleep(60 * time.Second)
-		for _, h := range b.hosts {
+		for _, h := range c.hosts {
 			sides := map[bool]int{}
-			for _, p := range b.points(h, "up") {
+			for _, p := range c.points(h, "up") {
 				if at := time.UnixMilli(p.ms); at.After(cut.Add(20 * time.Second)) {
 					sides[p.node == "a"]++
 				}
@@ -180,13 +180,13 @@ func TestPartsOfAPartitionCoverAllAndMarkNothing(t *testing.T) {
 			}
 		}
 		gone()
-		b.agree("b")
+		c.publishView("b")
 		time.Sleep(2 * time.Second)
-		b.agree()
+		c.publishView()
 		healed := time.Now()
 		time.Sleep(40 * time.Second)
-		b.expectEverySlotOnce(healed, time.Now().Add(-time.Second))
-		if n := b.metric("divvy_scrape_slots_caught_up_total"); n > 60 {
+		c.expectEverySlotOnce(healed, time.Now().Add(-time.Second))
+		if n := c.sumMetric("divvy_scrape_slots_caught_up_total"); n > 60 {
 			t.Errorf("%v slots were caught up", n)
 		}
 	})
@@ -195,30 +195,30 @@ func TestPartsOfAPartitionCoverAllAndMarkNothing(t *testing.T) {
 // The old owner marks the series of a target that dies while it moves, at the
 // time of the new owner's first slot; the report series go on.
 func TestTargetThatDiesInItsMoveIsMarkedOnce(t *testing.T) {
-	play(t, 40, func(b *band) {
+	runCluster(t, 40, func(c *testCluster) {
 		before := map[string]string{}
-		for _, h := range b.hosts {
-			before[h] = b.owner(h)
+		for _, h := range c.hosts {
+			before[h] = c.nextOwner(h)
 		}
-		b.join("d")
+		c.join("d")
 		moved := 0
-		for _, h := range b.hosts {
-			b.down(h)
+		for _, h := range c.hosts {
+			c.failHost(h)
 		}
 		time.Sleep(60 * time.Second)
-		for _, h := range b.hosts {
-			if b.owner(h) == "d" {
+		for _, h := range c.hosts {
+			if c.nextOwner(h) == "d" {
 				moved++
 			}
-			ups := b.points(h, "up")
+			ups := c.points(h, "up")
 			first := slices.IndexFunc(ups, func(p point) bool { return p.value == "0" })
 			for _, series := range []string{"x", "y"} {
-				m := b.markers(h, series)
+				m := c.markers(h, series)
 				if len(m) != 1 || m[0].ms != ups[first].ms || m[0].node != before[h] {
-					t.Errorf("%s, of %s, then %s, down %s: %s is marked %v", h, before[h], b.owner(h), ups[first], series, m)
+					t.Errorf("%s, of %s, then %s, down %s: %s is marked %v", h, before[h], c.nextOwner(h), ups[first], series, m)
 				}
 			}
-			if m := b.markers(h, "up"); len(m) > 0 {
+			if m := c.markers(h, "up"); len(m) > 0 {
 				t.Errorf("%s: up is marked: %v", h, m)
 			}
 		}
@@ -231,20 +231,20 @@ func TestTargetThatDiesInItsMoveIsMarkedOnce(t *testing.T) {
 // A node that withdrew and comes back finds what it remembers out of date: the
 // node that served meanwhile marks the series.
 func TestTargetThatDiesOnItsWayBackIsMarkedOnce(t *testing.T) {
-	play(t, 30, func(b *band) {
-		delete(b.members, "b")
-		b.agree()
+	runCluster(t, 30, func(c *testCluster) {
+		delete(c.members, "b")
+		c.publishView()
 		time.Sleep(12 * time.Second)
-		b.members["b"] = owner.Member{Name: "b", From: time.Now().Round(0).Add(lead)}
-		b.agree()
-		time.Sleep(lead)
-		for _, h := range b.hosts {
-			b.down(h)
+		c.members["b"] = owner.Member{Name: "b", From: time.Now().Round(0).Add(leadTime)}
+		c.publishView()
+		time.Sleep(leadTime)
+		for _, h := range c.hosts {
+			c.failHost(h)
 		}
 		time.Sleep(40 * time.Second)
-		for _, h := range b.hosts {
-			if m := b.markers(h, "x"); len(m) != 1 {
-				t.Errorf("%s of %s: x is marked %v", h, b.owner(h), m)
+		for _, h := range c.hosts {
+			if m := c.markers(h, "x"); len(m) != 1 {
+				t.Errorf("%s of %s: x is marked %v", h, c.nextOwner(h), m)
 			}
 		}
 	})
@@ -254,32 +254,32 @@ func TestTargetThatDiesOnItsWayBackIsMarkedOnce(t *testing.T) {
 // one set of markers, and no sample after it.
 func TestTargetThatVanishesInItsMoveIsMarkedOnce(t *testing.T) {
 	for seed := range uint64(18) {
-		play(t, 12, func(b *band) {
+		runCluster(t, 12, func(c *testCluster) {
 			r := rand.New(rand.NewPCG(seed, 6))
-			from := time.Now().Round(0).Add(lead)
-			b.members["d"] = owner.Member{Name: "d", From: from}
-			b.start("d")
-			b.agree()
+			from := time.Now().Round(0).Add(leadTime)
+			c.members["d"] = owner.Member{Name: "d", From: from}
+			c.startNode("d")
+			c.publishView()
 			base := time.Duration(r.IntN(15000)) * time.Millisecond
 			spread := []int{1, 500, 8000}[seed%3]
-			for _, p := range b.players {
-				b.wg.Go(func() {
+			for _, p := range c.nodes {
+				c.wg.Go(func() {
 					time.Sleep(base + time.Duration(rand.IntN(spread))*time.Millisecond)
 					p.pool.SetTargets(nil)
 				})
 			}
 			time.Sleep(60 * time.Second)
-			for _, h := range b.hosts {
+			for _, h := range c.hosts {
 				for _, series := range []string{"x", "y", "up", "scrape_series_added"} {
-					points := b.points(h, series)
-					m := b.markers(h, series)
+					points := c.points(h, series)
+					m := c.markers(h, series)
 					if len(m) != 1 || points[len(points)-1] != m[0] {
-						t.Errorf("seed %d, %s, now of %s: %s is marked %v; ends with %v", seed, h, b.owner(h), series, m, points[max(len(points)-4, 0):])
+						t.Errorf("seed %d, %s, now of %s: %s is marked %v; ends with %v", seed, h, c.nextOwner(h), series, m, points[max(len(points)-4, 0):])
 					}
 				}
 			}
-			for _, p := range b.players {
-				if held := p.sink.held(); len(held) > 0 {
+			for _, p := range c.nodes {
+				if held := p.sink.heldSeries(); len(held) > 0 {
 					t.Errorf("seed %d: %s holds %v", seed, p.name, held)
 				}
 			}
@@ -291,24 +291,24 @@ func TestTargetThatVanishesInItsMoveIsMarkedOnce(t *testing.T) {
 // before it is gone: nobody else knows its series.
 func TestTargetThatVanishesWhileItsNodeLeavesIsMarkedOnce(t *testing.T) {
 	for seed := range uint64(6) {
-		play(t, 12, func(b *band) {
+		runCluster(t, 12, func(c *testCluster) {
 			before := map[string]string{}
-			for _, h := range b.hosts {
-				before[h] = b.owner(h)
+			for _, h := range c.hosts {
+				before[h] = c.nextOwner(h)
 			}
-			after := time.Duration(rand.New(rand.NewPCG(seed, 7)).Int64N(int64(lead)))
-			for _, p := range b.players {
-				b.wg.Go(func() {
+			after := time.Duration(rand.New(rand.NewPCG(seed, 7)).Int64N(int64(leadTime)))
+			for _, p := range c.nodes {
+				c.wg.Go(func() {
 					time.Sleep(after)
 					p.pool.SetTargets(nil)
 				})
 			}
-			b.leave("a")
+			c.leave("a")
 			time.Sleep(40 * time.Second)
-			for _, h := range b.hosts {
+			for _, h := range c.hosts {
 				for _, series := range []string{"x", "up"} {
-					points := b.points(h, series)
-					m := b.markers(h, series)
+					points := c.points(h, series)
+					m := c.markers(h, series)
 					if len(m) != 1 || points[len(points)-1] != m[0] || m[0].node != before[h] {
 						t.Errorf("seed %d, %s of %s: %s is marked %v; ends with %v", seed, h, before[h], series, m, points[max(len(points)-4, 0):])
 					}
@@ -320,32 +320,32 @@ func TestTargetThatVanishesWhileItsNodeLeavesIsMarkedOnce(t *testing.T) {
 
 // A target that comes back within two intervals goes on with its memory; one
 // that stays away is released.
-func TestMemoryIsKeptForTwoIntervals(t *testing.T) {
-	play(t, 30, func(b *band) {
-		b.join("d")
+func TestScrapeCacheIsKeptForTwoIntervals(t *testing.T) {
+	runCluster(t, 30, func(c *testCluster) {
+		c.join("d")
 		time.Sleep(8 * time.Second)
-		b.leave("d")
+		c.leave("d")
 		time.Sleep(25 * time.Second)
-		for _, h := range b.hosts {
-			added := b.points(h, "scrape_series_added")
+		for _, h := range c.hosts {
+			added := c.points(h, "scrape_series_added")
 			if n := slices.IndexFunc(added[1:], func(p point) bool { return p.value != "0" && p.node != "d" }); n >= 0 {
 				t.Errorf("%s: series were new: %v", h, added)
 			}
 		}
-		b.expectNoMarkers()
+		c.expectNoMarkers()
 		total := 0
-		b.join("e")
+		c.join("e")
 		time.Sleep(12 * time.Second)
-		for _, p := range b.players {
-			total += len(p.sink.held())
+		for _, p := range c.nodes {
+			total += len(p.sink.heldSeries())
 		}
 		if total <= 30*7 {
 			t.Errorf("%d series held shortly after a move; the old owners hold nothing", total)
 		}
 		time.Sleep(25 * time.Second)
 		total = 0
-		for _, p := range b.players {
-			total += len(p.sink.held())
+		for _, p := range c.nodes {
+			total += len(p.sink.heldSeries())
 		}
 		if total != 30*7 {
 			t.Errorf("%d series held; want %d", total, 30*7)
@@ -355,23 +355,23 @@ func TestMemoryIsKeptForTwoIntervals(t *testing.T) {
 
 // A node that its View does not know serves nothing; its targets have heirs.
 func TestFencedNodeServesNothing(t *testing.T) {
-	play(t, 30, func(b *band) {
-		m := b.members["b"]
-		delete(b.members, "b")
-		b.agree()
+	runCluster(t, 30, func(c *testCluster) {
+		m := c.members["b"]
+		delete(c.members, "b")
+		c.publishView()
 		synctest.Wait()
 		fenced := time.Now()
 		time.Sleep(30 * time.Second)
 		from := fenced.Add(2 * interval)
-		b.expectEverySlotOnce(fenced, time.Now().Add(-time.Second))
-		if owned := b.metric("prometheus_scrape_targets_gauge"); owned != 30 {
+		c.expectEverySlotOnce(fenced, time.Now().Add(-time.Second))
+		if owned := c.sumMetric("prometheus_scrape_targets_gauge"); owned != 30 {
 			t.Errorf("%v targets owned; want 30", owned)
 		}
-		m.From = time.Now().Round(0).Add(lead)
-		b.members["b"] = m
-		b.agree()
+		m.From = time.Now().Round(0).Add(leadTime)
+		c.members["b"] = m
+		c.publishView()
 		time.Sleep(40 * time.Second)
-		b.expectEverySlotOnce(from, time.Now().Add(-time.Second))
+		c.expectEverySlotOnce(from, time.Now().Add(-time.Second))
 	})
 }
 
@@ -379,20 +379,20 @@ func TestFencedNodeServesNothing(t *testing.T) {
 // away if another node may have served the slot meanwhile.
 func TestOverdueScrapeIsDiscarded(t *testing.T) {
 	f := func(shared bool) {
-		play(t, 1, func(b *band) {
+		runCluster(t, 1, func(c *testCluster) {
 			for _, name := range []string{"a", "b", "c"} {
-				if b.owner("h0:80") != name {
-					b.kill(name)
-					delete(b.members, name)
+				if c.nextOwner("h0:80") != name {
+					c.kill(name)
+					delete(c.members, name)
 				}
 			}
 			if shared {
-				b.members["z"] = owner.Member{Name: "z", Until: time.Unix(0, 0)}
+				c.members["z"] = owner.Member{Name: "z", Until: time.Unix(0, 0)}
 			}
-			b.agree()
+			c.publishView()
 			time.Sleep(interval)
-			p := b.player(b.owner("h0:80"))
-			before := len(b.points("h0:80", "up"))
+			p := c.node(c.nextOwner("h0:80"))
+			before := len(c.points("h0:80", "up"))
 			var walks []*walk.Walk
 			for range cap(p.pool.walks) { // nobody gets a processor
 				walks = append(walks, <-p.pool.walks)
@@ -402,9 +402,9 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 				p.pool.walks <- w
 			}
 			synctest.Wait()
-			kept, discarded := len(b.points("h0:80", "up"))-before, b.metric("divvy_scrape_slots_discarded_total")
+			kept, discarded := len(c.points("h0:80", "up"))-before, c.sumMetric("divvy_scrape_slots_discarded_total")
 			time.Sleep(3 * interval)
-			if b.expectNoMarkers(); shared != (discarded > 0) || shared != (kept == 0) {
+			if c.expectNoMarkers(); shared != (discarded > 0) || shared != (kept == 0) {
 				t.Errorf("shared %t: %d scrapes kept, %v discarded", shared, kept, discarded)
 			}
 		})
@@ -413,45 +413,45 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 	f(false)
 }
 
-// note returns a note of one word.
-func note(kind handover.Kind, slot time.Time, key owner.Key) []byte {
+// encodeMessage returns a note of one word.
+func encodeMessage(kind handover.Kind, slot time.Time, key owner.Key) []byte {
 	return handover.Encode([]handover.Message{{Kind: kind, Slot: slot, Key: key}})
 }
 
 // Notes that make no sense change nothing.
-func TestForeignNotesChangeNothing(t *testing.T) {
-	play(t, 20, func(b *band) {
+func TestInvalidMessagesAreIgnored(t *testing.T) {
+	runCluster(t, 20, func(c *testCluster) {
 		start := time.Now()
-		b.join("d")
+		c.join("d")
 		time.Sleep(11 * time.Second)
-		for name, p := range b.players {
-			for _, h := range b.hosts {
-				key := owner.TargetKey(targets(h)[0])
+		for name, p := range c.nodes {
+			for _, h := range c.hosts {
+				key := owner.TargetKey(makeTargets(h)[0])
 				slot := owner.Slot(key, interval, time.Now().Round(0))
-				p.pool.ReceiveMessage("stranger", note(handover.Failed, slot, key))
-				p.pool.ReceiveMessage(name, note(handover.Vanished, slot, key))
-				p.pool.ReceiveMessage("d", note(handover.Vanished, slot.AddDate(0, 0, -1), key))
-				p.pool.ReceiveMessage("d", note(handover.Vanished, slot.AddDate(1e6, 0, 0), key+1))
+				p.pool.ReceiveMessage("stranger", encodeMessage(handover.Failed, slot, key))
+				p.pool.ReceiveMessage(name, encodeMessage(handover.Vanished, slot, key))
+				p.pool.ReceiveMessage("d", encodeMessage(handover.Vanished, slot.AddDate(0, 0, -1), key))
+				p.pool.ReceiveMessage("d", encodeMessage(handover.Vanished, slot.AddDate(1e6, 0, 0), key+1))
 			}
 			p.pool.ReceiveMessage("d", []byte("rubbish"))
 		}
 		time.Sleep(20 * time.Second)
-		b.expectEverySlotOnce(start, time.Now().Add(-time.Second))
+		c.expectEverySlotOnce(start, time.Now().Add(-time.Second))
 	})
 }
 
 // Targets with equal labels may end at the same moment, each looking whether
 // another one goes on.
 func TestTwinsThatEndTogetherAreMarkedOnce(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		var twins []telemetry.Target
 		for i := range 50 {
 			host := fmt.Sprintf("h%d:80", i)
-			r.text(host, "x 1\n")
+			r.serveText(host, "x 1\n")
 			twins = append(twins, labels.FromStrings("__address__", host, "instance", "one"))
 		}
 		r.pool.SetTargets(twins)
-		r.next()
+		r.nextInterval()
 		p := r.pool
 		var walks []*walk.Walk
 		for range cap(p.walks) { // so that all begin before one is done
@@ -470,7 +470,7 @@ func TestTwinsThatEndTogetherAreMarkedOnce(t *testing.T) {
 		}
 		synctest.Wait()
 		marked := 0
-		for _, batch := range r.sink.lines() {
+		for _, batch := range r.sink.drainLines() {
 			marked += strings.Count(batch, "stale")
 		}
 		if marked != 1 {
@@ -480,19 +480,19 @@ func TestTwinsThatEndTogetherAreMarkedOnce(t *testing.T) {
 }
 
 // What a pool is told when it has ended begins nothing: nobody would wait for it.
-func TestPoolThatHasEndedHeedsNoNotes(t *testing.T) {
-	play(t, 20, func(b *band) {
-		pool := b.player("a").pool
-		b.leave("a")
+func TestStoppedPoolIgnoresMessages(t *testing.T) {
+	runCluster(t, 20, func(c *testCluster) {
+		pool := c.node("a").pool
+		c.leave("a")
 		remembered := 0
-		for _, h := range b.hosts {
-			key := owner.TargetKey(targets(h)[0])
+		for _, h := range c.hosts {
+			key := owner.TargetKey(makeTargets(h)[0])
 			if x := pool.targets[key]; x == nil || x.custody.Stage() == handover.Away {
 				continue
 			}
 			remembered++
 			slot := owner.NextSlot(key, interval, time.Now().Round(0))
-			pool.ReceiveMessage(b.owner(h), note(handover.Vanished, slot, key))
+			pool.ReceiveMessage(c.nextOwner(h), encodeMessage(handover.Vanished, slot, key))
 			if pool.targets[key].custody.Stage() == handover.Away {
 				t.Errorf("the end of %s was heeded", h)
 			}

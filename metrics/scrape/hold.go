@@ -40,7 +40,7 @@ func (p *Pool) endHoldLocked(t *target) {
 	}
 	t.hold = nil
 	log, shown := p.set.log, t.id.Shown
-	p.turnLocked(t, func() {
+	p.enqueueTaskLocked(t, func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if err := h.LetGo(); err != nil {
@@ -49,30 +49,30 @@ func (p *Pool) endHoldLocked(t *target) {
 	})
 }
 
-// finishLocked arranges that the new owners of the targets released in this round are notified
+// finishHandoversLocked arranges that the new owners of the targets released in this round are notified
 // after the last scrapes here. Targets whose last scrape is done do not wait for the others. It
 // needs mu.
-func (p *Pool) finishLocked() {
+func (p *Pool) finishHandoversLocked() {
 	var done []*target
 	for _, t := range p.released {
 		if t.isDone() {
 			done = append(done, t)
 			continue
 		}
-		turn := t.turn
+		lastTask := t.lastTask
 		p.wg.Go(func() {
-			<-turn
-			p.deliver(t)
+			<-lastTask
+			p.notifyNewOwners(t)
 		})
 	}
 	if p.released = nil; len(done) > 0 {
-		p.wg.Go(func() { p.deliver(done...) })
+		p.wg.Go(func() { p.notifyNewOwners(done...) })
 	}
 }
 
-// deliver notifies the new owners once their samples cannot overtake those of this node. After
+// notifyNewOwners notifies the new owners once their samples cannot overtake those of this node. After
 // holdTime they wait no longer.
-func (p *Pool) deliver(list ...*target) {
+func (p *Pool) notifyNewOwners(list ...*target) {
 	ctx, cancel := context.WithTimeout(context.Background(), holdTime)
 	defer cancel()
 	p.mu.Lock()
@@ -80,7 +80,7 @@ func (p *Pool) deliver(list ...*target) {
 	p.mu.Unlock()
 	var appended int64
 	for _, t := range list {
-		appended = max(appended, t.turnEnded.Load())
+		appended = max(appended, t.taskEndedAt.Load())
 	}
 	if err := telemetry.Delivered(telemetry.WithLastAppend(ctx, time.Unix(0, appended)), sink); err != nil {
 		return
@@ -92,15 +92,15 @@ func (p *Pool) deliver(list ...*target) {
 	}
 }
 
-// leave tells the new owners of all targets that were served here to the end. No
+// handOverAll tells the new owners of all targets that were served here to the end. No
 // slot is served and no scrape in flight any more.
-func (p *Pool) leave() {
+func (p *Pool) handOverAll() {
 	p.mu.Lock()
 	p.driver.Observe(time.Now(), p.set.cfg.View.Load())
 	for _, t := range p.targets {
 		p.driver.Leave(t)
 	}
-	p.finishLocked()
+	p.finishHandoversLocked()
 	p.mu.Unlock()
 	p.wg.Wait()
 	p.outbox.Flush()

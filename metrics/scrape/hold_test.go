@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// refused returns how many samples of up a receiver refuses that takes none
+// countOutOfOrder returns how many samples of up a receiver refuses that takes none
 // older than the newest it has.
-func (b *band) refused() (n int) {
+func (c *testCluster) countOutOfOrder() (n int) {
 	type arrival struct {
 		at time.Time
 		ms int64
 	}
-	for _, h := range b.hosts {
+	for _, h := range c.hosts {
 		var list []arrival
-		for _, p := range b.all {
+		for _, p := range c.all {
 			p.sink.mu.Lock()
 			for _, rec := range p.sink.batches {
 				if i := slices.IndexFunc(rec.lines, func(l string) bool { return strings.HasPrefix(l, `{__name__="up", instance="`+h) }); i >= 0 {
-					list = append(list, arrival{rec.at.Add(p.sink.lag), stamp(rec.lines[i])})
+					list = append(list, arrival{rec.at.Add(p.sink.lag), parseTimestamp(rec.lines[i])})
 				}
 			}
 			p.sink.mu.Unlock()
@@ -39,9 +39,9 @@ func (b *band) refused() (n int) {
 	return n
 }
 
-// backlog lets everything that a node appends arrive so much later.
-func (b *band) backlog(name string, lag time.Duration) {
-	sink := b.player(name).sink
+// setLag lets everything that a node appends arrive so much later.
+func (c *testCluster) setLag(name string, lag time.Duration) {
+	sink := c.node(name).sink
 	sink.mu.Lock()
 	defer sink.mu.Unlock()
 	sink.lag = lag
@@ -49,33 +49,33 @@ func (b *band) backlog(name string, lag time.Duration) {
 
 // Where the old owner is behind by an interval and more, the new one waits.
 func TestABacklogIsNotOvertakenByThePlannedMove(t *testing.T) {
-	f := func(what string, move func(b *band), lag time.Duration, expires, lost bool) {
+	f := func(desc string, move func(c *testCluster), lag time.Duration, expires, lost bool) {
 		t.Helper()
-		play(t, 40, func(b *band) {
+		runCluster(t, 40, func(c *testCluster) {
 			start := time.Now()
 			for _, name := range []string{"a", "b", "c"} {
-				b.backlog(name, lag)
+				c.setLag(name, lag)
 			}
 			time.Sleep(2 * interval)
-			move(b)
+			move(c)
 			time.Sleep(40 * time.Second)
-			b.expectEverySlotOnce(start, time.Now().Add(-time.Second))
-			if n := b.refused(); (n > 0) != lost {
-				t.Errorf("%s, %s behind: %d samples are refused", what, lag, n)
+			c.expectEverySlotOnce(start, time.Now().Add(-time.Second))
+			if n := c.countOutOfOrder(); (n > 0) != lost {
+				t.Errorf("%s, %s behind: %d samples are refused", desc, lag, n)
 			}
-			if expired := b.metric("divvy_scrape_holds_expired_total"); (expired > 0) != expires {
-				t.Errorf("%s, %s behind: %v holds expired", what, lag, expired)
+			if expired := c.sumMetric("divvy_scrape_holds_expired_total"); (expired > 0) != expires {
+				t.Errorf("%s, %s behind: %v holds expired", desc, lag, expired)
 			}
-			if late, most := b.latest(), min(lag, holdTime)+300*time.Millisecond; late > most {
-				t.Errorf("%s, %s behind: a batch was appended %s late", what, lag, late)
+			if late, most := c.maxAppendDelay(), min(lag, holdTime)+300*time.Millisecond; late > most {
+				t.Errorf("%s, %s behind: a batch was appended %s late", desc, lag, late)
 			}
 		})
 	}
-	join := func(b *band) { b.join("d") }
-	leave := func(b *band) {
-		b.backlog("b", 0)
-		b.backlog("c", 0)
-		b.leave("a")
+	join := func(c *testCluster) { c.join("d") }
+	leave := func(c *testCluster) {
+		c.setLag("b", 0)
+		c.setLag("c", 0)
+		c.leave("a")
 	}
 	for _, lag := range []time.Duration{0, 3 * time.Second, 9 * time.Second, 14 * time.Second} {
 		f("join", join, lag, false, false) // the old owner's last scrape is an interval older than the hold
@@ -85,13 +85,13 @@ func TestABacklogIsNotOvertakenByThePlannedMove(t *testing.T) {
 	f("leave", leave, 17*time.Second, true, true)
 }
 
-// latest returns how late the latest batch was appended.
-func (b *band) latest() (late time.Duration) {
+// maxAppendDelay returns how late the latest batch was appended.
+func (c *testCluster) maxAppendDelay() (late time.Duration) {
 	synctest.Wait()
-	for _, p := range b.all {
+	for _, p := range c.all {
 		p.sink.mu.Lock()
 		for _, rec := range p.sink.batches {
-			late = max(late, rec.at.Sub(time.UnixMilli(stamp(rec.lines[0]))))
+			late = max(late, rec.at.Sub(time.UnixMilli(parseTimestamp(rec.lines[0]))))
 		}
 		p.sink.mu.Unlock()
 	}
@@ -99,12 +99,12 @@ func (b *band) latest() (late time.Duration) {
 }
 
 func TestEveryHeldScrapeHasACopyInTheSink(t *testing.T) {
-	play(t, 40, func(b *band) {
-		for name := range b.players {
-			b.backlog(name, time.Hour)
+	runCluster(t, 40, func(c *testCluster) {
+		for name := range c.nodes {
+			c.setLag(name, time.Hour)
 		}
-		from := b.join("d")
-		sink := b.player("d").sink
+		from := c.join("d")
+		sink := c.node("d").sink
 		count := func(at time.Duration) (copies, batches int) {
 			time.Sleep(time.Until(from.Add(at)))
 			synctest.Wait()
@@ -126,11 +126,11 @@ func TestEveryHeldScrapeHasACopyInTheSink(t *testing.T) {
 }
 
 // Nobody waits for the dead.
-func TestNothingIsHeldBackAfterACrash(t *testing.T) {
-	play(t, 40, func(b *band) {
-		b.crash("a", 2*time.Second)
+func TestNoHoldAfterCrash(t *testing.T) {
+	runCluster(t, 40, func(c *testCluster) {
+		c.crash("a", 2*time.Second)
 		time.Sleep(30 * time.Second)
-		if late := b.latest(); late > 0 {
+		if late := c.maxAppendDelay(); late > 0 {
 			t.Errorf("a batch was appended %s late", late)
 		}
 	})
@@ -138,18 +138,18 @@ func TestNothingIsHeldBackAfterACrash(t *testing.T) {
 
 // A target that goes away while its first samples are held back, a node that
 // stops, other rules: everything is appended, in order, before the end.
-func TestWhatIsHeldBackIsNeverLost(t *testing.T) {
-	f := func(during func(b *band)) {
+func TestHeldSamplesAreNeverLost(t *testing.T) {
+	f := func(during func(c *testCluster)) {
 		t.Helper()
-		play(t, 20, func(b *band) {
-			for name := range b.players {
-				b.backlog(name, time.Hour) // nobody says that it has delivered
+		runCluster(t, 20, func(c *testCluster) {
+			for name := range c.nodes {
+				c.setLag(name, time.Hour) // nobody says that it has delivered
 			}
-			from := b.join("d")
-			during(b)
+			from := c.join("d")
+			during(c)
 			time.Sleep(40 * time.Second)
 			synctest.Wait()
-			d := b.all[3]
+			d := c.all[3]
 			d.sink.mu.Lock()
 			defer d.sink.mu.Unlock()
 			if len(d.sink.batches) == 0 || len(d.sink.faults) > 0 {
@@ -159,7 +159,7 @@ func TestWhatIsHeldBackIsNeverLost(t *testing.T) {
 			for _, rec := range d.sink.batches {
 				for _, l := range rec.lines {
 					series, _, _ := strings.Cut(l, "} ")
-					if ms := stamp(l); ms < last[series] || ms < from.UnixMilli() {
+					if ms := parseTimestamp(l); ms < last[series] || ms < from.UnixMilli() {
 						t.Errorf("%s after %d", l, last[series])
 					} else {
 						last[series] = ms
@@ -168,8 +168,8 @@ func TestWhatIsHeldBackIsNeverLost(t *testing.T) {
 			}
 		})
 	}
-	f(func(b *band) { time.Sleep(3 * time.Second); b.leave("d") })
-	f(func(b *band) { time.Sleep(2 * time.Second); b.player("d").sink.change() })
-	f(func(b *band) { time.Sleep(2 * time.Second); b.player("d").pool.SetTargets(nil) })
-	f(func(b *band) { time.Sleep(2 * time.Second); b.player("d").pool.SetSink(b.player("d").sink) })
+	f(func(c *testCluster) { time.Sleep(3 * time.Second); c.leave("d") })
+	f(func(c *testCluster) { time.Sleep(2 * time.Second); c.node("d").sink.advanceEpoch() })
+	f(func(c *testCluster) { time.Sleep(2 * time.Second); c.node("d").pool.SetTargets(nil) })
+	f(func(c *testCluster) { time.Sleep(2 * time.Second); c.node("d").pool.SetSink(c.node("d").sink) })
 }

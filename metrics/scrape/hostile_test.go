@@ -16,18 +16,18 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 )
 
-// bombed is size zero bytes, compressed.
-func bombed(size int64) []byte {
+// gzipZeros is size zero bytes, compressed.
+func gzipZeros(size int64) []byte {
 	var b bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&b, gzip.BestCompression)
-	_, _ = io.CopyN(z, zeros{}, size)
+	_, _ = io.CopyN(z, zeroReader{}, size)
 	_ = z.Close()
 	return b.Bytes()
 }
 
-type zeros struct{}
+type zeroReader struct{}
 
-func (zeros) Read(b []byte) (int, error) {
+func (zeroReader) Read(b []byte) (int, error) {
 	clear(b)
 	return len(b), nil
 }
@@ -37,12 +37,12 @@ func (zeros) Read(b []byte) (int, error) {
 func TestHostileTargetIsDownWithAReason(t *testing.T) {
 	f := func(name, reason string, h http.HandlerFunc) {
 		t.Run(name, func(t *testing.T) {
-			cfg := plain()
+			cfg := defaultConfig()
 			cfg.Limits = walk.Limits{BodyBytes: 1 << 20, Samples: 1000}
-			run(t, cfg, func(r *rig) {
-				r.text("good:80", "x 1\n")
+			runPool(t, cfg, func(r *runningPool) {
+				r.serveText("good:80", "x 1\n")
 				r.serve("a:80", h)
-				r.pool.SetTargets(targets("a:80", "good:80"))
+				r.pool.SetTargets(makeTargets("a:80", "good:80"))
 				time.Sleep(30 * time.Second)
 				synctest.Wait()
 				for _, s := range r.pool.Targets() {
@@ -54,8 +54,8 @@ func TestHostileTargetIsDownWithAReason(t *testing.T) {
 					}
 				}
 				ups := map[string]int{}
-				for _, b := range r.sink.take() {
-					ups[b.report("up")]++
+				for _, b := range r.sink.drainBatches() {
+					ups[b.reportValue("up")]++
 				}
 				if ups["1"] != 3 || ups["0"] < 2 {
 					t.Errorf("up: %v; want 3 times 1 and at least 2 times 0", ups)
@@ -83,7 +83,7 @@ func TestHostileTargetIsDownWithAReason(t *testing.T) {
 		}
 	})
 	f("silence", "deadline exceeded (scrape_timeout: ", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	bomb := bombed(8 << 20)
+	bomb := gzipZeros(8 << 20)
 	f("gzip bomb", "body_size_limit exceeded", func(w http.ResponseWriter, _ *http.Request) {
 		plainText(w)
 		w.Header().Set("Content-Encoding", "gzip")
@@ -128,8 +128,8 @@ func TestHostileTargetIsDownWithAReason(t *testing.T) {
 
 // However many large bodies come at one time, few are kept in memory, and the
 // others wait for their turn.
-func TestLargeBodiesTakeTurns(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+func TestConcurrentLargeBodiesAreLimited(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		body := append(bytes.Repeat([]byte("# a comment of forty-odd bytes, many times\n"), 110_000), "x 1\n"...)
 		var addrs []string
 		for i := range 4 {
@@ -139,7 +139,7 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 				_, _ = w.Write(body)
 			})
 		}
-		r.pool.SetTargets(targets(addrs...))
+		r.pool.SetTargets(makeTargets(addrs...))
 		time.Sleep(20 * time.Second)
 		synctest.Wait()
 		for _, s := range r.pool.Targets() {
@@ -154,24 +154,24 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 }
 
 func TestNaNsAreNoMarkers(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x NaN\ny nan\nz -NaN\n")
-		got := r.next()
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x NaN\ny nan\nz -NaN\n")
+		got := r.nextInterval()
 		if len(got) == 1 && strings.HasPrefix(got[0], "{\"x\"} NaN\n{\"y\"} NaN") {
 			t.Error("-NaN is a number")
 		}
-		r.text("a:80", "x NaN\ny nan\n")
-		expect(t, r.next(), "{\"x\"} NaN\n{\"y\"} NaN")
+		r.serveText("a:80", "x NaN\ny nan\n")
+		expectBatches(t, r.nextInterval(), "{\"x\"} NaN\n{\"y\"} NaN")
 	})
 }
 
 func TestFailuresAreLogged(t *testing.T) {
-	cfg := plain()
+	cfg := defaultConfig()
 	cfg.FailureLog = filepath.Join(t.TempDir(), "failures.json")
-	run(t, cfg, func(r *rig) {
+	runPool(t, cfg, func(r *runningPool) {
 		r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
-		r.next()
-		r.next()
+		r.nextInterval()
+		r.nextInterval()
 	})
 	log, err := os.ReadFile(cfg.FailureLog)
 	if err != nil {

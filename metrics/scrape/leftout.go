@@ -9,32 +9,32 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// leftOut are the found targets that cannot be scraped as their labels say. It
+// invalidTargets are the found targets that cannot be scraped as their labels say. It
 // belongs to Pool.mu.
-type leftOut struct {
-	list  []status.LeftOut    // the first maxLeftOut
+type invalidTargets struct {
+	list  []status.LeftOut    // the first maxInvalidShown
 	all   map[uint64]struct{} // by the hash of their labels
-	state fault
+	state faultState
 	since time.Time // when state changed
 }
 
-// A fault is why found targets are not scraped.
-type fault int
+// A faultState is why found targets are not scraped.
+type faultState int
 
 const (
-	noFault   fault = iota
-	someLeft        // the labels of some are wrong
-	overLimit       // there are more than target_limit
+	noFault           faultState = iota
+	hasInvalidTargets            // the labels of some are wrong
+	overLimit                    // there are more than target_limit
 )
 
 const (
-	maxLeftOut       = 100 // that are shown
-	maxLeftOutLogged = 10  // one by one, of those that come at one time
+	maxInvalidShown  = 100 // that are shown
+	maxInvalidLogged = 10  // one by one, of those that come at one time
 )
 
-// leaveOutLocked notes that a found target is left out, and logs it if it was not
+// addInvalidLocked notes that a found target is left out, and logs it if it was not
 // the last time. It needs mu.
-func (p *Pool) leaveOutLocked(next *leftOut, found telemetry.Target, err error) {
+func (p *Pool) addInvalidLocked(next *invalidTargets, found telemetry.Target, err error) {
 	hash := found.Hash()
 	if _, twice := next.all[hash]; twice {
 		return
@@ -43,39 +43,39 @@ func (p *Pool) leaveOutLocked(next *leftOut, found telemetry.Target, err error) 
 		next.all = map[uint64]struct{}{}
 	}
 	next.all[hash] = struct{}{}
-	_, known := p.leftOut.all[hash]
-	if known && len(next.list) == maxLeftOut {
+	_, known := p.invalid.all[hash]
+	if known && len(next.list) == maxInvalidShown {
 		return
 	}
 	l := status.LeftOut{Labels: status.HideLabels(found), Reason: status.HidePasswords(err.Error())}
-	if len(next.list) < maxLeftOut {
+	if len(next.list) < maxInvalidShown {
 		next.list = append(next.list, l)
 	}
-	if !known && len(next.all) <= maxLeftOutLogged {
+	if !known && len(next.all) <= maxInvalidLogged {
 		p.set.log.Error("target is left out", "target", l.Labels.String(), "err", l.Reason)
 	}
 }
 
-// leftLocked replaces the targets that are left out. It needs mu.
-func (p *Pool) leftLocked(next leftOut) {
-	if n := len(next.all); n > maxLeftOutLogged && n != len(p.leftOut.all) {
+// setInvalidLocked replaces the targets that are left out. It needs mu.
+func (p *Pool) setInvalidLocked(next invalidTargets) {
+	if n := len(next.all); n > maxInvalidLogged && n != len(p.invalid.all) {
 		p.set.log.Error("many targets are left out", "targets", n)
 	}
-	next.state, next.since = p.leftOut.state, p.leftOut.since
-	p.leftOut = next
+	next.state, next.since = p.invalid.state, p.invalid.since
+	p.invalid = next
 }
 
-// dateFaultLocked notes since when targets are not scraped, or all are. It needs mu.
-func (p *Pool) dateFaultLocked(now time.Time) {
+// updateFaultLocked notes since when targets are not scraped, or all are. It needs mu.
+func (p *Pool) updateFaultLocked(now time.Time) {
 	state := noFault
 	switch {
-	case p.tooMany != nil:
+	case p.targetLimitErr != nil:
 		state = overLimit
-	case len(p.leftOut.all) > 0:
-		state = someLeft
+	case len(p.invalid.all) > 0:
+		state = hasInvalidTargets
 	}
-	if left := &p.leftOut; left.since.IsZero() || left.state != state {
-		left.state, left.since = state, now
+	if invalid := &p.invalid; invalid.since.IsZero() || invalid.state != state {
+		invalid.state, invalid.since = state, now
 	}
 }
 
@@ -85,14 +85,14 @@ func (p *Pool) dateFaultLocked(now time.Time) {
 func (p *Pool) LeftOut() (list []status.LeftOut, n int, since time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.Clone(p.leftOut.list), len(p.leftOut.all), p.leftOut.since
+	return slices.Clone(p.invalid.list), len(p.invalid.all), p.invalid.since
 }
 
-// leftOutCount returns how many targets are left out.
-func (p *Pool) leftOutCount() float64 {
+// countInvalid returns how many targets are left out.
+func (p *Pool) countInvalid() float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return float64(len(p.leftOut.all))
+	return float64(len(p.invalid.all))
 }
 
 // Fault says in one sentence why targets that were found are not scraped, and since
@@ -100,14 +100,14 @@ func (p *Pool) leftOutCount() float64 {
 func (p *Pool) Fault() (since time.Time, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	left := &p.leftOut
-	switch n := len(left.all); {
-	case p.tooMany != nil:
-		return left.since, fmt.Errorf("nothing is scraped: %w", p.tooMany)
+	invalid := &p.invalid
+	switch n := len(invalid.all); {
+	case p.targetLimitErr != nil:
+		return invalid.since, fmt.Errorf("nothing is scraped: %w", p.targetLimitErr)
 	case n == 1:
-		return left.since, fmt.Errorf("1 target is left out: %s", left.list[0].Reason)
+		return invalid.since, fmt.Errorf("1 target is left out: %s", invalid.list[0].Reason)
 	case n > 1:
-		return left.since, fmt.Errorf("%d targets are left out; the first: %s", n, left.list[0].Reason)
+		return invalid.since, fmt.Errorf("%d targets are left out; the first: %s", n, invalid.list[0].Reason)
 	}
-	return left.since, nil
+	return invalid.since, nil
 }

@@ -17,13 +17,13 @@ import (
 
 // A target that cannot be scraped is told of for as long as it is found, and
 // logged once.
-func TestLeftOutTargetsAreTold(t *testing.T) {
+func TestInvalidTargetsAreReported(t *testing.T) {
 	var log bytes.Buffer
-	cfg := plain()
+	cfg := defaultConfig()
 	cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-	run(t, cfg, func(r *rig) {
-		good := targets("a:80")
-		bad := append(targets("a:80", "http://a:80"), labels.FromStrings("__address__", "b:80", "__scrape_interval__", "1s"))
+	runPool(t, cfg, func(r *runningPool) {
+		good := makeTargets("a:80")
+		bad := append(makeTargets("a:80", "http://a:80"), labels.FromStrings("__address__", "b:80", "__scrape_interval__", "1s"))
 		for range 3 {
 			r.pool.SetTargets(bad)
 			time.Sleep(time.Second)
@@ -41,7 +41,7 @@ func TestLeftOutTargetsAreTold(t *testing.T) {
 			many = append(many, labels.FromStrings("__address__", fmt.Sprintf("http://%d", i)))
 		}
 		r.pool.SetTargets(many)
-		if list, n, _ := r.pool.LeftOut(); n != 1000 || len(list) != maxLeftOut || strings.Count(log.String(), "\n") > 20 {
+		if list, n, _ := r.pool.LeftOut(); n != 1000 || len(list) != maxInvalidShown || strings.Count(log.String(), "\n") > 20 {
 			t.Errorf("%d of %d are told:\n%s", len(list), n, log.String())
 		}
 		r.pool.SetTargets(good)
@@ -53,13 +53,13 @@ func TestLeftOutTargetsAreTold(t *testing.T) {
 
 // A query in the path is sent as one.
 func TestQueryInPathIsSent(t *testing.T) {
-	cfg := plain()
+	cfg := defaultConfig()
 	cfg.MetricsPath = "/metrics?format=prometheus&x=1"
 	cfg.Params = map[string][]string{"x": {"2"}}
-	run(t, cfg, func(r *rig) {
+	runPool(t, cfg, func(r *runningPool) {
 		var got string
 		r.serve("a:80", func(_ http.ResponseWriter, q *http.Request) { got = q.URL.String() })
-		r.next()
+		r.nextInterval()
 		if got != "/metrics?format=prometheus&x=2" {
 			t.Errorf("asked for %s", got)
 		}
@@ -67,15 +67,15 @@ func TestQueryInPathIsSent(t *testing.T) {
 }
 
 // The log names one of the series that are refused, once.
-func TestRefusedSeriesIsNamedOnce(t *testing.T) {
+func TestRejectedSeriesIsLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
-	cfg := plain()
+	cfg := defaultConfig()
 	cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-	run(t, cfg, func(r *rig) {
-		r.text("a:80", "x 1\ny{a=\"1\"} 1\ny{a=\"1\"} 2\nz 1\nz 1\n")
-		r.next()
-		r.next()
-		r.next()
+	runPool(t, cfg, func(r *runningPool) {
+		r.serveText("a:80", "x 1\ny{a=\"1\"} 1\ny{a=\"1\"} 2\nz 1\nz 1\n")
+		r.nextInterval()
+		r.nextInterval()
+		r.nextInterval()
 	})
 	if strings.Count(log.String(), "samples rejected") != 1 || !strings.Contains(log.String(), `y{a=\"1\"}`) {
 		t.Error(log.String())
@@ -85,10 +85,10 @@ func TestRefusedSeriesIsNamedOnce(t *testing.T) {
 // A name is resolved again after a failure, when that is asked for, and now and
 // then; an address that is an IP keeps its connection.
 func TestNamesAreResolvedAgain(t *testing.T) {
-	dials := func(addr string, wait time.Duration, during func(r *rig)) (n int) {
-		run(t, plain(), func(r *rig) {
-			r.text(addr, "x 1\n")
-			r.pool.SetTargets(targets(addr))
+	dials := func(addr string, wait time.Duration, during func(r *runningPool)) (n int) {
+		runPool(t, defaultConfig(), func(r *runningPool) {
+			r.serveText(addr, "x 1\n")
+			r.pool.SetTargets(makeTargets(addr))
 			time.Sleep(30 * time.Second)
 			r.mu.Lock()
 			before := len(r.conns)
@@ -102,35 +102,35 @@ func TestNamesAreResolvedAgain(t *testing.T) {
 		})
 		return n
 	}
-	f := func(what string, got, want int) {
+	f := func(desc string, got, want int) {
 		t.Helper()
 		if got != want {
-			t.Errorf("%s: %d new connections; want %d", what, got, want)
+			t.Errorf("%s: %d new connections; want %d", desc, got, want)
 		}
 	}
-	fail := func(r *rig) {
+	fail := func(r *runningPool) {
 		r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
 		time.Sleep(10 * time.Second)
-		r.text("a:80", "x 1\n")
+		r.serveText("a:80", "x 1\n")
 	}
-	nothing := func(*rig) {}
-	f("IP", dials("10.0.0.1:80", 20*time.Minute, func(r *rig) { r.pool.Renew() }), 0)
-	f("name, now and then", dials("a:80", 20*time.Minute, nothing), 4)
-	f("name, asked for", dials("a:80", 30*time.Second, func(r *rig) { r.pool.Renew() }), 1)
+	noop := func(*runningPool) {}
+	f("IP", dials("10.0.0.1:80", 20*time.Minute, func(r *runningPool) { r.pool.Renew() }), 0)
+	f("name, now and then", dials("a:80", 20*time.Minute, noop), 4)
+	f("name, asked for", dials("a:80", 30*time.Second, func(r *runningPool) { r.pool.Renew() }), 1)
 	f("name, after a failure", dials("a:80", 30*time.Second, fail), 1)
 }
 
 // The health has one date for as long as it is the same, and another one after each
 // change.
-func TestFaultsAndTheirEndAreDated(t *testing.T) {
-	cfg := plain()
+func TestFaultReportsTimeOfLastChange(t *testing.T) {
+	cfg := defaultConfig()
 	cfg.TargetLimit = 2
-	run(t, cfg, func(r *rig) {
+	runPool(t, cfg, func(r *runningPool) {
 		f := func(fails string, addresses ...string) {
 			t.Helper()
 			began := time.Now()
 			for range 3 {
-				r.pool.SetTargets(targets(addresses...))
+				r.pool.SetTargets(makeTargets(addresses...))
 				time.Sleep(time.Second)
 			}
 			since, err := r.pool.Fault()

@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A summary is the part of an identity that every node needs. It is immutable.
-type summary struct {
+// A targetSummary is the part of an identity that every node needs. It is immutable.
+type targetSummary struct {
 	key, fetch owner.Key
 	place      owner.Place
 	interval   time.Duration
@@ -21,76 +21,76 @@ type summary struct {
 	err        error // why the target cannot be scraped; the other fields are zero then
 }
 
-func summarize(set *settings, found telemetry.Target) *summary {
-	id, err := identify(set, found, 0)
+func newSummary(set *settings, found telemetry.Target) *targetSummary {
+	id, err := newIdentity(set, found, 0)
 	if err != nil {
-		return &summary{err: err}
+		return &targetSummary{err: err}
 	}
-	return &summary{
-		key: id.key, fetch: id.fetch, place: id.place, interval: id.Interval, isLocal: id.here != "",
+	return &targetSummary{
+		key: id.key, fetch: id.fetch, place: id.place, interval: id.Interval, isLocal: id.localNode != "",
 		isPartial: found.Has(owner.PodHostLabel),
 	}
 }
 
-// An entry is all that a pool keeps of a target that only other nodes scrape.
-type entry struct {
-	*summary
+// A listEntry is all that a pool keeps of a target that only other nodes scrape.
+type listEntry struct {
+	*targetSummary
 	found   telemetry.Target
 	foreign owner.Key
 }
 
-func (e entry) spot() owner.Spot {
+func (e listEntry) spot() owner.Spot {
 	return owner.Spot{Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Place: e.place}
 }
 
-func (e entry) toSchedule() schedule.Entry {
+func (e listEntry) toSchedule() schedule.Entry {
 	return schedule.Entry{Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Place: e.place, Labels: e.found, Interval: e.interval, Here: e.isLocal}
 }
 
-// identify returns the identity of a target under the settings of its summary.
-func (e entry) identify(set *settings) *identity {
-	id, err := identify(set, e.found, e.foreign)
+// buildIdentity returns the identity of a target under the settings of its summary.
+func (e listEntry) buildIdentity(set *settings) *identity {
+	id, err := newIdentity(set, e.found, e.foreign)
 	if err != nil {
 		panic("BUG: identify a listed target: " + err.Error())
 	}
 	return id
 }
 
-// A list has the valid targets of a pool in their order, the first of each key. It does not change
+// A targetList has the valid targets of a pool in their order, the first of each key. It does not change
 // while it is the pool's current list, or is pinned.
-type list struct {
+type targetList struct {
 	set       *settings // of the summaries
-	entries   []entry
+	entries   []listEntry
 	positions keyindex.Index[owner.Key]
 	pins      atomic.Int32 // readers that do not hold the pool's mu
 }
 
 // pin keeps the memory of l from being reused until unpin. It needs the pool's mu.
-func (l *list) pin() *list {
+func (l *targetList) pin() *targetList {
 	l.pins.Add(1)
 	return l
 }
 
-func (l *list) unpin() { l.pins.Add(-1) }
+func (l *targetList) unpin() { l.pins.Add(-1) }
 
 // recycle returns a list to fill, in the memory of l unless that is pinned.
-func (l *list) recycle() *list {
+func (l *targetList) recycle() *targetList {
 	if l.pins.Load() > 0 {
-		return &list{}
+		return &targetList{}
 	}
 	clear(l.entries)
-	return &list{entries: l.entries, positions: l.positions}
+	return &targetList{entries: l.entries, positions: l.positions}
 }
 
 // fill makes l the list of found, which has one summary each. foreign is as in Pool.SetMixed.
-func (l *list) fill(set *settings, found []telemetry.Target, summaries []*summary, foreign []owner.Key) {
+func (l *targetList) fill(set *settings, found []telemetry.Target, summaries []*targetSummary, foreign []owner.Key) {
 	l.set, l.entries = set, targetlist.ResetBuffer(l.entries, len(found))
 	l.positions.Reset(len(found))
 	for i, s := range summaries {
 		if s.err != nil || !l.positions.Add(s.key) {
 			continue
 		}
-		e := entry{summary: s, found: found[i]}
+		e := listEntry{targetSummary: s, found: found[i]}
 		if i < len(foreign) {
 			e.foreign = foreign[i]
 		}
@@ -98,16 +98,16 @@ func (l *list) fill(set *settings, found []telemetry.Target, summaries []*summar
 	}
 }
 
-func (l *list) find(key owner.Key) (entry, bool) {
+func (l *targetList) find(key owner.Key) (listEntry, bool) {
 	if at, ok := l.positions.Find(key); ok {
 		return l.entries[at], true
 	}
-	return entry{}, false
+	return listEntry{}, false
 }
 
 // compare returns the entries that are new or differ from those of before, and those that only
 // before has.
-func (l *list) compare(before *list) (changed, removed []entry) {
+func (l *targetList) compare(before *targetList) (changed, removed []listEntry) {
 	isKept := make([]bool, len(before.entries))
 	at, ok := -1, false
 	for _, e := range l.entries {

@@ -14,16 +14,16 @@ import (
 // Who watches sees each scrape and its samples, those of series that are known
 // as well as new ones.
 func TestWatchersSeeScrapes(t *testing.T) {
-	cfg := plain()
+	cfg := defaultConfig()
 	cfg.Live, cfg.Flow = new(live.Feed), new(live.Flow)
-	run(t, cfg, func(r *rig) {
-		r.text("a:80", "x{l=\"v\"} 1\n")
-		r.next()
+	runPool(t, cfg, func(r *runningPool) {
+		r.serveText("a:80", "x{l=\"v\"} 1\n")
+		r.nextInterval()
 		w := cfg.Live.Watch(1)
 		defer w.Close()
 		seen := func(want ...string) {
 			t.Helper()
-			r.next()
+			r.nextInterval()
 			lines, _ := w.Take()
 			for i, line := range lines {
 				before, after, _ := strings.Cut(line, "took=")
@@ -40,7 +40,7 @@ func TestWatchersSeeScrapes(t *testing.T) {
 		}
 		seen("scrape: target=http://a:80/metrics, samples=1, kept=1, bytes=11, ",
 			`sample: ts=now, labels={__name__="x", instance="a:80", job="j", l="v"}, value=1`)
-		r.text("a:80", "x{l=\"v\"} 2 77\ny 3")
+		r.serveText("a:80", "x{l=\"v\"} 2 77\ny 3")
 		seen("scrape: target=http://a:80/metrics, samples=2, kept=2, bytes=17, ",
 			`sample: ts=77, labels={__name__="x", instance="a:80", job="j", l="v"}, value=2`,
 			`sample: ts=now, labels={__name__="y", instance="a:80", job="j"}, value=3`)

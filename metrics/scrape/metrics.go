@@ -27,7 +27,7 @@ type metrics struct {
 	slotsCaughtUp  prometheus.Counter
 	slotsDiscarded prometheus.Counter // also missed
 	holdsExpired   prometheus.Counter
-	memoryDamaged  prometheus.Counter // entries that were wrong and were made anew
+	cacheDamaged   prometheus.Counter // entries that were wrong and were made anew
 
 	// About the pool: its configuration and its list of targets.
 	pools         prometheus.Counter
@@ -61,8 +61,8 @@ type metrics struct {
 	duration      prometheus.Histogram
 }
 
-// forgetJob removes what is labelled with a job that the pool has no more.
-func (m *metrics) forgetJob(job string) {
+// deleteJob removes what is labelled with a job that the pool has no more.
+func (m *metrics) deleteJob(job string) {
 	for _, v := range []interface{ DeleteLabelValues(...string) bool }{
 		m.syncs, m.syncFailed, m.syncLength, m.poolTargets, m.targetLimit,
 	} {
@@ -70,106 +70,106 @@ func (m *metrics) forgetJob(job string) {
 	}
 }
 
-// quantiles are those of the summaries that Prometheus has under these names.
-func quantiles() map[float64]float64 {
+// summaryObjectives are those of the summaries that Prometheus has under these names.
+func summaryObjectives() map[float64]float64 {
 	return map[float64]float64{0.01: 0.001, 0.05: 0.005, 0.5: 0.05, 0.90: 0.01, 0.99: 0.001}
 }
 
 // newMetrics returns metrics that are registered with r, if there is one. owned
 // counts the targets that are ours, when asked, and shared the slots per second
 // of all that several nodes share, left the targets that are left out.
-func newMetrics(r prometheus.Registerer, owned, shared, left func() float64) (*metrics, error) {
-	c := &collector{registry: r}
-	add(c, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+func newMetrics(r prometheus.Registerer, owned, shared, invalid func() float64) (*metrics, error) {
+	f := &metricFactory{registry: r}
+	registerMetric(f, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "prometheus_scrape_targets_gauge", Help: "Number of targets this component is configured to scrape.",
 	}, owned))
-	add(c, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	registerMetric(f, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "divvy_scrape_slots_shared_per_second",
 		Help: "Scheduled scrapes per second of all targets that the nodes share, whichever node makes them; 0 while this node shares none.",
 	}, shared))
-	add(c, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	registerMetric(f, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "divvy_scrape_targets_left_out",
 		Help: "Targets that were found but are not scraped because their labels are wrong.",
-	}, left))
+	}, invalid))
 	m := &metrics{
-		moved:         c.counter("prometheus_scrape_targets_moved_total", "Number of targets that have moved from this cluster node to another one."),
-		latency:       c.histogram("prometheus_fanout_latency", "Write latency for sending to direct and indirect components.", prometheus.DefBuckets),
-		forwarded:     c.counter("prometheus_forwarded_samples_total", "Total number of samples sent to downstream components."),
-		pools:         c.counter("prometheus_target_scrape_pools_total", "Total number of scrape pool creation attempts."),
-		reloads:       c.counter("prometheus_target_scrape_pool_reloads_total", "Total number of scrape pool reloads."),
-		reloadsFailed: c.counter("prometheus_target_scrape_pool_reloads_failed_total", "Total number of failed scrape pool reloads."),
-		syncs:         c.counters("prometheus_target_scrape_pool_sync_total", "Total number of syncs that were executed on a scrape pool.", "scrape_job"),
-		syncFailed:    c.counters("prometheus_target_sync_failed_total", "Total number of target sync failures.", "scrape_job"),
-		syncLength:    c.summaries("prometheus_target_sync_length_seconds", "Actual interval to sync the scrape pool.", "scrape_job"),
-		poolTargets:   c.gauges("prometheus_target_scrape_pool_targets", "Current number of targets in this scrape pool.", "scrape_job"),
-		targetLimit:   c.gauges("prometheus_target_scrape_pool_target_limit", "Maximum number of targets allowed in this scrape pool.", "scrape_job"),
+		moved:         f.newCounter("prometheus_scrape_targets_moved_total", "Number of targets that have moved from this cluster node to another one."),
+		latency:       f.newHistogram("prometheus_fanout_latency", "Write latency for sending to direct and indirect components.", prometheus.DefBuckets),
+		forwarded:     f.newCounter("prometheus_forwarded_samples_total", "Total number of samples sent to downstream components."),
+		pools:         f.newCounter("prometheus_target_scrape_pools_total", "Total number of scrape pool creation attempts."),
+		reloads:       f.newCounter("prometheus_target_scrape_pool_reloads_total", "Total number of scrape pool reloads."),
+		reloadsFailed: f.newCounter("prometheus_target_scrape_pool_reloads_failed_total", "Total number of failed scrape pool reloads."),
+		syncs:         f.newCounterVec("prometheus_target_scrape_pool_sync_total", "Total number of syncs that were executed on a scrape pool.", "scrape_job"),
+		syncFailed:    f.newCounterVec("prometheus_target_sync_failed_total", "Total number of target sync failures.", "scrape_job"),
+		syncLength:    f.newSummaryVec("prometheus_target_sync_length_seconds", "Actual interval to sync the scrape pool.", "scrape_job"),
+		poolTargets:   f.newGaugeVec("prometheus_target_scrape_pool_targets", "Current number of targets in this scrape pool.", "scrape_job"),
+		targetLimit:   f.newGaugeVec("prometheus_target_scrape_pool_target_limit", "Maximum number of targets allowed in this scrape pool.", "scrape_job"),
 
-		slotsServed:    c.counter("divvy_scrape_slots_served_total", "Scheduled scrapes that this node made and delivered, successful or not."),
-		slotsLate:      c.counter("divvy_scrape_slots_late_total", "Scheduled scrapes that began more than one tick late."),
-		slotsMissed:    c.counter("divvy_scrape_slots_missed_total", "Scheduled scrapes that this node should have made and did not, with those of a dead node that were too old to catch up."),
-		slotsCaughtUp:  c.counter("divvy_scrape_slots_caught_up_total", "Scheduled scrapes that this node made in place of a node that had died."),
-		holdsExpired:   c.counter("divvy_scrape_holds_expired_total", "Targets taken over from a node that did not confirm in time that it had delivered all samples."),
-		memoryDamaged:  c.counter("divvy_scrape_memory_damaged_total", "Cached lines of pages that were wrong and have been rebuilt, after a hash collision or a fault."),
-		slotsDiscarded: c.counter("divvy_scrape_slots_discarded_total", "Scrapes that were discarded because this process was suspended while they ran."),
+		slotsServed:    f.newCounter("divvy_scrape_slots_served_total", "Scheduled scrapes that this node made and delivered, successful or not."),
+		slotsLate:      f.newCounter("divvy_scrape_slots_late_total", "Scheduled scrapes that began more than one tick late."),
+		slotsMissed:    f.newCounter("divvy_scrape_slots_missed_total", "Scheduled scrapes that this node should have made and did not, with those of a dead node that were too old to catch up."),
+		slotsCaughtUp:  f.newCounter("divvy_scrape_slots_caught_up_total", "Scheduled scrapes that this node made in place of a node that had died."),
+		holdsExpired:   f.newCounter("divvy_scrape_holds_expired_total", "Targets taken over from a node that did not confirm in time that it had delivered all samples."),
+		cacheDamaged:   f.newCounter("divvy_scrape_memory_damaged_total", "Cached lines of pages that were wrong and have been rebuilt, after a hash collision or a fault."),
+		slotsDiscarded: f.newCounter("divvy_scrape_slots_discarded_total", "Scrapes that were discarded because this process was suspended while they ran."),
 
-		targetLimitHit: c.counter("prometheus_target_scrape_pool_exceeded_target_limit_total", "Total number of times scrape pools hit the target limit, during sync or config reload."),
-		labelLimit:     c.counter("prometheus_target_scrape_pool_exceeded_label_limits_total", "Total number of times scrape pools hit the label limits, during sync or config reload."),
-		bodyLimit:      c.counter("prometheus_target_scrapes_exceeded_body_size_limit_total", "Total number of scrapes that hit the body size limit."),
-		seriesLimit:    c.counter("divvy_scrape_series_limit_dropped_samples_total", "Samples of new series that were dropped because their target has reached series_limit."),
-		sampleLimit:    c.counter("prometheus_target_scrapes_exceeded_sample_limit_total", "Total number of scrapes that hit the sample limit and were rejected."),
-		bucketLimit:    c.counter("prometheus_target_scrapes_exceeded_native_histogram_bucket_limit_total", "Total number of scrapes that hit the native histogram bucket limit and were rejected."),
-		duplicates:     c.counter("prometheus_target_scrapes_sample_duplicate_timestamp_total", "Total number of samples rejected because the exposition gives their series twice."),
-		outOfOrder:     c.counter("prometheus_target_scrapes_sample_out_of_order_total", "Total number of samples rejected because their timestamp is not later than the one before."),
-		outOfBounds:    c.counter("prometheus_target_scrapes_sample_out_of_bounds_total", "Total number of samples rejected because their timestamp is too far in the future."),
-		exemplarOrder:  c.counter("prometheus_target_scrapes_exemplar_out_of_order_total", "Total number of exemplars rejected due to not being out of the expected order."),
+		targetLimitHit: f.newCounter("prometheus_target_scrape_pool_exceeded_target_limit_total", "Total number of times scrape pools hit the target limit, during sync or config reload."),
+		labelLimit:     f.newCounter("prometheus_target_scrape_pool_exceeded_label_limits_total", "Total number of times scrape pools hit the label limits, during sync or config reload."),
+		bodyLimit:      f.newCounter("prometheus_target_scrapes_exceeded_body_size_limit_total", "Total number of scrapes that hit the body size limit."),
+		seriesLimit:    f.newCounter("divvy_scrape_series_limit_dropped_samples_total", "Samples of new series that were dropped because their target has reached series_limit."),
+		sampleLimit:    f.newCounter("prometheus_target_scrapes_exceeded_sample_limit_total", "Total number of scrapes that hit the sample limit and were rejected."),
+		bucketLimit:    f.newCounter("prometheus_target_scrapes_exceeded_native_histogram_bucket_limit_total", "Total number of scrapes that hit the native histogram bucket limit and were rejected."),
+		duplicates:     f.newCounter("prometheus_target_scrapes_sample_duplicate_timestamp_total", "Total number of samples rejected because the exposition gives their series twice."),
+		outOfOrder:     f.newCounter("prometheus_target_scrapes_sample_out_of_order_total", "Total number of samples rejected because their timestamp is not later than the one before."),
+		outOfBounds:    f.newCounter("prometheus_target_scrapes_sample_out_of_bounds_total", "Total number of samples rejected because their timestamp is too far in the future."),
+		exemplarOrder:  f.newCounter("prometheus_target_scrapes_exemplar_out_of_order_total", "Total number of exemplars rejected due to not being out of the expected order."),
 
-		interval:      c.summaries("prometheus_target_interval_length_seconds", "Actual intervals between scrapes.", "interval"),
-		intervalHisto: c.histograms("prometheus_target_interval_length_histogram_seconds", "Actual intervals between scrapes.", "interval"),
-		duration:      c.histogram("prometheus_target_scrape_duration_seconds", "Total duration of the scrape from start to commit completion in seconds.", prometheus.DefBuckets),
+		interval:      f.newSummaryVec("prometheus_target_interval_length_seconds", "Actual intervals between scrapes.", "interval"),
+		intervalHisto: f.newHistogramVec("prometheus_target_interval_length_histogram_seconds", "Actual intervals between scrapes.", "interval"),
+		duration:      f.newHistogram("prometheus_target_scrape_duration_seconds", "Total duration of the scrape from start to commit completion in seconds.", prometheus.DefBuckets),
 	}
-	bytes := c.counters("divvy_scrape_bytes_total", "Bytes of scraped bodies before decompression, by where the target runs: host, zone, across or unknown.", "way")
+	bytes := f.newCounterVec("divvy_scrape_bytes_total", "Bytes of scraped bodies before decompression, by where the target runs: host, zone, across or unknown.", "way")
 	for d := range m.bytes {
 		m.bytes[d] = bytes.WithLabelValues(owner.Distance(d).String())
 	}
-	return m, c.err
+	return m, f.err
 }
 
-// A collector makes metrics and registers them; err is the first failure, after
+// A metricFactory makes metrics and registers them; err is the first failure, after
 // which nothing is registered any more. It lives while newMetrics does.
-type collector struct {
+type metricFactory struct {
 	registry prometheus.Registerer
 	err      error
 }
 
-// add registers m.
-func add[M prometheus.Collector](c *collector, m M) M {
-	if c.registry != nil && c.err == nil {
-		c.err = c.registry.Register(m)
+// registerMetric registers m.
+func registerMetric[M prometheus.Collector](f *metricFactory, m M) M {
+	if f.registry != nil && f.err == nil {
+		f.err = f.registry.Register(m)
 	}
 	return m
 }
 
-func (c *collector) counter(name, help string) prometheus.Counter {
-	return add(c, prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help}))
+func (f *metricFactory) newCounter(name, help string) prometheus.Counter {
+	return registerMetric(f, prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help}))
 }
 
-func (c *collector) histogram(name, help string, buckets []float64) prometheus.Histogram {
-	return add(c, prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}))
+func (f *metricFactory) newHistogram(name, help string, buckets []float64) prometheus.Histogram {
+	return registerMetric(f, prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}))
 }
 
-func (c *collector) counters(name, help string, label ...string) *prometheus.CounterVec {
-	return add(c, prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, label))
+func (f *metricFactory) newCounterVec(name, help string, label ...string) *prometheus.CounterVec {
+	return registerMetric(f, prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, label))
 }
 
-func (c *collector) gauges(name, help string, label ...string) *prometheus.GaugeVec {
-	return add(c, prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, label))
+func (f *metricFactory) newGaugeVec(name, help string, label ...string) *prometheus.GaugeVec {
+	return registerMetric(f, prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, label))
 }
 
-func (c *collector) summaries(name, help string, label ...string) *prometheus.SummaryVec {
-	return add(c, prometheus.NewSummaryVec(prometheus.SummaryOpts{Name: name, Help: help, Objectives: quantiles()}, label))
+func (f *metricFactory) newSummaryVec(name, help string, label ...string) *prometheus.SummaryVec {
+	return registerMetric(f, prometheus.NewSummaryVec(prometheus.SummaryOpts{Name: name, Help: help, Objectives: summaryObjectives()}, label))
 }
 
-func (c *collector) histograms(name, help string, label ...string) *prometheus.HistogramVec {
+func (f *metricFactory) newHistogramVec(name, help string, label ...string) *prometheus.HistogramVec {
 	opts := prometheus.HistogramOpts{Name: name, Help: help, Buckets: []float64{.01, .1, 1, 10}}
-	return add(c, prometheus.NewHistogramVec(opts, label))
+	return registerMetric(f, prometheus.NewHistogramVec(opts, label))
 }

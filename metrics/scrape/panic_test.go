@@ -19,21 +19,21 @@ func (s panickySink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) tele
 }
 
 func TestPageThatCausesAPanicFailsOnlyItsScrape(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		r.pool.SetSink(panickySink{r.sink})
-		r.pool.SetTargets(targets("a:80", "b:80"))
-		r.text("a:80", "first 1\nsecond 1\n")
-		r.text("b:80", "first 1\n")
+		r.pool.SetTargets(makeTargets("a:80", "b:80"))
+		r.serveText("a:80", "first 1\nsecond 1\n")
+		r.serveText("b:80", "first 1\n")
 		r.waitForError("a:80", 2)
-		r.text("a:80", "first 1\nnew 1\nbad{poison=\"yes\"} 1\nsecond 1\n")
-		r.sink.take()
+		r.serveText("a:80", "first 1\nnew 1\nbad{poison=\"yes\"} 1\nsecond 1\n")
+		r.sink.drainBatches()
 		if a, b := r.waitForError("a:80", 2), r.waitForError("b:80", 0); !strings.Contains(a, "poisoned") || b != "" {
 			t.Errorf("the errors are %q and %q; want only the first", a, b)
 		}
-		if !slices.ContainsFunc(r.sink.take(), func(batch record) bool { return batch.report("up") == "0" }) {
+		if !slices.ContainsFunc(r.sink.drainBatches(), func(batch record) bool { return batch.reportValue("up") == "0" }) {
 			t.Error("up is never 0")
 		}
-		r.text("a:80", "first 1\nnew 1\n")
+		r.serveText("a:80", "first 1\nnew 1\n")
 		if err := r.waitForError("a:80", 2); err != "" {
 			t.Errorf("the target does not recover: %s", err)
 		}

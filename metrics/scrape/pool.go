@@ -37,27 +37,27 @@ type Pool struct {
 	outbox  *post.Outbox
 	commons *Commons
 
-	mu        sync.Mutex
-	set       *settings
-	sink      telemetry.Sink
-	found     []telemetry.Target
-	foreign   []owner.Key               // by which nodes of other software know found; empty: by their keys
-	summaries targetlist.Memo[*summary] // of found, under set
-	list      *list                     // of found
-	spare     *list                     // becomes the next list
-	targets   map[owner.Key]*target     // the active ones, with those that are gone until their series are marked
-	swept     time.Time                 // when idle targets were last deactivated
-	byLabels  map[uint64][]*target      // the listed ones of targets, by the hash of their labels; nil: not made yet
-	tooMany   error                     // why nothing is scraped: there are more targets than allowed
-	census    census                    // of list
-	leftOut   leftOut                   // of found
-	counted   int                       // targets in the metrics
-	deaf      bool                      // notes come too late
-	renewed   time.Time                 // when Renew was called last
-	unsent    []*job                    // they wait for their credentials
+	mu             sync.Mutex
+	set            *settings
+	sink           telemetry.Sink
+	discovered     []telemetry.Target
+	foreign        []owner.Key                     // by which nodes of other software know found; empty: by their keys
+	summaries      targetlist.Memo[*targetSummary] // of found, under set
+	list           *targetList                     // of found
+	spare          *targetList                     // becomes the next list
+	targets        map[owner.Key]*target           // the active ones, with those that are gone until their series are marked
+	swept          time.Time                       // when idle targets were last deactivated
+	byLabels       map[uint64][]*target            // the listed ones of targets, by the hash of their labels; nil: not made yet
+	targetLimitErr error                           // why nothing is scraped: there are more targets than allowed
+	census         census                          // of list
+	invalid        invalidTargets                  // of found
+	counted        int                             // targets in the metrics
+	closing        bool                            // notes come too late
+	renewed        time.Time                       // when Renew was called last
+	unsent         []*job                          // they wait for their credentials
 
 	// Of handovers:
-	driver    *ownership.Driver[*target, nothing]
+	driver    *ownership.Driver[*target, noState]
 	overdue   map[*target]struct{} // pending moves whose slots the clock no longer reports
 	recheck   *time.Timer          // calls checkOverdue; nil: it was never needed
 	recheckAt time.Time            // zero: recheck is not armed
@@ -82,19 +82,19 @@ func New(cfg Config) (*Pool, error) {
 			return nil, err
 		}
 	}
-	set.join(commons)
+	set.useCommons(commons)
 	p := &Pool{
 		set: set, sink: telemetry.Fanout(nil), targets: map[owner.Key]*target{}, overdue: map[*target]struct{}{},
-		commons: commons, walks: commons.walks, list: &list{}, spare: &list{},
+		commons: commons, walks: commons.walks, list: &targetList{}, spare: &targetList{},
 	}
 	p.driver = p.newDriver(cfg)
 	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serveLocked, Lock: &p.mu})
-	commons.add(p)
+	commons.addPool(p)
 	return p, nil
 }
 
-// owned counts the targets whose slots are ours now.
-func (p *Pool) owned() float64 {
+// countOwned counts the targets whose slots are ours now.
+func (p *Pool) countOwned() float64 {
 	p.mu.Lock()
 	l, view, self := p.list.pin(), p.set.cfg.View.Load(), p.set.cfg.Self
 	p.mu.Unlock()
@@ -108,10 +108,10 @@ func (p *Pool) owned() float64 {
 	return float64(n)
 }
 
-// shared returns the slots per second of all targets, or 0 if no other node
+// sharedSlotRate returns the slots per second of all targets, or 0 if no other node
 // could serve them or this node may know only some. Nodes with the same targets come to the same number, so what
 // they have served together can be held against it.
-func (p *Pool) shared() (perSecond float64) {
+func (p *Pool) sharedSlotRate() (perSecond float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	view, now := p.set.cfg.View.Load(), time.Now().Round(0)
@@ -124,8 +124,8 @@ func (p *Pool) shared() (perSecond float64) {
 // Update replaces the configuration, but for Self, Log, Registry, Commons, Dial,
 // Tell and Reaches, which stay. On an error nothing has changed.
 func (p *Pool) Update(cfg Config) error {
-	var forgotten []*target
-	defer func() { forget(forgotten) }() // once mu is free
+	var removed []*target
+	defer func() { releaseTargets(removed) }() // once mu is free
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before := p.set
@@ -138,19 +138,19 @@ func (p *Pool) Update(cfg Config) error {
 		return err
 	}
 	m.reloads.Inc()
-	p.set, p.summaries = set, targetlist.Memo[*summary]{}
+	p.set, p.summaries = set, targetlist.Memo[*targetSummary]{}
 	p.clock.Follow(cfg.View, cfg.Lease)
 	if set.client != before.client {
 		before.client.CloseIdleConnections()
 	}
 	if set.jobLabel != before.jobLabel {
-		m.forgetJob(before.jobLabel)
+		m.deleteJob(before.jobLabel)
 		p.counted = 0
 	}
 	if set.failures != before.failures {
 		before.failures.close()
 	}
-	forgotten = p.syncLocked()
+	removed = p.syncLocked()
 	return nil
 }
 
@@ -172,23 +172,23 @@ func (p *Pool) Run(ctx context.Context) error {
 	p.outbox.Attach(ctx)
 	p.clock.Run(ctx)
 	p.mu.Lock()
-	p.deaf = true // nothing begins that wg does not know
+	p.closing = true // nothing begins that wg does not know
 	if p.recheck != nil {
 		p.recheck.Stop()
 	}
 	p.expireHoldsLocked()
 	p.mu.Unlock()
 	p.wg.Wait()
-	p.endGone()
-	p.leave()
+	p.markRemovedStale()
+	p.handOverAll()
 	p.mu.Lock()
 	all, set := slices.Collect(maps.Values(p.targets)), p.set
 	set.metrics.poolTargets.WithLabelValues(set.jobLabel).Sub(float64(p.counted))
 	p.counted = 0
 	p.mu.Unlock()
 	p.replaceTLS(nil)
-	p.commons.remove(p)
-	forget(all)
+	p.commons.removePool(p)
+	releaseTargets(all)
 	set.client.CloseIdleConnections()
 	set.failures.close()
 	return nil
@@ -201,12 +201,12 @@ func (p *Pool) serveLocked(r schedule.Round) {
 	p.driveLocked(func() {
 		for _, d := range r.Due {
 			if t := p.activateLocked(d.Key); t != nil {
-				p.dueLocked(t, d)
+				p.serveSlotLocked(t, d)
 			}
 		}
 		for _, l := range r.Lost {
 			if t := p.targets[l.Key]; t != nil {
-				p.loseLocked(t, l)
+				p.handleLostSlotLocked(t, l)
 			}
 		}
 		p.driver.Announce(r.Moves)
@@ -214,8 +214,8 @@ func (p *Pool) serveLocked(r schedule.Round) {
 	p.deactivateLocked(time.Now())
 }
 
-// dueLocked serves a slot of t. It needs mu.
-func (p *Pool) dueLocked(t *target, d schedule.Due) {
+// serveSlotLocked serves a slot of t. It needs mu.
+func (p *Pool) serveSlotLocked(t *target, d schedule.Due) {
 	former, unconfirmed := d.From, t.move != nil
 	if unconfirmed {
 		if t.isGone() {
@@ -228,17 +228,17 @@ func (p *Pool) dueLocked(t *target, d schedule.Due) {
 		p.clearMoveLocked(t)
 	}
 	if p.driver.Acquire(t, d.Slot, former) {
-		p.startLocked(t, d, unconfirmed)
+		p.startScrapeLocked(t, d, unconfirmed)
 	}
 }
 
-// maxTurns is how many scrapes of one target may be in flight or wait for the
+// maxPendingScrapes is how many scrapes of one target may be in flight or wait for the
 // one before. A slot that finds more is left out.
-const maxTurns = 2
+const maxPendingScrapes = 2
 
-// startLocked starts a scrape; see job for unconfirmed. It needs mu.
-func (p *Pool) startLocked(t *target, d schedule.Due, unconfirmed bool) {
-	if t.turns == maxTurns {
+// startScrapeLocked starts a scrape; see job for unconfirmed. It needs mu.
+func (p *Pool) startScrapeLocked(t *target, d schedule.Due, unconfirmed bool) {
+	if t.pendingScrapes == maxPendingScrapes {
 		p.set.metrics.slotsMissed.Inc()
 		p.set.log.Warn("scrape skipped: the previous one of this target is still running", "target", t.id.Shown)
 		return
@@ -246,34 +246,34 @@ func (p *Pool) startLocked(t *target, d schedule.Due, unconfirmed bool) {
 	now := time.Now()
 	j := &job{
 		set: p.set, sink: p.sink, t: t, id: t.id, slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp,
-		from: t.custody.Former(), back: t.back, made: now, start: now, err: cmp.Or(p.tooMany, t.rejection.skipSlot()), hold: t.hold,
-		size: t.size, contentType: t.contentType, since: p.sinceLocked(t, now), unconfirmed: unconfirmed,
+		previousOwner: t.custody.Former(), returned: t.returned, scheduledAt: now, start: now, err: cmp.Or(p.targetLimitErr, t.backoff.skipSlot()), hold: t.hold,
+		size: t.size, contentType: t.contentType, connCutoff: p.connCutoffLocked(t, now), unconfirmed: unconfirmed,
 	}
-	j.renew = !t.served.IsZero() && !j.since.Before(t.served)
-	idle := t.turns == 0 && t.isDone()
-	t.turns++
-	t.back, t.confirmed, t.served = false, false, d.Slot
+	j.renew = !t.served.IsZero() && !j.connCutoff.Before(t.served)
+	idle := t.pendingScrapes == 0 && t.isDone()
+	t.pendingScrapes++
+	t.returned, t.confirmed, t.served = false, false, d.Slot
 	switch canFetch := j.err == nil && p.set.credentials != nil && t.id.addr != "" && t.unusual != t.id; {
 	case canFetch && idle:
 		p.requestLocked(j)
 	case canFetch && j.id.usesTLS():
 		p.requestLaterLocked(j)
 	default:
-		p.turnLocked(t, func() {
+		p.enqueueTaskLocked(t, func() {
 			j.start = time.Now()
-			p.settle(j, p.scrape(j))
+			p.finishScrape(j, p.scrapeWithNetHTTP(j))
 		})
 	}
 }
 
-// turnLocked does work for t in a goroutine, after all that was begun for t
+// enqueueTaskLocked does work for t in a goroutine, after all that was begun for t
 // before: two slots that come at once, after a delay, are served in their
 // order, which a mutex alone does not promise. It needs mu.
-func (p *Pool) turnLocked(t *target, work func()) {
-	before, done := t.turn, make(chan struct{})
-	t.turn = done
+func (p *Pool) enqueueTaskLocked(t *target, work func()) {
+	before, done := t.lastTask, make(chan struct{})
+	t.lastTask = done
 	p.wg.Go(func() {
-		defer t.endTurn(done)
+		defer t.finishTask(done)
 		if before != nil {
 			<-before
 		}

@@ -16,7 +16,7 @@ func (p *Pool) NewProbe(key owner.Key) *probe.Target {
 	if !ok || e.isLocal {
 		return nil
 	}
-	set, id := p.set, e.identify(p.set)
+	set, id := p.set, e.buildIdentity(p.set)
 	proxy := set.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
 	return &probe.Target{
 		URL: id.url, Header: http.Header{"Accept": set.accept, "User-Agent": {userAgent}}, Timeout: id.Timeout,

@@ -19,9 +19,9 @@ const (
 	OpenMetrics100    Protocol = "OpenMetricsText1.0.0"
 )
 
-// media returns the media type with its parameters, or "" for an unknown
+// contentType returns the media type with its parameters, or "" for an unknown
 // protocol.
-func (p Protocol) media() string {
+func (p Protocol) contentType() string {
 	switch p {
 	case PrometheusProto:
 		return "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited"
@@ -37,28 +37,28 @@ func (p Protocol) media() string {
 	return ""
 }
 
-// escapes reports whether the protocol lets the client ask for a way of
+// supportsEscaping reports whether the protocol lets the client ask for a way of
 // escaping names.
-func (p Protocol) escapes() bool { return p == PrometheusText100 || p == OpenMetrics100 }
+func (p Protocol) supportsEscaping() bool { return p == PrometheusText100 || p == OpenMetrics100 }
 
 // mediaType returns the media type alone.
 func (p Protocol) mediaType() string {
-	media, _, _ := strings.Cut(p.media(), ";")
+	media, _, _ := strings.Cut(p.contentType(), ";")
 	return media
 }
 
-// accept returns the Accept header that asks for protocols, the first most, and
+// acceptHeader returns the Accept header that asks for protocols, the first most, and
 // for anything rather than nothing.
-func accept(protocols []Protocol, scheme model.EscapingScheme) string {
-	const heaviest = 6 // one more than there are protocols
+func acceptHeader(protocols []Protocol, scheme model.EscapingScheme) string {
+	const maxWeight = 6 // one more than there are protocols
 	var b strings.Builder
 	for i, p := range protocols {
-		b.WriteString(p.media())
-		if p.escapes() {
+		b.WriteString(p.contentType())
+		if p.supportsEscaping() {
 			b.WriteString(";" + model.EscapingKey + "=" + scheme.String())
 		}
-		fmt.Fprintf(&b, ";q=0.%d,", heaviest-i)
+		fmt.Fprintf(&b, ";q=0.%d,", maxWeight-i)
 	}
-	fmt.Fprintf(&b, "*/*;q=0.%d", heaviest-len(protocols))
+	fmt.Fprintf(&b, "*/*;q=0.%d", maxWeight-len(protocols))
 	return b.String()
 }

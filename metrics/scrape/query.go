@@ -10,15 +10,15 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A history summarizes the scrapes of a target on this node, for responses to the
+// A scrapeHistory summarizes the scrapes of a target on this node, for responses to the
 // queries of former owners (confirm.go). Times are Unix ms.
-type history struct {
+type scrapeHistory struct {
 	last   int64 // slot of the last scrape that the sink accepted; 0: none
 	failed int64 // first slot since the target moved here, if every scrape since has failed; else 0
 }
 
-// record adds a scrape. returned says that other nodes owned the slots before it.
-func (h *history) record(slot time.Time, returned, failed bool) {
+// recordScrape adds a scrape. returned says that other nodes owned the slots before it.
+func (h *scrapeHistory) recordScrape(slot time.Time, returned, failed bool) {
 	switch {
 	case !failed:
 		h.failed = 0
@@ -29,7 +29,7 @@ func (h *history) record(slot time.Time, returned, failed bool) {
 }
 
 // buildResponse returns the response to a query.
-func (h history) buildResponse(query handover.Message) handover.Message {
+func (h scrapeHistory) buildResponse(query handover.Message) handover.Message {
 	switch first := query.Slot.UnixMilli(); {
 	case h.last == 0 || h.last < first:
 		return handover.Message{Kind: handover.Unserved, Key: query.Key, Slot: query.Slot}
@@ -47,15 +47,15 @@ type deferredQuery struct {
 
 // answerQueries responds to the queries among the messages of a node, including
 // queries for targets that no pool has.
-func (c *Commons) answerQueries(from string, words []handover.Message) {
-	queries := slices.DeleteFunc(slices.Clone(words), func(w handover.Message) bool { return w.Kind != handover.Query })
+func (c *Commons) answerQueries(from string, messages []handover.Message) {
+	queries := slices.DeleteFunc(slices.Clone(messages), func(m handover.Message) bool { return m.Kind != handover.Query })
 	c.mu.Lock()
 	outbox := c.outbox
 	c.mu.Unlock()
 	if len(queries) == 0 || outbox == nil {
 		return
 	}
-	for _, p := range c.list() {
+	for _, p := range c.listPools() {
 		queries = p.answerQueries(from, queries)
 	}
 	for _, q := range queries {
@@ -73,7 +73,7 @@ func (p *Pool) answerQueries(from string, queries []handover.Message) []handover
 		if t == nil {
 			return false
 		}
-		if t.turns > 0 {
+		if t.pendingScrapes > 0 {
 			t.queries = slices.DeleteFunc(t.queries, func(d deferredQuery) bool { return d.from == from })
 			t.queries = append(t.queries, deferredQuery{from: from, query: q})
 			return true
@@ -98,8 +98,8 @@ func (p *Pool) answerDeferredLocked(t *target) {
 	t.queries = nil
 }
 
-// pruneEvery is the minimum time between two passes over the deleted targets.
-const pruneEvery = time.Minute
+// pruneInterval is the minimum time between two passes over the deleted targets.
+const pruneInterval = time.Minute
 
 // deletedTargets keeps the history of deleted targets for as long as a former owner
 // may repeat a query. Without it, that owner would mark the series a second time.
@@ -111,12 +111,12 @@ type deletedTargets struct {
 }
 
 type deletedTarget struct {
-	history history
+	history scrapeHistory
 	expires time.Time
 }
 
 // add stores the history of a target and removes expired entries.
-func (d *deletedTargets) add(key owner.Key, h history, interval time.Duration) {
+func (d *deletedTargets) add(key owner.Key, h scrapeHistory, interval time.Duration) {
 	now := time.Now()
 	expires := time.UnixMilli(h.last).Add((maxQueries + 1) * interval)
 	if now.After(expires) {
@@ -127,7 +127,7 @@ func (d *deletedTargets) add(key owner.Key, h history, interval time.Duration) {
 	if d.entries == nil {
 		d.entries = map[owner.Key]deletedTarget{}
 	}
-	if now.Sub(d.pruned) >= pruneEvery {
+	if now.Sub(d.pruned) >= pruneInterval {
 		maps.DeleteFunc(d.entries, func(_ owner.Key, e deletedTarget) bool { return now.After(e.expires) })
 		d.pruned = now
 	}
@@ -135,7 +135,7 @@ func (d *deletedTargets) add(key owner.Key, h history, interval time.Duration) {
 }
 
 // get returns the history of a deleted target, or the zero history.
-func (d *deletedTargets) get(key owner.Key) history {
+func (d *deletedTargets) get(key owner.Key) scrapeHistory {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.entries[key].history

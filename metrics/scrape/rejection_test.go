@@ -36,11 +36,11 @@ type changingTarget struct {
 
 func (c *changingTarget) set(page []byte) {
 	if c.encoding == "gzip" {
-		var packed bytes.Buffer
-		z, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed)
+		var compressed bytes.Buffer
+		z, _ := gzip.NewWriterLevel(&compressed, gzip.BestSpeed)
 		z.Write(page)
 		z.Close()
-		page = packed.Bytes()
+		page = compressed.Bytes()
 	}
 	c.page.Store(&page)
 }
@@ -59,8 +59,8 @@ func (c *changingTarget) serve(w http.ResponseWriter, _ *http.Request) {
 }
 
 // waitForError lets some slots pass, and returns the last error of the target on a host.
-func (r *rig) waitForError(host string, slots int) string {
-	time.Sleep(time.Duration(slots) * plain().Interval)
+func (r *runningPool) waitForError(host string, slots int) string {
+	time.Sleep(time.Duration(slots) * defaultConfig().Interval)
 	synctest.Wait()
 	for _, s := range r.pool.Targets() {
 		if strings.Contains(s.URL, "//"+host) {
@@ -73,16 +73,16 @@ func (r *rig) waitForError(host string, slots int) string {
 func TestTargetThatOutgrowsTheMemoryFailsAloneAndRecovers(t *testing.T) {
 	f := func(name, encoding string, page []byte, leastMiB int) {
 		t.Run(name, func(t *testing.T) {
-			cfg := plain()
+			cfg := defaultConfig()
 			account, heap := memorytest.NewAccount(20 * mib)
 			heap.SetLive(8 * mib)
 			cfg.Memory = account
-			run(t, cfg, func(r *rig) {
+			runPool(t, cfg, func(r *runningPool) {
 				grows := &changingTarget{encoding: encoding}
 				grows.set(formatPage("a", 10))
 				r.serve("a:80", grows.serve)
-				r.text("other:80", "x 1\n")
-				r.pool.SetTargets(targets("a:80", "other:80"))
+				r.serveText("other:80", "x 1\n")
+				r.pool.SetTargets(makeTargets("a:80", "other:80"))
 				r.waitForError("a", 1)
 				grows.set(page)
 				needs := regexp.MustCompile(`^not enough memory: it needs about (\d+) ([KM])iB, and this node has \d+ .iB free$`)
@@ -100,7 +100,7 @@ func TestTargetThatOutgrowsTheMemoryFailsAloneAndRecovers(t *testing.T) {
 					t.Errorf("%d requests in 15 slots, and %d failed scrapes; want 4 and 16", n, failed)
 				}
 				grows.set(formatPage("a", 10))
-				if err := r.waitForError("a", maxRejectionPause); err != "" {
+				if err := r.waitForError("a", maxBackoffSlots); err != "" {
 					t.Errorf("after the target has shrunk: %s", err)
 				}
 			})
@@ -118,10 +118,10 @@ func TestTargetThatOutgrowsTheMemoryFailsAloneAndRecovers(t *testing.T) {
 
 func TestTargetThatHasNotGrownNeedsNoFreeMemory(t *testing.T) {
 	for _, encoding := range []string{"", "gzip"} {
-		cfg := plain()
+		cfg := defaultConfig()
 		account, heap := memorytest.NewAccount(100 * mib)
 		cfg.Memory = account
-		run(t, cfg, func(r *rig) {
+		runPool(t, cfg, func(r *runningPool) {
 			target, padding := &changingTarget{encoding: encoding}, "# "+strings.Repeat("x", 2*mib)+"\n"
 			r.serve("a:80", target.serve)
 			scrape := func(prefix string, series int) string {
@@ -145,14 +145,14 @@ func TestTargetThatHasNotGrownNeedsNoFreeMemory(t *testing.T) {
 // The parser for classic histograms builds the labels before divvy sees their size.
 func TestGiantLabelFailsOnlyItsScrape(t *testing.T) {
 	for convert, want := range map[bool]string{false: "the limit is 8388608", true: "too long"} {
-		cfg := plain()
+		cfg := defaultConfig()
 		cfg.ConvertToNHCB = convert
-		run(t, cfg, func(r *rig) {
-			r.text("a:80", `m{error="`+strings.Repeat("x", 17*mib)+"\"} 1\n")
+		runPool(t, cfg, func(r *runningPool) {
+			r.serveText("a:80", `m{error="`+strings.Repeat("x", 17*mib)+"\"} 1\n")
 			if err := r.waitForError("a", 1); !strings.Contains(err, want) {
 				t.Errorf("the error is %.300q; want %q", err, want)
 			}
-			r.text("a:80", "m 1\n")
+			r.serveText("a:80", "m 1\n")
 			if err := r.waitForError("a", 1); err != "" {
 				t.Errorf("the next scrape fails: %.300s", err)
 			}

@@ -63,13 +63,13 @@ func (p *Pool) sendRequests(jobs ...*job) {
 			}
 		}
 		if err != nil {
-			p.retryWithLibrary(j) // which reports the error
+			p.retryWithNetHTTP(j) // which reports the error
 			continue
 		}
 		r := &fetch.Request{
 			Addr: j.id.addr, Host: j.id.host, URI: j.id.uri, Header: header, Timeout: j.id.Timeout,
 			Deadline: j.start.Add(j.id.Timeout), Size: j.size, Limit: j.set.cfg.Limits.MaxBody(), Type: j.contentType,
-			Since: j.since, Memory: j.set.cfg.Memory,
+			Since: j.connCutoff, Memory: j.set.cfg.Memory,
 			Done: func(pg fetch.Page, err error) { p.handleResponse(j, pg, err) },
 		}
 		if j.id.usesTLS() {
@@ -93,7 +93,7 @@ func (p *Pool) handleResponse(j *job, pg fetch.Page, err error) {
 	}
 	switch {
 	case errors.Is(err, fetch.ErrUnusual), errors.Is(err, tlsclient.ErrHandshake):
-		p.retryWithLibrary(j)
+		p.retryWithNetHTTP(j)
 	case len(pg.Body) > inlineBytes:
 		large := pg // only this copy moves to the heap
 		p.wg.Go(func() { p.processPage(j, large) })
@@ -105,28 +105,28 @@ func (p *Pool) handleResponse(j *job, pg fetch.Page, err error) {
 
 func (p *Pool) processPage(j *job, pg fetch.Page) {
 	defer p.finishRequest(j)
-	p.settle(j, p.work(j, pg))
+	p.finishScrape(j, p.appendPage(j, pg))
 }
 
-// retryWithLibrary scrapes the target with net/http, within the same timeout.
-func (p *Pool) retryWithLibrary(j *job) {
+// retryWithNetHTTP scrapes the target with net/http, within the same timeout.
+func (p *Pool) retryWithNetHTTP(j *job) {
 	p.wg.Go(func() {
 		defer p.finishRequest(j)
-		p.settle(j, p.scrape(j))
+		p.finishScrape(j, p.scrapeWithNetHTTP(j))
 	})
 }
 
 // beginRequestLocked makes j the latest work of its target, until finishRequest. The result is
 // closed when the previous work has ended, and may be nil. It needs mu.
 func (p *Pool) beginRequestLocked(j *job) (before <-chan struct{}) {
-	before, j.turn = j.t.turn, make(chan struct{})
-	j.t.turn = j.turn
+	before, j.taskDone = j.t.lastTask, make(chan struct{})
+	j.t.lastTask = j.taskDone
 	p.wg.Add(1)
 	return before
 }
 
 func (p *Pool) finishRequest(j *job) {
-	j.t.endTurn(j.turn)
+	j.t.finishTask(j.taskDone)
 	p.wg.Done()
 }
 

@@ -22,21 +22,21 @@ import (
 
 // startHTTPS scrapes a real server until the test ends. The result waits for a sample with a text.
 func startHTTPS(t *testing.T, addr string, client config.HTTPClientConfig) (await func(text string)) {
-	cfg, sink := plain(), newRecorder()
+	cfg, sink := defaultConfig(), newRecorder()
 	cfg.Scheme, cfg.HTTP, cfg.Interval, cfg.Timeout = "https", client, time.Second/2, time.Second/2
 	p, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p.SetSink(sink)
-	p.SetTargets(targets(addr))
+	p.SetTargets(makeTargets(addr))
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = p.Run(ctx) })
 	t.Cleanup(func() { cancel(); running.Wait() })
 	return func(text string) {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); !strings.Contains(strings.Join(sink.lines(), "\n"), text); <-time.After(10 * time.Millisecond) {
+		for end := time.Now().Add(time.Minute); !strings.Contains(strings.Join(sink.drainLines(), "\n"), text); <-time.After(10 * time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("no sample has %s", text)
 			}

@@ -11,15 +11,15 @@ import (
 // The least and the most that a body may have where the configuration sets no
 // limit: an endless one must not take the process with it.
 const (
-	leastRoom = 256 << 20
-	mostRoom  = 1 << 30
+	minBodyLimit = 256 << 20
+	maxBodyLimit = 1 << 30
 )
 
-// bodyRoom returns how many bytes a body may have without a limit: an eighth of the
-// memory that the process may use, between leastRoom and mostRoom.
-func bodyRoom() int64 {
+// defaultBodyLimit returns how many bytes a body may have without a limit: an eighth of the
+// memory that the process may use, between minBodyLimit and maxBodyLimit.
+func defaultBodyLimit() int64 {
 	memory := min(debug.SetMemoryLimit(-1), machineMemory(os.ReadFile))
-	return min(max(memory/8, leastRoom), mostRoom)
+	return min(max(memory/8, minBodyLimit), maxBodyLimit)
 }
 
 // machineMemory returns the memory of the machine, or the greatest number if it is

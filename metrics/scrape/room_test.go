@@ -16,7 +16,7 @@ func TestMachineMemoryIsRead(t *testing.T) {
 	f("MemTotal:       24 kB\nMemFree: 3 kB\n", nil, 24<<10)
 	f("", nil, math.MaxInt64)
 	f("", errors.New("no such file"), math.MaxInt64)
-	if room := bodyRoom(); room < leastRoom || room > mostRoom {
-		t.Errorf("room is %d", room)
+	if limit := defaultBodyLimit(); limit < minBodyLimit || limit > maxBodyLimit {
+		t.Errorf("room is %d", limit)
 	}
 }

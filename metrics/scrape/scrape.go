@@ -21,27 +21,27 @@ const maxTolerance = 2 * time.Millisecond
 
 // A job is one scrape of one target.
 type job struct {
-	set   *settings
-	sink  telemetry.Sink
-	t     *target
-	id    *identity
-	slot  time.Time
-	late  time.Duration // of the clock's call
-	made  time.Time     // when the clock called, by the monotonic clock
-	start time.Time     // when the scrape began
-	turn  chan struct{} // of the target, while package fetch has the request
+	set         *settings
+	sink        telemetry.Sink
+	t           *target
+	id          *identity
+	slot        time.Time
+	late        time.Duration // of the clock's call
+	scheduledAt time.Time     // when the clock called, by the monotonic clock
+	start       time.Time     // when the scrape began
+	taskDone    chan struct{} // of the target, while package fetch has the request
 
 	size        int    // bytes of the body as it came; first of the one before
 	contentType string // the same of its type
 	err         error  // why nothing is fetched
 
-	since time.Time // an older connection is not used; zero: any is
-	renew bool      // there may be an older one, of the library's client
+	connCutoff time.Time // an older connection is not used; zero: any is
+	renew      bool      // there may be an older one, of the library's client
 
-	caughtUp bool       // the slot became ours after it had passed
-	from     string     // node that scraped the target before us, and lives; empty: none
-	hold     *walk.Hold // keeps what is appended back; nil: nothing does
-	back     bool       // others have scraped the target since we last did
+	caughtUp      bool       // the slot became ours after it had passed
+	previousOwner string     // node that scraped the target before us, and lives; empty: none
+	hold          *walk.Hold // keeps what is appended back; nil: nothing does
+	returned      bool       // others have scraped the target since we last did
 
 	// The target returns from a move that no node confirmed. This node then marks
 	// the series that have ended, and the former owner does not.
@@ -50,64 +50,64 @@ type job struct {
 
 // timestamp returns the time of the samples of a scrape that begins at start.
 func (j *job) timestamp(start time.Time) time.Time {
-	late := j.late + start.Sub(j.made)
+	late := j.late + start.Sub(j.scheduledAt)
 	if late <= min(maxTolerance, j.id.Interval/100) {
 		return j.slot
 	}
 	return j.slot.Add(late)
 }
 
-// explained returns why nothing was fetched, with the argument that says how long
+// annotateError returns why nothing was fetched, with the argument that says how long
 // that may take.
-func (j *job) explained() error {
+func (j *job) annotateError() error {
 	if errors.Is(j.err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w (scrape_timeout: %s)", j.err, j.id.Timeout)
 	}
 	return j.err
 }
 
-// grace is how long after its timeout a scrape may end and still be appended.
-const grace = time.Second
+// gracePeriod is how long after its timeout a scrape may end and still be appended.
+const gracePeriod = time.Second
 
-// check returns an error if a scrape ends so long after it began that the
+// checkOverdue returns an error if a scrape ends so long after it began that the
 // process must have been stopped meanwhile. Then another node may have served
 // the slot, and what came of this scrape says nothing about the target.
-func (j *job) check() error {
-	wall := time.Now().Round(0).Sub(j.made.Round(0)) // goes on while a machine sleeps
+func (j *job) checkOverdue() error {
+	wall := time.Now().Round(0).Sub(j.scheduledAt.Round(0)) // goes on while a machine sleeps
 	shared := len(j.set.cfg.View.Load().Members()) > 1
-	if shared && max(wall, time.Since(j.made)) > j.id.Timeout+grace {
+	if shared && max(wall, time.Since(j.scheduledAt)) > j.id.Timeout+gracePeriod {
 		return errOverdue
 	}
 	return nil
 }
 
-// scrape scrapes the target and appends what it got in one batch. Waiting for
+// scrapeWithNetHTTP scrapes the target and appends what it got in one batch. Waiting for
 // the target takes a goroutine and a buffer.
-func (p *Pool) scrape(j *job) walk.Result {
+func (p *Pool) scrapeWithNetHTTP(j *job) walk.Result {
 	var pg fetch.Page
 	if j.err == nil {
 		ctx, cancel := context.WithDeadline(context.Background(), j.start.Add(j.id.Timeout))
 		defer cancel()
-		pg, j.err = j.set.fetch(ctx, j)
+		pg, j.err = j.set.fetchPage(ctx, j)
 	}
-	return p.work(j, pg)
+	return p.appendPage(j, pg)
 }
 
-// work turns a page, or the reason why there is none, into a batch. It takes a
+// appendPage turns a page, or the reason why there is none, into a batch. It takes a
 // walk, of which there are as many as processors. So memory is bounded by what
 // is being worked on, not by how many targets answer at once.
-func (p *Pool) work(j *job, pg fetch.Page) walk.Result {
+func (p *Pool) appendPage(j *job, pg fetch.Page) walk.Result {
 	t := j.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer j.set.depot.Discard(pg)
 	w := <-p.walks // bounds the work at one time to the processors there are
 	defer func() { p.walks <- w }()
-	t.memory.Resume(j.back, j.from != "" && !j.unconfirmed)
+	t.cache.Resume(j.returned, j.previousOwner != "" && !j.unconfirmed)
 	visit := walk.Visit{
-		Rules: &j.set.cfg.Rules, Generation: j.set.generation, Target: &j.id.Target, Memory: &t.memory,
-		Sink: j.sink, Hold: j.hold, Start: j.start, Time: j.timestamp(j.start), Page: pg, Err: j.explained(),
-		Check: j.check, Live: j.set.cfg.Live, Budget: j.set.cfg.Memory,
+		Rules: &j.set.cfg.Rules, Generation: j.set.generation, Target: &j.id.Target, Memory: &t.cache,
+		Sink: j.sink, Hold: j.hold, Start: j.start, Time: j.timestamp(j.start), Page: pg, Err: j.annotateError(),
+		Check: j.checkOverdue, Live: j.set.cfg.Live, Budget: j.set.cfg.Memory,
 	}
 	var r walk.Result
 	if err := p.wg.Supervisor().Call(func() error { r = w.Take(&visit); return nil }); err != nil {
@@ -121,6 +121,6 @@ func (p *Pool) work(j *job, pg fetch.Page) walk.Result {
 		j.size, j.contentType = len(pg.Body), pg.ContentType
 		j.set.metrics.bytes[j.set.cfg.View.Load().Distance(j.set.cfg.Self, j.id.place)].Add(float64(j.size))
 	}
-	j.set.observe(t, j, j.start, r)
+	j.set.observeScrape(t, j, j.start, r)
 	return r
 }

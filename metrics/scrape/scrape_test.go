@@ -21,50 +21,50 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// expect compares the batches of one interval; want has one text per batch.
-func expect(t *testing.T, got []string, want ...string) {
+// expectBatches compares the batches of one interval; want has one text per batch.
+func expectBatches(t *testing.T, got []string, want ...string) {
 	t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("batches (-want +got):\n%s", diff)
 	}
 }
 
-// lines joins the lines of a batch.
-func lines(l ...string) string { return strings.Join(l, "\n") }
+// joinLines joins the lines of a batch.
+func joinLines(l ...string) string { return strings.Join(l, "\n") }
 
 func TestSeriesThatVanishIsMarkedOnce(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "# TYPE x gauge\nx 1\ny{b=\"c\"} 2\nz 3\n")
-		expect(t, r.next(), lines(`{"x"} 1`, `{"y", b="c"} 2`, `{"z"} 3`))
-		r.text("a:80", "# TYPE x gauge\nx 4\nz 5\n")
-		expect(t, r.next(), lines(`{"x"} 4`, `{"y", b="c"} stale`, `{"z"} 5`))
-		expect(t, r.next(), lines(`{"x"} 4`, `{"z"} 5`))
-		r.text("a:80", "z 7\ny{b=\"c\"} 8\n")
-		expect(t, r.next(), lines(`{"x"} stale`, `{"y", b="c"} 8`, `{"z"} 7`))
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "# TYPE x gauge\nx 1\ny{b=\"c\"} 2\nz 3\n")
+		expectBatches(t, r.nextInterval(), joinLines(`{"x"} 1`, `{"y", b="c"} 2`, `{"z"} 3`))
+		r.serveText("a:80", "# TYPE x gauge\nx 4\nz 5\n")
+		expectBatches(t, r.nextInterval(), joinLines(`{"x"} 4`, `{"y", b="c"} stale`, `{"z"} 5`))
+		expectBatches(t, r.nextInterval(), joinLines(`{"x"} 4`, `{"z"} 5`))
+		r.serveText("a:80", "z 7\ny{b=\"c\"} 8\n")
+		expectBatches(t, r.nextInterval(), joinLines(`{"x"} stale`, `{"y", b="c"} 8`, `{"z"} 7`))
 	})
 }
 
 // A fault half-way ends every series, also those before it, and what was
 // learnt in the failed scrape is given back.
-func TestFaultHalfWayEndsEverySeries(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\ny 2\n")
-		r.next()
-		r.text("a:80", "x 1\nnew 1\ny 2\nrubbish{\n")
-		expect(t, r.next(), lines(`{"x"} stale`, `{"y"} stale`))
-		if n := len(r.sink.held()); n != 2+basicReports {
+func TestParseErrorMarksAllSeriesStale(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\ny 2\n")
+		r.nextInterval()
+		r.serveText("a:80", "x 1\nnew 1\ny 2\nrubbish{\n")
+		expectBatches(t, r.nextInterval(), joinLines(`{"x"} stale`, `{"y"} stale`))
+		if n := len(r.sink.heldSeries()); n != 2+basicReports {
 			t.Errorf("%d series held after a failed scrape; want %d", n, 2+basicReports)
 		}
-		expect(t, r.next(), "")
-		r.text("a:80", "x 3\ny 4\n")
-		expect(t, r.next(), lines(`{"x"} 3`, `{"y"} 4`))
+		expectBatches(t, r.nextInterval(), "")
+		r.serveText("a:80", "x 3\ny 4\n")
+		expectBatches(t, r.nextInterval(), joinLines(`{"x"} 3`, `{"y"} 4`))
 	})
 }
 
-func TestMemoryIsNotConfusedByShuffles(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+func TestScrapeCacheHandlesReorderedLines(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		for _, body := range []string{"a 1\nb 2\nab 3\n", "b 1\na 2\nab 3\n", "b 1\na 2\nb 7\nab 3\n", "ab 1\na 1\nb 1\n", "a 1 \nb\t1\nab  1\n"} {
-			r.text("a:80", body)
+			r.serveText("a:80", body)
 			var want []string
 			seen := map[string]bool{}
 			for _, l := range strings.Split(strings.TrimSpace(body), "\n") {
@@ -75,7 +75,7 @@ func TestMemoryIsNotConfusedByShuffles(t *testing.T) {
 				seen[f[0]] = true
 			}
 			slices.Sort(want)
-			expect(t, r.next(), lines(want...))
+			expectBatches(t, r.nextInterval(), joinLines(want...))
 		}
 	})
 }
@@ -83,31 +83,31 @@ func TestMemoryIsNotConfusedByShuffles(t *testing.T) {
 // When the sink's rules change, a handle from before may stand for a series
 // that goes on under another handle: it gets no marker. One that the new rules
 // drop, or that is not exposed any more, has ended.
-func TestChangeOfTheSinkEndsWhatIsGone(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\ny 1\n")
-		r.next()
-		r.sink.change()
+func TestEpochChangeMarksOnlyEndedSeries(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\ny 1\n")
+		r.nextInterval()
+		r.sink.advanceEpoch()
 		b := r.nextBatch(t)
 		for _, l := range b.lines {
 			if strings.Contains(l, " stale ") {
 				t.Errorf("ended: %s", l)
 			}
 		}
-		r.text("a:80", "x 2\n")
-		r.sink.change()
-		expect(t, r.next(), lines(`{"x"} 2`, `{"y"} stale`))
+		r.serveText("a:80", "x 2\n")
+		r.sink.advanceEpoch()
+		expectBatches(t, r.nextInterval(), joinLines(`{"x"} 2`, `{"y"} stale`))
 		r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
-		r.sink.change()
-		expect(t, r.next(), `{"x"} stale`)
+		r.sink.advanceEpoch()
+		expectBatches(t, r.nextInterval(), `{"x"} stale`)
 	})
 }
 
 func TestNewConfigurationEndsTheOldSeries(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\n")
-		r.next()
-		cfg := plain()
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\n")
+		r.nextInterval()
+		cfg := defaultConfig()
 		cfg.JobName, cfg.Dial = "other", nil
 		if err := r.pool.Update(cfg); err != nil {
 			t.Fatal(err)
@@ -136,37 +136,37 @@ func TestNewConfigurationEndsTheOldSeries(t *testing.T) {
 // The rules may change between Resolve and Append: the scrape is made again
 // from the page in hand.
 func TestChangeDuringScrapeLosesNothing(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		for i := range 5 {
-			r.text("a:80", fmt.Sprintf("x %d\nx_%d 1\ny 1 %d\n", i, i, 1000+i))
+			r.serveText("a:80", fmt.Sprintf("x %d\nx_%d 1\ny 1 %d\n", i, i, 1000+i))
 			want := fmt.Sprintf("{\"x\"} %d\n{\"x_%d\"} 1\n{\"y\"} 1 @%d", i, i, 1000+i)
 			if i > 0 {
 				want = fmt.Sprintf("{\"x\"} %d\n{\"x_%d\"} stale\n{\"x_%d\"} 1\n{\"y\"} 1 @%d", i, i-1, i, 1000+i)
 			}
-			r.sink.tell(nil, i%3)
-			expect(t, r.next(), want)
+			r.sink.injectFaults(nil, i%3)
+			expectBatches(t, r.nextInterval(), want)
 		}
 	})
 }
 
-func TestRefusedBatchIsLostWhole(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\ny 1\n")
-		r.next()
-		r.sink.tell(errors.New("disk is full"), 0)
-		r.text("a:80", "x 1\nz 1\n")
-		expect(t, r.next())
-		r.sink.tell(nil, 0)
-		expect(t, r.next(), lines(`{"x"} 1`, `{"y"} stale`, `{"z"} 1`))
+func TestRejectedBatchIsLostWhole(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\ny 1\n")
+		r.nextInterval()
+		r.sink.injectFaults(errors.New("disk is full"), 0)
+		r.serveText("a:80", "x 1\nz 1\n")
+		expectBatches(t, r.nextInterval())
+		r.sink.injectFaults(nil, 0)
+		expectBatches(t, r.nextInterval(), joinLines(`{"x"} 1`, `{"y"} stale`, `{"z"} 1`))
 	})
 }
 
 func TestDroppedSeriesAreCountedAsScraped(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\ny{drop=\"yes\"} 1\n")
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\ny{drop=\"yes\"} 1\n")
 		for range 3 {
 			b := r.nextBatch(t)
-			if got := b.report("scrape_samples_scraped") + " " + b.report("scrape_samples_post_metric_relabeling"); got != "2 1" {
+			if got := b.reportValue("scrape_samples_scraped") + " " + b.reportValue("scrape_samples_post_metric_relabeling"); got != "2 1" {
 				t.Errorf("scraped and kept: %s; want 2 1", got)
 			}
 		}
@@ -174,11 +174,11 @@ func TestDroppedSeriesAreCountedAsScraped(t *testing.T) {
 }
 
 func TestRemovedTargetEndsAfterTwoSlots(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\n")
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\n")
 		first := r.nextBatch(t)
 		r.pool.SetTargets(nil)
-		expect(t, r.next())
+		expectBatches(t, r.nextInterval())
 		end := r.nextBatch(t)
 		if len(end.lines) != 1+basicReports {
 			t.Errorf("ended %v; want x and the report series", end.lines)
@@ -189,34 +189,34 @@ func TestRemovedTargetEndsAfterTwoSlots(t *testing.T) {
 				t.Errorf("line %q", l)
 			}
 		}
-		if len(r.sink.held()) != 0 {
-			t.Errorf("held after the end: %v", r.sink.held())
+		if len(r.sink.heldSeries()) != 0 {
+			t.Errorf("held after the end: %v", r.sink.heldSeries())
 		}
-		expect(t, r.next())
+		expectBatches(t, r.nextInterval())
 	})
 }
 
-func TestTargetThatComesBackGoesOn(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\ny 1\n")
-		r.next()
+func TestReturningTargetResumes(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\ny 1\n")
+		r.nextInterval()
 		r.pool.SetTargets(nil)
-		expect(t, r.next())
-		r.text("a:80", "x 2\n")
-		r.pool.SetTargets(targets("a:80"))
-		expect(t, r.next(), lines(`{"x"} 2`, `{"y"} stale`))
-		expect(t, r.next(), `{"x"} 2`)
+		expectBatches(t, r.nextInterval())
+		r.serveText("a:80", "x 2\n")
+		r.pool.SetTargets(makeTargets("a:80"))
+		expectBatches(t, r.nextInterval(), joinLines(`{"x"} 2`, `{"y"} stale`))
+		expectBatches(t, r.nextInterval(), `{"x"} 2`)
 	})
 }
 
 // A target with another key and the same labels goes on with the series.
-func TestTwinGoesOnWithTheSeries(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\n")
-		r.next()
+func TestTwinContinuesSeries(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\n")
+		r.nextInterval()
 		r.pool.SetTargets([]telemetry.Target{labels.FromStrings("__address__", "a:80", "__metrics_path__", "/other")})
 		for range 4 {
-			for _, got := range r.next() {
+			for _, got := range r.nextInterval() {
 				if got != `{"x"} 1` && got != "" {
 					t.Errorf("batch %q", got)
 				}
@@ -226,11 +226,11 @@ func TestTwinGoesOnWithTheSeries(t *testing.T) {
 }
 
 func TestTargetsWithOneKeyAreScrapedOnce(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\n")
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\n")
 		twice := labels.FromStrings("__address__", "a:80", "__meta_pod", "p")
-		r.pool.SetTargets(append(targets("a:80", "a:80"), twice))
-		expect(t, r.next(), `{"x"} 1`)
+		r.pool.SetTargets(append(makeTargets("a:80", "a:80"), twice))
+		expectBatches(t, r.nextInterval(), `{"x"} 1`)
 		if n := len(r.pool.Targets()); n != 1 {
 			t.Errorf("%d targets; want 1", n)
 		}
@@ -238,24 +238,24 @@ func TestTargetsWithOneKeyAreScrapedOnce(t *testing.T) {
 }
 
 func TestOthersTargetsAreNotScraped(t *testing.T) {
-	cfg := plain()
+	cfg := defaultConfig()
 	cfg.View = cell.New(owner.Alone("other"))
-	run(t, cfg, func(r *rig) {
-		r.text("a:80", "x 1\n")
-		expect(t, r.next())
+	runPool(t, cfg, func(r *runningPool) {
+		r.serveText("a:80", "x 1\n")
+		expectBatches(t, r.nextInterval())
 		r.view.Set(owner.Alone("me"))
-		expect(t, r.next(), `{"x"} 1`)
+		expectBatches(t, r.nextInterval(), `{"x"} 1`)
 		r.view.Set(owner.Alone("other")) // no marker when it moves
-		expect(t, r.next())
+		expectBatches(t, r.nextInterval())
 		r.pool.SetTargets(nil)
-		expect(t, r.next())
-		expect(t, r.next())
+		expectBatches(t, r.nextInterval())
+		expectBatches(t, r.nextInterval())
 	})
 }
 
 func TestScrapeInFlightIsFinishedOnCancel(t *testing.T) {
 	var sink *recorder
-	run(t, plain(), func(r *rig) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		sink = r.sink
 		began := make(chan struct{}, 1)
 		r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) {
@@ -265,25 +265,25 @@ func TestScrapeInFlightIsFinishedOnCancel(t *testing.T) {
 		})
 		<-began
 	})
-	if got := sink.lines(); len(got) != 1 || got[0] != `{"x"} 1` {
+	if got := sink.drainLines(); len(got) != 1 || got[0] != `{"x"} 1` {
 		t.Errorf("appended %q; want the scrape in flight", got)
 	}
 }
 
 func TestSlowTargetDelaysNoOther(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		var addrs []string
 		for i := range 50 {
 			addr := fmt.Sprintf("slow%d:80", i)
 			r.serve(addr, func(http.ResponseWriter, *http.Request) { time.Sleep(time.Minute) })
 			addrs = append(addrs, addr)
 		}
-		r.text("a:80", "x 1\n")
-		r.pool.SetTargets(targets(append(addrs, "a:80")...))
+		r.serveText("a:80", "x 1\n")
+		r.pool.SetTargets(makeTargets(append(addrs, "a:80")...))
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		good := 0
-		for _, b := range r.sink.take() {
+		for _, b := range r.sink.drainBatches() {
 			if slices.ContainsFunc(b.lines, func(l string) bool { return strings.HasPrefix(l, `{__name__="x"`) }) {
 				good++
 				if want := fmt.Sprintf(" @%d", b.at.UnixMilli()); b.reportTime() != want {
@@ -304,7 +304,7 @@ func TestTimestampIsTheSlotUnlessLate(t *testing.T) {
 	f := func(interval, late, waited, want time.Duration) {
 		t.Helper()
 		made := time.Now()
-		j := job{id: &identity{Target: walk.Target{Interval: interval}}, slot: slot, late: late, made: made}
+		j := job{id: &identity{Target: walk.Target{Interval: interval}}, slot: slot, late: late, scheduledAt: made}
 		if got := j.timestamp(made.Add(waited)).Sub(slot); got != want {
 			t.Errorf("interval %s, late by %s and %s: stamped %s after the slot; want %s", interval, late, waited, got, want)
 		}
@@ -318,19 +318,19 @@ func TestTimestampIsTheSlotUnlessLate(t *testing.T) {
 	f(100*ms, 2*ms, 0, 2*ms)
 }
 
-func TestStatusSaysWhatHappened(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+func TestStatusReflectsLastScrape(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		status := func() status.Target { return r.pool.Targets()[0] }
 		if s := status(); s.Health != "unknown" || s.URL != "http://a:80/metrics" || s.Job != "j" {
 			t.Errorf("before the first scrape: %+v", s)
 		}
-		r.text("a:80", "x 1\n")
-		r.next()
+		r.serveText("a:80", "x 1\n")
+		r.nextInterval()
 		if s := status(); s.Health != "up" || s.Err != "" || s.At.IsZero() || s.Labels.Get("instance") != "a:80" {
 			t.Errorf("after a good scrape: %+v", s)
 		}
 		r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
-		r.next()
+		r.nextInterval()
 		if s := status(); s.Health != "down" || !strings.Contains(s.Err, "418") {
 			t.Errorf("after a bad scrape: %+v", s)
 		}
@@ -338,57 +338,57 @@ func TestStatusSaysWhatHappened(t *testing.T) {
 }
 
 func TestSinkMayBeReplaced(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\n")
-		r.next()
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\n")
+		r.nextInterval()
 		other := newRecorder()
 		r.pool.SetSink(other)
-		expect(t, r.next())
-		expect(t, other.lines(), `{"x"} 1`)
-		if len(r.sink.held()) != 0 {
-			t.Errorf("the old sink still holds %v", r.sink.held())
+		expectBatches(t, r.nextInterval())
+		expectBatches(t, other.drainLines(), `{"x"} 1`)
+		if len(r.sink.heldSeries()) != 0 {
+			t.Errorf("the old sink still holds %v", r.sink.heldSeries())
 		}
 		r.pool.SetSink(r.sink)
-		expect(t, r.next(), `{"x"} 1`)
+		expectBatches(t, r.nextInterval(), `{"x"} 1`)
 	})
 }
 
 func TestZeroSampleOnlyWhereNoneCanBeLater(t *testing.T) {
-	cfg := plain()
+	cfg := defaultConfig()
 	cfg.StartTimestamps = true
-	run(t, cfg, func(r *rig) {
-		answer := func(st time.Time, v int) {
+	runPool(t, cfg, func(r *runningPool) {
+		respond := func(st time.Time, v int) {
 			r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Type", "application/openmetrics-text; version=1.0.0")
 				fmt.Fprintf(w, "# TYPE x counter\nx_total %d\nx_created %d\n# EOF\n", v, st.Unix())
 			})
 		}
 		start := time.Now()
-		answer(start.Add(-time.Hour), 5) // somebody may have scraped it meanwhile
-		expect(t, r.next(), `{"x_total"} 5`)
-		answer(start.Add(-time.Hour), 6)
-		expect(t, r.next(), `{"x_total"} 6`)
+		respond(start.Add(-time.Hour), 5) // somebody may have scraped it meanwhile
+		expectBatches(t, r.nextInterval(), `{"x_total"} 5`)
+		respond(start.Add(-time.Hour), 6)
+		expectBatches(t, r.nextInterval(), `{"x_total"} 6`)
 		began := time.Now().Truncate(time.Second)
-		answer(began, 1)
-		got := r.next()
+		respond(began, 1)
+		got := r.nextInterval()
 		if want := fmt.Sprintf("{\"x_total\"} 0 @%d\n{\"x_total\"} 1", began.UnixMilli()); began.Before(time.Now().Add(-9*time.Second)) && got[0] != want {
 			t.Errorf("after a restart: %q; want %q", got[0], want)
 		}
-		expect(t, r.next(), `{"x_total"} 1`)
+		expectBatches(t, r.nextInterval(), `{"x_total"} 1`)
 	})
 }
 
 // OpenMetrics allows the labels of an exemplar 128 characters, and receivers no
 // more.
 func TestExemplarWithTooLongLabelsIsLeftOut(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		page := fmt.Sprintf("# TYPE x counter\nx_total 1 # {id=\"%s\"} 1\ny_total 2 # {id=\"%s\"} 1\n# EOF\n",
 			strings.Repeat("é", 126), strings.Repeat("é", 127))
 		r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/openmetrics-text; version=1.0.0")
 			_, _ = w.Write([]byte(page))
 		})
-		if got := strings.Join(r.next(), "\n"); strings.Count(got, "exemplar") != 1 || !strings.Contains(got, `x_total`) {
+		if got := strings.Join(r.nextInterval(), "\n"); strings.Count(got, "exemplar") != 1 || !strings.Contains(got, `x_total`) {
 			t.Errorf("want one exemplar, of x_total:\n%s", got)
 		}
 	})
@@ -396,11 +396,11 @@ func TestExemplarWithTooLongLabelsIsLeftOut(t *testing.T) {
 
 func TestBatchesHaveDiscoveryOnlyWithMetadata(t *testing.T) {
 	for _, honor := range []bool{false, true} {
-		cfg := plain()
+		cfg := defaultConfig()
 		cfg.HonorMetadata = honor
-		run(t, cfg, func(r *rig) {
+		runPool(t, cfg, func(r *runningPool) {
 			found := labels.FromStrings("__address__", "b:80", "__meta_kubernetes_pod_name", "web")
-			r.text("b:80", "x 1\n")
+			r.serveText("b:80", "x 1\n")
 			r.pool.SetTargets([]telemetry.Target{found})
 			got := r.nextBatch(t).batch.Discovery
 			if (got != nil) != honor || honor && (got.Scheme != "http" || !labels.Equal(got.Labels, found)) {

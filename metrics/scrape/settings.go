@@ -41,7 +41,7 @@ func newSettings(cfg Config, before *settings) (*settings, error) {
 	}
 	s := &settings{
 		cfg:            cfg,
-		accept:         []string{accept(cfg.Protocols, cfg.EscapingScheme)},
+		accept:         []string{acceptHeader(cfg.Protocols, cfg.EscapingScheme)},
 		acceptEncoding: []string{"identity"},
 		log:            cfg.Log,
 	}
@@ -63,23 +63,23 @@ func newSettings(cfg Config, before *settings) (*settings, error) {
 			s.credentials.InheritTLS(before.credentials)
 		}
 	}
-	s.inherit(before)
+	s.inheritFrom(before)
 	return s, nil
 }
 
-// join makes s use what pools share.
-func (s *settings) join(c *Commons) {
+// useCommons makes s use what pools share.
+func (s *settings) useCommons(c *Commons) {
 	s.cfg.Commons, s.metrics, s.depot = c, c.metrics, c.depot
-	s.jobLabel, s.cfg.Limits.Room = cmp.Or(c.name, s.cfg.JobName), c.room
+	s.jobLabel, s.cfg.Limits.Room = cmp.Or(c.name, s.cfg.JobName), c.defaultBodyLimit
 }
 
-// inherit takes over what outlives a change of the configuration.
-func (s *settings) inherit(before *settings) {
+// inheritFrom takes over what outlives a change of the configuration.
+func (s *settings) inheritFrom(before *settings) {
 	if before == nil {
 		s.failures = newFailureLog(s.cfg.FailureLog, s.log)
 		return
 	}
-	s.join(before.cfg.Commons)
+	s.useCommons(before.cfg.Commons)
 	s.failures = before.failures
 	if s.cfg.FailureLog != before.cfg.FailureLog {
 		s.failures = newFailureLog(s.cfg.FailureLog, s.log)
@@ -114,8 +114,8 @@ func newClient(cfg *Config) (*http.Client, error) {
 }
 
 func buildClient(cfg *Config) (*http.Client, error) {
-	if asksNothing(cfg) {
-		return plainClient(cfg), nil
+	if isPlainHTTPConfig(cfg) {
+		return newPlainClient(cfg), nil
 	}
 	var opts []config.HTTPClientOption
 	if cfg.Dial != nil {
@@ -124,27 +124,27 @@ func buildClient(cfg *Config) (*http.Client, error) {
 	return config.NewClientFromConfig(cfg.HTTP, cfg.JobName, opts...)
 }
 
-// asksNothing reports whether cfg asks for no authentication, proxy or TLS settings.
-func asksNothing(cfg *Config) bool {
+// isPlainHTTPConfig reports whether cfg asks for no authentication, proxy or TLS settings.
+func isPlainHTTPConfig(cfg *Config) bool {
 	plain := config.HTTPClientConfig{FollowRedirects: cfg.HTTP.FollowRedirects, EnableHTTP2: cfg.HTTP.EnableHTTP2}
 	return reflect.DeepEqual(cfg.HTTP, plain)
 }
 
-// dialer returns what connects to targets.
-func dialer(cfg *Config) fetch.Dial {
+// chooseDialer returns what connects to targets.
+func chooseDialer(cfg *Config) fetch.Dial {
 	if cfg.Dial != nil {
 		return cfg.Dial
 	}
 	return (&net.Dialer{}).DialContext
 }
 
-// plainClient returns a client without authentication, proxy or TLS settings,
+// newPlainClient returns a client without authentication, proxy or TLS settings,
 // with the library's limits on connections. Requests are small, and bodies are
 // read past the buffer, so the buffers, of which every connection keeps its
 // own, are small too.
-func plainClient(cfg *Config) *http.Client {
+func newPlainClient(cfg *Config) *http.Client {
 	client := &http.Client{Transport: &http.Transport{
-		DialContext:         dialer(cfg),
+		DialContext:         chooseDialer(cfg),
 		DisableCompression:  true,
 		ForceAttemptHTTP2:   cfg.HTTP.EnableHTTP2,
 		MaxIdleConns:        20000,

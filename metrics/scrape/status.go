@@ -14,24 +14,24 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// observe records the outcome of a scrape in the target's past, the metrics
+// observeScrape records the outcome of a scrape in the target's past, the metrics
 // and the logs.
-func (s *settings) observe(t *target, j *job, start time.Time, r walk.Result) {
+func (s *settings) observeScrape(t *target, j *job, start time.Time, r walk.Result) {
 	m := s.metrics
-	made := status.Scrape{
+	record := status.Scrape{
 		Slot: j.slot, At: start.Round(0), Duration: r.Took,
 		Bytes: r.Bytes, Samples: r.Total, Kept: r.Added,
 	}
 	if r.Err != nil {
-		made.Err = status.HidePasswords(r.Err.Error())
-		s.log.Debug("scrape failed", "target", j.id.Shown, "err", made.Err)
-		s.failures.add(s.cfg.JobName, j.id.Shown, made.Err)
+		record.Err = status.HidePasswords(r.Err.Error())
+		s.log.Debug("scrape failed", "target", j.id.Shown, "err", record.Err)
+		s.failures.logFailure(s.cfg.JobName, j.id.Shown, record.Err)
 	}
-	t.pastMu.Lock()
-	last := t.began
-	t.began = start
-	t.past.Add(made)
-	t.pastMu.Unlock()
+	t.statusMu.Lock()
+	last := t.lastStart
+	t.lastStart = start
+	t.recent.Add(record)
+	t.statusMu.Unlock()
 	if !last.IsZero() {
 		seconds, label := start.Sub(last).Seconds(), j.id.Interval.String()
 		m.interval.WithLabelValues(label).Observe(seconds)
@@ -40,14 +40,14 @@ func (s *settings) observe(t *target, j *job, start time.Time, r walk.Result) {
 	if s.cfg.ExtraMetrics {
 		m.duration.Observe(time.Since(start).Seconds())
 	}
-	s.count(t, j, &r)
+	s.countRejected(t, j, &r)
 	s.countForwarded(j, &r)
-	s.account(j.id, &r)
+	s.recordInLedger(j.id, &r)
 }
 
-// count adds up the samples that were refused. The log names the first series, once
+// countRejected adds up the samples that were refused. The log names the first series, once
 // for each target: what is wrong with an exposition is so at every scrape.
-func (s *settings) count(t *target, j *job, r *walk.Result) {
+func (s *settings) countRejected(t *target, j *job, r *walk.Result) {
 	m := s.metrics
 	m.seriesLimit.Add(float64(r.Limited))
 	m.duplicates.Add(float64(r.Duplicates))
@@ -57,10 +57,10 @@ func (s *settings) count(t *target, j *job, r *walk.Result) {
 	if r.Duplicates+r.OutOfOrder+r.OutOfBounds == 0 {
 		return
 	}
-	t.pastMu.Lock()
-	known := t.complained
-	t.complained = true
-	t.pastMu.Unlock()
+	t.statusMu.Lock()
+	known := t.loggedRejection
+	t.loggedRejection = true
+	t.statusMu.Unlock()
 	if !known {
 		s.log.Warn("samples rejected; later ones of this target are counted, not logged", "target", j.id.Shown,
 			"series", fmt.Sprintf("%.200s", r.Refused), "duplicates", r.Duplicates,
@@ -81,7 +81,7 @@ func (s *settings) countForwarded(j *job, r *walk.Result) {
 		s.log.Error("scrape lost: receivers did not accept its samples", "target", j.id.Shown, "err", r.Lost)
 	}
 	if r.Damaged > 0 {
-		m.memoryDamaged.Add(float64(r.Damaged))
+		m.cacheDamaged.Add(float64(r.Damaged))
 		s.log.Error("cached lines of a target were wrong and have been rebuilt", "target", j.id.Shown, "lines", r.Damaged)
 	}
 	for _, l := range []struct {
@@ -110,7 +110,7 @@ func (p *Pool) Targets() []status.Target {
 		if a, ok := active[e.key]; ok {
 			out[i] = a.status()
 		} else {
-			out[i] = e.identify(l.set).status()
+			out[i] = e.buildIdentity(l.set).status()
 		}
 	}
 	return out
@@ -143,7 +143,7 @@ type activeTarget struct {
 }
 
 // takeSnapshot returns the pinned list, and those of its targets that are active.
-func (p *Pool) takeSnapshot() (*list, map[owner.Key]activeTarget) {
+func (p *Pool) takeSnapshot() (*targetList, map[owner.Key]activeTarget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	active := make(map[owner.Key]activeTarget, len(p.targets))
@@ -157,9 +157,9 @@ func (p *Pool) takeSnapshot() (*list, map[owner.Key]activeTarget) {
 
 func (a activeTarget) status() status.Target {
 	s := a.id.status()
-	a.pastMu.Lock()
-	s.Scrape = a.past.Last()
-	a.pastMu.Unlock()
+	a.statusMu.Lock()
+	s.Scrape = a.recent.Last()
+	a.statusMu.Unlock()
 	if s.Err != "" {
 		s.Health = status.Down
 	} else if !s.At.IsZero() {
@@ -179,12 +179,12 @@ func (p *Pool) Costs() []status.Cost {
 		if !ok {
 			continue
 		}
-		t.pastMu.Lock()
-		series := t.past.Size()
-		t.pastMu.Unlock()
+		t.statusMu.Lock()
+		series := t.recent.Size()
+		t.statusMu.Unlock()
 		if id := t.id; series > 0 {
 			costs = append(costs, status.Cost{
-				Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place, Shared: id.here == "",
+				Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place, Shared: id.localNode == "",
 				Series: series, SamplesPerSecond: float64(series) / id.Interval.Seconds(),
 			})
 		}
@@ -197,7 +197,7 @@ func (p *Pool) Costs() []status.Cost {
 func (id *identity) status() status.Target {
 	return status.Target{
 		Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place, Job: id.Labels.Get(model.JobLabel), URL: id.Shown, Labels: id.shown, Interval: id.Interval,
-		Clustered: id.here == "", Own: id.here != "", Health: status.Unknown,
+		Clustered: id.localNode == "", Own: id.localNode != "", Health: status.Unknown,
 	}
 }
 
@@ -210,9 +210,9 @@ func (p *Pool) Scrapes(key owner.Key) []status.Scrape {
 	if t == nil {
 		return nil
 	}
-	t.pastMu.Lock()
-	defer t.pastMu.Unlock()
-	return t.past.List()
+	t.statusMu.Lock()
+	defer t.statusMu.Unlock()
+	return t.recent.List()
 }
 
 // Discovered returns the labels that a target came with in SetTargets, without

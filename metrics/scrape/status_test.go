@@ -22,15 +22,15 @@ import (
 )
 
 // What is told of a target has everything about its last scrapes.
-func TestScrapesAreToldWithTheirSlots(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\ny 2\n")
+func TestScrapesAreReportedWithTheirSlots(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\ny 2\n")
 		before := r.pool.Targets()[0]
 		if before.Health != status.Unknown || len(r.pool.Scrapes(before.Key)) != 0 {
 			t.Errorf("before the first scrape: %+v", before)
 		}
-		r.next()
-		r.next()
+		r.nextInterval()
+		r.nextInterval()
 		got := r.pool.Targets()[0]
 		if got.Bytes != len("x 1\ny 2\n") || got.Samples != 2 || got.Kept != 2 || got.Interval != r.pool.set.cfg.Interval {
 			t.Errorf("after two scrapes: %+v", got)
@@ -49,15 +49,15 @@ func TestScrapesAreToldWithTheirSlots(t *testing.T) {
 }
 
 // A target that is down costs what it did when it was up: it will again.
-func TestCostsAreThoseOfTheLastGoodScrape(t *testing.T) {
-	run(t, plain(), func(r *rig) {
-		r.text("a:80", "x 1\ny 2\n")
+func TestCostsUseLastSuccessfulScrape(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
+		r.serveText("a:80", "x 1\ny 2\n")
 		if costs := r.pool.Costs(); len(costs) != 0 {
 			t.Errorf("before the first scrape: %+v", costs)
 		}
-		r.next()
+		r.nextInterval()
 		r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
-		r.next()
+		r.nextInterval()
 		x := r.pool.Targets()[0]
 		costs := r.pool.Costs()
 		if x.Health != status.Down || len(costs) != 1 || costs[0].Key != x.Key || costs[0].Series != 2 || costs[0].SamplesPerSecond != 2/x.Interval.Seconds() {
@@ -67,8 +67,8 @@ func TestCostsAreThoseOfTheLastGoodScrape(t *testing.T) {
 }
 
 // The labels before the defaults of the configuration can be had.
-func TestDiscoveredAreTheLabelsAsTheyCame(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+func TestDiscoveredReturnsOriginalLabels(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		found := labels.FromStrings("__address__", "a:80", "__meta_pod", "p")
 		r.pool.SetTargets([]telemetry.Target{found})
 		got, ok := r.pool.Discovered(owner.TargetKey(found))
@@ -82,8 +82,8 @@ func TestDiscoveredAreTheLabelsAsTheyCame(t *testing.T) {
 }
 
 // Nothing that is told of a target holds a secret, however it came to have it.
-func TestTargetsTellNoSecrets(t *testing.T) {
-	cfg := plain()
+func TestStatusAndLogsHideSecrets(t *testing.T) {
+	cfg := defaultConfig()
 	cfg.HTTP.BasicAuth = &config.BasicAuth{Username: "me", Password: "hush1"}
 	cfg.HTTP.HTTPHeaders = &config.Headers{Headers: map[string]config.Header{
 		"X-Key": {Secrets: []config.Secret{"hush2"}},
@@ -92,9 +92,9 @@ func TestTargetsTellNoSecrets(t *testing.T) {
 	var log bytes.Buffer
 	cfg.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	cfg.FailureLog = filepath.Join(t.TempDir(), "failures.json")
-	run(t, cfg, func(r *rig) {
+	runPool(t, cfg, func(r *runningPool) {
 		r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
-		r.text("b:80", "x 1\nx 2\n") // a duplicate is refused, which is logged
+		r.serveText("b:80", "x 1\nx 2\n") // a duplicate is refused, which is logged
 		r.pool.SetTargets([]telemetry.Target{
 			labels.FromStrings("__address__", "a:80", "__param_api_key", "hush4"),
 			labels.FromStrings("__address__", "me:hush5@a:80", "__meta_url", "http://me:hush6@sd/"),
@@ -103,19 +103,19 @@ func TestTargetsTellNoSecrets(t *testing.T) {
 		})
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		var told []any
+		var reported []any
 		for _, x := range r.pool.Targets() {
 			found, _ := r.pool.Discovered(x.Key)
 			if x.Health == status.Unknown {
 				t.Errorf("%s was not scraped", x.URL)
 			}
-			told = append(told, x, r.pool.Scrapes(x.Key), found)
+			reported = append(reported, x, r.pool.Scrapes(x.Key), found)
 		}
-		text, err := json.Marshal(told)
+		text, err := json.Marshal(reported)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(string(text), "hush") || len(told) != 9 {
+		if strings.Contains(string(text), "hush") || len(reported) != 9 {
 			t.Errorf("told: %s", text)
 		}
 	})
@@ -135,14 +135,14 @@ func TestTargetsTellNoSecrets(t *testing.T) {
 }
 
 // Anybody may ask at any time.
-func TestTargetsMayBeAskedWhileScraping(t *testing.T) {
-	run(t, plain(), func(r *rig) {
+func TestStatusIsReadableDuringScrapes(t *testing.T) {
+	runPool(t, defaultConfig(), func(r *runningPool) {
 		var addrs []string
 		for i := range 20 {
 			addrs = append(addrs, fmt.Sprintf("a%d:80", i))
-			r.text(addrs[i], "x 1\n")
+			r.serveText(addrs[i], "x 1\n")
 		}
-		r.pool.SetTargets(targets(addrs...))
+		r.pool.SetTargets(makeTargets(addrs...))
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -156,7 +156,7 @@ func TestTargetsMayBeAskedWhileScraping(t *testing.T) {
 		}()
 		for range 50 {
 			time.Sleep(time.Second)
-			r.pool.SetTargets(targets(addrs...))
+			r.pool.SetTargets(makeTargets(addrs...))
 		}
 		<-done
 	})

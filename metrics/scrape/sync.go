@@ -27,58 +27,58 @@ func (p *Pool) SetTargets(found []telemetry.Target) { p.SetMixed(found, nil) }
 // keys: foreign has one for each of found, or is empty.
 func (p *Pool) SetMixed(found []telemetry.Target, foreign []owner.Key) {
 	p.mu.Lock()
-	p.found, p.foreign = found, foreign
-	forgotten := p.syncLocked()
+	p.discovered, p.foreign = found, foreign
+	removed := p.syncLocked()
 	p.mu.Unlock()
-	forget(forgotten)
+	releaseTargets(removed)
 }
 
 // syncLocked applies a change of the found targets or of the settings. It needs mu. The caller
 // must forget the returned targets.
 func (p *Pool) syncLocked() []*target {
 	start, before := time.Now(), p.list
-	summaries := p.summaries.Map(p.found, func(f telemetry.Target) *summary { return summarize(p.set, f) })
-	failed, left := 0, leftOut{}
+	summaries := p.summaries.Map(p.discovered, func(f telemetry.Target) *targetSummary { return newSummary(p.set, f) })
+	failed, invalid := 0, invalidTargets{}
 	for i, s := range summaries {
 		if s.err != nil {
 			failed++
-			p.leaveOutLocked(&left, p.found[i], s.err)
+			p.addInvalidLocked(&invalid, p.discovered[i], s.err)
 		}
 	}
-	p.leftLocked(left)
+	p.setInvalidLocked(invalid)
 	p.list, p.byLabels = p.spare, nil
-	p.list.fill(p.set, p.found, summaries, p.foreign)
+	p.list.fill(p.set, p.discovered, summaries, p.foreign)
 	updates := p.applyChangesLocked(before, start)
 	p.spare = before.recycle()
-	forgotten := p.removeLocked(start)
+	removed := p.removeLocked(start)
 	p.scheduleLocked(updates)
-	p.limitLocked()
-	p.dateFaultLocked(start)
-	p.countLocked(start)
+	p.checkTargetLimitLocked()
+	p.updateFaultLocked(start)
+	p.updateCensusLocked(start)
 	m, job := p.set.metrics, p.set.jobLabel
 	m.syncFailed.WithLabelValues(job).Add(float64(failed))
 	m.syncs.WithLabelValues(job).Inc()
 	m.syncLength.WithLabelValues(job).Observe(time.Since(start).Seconds())
 	m.poolTargets.WithLabelValues(job).Add(float64(len(p.list.entries) - p.counted))
 	p.counted = len(p.list.entries)
-	return forgotten
+	return removed
 }
 
 // applyChangesLocked updates the active targets that differ from those of the previous list, and
 // returns the changes for the clock. It needs mu.
-func (p *Pool) applyChangesLocked(before *list, now time.Time) (updates []schedule.Entry) {
+func (p *Pool) applyChangesLocked(before *targetList, now time.Time) (updates []schedule.Entry) {
 	changed, removed := p.list.compare(before)
 	for _, e := range changed {
 		if t := p.targets[e.key]; t != nil {
-			t.id = e.identify(p.set)
+			t.id = e.buildIdentity(p.set)
 			t.custody.Return()
 		}
 		updates = append(updates, e.toSchedule())
 	}
 	for _, e := range removed {
 		t := p.targets[e.key]
-		if t == nil && !e.isLocal && p.inherits(e.spot(), e.interval, now) {
-			t = &target{id: e.identify(before.set)}
+		if t == nil && !e.isLocal && p.isNextOwner(e.spot(), e.interval, now) {
+			t = &target{id: e.buildIdentity(before.set)}
 			p.targets[e.key] = t
 		}
 		if t == nil {
@@ -103,7 +103,7 @@ func (p *Pool) activateLocked(key owner.Key) *target {
 	if !ok {
 		return nil
 	}
-	t := &target{id: e.identify(p.set), activated: time.Now()}
+	t := &target{id: e.buildIdentity(p.set), activated: time.Now()}
 	p.targets[key] = t
 	p.indexLabelsLocked(t)
 	return t
@@ -118,7 +118,7 @@ func (p *Pool) deactivateLocked(now time.Time) {
 	p.swept, p.byLabels = now, nil
 	for key, t := range p.targets {
 		keep := max(keepActive, (maxQueries+schedule.MaxLost)*t.id.Interval)
-		isIdle := t.custody.Stage() == handover.Away && t.turns == 0 && t.isDone()
+		isIdle := t.custody.Stage() == handover.Away && t.pendingScrapes == 0 && t.isDone()
 		if isIdle && !t.isGone() && now.Sub(t.served) >= keep && now.Sub(t.activated) >= keep {
 			delete(p.targets, key)
 		}
@@ -142,7 +142,7 @@ func (p *Pool) removeLocked(now time.Time) []*target {
 			continue
 		}
 		away, silent := t.custody.Stage() == handover.Away, now.Sub(t.custody.Gone()) > 2*schedule.MaxLost*t.id.Interval
-		if away && (t.id.here != "" || !p.inherits(t.id.spot(), t.id.Interval, now)) || t.turns == 0 && silent {
+		if away && (t.id.localNode != "" || !p.isNextOwner(t.id.spot(), t.id.Interval, now)) || t.pendingScrapes == 0 && silent {
 			p.deleteLocked(t)
 			removed = append(removed, t)
 		}
@@ -150,21 +150,21 @@ func (p *Pool) removeLocked(now time.Time) []*target {
 	return removed
 }
 
-// forget releases the series of targets without marking them. It waits for
+// releaseTargets releases the series of targets without marking them. It waits for
 // scrapes of theirs that are in flight.
-func forget(targets []*target) {
+func releaseTargets(targets []*target) {
 	for _, t := range targets {
-		t.forget()
+		t.releaseCache()
 	}
 }
 
-// limitLocked sets tooMany. It needs mu.
-func (p *Pool) limitLocked() {
+// checkTargetLimitLocked sets targetLimitErr. It needs mu.
+func (p *Pool) checkTargetLimitLocked() {
 	limit := p.set.cfg.TargetLimit
 	p.set.metrics.targetLimit.WithLabelValues(p.set.jobLabel).Set(float64(limit))
-	p.tooMany = nil
+	p.targetLimitErr = nil
 	if n := len(p.list.entries); limit > 0 && n > int(limit) {
-		p.tooMany = fmt.Errorf("target_limit exceeded (number of targets: %d, limit: %d)", n, limit)
+		p.targetLimitErr = fmt.Errorf("target_limit exceeded (number of targets: %d, limit: %d)", n, limit)
 		p.set.metrics.targetLimitHit.Inc()
 	}
 }

@@ -30,7 +30,7 @@ func describePool(p *Pool) []any {
 
 func TestChangedPoolEqualsANewOne(t *testing.T) {
 	for seed := range uint64(40) {
-		random, cfg := rand.New(rand.NewPCG(seed, 1)), plain()
+		random, cfg := rand.New(rand.NewPCG(seed, 1)), defaultConfig()
 		cfg.FinalKeys = seed%2 == 0
 		changed := poolWith(t, cfg)
 		var found []telemetry.Target
@@ -65,14 +65,14 @@ func TestChangedPoolEqualsANewOne(t *testing.T) {
 }
 
 func TestReaderKeepsItsListWhileTargetsChange(t *testing.T) {
-	p := poolWith(t, plain())
-	p.SetTargets(targets("a:80", "b:80", "c:80"))
+	p := poolWith(t, defaultConfig())
+	p.SetTargets(makeTargets("a:80", "b:80", "c:80"))
 	want, i := p.Targets(), 0
 	for got := range p.Summaries {
 		if got.Key != want[i].Key {
 			t.Errorf("target %d has changed", i)
 		}
-		p.SetTargets(targets("x:80", "y:80", fmt.Sprint("z:", 80+i)))
+		p.SetTargets(makeTargets("x:80", "y:80", fmt.Sprint("z:", 80+i)))
 		i++
 	}
 }
@@ -89,14 +89,14 @@ func poolWith(t *testing.T, cfg Config) *Pool {
 }
 
 func TestAChangeExaminesOnlyTheNewTargets(t *testing.T) {
-	examined, cfg := 0, plain()
+	examined, cfg := 0, defaultConfig()
 	cfg.Here = func(telemetry.Target) bool {
 		examined++
 		return false
 	}
 	p := poolWith(t, cfg)
-	p.SetTargets(targets("a:80", "b:80", "c:80", "d:80"))
-	if p.SetTargets(targets("d:80", "a:80", "e:80", "c:80")); examined != 5 {
+	p.SetTargets(makeTargets("a:80", "b:80", "c:80", "d:80"))
+	if p.SetTargets(makeTargets("d:80", "a:80", "e:80", "c:80")); examined != 5 {
 		t.Errorf("%d targets were examined, want 5", examined)
 	}
 	if !sameSeries(cfg, cfg) {
@@ -105,15 +105,15 @@ func TestAChangeExaminesOnlyTheNewTargets(t *testing.T) {
 }
 
 func TestPoolKeepsStateOnlyForItsOwnTargets(t *testing.T) {
-	play(t, 30, func(b *band) {
+	runCluster(t, 30, func(b *testCluster) {
 		check := func() {
 			t.Helper()
-			p := b.player("a").pool
+			p := b.node("a").pool
 			_, active := p.takeSnapshot()
 			summaries := slices.Collect(p.Summaries)
 			for i, full := range p.Targets() {
 				_, isActive := active[full.Key]
-				if isOwned := b.owner(b.hosts[i]) == "a"; isActive != isOwned {
+				if isOwned := b.nextOwner(b.hosts[i]) == "a"; isActive != isOwned {
 					t.Errorf("%s: active %t, owned %t", full.URL, isActive, isOwned)
 				}
 				if !isActive {

@@ -35,23 +35,23 @@ const (
 type identity struct {
 	walk.Target // Labels are the public ones, Scope is job/instance
 
-	key     owner.Key
-	foreign owner.Key // by which nodes of other software know it; zero: by key
-	fetch   owner.Key // as in owner.Spot
-	place   owner.Place
-	here    string // this node's name, if nobody else can reach the target; "": others can
-	url     string
-	shown   telemetry.Labels // Labels without passwords
-	addr    string           // host:port to connect to; empty: package fetch is not for it
-	host    string           // as a request has it, with addr
-	uri     string           // path and query, with addr
-	named   bool             // the address has a name, which may mean another host later
+	key         owner.Key
+	foreign     owner.Key // by which nodes of other software know it; zero: by key
+	fetch       owner.Key // as in owner.Spot
+	place       owner.Place
+	localNode   string // this node's name, if nobody else can reach the target; "": others can
+	url         string
+	shown       telemetry.Labels // Labels without passwords
+	addr        string           // host:port to connect to; empty: package fetch is not for it
+	host        string           // as a request has it, with addr
+	uri         string           // path and query, with addr
+	hasHostname bool             // the address has a name, which may mean another host later
 }
 
-// owner returns who serves a slot of the target, by view.
-func (id *identity) owner(view owner.View, slot time.Time) (owner.Member, bool) {
-	if id.here != "" {
-		return owner.Member{Name: id.here}, true
+// findOwner returns who serves a slot of the target, by view.
+func (id *identity) findOwner(view owner.View, slot time.Time) (owner.Member, bool) {
+	if id.localNode != "" {
+		return owner.Member{Name: id.localNode}, true
 	}
 	return view.OwnerOf(id.spot(), slot)
 }
@@ -60,10 +60,10 @@ func (id *identity) spot() owner.Spot {
 	return owner.Spot{Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place}
 }
 
-// identify applies settings to a discovered target. The labels that decide the
+// newIdentity applies settings to a discovered target. The labels that decide the
 // key are the discovered ones, so that the key, and with it the owner and the
 // slots, does not change with a default; or, with FinalKeys, what comes of them.
-func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identity, error) {
+func newIdentity(set *settings, found telemetry.Target, foreign owner.Key) (*identity, error) {
 	own, err := dropMetaLabels(found)
 	if err != nil {
 		return nil, err
@@ -92,14 +92,14 @@ func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identi
 	}
 	id.Labels, id.key = public, owner.TargetKey(own)
 	if cfg.Here != nil && cfg.Here(found) {
-		id.here = cfg.Self
+		id.localNode = cfg.Self
 	}
 	if cfg.FinalKeys {
 		id.key = owner.FinalKey(id.url, public)
 	}
 	id.shown, id.Shown = status.HideLabels(public), status.HidePasswords(id.url)
 	id.addr, id.host, id.uri = splitURL(id.url)
-	id.named = isNamed(addr)
+	id.hasHostname = hasHostname(addr)
 	id.Key = uint64(id.key)
 	id.Scope = public.Get(model.JobLabel) + "/" + public.Get(model.InstanceLabel)
 	return id, nil
@@ -125,8 +125,8 @@ func validateValue(l labels.Label) error {
 	return nil
 }
 
-// isNamed reports whether an address, with or without a port, has a name and no IP.
-func isNamed(addr string) bool {
+// hasHostname reports whether an address, with or without a port, has a name and no IP.
+func hasHostname(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		host = strings.Trim(addr, "[]")
@@ -275,36 +275,36 @@ func publicLabels(lb *labels.Builder) (telemetry.Labels, error) {
 // A target is the state of an active target; see sync.go.
 type target struct {
 	// Guarded by the pool's mu:
-	id        *identity
-	activated time.Time
-	custody   handover.Custody[nothing]
-	served    time.Time     // the last slot that was served here
-	back      bool          // slots since then were another node's
-	hold      *walk.Hold    // keeps what is scraped back; nil: nothing does
-	turns     int           // scrapes that run or wait for their turn
-	turn      chan struct{} // closed when what was begun last is done; nil: nothing was
-	failed    int64         // when a scrape failed last, Unix ns; 0: never
-	unusual   *identity     // that package fetch cannot get; nil: it can, or was not asked
+	id             *identity
+	activated      time.Time
+	custody        handover.Custody[noState]
+	served         time.Time     // the last slot that was served here
+	returned       bool          // slots since then were another node's
+	hold           *walk.Hold    // keeps what is scraped back; nil: nothing does
+	pendingScrapes int           // scrapes that run or wait for their turn
+	lastTask       chan struct{} // closed when what was begun last is done; nil: nothing was
+	failed         int64         // when a scrape failed last, Unix ns; 0: never
+	unusual        *identity     // that package fetch cannot get; nil: it can, or was not asked
 
 	move      *pendingMove    // nil: the target has not moved, or the move is confirmed
 	confirmed bool            // another node has scraped the target since this node last did
-	history   history         // of the scrapes on this node
+	history   scrapeHistory   // of the scrapes on this node
 	queries   []deferredQuery // that wait for the scrape in flight
 
 	size        int    // bytes of the last body as it came
 	contentType string // of the last body
-	rejection   *rejection
+	backoff     *memoryBackoff
 
-	turnEnded atomic.Int64 // end of the latest turn, Unix ns; the turn has appended its samples by then
+	taskEndedAt atomic.Int64 // end of the latest turn, Unix ns; the turn has appended its samples by then
 
-	mu     sync.Mutex // held while a page is worked on; guards memory
-	memory walk.Memory
+	mu    sync.Mutex // held while a page is worked on; guards memory
+	cache walk.Memory
 
-	pastMu sync.Mutex // guards the fields below
-	began  time.Time  // when the last scrape did; zero: never
-	past   status.Past
+	statusMu  sync.Mutex // guards the fields below
+	lastStart time.Time  // when the last scrape did; zero: never
+	recent    status.Past
 
-	complained bool // the log has that samples were refused
+	loggedRejection bool // the log has that samples were refused
 }
 
 // isGone reports whether t was not found any more. It needs the pool's mu.
@@ -313,27 +313,27 @@ func (t *target) isGone() bool { return !t.custody.Gone().IsZero() }
 // isDone reports whether everything that was begun for t is done. It needs the
 // pool's mu.
 func (t *target) isDone() bool {
-	if t.turn == nil {
+	if t.lastTask == nil {
 		return true
 	}
 	select {
-	case <-t.turn:
+	case <-t.lastTask:
 		return true
 	default:
 		return false
 	}
 }
 
-// endTurn records the end of a turn and closes its channel.
-func (t *target) endTurn(done chan struct{}) {
-	t.turnEnded.Store(time.Now().UnixNano())
+// finishTask records the end of a turn and closes its channel.
+func (t *target) finishTask(done chan struct{}) {
+	t.taskEndedAt.Store(time.Now().UnixNano())
 	close(done)
 }
 
-// forget gives up what is remembered, without marking anything as ended. It
+// releaseCache gives up what is remembered, without marking anything as ended. It
 // waits for a scrape that is in flight.
-func (t *target) forget() {
+func (t *target) releaseCache() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.memory.Forget()
+	t.cache.Forget()
 }

@@ -55,7 +55,7 @@ func BenchmarkTargets(b *testing.B) {
 // poolOf returns a pool that does not run.
 func poolOf(b *testing.B, found []telemetry.Target) *Pool {
 	b.Helper()
-	cfg := plain()
+	cfg := defaultConfig()
 	cfg.Interval = 24 * time.Hour
 	p, err := New(cfg)
 	if err != nil {

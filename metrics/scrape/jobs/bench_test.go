@@ -19,13 +19,13 @@ const (
 	manyPods = 5000
 )
 
-// fleet returns jobs that have all pods each.
-func fleet() []*Job {
+// makeBenchJobs returns jobs that have all pods each.
+func makeBenchJobs() []*Job {
 	var out []*Job
 	for j := range manyJobs {
-		one := &Job{Name: fmt.Sprintf("podMonitor/shop/m%02d/0", j), Settings: settings()}
+		one := &Job{Name: fmt.Sprintf("podMonitor/shop/m%02d/0", j), Settings: defaultSettings()}
 		for i := range manyPods {
-			one.Targets = append(one.Targets, many(j, i))
+			one.Targets = append(one.Targets, makeBenchTarget(j, i))
 			one.Foreign = append(one.Foreign, owner.Key(i))
 		}
 		out = append(out, one)
@@ -33,8 +33,8 @@ func fleet() []*Job {
 	return out
 }
 
-// many is a pod as one of the jobs has it.
-func many(job, i int) telemetry.Target {
+// makeBenchTarget is a pod as one of the jobs has it.
+func makeBenchTarget(job, i int) telemetry.Target {
 	return labels.FromStrings(
 		"__address__", fmt.Sprintf("10.%d.%d.%d:%d", i>>16, i>>8&255, i&255, 8000+job), "__scheme__", "http", "__metrics_path__", "/metrics",
 		"__scrape_interval__", "30s", "__scrape_timeout__", "10s", "container", "app", "endpoint", "http", "instance", fmt.Sprintf("web-%d", i),
@@ -48,12 +48,12 @@ func BenchmarkPodReplaced(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	start := func(l *pool) { _, l.stop = context.WithCancel(b.Context()) }
+	start := func(l *jobPool) { _, l.stop = context.WithCancel(b.Context()) }
 	var before, after runtime.MemStats
-	jobs := fleet()
+	jobs := makeBenchJobs()
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	p.apply(jobs, start)
+	p.applyJobs(jobs, start)
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	n := 0
@@ -62,10 +62,10 @@ func BenchmarkPodReplaced(b *testing.B) {
 		for k, j := range jobs {
 			next := *j
 			next.Targets = append([]telemetry.Target{}, j.Targets...)
-			next.Targets[n%manyPods] = many(k, manyPods+n)
+			next.Targets[n%manyPods] = makeBenchTarget(k, manyPods+n)
 			jobs[k] = &next
 		}
-		p.apply(jobs, start)
+		p.applyJobs(jobs, start)
 	}
 	b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/manyJobs/manyPods, "B/target")
 }

@@ -31,14 +31,14 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
-	interval = 10 * time.Second
-	lead     = 5 * time.Second
-	noteTime = 30 * time.Millisecond
-	alien    = "x" // a node of other software, which hears no notes
+	interval     = 10 * time.Second
+	leadTime     = 5 * time.Second
+	messageDelay = 30 * time.Millisecond
+	foreignNode  = "x" // a node of other software, which hears no notes
 )
 
-// settings are those of a job with an interval of 10 s.
-func settings() *Settings {
+// defaultSettings are those of a job with an interval of 10 s.
+func defaultSettings() *Settings {
 	return &Settings{Scrape: scrape.Config{
 		JobName: "j", Interval: interval, Timeout: 5 * time.Second, MetricsPath: "/metrics", Scheme: "http",
 		HTTP: config.DefaultHTTPClientConfig, Protocols: []scrape.Protocol{scrape.PrometheusText004},
@@ -47,8 +47,8 @@ func settings() *Settings {
 	}}
 }
 
-// A crew is a cluster of Pools over pods, with Views made by hand.
-type crew struct {
+// A testCluster is a cluster of Pools over pods, with Views made by hand.
+type testCluster struct {
 	t       *testing.T
 	net     *memnet.Net
 	jobs    []*Job
@@ -56,13 +56,13 @@ type crew struct {
 	pods    []*http.Server
 
 	mu    sync.Mutex
-	hands map[string]*hand // those that live
-	all   []*hand
+	nodes map[string]*testNode // those that live
+	all   []*testNode
 	dead  map[string]bool
 }
 
-// A hand is one node.
-type hand struct {
+// A testNode is one node.
+type testNode struct {
 	name     string
 	pools    *Pools
 	sink     *sinktest.Recorder
@@ -72,30 +72,30 @@ type hand struct {
 	done     chan struct{}
 }
 
-// play calls f in a bubble with the nodes a, b and c, which have had jobs for a
+// runCluster calls f in a bubble with the nodes a, b and c, which have had jobs for a
 // while.
-func play(t *testing.T, jobs []*Job, f func(c *crew)) {
+func runCluster(t *testing.T, jobs []*Job, f func(c *testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := &crew{
+		c := &testCluster{
 			t: t, net: memnet.New(), jobs: jobs, members: map[string]owner.Member{},
-			hands: map[string]*hand{}, dead: map[string]bool{},
+			nodes: map[string]*testNode{}, dead: map[string]bool{},
 		}
 		for i := range 40 {
-			c.pod(i)
+			c.startPod(i)
 		}
 		for _, name := range []string{"a", "b", "c"} {
 			c.members[name] = owner.Member{Name: name, Peer: true}
-			c.start(name)
+			c.startNode(name)
 		}
-		c.agree()
+		c.publishView()
 		time.Sleep(25 * time.Second)
 		f(c)
-		for _, h := range c.all {
-			h.stop()
-			<-h.done
-			if held := h.sink.Held(); len(held) > 0 {
-				t.Errorf("%s still holds %v", h.name, held)
+		for _, n := range c.all {
+			n.stop()
+			<-n.done
+			if held := n.sink.Held(); len(held) > 0 {
+				t.Errorf("%s still holds %v", n.name, held)
 			}
 		}
 		for _, s := range c.pods {
@@ -105,32 +105,32 @@ func play(t *testing.T, jobs []*Job, f func(c *crew)) {
 	})
 }
 
-// pod starts the server of the i-th pod.
-func (c *crew) pod(i int) {
+// startPod starts the server of the i-th pod.
+func (c *testCluster) startPod(i int) {
 	s := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte("x 1\ny 2\n"))
 	})}
 	c.pods = append(c.pods, s)
-	l := c.net.Listen(addr(i))
+	l := c.net.Listen(podAddr(i))
 	go func() { _ = s.Serve(l) }()
 }
 
-func addr(i int) string { return fmt.Sprintf("10.0.0.%d:8080", i+1) }
+func podAddr(i int) string { return fmt.Sprintf("10.0.0.%d:8080", i+1) }
 
-// target is the i-th pod as rules have left it.
-func target(i int, extra ...string) telemetry.Target {
+// podTarget is the i-th pod as rules have left it.
+func podTarget(i int, extra ...string) telemetry.Target {
 	return labels.FromStrings(append([]string{
-		"__address__", addr(i), "__scheme__", "http", "__metrics_path__", "/metrics",
-		"job", "shop/web", "instance", addr(i), "pod", fmt.Sprintf("web-%d", i),
+		"__address__", podAddr(i), "__scheme__", "http", "__metrics_path__", "/metrics",
+		"job", "shop/web", "instance", podAddr(i), "pod", fmt.Sprintf("web-%d", i),
 	}, extra...)...)
 }
 
-// job is a job whose targets are those pods, each discovered by three ports.
-func job(name string, s *Settings, pods ...int) *Job {
+// makeJob is a job whose targets are those pods, each discovered by three ports.
+func makeJob(name string, s *Settings, pods ...int) *Job {
 	j := &Job{Name: name, Settings: s}
 	for _, i := range pods {
 		for port := range 3 {
-			j.Targets = append(j.Targets, target(i))
+			j.Targets = append(j.Targets, podTarget(i))
 			j.Foreign = append(j.Foreign, owner.DiscoveredKey(labels.FromStrings("__address__", fmt.Sprintf("10.0.0.%d:%d", i+1, port))))
 		}
 	}
@@ -145,59 +145,59 @@ func upTo(n int) (list []int) {
 	return list
 }
 
-// start runs a node with all jobs. It sees the members of the moment.
-func (c *crew) start(name string) {
-	h := &hand{
+// startNode runs a node with all jobs. It sees the members of the moment.
+func (c *testCluster) startNode(name string) {
+	n := &testNode{
 		name: name, sink: sinktest.NewRecorder(), registry: prometheus.NewRegistry(),
-		view: cell.New(c.now(name)), done: make(chan struct{}),
+		view: cell.New(c.currentView(name)), done: make(chan struct{}),
 	}
 	env := scrape.Config{
-		Self: name, View: h.view, Dial: c.net.Dialer("10.0.1.1"), Registry: h.registry,
-		SendMessage: func(node string, note []byte) {
+		Self: name, View: n.view, Dial: c.net.Dialer("10.0.1.1"), Registry: n.registry,
+		SendMessage: func(node string, payload []byte) {
 			go func() {
-				time.Sleep(noteTime)
-				if to := c.hand(node); to != nil {
-					to.pools.ReceiveMessage(name, note)
+				time.Sleep(messageDelay)
+				if to := c.node(node); to != nil {
+					to.pools.ReceiveMessage(name, payload)
 				}
 			}()
 		},
 		Reaches: func(node string) bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			return !c.dead[node] && node != alien
+			return !c.dead[node] && node != foreignNode
 		},
 	}
 	var err error
-	if h.pools, err = New("c", env); err != nil {
+	if n.pools, err = New("c", env); err != nil {
 		c.t.Fatal(err)
 	}
-	h.pools.SetSink(h.sink)
-	h.pools.SetJobs(c.jobs)
+	n.pools.SetSink(n.sink)
+	n.pools.SetJobs(c.jobs)
 	ctx, cancel := context.WithCancel(c.t.Context())
-	h.stop = cancel
-	go func() { defer close(h.done); _ = h.pools.Run(ctx) }()
+	n.stop = cancel
+	go func() { defer close(n.done); _ = n.pools.Run(ctx) }()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hands[name] = h
-	c.all = append(c.all, h)
+	c.nodes[name] = n
+	c.all = append(c.all, n)
 }
 
-func (c *crew) hand(name string) *hand {
+func (c *testCluster) node(name string) *testNode {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.hands[name]
+	return c.nodes[name]
 }
 
-// set gives all nodes other jobs.
-func (c *crew) set(jobs ...*Job) {
+// setJobs gives all nodes other jobs.
+func (c *testCluster) setJobs(jobs ...*Job) {
 	c.jobs = jobs
-	for _, h := range c.hands {
-		h.pools.SetJobs(jobs)
+	for _, n := range c.nodes {
+		n.pools.SetJobs(jobs)
 	}
 }
 
-// now is the View that the members make, as self has it.
-func (c *crew) now(self string) owner.View {
+// currentView is the View that the members make, as self has it.
+func (c *testCluster) currentView(self string) owner.View {
 	var list []owner.Member
 	for _, m := range c.members {
 		m.Peer = m.Name != self
@@ -206,45 +206,45 @@ func (c *crew) now(self string) owner.View {
 	return owner.NewView(list...)
 }
 
-// agree shows the members to all.
-func (c *crew) agree() {
-	for name, h := range c.hands {
-		h.view.Set(c.now(name))
+// publishView shows the members to all.
+func (c *testCluster) publishView() {
+	for name, n := range c.nodes {
+		n.view.Set(c.currentView(name))
 	}
 }
 
 // join adds a node a lead ahead, and lets the lead pass.
-func (c *crew) join(name string) {
-	c.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(lead)}
-	c.start(name)
-	c.agree()
-	time.Sleep(lead)
+func (c *testCluster) join(name string) {
+	c.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(leadTime)}
+	c.startNode(name)
+	c.publishView()
+	time.Sleep(leadTime)
 }
 
 // leave removes a node a lead ahead, and stops it then.
-func (c *crew) leave(name string) {
+func (c *testCluster) leave(name string) {
 	m := c.members[name]
-	m.Until = time.Now().Round(0).Add(lead)
+	m.Until = time.Now().Round(0).Add(leadTime)
 	c.members[name] = m
-	c.agree()
-	time.Sleep(lead)
-	c.end(name)
+	c.publishView()
+	time.Sleep(leadTime)
+	c.stopNode(name)
 }
 
-// end stops a node. Nobody is told.
-func (c *crew) end(name string) {
-	h := c.hand(name)
+// stopNode stops a node. Nobody is told.
+func (c *testCluster) stopNode(name string) {
+	n := c.node(name)
 	c.mu.Lock()
-	delete(c.hands, name)
+	delete(c.nodes, name)
 	c.mu.Unlock()
-	h.stop()
-	<-h.done
+	n.stop()
+	<-n.done
 }
 
 // kill ends a node, which the others find out after a while.
-func (c *crew) kill(name string, after time.Duration) {
+func (c *testCluster) kill(name string, after time.Duration) {
 	died := time.Now().Round(0)
-	c.end(name)
+	c.stopNode(name)
 	time.Sleep(after)
 	c.mu.Lock()
 	c.dead[name] = true
@@ -252,7 +252,7 @@ func (c *crew) kill(name string, after time.Duration) {
 	m := c.members[name]
 	m.Until = died
 	c.members[name] = m
-	c.agree()
+	c.publishView()
 }
 
 // A point is a sample as it arrived.
@@ -263,11 +263,11 @@ type point struct {
 }
 
 // points returns what arrived of a series of a pod, by time.
-func (c *crew) points(pod int, series string) (list []point) {
-	for _, h := range c.all {
-		for _, p := range h.sink.Points() {
-			if strings.Contains(p.Series, fmt.Sprintf("__name__=%q", series)) && strings.Contains(p.Series, fmt.Sprintf("instance=%q", addr(pod))) {
-				list = append(list, point{time.UnixMilli(p.T), value.IsStaleNaN(p.V), h.name})
+func (c *testCluster) points(pod int, series string) (list []point) {
+	for _, n := range c.all {
+		for _, p := range n.sink.Points() {
+			if strings.Contains(p.Series, fmt.Sprintf("__name__=%q", series)) && strings.Contains(p.Series, fmt.Sprintf("instance=%q", podAddr(pod))) {
+				list = append(list, point{time.UnixMilli(p.T), value.IsStaleNaN(p.V), n.name})
 			}
 		}
 	}
@@ -277,7 +277,7 @@ func (c *crew) points(pod int, series string) (list []point) {
 
 // expectOnce requires that each slot of those pods between two times was served
 // once, or up to late slots of each at another time, and that nothing was marked.
-func (c *crew) expectOnce(pods []int, from, to time.Time, late int) {
+func (c *testCluster) expectOnce(pods []int, from, to time.Time, late int) {
 	c.t.Helper()
 	for _, i := range pods {
 		off, got := 0, map[time.Time]int{}
@@ -287,7 +287,7 @@ func (c *crew) expectOnce(pods []int, from, to time.Time, late int) {
 			}
 			got[p.at]++
 		}
-		key := owner.FinalKey("http://"+addr(i)+"/metrics", target(i).DropReserved(func(name string) bool { return strings.HasPrefix(name, "__") }))
+		key := owner.FinalKey("http://"+podAddr(i)+"/metrics", podTarget(i).DropReserved(func(name string) bool { return strings.HasPrefix(name, "__") }))
 		for s := owner.NextSlot(key, interval, from); s.Before(to); s = s.Add(interval) {
 			if n := got[s.Local()]; n != 1 {
 				if off++; n > 1 || off > late {
@@ -304,15 +304,15 @@ func (c *crew) expectOnce(pods []int, from, to time.Time, late int) {
 }
 
 // markers returns the markers of a series of a pod.
-func (c *crew) markers(pod int, series string) []point {
+func (c *testCluster) markers(pod int, series string) []point {
 	return slices.DeleteFunc(c.points(pod, series), func(p point) bool { return !p.stale })
 }
 
-// metric returns the sum of a metric over all nodes that there were.
-func (c *crew) metric(name string) (sum float64) {
+// sumMetric returns the sum of a metric over all nodes that there were.
+func (c *testCluster) sumMetric(name string) (sum float64) {
 	c.t.Helper()
-	for _, h := range c.all {
-		families, err := h.registry.Gather()
+	for _, n := range c.all {
+		families, err := n.registry.Gather()
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -329,11 +329,11 @@ func (c *crew) metric(name string) (sum float64) {
 
 // owners returns who has the next slot of each target, by the View of one of
 // the nodes.
-func (c *crew) owners() map[string]string {
+func (c *testCluster) owners() map[string]string {
 	out := map[string]string{}
-	for name, h := range c.hands {
-		for _, t := range h.pools.Targets() {
-			m, _ := t.Owner(h.view.Load(), owner.NextSlot(t.Key, t.Interval, time.Now().Round(0)))
+	for name, n := range c.nodes {
+		for _, t := range n.pools.Targets() {
+			m, _ := t.Owner(n.view.Load(), owner.NextSlot(t.Key, t.Interval, time.Now().Round(0)))
 			if before, ok := out[t.URL]; ok && before != m.Name {
 				c.t.Errorf("%s: %s says that %s has it, another %s", t.URL, name, m.Name, before)
 			}

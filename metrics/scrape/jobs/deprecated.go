@@ -5,7 +5,7 @@ import "github.com/divvy-collector/divvy/metrics/scrape"
 // Told is the former name of ReceiveMessage.
 //
 // Deprecated: Use [Pools.ReceiveMessage].
-func (p *Pools) Told(from string, note []byte) { p.ReceiveMessage(from, note) }
+func (p *Pools) Told(from string, payload []byte) { p.ReceiveMessage(from, payload) }
 
 // applyDeprecated copies deprecated fields to their replacements.
 func applyDeprecated(c *scrape.Config) {

@@ -18,27 +18,27 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// sweepEvery is how often pools that have nothing left to do are stopped, and
+// sweepInterval is how often pools that have nothing left to do are stopped, and
 // how often jobs that could not be scraped are tried again.
-const sweepEvery = 10 * time.Second
+const sweepInterval = 10 * time.Second
 
 // Pools is a pool for each job. Any number of goroutines may use it.
 type Pools struct {
-	commons *scrape.Commons
-	jobs    *cell.Cell[[]*Job] // nil: there was no list yet
-	change  sync.Mutex         // held while pools are made or changed
+	commons  *scrape.Commons
+	jobs     *cell.Cell[[]*Job] // nil: there was no list yet
+	updateMu sync.Mutex         // held while pools are made or changed
 
 	mu      sync.Mutex
 	env     scrape.Config // its fields from Self on, for all pools
 	sink    telemetry.Sink
-	pools   map[string]*pool // by the name of the job
-	errs    map[string]error // by the name of the job
+	pools   map[string]*jobPool // by the name of the job
+	errs    map[string]error    // by the name of the job
 	census  status.Census
 	applied bool // a list of jobs was
 }
 
-// A pool is what a job has while it has targets.
-type pool struct {
+// A jobPool is what a job has while it has targets.
+type jobPool struct {
 	*scrape.Pool
 	rules *relabel.Rules
 	job   *Job // whose targets it has
@@ -58,7 +58,7 @@ func New(name string, env scrape.Config) (*Pools, error) {
 	commons.SetSender(env.SendMessage)
 	return &Pools{
 		commons: commons, jobs: cell.New[[]*Job](nil), env: env, sink: telemetry.Fanout(nil),
-		pools: map[string]*pool{}, errs: map[string]error{},
+		pools: map[string]*jobPool{}, errs: map[string]error{},
 	}, nil
 }
 
@@ -73,20 +73,20 @@ func (p *Pools) SetJobs(list []*Job) {
 // SetSink replaces the sink of all pools. Series are not marked as ended in the
 // old one.
 func (p *Pools) SetSink(s telemetry.Sink) {
-	p.change.Lock()
-	defer p.change.Unlock()
+	p.updateMu.Lock()
+	defer p.updateMu.Unlock()
 	p.mu.Lock()
 	p.sink = s
 	p.mu.Unlock()
-	for _, l := range p.list() {
+	for _, l := range p.listPools() {
 		l.rules.Update(relabel.Config{Rules: l.set.Rules, Next: s})
 	}
 }
 
 // Follow makes all pools ask view for owners, for as long as lease allows.
 func (p *Pools) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
-	p.change.Lock()
-	defer p.change.Unlock()
+	p.updateMu.Lock()
+	defer p.updateMu.Unlock()
 	p.mu.Lock()
 	same := p.env.View == view && p.env.Lease == lease
 	p.env.View, p.env.Lease = view, lease
@@ -94,8 +94,8 @@ func (p *Pools) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 	if same {
 		return
 	}
-	for name, l := range p.list() {
-		p.fail(name, l.Update(p.config(l.set)))
+	for name, l := range p.listPools() {
+		p.setJobError(name, l.Update(p.buildConfig(l.set)))
 	}
 }
 
@@ -106,17 +106,17 @@ func (p *Pools) Run(ctx context.Context) error {
 	defer wg.Wait()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	start := func(l *pool) {
+	start := func(l *jobPool) {
 		var own context.Context
 		own, l.stop = context.WithCancel(running)
 		wg.Go(func() { _ = l.Run(own) })
 	}
-	sweep := time.NewTicker(sweepEvery)
+	sweep := time.NewTicker(sweepInterval)
 	defer sweep.Stop()
 	for ctx.Err() == nil {
 		list, changed := p.jobs.Get()
 		if list != nil {
-			p.apply(list, start)
+			p.applyJobs(list, start)
 		}
 		select {
 		case <-ctx.Done():
@@ -127,50 +127,50 @@ func (p *Pools) Run(ctx context.Context) error {
 	return nil
 }
 
-// apply brings the pools in line with jobs. What start is given it runs.
-func (p *Pools) apply(jobs []*Job, start func(*pool)) {
-	p.change.Lock()
-	defer p.change.Unlock()
+// applyJobs brings the pools in line with jobs. What start is given it runs.
+func (p *Pools) applyJobs(jobs []*Job, start func(*jobPool)) {
+	p.updateMu.Lock()
+	defer p.updateMu.Unlock()
 	wanted := make(map[string]bool, len(jobs))
 	for _, j := range jobs {
 		wanted[j.Name] = true
-		p.fail(j.Name, p.applyJob(j, start))
+		p.setJobError(j.Name, p.applyJob(j, start))
 	}
-	for name, l := range p.list() {
+	for name, l := range p.listPools() {
 		if !wanted[name] && len(l.job.Targets) > 0 {
 			l.job = &Job{Name: name, Settings: l.set}
 			l.SetTargets(nil)
 		}
 		if len(l.job.Targets) == 0 && l.Idle() {
 			l.stop()
-			p.put(name, nil)
+			p.setPool(name, nil)
 		}
 	}
-	p.count(wanted)
+	p.updateCensus(wanted)
 }
 
 // applyJob brings the pool of a job in line with it. An error is about its
 // settings: those before go on.
-func (p *Pools) applyJob(j *Job, start func(*pool)) error {
-	l, started := p.get(j.Name), true
+func (p *Pools) applyJob(j *Job, start func(*jobPool)) error {
+	l, started := p.getPool(j.Name), true
 	if l == nil {
 		if len(j.Targets) == 0 {
 			return nil
 		}
-		made, err := scrape.New(p.config(j.Settings))
+		made, err := scrape.New(p.buildConfig(j.Settings))
 		if err != nil {
 			return fmt.Errorf("start job %s: %w", j.Name, err)
 		}
-		l, started = &pool{Pool: made, set: j.Settings, job: &Job{}}, false
-		l.rules = relabel.New(relabel.Config{Rules: j.Settings.Rules, Next: p.next()})
+		l, started = &jobPool{Pool: made, set: j.Settings, job: &Job{}}, false
+		l.rules = relabel.New(relabel.Config{Rules: j.Settings.Rules, Next: p.currentSink()})
 		l.SetSink(l.rules)
-		p.put(j.Name, l)
+		p.setPool(j.Name, l)
 	}
 	var err error
 	if l.set != j.Settings {
-		if err = l.Update(p.config(j.Settings)); err == nil {
+		if err = l.Update(p.buildConfig(j.Settings)); err == nil {
 			l.set = j.Settings
-			l.rules.Update(relabel.Config{Rules: j.Settings.Rules, Next: p.next()})
+			l.rules.Update(relabel.Config{Rules: j.Settings.Rules, Next: p.currentSink()})
 		} else {
 			err = fmt.Errorf("update job %s: %w", j.Name, err)
 		}
@@ -185,8 +185,8 @@ func (p *Pools) applyJob(j *Job, start func(*pool)) error {
 	return err
 }
 
-// config returns what a pool of s is made of.
-func (p *Pools) config(s *Settings) scrape.Config {
+// buildConfig returns what a pool of s is made of.
+func (p *Pools) buildConfig(s *Settings) scrape.Config {
 	p.mu.Lock()
 	e := p.env
 	p.mu.Unlock()
@@ -197,20 +197,20 @@ func (p *Pools) config(s *Settings) scrape.Config {
 	return c
 }
 
-func (p *Pools) next() telemetry.Sink {
+func (p *Pools) currentSink() telemetry.Sink {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.sink
 }
 
-func (p *Pools) get(job string) *pool {
+func (p *Pools) getPool(job string) *jobPool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.pools[job]
 }
 
-// put notes the pool of a job; nil: it has none any more.
-func (p *Pools) put(job string, l *pool) {
+// setPool notes the pool of a job; nil: it has none any more.
+func (p *Pools) setPool(job string, l *jobPool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l == nil {
@@ -220,15 +220,15 @@ func (p *Pools) put(job string, l *pool) {
 	p.pools[job] = l
 }
 
-// list returns the pools as they are now.
-func (p *Pools) list() map[string]*pool {
+// listPools returns the pools as they are now.
+func (p *Pools) listPools() map[string]*jobPool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return maps.Clone(p.pools)
 }
 
-// fail notes why a job cannot be scraped as it asks; nil: it can.
-func (p *Pools) fail(job string, err error) {
+// setJobError notes why a job cannot be scraped as it asks; nil: it can.
+func (p *Pools) setJobError(job string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err == nil {
@@ -241,10 +241,10 @@ func (p *Pools) fail(job string, err error) {
 	p.errs[job] = err
 }
 
-// count takes the census anew, and forgets the errors of jobs that are gone.
-func (p *Pools) count(wanted map[string]bool) {
+// updateCensus takes the census anew, and forgets the errors of jobs that are gone.
+func (p *Pools) updateCensus(wanted map[string]bool) {
 	c := status.Census{}
-	for _, l := range p.list() {
+	for _, l := range p.listPools() {
 		one := l.Census()
 		c.Count += one.Count
 		c.Digest += one.Digest
@@ -262,10 +262,10 @@ func (p *Pools) count(wanted map[string]bool) {
 	maps.DeleteFunc(p.errs, func(job string, _ error) bool { return !wanted[job] })
 }
 
-// inOrder returns the pools by the names of their jobs.
-func (p *Pools) inOrder() []*pool {
-	all := p.list()
-	out := make([]*pool, 0, len(all))
+// sortedPools returns the pools by the names of their jobs.
+func (p *Pools) sortedPools() []*jobPool {
+	all := p.listPools()
+	out := make([]*jobPool, 0, len(all))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		out = append(out, all[name])
 	}

@@ -19,8 +19,8 @@ import (
 // Ports of a pod that rules have made one URL are one target: each slot of it
 // is served once, whatever happens to the nodes, and no series is marked.
 func TestPortsThatBecameOneURLAreScrapedOnce(t *testing.T) {
-	pods, s := upTo(30), settings()
-	play(t, []*Job{job("podMonitor/shop/web/0", s, pods[:20]...), job("podMonitor/shop/web/1", s, pods[20:]...)}, func(c *crew) {
+	pods, s := upTo(30), defaultSettings()
+	runCluster(t, []*Job{makeJob("podMonitor/shop/web/0", s, pods[:20]...), makeJob("podMonitor/shop/web/1", s, pods[20:]...)}, func(c *testCluster) {
 		start := time.Now()
 		c.join("d")
 		time.Sleep(12 * time.Second)
@@ -35,14 +35,14 @@ func TestPortsThatBecameOneURLAreScrapedOnce(t *testing.T) {
 		time.Sleep(40 * time.Second)
 		c.expectOnce(pods, killed, time.Now().Add(-time.Second), 1)
 		for _, name := range []string{"c", "e"} {
-			if n := len(c.hand(name).pools.Targets()); n != 30 {
+			if n := len(c.node(name).pools.Targets()); n != 30 {
 				t.Errorf("%s has %d targets", name, n)
 			}
 		}
-		if n := c.metric("prometheus_scrape_targets_gauge"); n != 30 {
+		if n := c.sumMetric("prometheus_scrape_targets_gauge"); n != 30 {
 			t.Errorf("%v targets are owned, by the metrics", n)
 		}
-		if n := c.metric("prometheus_target_scrape_pool_targets"); n != 60 {
+		if n := c.sumMetric("prometheus_target_scrape_pool_targets"); n != 60 {
 			t.Errorf("%v targets of two nodes, by the metrics", n)
 		}
 	})
@@ -51,14 +51,14 @@ func TestPortsThatBecameOneURLAreScrapedOnce(t *testing.T) {
 // A pod that comes or goes moves no other target. One that is gone is marked,
 // once, within two intervals.
 func TestPodChurnMovesNoOtherTarget(t *testing.T) {
-	s := settings()
-	play(t, []*Job{job("j", s, upTo(30)...)}, func(c *crew) {
+	s := defaultSettings()
+	runCluster(t, []*Job{makeJob("j", s, upTo(30)...)}, func(c *testCluster) {
 		start, before := time.Now(), c.owners()
-		c.set(job("j", s, upTo(40)[5:]...)) // the first five are gone, ten are new
+		c.setJobs(makeJob("j", s, upTo(40)[5:]...)) // the first five are gone, ten are new
 		time.Sleep(40 * time.Second)
 		after := c.owners()
 		for i := 5; i < 30; i++ {
-			if url := "http://" + addr(i) + "/metrics"; before[url] == "" || before[url] != after[url] {
+			if url := "http://" + podAddr(i) + "/metrics"; before[url] == "" || before[url] != after[url] {
 				t.Errorf("%s has moved from %q to %q", url, before[url], after[url])
 			}
 		}
@@ -76,14 +76,14 @@ func TestPodChurnMovesNoOtherTarget(t *testing.T) {
 
 // Pods go and come, and nodes do, all at once.
 func TestPodsThatMoveAndGoAreMarkedOnce(t *testing.T) {
-	s := settings()
-	play(t, []*Job{job("j", s, upTo(30)...)}, func(c *crew) {
+	s := defaultSettings()
+	runCluster(t, []*Job{makeJob("j", s, upTo(30)...)}, func(c *testCluster) {
 		start := time.Now()
-		c.members["d"] = owner.Member{Name: "d", From: start.Round(0).Add(lead)}
-		c.start("d")
-		c.agree()
-		time.Sleep(lead - time.Second)
-		c.set(job("j", s, upTo(30)[10:]...))
+		c.members["d"] = owner.Member{Name: "d", From: start.Round(0).Add(leadTime)}
+		c.startNode("d")
+		c.publishView()
+		time.Sleep(leadTime - time.Second)
+		c.setJobs(makeJob("j", s, upTo(30)[10:]...))
 		time.Sleep(40 * time.Second)
 		c.expectOnce(upTo(30)[10:], start, time.Now().Add(-time.Second), 0)
 		for i := range 10 {
@@ -95,16 +95,16 @@ func TestPodsThatMoveAndGoAreMarkedOnce(t *testing.T) {
 }
 
 // A target that another job goes on with has not ended.
-func TestSeriesThatAnotherJobGoesOnWithAreNotMarked(t *testing.T) {
-	s := settings()
-	play(t, []*Job{job("a", s, upTo(20)...)}, func(c *crew) {
+func TestSeriesContinuedByAnotherJobAreNotMarked(t *testing.T) {
+	s := defaultSettings()
+	runCluster(t, []*Job{makeJob("a", s, upTo(20)...)}, func(c *testCluster) {
 		start := time.Now()
-		c.set(job("b", s, upTo(20)...))
+		c.setJobs(makeJob("b", s, upTo(20)...))
 		time.Sleep(60 * time.Second)
 		c.expectOnce(upTo(20), start, time.Now().Add(-time.Second), 0)
-		for _, h := range c.hands {
-			if all := h.pools.list(); len(all) != 1 || all["b"] == nil {
-				t.Errorf("%s has the pools %v", h.name, all)
+		for _, n := range c.nodes {
+			if all := n.pools.listPools(); len(all) != 1 || all["b"] == nil {
+				t.Errorf("%s has the pools %v", n.name, all)
 			}
 		}
 	})
@@ -113,26 +113,26 @@ func TestSeriesThatAnotherJobGoesOnWithAreNotMarked(t *testing.T) {
 // While nodes of other software take part, their keys say who owns a target.
 // What is remembered stays, and so do the slots: nothing is marked, and once all
 // have seen it nothing is served twice or left out.
-func TestForeignNodesChangeOwnersAndNothingElse(t *testing.T) {
+func TestForeignNodesChangeOnlyOwners(t *testing.T) {
 	pods := upTo(30)
-	play(t, []*Job{job("j", settings(), pods...)}, func(c *crew) {
+	runCluster(t, []*Job{makeJob("j", defaultSettings(), pods...)}, func(c *testCluster) {
 		before := c.owners()
-		c.members[alien] = owner.Member{Name: alien, From: time.Now().Round(0).Add(time.Second), Foreign: true}
-		c.agree()
+		c.members[foreignNode] = owner.Member{Name: foreignNode, From: time.Now().Round(0).Add(time.Second), Foreign: true}
+		c.publishView()
 		time.Sleep(30 * time.Second)
 		mixed, foreign := c.owners(), 0
 		for i := range pods {
-			if mixed["http://"+addr(i)+"/metrics"] == alien {
+			if mixed["http://"+podAddr(i)+"/metrics"] == foreignNode {
 				foreign++
 			}
 		}
 		if foreign == 0 || foreign == 30 {
 			t.Errorf("%d of 30 targets are the foreign node's", foreign)
 		}
-		m := c.members[alien]
+		m := c.members[foreignNode]
 		m.Until = time.Now().Round(0).Add(time.Second)
-		c.members[alien] = m
-		c.agree()
+		c.members[foreignNode] = m
+		c.publishView()
 		gone := time.Now().Add(time.Second)
 		time.Sleep(60 * time.Second)
 		for url, node := range c.owners() {
@@ -145,13 +145,13 @@ func TestForeignNodesChangeOwnersAndNothingElse(t *testing.T) {
 }
 
 // Rules of a job are applied to its series, and to no other's.
-func TestRulesAreTheJobs(t *testing.T) {
-	drop := settings()
+func TestRulesApplyOnlyToTheirJob(t *testing.T) {
+	drop := defaultSettings()
 	drop.Rules = []*relabel.Config{{
 		SourceLabels: model.LabelNames{"__name__"}, Separator: ";", Regex: relabel.MustNewRegexp("y"), Action: relabel.Drop,
 		NameValidationScheme: model.UTF8Validation,
 	}}
-	play(t, []*Job{job("a", settings(), 0, 1), job("b", drop, 2, 3)}, func(c *crew) {
+	runCluster(t, []*Job{makeJob("a", defaultSettings(), 0, 1), makeJob("b", drop, 2, 3)}, func(c *testCluster) {
 		time.Sleep(interval)
 		f := func(pod int, series string, want bool) {
 			t.Helper()
@@ -169,27 +169,27 @@ func TestRulesAreTheJobs(t *testing.T) {
 // A job with settings that do not work does not keep others from being
 // scraped, is told, and is tried again.
 func TestJobThatCannotStartHarmsNoOther(t *testing.T) {
-	bad := settings()
+	bad := defaultSettings()
 	bad.Scrape.HTTP = config.HTTPClientConfig{TLSConfig: config.TLSConfig{CAFile: "testdata/none.pem"}}
-	good := job("b", settings(), 2, 3)
-	play(t, []*Job{job("a", bad, 0, 1), good}, func(c *crew) {
-		h := c.hand("a")
-		if errs := h.pools.Errs(); len(errs) != 1 || errs["a"] == nil || !strings.Contains(errs["a"].Error(), "none.pem") {
+	good := makeJob("b", defaultSettings(), 2, 3)
+	runCluster(t, []*Job{makeJob("a", bad, 0, 1), good}, func(c *testCluster) {
+		n := c.node("a")
+		if errs := n.pools.Errs(); len(errs) != 1 || errs["a"] == nil || !strings.Contains(errs["a"].Error(), "none.pem") {
 			t.Errorf("errors: %v", errs)
 		}
 		if len(c.points(2, "x")) == 0 || len(c.points(0, "x")) > 0 {
 			t.Error("the wrong job is scraped")
 		}
-		c.set(job("a", settings(), 0, 1), good)
+		c.setJobs(makeJob("a", defaultSettings(), 0, 1), good)
 		time.Sleep(2 * interval)
-		if errs := h.pools.Errs(); len(errs) > 0 || len(c.points(0, "x")) == 0 {
+		if errs := n.pools.Errs(); len(errs) > 0 || len(c.points(0, "x")) == 0 {
 			t.Errorf("mended, but: %v", errs)
 		}
-		wrong := job("a", settings(), 0, 1)
+		wrong := makeJob("a", defaultSettings(), 0, 1)
 		wrong.Targets = append(wrong.Targets, labels.FromStrings("__address__", "http://x"))
-		c.set(wrong, good)
+		c.setJobs(wrong, good)
 		time.Sleep(time.Second)
-		if errs := h.pools.Errs(); len(errs) != 1 || !strings.Contains(errs["a"].Error(), "1 target is left out") {
+		if errs := n.pools.Errs(); len(errs) != 1 || !strings.Contains(errs["a"].Error(), "1 target is left out") {
 			t.Errorf("errors with a wrong target: %v", errs)
 		}
 	})
@@ -198,12 +198,12 @@ func TestJobThatCannotStartHarmsNoOther(t *testing.T) {
 // A change of one job leaves the others' pools alone; a change of its settings
 // alone keeps its targets and their series.
 func TestChangesTouchTheirOwnJob(t *testing.T) {
-	one, two := job("a", settings(), 0, 1), job("b", settings(), 2, 3)
-	play(t, []*Job{one, two}, func(c *crew) {
-		start, syncs := time.Now(), c.metric("prometheus_target_scrape_pool_sync_total")
-		c.set(one, job("b", settings(), 2, 3))
+	one, two := makeJob("a", defaultSettings(), 0, 1), makeJob("b", defaultSettings(), 2, 3)
+	runCluster(t, []*Job{one, two}, func(c *testCluster) {
+		start, syncs := time.Now(), c.sumMetric("prometheus_target_scrape_pool_sync_total")
+		c.setJobs(one, makeJob("b", defaultSettings(), 2, 3))
 		time.Sleep(30 * time.Second)
-		if n := c.metric("prometheus_target_scrape_pool_sync_total") - syncs; n != 2*3 { // Update and SetMixed, three nodes
+		if n := c.sumMetric("prometheus_target_scrape_pool_sync_total") - syncs; n != 2*3 { // Update and SetMixed, three nodes
 			t.Errorf("%v syncs by a change of one job on three nodes", n)
 		}
 		c.expectOnce([]int{0, 1, 2, 3}, start, time.Now().Add(-time.Second), 0)
@@ -211,9 +211,9 @@ func TestChangesTouchTheirOwnJob(t *testing.T) {
 }
 
 // What nodes say of their targets is what all pools say.
-func TestStatusIsOfAllJobs(t *testing.T) {
-	play(t, []*Job{job("a", settings(), 0, 1), job("b", settings(), 2)}, func(c *crew) {
-		p := c.hand("a").pools
+func TestStatusCoversAllJobs(t *testing.T) {
+	runCluster(t, []*Job{makeJob("a", defaultSettings(), 0, 1), makeJob("b", defaultSettings(), 2)}, func(c *testCluster) {
+		p := c.node("a").pools
 		list, census := p.Targets(), p.Census()
 		if len(list) != 3 || census.Count != 3 || census.Interval != interval || !p.Applied() {
 			t.Fatalf("targets %v, census %+v", list, census)
@@ -226,14 +226,14 @@ func TestStatusIsOfAllJobs(t *testing.T) {
 			t.Error("the census has another digest")
 		}
 		key := list[2].Key
-		if lset, ok := p.Discovered(key); !ok || lset.Get("__address__") != addr(2) {
+		if lset, ok := p.Discovered(key); !ok || lset.Get("__address__") != podAddr(2) {
 			t.Errorf("discovered %s, %t", lset, ok)
 		}
 		origins := p.Origins(func(k owner.Key) bool { return k == key })
-		if len(origins) != 1 || !strings.Contains(origins[key].String(), addr(2)) {
+		if len(origins) != 1 || !strings.Contains(origins[key].String(), podAddr(2)) {
 			t.Errorf("origins %v", origins)
 		}
-		served := slices.ContainsFunc([]string{"a", "b", "c"}, func(name string) bool { return len(c.hand(name).pools.Scrapes(key)) > 0 })
+		served := slices.ContainsFunc([]string{"a", "b", "c"}, func(name string) bool { return len(c.node(name).pools.Scrapes(key)) > 0 })
 		if !served {
 			t.Error("nobody has scraped it")
 		}
@@ -245,9 +245,9 @@ func TestStatusIsOfAllJobs(t *testing.T) {
 
 // Receivers may be replaced while jobs are scraped.
 func TestSinkIsReplaced(t *testing.T) {
-	play(t, []*Job{job("a", settings(), 0, 1)}, func(c *crew) {
-		for _, h := range c.hands {
-			h.pools.SetSink(telemetry.Fanout(nil))
+	runCluster(t, []*Job{makeJob("a", defaultSettings(), 0, 1)}, func(c *testCluster) {
+		for _, n := range c.nodes {
+			n.pools.SetSink(telemetry.Fanout(nil))
 		}
 		synctest.Wait()
 		n := len(c.points(0, "x"))
@@ -261,11 +261,11 @@ func TestSinkIsReplaced(t *testing.T) {
 // A node that joins after all pods of a job were deleted has no pool. It still
 // responds to the old owners, which learn of the deletion later.
 func TestPodsUnknownToNodeWithoutPoolsAreMarkedOnce(t *testing.T) {
-	play(t, []*Job{job("j", settings(), upTo(20)...)}, func(c *crew) {
+	runCluster(t, []*Job{makeJob("j", defaultSettings(), upTo(20)...)}, func(c *testCluster) {
 		c.jobs = nil
 		c.join("d")
 		time.Sleep(45 * time.Second)
-		c.set()
+		c.setJobs()
 		time.Sleep(3 * interval)
 		for i := range 20 {
 			if m := c.markers(i, "x"); len(m) != 1 {

@@ -24,7 +24,7 @@ func (p *Pools) Errs() map[string]error {
 	p.mu.Lock()
 	errs := maps.Clone(p.errs)
 	p.mu.Unlock()
-	for name, l := range p.list() {
+	for name, l := range p.listPools() {
 		if _, err := l.Fault(); err != nil && errs[name] == nil {
 			errs[name] = err
 		}
@@ -34,21 +34,21 @@ func (p *Pools) Errs() map[string]error {
 
 // ReceiveMessage takes a note from the Pools of the same component on another node: see
 // scrape.Pool.ReceiveMessage.
-func (p *Pools) ReceiveMessage(from string, note []byte) {
+func (p *Pools) ReceiveMessage(from string, payload []byte) {
 	p.mu.Lock()
 	log := p.env.Log
 	p.mu.Unlock()
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	p.commons.ReceiveMessage(log, from, note)
+	p.commons.ReceiveMessage(log, from, payload)
 }
 
 // Targets returns every target of every job, by the names of the jobs: see
 // scrape.Pool.Targets.
 func (p *Pools) Targets() []status.Target {
 	out := []status.Target{}
-	for _, l := range p.inOrder() {
+	for _, l := range p.sortedPools() {
 		out = append(out, l.Targets()...)
 	}
 	return out
@@ -56,7 +56,7 @@ func (p *Pools) Targets() []status.Target {
 
 // Summaries yields the targets in short: see scrape.Pool.Summaries.
 func (p *Pools) Summaries(yield func(status.Target) bool) {
-	for _, l := range p.inOrder() {
+	for _, l := range p.sortedPools() {
 		for t := range l.Summaries {
 			if !yield(t) {
 				return
@@ -67,7 +67,7 @@ func (p *Pools) Summaries(yield func(status.Target) bool) {
 
 // Costs returns what the targets cost that were scraped here: see scrape.Pool.Costs.
 func (p *Pools) Costs() (costs []status.Cost) {
-	for _, l := range p.list() {
+	for _, l := range p.listPools() {
 		costs = append(costs, l.Costs()...)
 	}
 	return costs
@@ -84,7 +84,7 @@ func (p *Pools) Census() status.Census {
 
 // Scrapes returns the recent scrapes of a target: see scrape.Pool.Scrapes.
 func (p *Pools) Scrapes(key owner.Key) []status.Scrape {
-	for _, l := range p.inOrder() {
+	for _, l := range p.sortedPools() {
 		if list := l.Scrapes(key); list != nil {
 			return list
 		}
@@ -95,7 +95,7 @@ func (p *Pools) Scrapes(key owner.Key) []status.Scrape {
 // Discovered returns the labels that a target came with: see
 // scrape.Pool.Discovered.
 func (p *Pools) Discovered(key owner.Key) (telemetry.Labels, bool) {
-	for _, l := range p.inOrder() {
+	for _, l := range p.sortedPools() {
 		if lset, ok := l.Discovered(key); ok {
 			return lset, true
 		}
@@ -106,7 +106,7 @@ func (p *Pools) Discovered(key owner.Key) (telemetry.Labels, bool) {
 // Origins returns the same of all targets that are wanted, by key.
 func (p *Pools) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	out := map[owner.Key]telemetry.Labels{}
-	for _, l := range p.inOrder() {
+	for _, l := range p.sortedPools() {
 		maps.Copy(out, l.Origins(wanted))
 	}
 	return out
@@ -114,7 +114,7 @@ func (p *Pools) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Lab
 
 // NewProbe returns the settings with which a target is fetched: see scrape.Pool.NewProbe.
 func (p *Pools) NewProbe(key owner.Key) *probe.Target {
-	for _, l := range p.inOrder() {
+	for _, l := range p.sortedPools() {
 		if t := l.NewProbe(key); t != nil {
 			return t
 		}
