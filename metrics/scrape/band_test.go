@@ -18,15 +18,15 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A testCluster is a cluster of pools over one farm, with Views made by hand.
+// A testCluster is a cluster of pools that scrape the same fake targets. The test sets the Views.
 type testCluster struct {
 	*fakeTargets
 	t       *testing.T
 	hosts   []string
-	nodes   map[string]*poolNode // those that live
+	nodes   map[string]*poolNode // running nodes
 	all     []*poolNode
 	members map[string]owner.Member
-	dead    map[string]bool // those that crashed, once that is known
+	dead    map[string]bool // crashed nodes, once detected
 
 	filter func(from, to string, payload []byte) []byte // changes messages in transit; called with mu; nil: none
 }
@@ -80,7 +80,7 @@ func runCluster(t *testing.T, n int, f func(c *testCluster)) {
 	})
 }
 
-// startNode runs a pool with all targets. It sees the members of the moment.
+// startNode runs a pool with all targets and the current View.
 func (c *testCluster) startNode(name string) { c.startWith(name, c.hosts) }
 
 // startWith runs a pool that lists only the given hosts.
@@ -135,12 +135,12 @@ func (c *testCluster) node(name string) *poolNode {
 	return c.nodes[name]
 }
 
-// currentView is the View that the members make.
+// currentView returns the View of the current members.
 func (c *testCluster) currentView() owner.View {
 	return owner.NewView(slices.Collect(maps.Values(c.members))...)
 }
 
-// publishView shows the members to the named nodes, or to all.
+// publishView gives the current View to the named nodes, or to all.
 func (c *testCluster) publishView(names ...string) {
 	for name, p := range c.nodes {
 		if len(names) == 0 || slices.Contains(names, name) {
@@ -149,7 +149,7 @@ func (c *testCluster) publishView(names ...string) {
 	}
 }
 
-// join adds a node a lead ahead, and lets the lead pass.
+// join adds a node, effective after leadTime, and waits until then.
 func (c *testCluster) join(name string) time.Time {
 	from := time.Now().Round(0).Add(leadTime)
 	c.members[name] = owner.Member{Name: name, From: from}
@@ -159,7 +159,7 @@ func (c *testCluster) join(name string) time.Time {
 	return from
 }
 
-// leave removes a node a lead ahead, and stops it when its last slot was served.
+// leave removes a node, effective after leadTime, and then stops it.
 func (c *testCluster) leave(name string) time.Time {
 	m := c.members[name]
 	m.Until = time.Now().Round(0).Add(leadTime)
@@ -170,7 +170,7 @@ func (c *testCluster) leave(name string) time.Time {
 	return m.Until
 }
 
-// kill ends a node. Nobody is told.
+// kill stops a node without changing any View.
 func (c *testCluster) kill(name string) {
 	p := c.node(name)
 	c.mu.Lock()
@@ -180,7 +180,7 @@ func (c *testCluster) kill(name string) {
 	<-p.done
 }
 
-// crash kills a node, which the others find out after a while.
+// crash kills a node. The others detect that after the given delay.
 func (c *testCluster) crash(name string, after time.Duration) {
 	died := time.Now().Round(0)
 	c.kill(name)
@@ -194,14 +194,14 @@ func (c *testCluster) crash(name string, after time.Duration) {
 	c.publishView()
 }
 
-// nextOwner returns who has the next slot of a host.
+// nextOwner returns the owner of the next slot of a host.
 func (c *testCluster) nextOwner(host string) string {
 	key := owner.TargetKey(makeTargets(host)[0])
 	m, _ := c.currentView().Owner(key, owner.NextSlot(key, 10*time.Second, time.Now().Round(0)))
 	return m.Name
 }
 
-// failHost makes a host refuse.
+// failHost makes a host respond with status 502.
 func (c *testCluster) failHost(host string) {
 	c.serve(host, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
 }
@@ -215,7 +215,7 @@ type point struct {
 
 func (p point) String() string { return fmt.Sprintf("%s at %d by %s", p.value, p.ms, p.node) }
 
-// points returns what arrived of a series of a host, in the order of time.
+// points returns the received samples of a series of a host, in time order.
 func (c *testCluster) points(host, series string) []point {
 	var list []point
 	prefix := fmt.Sprintf("{__name__=%q, instance=%q, ", series, host)
@@ -232,7 +232,7 @@ func (c *testCluster) points(host, series string) []point {
 		}
 		p.sink.mu.Unlock()
 	}
-	slices.SortStableFunc(list, func(a, c point) int { return int(a.ms - c.ms) })
+	slices.SortStableFunc(list, func(a, b point) int { return int(a.ms - b.ms) })
 	return list
 }
 
@@ -271,7 +271,7 @@ func (c *testCluster) expectNoMarkers() {
 	}
 }
 
-// sumMetric returns the sum of a metric over all nodes that there were.
+// sumMetric returns the sum of a metric over all nodes, including stopped ones.
 func (c *testCluster) sumMetric(name string) float64 {
 	c.t.Helper()
 	sum := 0.0

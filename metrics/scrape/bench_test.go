@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// nullSink takes everything and keeps nothing.
+// A nullSink accepts and discards all samples.
 type nullSink struct{ last int }
 
 func (s *nullSink) Resolve(telemetry.Labels, *telemetry.Metadata) telemetry.Handle {
@@ -35,8 +35,8 @@ func textPage(n int) []byte {
 	return b.Bytes()
 }
 
-// processTime is the processor time that the process has used. On a machine
-// with other work it says more than the time on the wall.
+// processTime returns the CPU time of the process, which is more reliable than wall time on a busy
+// machine.
 func processTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// census is which targets a pool has, in short. It belongs to Pool.mu.
+// A census summarises the targets of a pool. It is guarded by Pool.mu.
 type census struct {
 	count    int             // of the targets that nodes can share
 	digest   owner.SetDigest // of their keys
@@ -19,7 +19,7 @@ type census struct {
 	isPartial bool // some come from shared discovery
 }
 
-// updateCensusLocked takes the census anew. It needs mu.
+// updateCensusLocked recomputes the census. The caller must hold mu.
 func (p *Pool) updateCensusLocked(now time.Time) {
 	c := census{changed: p.census.changed}
 	for _, e := range p.list.entries {
@@ -38,8 +38,8 @@ func (p *Pool) updateCensusLocked(now time.Time) {
 	p.census = c
 }
 
-// Census returns which targets nodes can share, in short; it costs next to nothing.
-// Component and Clustered are left to the caller.
+// Census returns a cached summary of the targets that nodes can share. The caller sets Component
+// and Clustered.
 func (p *Pool) Census() status.Census {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -51,8 +51,7 @@ func (p *Pool) Census() status.Census {
 	}
 }
 
-// Origins returns the labels that wanted targets came with in SetTargets, by key,
-// without what is secret in them.
+// Origins returns the labels from SetTargets of the wanted targets, by key, with secrets redacted.
 func (p *Pool) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	p.mu.Lock()
 	l := p.list.pin()

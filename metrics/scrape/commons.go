@@ -19,28 +19,28 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Commons is what the pools of one component share: one set of metrics, the
-// walks, as many as there are processors, room for large bodies, and the notes
-// to other nodes. Any number of goroutines may use it.
+// A Commons holds the resources that the pools of one component share: the metrics, one walk per
+// processor, buffers for large bodies, and the outbox for messages to other nodes. It is safe for
+// concurrent use.
 type Commons struct {
 	name             string // label scrape_job of metrics; empty: each pool has its own
 	metrics          *metrics
 	walks            chan *walk.Walk
 	seed             maphash.Seed // of all walks
 	depot            *fetch.Depot
-	defaultBodyLimit int64      // bytes of a body without a limit
-	staleMu          sync.Mutex // held while the series of a target end; taken before a target's mu
+	defaultBodyLimit int64      // bytes; applies if no limit is configured
+	staleMu          sync.Mutex // held while the series of a target are marked stale; locked before a target's mu
 	deleted          deletedTargets
 
 	mu     sync.Mutex
-	pools  map[*Pool]struct{} // that have not ended
-	loop   *fetch.Loop        // of all of them; nil: there are none
-	outbox *post.Outbox       // of all of them; nil: there was no pool and no call of SetSender yet
+	pools  map[*Pool]struct{} // pools that have not stopped
+	loop   *fetch.Loop        // shared by the pools; nil: there are none
+	outbox *post.Outbox       // shared by the pools; nil until the first pool or SetSender
 }
 
-// NewCommons returns the Commons of pools that are still to be made, whose
-// metrics are registered with r, if that is not nil. With a name they are
-// counted together, under that name; so metrics do not grow with the pools.
+// NewCommons returns a Commons without pools. Its metrics are registered with r unless r is nil. If
+// name is set, all pools are counted under it, so that the number of series does not grow with the
+// pools.
 func NewCommons(r prometheus.Registerer, name string) (*Commons, error) {
 	c := &Commons{
 		name: name, depot: fetch.NewDepot(), pools: map[*Pool]struct{}{},
@@ -104,7 +104,7 @@ func (c *Commons) removePool(p *Pool) {
 	}
 }
 
-// commitSoon has what was scraped in one go committed in one go.
+// commitSoon makes the sinks commit the scrapes of one tick together.
 func (c *Commons) commitSoon() {
 	var last telemetry.Sink
 	for _, p := range c.listPools() {
@@ -118,7 +118,7 @@ func (c *Commons) commitSoon() {
 	}
 }
 
-// listPools returns the pools that have not ended.
+// listPools returns the pools that have not stopped.
 func (c *Commons) listPools() []*Pool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -135,7 +135,7 @@ func (c *Commons) sumOverPools(of func(*Pool) float64) func() float64 {
 	}
 }
 
-// ReceiveMessage takes a note from another node about targets of any of the pools: see
+// ReceiveMessage handles messages from another node about targets of any of the pools: see
 // Pool.ReceiveMessage.
 func (c *Commons) ReceiveMessage(log *slog.Logger, from string, payload []byte) {
 	messages := post.Decode(log, from, payload)
@@ -147,8 +147,7 @@ func (c *Commons) ReceiveMessage(log *slog.Logger, from string, payload []byte) 
 	c.answerQueries(from, messages)
 }
 
-// findTwins returns the targets of other pools than p that have the labels of t,
-// lset, and are not gone.
+// findTwins returns the listed targets of pools other than p that have lset, the labels of t.
 func (c *Commons) findTwins(p *Pool, t *target, lset telemetry.Labels) (list []*target) {
 	for _, other := range c.listPools() {
 		if other == p {

@@ -22,8 +22,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Config says how the targets of a Pool are scraped. Targets may override
-// job, scheme, path, parameters, interval and timeout by labels.
+// Config configures how the targets of a Pool are scraped. Targets may override job, scheme, path,
+// parameters, interval and timeout by labels.
 type Config struct {
 	JobName     string        // label job
 	Interval    time.Duration // between two slots of a target
@@ -32,26 +32,25 @@ type Config struct {
 	Scheme      string // http or https
 	Params      url.Values
 	HTTP        config.HTTPClientConfig
-	Compression bool // ask for gzip
+	Compression bool // request gzip
 
 	Protocols      []Protocol // in the order of preference
-	Fallback       Protocol   // for answers whose Content-Type says nothing
+	Fallback       Protocol   // for responses without a usable Content-Type
 	EscapingScheme model.EscapingScheme
 
-	walk.Rules       // what is made of an answer; DefaultType is set by Fallback
+	walk.Rules       // how a response becomes samples; DefaultType is set by Fallback
 	TargetLimit uint // of the pool; beyond it all scrapes fail; 0: none
 
-	NativeHistograms  bool // take native histograms
-	ClassicHistograms bool // take classic ones beside native ones
+	NativeHistograms  bool // ingest native histograms
+	ClassicHistograms bool // ingest classic ones in addition to native ones
 	ConvertToNHCB     bool // convert classic ones to native ones with custom buckets
 
-	// FinalKeys takes the key of a target from what it is in the end, its URL and
-	// the labels of its series, and not from the labels that it comes with. It is
-	// for targets that rules were applied to already.
+	// FinalKeys derives the key of a target from its final URL and series labels instead of its
+	// discovered labels. It is for targets that are already relabelled.
 	FinalKeys bool
 
-	// Here reports whether only this node can reach a target: it scrapes it, whatever the
-	// View. Nil: there is none.
+	// Here reports whether only this node can reach a target. This node then scrapes it regardless
+	// of the View. Here may be nil.
 	Here func(telemetry.Target) bool
 
 	// IsPrivate reports whether a redirect to host:port is rejected. Nil: none is.
@@ -60,38 +59,37 @@ type Config struct {
 	FailureLog string // file that failed scrapes are logged to; empty: none
 
 	Self     string                 // this node's name in View
-	View     *cell.Cell[owner.View] // who serves which slot
+	View     *cell.Cell[owner.View] // assigns slots to nodes
 	Lease    *schedule.Lease        // how long View may be acted upon; nil: always
 	Log      *slog.Logger           // nil discards
 	Registry prometheus.Registerer  // nil: metrics are kept but not shown
 
-	// Commons is what this pool shares with others of its component, Registry
-	// among it; nil: nothing.
+	// Commons holds the resources that are shared with other pools of the component, and overrides
+	// Registry. It may be nil.
 	Commons *Commons
 
 	Memory *memory.Account // admits the growth of pages; nil: any
 
-	// Live is told of the scrapes and their samples, Flow how many there are.
-	// Both may be nil.
+	// Live receives the scrapes and their samples, and Flow counts them. Both may be nil.
 	Live *live.Feed
 	Flow *live.Flow
 
 	// Dial connects to targets; nil is a plain net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// SendMessage sends a note to the pool of the same name on another node, which
-	// gets it by ReceiveMessage, or not. It returns at once. Nil: there is nobody.
+	// SendMessage sends a message, on a best-effort basis, to ReceiveMessage of the pool of the
+	// same name on another node. It must not block. It is nil if there are no peers.
 	SendMessage func(node string, payload []byte)
 
-	// Reaches reports whether notes to a node may arrive: it lives and knows
-	// what they mean. Nil: none may.
+	// Reaches reports whether a node is alive and supports these messages. If it is nil, no node is
+	// reachable.
 	Reaches func(node string) bool
 
 	// Deprecated: Use SendMessage.
 	Tell func(node string, payload []byte)
 }
 
-// Validate reports everything that is wrong with c, joined. It changes nothing.
+// Validate returns all errors of c, joined. It does not modify c.
 func (c *Config) Validate() error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }

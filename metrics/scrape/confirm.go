@@ -9,11 +9,11 @@ import (
 	"github.com/divvy-collector/divvy/fleet/schedule"
 )
 
-// Nodes agree on the owner of a slot, but each node discovers targets by itself. The
-// new owner of a target may therefore not list it, because the target was deleted or
-// because discovery has not found it yet. Such an owner scrapes nothing and cannot
-// mark any series. The old owner thus stays responsible for the staleness markers
-// until another node confirms a scrape. It queries the owner of each slot:
+// Nodes agree on the owner of a slot, but each node discovers targets by itself. The new owner of a
+// target may therefore not list it, because the target was deleted or because discovery has not
+// found it yet. Such an owner does not scrape the target and cannot mark its series. The old owner
+// thus stays responsible for the staleness markers until another node confirms a scrape. It queries
+// the owner of each slot:
 //
 //	response              action of the old owner
 //	Answered              releases the series
@@ -58,8 +58,8 @@ func (m *pendingMove) dropExpired(view owner.View, slot time.Time) bool {
 	return !slices.ContainsFunc(m.open, func(q openQuery) bool { return q.sent == maxQueries })
 }
 
-// checkMoveLocked advances the pending move of t by a slot that this node does not
-// scrape. heir is the owner of the slot, or "" if this node owns it. It needs mu.
+// checkMoveLocked advances the pending move of t by a slot that this node does not scrape. newOwner
+// is the owner of the slot, or "" if this node owns it. The caller must hold mu.
 func (p *Pool) checkMoveLocked(t *target, slot time.Time, newOwner string) {
 	m := t.move
 	if !slot.After(m.checked) {
@@ -132,7 +132,7 @@ func (p *Pool) receiveResultLocked(t *target, from string, msg handover.Message)
 		return
 	}
 	t.confirmed = true
-	p.clearMoveLocked(t) // the memory stays until the last lost slot: the target may return
+	p.clearMoveLocked(t) // the scrape cache stays until the last lost slot: the target may return
 }
 
 // addOverdueLocked keeps checking the pending move of t after the clock has reported

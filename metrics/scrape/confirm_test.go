@@ -45,7 +45,7 @@ func (c *testCluster) dropFirstPacket(node string) {
 	})
 }
 
-// joinWith adds a node that lists only the given hosts, and lets the lead pass.
+// joinWith adds a node that lists only the given hosts, and waits for leadTime.
 func (c *testCluster) joinWith(name string, hosts ...string) {
 	c.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(leadTime)}
 	c.startWith(name, hosts)
@@ -56,7 +56,7 @@ func (c *testCluster) joinWith(name string, hosts ...string) {
 	}
 }
 
-// withdraw ends the membership of a node a lead ahead. Its pool keeps running.
+// withdraw ends the membership of a node after leadTime. Its pool keeps running.
 func (c *testCluster) withdraw(name string) {
 	m := c.members[name]
 	m.Until = time.Now().Round(0).Add(leadTime)

@@ -6,26 +6,27 @@
 //	                   │       goroutine for all)
 //	                   └─► net/http (the rest: a goroutine per scrape in flight)
 //
-// The semantics are those of Prometheus' scrape loop. Where they differ, besides
-// what package walk says:
+// The semantics follow Prometheus' scrape loop, except for the differences that package walk
+// documents and these:
 //
 //   - A scrape belongs to a slot, an instant that depends on the target alone
 //     (package owner). Samples carry the slot's time, or the actual time if the
 //     scrape began later than 2 ms or 1 % of the interval after it.
-//   - A target that another node takes over gets no marker (handover.go). What
-//     is remembered of it is kept for two intervals, in case it comes back or its
-//     new owner says that it ended on the way. Until another node confirms a scrape,
+//   - A target that another node takes over gets no marker (handover.go). Its
+//     scrape cache is kept for two intervals, in case it comes back or its
+//     new owner reports that it ended meanwhile. Until another node confirms a scrape,
 //     the old owner keeps the series and marks them if the target is removed
 //     (confirm.go).
 //   - The first samples of a target that comes from another node are held
 //     until they cannot overtake that node's, five seconds at most (hold.go).
-//   - When a target goes away and another with the same labels goes on with its
-//     series, these are not marked as ended.
+//   - When a target is removed and another with the same labels continues its
+//     series, these are not marked stale.
 //
-// Invariant: where targets are shared, a scrape that ends more than a second
-// after its timeout is thrown away: this process was stopped, and the slot may
-// have been served by another node.
-// Invariant: a target has at most one scrape in flight, and keeps another one
-// waiting for a processor only, or while a small body is worked on.
-// Invariant: when Run returns, no goroutine of the pool is alive.
+// Invariant: if targets are shared, a scrape that ends more than a second after its timeout is
+// discarded: this process was suspended, and another node may have served the slot.
+//
+// Invariant: a target has at most one scrape in flight, and delays another target only by occupying
+// a processor, or while a small body is parsed.
+//
+// Invariant: when Run returns, all goroutines of the pool have exited.
 package scrape

@@ -7,8 +7,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// findTwinsLocked returns the active targets that have the labels of t, lset, and are not
-// gone. It needs mu.
+// findTwinsLocked returns the other active, listed targets that have lset, the labels of t. The
+// caller must hold mu.
 func (p *Pool) findTwinsLocked(t *target, lset telemetry.Labels) []*target {
 	if p.byLabels == nil {
 		p.byLabels = make(map[uint64][]*target, len(p.targets))
@@ -33,7 +33,7 @@ func (p *Pool) indexLabelsLocked(t *target) {
 	}
 }
 
-// A staleRequest says which series of a target are to be marked, and when.
+// A staleRequest describes the staleness markers to write for a target.
 type staleRequest struct {
 	set     *settings
 	t       *target
@@ -43,10 +43,9 @@ type staleRequest struct {
 	twins   []*target
 }
 
-// markStale marks the series of a target, but for those that one of its twins,
-// targets with the same labels in this pool or in another of the component, goes
-// on with. Then it gives them up. One ends at a time: of twins that end together
-// the last marks what they have in common.
+// markStale marks the series of a target stale and releases them. It skips series that a twin
+// continues; a twin is a target with the same labels in any pool of the component. Calls are
+// serialised, so that the last of several ending twins marks their common series.
 func (p *Pool) markStale(req staleRequest) {
 	t := req.t
 	if req.reports {

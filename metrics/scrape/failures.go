@@ -7,11 +7,11 @@ import (
 	"sync"
 )
 
-// A failureLog is a file with a line of JSON for each failed scrape. Any number
-// of goroutines may use it. Nil is a log that keeps nothing.
+// A failureLog is a file with a line of JSON for each failed scrape. It is safe for concurrent use.
+// A nil failureLog discards all entries.
 type failureLog struct {
 	path     string
-	errorLog *slog.Logger // where it is said that the file cannot be written
+	errorLog *slog.Logger // receives errors about the file itself
 
 	mu   sync.Mutex
 	file *os.File // nil: not open yet, or closed
@@ -28,7 +28,7 @@ func newFailureLog(path string, outer *slog.Logger) *failureLog {
 	return &failureLog{path: path, errorLog: outer}
 }
 
-// logFailure logs that a scrape failed. What it is given has no passwords.
+// logFailure logs a failed scrape. The arguments must not contain passwords.
 func (f *failureLog) logFailure(job, target, reason string) {
 	if f == nil {
 		return

@@ -26,8 +26,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A recorder is a sink that writes everything down. It drops series whose
-// label drop is not empty, and checks that holds and handles are used well.
+// A recorder is a sink that records all batches. It drops series whose label drop is not empty, and
+// checks that holds and handles are used correctly.
 type recorder struct {
 	id telemetry.SinkID
 
@@ -86,8 +86,7 @@ func (r *recorder) Delivered(ctx context.Context) error {
 	}
 }
 
-// A record is one batch as text: one line per sample, in the order in which
-// they came, and when they came.
+// A record is one batch as text, with one line per sample in order, and its arrival time.
 type record struct {
 	at    time.Time
 	lines []string
@@ -126,8 +125,7 @@ func (r *recorder) Epoch() telemetry.Epoch {
 	return r.epoch
 }
 
-// advanceEpoch makes everything that was resolved out of date: equal labels get
-// other handles from now on.
+// advanceEpoch invalidates all handles: equal labels get new handles from now on.
 func (r *recorder) advanceEpoch() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -138,7 +136,7 @@ func (r *recorder) advanceEpochLocked() {
 	r.epoch, r.byText = telemetry.NextEpoch(), map[string]int{}
 }
 
-// injectFaults sets what Append does from now on.
+// injectFaults sets the failures of future calls of Append.
 func (r *recorder) injectFaults(appendErr error, epochChanges int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -182,7 +180,7 @@ func (r *recorder) Append(b *telemetry.Batch) error {
 func (r *recorder) nameLocked(h telemetry.Handle) string {
 	i, ok := r.id.Index(h)
 	if !ok || i >= len(r.series) || r.holds[i] <= 0 {
-		r.faults = append(r.faults, fmt.Sprintf("appended to a handle that nobody holds: %x", h))
+		r.faults = append(r.faults, fmt.Sprintf("appended to a handle that is not held: %x", h))
 		return "?"
 	}
 	return r.series[i]
@@ -198,7 +196,7 @@ func (r *recorder) Release(handles []telemetry.Handle) {
 			continue
 		}
 		if i, ok := r.id.Index(h); !ok || r.holds[i] == 0 {
-			r.faults = append(r.faults, fmt.Sprintf("released a handle that nobody holds: %x", h))
+			r.faults = append(r.faults, fmt.Sprintf("released a handle that is not held: %x", h))
 		} else {
 			r.holds[i]--
 		}
@@ -287,7 +285,7 @@ func formatValue(v float64) string {
 // basicReports is how many report series every target has.
 const basicReports = 5
 
-// A fakeTargets is a set of HTTP servers in memory, one per host name.
+// fakeTargets is a set of in-memory HTTP servers, one per host name.
 type fakeTargets struct {
 	mu    sync.Mutex
 	hosts map[string]http.Handler
@@ -311,14 +309,14 @@ func (f *fakeTargets) close() {
 	f.wg.Wait()
 }
 
-// serve makes host answer with h.
+// serve sets the handler of host.
 func (f *fakeTargets) serve(host string, h http.HandlerFunc) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hosts[host] = h
 }
 
-// serveText makes host answer with body in the text format.
+// serveText makes host respond with body in the text format.
 func (f *fakeTargets) serveText(host, body string) {
 	f.serve(host, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
@@ -326,7 +324,7 @@ func (f *fakeTargets) serveText(host, body string) {
 	})
 }
 
-// dial connects to a host of the farm.
+// dial connects to one of the hosts.
 func (f *fakeTargets) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -378,7 +376,7 @@ func (l *oneConn) Accept() (net.Conn, error) {
 func (l *oneConn) Close() error   { l.end.Do(func() { close(l.closed) }); return nil }
 func (l *oneConn) Addr() net.Addr { return l.conn.LocalAddr() }
 
-// defaultConfig is a configuration with Prometheus' defaults and an interval of 10 s.
+// defaultConfig returns a configuration with Prometheus' defaults and an interval of 10 s.
 func defaultConfig() Config {
 	return Config{
 		JobName: "j", Interval: 10 * time.Second, Timeout: 5 * time.Second,
@@ -400,7 +398,7 @@ func makeTargets(addrs ...string) []telemetry.Target {
 	return out
 }
 
-// A runningPool is a pool that runs in a bubble, with a farm and a recorder.
+// A runningPool is a pool in a synctest bubble, with fake targets and a recorder.
 type runningPool struct {
 	*fakeTargets
 	pool *Pool
@@ -408,8 +406,8 @@ type runningPool struct {
 	view *cell.Cell[owner.View]
 }
 
-// runPool calls f in a bubble with a running pool that scrapes a:80, and checks
-// afterwards that the pool has given everything back.
+// runPool calls f in a bubble with a running pool that scrapes a:80, and checks afterwards that the
+// pool has released all series.
 func runPool(t *testing.T, cfg Config, f func(r *runningPool)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -438,14 +436,14 @@ func runPool(t *testing.T, cfg Config, f func(r *runningPool)) {
 	})
 }
 
-// nextInterval lets one interval pass and returns what was appended in it.
+// nextInterval lets one interval pass and returns the batches appended in it.
 func (r *runningPool) nextInterval() []string {
 	time.Sleep(10 * time.Second)
 	synctest.Wait()
 	return r.sink.drainLines()
 }
 
-// nextBatch is next with the report series.
+// nextBatch is like nextInterval, but returns the only batch, including the report series.
 func (r *runningPool) nextBatch(t *testing.T) record {
 	t.Helper()
 	time.Sleep(10 * time.Second)

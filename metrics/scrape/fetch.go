@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 )
 
-// fetchPage asks the target for its page. ctx bounds the whole answer, so that a
-// body that drips does not outlast it. The page is to be discarded after use.
+// fetchPage requests the target's page with net/http. ctx bounds the whole response, including a
+// slow body. The caller must discard the page after use.
 func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 	id := j.id
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, id.url, http.NoBody)
@@ -25,14 +25,14 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 		"User-Agent":                          {userAgent},
 		"X-Prometheus-Scrape-Timeout-Seconds": {strconv.FormatFloat(id.Timeout.Seconds(), 'f', -1, 64)},
 	}
-	req.Close = j.renew // the next one makes a connection, and resolves the name for it
+	req.Close = j.renew // the next request then reconnects and resolves the name again
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return fetch.Page{}, err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		// Reading a short answer to its end lets the connection live on.
+		// Reading a short response to its end keeps the connection reusable.
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 		return fetch.Page{}, fetch.NewStatusError(resp.Status, body)
 	}

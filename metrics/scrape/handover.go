@@ -10,21 +10,20 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 )
 
-// A series is marked as ended by whoever owns its target when it ends. A move
-// ends nothing, so nobody writes a marker because of it; the handover.Custody of the
-// target decides who does when target and move meet:
+// The node that owns a target when a series ends marks that series stale. A move alone causes no
+// marker. If a target ends during its move, its handover.Custody decides which node marks the
+// series:
 //
-//	old owner:  scrapes ── first slot that is not ours ── keeps the memory ── two intervals later: releases it
-//	new owner:                     first scrape ──┬─ succeeds: remembers from here on
+//	old owner:  scrapes ── first slot that is not ours ── keeps the cache ─── two intervals later: releases it
+//	new owner:                     first scrape ──┬─ succeeds: tracks the series from here on
 //	                                              └─ fails, or the target is not listed any more:
-//	                                                 tells the old owner, which marks the series
+//	                                                 notifies the old owner, which marks the series
 //
-// The old owner keeps the memory longer if no other node confirms a scrape (confirm.go).
-// Series get no marker if their last owner has left or died before they end, or if the
-// target stops exposing them exactly at the move. Such series go stale at the receiver
-// some minutes later.
+// The old owner keeps the scrape cache longer if no other node confirms a scrape (confirm.go).
+// Series get no marker if their last owner has left or died before they end, or if the target stops
+// exposing them exactly at the move. Such series go stale at the receiver some minutes later.
 
-// noState is the state that moves with a target: its next page has all its series.
+// noState is the handover state of a target. It is empty, because the next page has all series.
 type noState struct{}
 
 // newDriver returns the driver of p, which is guarded by mu.
@@ -130,8 +129,8 @@ func (p *Pool) deleteLocked(t *target) {
 	p.commons.deleted.add(t.id.key, t.history, t.id.Interval)
 }
 
-// markRemovedStale marks the series of targets that are gone and would have been marked
-// in time, for nobody who comes after knows them.
+// markRemovedStale writes the outstanding staleness markers of removed targets at shutdown, because
+// no later owner has their series.
 func (p *Pool) markRemovedStale() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,8 +144,8 @@ func (p *Pool) markRemovedStale() {
 	}
 }
 
-// isNextOwner reports whether the next slot of a shared target is ours and the one
-// before was another node's: then its end is ours to tell, too.
+// isNextOwner reports whether this node owns the next slot of a shared target and another node
+// owned the previous one. This node must then report the target's removal too.
 func (p *Pool) isNextOwner(spot owner.Spot, interval time.Duration, now time.Time) bool {
 	view := p.set.cfg.View.Load()
 	next := owner.NextSlot(spot.Key, interval, now)
@@ -156,8 +155,8 @@ func (p *Pool) isNextOwner(spot owner.Spot, interval time.Duration, now time.Tim
 	return ok && newOwner.Name == self && !newOwner.Peer && owned && former.Name != self
 }
 
-// finishScrape takes notice of how a scrape went: it counts the slot, and tells the
-// target's former owner, once.
+// finishScrape records the result of a scrape and counts its slot. After a move it reports the
+// first result to the previous owner.
 func (p *Pool) finishScrape(j *job, r walk.Result) {
 	m := j.set.metrics
 	if r.Kept {

@@ -31,7 +31,7 @@ func TestPlannedChangesServeEverySlotOnce(t *testing.T) {
 		c.join("e")
 		c.leave("d")
 		time.Sleep(4 * time.Second)
-		c.join("a") // again, with what the others remember of its time
+		c.join("a") // rejoins while the others still have state about it
 		c.leave("b")
 		time.Sleep(40 * time.Second)
 		c.expectEverySlotOnce(start, time.Now().Add(-time.Second))
@@ -63,21 +63,20 @@ func TestTemporaryWithdrawalServesEverySlotOnce(t *testing.T) {
 	})
 }
 
-// What all nodes together serve in a second is what each says is shared: a
-// monitoring system needs no more to see that slots are missed or doubled.
+// The total rate of served slots equals the shared rate that each node reports. Monitoring can
+// compare the two to detect missed or duplicate slots.
 func TestSharedSlotRateEqualsServedRate(t *testing.T) {
 	runCluster(t, 40, func(c *testCluster) {
 		before := c.sumMetric("divvy_scrape_slots_served_total")
 		time.Sleep(10 * interval)
 		served := c.sumMetric("divvy_scrape_slots_served_total") - before
-		shared := c.sumMetric("divvy_scrape_slots_shared_per_second") / 3 // each says the same
+		shared := c.sumMetric("divvy_scrape_slots_shared_per_second") / 3 // each node reports the same value
 		if want := shared * (10 * interval).Seconds(); math.Abs(served-want) > 1e-6 || served != 400 {
 			t.Errorf("%v slots served; want %v", served, want)
 		}
 	})
 }
 
-// Random histories of planned changes.
 func TestRandomPlannedChangesServeEverySlotOnce(t *testing.T) {
 	for seed := range uint64(4) {
 		runCluster(t, 20, func(c *testCluster) {
@@ -192,8 +191,8 @@ func TestBothSidesOfPartitionScrapeAllTargets(t *testing.T) {
 	})
 }
 
-// The old owner marks the series of a target that dies while it moves, at the
-// time of the new owner's first slot; the report series go on.
+// The old owner marks the series of a target that dies while it moves, at the time of the new
+// owner's first slot; the report series continue.
 func TestTargetThatDiesInItsMoveIsMarkedOnce(t *testing.T) {
 	runCluster(t, 40, func(c *testCluster) {
 		before := map[string]string{}
@@ -228,8 +227,8 @@ func TestTargetThatDiesInItsMoveIsMarkedOnce(t *testing.T) {
 	})
 }
 
-// A node that withdrew and comes back finds what it remembers out of date: the
-// node that served meanwhile marks the series.
+// A node that withdrew and returns has an outdated scrape cache, so the node that served meanwhile
+// marks the series.
 func TestTargetThatDiesOnItsWayBackIsMarkedOnce(t *testing.T) {
 	runCluster(t, 30, func(c *testCluster) {
 		delete(c.members, "b")
@@ -287,8 +286,8 @@ func TestTargetThatVanishesInItsMoveIsMarkedOnce(t *testing.T) {
 	}
 }
 
-// A target that vanishes while its node is about to leave is marked by that node
-// before it is gone: nobody else knows its series.
+// A target that vanishes while its node is about to leave is marked by that node before it stops,
+// because no other node has its series.
 func TestTargetThatVanishesWhileItsNodeLeavesIsMarkedOnce(t *testing.T) {
 	for seed := range uint64(6) {
 		runCluster(t, 12, func(c *testCluster) {
@@ -318,8 +317,8 @@ func TestTargetThatVanishesWhileItsNodeLeavesIsMarkedOnce(t *testing.T) {
 	}
 }
 
-// A target that comes back within two intervals goes on with its memory; one
-// that stays away is released.
+// A target that returns within two intervals keeps its scrape cache; one that stays away is
+// released.
 func TestScrapeCacheIsKeptForTwoIntervals(t *testing.T) {
 	runCluster(t, 30, func(c *testCluster) {
 		c.join("d")
@@ -353,7 +352,7 @@ func TestScrapeCacheIsKeptForTwoIntervals(t *testing.T) {
 	})
 }
 
-// A node that its View does not know serves nothing; its targets have heirs.
+// A node that is missing from its own View serves no slots; its targets get new owners.
 func TestFencedNodeServesNothing(t *testing.T) {
 	runCluster(t, 30, func(c *testCluster) {
 		m := c.members["b"]
@@ -375,8 +374,8 @@ func TestFencedNodeServesNothing(t *testing.T) {
 	})
 }
 
-// What ends long after its slot, because the process was stopped, is thrown
-// away if another node may have served the slot meanwhile.
+// A scrape that ends long after its slot, because the process was suspended, is discarded if
+// another node may have served the slot meanwhile.
 func TestOverdueScrapeIsDiscarded(t *testing.T) {
 	f := func(shared bool) {
 		runCluster(t, 1, func(c *testCluster) {
@@ -394,7 +393,7 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 			p := c.node(c.nextOwner("h0:80"))
 			before := len(c.points("h0:80", "up"))
 			var walks []*walk.Walk
-			for range cap(p.pool.walks) { // nobody gets a processor
+			for range cap(p.pool.walks) { // blocks the processing of all pages
 				walks = append(walks, <-p.pool.walks)
 			}
 			time.Sleep(interval + 7*time.Second)
@@ -413,12 +412,11 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 	f(false)
 }
 
-// encodeMessage returns a note of one word.
+// encodeMessage returns a payload with one message.
 func encodeMessage(kind handover.Kind, slot time.Time, key owner.Key) []byte {
 	return handover.Encode([]handover.Message{{Kind: kind, Slot: slot, Key: key}})
 }
 
-// Notes that make no sense change nothing.
 func TestInvalidMessagesAreIgnored(t *testing.T) {
 	runCluster(t, 20, func(c *testCluster) {
 		start := time.Now()
@@ -440,8 +438,8 @@ func TestInvalidMessagesAreIgnored(t *testing.T) {
 	})
 }
 
-// Targets with equal labels may end at the same moment, each looking whether
-// another one goes on.
+// Targets with equal labels may end at the same moment, while each checks whether another one
+// continues.
 func TestTwinsThatEndTogetherAreMarkedOnce(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		var twins []telemetry.Target
@@ -479,7 +477,7 @@ func TestTwinsThatEndTogetherAreMarkedOnce(t *testing.T) {
 	})
 }
 
-// What a pool is told when it has ended begins nothing: nobody would wait for it.
+// A message to a stopped pool must not start work, because Run no longer waits for it.
 func TestStoppedPoolIgnoresMessages(t *testing.T) {
 	runCluster(t, 20, func(c *testCluster) {
 		pool := c.node("a").pool
@@ -494,7 +492,7 @@ func TestStoppedPoolIgnoresMessages(t *testing.T) {
 			slot := owner.NextSlot(key, interval, time.Now().Round(0))
 			pool.ReceiveMessage(c.nextOwner(h), encodeMessage(handover.Vanished, slot, key))
 			if pool.targets[key].custody.Stage() == handover.Away {
-				t.Errorf("the end of %s was heeded", h)
+				t.Errorf("the stopped pool handled the removal of %s", h)
 			}
 		}
 		if remembered == 0 {

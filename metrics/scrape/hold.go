@@ -19,7 +19,7 @@ import (
 //
 // The sink saves a copy of the held samples, which the next process delivers after a crash.
 
-// holdTime is how long a target's first samples are kept back at most.
+// holdTime is the longest time for which a target's first samples are held.
 const holdTime = 5 * time.Second
 
 // expireHoldsLocked ends all holds. It needs mu.
@@ -70,8 +70,8 @@ func (p *Pool) finishHandoversLocked() {
 	}
 }
 
-// notifyNewOwners notifies the new owners once their samples cannot overtake those of this node. After
-// holdTime they wait no longer.
+// notifyNewOwners notifies the new owners once their samples cannot overtake this node's. It stops
+// after holdTime, when their holds have expired.
 func (p *Pool) notifyNewOwners(list ...*target) {
 	ctx, cancel := context.WithTimeout(context.Background(), holdTime)
 	defer cancel()
@@ -92,8 +92,8 @@ func (p *Pool) notifyNewOwners(list ...*target) {
 	}
 }
 
-// handOverAll tells the new owners of all targets that were served here to the end. No
-// slot is served and no scrape in flight any more.
+// handOverAll notifies the new owners of all targets that this node served until it stopped. The
+// clock must have stopped, and no scrape may be in flight.
 func (p *Pool) handOverAll() {
 	p.mu.Lock()
 	p.driver.Observe(time.Now(), p.set.cfg.View.Load())

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// countOutOfOrder returns how many samples of up a receiver refuses that takes none
-// older than the newest it has.
+// countOutOfOrder returns the number of samples of up that a receiver would reject as out of order.
 func (c *testCluster) countOutOfOrder() (n int) {
 	type arrival struct {
 		at time.Time
@@ -39,7 +38,7 @@ func (c *testCluster) countOutOfOrder() (n int) {
 	return n
 }
 
-// setLag lets everything that a node appends arrive so much later.
+// setLag delays the arrival of a node's samples at the receiver.
 func (c *testCluster) setLag(name string, lag time.Duration) {
 	sink := c.node(name).sink
 	sink.mu.Lock()
@@ -47,7 +46,7 @@ func (c *testCluster) setLag(name string, lag time.Duration) {
 	sink.lag = lag
 }
 
-// Where the old owner is behind by an interval and more, the new one waits.
+// If the old owner is behind by an interval or more, the new one waits.
 func TestABacklogIsNotOvertakenByThePlannedMove(t *testing.T) {
 	f := func(desc string, move func(c *testCluster), lag time.Duration, expires, lost bool) {
 		t.Helper()
@@ -61,7 +60,7 @@ func TestABacklogIsNotOvertakenByThePlannedMove(t *testing.T) {
 			time.Sleep(40 * time.Second)
 			c.expectEverySlotOnce(start, time.Now().Add(-time.Second))
 			if n := c.countOutOfOrder(); (n > 0) != lost {
-				t.Errorf("%s, %s behind: %d samples are refused", desc, lag, n)
+				t.Errorf("%s, %s behind: %d samples are out of order", desc, lag, n)
 			}
 			if expired := c.sumMetric("divvy_scrape_holds_expired_total"); (expired > 0) != expires {
 				t.Errorf("%s, %s behind: %v holds expired", desc, lag, expired)
@@ -81,11 +80,11 @@ func TestABacklogIsNotOvertakenByThePlannedMove(t *testing.T) {
 		f("join", join, lag, false, false) // the old owner's last scrape is an interval older than the hold
 		f("leave", leave, lag, lag > holdTime, false)
 	}
-	f("join", join, 17*time.Second, true, true) // beyond the patience
+	f("join", join, 17*time.Second, true, true) // longer than the hold covers
 	f("leave", leave, 17*time.Second, true, true)
 }
 
-// maxAppendDelay returns how late the latest batch was appended.
+// maxAppendDelay returns the longest time between a batch's timestamp and its append.
 func (c *testCluster) maxAppendDelay() (late time.Duration) {
 	synctest.Wait()
 	for _, p := range c.all {
@@ -125,7 +124,7 @@ func TestEveryHeldScrapeHasACopyInTheSink(t *testing.T) {
 	})
 }
 
-// Nobody waits for the dead.
+// A new owner does not wait for a dead node.
 func TestNoHoldAfterCrash(t *testing.T) {
 	runCluster(t, 40, func(c *testCluster) {
 		c.crash("a", 2*time.Second)
@@ -136,14 +135,14 @@ func TestNoHoldAfterCrash(t *testing.T) {
 	})
 }
 
-// A target that goes away while its first samples are held back, a node that
-// stops, other rules: everything is appended, in order, before the end.
+// Held samples are appended in order even if their target is removed, the node stops, or the rules
+// change.
 func TestHeldSamplesAreNeverLost(t *testing.T) {
 	f := func(during func(c *testCluster)) {
 		t.Helper()
 		runCluster(t, 20, func(c *testCluster) {
 			for name := range c.nodes {
-				c.setLag(name, time.Hour) // nobody says that it has delivered
+				c.setLag(name, time.Hour) // no node confirms its delivery
 			}
 			from := c.join("d")
 			during(c)

@@ -16,7 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 )
 
-// gzipZeros is size zero bytes, compressed.
+// gzipZeros returns size zero bytes, compressed.
 func gzipZeros(size int64) []byte {
 	var b bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&b, gzip.BestCompression)
@@ -32,8 +32,7 @@ func (zeroReader) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Whatever a target answers, it is down with a reason, and another one that is
-// scraped beside it does not notice.
+// A target with a malformed response is down with a reason, and does not affect another target.
 func TestHostileTargetIsDownWithAReason(t *testing.T) {
 	f := func(name, reason string, h http.HandlerFunc) {
 		t.Run(name, func(t *testing.T) {
@@ -99,7 +98,7 @@ func TestHostileTargetIsDownWithAReason(t *testing.T) {
 		w.Header().Set("Content-Encoding", "gzip")
 		_, _ = w.Write(bomb[:len(bomb)/2][:100])
 	})
-	f("zstd that nobody asked for", "zstd, which it was not asked for", func(w http.ResponseWriter, _ *http.Request) {
+	f("unrequested zstd", "zstd, which it was not asked for", func(w http.ResponseWriter, _ *http.Request) {
 		plainText(w)
 		w.Header().Set("Content-Encoding", "zstd")
 		_, _ = w.Write([]byte("\x28\xb5\x2f\xfd"))
@@ -126,8 +125,7 @@ func TestHostileTargetIsDownWithAReason(t *testing.T) {
 	})
 }
 
-// However many large bodies come at one time, few are kept in memory, and the
-// others wait for their turn.
+// Only a few large bodies are in memory at a time; the others wait.
 func TestConcurrentLargeBodiesAreLimited(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		body := append(bytes.Repeat([]byte("# a comment of forty-odd bytes, many times\n"), 110_000), "x 1\n"...)
@@ -148,7 +146,7 @@ func TestConcurrentLargeBodiesAreLimited(t *testing.T) {
 			}
 		}
 		if n := len(r.pool.set.depot.Large); n != 0 {
-			t.Errorf("%d places are not given back", n)
+			t.Errorf("%d reservations for large bodies are not released", n)
 		}
 	})
 }

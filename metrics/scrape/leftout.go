@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// invalidTargets are the found targets that cannot be scraped as their labels say. It
-// belongs to Pool.mu.
+// invalidTargets are the discovered targets that are left out because of invalid labels. They are
+// guarded by Pool.mu.
 type invalidTargets struct {
 	list  []status.LeftOut    // the first maxInvalidShown
 	all   map[uint64]struct{} // by the hash of their labels
@@ -18,22 +18,22 @@ type invalidTargets struct {
 	since time.Time // when state changed
 }
 
-// A faultState is why found targets are not scraped.
+// A faultState is the reason why discovered targets are not scraped.
 type faultState int
 
 const (
 	noFault           faultState = iota
-	hasInvalidTargets            // the labels of some are wrong
+	hasInvalidTargets            // some targets have invalid labels
 	overLimit                    // there are more than target_limit
 )
 
 const (
-	maxInvalidShown  = 100 // that are shown
-	maxInvalidLogged = 10  // one by one, of those that come at one time
+	maxInvalidShown  = 100 // returned by LeftOut
+	maxInvalidLogged = 10  // logged individually in one sync
 )
 
-// addInvalidLocked notes that a found target is left out, and logs it if it was not
-// the last time. It needs mu.
+// addInvalidLocked adds an invalid target to next, and logs it unless the previous sync had it too.
+// The caller must hold mu.
 func (p *Pool) addInvalidLocked(next *invalidTargets, found telemetry.Target, err error) {
 	hash := found.Hash()
 	if _, twice := next.all[hash]; twice {
@@ -65,7 +65,8 @@ func (p *Pool) setInvalidLocked(next invalidTargets) {
 	p.invalid = next
 }
 
-// updateFaultLocked notes since when targets are not scraped, or all are. It needs mu.
+// updateFaultLocked updates the fault state and the time of its last change. The caller must hold
+// mu.
 func (p *Pool) updateFaultLocked(now time.Time) {
 	state := noFault
 	switch {
@@ -79,9 +80,8 @@ func (p *Pool) updateFaultLocked(now time.Time) {
 	}
 }
 
-// LeftOut returns the first hundred of the found targets that are not scraped
-// because something is wrong with their labels, how many there are, and since
-// when. Component is left to the caller.
+// LeftOut returns the first hundred discovered targets that are not scraped because of invalid
+// labels, their total number, and the start of that state. The caller sets Component.
 func (p *Pool) LeftOut() (list []status.LeftOut, n int, since time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -95,8 +95,8 @@ func (p *Pool) countInvalid() float64 {
 	return float64(len(p.invalid.all))
 }
 
-// Fault says in one sentence why targets that were found are not scraped, and since
-// when; nil: all are, since then.
+// Fault returns the reason why discovered targets are not scraped, or nil, and the start of that
+// state.
 func (p *Pool) Fault() (since time.Time, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

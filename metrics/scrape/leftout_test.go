@@ -15,8 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A target that cannot be scraped is told of for as long as it is found, and
-// logged once.
+// An invalid target is reported as long as it is discovered, and logged once.
 func TestInvalidTargetsAreReported(t *testing.T) {
 	var log bytes.Buffer
 	cfg := defaultConfig()
@@ -42,7 +41,7 @@ func TestInvalidTargetsAreReported(t *testing.T) {
 		}
 		r.pool.SetTargets(many)
 		if list, n, _ := r.pool.LeftOut(); n != 1000 || len(list) != maxInvalidShown || strings.Count(log.String(), "\n") > 20 {
-			t.Errorf("%d of %d are told:\n%s", len(list), n, log.String())
+			t.Errorf("%d of %d are reported:\n%s", len(list), n, log.String())
 		}
 		r.pool.SetTargets(good)
 		if _, n, _ := r.pool.LeftOut(); n != 0 {
@@ -51,7 +50,6 @@ func TestInvalidTargetsAreReported(t *testing.T) {
 	})
 }
 
-// A query in the path is sent as one.
 func TestQueryInPathIsSent(t *testing.T) {
 	cfg := defaultConfig()
 	cfg.MetricsPath = "/metrics?format=prometheus&x=1"
@@ -61,12 +59,12 @@ func TestQueryInPathIsSent(t *testing.T) {
 		r.serve("a:80", func(_ http.ResponseWriter, q *http.Request) { got = q.URL.String() })
 		r.nextInterval()
 		if got != "/metrics?format=prometheus&x=2" {
-			t.Errorf("asked for %s", got)
+			t.Errorf("requested %s", got)
 		}
 	})
 }
 
-// The log names one of the series that are refused, once.
+// The log names one of the rejected series, once.
 func TestRejectedSeriesIsLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
 	cfg := defaultConfig()
@@ -82,8 +80,8 @@ func TestRejectedSeriesIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// A name is resolved again after a failure, when that is asked for, and now and
-// then; an address that is an IP keeps its connection.
+// A host name is resolved again after a failure, after Renew, and periodically. An IP address keeps
+// its connection.
 func TestNamesAreResolvedAgain(t *testing.T) {
 	dials := func(addr string, wait time.Duration, during func(r *runningPool)) (n int) {
 		runPool(t, defaultConfig(), func(r *runningPool) {
@@ -115,13 +113,12 @@ func TestNamesAreResolvedAgain(t *testing.T) {
 	}
 	noop := func(*runningPool) {}
 	f("IP", dials("10.0.0.1:80", 20*time.Minute, func(r *runningPool) { r.pool.Renew() }), 0)
-	f("name, now and then", dials("a:80", 20*time.Minute, noop), 4)
-	f("name, asked for", dials("a:80", 30*time.Second, func(r *runningPool) { r.pool.Renew() }), 1)
+	f("name, periodically", dials("a:80", 20*time.Minute, noop), 4)
+	f("name, after Renew", dials("a:80", 30*time.Second, func(r *runningPool) { r.pool.Renew() }), 1)
 	f("name, after a failure", dials("a:80", 30*time.Second, fail), 1)
 }
 
-// The health has one date for as long as it is the same, and another one after each
-// change.
+// The time that Fault returns changes only with the state.
 func TestFaultReportsTimeOfLastChange(t *testing.T) {
 	cfg := defaultConfig()
 	cfg.TargetLimit = 2

@@ -105,8 +105,7 @@ func (l *targetList) find(key owner.Key) (listEntry, bool) {
 	return listEntry{}, false
 }
 
-// compare returns the entries that are new or differ from those of before, and those that only
-// before has.
+// compare returns the entries that were added or changed since before, and the removed entries.
 func (l *targetList) compare(before *targetList) (changed, removed []listEntry) {
 	isKept := make([]bool, len(before.entries))
 	at, ok := -1, false

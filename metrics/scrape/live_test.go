@@ -11,8 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Who watches sees each scrape and its samples, those of series that are known
-// as well as new ones.
+// A watcher receives each scrape with the samples of both cached and new series.
 func TestWatchersSeeScrapes(t *testing.T) {
 	cfg := defaultConfig()
 	cfg.Live, cfg.Flow = new(live.Feed), new(live.Flow)

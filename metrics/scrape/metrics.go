@@ -6,28 +6,27 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// metrics are the pool's metrics about itself, under the names that
-// dashboards know.
+// metrics are the pool's own metrics, under the names that existing dashboards use.
 //
-// All of them are counted once per scrape or less often, never per sample, so
-// that looking a label up costs nothing that matters.
+// They are updated at most once per scrape, never per sample, so the cost of label lookups is
+// negligible.
 type metrics struct {
-	// About the component, as its page in the manual has them.
+	// The metrics in the component's reference page.
 	moved     prometheus.Counter
 	latency   prometheus.Histogram // of Sink.Append, seconds
-	forwarded prometheus.Counter   // samples and histograms that the sink took
+	forwarded prometheus.Counter   // samples and histograms that the sink accepted
 
 	bytes [owner.UnknownDistance + 1]prometheus.Counter // of bodies on the wire, by distance
 
-	// Slots that were ours, as far as this node can know. One that is served
-	// after a crash or a delay is late, and the former caught up as well.
+	// Slots of this node, according to its View. A slot that is served after a crash or a delay
+	// counts as late, and after a crash also as caught up.
 	slotsServed    prometheus.Counter
 	slotsLate      prometheus.Counter
 	slotsMissed    prometheus.Counter
 	slotsCaughtUp  prometheus.Counter
 	slotsDiscarded prometheus.Counter // also missed
 	holdsExpired   prometheus.Counter
-	cacheDamaged   prometheus.Counter // entries that were wrong and were made anew
+	cacheDamaged   prometheus.Counter // corrupt cache entries that were rebuilt
 
 	// About the pool: its configuration and its list of targets.
 	pools         prometheus.Counter
@@ -39,8 +38,8 @@ type metrics struct {
 	poolTargets   *prometheus.GaugeVec
 	targetLimit   *prometheus.GaugeVec
 
-	// Limits that were hit: one for each scrape that failed by it, but for the
-	// limit on targets, which is counted when the list changes.
+	// Exceeded limits, counted once per failed scrape. The target limit is counted when the list
+	// changes.
 	targetLimitHit prometheus.Counter
 	labelLimit     prometheus.Counter
 	bodyLimit      prometheus.Counter
@@ -48,20 +47,19 @@ type metrics struct {
 	seriesLimit    prometheus.Counter
 	bucketLimit    prometheus.Counter
 
-	// Samples that were refused while their scrape went on.
+	// Samples that were rejected without failing their scrape.
 	duplicates    prometheus.Counter
 	outOfOrder    prometheus.Counter
 	outOfBounds   prometheus.Counter
 	exemplarOrder prometheus.Counter
 
-	// Times between scrapes and of scrapes, seconds. The label is the interval
-	// that was asked for.
+	// Intervals and durations of scrapes, in seconds. The label is the configured interval.
 	interval      *prometheus.SummaryVec
 	intervalHisto *prometheus.HistogramVec
 	duration      prometheus.Histogram
 }
 
-// deleteJob removes what is labelled with a job that the pool has no more.
+// deleteJob removes the series of a job name that the pool no longer uses.
 func (m *metrics) deleteJob(job string) {
 	for _, v := range []interface{ DeleteLabelValues(...string) bool }{
 		m.syncs, m.syncFailed, m.syncLength, m.poolTargets, m.targetLimit,
@@ -70,14 +68,14 @@ func (m *metrics) deleteJob(job string) {
 	}
 }
 
-// summaryObjectives are those of the summaries that Prometheus has under these names.
+// summaryObjectives returns the quantiles that Prometheus uses for the same summaries.
 func summaryObjectives() map[float64]float64 {
 	return map[float64]float64{0.01: 0.001, 0.05: 0.005, 0.5: 0.05, 0.90: 0.01, 0.99: 0.001}
 }
 
-// newMetrics returns metrics that are registered with r, if there is one. owned
-// counts the targets that are ours, when asked, and shared the slots per second
-// of all that several nodes share, left the targets that are left out.
+// newMetrics returns metrics that are registered with r unless r is nil. The callbacks run at
+// collection: owned counts this node's targets, shared returns the slots per second of all shared
+// targets, and invalid counts the targets that are left out.
 func newMetrics(r prometheus.Registerer, owned, shared, invalid func() float64) (*metrics, error) {
 	f := &metricFactory{registry: r}
 	registerMetric(f, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -134,14 +132,14 @@ func newMetrics(r prometheus.Registerer, owned, shared, invalid func() float64) 
 	return m, f.err
 }
 
-// A metricFactory makes metrics and registers them; err is the first failure, after
-// which nothing is registered any more. It lives while newMetrics does.
+// A metricFactory creates and registers metrics for newMetrics. err is the first failure, after
+// which registration stops.
 type metricFactory struct {
 	registry prometheus.Registerer
 	err      error
 }
 
-// registerMetric registers m.
+// registerMetric registers m and returns it.
 func registerMetric[M prometheus.Collector](f *metricFactory, m M) M {
 	if f.registry != nil && f.err == nil {
 		f.err = f.registry.Register(m)

@@ -22,12 +22,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Pool scrapes a set of targets, each at its slots, into a sink. Any number
-// of goroutines may use it.
+// A Pool scrapes a set of targets, each at its slots, into a sink. It is safe for concurrent use.
 //
-// mu guards what configuration and discovery decide. A scrape takes a copy of
-// that when it begins, as a job, and then needs the target's own mutex only; no
-// sink and no network is waited for under mu.
+// mu guards the state that comes from configuration and discovery. A scrape copies that state into
+// a job when it starts, and then needs only the target's mutex. No code waits for a sink or the
+// network while holding mu.
 type Pool struct {
 	clock   *schedule.Clock
 	walks   chan *walk.Walk // as many as there are processors
@@ -41,20 +40,20 @@ type Pool struct {
 	set            *settings
 	sink           telemetry.Sink
 	discovered     []telemetry.Target
-	foreign        []owner.Key                     // by which nodes of other software know found; empty: by their keys
-	summaries      targetlist.Memo[*targetSummary] // of found, under set
-	list           *targetList                     // of found
+	foreign        []owner.Key                     // keys of discovered on nodes of other software; empty: the same keys
+	summaries      targetlist.Memo[*targetSummary] // of discovered, under set
+	list           *targetList                     // of discovered
 	spare          *targetList                     // becomes the next list
-	targets        map[owner.Key]*target           // the active ones, with those that are gone until their series are marked
+	targets        map[owner.Key]*target           // active targets, including removed ones until their series are marked
 	swept          time.Time                       // when idle targets were last deactivated
 	byLabels       map[uint64][]*target            // the listed ones of targets, by the hash of their labels; nil: not made yet
-	targetLimitErr error                           // why nothing is scraped: there are more targets than allowed
+	targetLimitErr error                           // fails all scrapes while target_limit is exceeded
 	census         census                          // of list
-	invalid        invalidTargets                  // of found
+	invalid        invalidTargets                  // of discovered
 	counted        int                             // targets in the metrics
-	closing        bool                            // notes come too late
+	closing        bool                            // messages are ignored
 	renewed        time.Time                       // when Renew was called last
-	unsent         []*job                          // they wait for their credentials
+	unsent         []*job                          // jobs that wait for their credentials
 
 	// Of handovers:
 	driver    *ownership.Driver[*target, noState]
@@ -108,9 +107,9 @@ func (p *Pool) countOwned() float64 {
 	return float64(n)
 }
 
-// sharedSlotRate returns the slots per second of all targets, or 0 if no other node
-// could serve them or this node may know only some. Nodes with the same targets come to the same number, so what
-// they have served together can be held against it.
+// sharedSlotRate returns the slots per second of all targets, or 0 if no other node could serve
+// them or this node's list may be partial. Nodes with the same targets return the same number,
+// which can be compared with the sum of their served slots.
 func (p *Pool) sharedSlotRate() (perSecond float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,8 +120,8 @@ func (p *Pool) sharedSlotRate() (perSecond float64) {
 	return p.census.slotRate
 }
 
-// Update replaces the configuration, but for Self, Log, Registry, Commons, Dial,
-// Tell and Reaches, which stay. On an error nothing has changed.
+// Update replaces the configuration, except for Self, Log, Registry, Commons, Dial, SendMessage and
+// Reaches. After an error the pool is unchanged.
 func (p *Pool) Update(cfg Config) error {
 	var removed []*target
 	defer func() { releaseTargets(removed) }() // once mu is free
@@ -154,25 +153,23 @@ func (p *Pool) Update(cfg Config) error {
 	return nil
 }
 
-// SetSink replaces the sink of scrapes that begin from now on. Series are not
-// marked as ended in the old one.
+// SetSink replaces the sink for future scrapes. Series are not marked stale in the old sink.
 func (p *Pool) SetSink(s telemetry.Sink) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sink = s
 }
 
-// Run scrapes until ctx is done. Then it finishes the scrapes in flight, at
-// most a timeout later, tells new owners that they are delivered, or that for
-// holdTime at most, gives all series back to the sink without marking them as
-// ended, but for those of targets that are gone, and returns nil.
+// Run scrapes until ctx is done. It then finishes the scrapes in flight, within their timeout, and
+// waits up to holdTime for their delivery in order to notify the new owners. Finally it releases
+// all series, and marks only the series of removed targets stale. It returns nil.
 func (p *Pool) Run(ctx context.Context) error {
 	p.wg.Attach(ctx)
 	p.loop.Attach(ctx)
 	p.outbox.Attach(ctx)
 	p.clock.Run(ctx)
 	p.mu.Lock()
-	p.closing = true // nothing begins that wg does not know
+	p.closing = true // no new work may start after wg.Wait
 	if p.recheck != nil {
 		p.recheck.Stop()
 	}
@@ -194,8 +191,8 @@ func (p *Pool) Run(ctx context.Context) error {
 	return nil
 }
 
-// serveLocked starts the scrapes of one tick. The clock calls it with mu, and does not tick
-// on before it returns; so it only starts things.
+// serveLocked starts the scrapes of one tick. The clock calls it with mu held and waits for it, so
+// it must not block.
 func (p *Pool) serveLocked(r schedule.Round) {
 	p.set.metrics.slotsMissed.Add(float64(r.Missed))
 	p.driveLocked(func() {
@@ -232,8 +229,8 @@ func (p *Pool) serveSlotLocked(t *target, d schedule.Due) {
 	}
 }
 
-// maxPendingScrapes is how many scrapes of one target may be in flight or wait for the
-// one before. A slot that finds more is left out.
+// maxPendingScrapes is the number of running and waiting scrapes that a target may have. Further
+// slots are skipped.
 const maxPendingScrapes = 2
 
 // startScrapeLocked starts a scrape; see job for unconfirmed. It needs mu.
@@ -266,9 +263,9 @@ func (p *Pool) startScrapeLocked(t *target, d schedule.Due, unconfirmed bool) {
 	}
 }
 
-// enqueueTaskLocked does work for t in a goroutine, after all that was begun for t
-// before: two slots that come at once, after a delay, are served in their
-// order, which a mutex alone does not promise. It needs mu.
+// enqueueTaskLocked runs work in a goroutine, after all earlier tasks of t. Two slots that are due
+// together after a delay are thus served in order, which a mutex would not guarantee. The caller
+// must hold mu.
 func (p *Pool) enqueueTaskLocked(t *target, work func()) {
 	before, done := t.lastTask, make(chan struct{})
 	t.lastTask = done

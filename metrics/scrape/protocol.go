@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// A Protocol is a format of exposition, by its name in the configuration.
+// A Protocol is an exposition format, by its name in the configuration.
 type Protocol string
 
 // Protocols.
@@ -37,8 +37,7 @@ func (p Protocol) contentType() string {
 	return ""
 }
 
-// supportsEscaping reports whether the protocol lets the client ask for a way of
-// escaping names.
+// supportsEscaping reports whether the client can request an escaping scheme for names.
 func (p Protocol) supportsEscaping() bool { return p == PrometheusText100 || p == OpenMetrics100 }
 
 // mediaType returns the media type alone.
@@ -47,8 +46,8 @@ func (p Protocol) mediaType() string {
 	return media
 }
 
-// acceptHeader returns the Accept header that asks for protocols, the first most, and
-// for anything rather than nothing.
+// acceptHeader returns the Accept header for protocols, in descending preference, with */* as the
+// last choice.
 func acceptHeader(protocols []Protocol, scheme model.EscapingScheme) string {
 	const maxWeight = 6 // one more than there are protocols
 	var b strings.Builder

@@ -17,7 +17,7 @@ type scrapeHistory struct {
 	failed int64 // first slot since the target moved here, if every scrape since has failed; else 0
 }
 
-// recordScrape adds a scrape. returned says that other nodes owned the slots before it.
+// recordScrape adds a scrape. returned is true if other nodes owned the preceding slots.
 func (h *scrapeHistory) recordScrape(slot time.Time, returned, failed bool) {
 	switch {
 	case !failed:
@@ -101,9 +101,8 @@ func (p *Pool) answerDeferredLocked(t *target) {
 // pruneInterval is the minimum time between two passes over the deleted targets.
 const pruneInterval = time.Minute
 
-// deletedTargets keeps the history of deleted targets for as long as a former owner
-// may repeat a query. Without it, that owner would mark the series a second time.
-// Any number of goroutines may use it.
+// deletedTargets keeps the history of deleted targets for as long as a previous owner may repeat a
+// query. Without it, that owner would mark the series a second time. It is safe for concurrent use.
 type deletedTargets struct {
 	mu      sync.Mutex
 	entries map[owner.Key]deletedTarget

@@ -7,7 +7,7 @@ import "github.com/divvy-collector/divvy/internal/memory"
 const maxBackoffSlots = 10
 
 // A memoryBackoff is the state of a target whose last request failed for lack of memory. The slots
-// between two requests fail with the same error. A nil rejection means that the target fits.
+// between two requests fail with the same error. It is nil if the target fits.
 type memoryBackoff struct {
 	err      error
 	distance int // slots from that request to the next

@@ -4,20 +4,20 @@ import (
 	"time"
 )
 
-// resolveInterval is how often the name of a target is resolved anew. In between its
-// connection is kept, for as long as scrapes succeed.
+// resolveInterval is the interval at which the host name of a target is resolved again. In between,
+// its connection is reused as long as scrapes succeed.
 const resolveInterval = 5 * time.Minute
 
-// Renew has the names of all targets resolved at their next scrapes.
+// Renew makes the next scrape of each target resolve its host name again.
 func (p *Pool) Renew() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.renewed = time.Now()
 }
 
-// connCutoffLocked returns the time from which on connections to t know where its name
-// leads; zero: all do. Each target has its own instants, so that they do not all
-// connect at one time. It needs mu.
+// connCutoffLocked returns the time before which connections to t may have an outdated address, or
+// zero if t is addressed by IP. Each target has its own phase, so that targets do not all reconnect
+// at once. The caller must hold mu.
 func (p *Pool) connCutoffLocked(t *target, now time.Time) time.Time {
 	if !t.id.hasHostname {
 		return time.Time{}

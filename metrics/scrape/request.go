@@ -116,8 +116,8 @@ func (p *Pool) retryWithNetHTTP(j *job) {
 	})
 }
 
-// beginRequestLocked makes j the latest work of its target, until finishRequest. The result is
-// closed when the previous work has ended, and may be nil. It needs mu.
+// beginRequestLocked makes j the latest task of its target, until finishRequest. The result is
+// closed when the previous task has ended, and may be nil. The caller must hold mu.
 func (p *Pool) beginRequestLocked(j *job) (before <-chan struct{}) {
 	before, j.taskDone = j.t.lastTask, make(chan struct{})
 	j.t.lastTask = j.taskDone
@@ -130,7 +130,7 @@ func (p *Pool) finishRequest(j *job) {
 	p.wg.Done()
 }
 
-// markUnusual has a target scraped with net/http from now on.
+// markUnusual switches a target to net/http.
 func (p *Pool) markUnusual(j *job) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,22 +8,21 @@ import (
 	"runtime/debug"
 )
 
-// The least and the most that a body may have where the configuration sets no
-// limit: an endless one must not take the process with it.
+// Bounds of the body size limit that applies if none is configured. An endless body must not
+// exhaust the memory of the process.
 const (
 	minBodyLimit = 256 << 20
 	maxBodyLimit = 1 << 30
 )
 
-// defaultBodyLimit returns how many bytes a body may have without a limit: an eighth of the
-// memory that the process may use, between minBodyLimit and maxBodyLimit.
+// defaultBodyLimit returns an eighth of the memory that the process may use, in bytes, clamped to
+// minBodyLimit and maxBodyLimit.
 func defaultBodyLimit() int64 {
 	memory := min(debug.SetMemoryLimit(-1), machineMemory(os.ReadFile))
 	return min(max(memory/8, minBodyLimit), maxBodyLimit)
 }
 
-// machineMemory returns the memory of the machine, or the greatest number if it is
-// not known.
+// machineMemory returns the memory of the machine in bytes, or math.MaxInt64 if it is unknown.
 func machineMemory(read func(name string) ([]byte, error)) int64 {
 	text, err := read("/proc/meminfo")
 	if err != nil {

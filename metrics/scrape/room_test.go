@@ -17,6 +17,6 @@ func TestMachineMemoryIsRead(t *testing.T) {
 	f("", nil, math.MaxInt64)
 	f("", errors.New("no such file"), math.MaxInt64)
 	if limit := defaultBodyLimit(); limit < minBodyLimit || limit > maxBodyLimit {
-		t.Errorf("room is %d", limit)
+		t.Errorf("the default body limit is %d", limit)
 	}
 }

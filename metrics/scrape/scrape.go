@@ -29,19 +29,19 @@ type job struct {
 	late        time.Duration // of the clock's call
 	scheduledAt time.Time     // when the clock called, by the monotonic clock
 	start       time.Time     // when the scrape began
-	taskDone    chan struct{} // of the target, while package fetch has the request
+	taskDone    chan struct{} // the target's lastTask while package fetch has the request
 
-	size        int    // bytes of the body as it came; first of the one before
-	contentType string // the same of its type
-	err         error  // why nothing is fetched
+	size        int    // body size on the wire, in bytes; initially that of the previous scrape
+	contentType string // likewise for the content type
+	err         error  // why there is no page
 
 	connCutoff time.Time // an older connection is not used; zero: any is
-	renew      bool      // there may be an older one, of the library's client
+	renew      bool      // net/http may have a connection from before connCutoff
 
 	caughtUp      bool       // the slot became ours after it had passed
-	previousOwner string     // node that scraped the target before us, and lives; empty: none
-	hold          *walk.Hold // keeps what is appended back; nil: nothing does
-	returned      bool       // others have scraped the target since we last did
+	previousOwner string     // live node that scraped the target before this one; empty: none
+	hold          *walk.Hold // holds back the appended samples; may be nil
+	returned      bool       // other nodes have scraped the target since this node last did
 
 	// The target returns from a move that no node confirmed. This node then marks
 	// the series that have ended, and the former owner does not.
@@ -57,8 +57,7 @@ func (j *job) timestamp(start time.Time) time.Time {
 	return j.slot.Add(late)
 }
 
-// annotateError returns why nothing was fetched, with the argument that says how long
-// that may take.
+// annotateError returns j.err, with the value of scrape_timeout added to a timeout.
 func (j *job) annotateError() error {
 	if errors.Is(j.err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w (scrape_timeout: %s)", j.err, j.id.Timeout)
@@ -69,11 +68,11 @@ func (j *job) annotateError() error {
 // gracePeriod is how long after its timeout a scrape may end and still be appended.
 const gracePeriod = time.Second
 
-// checkOverdue returns an error if a scrape ends so long after it began that the
-// process must have been stopped meanwhile. Then another node may have served
-// the slot, and what came of this scrape says nothing about the target.
+// checkOverdue returns an error if a scrape has taken so long that the process must have been
+// suspended. Another node may then have served the slot, and the result does not reflect the state
+// of the target.
 func (j *job) checkOverdue() error {
-	wall := time.Now().Round(0).Sub(j.scheduledAt.Round(0)) // goes on while a machine sleeps
+	wall := time.Now().Round(0).Sub(j.scheduledAt.Round(0)) // advances while the machine sleeps
 	shared := len(j.set.cfg.View.Load().Members()) > 1
 	if shared && max(wall, time.Since(j.scheduledAt)) > j.id.Timeout+gracePeriod {
 		return errOverdue
@@ -81,8 +80,8 @@ func (j *job) checkOverdue() error {
 	return nil
 }
 
-// scrapeWithNetHTTP scrapes the target and appends what it got in one batch. Waiting for
-// the target takes a goroutine and a buffer.
+// scrapeWithNetHTTP scrapes the target and appends the samples in one batch. It occupies a
+// goroutine and a buffer while it waits for the target.
 func (p *Pool) scrapeWithNetHTTP(j *job) walk.Result {
 	var pg fetch.Page
 	if j.err == nil {
@@ -93,15 +92,15 @@ func (p *Pool) scrapeWithNetHTTP(j *job) walk.Result {
 	return p.appendPage(j, pg)
 }
 
-// appendPage turns a page, or the reason why there is none, into a batch. It takes a
-// walk, of which there are as many as processors. So memory is bounded by what
-// is being worked on, not by how many targets answer at once.
+// appendPage turns a page, or the error of its fetch, into a batch for the sink. It needs a walk,
+// of which there is one per processor, so its memory does not grow with the number of simultaneous
+// responses.
 func (p *Pool) appendPage(j *job, pg fetch.Page) walk.Result {
 	t := j.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer j.set.depot.Discard(pg)
-	w := <-p.walks // bounds the work at one time to the processors there are
+	w := <-p.walks // limits concurrency to the number of processors
 	defer func() { p.walks <- w }()
 	t.cache.Resume(j.returned, j.previousOwner != "" && !j.unconfirmed)
 	visit := walk.Visit{

@@ -44,8 +44,8 @@ func TestSeriesThatVanishIsMarkedOnce(t *testing.T) {
 	})
 }
 
-// A fault half-way ends every series, also those before it, and what was
-// learnt in the failed scrape is given back.
+// A parse error marks every series stale, including the ones before it. Series that were new in the
+// failed scrape are released.
 func TestParseErrorMarksAllSeriesStale(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		r.serveText("a:80", "x 1\ny 2\n")
@@ -80,9 +80,8 @@ func TestScrapeCacheHandlesReorderedLines(t *testing.T) {
 	})
 }
 
-// When the sink's rules change, a handle from before may stand for a series
-// that goes on under another handle: it gets no marker. One that the new rules
-// drop, or that is not exposed any more, has ended.
+// When the sink's rules change, a series that continues under a new handle gets no marker. A series
+// that the new rules drop, or that is no longer exposed, has ended.
 func TestEpochChangeMarksOnlyEndedSeries(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		r.serveText("a:80", "x 1\ny 1\n")
@@ -133,8 +132,7 @@ func TestNewConfigurationEndsTheOldSeries(t *testing.T) {
 	})
 }
 
-// The rules may change between Resolve and Append: the scrape is made again
-// from the page in hand.
+// The rules may change between Resolve and Append. The same page is then processed again.
 func TestChangeDuringScrapeLosesNothing(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		for i := range 5 {
@@ -209,7 +207,7 @@ func TestReturningTargetResumes(t *testing.T) {
 	})
 }
 
-// A target with another key and the same labels goes on with the series.
+// A target with another key and the same labels continues the series.
 func TestTwinContinuesSeries(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		r.serveText("a:80", "x 1\n")
@@ -364,7 +362,7 @@ func TestZeroSampleOnlyWhereNoneCanBeLater(t *testing.T) {
 			})
 		}
 		start := time.Now()
-		respond(start.Add(-time.Hour), 5) // somebody may have scraped it meanwhile
+		respond(start.Add(-time.Hour), 5) // another node may have scraped it meanwhile
 		expectBatches(t, r.nextInterval(), `{"x_total"} 5`)
 		respond(start.Add(-time.Hour), 6)
 		expectBatches(t, r.nextInterval(), `{"x_total"} 6`)

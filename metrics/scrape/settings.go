@@ -17,11 +17,11 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 )
 
-// settings are a Config with what is made of it once. They are immutable, but
-// for what they point to; a scrape uses those that were in force when it began.
+// settings are a Config with the values derived from it. The struct is immutable, but the objects
+// that it points to are not. A scrape uses the settings that were current when it started.
 type settings struct {
 	cfg            Config
-	generation     uint64 // another one: series may have other labels than before
+	generation     uint64 // changes whenever series may get other labels
 	client         *http.Client
 	accept         []string
 	acceptEncoding []string
@@ -34,7 +34,7 @@ type settings struct {
 	failures       *failureLog      // nil: none
 }
 
-// newSettings makes the settings that follow before, or the first ones.
+// newSettings returns the settings for cfg. before holds the previous settings, or is nil.
 func newSettings(cfg Config, before *settings) (*settings, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -67,13 +67,13 @@ func newSettings(cfg Config, before *settings) (*settings, error) {
 	return s, nil
 }
 
-// useCommons makes s use what pools share.
+// useCommons makes s use the shared resources of c.
 func (s *settings) useCommons(c *Commons) {
 	s.cfg.Commons, s.metrics, s.depot = c, c.metrics, c.depot
 	s.jobLabel, s.cfg.Limits.Room = cmp.Or(c.name, s.cfg.JobName), c.defaultBodyLimit
 }
 
-// inheritFrom takes over what outlives a change of the configuration.
+// inheritFrom takes over the state that outlives a configuration change.
 func (s *settings) inheritFrom(before *settings) {
 	if before == nil {
 		s.failures = newFailureLog(s.cfg.FailureLog, s.log)
@@ -94,9 +94,8 @@ const userAgent = "divvy"
 
 // newClient returns the HTTP client of a pool. It keeps connections alive.
 //
-// The library's client traces each connection, which takes 10 KB of memory per
-// target. A pool that asks for none of what the library is for gets a plain
-// transport instead.
+// The client of prometheus/common traces each connection, which takes 10 KB of memory per target. A
+// pool that needs none of its features gets a plain transport instead.
 func newClient(cfg *Config) (*http.Client, error) {
 	client, err := buildClient(cfg)
 	if isPrivate := cfg.IsPrivate; err == nil && client.CheckRedirect == nil && isPrivate != nil {
@@ -124,13 +123,13 @@ func buildClient(cfg *Config) (*http.Client, error) {
 	return config.NewClientFromConfig(cfg.HTTP, cfg.JobName, opts...)
 }
 
-// isPlainHTTPConfig reports whether cfg asks for no authentication, proxy or TLS settings.
+// isPlainHTTPConfig reports whether cfg has no authentication, proxy or TLS settings.
 func isPlainHTTPConfig(cfg *Config) bool {
 	plain := config.HTTPClientConfig{FollowRedirects: cfg.HTTP.FollowRedirects, EnableHTTP2: cfg.HTTP.EnableHTTP2}
 	return reflect.DeepEqual(cfg.HTTP, plain)
 }
 
-// chooseDialer returns what connects to targets.
+// chooseDialer returns cfg.Dial, or a default.
 func chooseDialer(cfg *Config) fetch.Dial {
 	if cfg.Dial != nil {
 		return cfg.Dial
@@ -138,10 +137,9 @@ func chooseDialer(cfg *Config) fetch.Dial {
 	return (&net.Dialer{}).DialContext
 }
 
-// newPlainClient returns a client without authentication, proxy or TLS settings,
-// with the library's limits on connections. Requests are small, and bodies are
-// read past the buffer, so the buffers, of which every connection keeps its
-// own, are small too.
+// newPlainClient returns a client without authentication, proxy or TLS settings, with the
+// connection limits of prometheus/common. The per-connection buffers are small, because requests
+// are small and body reads bypass the buffer.
 func newPlainClient(cfg *Config) *http.Client {
 	client := &http.Client{Transport: &http.Transport{
 		DialContext:         chooseDialer(cfg),
@@ -160,10 +158,9 @@ func newPlainClient(cfg *Config) *http.Client {
 	return client
 }
 
-// sameSeries reports whether a and b give series the same labels and meaning.
-// What they need not have in common is left out of the comparison; a field that
-// somebody adds and forgets here makes series be resolved once too often, which
-// is harmless.
+// sameSeries reports whether a and b give series the same labels and meaning. It clears the
+// irrelevant fields before comparing. A new field that is missing here only causes series to be
+// resolved once too often, which is harmless.
 func sameSeries(a, b Config) bool {
 	for _, c := range []*Config{&a, &b} {
 		c.Interval, c.Timeout, c.HTTP = time.Second, time.Second, config.HTTPClientConfig{}

@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// observeScrape records the outcome of a scrape in the target's past, the metrics
-// and the logs.
+// observeScrape records the outcome of a scrape in the target's recent scrapes, the metrics and the
+// logs.
 func (s *settings) observeScrape(t *target, j *job, start time.Time, r walk.Result) {
 	m := s.metrics
 	record := status.Scrape{
@@ -45,8 +45,8 @@ func (s *settings) observeScrape(t *target, j *job, start time.Time, r walk.Resu
 	s.recordInLedger(j.id, &r)
 }
 
-// countRejected adds up the samples that were refused. The log names the first series, once
-// for each target: what is wrong with an exposition is so at every scrape.
+// countRejected counts rejected samples. It logs the first series once per target, because a faulty
+// exposition repeats with every scrape.
 func (s *settings) countRejected(t *target, j *job, r *walk.Result) {
 	m := s.metrics
 	m.seriesLimit.Add(float64(r.Limited))
@@ -68,8 +68,8 @@ func (s *settings) countRejected(t *target, j *job, r *walk.Result) {
 	}
 }
 
-// countForwarded counts what the sink took or did not take, and why a scrape
-// was none.
+// countForwarded counts the samples that the sink accepted and the limits that failed the scrape.
+// It logs lost scrapes and cache damage.
 func (s *settings) countForwarded(j *job, r *walk.Result) {
 	m := s.metrics
 	m.forwarded.Add(float64(r.Forwarded))
@@ -100,8 +100,8 @@ func (s *settings) countForwarded(j *job, r *walk.Result) {
 	}
 }
 
-// Targets returns every target and how its last scrape by this pool went, in
-// the order of SetTargets. Component and Clustered are left to the caller.
+// Targets returns every target with the result of its last scrape by this pool, in the order of
+// SetTargets. The caller sets Component and Clustered.
 func (p *Pool) Targets() []status.Target {
 	l, active := p.takeSnapshot()
 	defer l.unpin()
@@ -142,7 +142,7 @@ type activeTarget struct {
 	size int
 }
 
-// takeSnapshot returns the pinned list, and those of its targets that are active.
+// takeSnapshot returns the pinned list and its active targets.
 func (p *Pool) takeSnapshot() (*targetList, map[owner.Key]activeTarget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -168,8 +168,8 @@ func (a activeTarget) status() status.Target {
 	return s
 }
 
-// Costs returns what the targets cost that this pool has scraped. Shared says whether
-// nodes can share them; the caller knows whether they do.
+// Costs returns the costs of the targets that this pool has scraped. Shared is set if nodes can
+// share a target; the caller determines whether they do.
 func (p *Pool) Costs() []status.Cost {
 	l, active := p.takeSnapshot()
 	defer l.unpin()
@@ -192,8 +192,8 @@ func (p *Pool) Costs() []status.Cost {
 	return costs
 }
 
-// status returns what there is to tell of a target that was never scraped. Clustered says
-// whether nodes can share it; the caller knows whether they do.
+// status returns the status of a target that was never scraped. Clustered is set if nodes can share
+// it; the caller determines whether they do.
 func (id *identity) status() status.Target {
 	return status.Target{
 		Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place, Job: id.Labels.Get(model.JobLabel), URL: id.Shown, Labels: id.shown, Interval: id.Interval,
@@ -215,8 +215,8 @@ func (p *Pool) Scrapes(key owner.Key) []status.Scrape {
 	return t.recent.List()
 }
 
-// Discovered returns the labels that a target came with in SetTargets, without
-// what is secret in them; false if there is no such target.
+// Discovered returns the labels of a target from SetTargets, with secrets redacted, or false if
+// there is no such target.
 func (p *Pool) Discovered(key owner.Key) (telemetry.Labels, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -21,7 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// What is told of a target has everything about its last scrapes.
+// The status of a target has the details of its last scrapes.
 func TestScrapesAreReportedWithTheirSlots(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		r.serveText("a:80", "x 1\ny 2\n")
@@ -48,7 +48,7 @@ func TestScrapesAreReportedWithTheirSlots(t *testing.T) {
 	})
 }
 
-// A target that is down costs what it did when it was up: it will again.
+// A target that is down keeps its cost, because it is expected to recover.
 func TestCostsUseLastSuccessfulScrape(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		r.serveText("a:80", "x 1\ny 2\n")
@@ -66,7 +66,7 @@ func TestCostsUseLastSuccessfulScrape(t *testing.T) {
 	})
 }
 
-// The labels before the defaults of the configuration can be had.
+// Discovered returns the labels without the defaults of the configuration.
 func TestDiscoveredReturnsOriginalLabels(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		found := labels.FromStrings("__address__", "a:80", "__meta_pod", "p")
@@ -81,7 +81,7 @@ func TestDiscoveredReturnsOriginalLabels(t *testing.T) {
 	})
 }
 
-// Nothing that is told of a target holds a secret, however it came to have it.
+// Neither the status nor the logs of a target contain a secret, regardless of its source.
 func TestStatusAndLogsHideSecrets(t *testing.T) {
 	cfg := defaultConfig()
 	cfg.HTTP.BasicAuth = &config.BasicAuth{Username: "me", Password: "hush1"}
@@ -94,7 +94,7 @@ func TestStatusAndLogsHideSecrets(t *testing.T) {
 	cfg.FailureLog = filepath.Join(t.TempDir(), "failures.json")
 	runPool(t, cfg, func(r *runningPool) {
 		r.serve("a:80", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
-		r.serveText("b:80", "x 1\nx 2\n") // a duplicate is refused, which is logged
+		r.serveText("b:80", "x 1\nx 2\n") // a duplicate is rejected, which is logged
 		r.pool.SetTargets([]telemetry.Target{
 			labels.FromStrings("__address__", "a:80", "__param_api_key", "hush4"),
 			labels.FromStrings("__address__", "me:hush5@a:80", "__meta_url", "http://me:hush6@sd/"),
@@ -116,7 +116,7 @@ func TestStatusAndLogsHideSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 		if strings.Contains(string(text), "hush") || len(reported) != 9 {
-			t.Errorf("told: %s", text)
+			t.Errorf("reported: %s", text)
 		}
 	})
 	failures, err := os.ReadFile(cfg.FailureLog)
@@ -134,7 +134,6 @@ func TestStatusAndLogsHideSecrets(t *testing.T) {
 	}
 }
 
-// Anybody may ask at any time.
 func TestStatusIsReadableDuringScrapes(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		var addrs []string

@@ -11,20 +11,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Every node lists all targets, but keeps state only for those that it scrapes or has scraped
-// recently. These are the active targets.
+// Every node lists all targets, but keeps state only for the active targets, which it scrapes or
+// has scraped recently.
 
 // keepActive is how long a target stays active after it has moved away, at least. Its page shows
 // the scrapes of former owners, and balancing uses their costs.
 const keepActive = 15 * time.Minute
 
-// SetTargets replaces the targets. Those with equal keys are one. A target
-// that stays keeps its memory; the series of one that is gone are marked as
-// ended after two of its slots, unless it comes back before.
+// SetTargets replaces the targets and deduplicates them by key. A remaining target keeps its scrape
+// cache. The series of a removed target are marked stale after two of its slots, unless it returns
+// first.
 func (p *Pool) SetTargets(found []telemetry.Target) { p.SetMixed(found, nil) }
 
-// SetMixed is SetTargets for targets that nodes of other software know by other
-// keys: foreign has one for each of found, or is empty.
+// SetMixed is like SetTargets for targets that have other keys on nodes of other software. foreign
+// has one key for each of found, or is empty.
 func (p *Pool) SetMixed(found []telemetry.Target, foreign []owner.Key) {
 	p.mu.Lock()
 	p.discovered, p.foreign = found, foreign
@@ -33,8 +33,8 @@ func (p *Pool) SetMixed(found []telemetry.Target, foreign []owner.Key) {
 	releaseTargets(removed)
 }
 
-// syncLocked applies a change of the found targets or of the settings. It needs mu. The caller
-// must forget the returned targets.
+// syncLocked applies a change of the discovered targets or of the settings. The caller must hold
+// mu, and pass the result to releaseTargets after unlocking.
 func (p *Pool) syncLocked() []*target {
 	start, before := time.Now(), p.list
 	summaries := p.summaries.Map(p.discovered, func(f telemetry.Target) *targetSummary { return newSummary(p.set, f) })
@@ -64,8 +64,8 @@ func (p *Pool) syncLocked() []*target {
 	return removed
 }
 
-// applyChangesLocked updates the active targets that differ from those of the previous list, and
-// returns the changes for the clock. It needs mu.
+// applyChangesLocked updates the active targets that differ from the previous list, and returns the
+// changes for the clock. The caller must hold mu.
 func (p *Pool) applyChangesLocked(before *targetList, now time.Time) (updates []schedule.Entry) {
 	changed, removed := p.list.compare(before)
 	for _, e := range changed {
@@ -94,7 +94,7 @@ func (p *Pool) applyChangesLocked(before *targetList, now time.Time) (updates []
 }
 
 // activateLocked returns the active target of a key, which it creates if the key is listed. It
-// returns nil for an unknown key, and needs mu.
+// returns nil for an unknown key. The caller must hold mu.
 func (p *Pool) activateLocked(key owner.Key) *target {
 	if t := p.targets[key]; t != nil {
 		return t
@@ -109,8 +109,8 @@ func (p *Pool) activateLocked(key owner.Key) *target {
 	return t
 }
 
-// deactivateLocked drops the state of the listed targets that have moved away long ago. It looks at
-// them once in keepActive, and needs mu.
+// deactivateLocked drops the state of the listed targets that moved away long ago. It scans them
+// once per keepActive. The caller must hold mu.
 func (p *Pool) deactivateLocked(now time.Time) {
 	if now.Sub(p.swept) < keepActive {
 		return
@@ -125,16 +125,15 @@ func (p *Pool) deactivateLocked(now time.Time) {
 	}
 }
 
-// Idle reports whether there is no target, and none that is gone and still has
-// series to mark.
+// Idle reports whether the pool has no targets, including removed ones with series to mark.
 func (p *Pool) Idle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.list.entries) == 0 && len(p.targets) == 0
 }
 
-// removeLocked removes targets that are gone and have no series to mark, here
-// or elsewhere, or of whose slots nothing was heard for long. It needs mu.
+// removeLocked deletes the removed targets that have no series to mark, here or elsewhere, or whose
+// slots have not been reported for a long time. The caller must hold mu.
 func (p *Pool) removeLocked(now time.Time) []*target {
 	var removed []*target
 	for _, t := range p.targets {
@@ -150,15 +149,15 @@ func (p *Pool) removeLocked(now time.Time) []*target {
 	return removed
 }
 
-// releaseTargets releases the series of targets without marking them. It waits for
-// scrapes of theirs that are in flight.
+// releaseTargets releases the series of targets without marking them stale. It waits for their
+// scrapes in flight.
 func releaseTargets(targets []*target) {
 	for _, t := range targets {
 		t.releaseCache()
 	}
 }
 
-// checkTargetLimitLocked sets targetLimitErr. It needs mu.
+// checkTargetLimitLocked sets targetLimitErr. The caller must hold mu.
 func (p *Pool) checkTargetLimitLocked() {
 	limit := p.set.cfg.TargetLimit
 	p.set.metrics.targetLimit.WithLabelValues(p.set.jobLabel).Set(float64(limit))

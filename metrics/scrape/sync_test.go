@@ -21,7 +21,7 @@ func makeRandomTarget(random *rand.Rand) telemetry.Target {
 		"__scrape_interval__", append(slices.Repeat([]string{"1m", "2m", "3m"}, 3), "soon")[random.IntN(10)])
 }
 
-// describePool returns what a pool shows of its targets.
+// describePool returns the status of a pool's targets.
 func describePool(p *Pool) []any {
 	census := p.Census()
 	leftOut, n, _ := p.LeftOut()

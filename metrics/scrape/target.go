@@ -22,33 +22,33 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Labels of a target that decide how its histograms are taken.
+// Labels of a target that control how its histograms are ingested.
 const (
 	nhcbLabel    = "__convert_classic_histograms_to_nhcb__"
 	classicLabel = "__always_scrape_classic_histograms__"
 	nativeLabel  = "__scrape_native_histograms__"
 )
 
-// An identity is what a target is after the defaults of the configuration
-// were applied to it. It is immutable; a change of the configuration makes
-// another one for the same target, which keeps its key and its memory.
+// An identity describes a target after the defaults of the configuration were applied. It is
+// immutable; a configuration change creates a new one for the same target, which keeps its key and
+// its scrape cache.
 type identity struct {
 	walk.Target // Labels are the public ones, Scope is job/instance
 
 	key         owner.Key
-	foreign     owner.Key // by which nodes of other software know it; zero: by key
+	foreign     owner.Key // the key on nodes of other software; zero: the same as key
 	fetch       owner.Key // as in owner.Spot
 	place       owner.Place
-	localNode   string // this node's name, if nobody else can reach the target; "": others can
+	localNode   string // this node's name if no other node can reach the target; otherwise empty
 	url         string
 	shown       telemetry.Labels // Labels without passwords
-	addr        string           // host:port to connect to; empty: package fetch is not for it
-	host        string           // as a request has it, with addr
-	uri         string           // path and query, with addr
-	hasHostname bool             // the address has a name, which may mean another host later
+	addr        string           // host:port to connect to; empty: the URL needs net/http
+	host        string           // the Host header; set with addr
+	uri         string           // path and query; set with addr
+	hasHostname bool             // the address is a name, which may resolve differently later
 }
 
-// findOwner returns who serves a slot of the target, by view.
+// findOwner returns the node that serves a slot of the target according to view.
 func (id *identity) findOwner(view owner.View, slot time.Time) (owner.Member, bool) {
 	if id.localNode != "" {
 		return owner.Member{Name: id.localNode}, true
@@ -60,9 +60,9 @@ func (id *identity) spot() owner.Spot {
 	return owner.Spot{Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place}
 }
 
-// newIdentity applies settings to a discovered target. The labels that decide the
-// key are the discovered ones, so that the key, and with it the owner and the
-// slots, does not change with a default; or, with FinalKeys, what comes of them.
+// newIdentity applies settings to a discovered target. The key is derived from the discovered
+// labels, so that a changed default affects neither the owner nor the slots. With FinalKeys it is
+// derived from the final URL and labels.
 func newIdentity(set *settings, found telemetry.Target, foreign owner.Key) (*identity, error) {
 	own, err := dropMetaLabels(found)
 	if err != nil {
@@ -125,7 +125,7 @@ func validateValue(l labels.Label) error {
 	return nil
 }
 
-// hasHostname reports whether an address, with or without a port, has a name and no IP.
+// hasHostname reports whether an address, with or without a port, has a name instead of an IP.
 func hasHostname(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -135,9 +135,8 @@ func hasHostname(addr string) bool {
 	return err != nil
 }
 
-// applyDefaults sets the labels that the target does not have. Everything that
-// a configuration says about one target goes through a label, so that discovery
-// and relabelling can say it for single targets.
+// applyDefaults sets the labels that the target does not have. Every per-target setting passes
+// through a label, so that discovery and relabelling can override it.
 func applyDefaults(lb *labels.Builder, cfg *Config) {
 	setDefault(lb, model.JobLabel, cfg.JobName)
 	setDefault(lb, model.ScrapeIntervalLabel, model.Duration(cfg.Interval).String())
@@ -161,9 +160,9 @@ func setDefault(lb *labels.Builder, name, val string) {
 	}
 }
 
-// targetURL builds the URL to scrape. A parameter label replaces the first
-// value of its parameter. A query in the path is taken for parameters: people write
-// it there, and no path has a question mark.
+// targetURL builds the URL to scrape. A parameter label replaces the first value of its parameter.
+// A query in the path is parsed as parameters, because users write it there and real paths have no
+// question mark.
 func targetURL(lb *labels.Builder, configured url.Values) string {
 	path, query, _ := strings.Cut(lb.Get(model.MetricsPathLabel), "?")
 	params, err := url.ParseQuery(query)
@@ -258,8 +257,8 @@ func (id *identity) readFlags(lb *labels.Builder) error {
 	return errors.Join(errs...)
 }
 
-// publicLabels returns the labels that do not begin with two underscores. It
-// refuses a target with a label value that is not UTF-8.
+// publicLabels returns the labels that do not begin with two underscores. It rejects a target with
+// a label value that is not UTF-8.
 func publicLabels(lb *labels.Builder) (telemetry.Labels, error) {
 	all := lb.Labels()
 	lb.Reset(labels.EmptyLabels())
@@ -280,38 +279,37 @@ type target struct {
 	custody        handover.Custody[noState]
 	served         time.Time     // the last slot that was served here
 	returned       bool          // slots since then were another node's
-	hold           *walk.Hold    // keeps what is scraped back; nil: nothing does
-	pendingScrapes int           // scrapes that run or wait for their turn
-	lastTask       chan struct{} // closed when what was begun last is done; nil: nothing was
+	hold           *walk.Hold    // holds back scraped samples; may be nil
+	pendingScrapes int           // running or waiting
+	lastTask       chan struct{} // closed when the latest task is done; nil: there was none
 	failed         int64         // when a scrape failed last, Unix ns; 0: never
-	unusual        *identity     // that package fetch cannot get; nil: it can, or was not asked
+	unusual        *identity     // the identity that package fetch cannot scrape, if any
 
 	move      *pendingMove    // nil: the target has not moved, or the move is confirmed
 	confirmed bool            // another node has scraped the target since this node last did
 	history   scrapeHistory   // of the scrapes on this node
 	queries   []deferredQuery // that wait for the scrape in flight
 
-	size        int    // bytes of the last body as it came
+	size        int    // size of the last body on the wire, in bytes
 	contentType string // of the last body
 	backoff     *memoryBackoff
 
-	taskEndedAt atomic.Int64 // end of the latest turn, Unix ns; the turn has appended its samples by then
+	taskEndedAt atomic.Int64 // end of the latest task, Unix ns; the task has appended its samples by then
 
-	mu    sync.Mutex // held while a page is worked on; guards memory
+	mu    sync.Mutex // held while a page is processed; guards cache
 	cache walk.Memory
 
 	statusMu  sync.Mutex // guards the fields below
-	lastStart time.Time  // when the last scrape did; zero: never
+	lastStart time.Time  // start of the last scrape; zero: never
 	recent    status.Past
 
-	loggedRejection bool // the log has that samples were refused
+	loggedRejection bool // rejected samples were logged
 }
 
-// isGone reports whether t was not found any more. It needs the pool's mu.
+// isGone reports whether discovery has removed t. The caller must hold the pool's mu.
 func (t *target) isGone() bool { return !t.custody.Gone().IsZero() }
 
-// isDone reports whether everything that was begun for t is done. It needs the
-// pool's mu.
+// isDone reports whether all tasks of t are done. The caller must hold the pool's mu.
 func (t *target) isDone() bool {
 	if t.lastTask == nil {
 		return true
@@ -324,14 +322,14 @@ func (t *target) isDone() bool {
 	}
 }
 
-// finishTask records the end of a turn and closes its channel.
+// finishTask records the end of a task and closes its channel.
 func (t *target) finishTask(done chan struct{}) {
 	t.taskEndedAt.Store(time.Now().UnixNano())
 	close(done)
 }
 
-// releaseCache gives up what is remembered, without marking anything as ended. It
-// waits for a scrape that is in flight.
+// releaseCache releases the scrape cache without marking any series stale. It waits for a scrape in
+// flight.
 func (t *target) releaseCache() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,9 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// BenchmarkTargets measures what grows with the number of targets: a list that
-// discovery sends again with one more target, a look at all of them, and the end of
-// the pool. Each is to cost ten times as much from one size to the next.
+// BenchmarkTargets measures the operations that grow with the number of targets: an update with one
+// more target, a status query, and stopping the pool. Each should scale linearly.
 func BenchmarkTargets(b *testing.B) {
 	for _, n := range []int{1_000, 10_000, 100_000, 1_000_000} {
 		found := make([]telemetry.Target, n+1)

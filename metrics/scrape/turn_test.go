@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What is begun for one target is done in that order, however it is scheduled.
+// The tasks of one target run in order, regardless of goroutine scheduling.
 func TestTasksOfTargetRunInOrder(t *testing.T) {
 	var p Pool
 	var tg target

@@ -33,7 +33,7 @@ func makeBenchJobs() []*Job {
 	return out
 }
 
-// makeBenchTarget is a pod as one of the jobs has it.
+// makeBenchTarget returns the target of pod i in the given job.
 func makeBenchTarget(job, i int) telemetry.Target {
 	return labels.FromStrings(
 		"__address__", fmt.Sprintf("10.%d.%d.%d:%d", i>>16, i>>8&255, i&255, 8000+job), "__scheme__", "http", "__metrics_path__", "/metrics",

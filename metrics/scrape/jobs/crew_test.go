@@ -34,10 +34,10 @@ const (
 	interval     = 10 * time.Second
 	leadTime     = 5 * time.Second
 	messageDelay = 30 * time.Millisecond
-	foreignNode  = "x" // a node of other software, which hears no notes
+	foreignNode  = "x" // a node of other software, which receives no messages
 )
 
-// defaultSettings are those of a job with an interval of 10 s.
+// defaultSettings returns the settings of a job with an interval of 10 s.
 func defaultSettings() *Settings {
 	return &Settings{Scrape: scrape.Config{
 		JobName: "j", Interval: interval, Timeout: 5 * time.Second, MetricsPath: "/metrics", Scheme: "http",
@@ -47,7 +47,7 @@ func defaultSettings() *Settings {
 	}}
 }
 
-// A testCluster is a cluster of Pools over pods, with Views made by hand.
+// A testCluster is a cluster of Pools that scrape fake pods. The test sets the Views.
 type testCluster struct {
 	t       *testing.T
 	net     *memnet.Net
@@ -56,7 +56,7 @@ type testCluster struct {
 	pods    []*http.Server
 
 	mu    sync.Mutex
-	nodes map[string]*testNode // those that live
+	nodes map[string]*testNode // running nodes
 	all   []*testNode
 	dead  map[string]bool
 }
@@ -117,7 +117,7 @@ func (c *testCluster) startPod(i int) {
 
 func podAddr(i int) string { return fmt.Sprintf("10.0.0.%d:8080", i+1) }
 
-// podTarget is the i-th pod as rules have left it.
+// podTarget returns the relabelled target of the i-th pod.
 func podTarget(i int, extra ...string) telemetry.Target {
 	return labels.FromStrings(append([]string{
 		"__address__", podAddr(i), "__scheme__", "http", "__metrics_path__", "/metrics",
@@ -125,7 +125,7 @@ func podTarget(i int, extra ...string) telemetry.Target {
 	}, extra...)...)
 }
 
-// makeJob is a job whose targets are those pods, each discovered by three ports.
+// makeJob returns a job whose targets are the given pods, each discovered by three ports.
 func makeJob(name string, s *Settings, pods ...int) *Job {
 	j := &Job{Name: name, Settings: s}
 	for _, i := range pods {
@@ -145,7 +145,7 @@ func upTo(n int) (list []int) {
 	return list
 }
 
-// startNode runs a node with all jobs. It sees the members of the moment.
+// startNode runs a node with all jobs and the current View.
 func (c *testCluster) startNode(name string) {
 	n := &testNode{
 		name: name, sink: sinktest.NewRecorder(), registry: prometheus.NewRegistry(),
@@ -188,7 +188,7 @@ func (c *testCluster) node(name string) *testNode {
 	return c.nodes[name]
 }
 
-// setJobs gives all nodes other jobs.
+// setJobs replaces the jobs of all nodes.
 func (c *testCluster) setJobs(jobs ...*Job) {
 	c.jobs = jobs
 	for _, n := range c.nodes {
@@ -196,7 +196,7 @@ func (c *testCluster) setJobs(jobs ...*Job) {
 	}
 }
 
-// currentView is the View that the members make, as self has it.
+// currentView returns the View of the current members on the node self.
 func (c *testCluster) currentView(self string) owner.View {
 	var list []owner.Member
 	for _, m := range c.members {
@@ -206,14 +206,14 @@ func (c *testCluster) currentView(self string) owner.View {
 	return owner.NewView(list...)
 }
 
-// publishView shows the members to all.
+// publishView gives the current View to all nodes.
 func (c *testCluster) publishView() {
 	for name, n := range c.nodes {
 		n.view.Set(c.currentView(name))
 	}
 }
 
-// join adds a node a lead ahead, and lets the lead pass.
+// join adds a node, effective after leadTime, and waits until then.
 func (c *testCluster) join(name string) {
 	c.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(leadTime)}
 	c.startNode(name)
@@ -221,7 +221,7 @@ func (c *testCluster) join(name string) {
 	time.Sleep(leadTime)
 }
 
-// leave removes a node a lead ahead, and stops it then.
+// leave removes a node, effective after leadTime, and then stops it.
 func (c *testCluster) leave(name string) {
 	m := c.members[name]
 	m.Until = time.Now().Round(0).Add(leadTime)
@@ -231,7 +231,7 @@ func (c *testCluster) leave(name string) {
 	c.stopNode(name)
 }
 
-// stopNode stops a node. Nobody is told.
+// stopNode stops a node without changing any View.
 func (c *testCluster) stopNode(name string) {
 	n := c.node(name)
 	c.mu.Lock()
@@ -241,7 +241,7 @@ func (c *testCluster) stopNode(name string) {
 	<-n.done
 }
 
-// kill ends a node, which the others find out after a while.
+// kill stops a node. The others detect that after the given delay.
 func (c *testCluster) kill(name string, after time.Duration) {
 	died := time.Now().Round(0)
 	c.stopNode(name)
@@ -262,7 +262,7 @@ type point struct {
 	node  string
 }
 
-// points returns what arrived of a series of a pod, by time.
+// points returns the received samples of a series of a pod, in time order.
 func (c *testCluster) points(pod int, series string) (list []point) {
 	for _, n := range c.all {
 		for _, p := range n.sink.Points() {
@@ -275,8 +275,8 @@ func (c *testCluster) points(pod int, series string) (list []point) {
 	return list
 }
 
-// expectOnce requires that each slot of those pods between two times was served
-// once, or up to late slots of each at another time, and that nothing was marked.
+// expectOnce requires that each slot of the pods between two times was served once, except for up
+// to late slots per pod, and that no series was marked stale.
 func (c *testCluster) expectOnce(pods []int, from, to time.Time, late int) {
 	c.t.Helper()
 	for _, i := range pods {
@@ -308,7 +308,7 @@ func (c *testCluster) markers(pod int, series string) []point {
 	return slices.DeleteFunc(c.points(pod, series), func(p point) bool { return !p.stale })
 }
 
-// sumMetric returns the sum of a metric over all nodes that there were.
+// sumMetric returns the sum of a metric over all nodes, including stopped ones.
 func (c *testCluster) sumMetric(name string) (sum float64) {
 	c.t.Helper()
 	for _, n := range c.all {
@@ -327,15 +327,14 @@ func (c *testCluster) sumMetric(name string) (sum float64) {
 	return sum
 }
 
-// owners returns who has the next slot of each target, by the View of one of
-// the nodes.
+// owners returns the owner of the next slot of each target, and checks that all nodes agree.
 func (c *testCluster) owners() map[string]string {
 	out := map[string]string{}
 	for name, n := range c.nodes {
 		for _, t := range n.pools.Targets() {
 			m, _ := t.Owner(n.view.Load(), owner.NextSlot(t.Key, t.Interval, time.Now().Round(0)))
 			if before, ok := out[t.URL]; ok && before != m.Name {
-				c.t.Errorf("%s: %s says that %s has it, another %s", t.URL, name, m.Name, before)
+				c.t.Errorf("%s: node %s has the owner %s, another node %s", t.URL, name, m.Name, before)
 			}
 			out[t.URL] = m.Name
 		}

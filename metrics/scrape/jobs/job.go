@@ -8,7 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Job is targets that are scraped in one way. It is immutable.
+// A Job is a set of targets with common settings. It is immutable.
 type Job struct {
 	Name     string    // unique
 	Settings *Settings // the same pointer as before unless they have changed
@@ -17,16 +17,16 @@ type Job struct {
 	// jobs may have the same URL and public labels.
 	Targets []telemetry.Target
 
-	// Foreign are the keys by which nodes of other software know the targets,
-	// one for each of them; empty: they know them by the same keys.
+	// Foreign has the key of each target on nodes of other software. It is empty if these nodes use
+	// the same keys.
 	Foreign []owner.Key
 }
 
-// Settings say how the targets of a job are scraped. They are immutable.
+// Settings configure how the targets of a job are scraped. They are immutable.
 type Settings struct {
-	// Scrape says all that is not the component's: what New was given for the
-	// fields from Self on, and for FinalKeys, replaces what is there.
+	// Scrape holds the job's own settings. FinalKeys is always set, and the fields from Self on are
+	// replaced by the values passed to New.
 	Scrape scrape.Config
 
-	Rules []*relabel.Config // of series, before the sink; valid
+	Rules []*relabel.Config // metric relabelling rules, which must be valid
 }

@@ -18,11 +18,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// sweepInterval is how often pools that have nothing left to do are stopped, and
-// how often jobs that could not be scraped are tried again.
+// sweepInterval is the interval at which idle pools are stopped and failed jobs are retried.
 const sweepInterval = 10 * time.Second
 
-// Pools is a pool for each job. Any number of goroutines may use it.
+// Pools runs a pool for each job. It is safe for concurrent use.
 type Pools struct {
 	commons  *scrape.Commons
 	jobs     *cell.Cell[[]*Job] // nil: there was no list yet
@@ -34,21 +33,21 @@ type Pools struct {
 	pools   map[string]*jobPool // by the name of the job
 	errs    map[string]error    // by the name of the job
 	census  status.Census
-	applied bool // a list of jobs was
+	applied bool // a list of jobs has been applied
 }
 
-// A jobPool is what a job has while it has targets.
+// A jobPool is the scrape pool and the relabelling rules of a job that has targets.
 type jobPool struct {
 	*scrape.Pool
 	rules *relabel.Rules
-	job   *Job // whose targets it has
+	job   *Job // source of the current targets
 	set   *Settings
 	stop  context.CancelFunc
 }
 
-// New returns Pools without jobs and with a sink that drops everything. Of env
-// the fields from Self on count, for all pools; their metrics are counted under
-// name. It fails if metrics cannot be registered.
+// New returns Pools without jobs and with a sink that drops all samples. The fields of env from
+// Self on apply to all pools, whose metrics are counted under name. New fails if the metrics cannot
+// be registered.
 func New(name string, env scrape.Config) (*Pools, error) {
 	commons, err := scrape.NewCommons(env.Registry, name)
 	if err != nil {
@@ -62,7 +61,7 @@ func New(name string, env scrape.Config) (*Pools, error) {
 	}, nil
 }
 
-// SetJobs replaces the jobs. Run brings the pools in line with them soon.
+// SetJobs replaces the jobs. Run applies them asynchronously.
 func (p *Pools) SetJobs(list []*Job) {
 	if list == nil {
 		list = []*Job{}
@@ -70,8 +69,7 @@ func (p *Pools) SetJobs(list []*Job) {
 	p.jobs.Set(list)
 }
 
-// SetSink replaces the sink of all pools. Series are not marked as ended in the
-// old one.
+// SetSink replaces the sink of all pools. Series are not marked stale in the old sink.
 func (p *Pools) SetSink(s telemetry.Sink) {
 	p.updateMu.Lock()
 	defer p.updateMu.Unlock()
@@ -83,7 +81,7 @@ func (p *Pools) SetSink(s telemetry.Sink) {
 	}
 }
 
-// Follow makes all pools ask view for owners, for as long as lease allows.
+// Follow sets the View and the lease that determine ownership in all pools.
 func (p *Pools) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 	p.updateMu.Lock()
 	defer p.updateMu.Unlock()
@@ -99,8 +97,7 @@ func (p *Pools) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 	}
 }
 
-// Run scrapes until ctx is done. Then it ends all pools, as scrape.Pool.Run
-// does, and returns nil.
+// Run scrapes until ctx is done. Then it stops all pools, as scrape.Pool.Run does, and returns nil.
 func (p *Pools) Run(ctx context.Context) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
@@ -127,7 +124,7 @@ func (p *Pools) Run(ctx context.Context) error {
 	return nil
 }
 
-// applyJobs brings the pools in line with jobs. What start is given it runs.
+// applyJobs reconciles the pools with jobs. It calls start to run each new pool.
 func (p *Pools) applyJobs(jobs []*Job, start func(*jobPool)) {
 	p.updateMu.Lock()
 	defer p.updateMu.Unlock()
@@ -149,8 +146,8 @@ func (p *Pools) applyJobs(jobs []*Job, start func(*jobPool)) {
 	p.updateCensus(wanted)
 }
 
-// applyJob brings the pool of a job in line with it. An error is about its
-// settings: those before go on.
+// applyJob creates or updates the pool of a job. An error means that the settings are invalid; the
+// previous ones then stay in effect.
 func (p *Pools) applyJob(j *Job, start func(*jobPool)) error {
 	l, started := p.getPool(j.Name), true
 	if l == nil {
@@ -185,7 +182,7 @@ func (p *Pools) applyJob(j *Job, start func(*jobPool)) error {
 	return err
 }
 
-// buildConfig returns what a pool of s is made of.
+// buildConfig returns the pool configuration for s.
 func (p *Pools) buildConfig(s *Settings) scrape.Config {
 	p.mu.Lock()
 	e := p.env
@@ -209,7 +206,7 @@ func (p *Pools) getPool(job string) *jobPool {
 	return p.pools[job]
 }
 
-// setPool notes the pool of a job; nil: it has none any more.
+// setPool sets the pool of a job, or removes it if l is nil.
 func (p *Pools) setPool(job string, l *jobPool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -220,14 +217,14 @@ func (p *Pools) setPool(job string, l *jobPool) {
 	p.pools[job] = l
 }
 
-// listPools returns the pools as they are now.
+// listPools returns a snapshot of the pools.
 func (p *Pools) listPools() map[string]*jobPool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return maps.Clone(p.pools)
 }
 
-// setJobError notes why a job cannot be scraped as it asks; nil: it can.
+// setJobError records why the settings of a job cannot be applied. A nil err clears the error.
 func (p *Pools) setJobError(job string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -236,12 +233,12 @@ func (p *Pools) setJobError(job string, err error) {
 		return
 	}
 	if before := p.errs[job]; (before == nil || before.Error() != err.Error()) && p.env.Log != nil {
-		p.env.Log.Error("job cannot be scraped as it asks", "job", job, "err", err)
+		p.env.Log.Error("job cannot be scraped as configured", "job", job, "err", err)
 	}
 	p.errs[job] = err
 }
 
-// updateCensus takes the census anew, and forgets the errors of jobs that are gone.
+// updateCensus recomputes the census, and deletes the errors of removed jobs.
 func (p *Pools) updateCensus(wanted map[string]bool) {
 	c := status.Census{}
 	for _, l := range p.listPools() {
@@ -262,7 +259,7 @@ func (p *Pools) updateCensus(wanted map[string]bool) {
 	maps.DeleteFunc(p.errs, func(job string, _ error) bool { return !wanted[job] })
 }
 
-// sortedPools returns the pools by the names of their jobs.
+// sortedPools returns the pools, sorted by job name.
 func (p *Pools) sortedPools() []*jobPool {
 	all := p.listPools()
 	out := make([]*jobPool, 0, len(all))

@@ -16,8 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Ports of a pod that rules have made one URL are one target: each slot of it
-// is served once, whatever happens to the nodes, and no series is marked.
+// Ports of a pod that are relabelled to one URL are one target. Each of its slots is served once,
+// regardless of cluster changes, and no series is marked.
 func TestPortsThatBecameOneURLAreScrapedOnce(t *testing.T) {
 	pods, s := upTo(30), defaultSettings()
 	runCluster(t, []*Job{makeJob("podMonitor/shop/web/0", s, pods[:20]...), makeJob("podMonitor/shop/web/1", s, pods[20:]...)}, func(c *testCluster) {
@@ -74,7 +74,7 @@ func TestPodChurnMovesNoOtherTarget(t *testing.T) {
 	})
 }
 
-// Pods go and come, and nodes do, all at once.
+// Pods are removed while a node joins.
 func TestPodsThatMoveAndGoAreMarkedOnce(t *testing.T) {
 	s := defaultSettings()
 	runCluster(t, []*Job{makeJob("j", s, upTo(30)...)}, func(c *testCluster) {
@@ -94,7 +94,7 @@ func TestPodsThatMoveAndGoAreMarkedOnce(t *testing.T) {
 	})
 }
 
-// A target that another job goes on with has not ended.
+// A target that another job continues has not ended.
 func TestSeriesContinuedByAnotherJobAreNotMarked(t *testing.T) {
 	s := defaultSettings()
 	runCluster(t, []*Job{makeJob("a", s, upTo(20)...)}, func(c *testCluster) {
@@ -110,9 +110,8 @@ func TestSeriesContinuedByAnotherJobAreNotMarked(t *testing.T) {
 	})
 }
 
-// While nodes of other software take part, their keys say who owns a target.
-// What is remembered stays, and so do the slots: nothing is marked, and once all
-// have seen it nothing is served twice or left out.
+// While nodes of other software are members, their keys determine the owners. Scrape caches and
+// slots are unchanged, so no series is marked, and once the Views agree every slot is served once.
 func TestForeignNodesChangeOnlyOwners(t *testing.T) {
 	pods := upTo(30)
 	runCluster(t, []*Job{makeJob("j", defaultSettings(), pods...)}, func(c *testCluster) {
@@ -166,8 +165,7 @@ func TestRulesApplyOnlyToTheirJob(t *testing.T) {
 	})
 }
 
-// A job with settings that do not work does not keep others from being
-// scraped, is told, and is tried again.
+// A job with invalid settings is reported and retried, and does not affect other jobs.
 func TestJobThatCannotStartHarmsNoOther(t *testing.T) {
 	bad := defaultSettings()
 	bad.Scrape.HTTP = config.HTTPClientConfig{TLSConfig: config.TLSConfig{CAFile: "testdata/none.pem"}}
@@ -183,7 +181,7 @@ func TestJobThatCannotStartHarmsNoOther(t *testing.T) {
 		c.setJobs(makeJob("a", defaultSettings(), 0, 1), good)
 		time.Sleep(2 * interval)
 		if errs := n.pools.Errs(); len(errs) > 0 || len(c.points(0, "x")) == 0 {
-			t.Errorf("mended, but: %v", errs)
+			t.Errorf("errors after the fix: %v", errs)
 		}
 		wrong := makeJob("a", defaultSettings(), 0, 1)
 		wrong.Targets = append(wrong.Targets, labels.FromStrings("__address__", "http://x"))
@@ -210,7 +208,7 @@ func TestChangesTouchTheirOwnJob(t *testing.T) {
 	})
 }
 
-// What nodes say of their targets is what all pools say.
+// The status of a node combines all its pools.
 func TestStatusCoversAllJobs(t *testing.T) {
 	runCluster(t, []*Job{makeJob("a", defaultSettings(), 0, 1), makeJob("b", defaultSettings(), 2)}, func(c *testCluster) {
 		p := c.node("a").pools
@@ -235,10 +233,10 @@ func TestStatusCoversAllJobs(t *testing.T) {
 		}
 		served := slices.ContainsFunc([]string{"a", "b", "c"}, func(name string) bool { return len(c.node(name).pools.Scrapes(key)) > 0 })
 		if !served {
-			t.Error("nobody has scraped it")
+			t.Error("no node has scraped the target")
 		}
 		if _, ok := p.Discovered(key + 1); ok || p.Scrapes(key+1) != nil {
-			t.Error("a key that there is not")
+			t.Error("an unknown key has a status")
 		}
 	})
 }

@@ -10,16 +10,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Applied reports whether the targets of a first list of jobs are known to
-// their pools.
+// Applied reports whether the first list of jobs has been applied to the pools.
 func (p *Pools) Applied() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.applied
 }
 
-// Errs returns why jobs cannot be scraped as they ask, or not all of their targets,
-// by their names.
+// Errs returns the errors of jobs with invalid settings or unscraped targets, by job name.
 func (p *Pools) Errs() map[string]error {
 	p.mu.Lock()
 	errs := maps.Clone(p.errs)
@@ -32,7 +30,7 @@ func (p *Pools) Errs() map[string]error {
 	return errs
 }
 
-// ReceiveMessage takes a note from the Pools of the same component on another node: see
+// ReceiveMessage handles messages from the Pools of the same component on another node: see
 // scrape.Pool.ReceiveMessage.
 func (p *Pools) ReceiveMessage(from string, payload []byte) {
 	p.mu.Lock()
@@ -54,7 +52,7 @@ func (p *Pools) Targets() []status.Target {
 	return out
 }
 
-// Summaries yields the targets in short: see scrape.Pool.Summaries.
+// Summaries yields a summary of each target: see scrape.Pool.Summaries.
 func (p *Pools) Summaries(yield func(status.Target) bool) {
 	for _, l := range p.sortedPools() {
 		for t := range l.Summaries {
@@ -65,7 +63,7 @@ func (p *Pools) Summaries(yield func(status.Target) bool) {
 	}
 }
 
-// Costs returns what the targets cost that were scraped here: see scrape.Pool.Costs.
+// Costs returns the costs of the targets that this node has scraped: see scrape.Pool.Costs.
 func (p *Pools) Costs() (costs []status.Cost) {
 	for _, l := range p.listPools() {
 		costs = append(costs, l.Costs()...)
@@ -73,7 +71,7 @@ func (p *Pools) Costs() (costs []status.Cost) {
 	return costs
 }
 
-// Census returns which targets there are, in short: see scrape.Pool.Census.
+// Census returns a summary of all targets: see scrape.Pool.Census.
 func (p *Pools) Census() status.Census {
 	p.mu.Lock()
 	c := p.census
@@ -92,8 +90,7 @@ func (p *Pools) Scrapes(key owner.Key) []status.Scrape {
 	return nil
 }
 
-// Discovered returns the labels that a target came with: see
-// scrape.Pool.Discovered.
+// Discovered returns the original labels of a target: see scrape.Pool.Discovered.
 func (p *Pools) Discovered(key owner.Key) (telemetry.Labels, bool) {
 	for _, l := range p.sortedPools() {
 		if lset, ok := l.Discovered(key); ok {
@@ -103,7 +100,7 @@ func (p *Pools) Discovered(key owner.Key) (telemetry.Labels, bool) {
 	return telemetry.Labels{}, false
 }
 
-// Origins returns the same of all targets that are wanted, by key.
+// Origins returns the original labels of all wanted targets, by key.
 func (p *Pools) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	out := map[owner.Key]telemetry.Labels{}
 	for _, l := range p.sortedPools() {
