@@ -70,12 +70,14 @@ func (b *balancerConfig) Validate() error {
 	}
 	require(!r.Static.HasValue() || len(r.Static.Get().Hostnames) > 0, "static.hostnames")
 	require(!r.DNS.HasValue() || r.DNS.Get().Hostname != "", "dns.hostname")
-	require(!r.DNS.HasValue() || r.DNS.Get().Interval > 0 && r.DNS.Get().Timeout > 0, "dns.interval")
+	require(!r.DNS.HasValue() || r.DNS.Get().Interval > 0, "dns.interval")
+	require(!r.DNS.HasValue() || r.DNS.Get().Timeout > 0, "dns.timeout")
 	require(!r.Kubernetes.HasValue() || r.Kubernetes.Get().Service != "", "kubernetes.service")
 	require(!r.Cluster.HasValue() || r.Cluster.Get().Port > 0, "cluster.port")
 	require(!r.CloudMap.HasValue() || r.CloudMap.Get().Namespace != "", "aws_cloud_map.namespace")
 	require(!r.CloudMap.HasValue() || r.CloudMap.Get().Service != "", "aws_cloud_map.service_name")
-	require(!r.CloudMap.HasValue() || r.CloudMap.Get().Interval > 0 && r.CloudMap.Get().Timeout > 0, "aws_cloud_map.interval")
+	require(!r.CloudMap.HasValue() || r.CloudMap.Get().Interval > 0, "aws_cloud_map.interval")
+	require(!r.CloudMap.HasValue() || r.CloudMap.Get().Timeout > 0, "aws_cloud_map.timeout")
 	return errors.Join(errs...)
 }
 
