@@ -105,15 +105,15 @@ func TestAChangeExaminesOnlyTheNewTargets(t *testing.T) {
 }
 
 func TestPoolKeepsStateOnlyForItsOwnTargets(t *testing.T) {
-	runCluster(t, 30, func(b *testCluster) {
+	runCluster(t, 30, func(c *testCluster) {
 		check := func() {
 			t.Helper()
-			p := b.node("a").pool
+			p := c.node("a").pool
 			_, active := p.takeSnapshot()
 			summaries := slices.Collect(p.Summaries)
 			for i, full := range p.Targets() {
 				_, isActive := active[full.Key]
-				if isOwned := b.nextOwner(b.hosts[i]) == "a"; isActive != isOwned {
+				if isOwned := c.nextOwner(c.hosts[i]) == "a"; isActive != isOwned {
 					t.Errorf("%s: active %t, owned %t", full.URL, isActive, isOwned)
 				}
 				if !isActive {
@@ -125,13 +125,13 @@ func TestPoolKeepsStateOnlyForItsOwnTargets(t *testing.T) {
 			}
 		}
 		check()
-		b.join("d")
-		b.advance(2*keepActive + time.Minute)
+		c.join("d")
+		c.advance(2*keepActive + time.Minute)
 		check()
 		from := time.Now()
-		b.leave("d")
-		b.advance(3 * interval)
-		b.expectEverySlotOnce(from, time.Now().Add(-interval))
-		b.expectNoMarkers()
+		c.leave("d")
+		c.advance(3 * interval)
+		c.expectEverySlotOnce(from, time.Now().Add(-interval))
+		c.expectNoMarkers()
 	})
 }

@@ -48,7 +48,7 @@ func BenchmarkPodReplaced(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	start := func(l *jobPool) { _, l.stop = context.WithCancel(b.Context()) }
+	start := func(pool *jobPool) { _, pool.stop = context.WithCancel(b.Context()) }
 	var before, after runtime.MemStats
 	jobs := makeBenchJobs()
 	runtime.GC()

@@ -111,8 +111,8 @@ func (c *testCluster) startPod(i int) {
 		_, _ = w.Write([]byte("x 1\ny 2\n"))
 	})}
 	c.pods = append(c.pods, s)
-	l := c.net.Listen(podAddr(i))
-	go func() { _ = s.Serve(l) }()
+	pool := c.net.Listen(podAddr(i))
+	go func() { _ = s.Serve(pool) }()
 }
 
 func podAddr(i int) string { return fmt.Sprintf("10.0.0.%d:8080", i+1) }

@@ -76,8 +76,8 @@ func (p *Pools) SetSink(s telemetry.Sink) {
 	p.mu.Lock()
 	p.sink = s
 	p.mu.Unlock()
-	for _, l := range p.listPools() {
-		l.rules.Update(relabel.Config{Rules: l.set.Rules, Next: s})
+	for _, pool := range p.listPools() {
+		pool.rules.Update(relabel.Config{Rules: pool.set.Rules, Next: s})
 	}
 }
 
@@ -92,8 +92,8 @@ func (p *Pools) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 	if same {
 		return
 	}
-	for name, l := range p.listPools() {
-		p.setJobError(name, l.Update(p.buildConfig(l.set)))
+	for name, pool := range p.listPools() {
+		p.setJobError(name, pool.Update(p.buildConfig(pool.set)))
 	}
 }
 
@@ -103,10 +103,10 @@ func (p *Pools) Run(ctx context.Context) error {
 	defer wg.Wait()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	start := func(l *jobPool) {
+	start := func(pool *jobPool) {
 		var own context.Context
-		own, l.stop = context.WithCancel(running)
-		wg.Go(func() { _ = l.Run(own) })
+		own, pool.stop = context.WithCancel(running)
+		wg.Go(func() { _ = pool.Run(own) })
 	}
 	sweep := time.NewTicker(sweepInterval)
 	defer sweep.Stop()
@@ -133,13 +133,13 @@ func (p *Pools) applyJobs(jobs []*Job, start func(*jobPool)) {
 		wanted[j.Name] = true
 		p.setJobError(j.Name, p.applyJob(j, start))
 	}
-	for name, l := range p.listPools() {
-		if !wanted[name] && len(l.job.Targets) > 0 {
-			l.job = &Job{Name: name, Settings: l.set}
-			l.SetTargets(nil)
+	for name, pool := range p.listPools() {
+		if !wanted[name] && len(pool.job.Targets) > 0 {
+			pool.job = &Job{Name: name, Settings: pool.set}
+			pool.SetTargets(nil)
 		}
-		if len(l.job.Targets) == 0 && l.Idle() {
-			l.stop()
+		if len(pool.job.Targets) == 0 && pool.Idle() {
+			pool.stop()
 			p.setPool(name, nil)
 		}
 	}
@@ -149,8 +149,8 @@ func (p *Pools) applyJobs(jobs []*Job, start func(*jobPool)) {
 // applyJob creates or updates the pool of a job. An error means that the settings are invalid; the
 // previous ones then stay in effect.
 func (p *Pools) applyJob(j *Job, start func(*jobPool)) error {
-	l, started := p.getPool(j.Name), true
-	if l == nil {
+	pool, started := p.getPool(j.Name), true
+	if pool == nil {
 		if len(j.Targets) == 0 {
 			return nil
 		}
@@ -158,26 +158,26 @@ func (p *Pools) applyJob(j *Job, start func(*jobPool)) error {
 		if err != nil {
 			return fmt.Errorf("start job %s: %w", j.Name, err)
 		}
-		l, started = &jobPool{Pool: made, set: j.Settings, job: &Job{}}, false
-		l.rules = relabel.New(relabel.Config{Rules: j.Settings.Rules, Next: p.currentSink()})
-		l.SetSink(l.rules)
-		p.setPool(j.Name, l)
+		pool, started = &jobPool{Pool: made, set: j.Settings, job: &Job{}}, false
+		pool.rules = relabel.New(relabel.Config{Rules: j.Settings.Rules, Next: p.currentSink()})
+		pool.SetSink(pool.rules)
+		p.setPool(j.Name, pool)
 	}
 	var err error
-	if l.set != j.Settings {
-		if err = l.Update(p.buildConfig(j.Settings)); err == nil {
-			l.set = j.Settings
-			l.rules.Update(relabel.Config{Rules: j.Settings.Rules, Next: p.currentSink()})
+	if pool.set != j.Settings {
+		if err = pool.Update(p.buildConfig(j.Settings)); err == nil {
+			pool.set = j.Settings
+			pool.rules.Update(relabel.Config{Rules: j.Settings.Rules, Next: p.currentSink()})
 		} else {
 			err = fmt.Errorf("update job %s: %w", j.Name, err)
 		}
 	}
-	if l.job != j {
-		l.job = j
-		l.SetMixed(j.Targets, j.Foreign)
+	if pool.job != j {
+		pool.job = j
+		pool.SetMixed(j.Targets, j.Foreign)
 	}
 	if !started {
-		start(l)
+		start(pool)
 	}
 	return err
 }
@@ -207,14 +207,14 @@ func (p *Pools) getPool(job string) *jobPool {
 }
 
 // setPool sets the pool of a job, or removes it if l is nil.
-func (p *Pools) setPool(job string, l *jobPool) {
+func (p *Pools) setPool(job string, pool *jobPool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l == nil {
+	if pool == nil {
 		delete(p.pools, job)
 		return
 	}
-	p.pools[job] = l
+	p.pools[job] = pool
 }
 
 // listPools returns a snapshot of the pools.
@@ -241,8 +241,8 @@ func (p *Pools) setJobError(job string, err error) {
 // updateCensus recomputes the census, and deletes the errors of removed jobs.
 func (p *Pools) updateCensus(wanted map[string]bool) {
 	c := status.Census{}
-	for _, l := range p.listPools() {
-		one := l.Census()
+	for _, pool := range p.listPools() {
+		one := pool.Census()
 		c.Count += one.Count
 		c.Digest += one.Digest
 		if one.Count > 0 && (c.Interval == 0 || one.Interval < c.Interval) {

@@ -22,8 +22,8 @@ func (p *Pools) Errs() map[string]error {
 	p.mu.Lock()
 	errs := maps.Clone(p.errs)
 	p.mu.Unlock()
-	for name, l := range p.listPools() {
-		if _, err := l.Fault(); err != nil && errs[name] == nil {
+	for name, pool := range p.listPools() {
+		if _, err := pool.Fault(); err != nil && errs[name] == nil {
 			errs[name] = err
 		}
 	}
@@ -46,16 +46,16 @@ func (p *Pools) ReceiveMessage(from string, payload []byte) {
 // scrape.Pool.Targets.
 func (p *Pools) Targets() []status.Target {
 	out := []status.Target{}
-	for _, l := range p.sortedPools() {
-		out = append(out, l.Targets()...)
+	for _, pool := range p.sortedPools() {
+		out = append(out, pool.Targets()...)
 	}
 	return out
 }
 
 // Summaries yields a summary of each target: see scrape.Pool.Summaries.
 func (p *Pools) Summaries(yield func(status.Target) bool) {
-	for _, l := range p.sortedPools() {
-		for t := range l.Summaries {
+	for _, pool := range p.sortedPools() {
+		for t := range pool.Summaries {
 			if !yield(t) {
 				return
 			}
@@ -65,8 +65,8 @@ func (p *Pools) Summaries(yield func(status.Target) bool) {
 
 // Costs returns the costs of the targets that this node has scraped: see scrape.Pool.Costs.
 func (p *Pools) Costs() (costs []status.Cost) {
-	for _, l := range p.listPools() {
-		costs = append(costs, l.Costs()...)
+	for _, pool := range p.listPools() {
+		costs = append(costs, pool.Costs()...)
 	}
 	return costs
 }
@@ -82,8 +82,8 @@ func (p *Pools) Census() status.Census {
 
 // Scrapes returns the recent scrapes of a target: see scrape.Pool.Scrapes.
 func (p *Pools) Scrapes(key owner.Key) []status.Scrape {
-	for _, l := range p.sortedPools() {
-		if list := l.Scrapes(key); list != nil {
+	for _, pool := range p.sortedPools() {
+		if list := pool.Scrapes(key); list != nil {
 			return list
 		}
 	}
@@ -92,8 +92,8 @@ func (p *Pools) Scrapes(key owner.Key) []status.Scrape {
 
 // Discovered returns the original labels of a target: see scrape.Pool.Discovered.
 func (p *Pools) Discovered(key owner.Key) (telemetry.Labels, bool) {
-	for _, l := range p.sortedPools() {
-		if lset, ok := l.Discovered(key); ok {
+	for _, pool := range p.sortedPools() {
+		if lset, ok := pool.Discovered(key); ok {
 			return lset, true
 		}
 	}
@@ -103,16 +103,16 @@ func (p *Pools) Discovered(key owner.Key) (telemetry.Labels, bool) {
 // Origins returns the original labels of all wanted targets, by key.
 func (p *Pools) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	out := map[owner.Key]telemetry.Labels{}
-	for _, l := range p.sortedPools() {
-		maps.Copy(out, l.Origins(wanted))
+	for _, pool := range p.sortedPools() {
+		maps.Copy(out, pool.Origins(wanted))
 	}
 	return out
 }
 
 // NewProbe returns the settings with which a target is fetched: see scrape.Pool.NewProbe.
 func (p *Pools) NewProbe(key owner.Key) *probe.Target {
-	for _, l := range p.sortedPools() {
-		if t := l.NewProbe(key); t != nil {
+	for _, pool := range p.sortedPools() {
+		if t := pool.NewProbe(key); t != nil {
 			return t
 		}
 	}
