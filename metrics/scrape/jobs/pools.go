@@ -206,7 +206,7 @@ func (p *Pools) getPool(job string) *jobPool {
 	return p.pools[job]
 }
 
-// setPool sets the pool of a job, or removes it if l is nil.
+// setPool sets the pool of a job, or removes it if pool is nil.
 func (p *Pools) setPool(job string, pool *jobPool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
