@@ -3,7 +3,7 @@ package fields
 // readCompactMembers reads members as loggers write them: without blanks, and with a string without
 // escapes or a number. It begins at the quote of a name, and stops at that of the first other
 // member. The result is true if it has passed the end of the object instead.
-func (r *reader) readCompactMembers(n *node) (ended bool) {
+func (r *reader) readCompactMembers(n *pathNode) (ended bool) {
 	if r.fold {
 		return false
 	}
@@ -12,8 +12,8 @@ func (r *reader) readCompactMembers(n *node) (ended bool) {
 		lengths = n.lengths
 	}
 	for text := r.text; ; {
-		name := r.at + 1
-		nameEnd := special(text, name)
+		name := r.pos + 1
+		nameEnd := indexSpecial(text, name)
 		if nameEnd+3 >= len(text) || text[nameEnd] != '"' || text[nameEnd+1] != ':' {
 			return false
 		}
@@ -21,7 +21,7 @@ func (r *reader) readCompactMembers(n *node) (ended bool) {
 		var end, next int
 		if text[begin] == '"' {
 			kind, begin = String, begin+1
-			if end = special(text, begin); end == len(text) || text[end] != '"' {
+			if end = indexSpecial(text, begin); end == len(text) || text[end] != '"' {
 				return false
 			}
 			next = end + 1
@@ -38,21 +38,21 @@ func (r *reader) readCompactMembers(n *node) (ended bool) {
 		if lengths>>(uint(nameEnd-name)%64)&1 != 0 {
 			r.storeScalar(n, text[name:nameEnd], kind, text[begin:end])
 		}
-		if r.at = next + 1; ended {
+		if r.pos = next + 1; ended {
 			return true
 		}
 	}
 }
 
 // storeScalar sets the value of a name, if that is wanted.
-func (r *reader) storeScalar(n *node, name []byte, kind Kind, text []byte) {
+func (r *reader) storeScalar(n *pathNode, name []byte, kind Kind, text []byte) {
 	for i := range n.keys {
 		k := &n.keys[i]
 		if k.name != string(name) {
 			continue
 		}
 		if k.sub != nil {
-			k.forget(r.out)
+			k.clearValues(r.out)
 		}
 		if k.out >= 0 {
 			v := &r.out[k.out]

@@ -43,23 +43,23 @@ type Value struct {
 // zero Paths looks for nothing. It is used by any number of goroutines once nothing is
 // added any more.
 type Paths struct {
-	root  node
+	root  pathNode
 	count int
 	// Fold finds names in any case, as decoding into a struct does.
 	Fold bool
 }
 
-// A node is what is looked for in one object.
-type node struct {
-	keys    []key
+// A pathNode is what is looked for in one object.
+type pathNode struct {
+	keys    []pathKey
 	lengths uint64 // has the bit len(name)%64 of each key
 }
 
-// A key is a name in an object.
-type key struct {
+// A pathKey is a name in an object.
+type pathKey struct {
 	name string
-	out  int   // number of the value; -1: only what is inside is wanted
-	sub  *node // what is wanted inside; nil: nothing
+	out  int       // number of the value; -1: only what is inside is wanted
+	sub  *pathNode // what is wanted inside; nil: nothing
 }
 
 // Len returns how many values Find finds.
@@ -70,10 +70,10 @@ func (p *Paths) Len() int { return p.count }
 func (p *Paths) Add(path ...string) int {
 	n := &p.root
 	for i, name := range path {
-		at := slices.IndexFunc(n.keys, func(k key) bool { return k.name == name })
+		at := slices.IndexFunc(n.keys, func(k pathKey) bool { return k.name == name })
 		if at < 0 {
 			at = len(n.keys)
-			n.keys = append(n.keys, key{name: name, out: -1})
+			n.keys = append(n.keys, pathKey{name: name, out: -1})
 			n.lengths |= 1 << (len(name) % 64)
 		}
 		k := &n.keys[at]
@@ -85,7 +85,7 @@ func (p *Paths) Add(path ...string) int {
 			return k.out
 		}
 		if k.sub == nil {
-			k.sub = &node{}
+			k.sub = &pathNode{}
 		}
 		n = k.sub
 	}
@@ -98,13 +98,13 @@ func (p *Paths) Find(text []byte, out []Value) bool {
 	clear(out)
 	r := reader{text: text, out: out, fold: p.Fold}
 	ok := false
-	switch r.next() {
+	switch r.skipSpace() {
 	case '{':
-		ok = r.object(&p.root, 1)
+		ok = r.readObject(&p.root, 1)
 	case 'n':
-		ok = r.word("null")
+		ok = r.readLiteral("null")
 	}
-	if r.next(); !ok || r.at != len(text) {
+	if r.skipSpace(); !ok || r.pos != len(text) {
 		clear(out)
 		return false
 	}
@@ -114,7 +114,7 @@ func (p *Paths) Find(text []byte, out []Value) bool {
 // A reader goes through a text.
 type reader struct {
 	text []byte
-	at   int
+	pos  int
 	out  []Value
 	fold bool
 }
@@ -122,50 +122,50 @@ type reader struct {
 // maxDepth is how deep objects and lists may be nested: what encoding/json allows.
 const maxDepth = 10_000
 
-// next skips blanks and returns the byte that follows; 0 at the end.
-func (r *reader) next() byte {
-	for ; r.at < len(r.text); r.at++ {
-		if c := r.text[r.at]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
+// skipSpace skips blanks and returns the byte that follows; 0 at the end.
+func (r *reader) skipSpace() byte {
+	for ; r.pos < len(r.text); r.pos++ {
+		if c := r.text[r.pos]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
 			return c
 		}
 	}
 	return 0
 }
 
-// object reads an object, of which n is wanted; nil: nothing.
-func (r *reader) object(n *node, depth int) bool {
+// readObject reads an object, of which n is wanted; nil: nothing.
+func (r *reader) readObject(n *pathNode, depth int) bool {
 	if depth > maxDepth {
 		return false
 	}
-	r.at++
-	if r.next() == '}' {
-		r.at++
+	r.pos++
+	if r.skipSpace() == '}' {
+		r.pos++
 		return true
 	}
-	for r.next() == '"' {
+	for r.skipSpace() == '"' {
 		if r.readCompactMembers(n) {
 			return true
 		}
-		name, ok := r.str()
-		if !ok || r.next() != ':' {
+		name, ok := r.readString()
+		if !ok || r.skipSpace() != ':' {
 			return false
 		}
-		r.at++
-		if k := n.find(name, r.fold); k == nil {
-			_, ok = r.value(nil, depth)
+		r.pos++
+		if k := n.findKey(name, r.fold); k == nil {
+			_, ok = r.readValue(nil, depth)
 		} else {
-			ok = r.take(k, depth)
+			ok = r.readKeyValue(k, depth)
 		}
 		if !ok {
 			return false
 		}
-		switch c := r.next(); c {
+		switch c := r.skipSpace(); c {
 		case ',', '}':
-			r.at++
+			r.pos++
 			if c == '}' {
 				return true
 			}
-			r.next()
+			r.skipSpace()
 		default:
 			return false
 		}
@@ -173,30 +173,30 @@ func (r *reader) object(n *node, depth int) bool {
 	return false
 }
 
-// take reads the value of k. What an equal name before it has given is forgotten.
-func (r *reader) take(k *key, depth int) bool {
-	k.forget(r.out)
-	v, ok := r.value(k.sub, depth)
+// readKeyValue reads the value of k. What an equal name before it has given is forgotten.
+func (r *reader) readKeyValue(k *pathKey, depth int) bool {
+	k.clearValues(r.out)
+	v, ok := r.readValue(k.sub, depth)
 	if k.out >= 0 {
 		r.out[k.out] = v
 	}
 	return ok
 }
 
-// forget takes what k and the names inside it have given out of out.
-func (k *key) forget(out []Value) {
+// clearValues takes what k and the names inside it have given out of out.
+func (k *pathKey) clearValues(out []Value) {
 	if k.out >= 0 {
 		out[k.out] = Value{}
 	}
 	if k.sub != nil {
 		for i := range k.sub.keys {
-			k.sub.keys[i].forget(out)
+			k.sub.keys[i].clearValues(out)
 		}
 	}
 }
 
-// find returns the key with a name, or nil.
-func (n *node) find(name Value, fold bool) *key {
+// findKey returns the key with a name, or nil.
+func (n *pathNode) findKey(name Value, fold bool) *pathKey {
 	if n == nil || len(n.keys) == 0 {
 		return nil
 	}
@@ -212,47 +212,47 @@ func (n *node) find(name Value, fold bool) *key {
 	return nil
 }
 
-// value reads any value, which stands in a depth; n is what is wanted if it is an object.
-func (r *reader) value(n *node, depth int) (Value, bool) {
+// readValue reads any value, which stands in a depth; n is what is wanted if it is an object.
+func (r *reader) readValue(n *pathNode, depth int) (Value, bool) {
 	kind, ok := Number, false
-	c := r.next()
-	begin := r.at
+	c := r.skipSpace()
+	begin := r.pos
 	switch c {
 	case '"':
-		return r.str()
+		return r.readString()
 	case '{':
-		kind, ok = Object, r.object(n, depth+1)
+		kind, ok = Object, r.readObject(n, depth+1)
 	case '[':
-		kind, ok = Array, r.list(depth+1)
+		kind, ok = Array, r.readArray(depth+1)
 	case 't':
-		kind, ok = Bool, r.word("true")
+		kind, ok = Bool, r.readLiteral("true")
 	case 'f':
-		kind, ok = Bool, r.word("false")
+		kind, ok = Bool, r.readLiteral("false")
 	case 'n':
-		kind, ok = Null, r.word("null")
+		kind, ok = Null, r.readLiteral("null")
 	default:
-		ok = r.number()
+		ok = r.readNumber()
 	}
-	return Value{Kind: kind, Text: r.text[begin:r.at]}, ok
+	return Value{Kind: kind, Text: r.text[begin:r.pos]}, ok
 }
 
-// list reads a list.
-func (r *reader) list(depth int) bool {
+// readArray reads a list.
+func (r *reader) readArray(depth int) bool {
 	if depth > maxDepth {
 		return false
 	}
-	r.at++
-	if r.next() == ']' {
-		r.at++
+	r.pos++
+	if r.skipSpace() == ']' {
+		r.pos++
 		return true
 	}
 	for {
-		if _, ok := r.value(nil, depth); !ok {
+		if _, ok := r.readValue(nil, depth); !ok {
 			return false
 		}
-		switch c := r.next(); c {
+		switch c := r.skipSpace(); c {
 		case ',', ']':
-			r.at++
+			r.pos++
 			if c == ']' {
 				return true
 			}
@@ -262,63 +262,63 @@ func (r *reader) list(depth int) bool {
 	}
 }
 
-// word reads a word that stands for itself.
-func (r *reader) word(w string) bool {
-	if len(r.text)-r.at < len(w) || string(r.text[r.at:r.at+len(w)]) != w {
+// readLiteral reads a word that stands for itself.
+func (r *reader) readLiteral(w string) bool {
+	if len(r.text)-r.pos < len(w) || string(r.text[r.pos:r.pos+len(w)]) != w {
 		return false
 	}
-	r.at += len(w)
+	r.pos += len(w)
 	return true
 }
 
-// number reads a number.
-func (r *reader) number() bool {
-	if r.at < len(r.text) && r.text[r.at] == '-' {
-		r.at++
+// readNumber reads a number.
+func (r *reader) readNumber() bool {
+	if r.pos < len(r.text) && r.text[r.pos] == '-' {
+		r.pos++
 	}
-	if first := r.at; r.digits() == 0 || r.text[first] == '0' && r.at > first+1 {
+	if first := r.pos; r.readDigits() == 0 || r.text[first] == '0' && r.pos > first+1 {
 		return false
 	}
-	if r.at < len(r.text) && r.text[r.at] == '.' {
-		r.at++
-		if r.digits() == 0 {
+	if r.pos < len(r.text) && r.text[r.pos] == '.' {
+		r.pos++
+		if r.readDigits() == 0 {
 			return false
 		}
 	}
-	if r.at < len(r.text) && r.text[r.at]|0x20 == 'e' {
-		r.at++
-		if r.at < len(r.text) && (r.text[r.at] == '+' || r.text[r.at] == '-') {
-			r.at++
+	if r.pos < len(r.text) && r.text[r.pos]|0x20 == 'e' {
+		r.pos++
+		if r.pos < len(r.text) && (r.text[r.pos] == '+' || r.text[r.pos] == '-') {
+			r.pos++
 		}
-		return r.digits() > 0
+		return r.readDigits() > 0
 	}
 	return true
 }
 
-// digits reads digits and returns how many there are.
-func (r *reader) digits() int {
-	begin := r.at
-	r.at = skipDigits(r.text, begin)
-	return r.at - begin
+// readDigits reads digits and returns how many there are.
+func (r *reader) readDigits() int {
+	begin := r.pos
+	r.pos = skipDigits(r.text, begin)
+	return r.pos - begin
 }
 
-// str reads a string.
-func (r *reader) str() (Value, bool) {
-	r.at++
+// readString reads a string.
+func (r *reader) readString() (Value, bool) {
+	r.pos++
 	v := Value{Kind: String}
-	for begin := r.at; ; {
-		r.at = special(r.text, r.at)
-		if r.at == len(r.text) {
+	for begin := r.pos; ; {
+		r.pos = indexSpecial(r.text, r.pos)
+		if r.pos == len(r.text) {
 			return v, false
 		}
-		switch r.text[r.at] {
+		switch r.text[r.pos] {
 		case '"':
-			v.Text = r.text[begin:r.at]
-			r.at++
+			v.Text = r.text[begin:r.pos]
+			r.pos++
 			return v, true
 		case '\\':
 			v.Escaped = true
-			if !r.escape() {
+			if !r.readEscape() {
 				return v, false
 			}
 		default:
@@ -327,18 +327,18 @@ func (r *reader) str() (Value, bool) {
 	}
 }
 
-// escape reads what a backslash begins.
-func (r *reader) escape() bool {
-	if r.at+1 >= len(r.text) {
+// readEscape reads what a backslash begins.
+func (r *reader) readEscape() bool {
+	if r.pos+1 >= len(r.text) {
 		return false
 	}
-	r.at += 2
-	switch r.text[r.at-1] {
+	r.pos += 2
+	switch r.text[r.pos-1] {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
 		return true
 	case 'u':
-		_, ok := hex(r.text[r.at:])
-		r.at = min(r.at+4, len(r.text))
+		_, ok := parseHex4(r.text[r.pos:])
+		r.pos = min(r.pos+4, len(r.text))
 		return ok
 	}
 	return false
@@ -350,9 +350,9 @@ const (
 	highs = 0x8080808080808080
 )
 
-// special returns where text has its first quote, backslash or control character from at
+// indexSpecial returns where text has its first quote, backslash or control character from at
 // on; its length if there is none. It looks at eight bytes at a time.
-func special(text []byte, at int) int {
+func indexSpecial(text []byte, at int) int {
 	for ; at+8 <= len(text); at += 8 {
 		if hit := markSpecial(binary.LittleEndian.Uint64(text[at:])); hit != 0 {
 			return at + bits.TrailingZeros64(hit)/8

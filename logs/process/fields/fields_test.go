@@ -8,12 +8,12 @@ import (
 	"unicode/utf8"
 )
 
-// paths are what the tests look for.
-var paths = [][]string{{"a"}, {"a", "b"}, {"level"}, {"a", "b", "c"}, {"ü"}}
+// testPaths are what the tests look for.
+var testPaths = [][]string{{"a"}, {"a", "b"}, {"level"}, {"a", "b", "c"}, {"ü"}}
 
-func find(text string) ([]Value, bool) {
+func findTestPaths(text string) ([]Value, bool) {
 	p := &Paths{}
-	for _, path := range paths {
+	for _, path := range testPaths {
 		p.Add(path...)
 	}
 	out := make([]Value, p.Len())
@@ -21,33 +21,33 @@ func find(text string) ([]Value, bool) {
 	return out, ok
 }
 
-// plain says the same by encoding/json.
-func plain(text string) ([]any, bool) {
+// findWithEncodingJSON says the same by encoding/json.
+func findWithEncodingJSON(text string) ([]any, bool) {
 	var object map[string]any
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
 	if !json.Valid([]byte(text)) || d.Decode(&object) != nil {
 		return nil, false
 	}
-	out := make([]any, len(paths))
-	for i, path := range paths {
-		at, there := any(object), true
+	out := make([]any, len(testPaths))
+	for i, path := range testPaths {
+		at, present := any(object), true
 		for _, name := range path {
 			m, _ := at.(map[string]any)
-			if at, there = m[name]; !there {
+			if at, present = m[name]; !present {
 				break
 			}
 		}
 		out[i] = at
-		if !there {
+		if !present {
 			out[i] = Missing
 		}
 	}
 	return out, true
 }
 
-// say writes a value as JSON, so that both answers can be compared.
-func say(v any) string {
+// formatValue writes a value as JSON, so that both answers can be compared.
+func formatValue(v any) string {
 	found, ok := v.(Value)
 	if !ok {
 		if v == Missing {
@@ -86,8 +86,8 @@ func FuzzValuesAreThoseOfEncodingJSON(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		got, ok := find(text)
-		want, valid := plain(text)
+		got, ok := findTestPaths(text)
+		want, valid := findWithEncodingJSON(text)
 		if ok != valid {
 			t.Fatalf("%q: accepted %v; want %v", text, ok, valid)
 		}
@@ -95,8 +95,8 @@ func FuzzValuesAreThoseOfEncodingJSON(f *testing.F) {
 			return
 		}
 		for i := range got {
-			if say(got[i]) != say(want[i]) {
-				t.Errorf("%q: %v is %s; want %s", text, paths[i], say(got[i]), say(want[i]))
+			if formatValue(got[i]) != formatValue(want[i]) {
+				t.Errorf("%q: %v is %s; want %s", text, testPaths[i], formatValue(got[i]), formatValue(want[i]))
 			}
 		}
 		members, ok := Members(nil, []byte(text))
@@ -123,7 +123,7 @@ func FuzzQuoteIsThatOfEncodingJSON(f *testing.F) {
 	})
 }
 
-func TestNumbersAsPeopleWriteThem(t *testing.T) {
+func TestDecimal(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()
 		if got := string(Decimal(nil, []byte(in))); got != want {
@@ -140,7 +140,7 @@ func TestNumbersAsPeopleWriteThem(t *testing.T) {
 	f("1e999", "1e999")
 }
 
-func TestElementsStayAsTheyStand(t *testing.T) {
+func TestElementsAreVerbatim(t *testing.T) {
 	f := func(in, want string, ok bool) {
 		t.Helper()
 		got, isList := Elements(nil, []byte(in))
@@ -156,7 +156,7 @@ func TestElementsStayAsTheyStand(t *testing.T) {
 	f(`{"a":1}`, "", false)
 }
 
-func TestNamesInAnyCase(t *testing.T) {
+func TestFoldIgnoresCase(t *testing.T) {
 	p := &Paths{Fold: true}
 	p.Add("log")
 	out := make([]Value, 1)

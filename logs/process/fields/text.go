@@ -31,7 +31,7 @@ func Unescape(dst, text []byte) []byte {
 			c = '\t'
 		case 'u':
 			var r rune
-			r, text = unicodeEscape(text)
+			r, text = decodeUnicodeEscape(text)
 			dst = utf8.AppendRune(dst, r)
 			continue
 		}
@@ -39,15 +39,15 @@ func Unescape(dst, text []byte) []byte {
 	}
 }
 
-// unicodeEscape reads what follows \u, and a second half of a pair if there is one.
-func unicodeEscape(text []byte) (rune, []byte) {
-	r, _ := hex(text)
+// decodeUnicodeEscape reads what follows \u, and a second half of a pair if there is one.
+func decodeUnicodeEscape(text []byte) (rune, []byte) {
+	r, _ := parseHex4(text)
 	text = text[min(4, len(text)):]
 	if !utf16.IsSurrogate(r) {
 		return r, text
 	}
 	if len(text) >= 6 && text[0] == '\\' && text[1] == 'u' {
-		if low, ok := hex(text[2:]); ok {
+		if low, ok := parseHex4(text[2:]); ok {
 			if both := utf16.DecodeRune(r, low); both != utf8.RuneError {
 				return both, text[6:]
 			}
@@ -56,8 +56,8 @@ func unicodeEscape(text []byte) (rune, []byte) {
 	return utf8.RuneError, text
 }
 
-// hex reads four hexadecimal digits.
-func hex(text []byte) (rune, bool) {
+// parseHex4 reads four hexadecimal digits.
+func parseHex4(text []byte) (rune, bool) {
 	if len(text) < 4 {
 		return utf8.RuneError, false
 	}
@@ -126,10 +126,10 @@ func Compact(dst, text []byte) []byte {
 		switch c := text[i]; c {
 		case ' ', '\t', '\n', '\r':
 		case '"':
-			r := reader{text: text, at: i}
-			_, _ = r.str()
-			dst = append(dst, text[i:r.at]...)
-			i = r.at - 1
+			r := reader{text: text, pos: i}
+			_, _ = r.readString()
+			dst = append(dst, text[i:r.pos]...)
+			i = r.pos - 1
 		default:
 			dst = append(dst, c)
 		}
@@ -163,17 +163,17 @@ func Members(dst []Member, text []byte) ([]Member, bool) {
 		return dst, false
 	}
 	r := reader{text: text}
-	if r.next() != '{' {
+	if r.skipSpace() != '{' {
 		return dst, true // null
 	}
-	for r.at++; r.next() == '"'; {
-		name, _ := r.str()
-		r.next()
-		r.at++
-		value, _ := r.value(nil, 1)
+	for r.pos++; r.skipSpace() == '"'; {
+		name, _ := r.readString()
+		r.skipSpace()
+		r.pos++
+		value, _ := r.readValue(nil, 1)
 		dst = append(dst, Member{name, value})
-		r.next()
-		r.at++
+		r.skipSpace()
+		r.pos++
 	}
 	return dst, true
 }
@@ -182,22 +182,22 @@ func Members(dst []Member, text []byte) ([]Member, bool) {
 // text is not a list.
 func Elements(dst [][]byte, text []byte) ([][]byte, bool) {
 	r := reader{text: text}
-	if r.next() != '[' {
+	if r.skipSpace() != '[' {
 		return dst, false
 	}
-	begin := r.at
-	if !r.list(1) {
+	begin := r.pos
+	if !r.readArray(1) {
 		return dst, false
 	}
-	if r.next(); r.at != len(text) {
+	if r.skipSpace(); r.pos != len(text) {
 		return dst, false
 	}
-	for r.at = begin + 1; r.next() != ']'; {
-		from := r.at
-		_, _ = r.value(nil, 1)
-		dst = append(dst, text[from:r.at])
-		if r.next() == ',' {
-			r.at++
+	for r.pos = begin + 1; r.skipSpace() != ']'; {
+		from := r.pos
+		_, _ = r.readValue(nil, 1)
+		dst = append(dst, text[from:r.pos])
+		if r.skipSpace() == ',' {
+			r.pos++
 		}
 	}
 	return dst, true

@@ -33,7 +33,7 @@ func (s *Scanner) Next() (Pair, bool) {
 	for len(line) > 0 && line[0] <= ' ' {
 		line = line[1:]
 	}
-	n := plain(line)
+	n := bareTokenLen(line)
 	p := Pair{Key: line[:n]}
 	line = line[n:]
 	switch {
@@ -45,9 +45,9 @@ func (s *Scanner) Next() (Pair, bool) {
 	}
 	line = line[1:]
 	if len(line) > 0 && line[0] == '"' {
-		return s.quoted(p, line[1:])
+		return s.readQuotedValue(p, line[1:])
 	}
-	if n = plain(line); n > 0 {
+	if n = bareTokenLen(line); n > 0 {
 		p.Value = line[:n]
 	}
 	if n < len(line) && line[n] > ' ' {
@@ -57,8 +57,8 @@ func (s *Scanner) Next() (Pair, bool) {
 	return p, true
 }
 
-// plain returns how long the text without blanks, quotes and equal signs is.
-func plain(line []byte) int {
+// bareTokenLen returns how long the text without blanks, quotes and equal signs is.
+func bareTokenLen(line []byte) int {
 	for i, c := range line {
 		if c <= ' ' || c == '=' || c == '"' {
 			return i
@@ -67,8 +67,8 @@ func plain(line []byte) int {
 	return len(line)
 }
 
-// quoted reads the value of p, of which the quote before it has been read.
-func (s *Scanner) quoted(p Pair, line []byte) (Pair, bool) {
+// readQuotedValue reads the value of p, of which the quote before it has been read.
+func (s *Scanner) readQuotedValue(p Pair, line []byte) (Pair, bool) {
 	for i := 0; ; i++ {
 		n := bytes.IndexAny(line[i:], `"\`)
 		if n < 0 {
@@ -82,14 +82,14 @@ func (s *Scanner) quoted(p Pair, line []byte) (Pair, bool) {
 			return p, true
 		}
 		p.Escaped = true
-		if i++; !escape(line[i:]) {
+		if i++; !isValidEscape(line[i:]) {
 			return Pair{}, false
 		}
 	}
 }
 
-// escape reports whether text begins with what may follow a backslash.
-func escape(text []byte) bool {
+// isValidEscape reports whether text begins with what may follow a backslash.
+func isValidEscape(text []byte) bool {
 	if len(text) == 0 {
 		return false
 	}

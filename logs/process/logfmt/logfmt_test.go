@@ -10,8 +10,8 @@ import (
 	"github.com/go-logfmt/logfmt"
 )
 
-// read returns the pairs of a line as text.
-func read(line string) (out []string) {
+// scanPairs returns the pairs of a line as text.
+func scanPairs(line string) (out []string) {
 	for s := Scan([]byte(line)); ; {
 		p, ok := s.Next()
 		if !ok {
@@ -28,7 +28,7 @@ func read(line string) (out []string) {
 func TestPairsOfALine(t *testing.T) {
 	f := func(line, want string) {
 		t.Helper()
-		if got := strings.Join(read(line), " "); got != want {
+		if got := strings.Join(scanPairs(line), " "); got != want {
 			t.Errorf("%s gives %s; want %s", line, got, want)
 		}
 	}
@@ -57,7 +57,7 @@ func FuzzPairsAreThoseOfGoLogfmt(f *testing.F) {
 				want = append(want, fmt.Sprintf("%s=%q", d.Key(), d.Value()))
 			}
 		}
-		if got := read(line); fmt.Sprint(got) != fmt.Sprint(want) {
+		if got := scanPairs(line); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%q gives %v; want %v", line, got, want)
 		}
 	})

@@ -18,7 +18,7 @@ import (
 
 // A Pattern is a parsed pattern. Any number of goroutines may use it.
 type Pattern struct {
-	begin    []byte // before the first capture
+	prefix   []byte // before the first capture
 	captures []capture
 	names    []string
 }
@@ -31,15 +31,15 @@ type capture struct {
 
 // Parse reads a pattern.
 func Parse(text string) (*Pattern, error) {
-	places := regexp.MustCompile(`<([A-Za-z_][A-Za-z0-9_]*)>`).FindAllStringSubmatchIndex(text, -1)
-	if len(places) == 0 {
+	matches := regexp.MustCompile(`<([A-Za-z_][A-Za-z0-9_]*)>`).FindAllStringSubmatchIndex(text, -1)
+	if len(matches) == 0 {
 		return nil, errors.New("there is no capture such as <name> in the pattern")
 	}
-	p := &Pattern{begin: []byte(text[:places[0][0]])}
-	for i, at := range places {
+	p := &Pattern{prefix: []byte(text[:matches[0][0]])}
+	for i, at := range matches {
 		end := len(text)
-		if i+1 < len(places) {
-			end = places[i+1][0]
+		if i+1 < len(matches) {
+			end = matches[i+1][0]
 			if end == at[1] {
 				return nil, fmt.Errorf("there is no text between %s and the capture after it: nothing says where one ends", text[at[0]:at[1]])
 			}
@@ -66,7 +66,7 @@ func (p *Pattern) Names() []string { return p.names }
 // Find sets out, which has room for all names, to their values in line, and returns how
 // many have one.
 func (p *Pattern) Find(line []byte, out [][]byte) int {
-	line, found := bytes.CutPrefix(line, p.begin)
+	line, found := bytes.CutPrefix(line, p.prefix)
 	n := 0
 	for i := 0; found && i < len(p.captures); i++ {
 		c := &p.captures[i]

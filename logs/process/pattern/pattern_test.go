@@ -32,7 +32,7 @@ func TestValuesOfALine(t *testing.T) {
 	f("<1> <a>", "<1> 2", "a=2")
 }
 
-func TestWrongPatternsAreRefused(t *testing.T) {
+func TestInvalidPatternsAreRejected(t *testing.T) {
 	f := func(pattern, want string) {
 		t.Helper()
 		if _, err := Parse(pattern); err == nil || !strings.Contains(err.Error(), want) {
@@ -60,7 +60,7 @@ func FuzzValuesAreThoseOfARegexp(f *testing.F) {
 		n := p.Find([]byte(line), out)
 		var want []string
 		for known := len(p.captures); known >= 0; known-- {
-			if values, ok := plain(p, known, line); ok {
+			if values, ok := matchWithRegexp(p, known, line); ok {
 				want = values
 				break
 			}
@@ -76,10 +76,10 @@ func FuzzValuesAreThoseOfARegexp(f *testing.F) {
 	})
 }
 
-// plain matches the pattern up to the text after as many captures as known; the next one
+// matchWithRegexp matches the pattern up to the text after as many captures as known; the next one
 // gets the rest.
-func plain(p *Pattern, known int, line string) (out []string, ok bool) {
-	expr := "(?s)^" + quote(p.begin)
+func matchWithRegexp(p *Pattern, known int, line string) (out []string, ok bool) {
+	expr := "(?s)^" + quote(p.prefix)
 	for i, c := range p.captures {
 		if i == known || len(c.after) == 0 {
 			expr += "(.*)$"

@@ -20,13 +20,13 @@ import (
 
 // A Regexp is a compiled regular expression. Any number of goroutines may use it.
 type Regexp struct {
-	re    *regexp.Regexp
-	words []word // one of them is in every text that matches; none: nothing is known
-	whole bool   // every text with one of them matches
+	re       *regexp.Regexp
+	literals []literal // one of them is in every text that matches; none: nothing is known
+	exact    bool      // every text with one of them matches
 }
 
-// maxWords is how many words are looked for, at most: beyond it package regexp is faster.
-const maxWords = 16
+// maxLiterals is how many words are looked for, at most: beyond it package regexp is faster.
+const maxLiterals = 16
 
 // Compile parses an expression in the syntax of package regexp.
 func Compile(expr string) (*Regexp, error) {
@@ -36,10 +36,10 @@ func Compile(expr string) (*Regexp, error) {
 	}
 	out := &Regexp{re: re}
 	if tree, err := syntax.Parse(expr, syntax.Perl); err == nil {
-		out.words, out.whole = need(tree.Simplify())
+		out.literals, out.exact = extractLiterals(tree.Simplify())
 	}
-	if len(out.words) > maxWords {
-		out.words, out.whole = nil, false
+	if len(out.literals) > maxLiterals {
+		out.literals, out.exact = nil, false
 	}
 	return out, nil
 }
@@ -53,8 +53,8 @@ func (r *Regexp) Names() []string { return r.re.SubexpNames() }
 
 // Match reports whether text has a match.
 func (r *Regexp) Match(text []byte) bool {
-	if len(r.words) > 0 {
-		if found := r.found(text); !found || r.whole {
+	if len(r.literals) > 0 {
+		if found := r.containsLiteral(text); !found || r.exact {
 			return found
 		}
 	}
@@ -67,7 +67,7 @@ func (r *Regexp) MatchString(text string) bool { return r.re.MatchString(text) }
 // Find returns where the first match and its groups begin and end in text, in pairs; nil
 // if there is none.
 func (r *Regexp) Find(text []byte) []int {
-	if len(r.words) > 0 && !r.found(text) {
+	if len(r.literals) > 0 && !r.containsLiteral(text) {
 		return nil
 	}
 	return r.re.FindSubmatchIndex(text)
@@ -75,101 +75,101 @@ func (r *Regexp) Find(text []byte) []int {
 
 // All returns what Find does, for each match.
 func (r *Regexp) All(text []byte) [][]int {
-	if len(r.words) > 0 && !r.found(text) {
+	if len(r.literals) > 0 && !r.containsLiteral(text) {
 		return nil
 	}
 	return r.re.FindAllSubmatchIndex(text, -1)
 }
 
-// found reports whether one of the words is in text.
-func (r *Regexp) found(text []byte) bool {
-	for i := range r.words {
-		if r.words[i].in(text) {
+// containsLiteral reports whether one of the words is in text.
+func (r *Regexp) containsLiteral(text []byte) bool {
+	for i := range r.literals {
+		if r.literals[i].occursIn(text) {
 			return true
 		}
 	}
 	return false
 }
 
-// need returns words of which one is in every text that re matches somewhere, and whether
+// extractLiterals returns words of which one is in every text that re matches somewhere, and whether
 // it matches every text with one of them. Without words nothing is known.
-func need(re *syntax.Regexp) (words []word, whole bool) {
+func extractLiterals(re *syntax.Regexp) (literals []literal, exact bool) {
 	switch re.Op {
 	case syntax.OpLiteral:
-		return literal(re.Rune, re.Flags&syntax.FoldCase != 0)
+		return newLiterals(re.Rune, re.Flags&syntax.FoldCase != 0)
 	case syntax.OpCapture, syntax.OpPlus:
-		return need(re.Sub[0])
+		return extractLiterals(re.Sub[0])
 	case syntax.OpConcat:
-		return needOne(re.Sub)
+		return extractFromConcat(re.Sub)
 	case syntax.OpAlternate:
-		return needAny(re.Sub)
+		return extractFromAlternation(re.Sub)
 	}
 	return nil, false
 }
 
-// needOne is need for parts that follow each other: the words of the part that has the
+// extractFromConcat is need for parts that follow each other: the words of the part that has the
 // best ones. What may be empty at either end changes nothing.
-func needOne(parts []*syntax.Regexp) (words []word, whole bool) {
-	for len(parts) > 0 && optional(parts[0]) {
+func extractFromConcat(parts []*syntax.Regexp) (literals []literal, exact bool) {
+	for len(parts) > 0 && isOptional(parts[0]) {
 		parts = parts[1:]
 	}
-	for len(parts) > 0 && optional(parts[len(parts)-1]) {
+	for len(parts) > 0 && isOptional(parts[len(parts)-1]) {
 		parts = parts[:len(parts)-1]
 	}
 	for _, part := range parts {
-		w, all := need(part)
-		if len(w) > 0 && (words == nil || shortest(w) > shortest(words)) {
-			words, whole = w, all
+		lit, all := extractLiterals(part)
+		if len(lit) > 0 && (literals == nil || minLiteralLen(lit) > minLiteralLen(literals)) {
+			literals, exact = lit, all
 		}
 	}
-	return words, whole && len(parts) == 1
+	return literals, exact && len(parts) == 1
 }
 
-// needAny is need for parts of which one has to match.
-func needAny(parts []*syntax.Regexp) (words []word, whole bool) {
-	whole = true
+// extractFromAlternation is need for parts of which one has to match.
+func extractFromAlternation(parts []*syntax.Regexp) (literals []literal, exact bool) {
+	exact = true
 	for _, part := range parts {
-		w, all := need(part)
-		if len(w) == 0 {
+		lit, all := extractLiterals(part)
+		if len(lit) == 0 {
 			return nil, false
 		}
-		words = append(words, w...)
-		whole = whole && all
+		literals = append(literals, lit...)
+		exact = exact && all
 	}
-	return words, whole
+	return literals, exact
 }
 
-// optional reports whether re matches the empty text wherever it stands.
-func optional(re *syntax.Regexp) bool {
+// isOptional reports whether re matches the empty text wherever it stands.
+func isOptional(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpStar || re.Op == syntax.OpQuest || re.Op == syntax.OpEmptyMatch
 }
 
-// shortest returns the length of the shortest of words.
-func shortest(words []word) int {
-	n := len(words[0].text)
-	for _, w := range words {
-		n = min(n, len(w.text))
+// minLiteralLen returns the length of the shortest of words.
+func minLiteralLen(literals []literal) int {
+	n := len(literals[0].text)
+	for _, lit := range literals {
+		n = min(n, len(lit.text))
 	}
 	return n
 }
 
-// A word is a text to look for.
-type word struct {
+// A literal is a text to look for.
+type literal struct {
 	text []byte // in small letters, if fold is set
 	fold bool   // its letters may be of either case
 	rare int    // where its rarest byte is, by which it is looked for
 }
 
-// literal returns the word that is in every text with these runes. Of a text in which
+// newLiterals returns the word that is in every text with these runes. Of a text in which
 // case does not matter it is a piece of ASCII without k and s, which are also the small
 // letters of K (Kelvin) and ſ.
-func literal(runes []rune, fold bool) (words []word, whole bool) {
+func newLiterals(runes []rune, fold bool) (literals []literal, exact bool) {
 	if slices.Contains(runes, utf8.RuneError) { // it also stands for bytes that are not UTF-8
 		return nil, false
 	}
 	text := string(runes)
 	if !fold {
-		return []word{newWord(text, false)}, true
+		return []literal{newLiteral(text, false)}, true
 	}
 	best := ""
 	for _, piece := range strings.FieldsFunc(text, func(r rune) bool {
@@ -182,40 +182,40 @@ func literal(runes []rune, fold bool) (words []word, whole bool) {
 	if best == "" {
 		return nil, false
 	}
-	return []word{newWord(strings.ToLower(best), true)}, len(best) == len(text)
+	return []literal{newLiteral(strings.ToLower(best), true)}, len(best) == len(text)
 }
 
-// newWord returns a word that is looked for by its rarest byte.
-func newWord(text string, fold bool) word {
-	w := word{text: []byte(text), fold: fold}
-	for i := range w.text {
-		if commonness(w.text[i]) < commonness(w.text[w.rare]) {
-			w.rare = i
+// newLiteral returns a word that is looked for by its rarest byte.
+func newLiteral(text string, fold bool) literal {
+	lit := literal{text: []byte(text), fold: fold}
+	for i := range lit.text {
+		if frequencyRank(lit.text[i]) < frequencyRank(lit.text[lit.rare]) {
+			lit.rare = i
 		}
 	}
-	return w
+	return lit
 }
 
-// frequent are bytes that logs have many of, the rarest first. Others are rarer still.
-const frequent = `zqxjkvwbypgfmuhlcdrsnoati"e:-./0123456789 `
+// bytesByFrequency are bytes that logs have many of, the rarest first. Others are rarer still.
+const bytesByFrequency = `zqxjkvwbypgfmuhlcdrsnoati"e:-./0123456789 `
 
-// commonness says how often logs have a byte, compared with others.
-func commonness(c byte) int { return strings.IndexByte(frequent, c) }
+// frequencyRank says how often logs have a byte, compared with others.
+func frequencyRank(c byte) int { return strings.IndexByte(bytesByFrequency, c) }
 
-// in reports whether the word is in text.
-func (w *word) in(text []byte) bool {
-	small := w.text[w.rare]
-	large := small
-	if w.fold {
-		large = upper(small)
+// occursIn reports whether the word is in text.
+func (lit *literal) occursIn(text []byte) bool {
+	lower := lit.text[lit.rare]
+	capital := lower
+	if lit.fold {
+		capital = toUpper(lower)
 	}
 	for from := 0; from < len(text); {
-		i := indexEither(text[from:], small, large)
+		i := indexEither(text[from:], lower, capital)
 		if i < 0 {
 			return false
 		}
 		from += i + 1
-		if begin := from - 1 - w.rare; begin >= 0 && begin+len(w.text) <= len(text) && w.is(text[begin:begin+len(w.text)]) {
+		if begin := from - 1 - lit.rare; begin >= 0 && begin+len(lit.text) <= len(text) && lit.equals(text[begin:begin+len(lit.text)]) {
 			return true
 		}
 	}
@@ -237,21 +237,21 @@ func indexEither(text []byte, a, b byte) int {
 	return i
 }
 
-// is reports whether text, which is as long, is the word.
-func (w *word) is(text []byte) bool {
-	if !w.fold {
-		return bytes.Equal(text, w.text)
+// equals reports whether text, which is as long, is the word.
+func (lit *literal) equals(text []byte) bool {
+	if !lit.fold {
+		return bytes.Equal(text, lit.text)
 	}
-	for i, c := range w.text {
-		if text[i] != c && text[i] != upper(c) {
+	for i, c := range lit.text {
+		if text[i] != c && text[i] != toUpper(c) {
 			return false
 		}
 	}
 	return true
 }
 
-// upper returns the capital of a small ASCII letter, and other bytes as they are.
-func upper(c byte) byte {
+// toUpper returns the capital of a small ASCII letter, and other bytes as they are.
+func toUpper(c byte) byte {
 	if 'a' <= c && c <= 'z' {
 		return c - 'a' + 'A'
 	}

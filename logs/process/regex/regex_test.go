@@ -8,19 +8,19 @@ import (
 )
 
 // Words are taken from where an expression has them.
-func TestWordsOfExpressions(t *testing.T) {
-	f := func(expr, want string, whole bool) {
+func TestLiteralsAreExtracted(t *testing.T) {
+	f := func(expr, want string, exact bool) {
 		t.Helper()
 		r, err := Compile(expr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got []string
-		for _, w := range r.words {
-			got = append(got, string(w.text))
+		for _, lit := range r.literals {
+			got = append(got, string(lit.text))
 		}
-		if strings.Join(got, "|") != want || r.whole != whole {
-			t.Errorf("%s: words %q, whole %v; want %s, %v", expr, got, r.whole, want, whole)
+		if strings.Join(got, "|") != want || r.exact != exact {
+			t.Errorf("%s: words %q, whole %v; want %s, %v", expr, got, r.exact, want, exact)
 		}
 	}
 	f(`healthz|readyz|livez`, "healthz|readyz|livez", true)

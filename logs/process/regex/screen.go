@@ -20,34 +20,36 @@ import (
 //
 // Any number of goroutines may use it.
 type Screen struct {
-	stride int
-	known  [1 << 10]uint64   // a bit for each hash of a piece
-	of     map[uint32]uint64 // the expressions that have a piece
+	stride    int
+	hashBits  [1 << 10]uint64   // a bit for each hash of a piece
+	byTrigram map[uint32]uint64 // the expressions that have a piece
 }
 
 const (
-	pieceSize = 3
-	leastWord = 4 // shorter words would have every byte looked at
+	trigramLen   = 3
+	minScreenLen = 4 // shorter words would have every byte looked at
 )
 
 // CanScreen reports whether a Screen can judge r.
-func (r *Regexp) CanScreen() bool { return len(r.words) > 0 && shortest(r.words) >= leastWord }
+func (r *Regexp) CanScreen() bool {
+	return len(r.literals) > 0 && minLiteralLen(r.literals) >= minScreenLen
+}
 
 // NewScreen returns a screen for at most 64 expressions that it can judge.
 func NewScreen(list []*Regexp) *Screen {
-	least := shortest(list[0].words)
+	minLen := minLiteralLen(list[0].literals)
 	for _, r := range list {
-		least = min(least, shortest(r.words))
+		minLen = min(minLen, minLiteralLen(r.literals))
 	}
-	s := &Screen{stride: least - pieceSize + 1, of: map[uint32]uint64{}}
+	s := &Screen{stride: minLen - trigramLen + 1, byTrigram: map[uint32]uint64{}}
 	for i, r := range list {
-		for _, w := range r.words {
-			text := w.window(least)
+		for _, lit := range r.literals {
+			text := lit.findRarestWindow(minLen)
 			for at := range s.stride {
-				p := uint32(text[at]) | uint32(text[at+1])<<8 | uint32(text[at+2])<<16 | smallLetters
-				h := hashOf(p)
-				s.known[h/64] |= 1 << (h % 64)
-				s.of[p] |= 1 << i
+				p := uint32(text[at]) | uint32(text[at+1])<<8 | uint32(text[at+2])<<16 | lowerCaseMask
+				h := hashTrigram(p)
+				s.hashBits[h/64] |= 1 << (h % 64)
+				s.byTrigram[p] |= 1 << i
 			}
 		}
 	}
@@ -57,37 +59,37 @@ func NewScreen(list []*Regexp) *Screen {
 // Find returns a bit for each expression that may have a match in text. The others have
 // none.
 func (s *Screen) Find(text []byte) (hits uint64) {
-	known, stride, at := &s.known, s.stride, 0
+	known, stride, at := &s.hashBits, s.stride, 0
 	for ; at <= len(text)-4; at += stride {
-		p := binary.LittleEndian.Uint32(text[at:])&0xffffff | smallLetters
-		if h := hashOf(p); known[h/64]>>(h%64)&1 != 0 {
-			hits |= s.of[p]
+		p := binary.LittleEndian.Uint32(text[at:])&0xffffff | lowerCaseMask
+		if h := hashTrigram(p); known[h/64]>>(h%64)&1 != 0 {
+			hits |= s.byTrigram[p]
 		}
 	}
-	if at+pieceSize == len(text) {
-		hits |= s.of[uint32(text[at])|uint32(text[at+1])<<8|uint32(text[at+2])<<16|smallLetters]
+	if at+trigramLen == len(text) {
+		hits |= s.byTrigram[uint32(text[at])|uint32(text[at+1])<<8|uint32(text[at+2])<<16|lowerCaseMask]
 	}
 	return hits
 }
 
-// smallLetters makes those of a piece small. What it makes of other bytes is the same for
+// lowerCaseMask makes those of a piece small. What it makes of other bytes is the same for
 // texts and words.
-const smallLetters = 0x202020
+const lowerCaseMask = 0x202020
 
-// hashOf returns 16 bits.
-func hashOf(piece uint32) uint32 { return piece * 0x9e3779b1 >> 16 }
+// hashTrigram returns 16 bits.
+func hashTrigram(trigram uint32) uint32 { return trigram * 0x9e3779b1 >> 16 }
 
-// window returns the part of the word of a size that has the rarest bytes.
-func (w *word) window(size int) []byte {
+// findRarestWindow returns the part of the word of a size that has the rarest bytes.
+func (lit *literal) findRarestWindow(size int) []byte {
 	best, least := 0, int(^uint(0)>>1)
-	for from := 0; from+size <= len(w.text); from++ {
+	for from := 0; from+size <= len(lit.text); from++ {
 		sum := 0
-		for _, c := range bytes.ToLower(w.text[from : from+size]) {
-			sum += commonness(c)
+		for _, c := range bytes.ToLower(lit.text[from : from+size]) {
+			sum += frequencyRank(c)
 		}
 		if sum < least {
 			best, least = from, sum
 		}
 	}
-	return w.text[best : best+size]
+	return lit.text[best : best+size]
 }

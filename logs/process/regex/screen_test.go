@@ -8,9 +8,9 @@ import (
 
 // A screen never says that an expression has no match where it has one.
 func FuzzScreenMissesNothing(f *testing.F) {
-	for _, words := range []string{"healthz|readyz|livez\ndebug", "(?i)trace\nGET /\n(?i)ab-c", "wxyz\n\u00e4\u00f6\u00fc\u00df", "abcdefghijklmnop\nefgh"} {
+	for _, literals := range []string{"healthz|readyz|livez\ndebug", "(?i)trace\nGET /\n(?i)ab-c", "wxyz\n\u00e4\u00f6\u00fc\u00df", "abcdefghijklmnop\nefgh"} {
 		for _, text := range []string{"", "GET /healthz", "xDeBuGx", "TRACE", "AB-C", "wxy", "wxyz", "\u00e4\u00f6\u00fc\u00df", "0abcdefghijklmnop"} {
-			f.Add(words, []byte(text))
+			f.Add(literals, []byte(text))
 		}
 	}
 	f.Fuzz(func(t *testing.T, exprs string, text []byte) {
@@ -36,7 +36,7 @@ func FuzzScreenMissesNothing(f *testing.F) {
 }
 
 // Lines that nobody wants are recognized, or else the screen is of no use.
-func TestScreenFindsLittleInOtherLines(t *testing.T) {
+func TestScreenRulesOutUnrelatedLines(t *testing.T) {
 	var list []*Regexp
 	for _, expr := range []string{"healthz|readyz|livez", "kube-probe", "(?i)debug", "ELB-HealthChecker", "GET /metrics", "password=", "connection reset", "TLS handshake"} {
 		r, err := Compile(expr)

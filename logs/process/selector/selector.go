@@ -23,14 +23,14 @@ import (
 // A Selector chooses lines. Any number of goroutines may use it.
 type Selector struct {
 	labels []*labels.Matcher
-	lines  []filter
+	lines  []lineFilter
 }
 
-// A filter is one condition for the line.
-type filter struct {
-	text   []byte
-	expr   *regex.Regexp // nil: text is looked for
-	absent bool
+// A lineFilter is one condition for the line.
+type lineFilter struct {
+	text    []byte
+	expr    *regex.Regexp // nil: text is looked for
+	negated bool
 }
 
 // Labels reports whether the labels are chosen.
@@ -53,7 +53,7 @@ func (s *Selector) Line(line []byte) bool {
 		} else {
 			found = bytes.Contains(line, f.text)
 		}
-		if found == f.absent {
+		if found == f.negated {
 			return false
 		}
 	}
@@ -68,7 +68,7 @@ func (s *Selector) Needs() *regex.Regexp {
 		if expr == nil {
 			expr, _ = regex.Compile(regexp.QuoteMeta(string(f.text))) // it is a valid one
 		}
-		if !f.absent && expr.CanScreen() {
+		if !f.negated && expr.CanScreen() {
 			return expr
 		}
 	}
@@ -82,25 +82,25 @@ func Parse(text string) (*Selector, error) {
 	if !ok {
 		return nil, errors.New(`a selector begins with labels in braces, such as {job="shop"}`)
 	}
-	rest, err := s.braces(rest)
+	rest, err := s.parseMatchers(rest)
 	for rest = strings.TrimSpace(rest); err == nil && rest != ""; rest = strings.TrimSpace(rest) {
-		rest, err = s.filter(rest)
+		rest, err = s.parseLineFilter(rest)
 	}
 	return s, err
 }
 
-// braces reads the conditions for labels up to the closing brace.
-func (s *Selector) braces(rest string) (string, error) {
+// parseMatchers reads the conditions for labels up to the closing brace.
+func (s *Selector) parseMatchers(rest string) (string, error) {
 	for {
 		rest = strings.TrimSpace(rest)
-		end := strings.IndexFunc(rest, func(r rune) bool { return !strings.ContainsRune(letters, r) })
+		end := strings.IndexFunc(rest, func(r rune) bool { return !strings.ContainsRune(labelNameChars, r) })
 		if end <= 0 || rest[0] <= '9' {
 			if strings.HasPrefix(rest, "}") && len(s.labels) == 0 {
 				return "", errors.New(`{} chooses nothing: name a label, such as {job="shop"} or {job=~".+"}`)
 			}
-			return "", fmt.Errorf("%s is not a label: a name has letters, digits and underscores, and no digit at its beginning", begins(rest))
+			return "", fmt.Errorf("%s is not a label: a name has letters, digits and underscores, and no digit at its beginning", quoteExcerpt(rest))
 		}
-		m, after, err := matcher(rest[:end], strings.TrimSpace(rest[end:]))
+		m, after, err := parseMatcher(rest[:end], strings.TrimSpace(rest[end:]))
 		if err != nil {
 			return "", err
 		}
@@ -111,23 +111,23 @@ func (s *Selector) braces(rest string) (string, error) {
 		}
 		after, more := strings.CutPrefix(rest, ",")
 		if !more {
-			return "", fmt.Errorf("after the value of %s there is %s: write a comma or close the brace", m.Name, begins(rest))
+			return "", fmt.Errorf("after the value of %s there is %s: write a comma or close the brace", m.Name, quoteExcerpt(rest))
 		}
 		rest = after
 	}
 }
 
-// letters are what a name of a label has.
-const letters = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz"
+// labelNameChars are what a name of a label has.
+const labelNameChars = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz"
 
-// matcher reads what is asked of a label.
-func matcher(name, rest string) (*labels.Matcher, string, error) {
+// parseMatcher reads what is asked of a label.
+func parseMatcher(name, rest string) (*labels.Matcher, string, error) {
 	for _, op := range []labels.MatchType{labels.MatchRegexp, labels.MatchNotRegexp, labels.MatchNotEqual, labels.MatchEqual} {
 		after, found := strings.CutPrefix(rest, op.String())
 		if !found {
 			continue
 		}
-		value, after, err := literal(after)
+		value, after, err := parseString(after)
 		if err != nil {
 			return nil, "", fmt.Errorf("%s%s: %w", name, op, err)
 		}
@@ -137,22 +137,22 @@ func matcher(name, rest string) (*labels.Matcher, string, error) {
 		}
 		return m, after, nil
 	}
-	return nil, "", fmt.Errorf("after %s there is %s: use =, !=, =~ or !~", name, begins(rest))
+	return nil, "", fmt.Errorf("after %s there is %s: use =, !=, =~ or !~", name, quoteExcerpt(rest))
 }
 
-// filter reads one condition for the line.
-func (s *Selector) filter(rest string) (string, error) {
+// parseLineFilter reads one condition for the line.
+func (s *Selector) parseLineFilter(rest string) (string, error) {
 	op := rest[:min(2, len(rest))]
 	switch op {
 	case "|=", "!=", "|~", "!~":
 	default:
-		return "", fmt.Errorf("%s does not filter lines: use |=, !=, |~ or !~", begins(rest))
+		return "", fmt.Errorf("%s does not filter lines: use |=, !=, |~ or !~", quoteExcerpt(rest))
 	}
-	value, rest, err := literal(rest[2:])
+	value, rest, err := parseString(rest[2:])
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", op, err)
 	}
-	f := filter{text: []byte(value), absent: op[0] == '!'}
+	f := lineFilter{text: []byte(value), negated: op[0] == '!'}
 	if op[1] == '~' {
 		if f.expr, err = regex.Compile(value); err != nil {
 			return "", fmt.Errorf("%s %q: %w", op, value, err)
@@ -162,12 +162,12 @@ func (s *Selector) filter(rest string) (string, error) {
 	return rest, nil
 }
 
-// literal reads a text in double quotes or backquotes.
-func literal(rest string) (value, after string, err error) {
+// parseString reads a text in double quotes or backquotes.
+func parseString(rest string) (value, after string, err error) {
 	rest = strings.TrimSpace(rest)
 	quoted, err := strconv.QuotedPrefix(rest)
 	if err != nil || quoted[0] == '\'' {
-		return "", "", fmt.Errorf("%s is not a text in double quotes", begins(rest))
+		return "", "", fmt.Errorf("%s is not a text in double quotes", quoteExcerpt(rest))
 	}
 	if quoted[0] == '`' { // Unquote would remove carriage returns
 		return quoted[1 : len(quoted)-1], rest[len(quoted):], nil
@@ -176,8 +176,8 @@ func literal(rest string) (value, after string, err error) {
 	return value, rest[len(quoted):], err
 }
 
-// begins returns the beginning of a text for a message.
-func begins(rest string) string {
+// quoteExcerpt returns the beginning of a text for a message.
+func quoteExcerpt(rest string) string {
 	if rest == "" {
 		return "the end"
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-func TestLinesThatAreChosen(t *testing.T) {
+func TestSelectorMatches(t *testing.T) {
 	f := func(selector, line string, want bool) {
 		t.Helper()
 		s, err := Parse(selector)
@@ -35,7 +35,7 @@ func TestLinesThatAreChosen(t *testing.T) {
 	f("{job=`shop`} |= `a\"b`", `a"b`, true)
 }
 
-func TestWrongSelectorsAreRefused(t *testing.T) {
+func TestInvalidSelectorsAreRejected(t *testing.T) {
 	f := func(selector, want string) {
 		t.Helper()
 		if _, err := Parse(selector); err == nil || !strings.Contains(err.Error(), want) {

@@ -12,8 +12,8 @@ import (
 	"github.com/Masterminds/sprig/v3"
 )
 
-// functions returns what templates may call.
-func functions() template.FuncMap {
+// newFuncMap returns what templates may call.
+func newFuncMap() template.FuncMap {
 	all := sprig.TxtFuncMap()
 	all["ToLower"], all["ToUpper"] = strings.ToLower, strings.ToUpper
 	all["Replace"] = strings.Replace
@@ -27,27 +27,27 @@ func functions() template.FuncMap {
 		sum := sha256.Sum256([]byte(salt + text))
 		return hex.EncodeToString(sum[:])
 	}
-	known := &expressions{}
-	all["regexReplaceAll"] = func(expr, text, with string) (string, error) {
-		re, err := known.get(expr)
+	cache := &regexpCache{}
+	all["regexReplaceAll"] = func(expr, text, replacement string) (string, error) {
+		re, err := cache.get(expr)
 		if err != nil {
 			return "", err
 		}
-		return re.ReplaceAllString(text, with), nil
+		return re.ReplaceAllString(text, replacement), nil
 	}
-	all["regexReplaceAllLiteral"] = func(expr, text, with string) (string, error) {
-		re, err := known.get(expr)
+	all["regexReplaceAllLiteral"] = func(expr, text, replacement string) (string, error) {
+		re, err := cache.get(expr)
 		if err != nil {
 			return "", err
 		}
-		return re.ReplaceAllLiteralString(text, with), nil
+		return re.ReplaceAllLiteralString(text, replacement), nil
 	}
 	return all
 }
 
-// expressions remembers what was compiled, for templates have the same expression for
+// regexpCache remembers what was compiled, for templates have the same expression for
 // every line.
-type expressions struct {
+type regexpCache struct {
 	mu  sync.Mutex
 	all map[string]*regexp.Regexp
 }
@@ -55,7 +55,7 @@ type expressions struct {
 // maxExpressions is how many are remembered: one may be made of the line.
 const maxExpressions = 100
 
-func (e *expressions) get(expr string) (*regexp.Regexp, error) {
+func (e *regexpCache) get(expr string) (*regexp.Regexp, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if re := e.all[expr]; re != nil {

@@ -43,15 +43,15 @@ type scratch struct {
 
 // Parse reads a template.
 func Parse(text string) (*Template, error) {
-	full, err := template.New("template").Funcs(functions()).Parse(text)
+	full, err := template.New("template").Funcs(newFuncMap()).Parse(text)
 	if err != nil {
 		return nil, err
 	}
 	t := &Template{full: full}
 	t.pool.New = func() any { return &scratch{values: map[string]any{}} }
-	t.names, t.all = reads(full)
+	t.names, t.all = collectNames(full)
 	if full.Tree != nil {
-		t.parts = simple(full.Root)
+		t.parts = splitSimpleTemplate(full.Root)
 	}
 	return t, nil
 }
@@ -63,7 +63,7 @@ func (t *Template) Names() (names []string, all bool) { return t.names, t.all }
 // Execute appends to dst what the template makes of v.
 func (t *Template) Execute(dst []byte, v Values) ([]byte, error) {
 	if t.parts != nil {
-		return t.join(dst, v), nil
+		return t.appendParts(dst, v), nil
 	}
 	s := t.pool.Get().(*scratch)
 	defer t.pool.Put(s)
@@ -83,8 +83,8 @@ func (t *Template) Execute(dst []byte, v Values) ([]byte, error) {
 	return append(dst, s.out.Bytes()...), nil
 }
 
-// join appends the parts.
-func (t *Template) join(dst []byte, v Values) []byte {
+// appendParts appends the parts.
+func (t *Template) appendParts(dst []byte, v Values) []byte {
 	for _, p := range t.parts {
 		if p.name == "" {
 			dst = append(dst, p.text...)
@@ -97,8 +97,8 @@ func (t *Template) join(dst []byte, v Values) []byte {
 	return dst
 }
 
-// simple returns the parts of a template that has nothing but text and values, or nil.
-func simple(root *parse.ListNode) []part {
+// splitSimpleTemplate returns the parts of a template that has nothing but text and values, or nil.
+func splitSimpleTemplate(root *parse.ListNode) []part {
 	var out []part
 	for _, n := range root.Nodes {
 		switch n := n.(type) {

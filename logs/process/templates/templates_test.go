@@ -6,21 +6,21 @@ import (
 	"testing"
 )
 
-// values are those of a test.
-type values map[string]string
+// mapValues are those of a test.
+type mapValues map[string]string
 
-func (v values) Value(name string) ([]byte, bool) {
+func (v mapValues) Value(name string) ([]byte, bool) {
 	text, ok := v[name]
 	return []byte(text), ok
 }
 
-func (v values) Each(f func(string, []byte)) {
+func (v mapValues) Each(f func(string, []byte)) {
 	for name, value := range v {
 		f(name, []byte(value))
 	}
 }
 
-var line = values{"a": "b", "Value": "Old ", "Entry": "x", "status": "200"}
+var line = mapValues{"a": "b", "Value": "Old ", "Entry": "x", "status": "200"}
 
 func TestTextOfTemplates(t *testing.T) {
 	f := func(text, want string) {

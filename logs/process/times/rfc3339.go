@@ -5,7 +5,7 @@ import "time"
 // RFC3339 returns the time that text says, in ns since 1970: what package time reads as
 // RFC3339Nano. The usual form is read by hand, in a quarter of the time.
 func RFC3339(text []byte) (ns int64, ok bool) {
-	if ns, ok := usual(text); ok {
+	if ns, ok := parseRFC3339Fast(text); ok {
 		return ns, true
 	}
 	t, err := time.Parse(time.RFC3339Nano, string(text))
@@ -15,17 +15,17 @@ func RFC3339(text []byte) (ns int64, ok bool) {
 	return unixNano(t)
 }
 
-// units are what the last of so many digits of a fraction counts, in ns.
-var units = [10]int64{1e9, 1e8, 1e7, 1e6, 1e5, 1e4, 1e3, 100, 10, 1}
+// fractionUnits are what the last of so many digits of a fraction counts, in ns.
+var fractionUnits = [10]int64{1e9, 1e8, 1e7, 1e6, 1e5, 1e4, 1e3, 100, 10, 1}
 
-// usual reads 2006-01-02T15:04:05Z, with or without a fraction or an offset in place of Z.
-func usual(b []byte) (int64, bool) {
+// parseRFC3339Fast reads 2006-01-02T15:04:05Z, with or without a fraction or an offset in place of Z.
+func parseRFC3339Fast(b []byte) (int64, bool) {
 	if len(b) < 20 || b[4] != '-' || b[7] != '-' || b[10] != 'T' || b[13] != ':' || b[16] != ':' {
 		return 0, false
 	}
-	year := two(b)*100 + two(b[2:])
-	month, day := two(b[5:]), two(b[8:])
-	hour, minute, second := two(b[11:]), two(b[14:]), two(b[17:])
+	year := parseTwoDigits(b)*100 + parseTwoDigits(b[2:])
+	month, day := parseTwoDigits(b[5:]), parseTwoDigits(b[8:])
+	hour, minute, second := parseTwoDigits(b[11:]), parseTwoDigits(b[14:]), parseTwoDigits(b[17:])
 	if year < 1700 || year > 2200 || month-1 > 11 || day-1 >= daysIn(year, month) || hour > 23 || minute > 59 || second > 59 {
 		return 0, false
 	}
@@ -33,22 +33,22 @@ func usual(b []byte) (int64, bool) {
 	fraction := int64(0)
 	if b[0] == '.' {
 		n := 1
-		for ; n < len(b) && n < len(units) && b[n]-'0' < 10; n++ {
+		for ; n < len(b) && n < len(fractionUnits) && b[n]-'0' < 10; n++ {
 			fraction = fraction*10 + int64(b[n]-'0')
 		}
 		if n == 1 {
 			return 0, false
 		}
-		fraction *= units[n-1]
+		fraction *= fractionUnits[n-1]
 		b = b[n:]
 	}
-	away, ok := offset(b)
-	sec := int64(days(year, month, day))*86400 + int64(hour*3600+minute*60+second) - away
+	offsetSec, ok := parseZoneOffset(b)
+	sec := int64(daysSinceEpoch(year, month, day))*86400 + int64(hour*3600+minute*60+second) - offsetSec
 	return sec*int64(time.Second) + fraction, ok
 }
 
-// two reads two digits; what are none gives a number above 99.
-func two(b []byte) uint {
+// parseTwoDigits reads two digits; what are none gives a number above 99.
+func parseTwoDigits(b []byte) uint {
 	tens, units := uint(b[0]-'0'), uint(b[1]-'0')
 	if tens > 9 || units > 9 {
 		return 10_000
@@ -56,23 +56,23 @@ func two(b []byte) uint {
 	return tens*10 + units
 }
 
-// offset reads Z or +01:00, in seconds.
-func offset(b []byte) (int64, bool) {
+// parseZoneOffset reads Z or +01:00, in seconds.
+func parseZoneOffset(b []byte) (int64, bool) {
 	if len(b) == 1 && b[0] == 'Z' {
 		return 0, true
 	}
 	if len(b) != 6 || b[3] != ':' || b[0] != '+' && b[0] != '-' {
 		return 0, false
 	}
-	hours, minutes := two(b[1:]), two(b[4:])
+	hours, minutes := parseTwoDigits(b[1:]), parseTwoDigits(b[4:])
 	if hours > 23 || minutes > 59 {
 		return 0, false
 	}
-	away := int64(hours*3600 + minutes*60)
+	offsetSec := int64(hours*3600 + minutes*60)
 	if b[0] == '-' {
-		away = -away
+		offsetSec = -offsetSec
 	}
-	return away, true
+	return offsetSec, true
 }
 
 // daysIn returns how many days a month has.
@@ -86,9 +86,9 @@ func daysIn(year, month uint) uint {
 	return 28
 }
 
-// days returns the number of days from 1 January 1970 to a date, counted in years that
+// daysSinceEpoch returns the number of days from 1 January 1970 to a date, counted in years that
 // begin in March, so that the leap day is the last one.
-func days(year, month, day uint) int {
+func daysSinceEpoch(year, month, day uint) int {
 	if month < 3 {
 		year--
 		month += 12

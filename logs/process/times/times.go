@@ -20,7 +20,7 @@ import (
 
 // A Format reads times. Any number of goroutines may use it.
 type Format struct {
-	read     func(text []byte) (ns int64, ok bool) // nil: layout is used
+	parse    func(text []byte) (ns int64, ok bool) // nil: layout is used
 	layout   string
 	location *time.Location // nil: UTC
 	yearless bool           // the layout has a date, but no year
@@ -50,16 +50,16 @@ func New(format, location string) (*Format, error) {
 	}
 	switch format {
 	case "Unix":
-		f.read = seconds
+		f.parse = parseSeconds
 		return f, nil
 	case "UnixMs":
-		f.read = whole(int64(time.Millisecond))
+		f.parse = newIntegerParser(int64(time.Millisecond))
 		return f, nil
 	case "UnixUs":
-		f.read = whole(int64(time.Microsecond))
+		f.parse = newIntegerParser(int64(time.Microsecond))
 		return f, nil
 	case "UnixNs":
-		f.read = whole(1)
+		f.parse = newIntegerParser(1)
 		return f, nil
 	}
 	f.layout = format
@@ -67,15 +67,15 @@ func New(format, location string) (*Format, error) {
 		f.layout, f.location = layout, nil
 	}
 	if f.layout == time.RFC3339Nano {
-		f.read = RFC3339
+		f.parse = RFC3339
 	}
-	f.yearless, f.dateless = lacks(f.layout)
+	f.yearless, f.dateless = findMissingFields(f.layout)
 	return f, nil
 }
 
-// lacks reports whether a layout has no year, and no date at all: then days of different
+// findMissingFields reports whether a layout has no year, and no date at all: then days of different
 // years, or months, look the same. All of them are Mondays.
-func lacks(layout string) (year, date bool) {
+func findMissingFields(layout string) (year, date bool) {
 	day := time.Date(2001, 1, 1, 15, 4, 5, 0, time.UTC).Format(layout)
 	year = day == time.Date(2007, 1, 1, 15, 4, 5, 0, time.UTC).Format(layout)
 	return year, year && day == time.Date(2001, 2, 5, 15, 4, 5, 0, time.UTC).Format(layout)
@@ -84,14 +84,14 @@ func lacks(layout string) (year, date bool) {
 // Coarse reports whether the format tells neither the day nor the hour. Such is a name that
 // there is not, as ISO8601, which is taken for a layout.
 func (f *Format) Coarse() bool {
-	return f.read == nil && time.Date(2001, 1, 1, 15, 4, 5, 0, time.UTC).Format(f.layout) == time.Date(2001, 1, 8, 3, 14, 25, 1, time.UTC).Format(f.layout)
+	return f.parse == nil && time.Date(2001, 1, 1, 15, 4, 5, 0, time.UTC).Format(f.layout) == time.Date(2001, 1, 8, 3, 14, 25, 1, time.UTC).Format(f.layout)
 }
 
 // Parse returns the time in text, in ns since 1970. It returns now for a date without a year
 // that is between 10 minutes and 26 hours ahead.
 func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
-	if f.read != nil {
-		return f.read(text)
+	if f.parse != nil {
+		return f.parse(text)
 	}
 	location := f.location
 	if location == nil {
@@ -103,7 +103,7 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 	}
 	if f.dateless {
 		y, m, d := now.In(t.Location()).Date()
-		t = closest(now, 1, func(i int) time.Time {
+		t = findClosest(now, 1, func(i int) time.Time {
 			return time.Date(y, m, d+i, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), t.Location())
 		})
 	} else if f.yearless {
@@ -116,8 +116,8 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 	return unixNano(t)
 }
 
-// closest returns that of at(-n) … at(n) which is closest to now.
-func closest(now time.Time, n int, at func(int) time.Time) time.Time {
+// findClosest returns that of at(-n) … at(n) which is closest to now.
+func findClosest(now time.Time, n int, at func(int) time.Time) time.Time {
 	best := at(0)
 	for i := -n; i <= n; i++ {
 		if t := at(i); t.Sub(now).Abs() < best.Sub(now).Abs() {
@@ -130,15 +130,15 @@ func closest(now time.Time, n int, at func(int) time.Time) time.Time {
 // unixNano is t.UnixNano, or false if that does not fit.
 func unixNano(t time.Time) (int64, bool) {
 	sec := t.Unix()
-	const most = math.MaxInt64/int64(time.Second) - 1
-	if sec > most || sec < -most {
+	const maxSec = math.MaxInt64/int64(time.Second) - 1
+	if sec > maxSec || sec < -maxSec {
 		return 0, false
 	}
 	return t.UnixNano(), true
 }
 
-// whole returns a function that reads a number of units of so many ns.
-func whole(unit int64) func([]byte) (int64, bool) {
+// newIntegerParser returns a function that reads a number of units of so many ns.
+func newIntegerParser(unit int64) func([]byte) (int64, bool) {
 	return func(text []byte) (int64, bool) {
 		n, err := strconv.ParseInt(string(text), 10, 64)
 		if err != nil || n > math.MaxInt64/unit || n < math.MinInt64/unit {
@@ -148,10 +148,10 @@ func whole(unit int64) func([]byte) (int64, bool) {
 	}
 }
 
-// seconds reads a number of seconds, which may have a fraction.
-func seconds(text []byte) (int64, bool) {
+// parseSeconds reads a number of seconds, which may have a fraction.
+func parseSeconds(text []byte) (int64, bool) {
 	sec, fraction, _ := strings.Cut(string(text), ".")
-	n, ok := whole(int64(time.Second))([]byte(sec))
+	n, ok := newIntegerParser(int64(time.Second))([]byte(sec))
 	if !ok {
 		return 0, false
 	}

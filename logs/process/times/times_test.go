@@ -61,7 +61,7 @@ func TestFormats(t *testing.T) {
 	f("Jan _2 15:04:05", "UTC", "Jan  2 06:00:00", "2025-01-02T06:00:00Z")
 }
 
-func TestWrongFormatsAreRefused(t *testing.T) {
+func TestInvalidFormatsAreRejected(t *testing.T) {
 	if _, err := New("", ""); err == nil {
 		t.Error("an empty format is accepted")
 	}
