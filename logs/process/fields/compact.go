@@ -1,8 +1,9 @@
 package fields
 
-// readCompactMembers reads members as loggers write them: without blanks, and with a string without
-// escapes or a number. It begins at the quote of a name, and stops at that of the first other
-// member. The result is true if it has passed the end of the object instead.
+// readCompactMembers is the fast path for members as loggers write them: without white space, and
+// with a number or an unescaped string as the value. It starts at the opening quote of a name, and
+// stops at that of the first member of another form. It returns true if it has passed the end of
+// the object instead.
 func (r *reader) readCompactMembers(n *pathNode) (ended bool) {
 	if r.fold {
 		return false
@@ -44,7 +45,7 @@ func (r *reader) readCompactMembers(n *pathNode) (ended bool) {
 	}
 }
 
-// storeScalar sets the value of a name, if that is wanted.
+// storeScalar stores the value of a member, if its name is in n.
 func (r *reader) storeScalar(n *pathNode, name []byte, kind Kind, text []byte) {
 	for i := range n.keys {
 		k := &n.keys[i]

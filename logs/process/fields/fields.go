@@ -1,14 +1,15 @@
-// Package fields finds values in JSON objects without decoding them: all that are asked
-// for in one pass over the text, which takes no memory.
+// Package fields finds values in JSON objects without decoding them. It finds all requested values
+// in one pass over the text, without allocating.
 //
 //	p := &fields.Paths{}
 //	level, user := p.Add("level"), p.Add("user", "name")
 //	values := make([]fields.Value, p.Len())
 //	ok := p.Find(line, values) // values[level].Text, values[user].Text
 //
-// Invariant: a text is accepted if encoding/json accepts it as an object, and a value is
-// the one that encoding/json would decode: of equal names the last one counts.
-// Invariant: this package does not change a text, and keeps none.
+// Invariant: a text is accepted if encoding/json accepts it as an object, and a value is the one
+// that encoding/json would decode. Among duplicate names, the last one wins.
+//
+// Invariant: this package neither modifies nor retains a text.
 package fields
 
 import (
@@ -18,7 +19,7 @@ import (
 	"slices"
 )
 
-// Kind is what a value is.
+// Kind is the JSON type of a value.
 type Kind uint8
 
 // Kinds of values.
@@ -32,24 +33,23 @@ const (
 	Array
 )
 
-// A Value is a piece of the text.
+// A Value is a JSON value, as a slice of the text.
 type Value struct {
 	Kind    Kind
-	Escaped bool   // a String that has to be read by Unescape
-	Text    []byte // as it stands; of a String what is between the quotes
+	Escaped bool   // a String that must be decoded with Unescape
+	Text    []byte // verbatim; a String excludes its quotes
 }
 
-// Paths are names to look for, each in the object that the name before it leads to. The
-// zero Paths looks for nothing. It is used by any number of goroutines once nothing is
-// added any more.
+// Paths is a set of field paths to find. The zero value is empty. It is safe for concurrent use
+// after the last call of Add.
 type Paths struct {
 	root  pathNode
 	count int
-	// Fold finds names in any case, as decoding into a struct does.
+	// Fold matches names case-insensitively, as decoding into a struct does.
 	Fold bool
 }
 
-// A pathNode is what is looked for in one object.
+// A pathNode holds the keys to find in one object.
 type pathNode struct {
 	keys    []pathKey
 	lengths uint64 // has the bit len(name)%64 of each key
@@ -58,15 +58,14 @@ type pathNode struct {
 // A pathKey is a name in an object.
 type pathKey struct {
 	name string
-	out  int       // number of the value; -1: only what is inside is wanted
-	sub  *pathNode // what is wanted inside; nil: nothing
+	out  int       // index of the value; -1: only nested keys are requested
+	sub  *pathNode // the nested keys; may be nil
 }
 
 // Len returns how many values Find finds.
 func (p *Paths) Len() int { return p.count }
 
-// Add asks for the value at a path and returns its number. A path that is there already
-// keeps its number.
+// Add adds a path and returns the index of its value. An existing path keeps its index.
 func (p *Paths) Add(path ...string) int {
 	n := &p.root
 	for i, name := range path {
@@ -92,8 +91,8 @@ func (p *Paths) Add(path ...string) int {
 	panic("BUG: a path without a name")
 }
 
-// Find sets out, which has room for Len values, to what is in text. It returns false, and
-// all values are Missing, if text is not a JSON object. null is an object without fields.
+// Find stores the values of text in out, which must have room for Len values. If text is not a JSON
+// object, it returns false and all values are Missing. null counts as an empty object.
 func (p *Paths) Find(text []byte, out []Value) bool {
 	clear(out)
 	r := reader{text: text, out: out, fold: p.Fold}
@@ -111,7 +110,7 @@ func (p *Paths) Find(text []byte, out []Value) bool {
 	return true
 }
 
-// A reader goes through a text.
+// A reader scans a JSON text. Its read methods return false at a syntax error, unless noted.
 type reader struct {
 	text []byte
 	pos  int
@@ -119,10 +118,10 @@ type reader struct {
 	fold bool
 }
 
-// maxDepth is how deep objects and lists may be nested: what encoding/json allows.
+// maxDepth limits the nesting of objects and arrays, as in encoding/json.
 const maxDepth = 10_000
 
-// skipSpace skips blanks and returns the byte that follows; 0 at the end.
+// skipSpace skips white space and returns the next byte, or 0 at the end.
 func (r *reader) skipSpace() byte {
 	for ; r.pos < len(r.text); r.pos++ {
 		if c := r.text[r.pos]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
@@ -132,7 +131,7 @@ func (r *reader) skipSpace() byte {
 	return 0
 }
 
-// readObject reads an object, of which n is wanted; nil: nothing.
+// readObject reads an object and stores the values of the keys in n, which may be nil.
 func (r *reader) readObject(n *pathNode, depth int) bool {
 	if depth > maxDepth {
 		return false
@@ -173,7 +172,7 @@ func (r *reader) readObject(n *pathNode, depth int) bool {
 	return false
 }
 
-// readKeyValue reads the value of k. What an equal name before it has given is forgotten.
+// readKeyValue reads the value of k, replacing the results of an earlier duplicate.
 func (r *reader) readKeyValue(k *pathKey, depth int) bool {
 	k.clearValues(r.out)
 	v, ok := r.readValue(k.sub, depth)
@@ -183,7 +182,7 @@ func (r *reader) readKeyValue(k *pathKey, depth int) bool {
 	return ok
 }
 
-// clearValues takes what k and the names inside it have given out of out.
+// clearValues resets the values of k and its nested keys in out.
 func (k *pathKey) clearValues(out []Value) {
 	if k.out >= 0 {
 		out[k.out] = Value{}
@@ -212,7 +211,7 @@ func (n *pathNode) findKey(name Value, fold bool) *pathKey {
 	return nil
 }
 
-// readValue reads any value, which stands in a depth; n is what is wanted if it is an object.
+// readValue reads a value at the given depth. n holds the keys to find if it is an object.
 func (r *reader) readValue(n *pathNode, depth int) (Value, bool) {
 	kind, ok := Number, false
 	c := r.skipSpace()
@@ -236,7 +235,6 @@ func (r *reader) readValue(n *pathNode, depth int) (Value, bool) {
 	return Value{Kind: kind, Text: r.text[begin:r.pos]}, ok
 }
 
-// readArray reads a list.
 func (r *reader) readArray(depth int) bool {
 	if depth > maxDepth {
 		return false
@@ -262,7 +260,7 @@ func (r *reader) readArray(depth int) bool {
 	}
 }
 
-// readLiteral reads a word that stands for itself.
+// readLiteral reads w, which is true, false or null.
 func (r *reader) readLiteral(w string) bool {
 	if len(r.text)-r.pos < len(w) || string(r.text[r.pos:r.pos+len(w)]) != w {
 		return false
@@ -271,7 +269,6 @@ func (r *reader) readLiteral(w string) bool {
 	return true
 }
 
-// readNumber reads a number.
 func (r *reader) readNumber() bool {
 	if r.pos < len(r.text) && r.text[r.pos] == '-' {
 		r.pos++
@@ -302,7 +299,6 @@ func (r *reader) readDigits() int {
 	return r.pos - begin
 }
 
-// readString reads a string.
 func (r *reader) readString() (Value, bool) {
 	r.pos++
 	v := Value{Kind: String}
@@ -327,7 +323,7 @@ func (r *reader) readString() (Value, bool) {
 	}
 }
 
-// readEscape reads what a backslash begins.
+// readEscape reads an escape sequence, starting at its backslash.
 func (r *reader) readEscape() bool {
 	if r.pos+1 >= len(r.text) {
 		return false
@@ -344,14 +340,14 @@ func (r *reader) readEscape() bool {
 	return false
 }
 
-// Bytes of a word of eight.
+// The lowest and the highest bit of each byte in a uint64.
 const (
 	ones  = 0x0101010101010101
 	highs = 0x8080808080808080
 )
 
-// indexSpecial returns where text has its first quote, backslash or control character from at
-// on; its length if there is none. It looks at eight bytes at a time.
+// indexSpecial returns the index of the first quote, backslash or control character at or after at,
+// or len(text) if there is none. It scans eight bytes at a time.
 func indexSpecial(text []byte, at int) int {
 	for ; at+8 <= len(text); at += 8 {
 		if hit := markSpecial(binary.LittleEndian.Uint64(text[at:])); hit != 0 {

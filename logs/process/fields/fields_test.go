@@ -8,7 +8,6 @@ import (
 	"unicode/utf8"
 )
 
-// testPaths are what the tests look for.
 var testPaths = [][]string{{"a"}, {"a", "b"}, {"level"}, {"a", "b", "c"}, {"ü"}}
 
 func findTestPaths(text string) ([]Value, bool) {
@@ -21,7 +20,7 @@ func findTestPaths(text string) ([]Value, bool) {
 	return out, ok
 }
 
-// findWithEncodingJSON says the same by encoding/json.
+// findWithEncodingJSON is the reference implementation of findTestPaths.
 func findWithEncodingJSON(text string) ([]any, bool) {
 	var object map[string]any
 	d := json.NewDecoder(strings.NewReader(text))
@@ -46,7 +45,7 @@ func findWithEncodingJSON(text string) ([]any, bool) {
 	return out, true
 }
 
-// formatValue writes a value as JSON, so that both answers can be compared.
+// formatValue encodes a value as JSON, so that both results can be compared.
 func formatValue(v any) string {
 	found, ok := v.(Value)
 	if !ok {
@@ -76,7 +75,7 @@ func formatValue(v any) string {
 	return string(found.Text)
 }
 
-// Each text gives what encoding/json makes of it.
+// Find agrees with encoding/json.
 func FuzzValuesAreThoseOfEncodingJSON(f *testing.F) {
 	for _, text := range []string{
 		`{"a":{"b":{"c":1}},"level":"info"}`, `{"level":"x","level":"y\u00e9\ud83d\ude00\n"}`, `{"a":{"b":1},"a":2}`, `{"a":1} x`, `null`, ` { } `,

@@ -7,8 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// Unescape appends to dst what the text of an escaped String says. Bytes that are not
-// UTF-8 stay as they are.
+// Unescape appends the decoded text of an escaped String to dst. Invalid UTF-8 is preserved.
 func Unescape(dst, text []byte) []byte {
 	for {
 		i := bytes.IndexByte(text, '\\')
@@ -39,7 +38,7 @@ func Unescape(dst, text []byte) []byte {
 	}
 }
 
-// decodeUnicodeEscape reads what follows \u, and a second half of a pair if there is one.
+// decodeUnicodeEscape decodes the digits after \u, including the second half of a surrogate pair.
 func decodeUnicodeEscape(text []byte) (rune, []byte) {
 	r, _ := parseHex4(text)
 	text = text[min(4, len(text)):]
@@ -120,7 +119,7 @@ func Quote(dst, text []byte) []byte {
 	return append(dst, '"')
 }
 
-// Compact appends a JSON value without the blanks between its parts.
+// Compact appends a JSON value without insignificant white space.
 func Compact(dst, text []byte) []byte {
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; c {
@@ -137,8 +136,8 @@ func Compact(dst, text []byte) []byte {
 	return dst
 }
 
-// Decimal appends a JSON number as people write it: without an exponent, and without
-// zeros at the end of a fraction. Whole numbers stay exact, however long they are.
+// Decimal appends a JSON number without an exponent or trailing zeros in the fraction. Integers of
+// any length stay exact.
 func Decimal(dst, text []byte) []byte {
 	if bytes.ContainsAny(text, "eE") {
 		f, err := strconv.ParseFloat(string(text), 64)
@@ -178,8 +177,8 @@ func Members(dst []Member, text []byte) ([]Member, bool) {
 	return dst, true
 }
 
-// Elements appends the elements of a list to dst, each as it stands, or returns false if
-// text is not a list.
+// Elements appends the elements of an array to dst verbatim, or returns false if text is not an
+// array.
 func Elements(dst [][]byte, text []byte) ([][]byte, bool) {
 	r := reader{text: text}
 	if r.skipSpace() != '[' {

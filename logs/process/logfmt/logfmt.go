@@ -1,9 +1,9 @@
-// Package logfmt reads lines such as
+// Package logfmt parses lines such as
 //
 //	level=info msg="a \"b\" c" flag
 //
-// without taking memory for it. What a pair means is what github.com/go-logfmt/logfmt
-// says: a line ends at its first mistake, and the pairs before it count.
+// without allocating. It follows github.com/go-logfmt/logfmt: parsing stops at the first syntax
+// error, and the pairs before it are valid.
 package logfmt
 
 import (
@@ -13,20 +13,20 @@ import (
 	"github.com/divvy-collector/divvy/logs/process/fields"
 )
 
-// A Pair is a name and its value, as they stand in the line.
+// A Pair is a key and its value, as slices of the line.
 type Pair struct {
 	Key     []byte
 	Value   []byte // without quotes; nil if there is none
-	Escaped bool   // Value has to be read by Unescape
+	Escaped bool   // Value must be decoded with Unescape
 }
 
-// A Scanner goes through a line. Make one by Scan.
+// A Scanner iterates over the pairs of a line. Create one with Scan.
 type Scanner struct{ rest []byte }
 
 // Scan returns a scanner at the beginning of line.
 func Scan(line []byte) Scanner { return Scanner{rest: line} }
 
-// Next returns the next pair, or false at the end of the line or at a mistake.
+// Next returns the next pair, or false at the end of the line or at a syntax error.
 func (s *Scanner) Next() (Pair, bool) {
 	line := s.rest
 	s.rest = nil
@@ -57,7 +57,7 @@ func (s *Scanner) Next() (Pair, bool) {
 	return p, true
 }
 
-// bareTokenLen returns how long the text without blanks, quotes and equal signs is.
+// bareTokenLen returns the length of the prefix without white space, quotes or equals signs.
 func bareTokenLen(line []byte) int {
 	for i, c := range line {
 		if c <= ' ' || c == '=' || c == '"' {
@@ -67,7 +67,7 @@ func bareTokenLen(line []byte) int {
 	return len(line)
 }
 
-// readQuotedValue reads the value of p, of which the quote before it has been read.
+// readQuotedValue reads the value of p. line starts after the opening quote.
 func (s *Scanner) readQuotedValue(p Pair, line []byte) (Pair, bool) {
 	for i := 0; ; i++ {
 		n := bytes.IndexAny(line[i:], `"\`)
@@ -88,7 +88,7 @@ func (s *Scanner) readQuotedValue(p Pair, line []byte) (Pair, bool) {
 	}
 }
 
-// isValidEscape reports whether text begins with what may follow a backslash.
+// isValidEscape reports whether text, which follows a backslash, starts with a valid escape.
 func isValidEscape(text []byte) bool {
 	if len(text) == 0 {
 		return false
@@ -107,5 +107,5 @@ func isValidEscape(text []byte) bool {
 	return true
 }
 
-// Unescape appends to dst what an escaped value says.
+// Unescape appends the decoded form of an escaped value to dst.
 func Unescape(dst, value []byte) []byte { return fields.Unescape(dst, value) }

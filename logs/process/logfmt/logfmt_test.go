@@ -40,7 +40,7 @@ func TestPairsOfALine(t *testing.T) {
 	f("\ta=1\tb=2 ", `a="1" b="2"`)
 }
 
-// Lines mean what they mean to the library that everybody uses.
+// The scanner agrees with go-logfmt.
 func FuzzPairsAreThoseOfGoLogfmt(f *testing.F) {
 	for _, line := range []string{
 		`level=info msg="a \"b\" c" flag dup=1 dup=2`, `a=1 b="open`, `a=b=c`, `a="x"b=1`, `"a"=1`, `ü=é "`, "\xff=1 b=2", `a="\u00e9\ud83d\ude00\x"`, `a="\'"`, `a="\u12"`,
@@ -49,7 +49,7 @@ func FuzzPairsAreThoseOfGoLogfmt(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line string) {
 		if !utf8.ValidString(line) || strings.ContainsFunc(line, func(r rune) bool { return r < ' ' }) {
-			return // it replaces or refuses what we leave as it is
+			return // go-logfmt replaces or rejects bytes that this package preserves
 		}
 		var want []string
 		for d := logfmt.NewDecoder(bytes.NewReader([]byte(line))); d.ScanRecord(); {

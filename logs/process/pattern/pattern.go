@@ -1,11 +1,10 @@
-// Package pattern finds values in lines by a pattern that shows them:
+// Package pattern extracts values from lines with a pattern such as
 //
 //	<ip> - - <_> "<method> <path> <_>" <status>
 //
-// Text stands for itself, a name in angle brackets for what is there, and <_> for what
-// nobody wants. Text before the first name must begin the line. From there on each name
-// gets what is before the next occurrence of the text that follows it. If that text is
-// missing, the name gets the rest of the line, and the names after it get nothing.
+// Text matches literally, <name> captures a value, and <_> skips one. Text before the first capture
+// must start the line. Each capture extends to the next occurrence of the text that follows it. If
+// that text is missing, the capture takes the rest of the line, and later captures stay unset.
 package pattern
 
 import (
@@ -16,7 +15,7 @@ import (
 	"slices"
 )
 
-// A Pattern is a parsed pattern. Any number of goroutines may use it.
+// A Pattern is a parsed pattern. It is safe for concurrent use.
 type Pattern struct {
 	prefix   []byte // before the first capture
 	captures []capture
@@ -25,8 +24,8 @@ type Pattern struct {
 
 // A capture is a name and the text that follows it.
 type capture struct {
-	name  int    // its number; -1: <_>
-	after []byte // empty: the line ends there
+	name  int    // index in Pattern.names; -1 for <_>
+	after []byte // empty: the capture takes the rest of the line
 }
 
 // Parse reads a pattern.
@@ -41,13 +40,13 @@ func Parse(text string) (*Pattern, error) {
 		if i+1 < len(matches) {
 			end = matches[i+1][0]
 			if end == at[1] {
-				return nil, fmt.Errorf("there is no text between %s and the capture after it: nothing says where one ends", text[at[0]:at[1]])
+				return nil, fmt.Errorf("there is no text between %s and the capture after it: their boundary is ambiguous", text[at[0]:at[1]])
 			}
 		}
 		c := capture{name: -1, after: []byte(text[at[1]:end])}
 		if name := text[at[2]:at[3]]; name != "_" {
 			if slices.Contains(p.names, name) {
-				return nil, fmt.Errorf("<%s> is there twice", name)
+				return nil, fmt.Errorf("<%s> appears twice", name)
 			}
 			c.name = len(p.names)
 			p.names = append(p.names, name)
@@ -55,7 +54,7 @@ func Parse(text string) (*Pattern, error) {
 		p.captures = append(p.captures, c)
 	}
 	if len(p.names) == 0 {
-		return nil, errors.New("at least one capture needs a name: <_> gives nothing")
+		return nil, errors.New("at least one capture needs a name: <_> extracts no value")
 	}
 	return p, nil
 }
@@ -63,8 +62,8 @@ func Parse(text string) (*Pattern, error) {
 // Names returns the names of the captures, in order.
 func (p *Pattern) Names() []string { return p.names }
 
-// Find sets out, which has room for all names, to their values in line, and returns how
-// many have one.
+// Find stores the captured values in out, which must have room for all names, and returns their
+// number.
 func (p *Pattern) Find(line []byte, out [][]byte) int {
 	line, found := bytes.CutPrefix(line, p.prefix)
 	n := 0

@@ -46,14 +46,14 @@ func TestInvalidPatternsAreRejected(t *testing.T) {
 	f("<a> <a>", "twice")
 }
 
-// A pattern finds what a regular expression does that is written from it, as far as the
-// texts in it are in the line.
+// A pattern captures the same values as an equivalent regular expression, up to the first literal
+// that the line lacks.
 func FuzzValuesAreThoseOfARegexp(f *testing.F) {
 	f.Add("<a> - <b>;", "1 - 2;3")
 	f.Add("x<a>yy<_>z<b>", "x1yyy2z")
 	f.Fuzz(func(t *testing.T, pattern, line string) {
 		p, err := Parse(pattern)
-		if err != nil || len(p.captures) > 10 || !utf8.ValidString(pattern) { // which no regexp is
+		if err != nil || len(p.captures) > 10 || !utf8.ValidString(pattern) { // regexp requires UTF-8
 			return
 		}
 		out := make([][]byte, len(p.Names()))
@@ -76,8 +76,8 @@ func FuzzValuesAreThoseOfARegexp(f *testing.F) {
 	})
 }
 
-// matchWithRegexp matches the pattern up to the text after as many captures as known; the next one
-// gets the rest.
+// matchWithRegexp matches the first known captures and their literals. The next capture takes the
+// rest of the line.
 func matchWithRegexp(p *Pattern, known int, line string) (out []string, ok bool) {
 	expr := "(?s)^" + quote(p.prefix)
 	for i, c := range p.captures {

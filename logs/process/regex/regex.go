@@ -1,12 +1,12 @@
-// Package regex finds regular expressions in lines, with the cheap question first.
+// Package regex matches regular expressions against lines, with a fast check for literals first.
 //
-// Package regexp takes microseconds to say that a line does not match, and most lines do
-// not. But most expressions ask for a word: whatever matches `GET /(healthz|readyz)` has
-// "healthz" or "readyz" in it. Such words are taken from the expression when it is
-// compiled and looked for first, which takes 20 ns each. Often they are the whole
-// expression, and then package regexp is never asked.
+// Package regexp takes microseconds to reject a line, and most lines do not match. Most
+// expressions, however, require a literal: every match of `GET /(healthz|readyz)` contains
+// "healthz" or "readyz". Compile extracts such literals, and matching searches for them first,
+// which takes 20 ns each. Often they make up the whole expression, and package regexp is not
+// needed.
 //
-// Invariant: the answers are those of package regexp.
+// Invariant: the results are the same as with package regexp.
 package regex
 
 import (
@@ -18,14 +18,14 @@ import (
 	"unicode/utf8"
 )
 
-// A Regexp is a compiled regular expression. Any number of goroutines may use it.
+// A Regexp is a compiled regular expression. It is safe for concurrent use.
 type Regexp struct {
 	re       *regexp.Regexp
-	literals []literal // one of them is in every text that matches; none: nothing is known
-	exact    bool      // every text with one of them matches
+	literals []literal // every match contains one of them; empty if none were found
+	exact    bool      // every text that contains one of them matches
 }
 
-// maxLiterals is how many words are looked for, at most: beyond it package regexp is faster.
+// maxLiterals is the number of literals beyond which package regexp is faster.
 const maxLiterals = 16
 
 // Compile parses an expression in the syntax of package regexp.
@@ -47,8 +47,7 @@ func Compile(expr string) (*Regexp, error) {
 // String returns the expression.
 func (r *Regexp) String() string { return r.re.String() }
 
-// Names returns the names of the groups, "" for those without one. The first is that of
-// the whole match.
+// Names returns the names of the groups, with "" for unnamed groups. Index 0 is the whole match.
 func (r *Regexp) Names() []string { return r.re.SubexpNames() }
 
 // Match reports whether text has a match.
@@ -73,7 +72,7 @@ func (r *Regexp) Find(text []byte) []int {
 	return r.re.FindSubmatchIndex(text)
 }
 
-// All returns what Find does, for each match.
+// All is like Find, but returns every match.
 func (r *Regexp) All(text []byte) [][]int {
 	if len(r.literals) > 0 && !r.containsLiteral(text) {
 		return nil
@@ -81,7 +80,6 @@ func (r *Regexp) All(text []byte) [][]int {
 	return r.re.FindAllSubmatchIndex(text, -1)
 }
 
-// containsLiteral reports whether one of the words is in text.
 func (r *Regexp) containsLiteral(text []byte) bool {
 	for i := range r.literals {
 		if r.literals[i].occursIn(text) {
@@ -91,8 +89,8 @@ func (r *Regexp) containsLiteral(text []byte) bool {
 	return false
 }
 
-// extractLiterals returns words of which one is in every text that re matches somewhere, and whether
-// it matches every text with one of them. Without words nothing is known.
+// extractLiterals returns literals such that every match of re contains one, or nil if it finds
+// none. exact is true if re also matches every text that contains one.
 func extractLiterals(re *syntax.Regexp) (literals []literal, exact bool) {
 	switch re.Op {
 	case syntax.OpLiteral:
@@ -107,8 +105,8 @@ func extractLiterals(re *syntax.Regexp) (literals []literal, exact bool) {
 	return nil, false
 }
 
-// extractFromConcat is need for parts that follow each other: the words of the part that has the
-// best ones. What may be empty at either end changes nothing.
+// extractFromConcat returns the literals of the part whose shortest literal is the longest.
+// Optional parts at either end are ignored.
 func extractFromConcat(parts []*syntax.Regexp) (literals []literal, exact bool) {
 	for len(parts) > 0 && isOptional(parts[0]) {
 		parts = parts[1:]
@@ -125,7 +123,7 @@ func extractFromConcat(parts []*syntax.Regexp) (literals []literal, exact bool) 
 	return literals, exact && len(parts) == 1
 }
 
-// extractFromAlternation is need for parts of which one has to match.
+// extractFromAlternation returns the literals of all alternatives, or nil if one of them has none.
 func extractFromAlternation(parts []*syntax.Regexp) (literals []literal, exact bool) {
 	exact = true
 	for _, part := range parts {
@@ -139,12 +137,11 @@ func extractFromAlternation(parts []*syntax.Regexp) (literals []literal, exact b
 	return literals, exact
 }
 
-// isOptional reports whether re matches the empty text wherever it stands.
+// isOptional reports whether re matches the empty string at any position.
 func isOptional(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpStar || re.Op == syntax.OpQuest || re.Op == syntax.OpEmptyMatch
 }
 
-// minLiteralLen returns the length of the shortest of words.
 func minLiteralLen(literals []literal) int {
 	n := len(literals[0].text)
 	for _, lit := range literals {
@@ -153,16 +150,16 @@ func minLiteralLen(literals []literal) int {
 	return n
 }
 
-// A literal is a text to look for.
+// A literal is a substring to search for.
 type literal struct {
-	text []byte // in small letters, if fold is set
-	fold bool   // its letters may be of either case
-	rare int    // where its rarest byte is, by which it is looked for
+	text []byte // in lower case, if fold is set
+	fold bool   // case-insensitive
+	rare int    // index of the rarest byte, which the search scans for
 }
 
-// newLiterals returns the word that is in every text with these runes. Of a text in which
-// case does not matter it is a piece of ASCII without k and s, which are also the small
-// letters of K (Kelvin) and ſ.
+// newLiterals returns the literal, if any, that every text with these runes contains. With fold, it
+// is the longest ASCII substring without k and s, because these letters also match the Kelvin sign
+// and ſ.
 func newLiterals(runes []rune, fold bool) (literals []literal, exact bool) {
 	if slices.Contains(runes, utf8.RuneError) { // it also stands for bytes that are not UTF-8
 		return nil, false
@@ -185,7 +182,6 @@ func newLiterals(runes []rune, fold bool) (literals []literal, exact bool) {
 	return []literal{newLiteral(strings.ToLower(best), true)}, len(best) == len(text)
 }
 
-// newLiteral returns a word that is looked for by its rarest byte.
 func newLiteral(text string, fold bool) literal {
 	lit := literal{text: []byte(text), fold: fold}
 	for i := range lit.text {
@@ -196,13 +192,13 @@ func newLiteral(text string, fold bool) literal {
 	return lit
 }
 
-// bytesByFrequency are bytes that logs have many of, the rarest first. Others are rarer still.
+// bytesByFrequency lists the bytes that are common in logs, rarest first. Other bytes are rarer
+// still.
 const bytesByFrequency = `zqxjkvwbypgfmuhlcdrsnoati"e:-./0123456789 `
 
-// frequencyRank says how often logs have a byte, compared with others.
+// frequencyRank returns a higher number for bytes that are more common in logs.
 func frequencyRank(c byte) int { return strings.IndexByte(bytesByFrequency, c) }
 
-// occursIn reports whether the word is in text.
 func (lit *literal) occursIn(text []byte) bool {
 	lower := lit.text[lit.rare]
 	capital := lower
@@ -237,7 +233,7 @@ func indexEither(text []byte, a, b byte) int {
 	return i
 }
 
-// equals reports whether text, which is as long, is the word.
+// equals reports whether text, which must have the same length, is the literal.
 func (lit *literal) equals(text []byte) bool {
 	if !lit.fold {
 		return bytes.Equal(text, lit.text)
@@ -250,7 +246,7 @@ func (lit *literal) equals(text []byte) bool {
 	return true
 }
 
-// toUpper returns the capital of a small ASCII letter, and other bytes as they are.
+// toUpper converts an ASCII letter to upper case, and leaves other bytes unchanged.
 func toUpper(c byte) byte {
 	if 'a' <= c && c <= 'z' {
 		return c - 'a' + 'A'

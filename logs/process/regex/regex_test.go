@@ -7,7 +7,6 @@ import (
 	"testing"
 )
 
-// Words are taken from where an expression has them.
 func TestLiteralsAreExtracted(t *testing.T) {
 	f := func(expr, want string, exact bool) {
 		t.Helper()
@@ -20,7 +19,7 @@ func TestLiteralsAreExtracted(t *testing.T) {
 			got = append(got, string(lit.text))
 		}
 		if strings.Join(got, "|") != want || r.exact != exact {
-			t.Errorf("%s: words %q, whole %v; want %s, %v", expr, got, r.exact, want, exact)
+			t.Errorf("%s: literals %q, exact %v; want %s, %v", expr, got, r.exact, want, exact)
 		}
 	}
 	f(`healthz|readyz|livez`, "healthz|readyz|livez", true)
@@ -35,7 +34,7 @@ func TestLiteralsAreExtracted(t *testing.T) {
 	f("(?i)k", "", false)
 }
 
-// Every answer is that of package regexp.
+// The results agree with package regexp.
 func FuzzAnswersAreThoseOfRegexp(f *testing.F) {
 	for _, expr := range []string{
 		`healthz|readyz|livez`, `(?i)debug|trace`, `^(\S+) (x|y)`, `a+b?c*`, `(ab){2,3}c`, `(?i)sky`, `\bfoo\b`, `x$`, "\ufffd", `(?s).*\n.*err`,

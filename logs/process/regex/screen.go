@@ -5,37 +5,37 @@ import (
 	"encoding/binary"
 )
 
-// A Screen says of many expressions at once which of them have no match in a text. It is
-// for lines that many stages look at and few stages want: to ask each expression takes 10
-// to 40 ns, to ask a screen for all of them as long as three or four of them.
+// A Screen is a prefilter that rules out many expressions in one pass over a text. It suits lines
+// that many stages search and few match. Testing one expression takes 10 to 40 ns, and testing all
+// of them with a Screen takes as long as testing three or four.
 //
-// Each expression has words of which one is in every match. A word that is found somewhere
-// has one of its pieces of three bytes at a multiple of the stride, if that is short enough:
+// Every match of an expression contains one of its literals. If the stride is short enough, any
+// occurrence of a literal has a trigram (three bytes) at a multiple of the stride:
 //
 //	text    GET /healthz HTTP/1.1
-//	stride  ^  ^  ^  ^  ^  ^  ^     3, for words of at least 5 bytes
-//	window        lthz              of the word healthz; it has a piece at each remainder
+//	stride  ^  ^  ^  ^  ^  ^  ^     3, for literals of at least 5 bytes
+//	window        lthz              of the literal healthz; it has a trigram at each remainder
 //
-// So only those places are looked at. Letters count as small ones.
+// Only these offsets are checked, ignoring case.
 //
-// Any number of goroutines may use it.
+// A Screen is safe for concurrent use.
 type Screen struct {
 	stride    int
-	hashBits  [1 << 10]uint64   // a bit for each hash of a piece
-	byTrigram map[uint32]uint64 // the expressions that have a piece
+	hashBits  [1 << 10]uint64   // a bit for each trigram hash
+	byTrigram map[uint32]uint64 // a bit for each expression that has the trigram
 }
 
 const (
 	trigramLen   = 3
-	minScreenLen = 4 // shorter words would have every byte looked at
+	minScreenLen = 4 // shorter literals would need a stride of 1
 )
 
-// CanScreen reports whether a Screen can judge r.
+// CanScreen reports whether r can be part of a Screen.
 func (r *Regexp) CanScreen() bool {
 	return len(r.literals) > 0 && minLiteralLen(r.literals) >= minScreenLen
 }
 
-// NewScreen returns a screen for at most 64 expressions that it can judge.
+// NewScreen returns a screen for at most 64 expressions, for all of which CanScreen must be true.
 func NewScreen(list []*Regexp) *Screen {
 	minLen := minLiteralLen(list[0].literals)
 	for _, r := range list {
@@ -72,14 +72,14 @@ func (s *Screen) Find(text []byte) (hits uint64) {
 	return hits
 }
 
-// lowerCaseMask makes those of a piece small. What it makes of other bytes is the same for
-// texts and words.
+// lowerCaseMask converts the letters of a trigram to lower case. It alters other bytes too, but
+// equally in texts and literals.
 const lowerCaseMask = 0x202020
 
 // hashTrigram returns 16 bits.
 func hashTrigram(trigram uint32) uint32 { return trigram * 0x9e3779b1 >> 16 }
 
-// findRarestWindow returns the part of the word of a size that has the rarest bytes.
+// findRarestWindow returns the substring of the given size that has the rarest bytes.
 func (lit *literal) findRarestWindow(size int) []byte {
 	best, least := 0, int(^uint(0)>>1)
 	for from := 0; from+size <= len(lit.text); from++ {

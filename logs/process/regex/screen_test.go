@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A screen never says that an expression has no match where it has one.
+// A screen has no false negatives.
 func FuzzScreenMissesNothing(f *testing.F) {
 	for _, literals := range []string{"healthz|readyz|livez\ndebug", "(?i)trace\nGET /\n(?i)ab-c", "wxyz\n\u00e4\u00f6\u00fc\u00df", "abcdefghijklmnop\nefgh"} {
 		for _, text := range []string{"", "GET /healthz", "xDeBuGx", "TRACE", "AB-C", "wxy", "wxyz", "\u00e4\u00f6\u00fc\u00df", "0abcdefghijklmnop"} {
@@ -24,18 +24,17 @@ func FuzzScreenMissesNothing(f *testing.F) {
 			return
 		}
 		s := NewScreen(list)
-		for from := range min(len(text), 8) + 1 { // a word may begin at any remainder
+		for from := range min(len(text), 8) + 1 { // a literal may start at any remainder
 			hits := s.Find(text[from:])
 			for i, r := range list {
 				if hits&(1<<i) == 0 && r.re.Match(text[from:]) {
-					t.Errorf("%q matches %q, but the screen says no", text[from:], r)
+					t.Errorf("%q matches %q, but the screen rules it out", text[from:], r)
 				}
 			}
 		}
 	})
 }
 
-// Lines that nobody wants are recognized, or else the screen is of no use.
 func TestScreenRulesOutUnrelatedLines(t *testing.T) {
 	var list []*Regexp
 	for _, expr := range []string{"healthz|readyz|livez", "kube-probe", "(?i)debug", "ELB-HealthChecker", "GET /metrics", "password=", "connection reset", "TLS handshake"} {

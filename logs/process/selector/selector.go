@@ -1,9 +1,9 @@
-// Package selector reads selectors of log lines, as stage.match has them:
+// Package selector parses the log selectors of stage.match:
 //
 //	{job="shop", env=~"dev|test"} |= "error" != "timeout" |~ "user \\d+"
 //
-// Expressions for labels match a whole value, those for lines a part of the line. A label
-// that is missing is the same as an empty one.
+// A label expression matches the whole value, and a line expression any part of the line. A missing
+// label equals an empty one.
 package selector
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Selector chooses lines. Any number of goroutines may use it.
+// A Selector matches lines by labels and content. It is safe for concurrent use.
 type Selector struct {
 	labels []*labels.Matcher
 	lines  []lineFilter
@@ -29,11 +29,11 @@ type Selector struct {
 // A lineFilter is one condition for the line.
 type lineFilter struct {
 	text    []byte
-	expr    *regex.Regexp // nil: text is looked for
+	expr    *regex.Regexp // nil: search for text
 	negated bool
 }
 
-// Labels reports whether the labels are chosen.
+// Labels reports whether l satisfies all label matchers.
 func (s *Selector) Labels(l telemetry.Labels) bool {
 	for _, m := range s.labels {
 		if !m.Matches(l.Get(m.Name)) {
@@ -43,7 +43,7 @@ func (s *Selector) Labels(l telemetry.Labels) bool {
 	return true
 }
 
-// Line reports whether the line is chosen, if its labels are.
+// Line reports whether line satisfies all line filters.
 func (s *Selector) Line(line []byte) bool {
 	for i := range s.lines {
 		f := &s.lines[i]
@@ -60,8 +60,8 @@ func (s *Selector) Line(line []byte) bool {
 	return true
 }
 
-// Needs returns an expression that is in every line that is chosen, and that a regex.Screen
-// can judge; nil if there is none.
+// Needs returns an expression that every selected line matches and that a regex.Screen supports, or
+// nil if there is none.
 func (s *Selector) Needs() *regex.Regexp {
 	for _, f := range s.lines {
 		expr := f.expr
@@ -89,14 +89,14 @@ func Parse(text string) (*Selector, error) {
 	return s, err
 }
 
-// parseMatchers reads the conditions for labels up to the closing brace.
+// parseMatchers parses the label matchers up to the closing brace.
 func (s *Selector) parseMatchers(rest string) (string, error) {
 	for {
 		rest = strings.TrimSpace(rest)
 		end := strings.IndexFunc(rest, func(r rune) bool { return !strings.ContainsRune(labelNameChars, r) })
 		if end <= 0 || rest[0] <= '9' {
 			if strings.HasPrefix(rest, "}") && len(s.labels) == 0 {
-				return "", errors.New(`{} chooses nothing: name a label, such as {job="shop"} or {job=~".+"}`)
+				return "", errors.New(`{} has no matcher: name a label, such as {job="shop"} or {job=~".+"}`)
 			}
 			return "", fmt.Errorf("%s is not a label: a name has letters, digits and underscores, and no digit at its beginning", quoteExcerpt(rest))
 		}
@@ -117,10 +117,9 @@ func (s *Selector) parseMatchers(rest string) (string, error) {
 	}
 }
 
-// labelNameChars are what a name of a label has.
 const labelNameChars = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz"
 
-// parseMatcher reads what is asked of a label.
+// parseMatcher parses the operator and the value that follow a label name.
 func parseMatcher(name, rest string) (*labels.Matcher, string, error) {
 	for _, op := range []labels.MatchType{labels.MatchRegexp, labels.MatchNotRegexp, labels.MatchNotEqual, labels.MatchEqual} {
 		after, found := strings.CutPrefix(rest, op.String())
@@ -140,7 +139,6 @@ func parseMatcher(name, rest string) (*labels.Matcher, string, error) {
 	return nil, "", fmt.Errorf("after %s there is %s: use =, !=, =~ or !~", name, quoteExcerpt(rest))
 }
 
-// parseLineFilter reads one condition for the line.
 func (s *Selector) parseLineFilter(rest string) (string, error) {
 	op := rest[:min(2, len(rest))]
 	switch op {
@@ -162,12 +160,12 @@ func (s *Selector) parseLineFilter(rest string) (string, error) {
 	return rest, nil
 }
 
-// parseString reads a text in double quotes or backquotes.
+// parseString parses a string in double quotes or backquotes.
 func parseString(rest string) (value, after string, err error) {
 	rest = strings.TrimSpace(rest)
 	quoted, err := strconv.QuotedPrefix(rest)
 	if err != nil || quoted[0] == '\'' {
-		return "", "", fmt.Errorf("%s is not a text in double quotes", quoteExcerpt(rest))
+		return "", "", fmt.Errorf("%s is not a string in double quotes", quoteExcerpt(rest))
 	}
 	if quoted[0] == '`' { // Unquote would remove carriage returns
 		return quoted[1 : len(quoted)-1], rest[len(quoted):], nil
@@ -176,7 +174,7 @@ func parseString(rest string) (value, after string, err error) {
 	return value, rest[len(quoted):], err
 }
 
-// quoteExcerpt returns the beginning of a text for a message.
+// quoteExcerpt quotes the start of rest for an error message.
 func quoteExcerpt(rest string) string {
 	if rest == "" {
 		return "the end"

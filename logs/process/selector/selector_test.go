@@ -44,7 +44,7 @@ func TestInvalidSelectorsAreRejected(t *testing.T) {
 	}
 	f(``, "braces")
 	f(`job="x"`, "braces")
-	f(`{}`, "{} chooses nothing")
+	f(`{}`, "{} has no matcher")
 	f(`{job="x",}`, `"}" is not a label`)
 	f(`{a.b="x"}`, `after a there is`)
 	f(`{job='x'}`, "double quotes")
@@ -63,7 +63,7 @@ func replaceUnicodeSpace(r rune) rune {
 	return r
 }
 
-// The braces mean what they mean to Prometheus.
+// Label matchers are parsed as in PromQL.
 func FuzzLabelsAreThoseOfPromQL(f *testing.F) {
 	for _, text := range []string{`{a="b"}`, `{a="b",c=~"x|y" , d!="\n\u00e9"}`, "{a!~`x`}", `{a="\xff"}`, `{a=~"("}`, "{a\f=\"b\"}", "{a=`\r`}"} {
 		f.Add(text)
@@ -85,7 +85,7 @@ func FuzzLabelsAreThoseOfPromQL(f *testing.F) {
 			if strings.Contains(err.Error(), "at least one non-empty matcher") || strings.ContainsAny(text, "#") {
 				return
 			}
-			t.Fatalf("%q is refused by Prometheus: %v", text, err)
+			t.Fatalf("%q is rejected by Prometheus: %v", text, err)
 		}
 		if len(want) != len(s.labels) {
 			t.Fatalf("%q: %v; want %v", text, s.labels, want)

@@ -12,7 +12,7 @@ import (
 	"github.com/Masterminds/sprig/v3"
 )
 
-// newFuncMap returns what templates may call.
+// newFuncMap returns the functions available to templates.
 func newFuncMap() template.FuncMap {
 	all := sprig.TxtFuncMap()
 	all["ToLower"], all["ToUpper"] = strings.ToLower, strings.ToUpper
@@ -45,14 +45,14 @@ func newFuncMap() template.FuncMap {
 	return all
 }
 
-// regexpCache remembers what was compiled, for templates have the same expression for
-// every line.
+// A regexpCache caches compiled expressions, because a template usually uses the same one for every
+// line.
 type regexpCache struct {
 	mu  sync.Mutex
 	all map[string]*regexp.Regexp
 }
 
-// maxExpressions is how many are remembered: one may be made of the line.
+// maxExpressions bounds the cache, because a template may build an expression from the line.
 const maxExpressions = 100
 
 func (e *regexpCache) get(expr string) (*regexp.Regexp, error) {

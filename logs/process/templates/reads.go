@@ -6,8 +6,8 @@ import (
 	"text/template/parse"
 )
 
-// collectNames returns the names of values that a template may read. all says that it uses the
-// values as a whole, so that it may read any.
+// collectNames returns the names of the values that a template may read. all is true if the
+// template uses the whole map, so that it may read any value.
 func collectNames(t *template.Template) (names []string, all bool) {
 	r := &nameCollector{}
 	for _, t := range t.Templates() {
@@ -19,8 +19,8 @@ func collectNames(t *template.Template) (names []string, all bool) {
 	return slices.Compact(r.names), r.all
 }
 
-// A nameCollector collects what a template reads. In the bodies of range and with the dot is
-// something else than the values, but $ is not.
+// A nameCollector collects the names that a template reads. The parameter top is true where dot is
+// the map of values. The bodies of range and with rebind dot, but not $.
 type nameCollector struct {
 	names []string
 	all   bool
@@ -50,7 +50,7 @@ func (r *nameCollector) visitNode(n parse.Node, top bool) {
 	}
 }
 
-// visitBranch reads a node with a body, where the dot may be something else.
+// visitBranch visits an if, range or with node. body is the value of top inside its body.
 func (r *nameCollector) visitBranch(n *parse.BranchNode, top, body bool) {
 	r.visitPipe(n.Pipe, top)
 	r.visitList(n.List, body)

@@ -1,6 +1,6 @@
-// Package templates makes text of the values of a line by Go's templates, with the
-// functions that stage.template and stage.replace know: those of Sprig, and some that
-// have the names of Go's own.
+// Package templates executes Go templates on the values of a line. It provides the functions of
+// stage.template and stage.replace: Sprig's, and some named after functions of Go's standard
+// library.
 //
 //	{{ .level | ToUpper }}: {{ .Entry }}
 //
@@ -15,7 +15,7 @@ import (
 	"text/template/parse"
 )
 
-// Values are those of a line.
+// Values provides the values of a line.
 type Values interface {
 	// Value returns a value by its name, or false if it is missing.
 	Value(name string) ([]byte, bool)
@@ -23,10 +23,10 @@ type Values interface {
 	Each(f func(name string, value []byte))
 }
 
-// A Template is a parsed template. Any number of goroutines may use it.
+// A Template is a parsed template. It is safe for concurrent use.
 type Template struct {
 	full  *template.Template
-	parts []part // the whole template, if it has nothing but text and values
+	parts []part // the whole template, if it has only text and values
 	names []string
 	all   bool
 	pool  sync.Pool // of *scratch
@@ -35,7 +35,7 @@ type Template struct {
 // A part is text or the name of a value.
 type part struct{ text, name string }
 
-// scratch is what an execution needs.
+// scratch holds the reusable buffers of one execution.
 type scratch struct {
 	values map[string]any
 	out    bytes.Buffer
@@ -60,7 +60,7 @@ func Parse(text string) (*Template, error) {
 // others as well.
 func (t *Template) Names() (names []string, all bool) { return t.names, t.all }
 
-// Execute appends to dst what the template makes of v.
+// Execute executes the template on v and appends the result to dst.
 func (t *Template) Execute(dst []byte, v Values) ([]byte, error) {
 	if t.parts != nil {
 		return t.appendParts(dst, v), nil
@@ -83,7 +83,7 @@ func (t *Template) Execute(dst []byte, v Values) ([]byte, error) {
 	return append(dst, s.out.Bytes()...), nil
 }
 
-// appendParts appends the parts.
+// appendParts executes a simple template without package text/template.
 func (t *Template) appendParts(dst []byte, v Values) []byte {
 	for _, p := range t.parts {
 		if p.name == "" {
@@ -97,7 +97,7 @@ func (t *Template) appendParts(dst []byte, v Values) []byte {
 	return dst
 }
 
-// splitSimpleTemplate returns the parts of a template that has nothing but text and values, or nil.
+// splitSimpleTemplate returns the parts of a template that has only text and values, or nil.
 func splitSimpleTemplate(root *parse.ListNode) []part {
 	var out []part
 	for _, n := range root.Nodes {

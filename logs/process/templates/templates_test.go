@@ -6,7 +6,6 @@ import (
 	"testing"
 )
 
-// mapValues are those of a test.
 type mapValues map[string]string
 
 func (v mapValues) Value(name string) ([]byte, bool) {
@@ -79,7 +78,7 @@ func TestNamesThatTemplatesRead(t *testing.T) {
 	}
 }
 
-// What is joined by hand is what the template says.
+// The fast path agrees with text/template.
 func FuzzJoinedPartsAreTheTemplate(f *testing.F) {
 	f.Add("{{ .a }}-{{- .Value }}/* x */{{/* y */}}{{ .missing }}")
 	f.Add("{{.a}}{{.status}} x")

@@ -2,8 +2,8 @@ package times
 
 import "time"
 
-// RFC3339 returns the time that text says, in ns since 1970: what package time reads as
-// RFC3339Nano. The usual form is read by hand, in a quarter of the time.
+// RFC3339 parses text like time.RFC3339Nano and returns Unix nanoseconds. The common form has a
+// fast path that takes a quarter of the time.
 func RFC3339(text []byte) (ns int64, ok bool) {
 	if ns, ok := parseRFC3339Fast(text); ok {
 		return ns, true
@@ -15,7 +15,7 @@ func RFC3339(text []byte) (ns int64, ok bool) {
 	return unixNano(t)
 }
 
-// fractionUnits are what the last of so many digits of a fraction counts, in ns.
+// fractionUnits[n] is the unit, in ns, of a fraction with n digits.
 var fractionUnits = [10]int64{1e9, 1e8, 1e7, 1e6, 1e5, 1e4, 1e3, 100, 10, 1}
 
 // parseRFC3339Fast reads 2006-01-02T15:04:05Z, with or without a fraction or an offset in place of Z.
@@ -47,7 +47,7 @@ func parseRFC3339Fast(b []byte) (int64, bool) {
 	return sec*int64(time.Second) + fraction, ok
 }
 
-// parseTwoDigits reads two digits; what are none gives a number above 99.
+// parseTwoDigits returns a number above 99 if b does not start with two digits.
 func parseTwoDigits(b []byte) uint {
 	tens, units := uint(b[0]-'0'), uint(b[1]-'0')
 	if tens > 9 || units > 9 {
@@ -56,7 +56,7 @@ func parseTwoDigits(b []byte) uint {
 	return tens*10 + units
 }
 
-// parseZoneOffset reads Z or +01:00, in seconds.
+// parseZoneOffset parses Z or an offset such as +01:00, and returns seconds.
 func parseZoneOffset(b []byte) (int64, bool) {
 	if len(b) == 1 && b[0] == 'Z' {
 		return 0, true

@@ -1,5 +1,5 @@
-// Package times reads the times of log lines, by the formats that stage.timestamp knows:
-// names such as RFC3339 and UnixMs, or a layout of package time.
+// Package times parses the timestamps of log lines in the formats of stage.timestamp: a name such
+// as RFC3339 or UnixMs, or a layout of package time.
 //
 // A time without a zone is in the location of the format, or else in UTC. One without a
 // year is in the past twelve months; see package yearless. One without a date is the one
@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/yearless"
 )
 
-// A Format reads times. Any number of goroutines may use it.
+// A Format parses timestamps. It is safe for concurrent use.
 type Format struct {
 	parse    func(text []byte) (ns int64, ok bool) // nil: layout is used
 	layout   string
@@ -27,7 +27,7 @@ type Format struct {
 	dateless bool           // the layout has neither
 }
 
-// layouts are names of layouts. They say which zone a time is in.
+// layouts holds the named layouts. They ignore the configured location.
 var layouts = map[string]string{
 	"ANSIC": time.ANSIC, "UnixDate": time.UnixDate, "RubyDate": time.RubyDate,
 	"RFC822": time.RFC822, "RFC822Z": time.RFC822Z, "RFC850": time.RFC850,
@@ -73,16 +73,16 @@ func New(format, location string) (*Format, error) {
 	return f, nil
 }
 
-// findMissingFields reports whether a layout has no year, and no date at all: then days of different
-// years, or months, look the same. All of them are Mondays.
+// findMissingFields reports whether a layout lacks the year, and whether it lacks the whole date.
+// It compares the formatted dates of different years and months, all of which are Mondays.
 func findMissingFields(layout string) (year, date bool) {
 	day := time.Date(2001, 1, 1, 15, 4, 5, 0, time.UTC).Format(layout)
 	year = day == time.Date(2007, 1, 1, 15, 4, 5, 0, time.UTC).Format(layout)
 	return year, year && day == time.Date(2001, 2, 5, 15, 4, 5, 0, time.UTC).Format(layout)
 }
 
-// Coarse reports whether the format tells neither the day nor the hour. Such is a name that
-// there is not, as ISO8601, which is taken for a layout.
+// Coarse reports whether the format has neither a day nor an hour. This detects an unknown name
+// such as ISO8601, which is treated as a layout.
 func (f *Format) Coarse() bool {
 	return f.parse == nil && time.Date(2001, 1, 1, 15, 4, 5, 0, time.UTC).Format(f.layout) == time.Date(2001, 1, 8, 3, 14, 25, 1, time.UTC).Format(f.layout)
 }
@@ -116,7 +116,7 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 	return unixNano(t)
 }
 
-// findClosest returns that of at(-n) … at(n) which is closest to now.
+// findClosest returns the time among at(-n) … at(n) that is closest to now.
 func findClosest(now time.Time, n int, at func(int) time.Time) time.Time {
 	best := at(0)
 	for i := -n; i <= n; i++ {
@@ -137,7 +137,7 @@ func unixNano(t time.Time) (int64, bool) {
 	return t.UnixNano(), true
 }
 
-// newIntegerParser returns a function that reads a number of units of so many ns.
+// newIntegerParser returns a parser for an integer count of unit, which is in ns.
 func newIntegerParser(unit int64) func([]byte) (int64, bool) {
 	return func(text []byte) (int64, bool) {
 		n, err := strconv.ParseInt(string(text), 10, 64)

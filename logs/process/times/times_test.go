@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// now is when the tests read times.
+// now is the current time in the tests.
 var now = time.Date(2026, 7, 1, 10, 0, 0, 0, time.UTC)
 
 func TestFormats(t *testing.T) {
@@ -80,7 +80,7 @@ func TestInvalidFormatsAreRejected(t *testing.T) {
 	coarse("15:04", false)
 }
 
-// Reading by hand and by package time give the same.
+// The fast path agrees with package time.
 func FuzzRFC3339IsThatOfPackageTime(f *testing.F) {
 	for _, text := range []string{
 		"2026-07-01T12:00:00Z", "2024-02-29T23:59:59.999999999+14:00", "2023-02-29T00:00:00Z", "2026-12-31T00:00:00.1-00:30", "2026-00-01T00:00:00Z",
