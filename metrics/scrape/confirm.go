@@ -86,24 +86,25 @@ func (p *Pool) checkMoveLocked(t *target, slot time.Time, newOwner string) {
 	}
 }
 
-// firstSlotGone returns the first slot after the removal of t. It needs the pool's mu.
+// firstSlotGone returns the first slot after the removal of t. The caller must hold the pool's mu.
 func (t *target) firstSlotGone() time.Time {
 	return owner.NextSlot(t.id.key, t.id.Interval, t.custody.Gone())
 }
 
-// releaseLocked releases the series of a target that has moved. It needs mu.
+// releaseLocked releases the series of a target that has moved. The caller must hold mu.
 func (p *Pool) releaseLocked(t *target, slot time.Time) {
 	p.clearMoveLocked(t)
 	p.driver.Release(t, slot, "", true)
 }
 
-// clearMoveLocked ends the pending move of t, if there is one. It needs mu.
+// clearMoveLocked ends the pending move of t, if there is one. The caller must hold mu.
 func (p *Pool) clearMoveLocked(t *target) {
 	t.move = nil
 	delete(p.overdue, t)
 }
 
-// receiveUnserved closes the query that a node has responded to. It needs the pool's mu.
+// receiveUnserved closes the query that a node has responded to. The caller must hold the pool's
+// mu.
 func (t *target) receiveUnserved(from string, first time.Time) {
 	m := t.move
 	if m == nil || m.first.UnixMilli() != first.UnixMilli() {
@@ -114,7 +115,8 @@ func (t *target) receiveUnserved(from string, first time.Time) {
 	}
 }
 
-// receiveResultLocked handles the result of a slot that another node owned. It needs mu.
+// receiveResultLocked handles the result of a slot that another node owned. The caller must hold
+// mu.
 func (p *Pool) receiveResultLocked(t *target, from string, msg handover.Message) {
 	m := t.move
 	if msg.Kind == handover.Failed && (t.confirmed || m != nil && m.findQuery(from) > 0) {
@@ -135,15 +137,15 @@ func (p *Pool) receiveResultLocked(t *target, from string, msg handover.Message)
 	p.clearMoveLocked(t) // the scrape cache stays until the last lost slot: the target may return
 }
 
-// addOverdueLocked keeps checking the pending move of t after the clock has reported
-// its last lost slot. It needs mu.
+// addOverdueLocked keeps checking the pending move of t after the clock has reported its last lost
+// slot. The caller must hold mu.
 func (p *Pool) addOverdueLocked(t *target) {
 	p.overdue[t] = struct{}{}
 	p.armRecheckLocked(t.move.checked.Add(t.id.Interval))
 }
 
-// armRecheckLocked schedules checkOverdue for a time, unless it runs earlier. It
-// needs mu.
+// armRecheckLocked schedules checkOverdue for a time, unless it runs earlier. The caller must hold
+// mu.
 func (p *Pool) armRecheckLocked(at time.Time) {
 	if !p.recheckAt.IsZero() && !at.Before(p.recheckAt) {
 		return
@@ -183,7 +185,7 @@ func (p *Pool) checkOverdue() {
 	})
 }
 
-// handleLostSlotLocked handles a slot of t that belongs to another node. It needs mu.
+// handleLostSlotLocked handles a slot of t that belongs to another node. The caller must hold mu.
 func (p *Pool) handleLostSlotLocked(t *target, l schedule.Lost) {
 	if l.Slots == 1 && l.Owner != "" && !t.isGone() {
 		p.set.metrics.moved.Inc()

@@ -46,7 +46,7 @@ func (f *failureLog) logFailure(job, target, reason string) {
 	}
 }
 
-// openLocked opens the file to append to it. It needs mu.
+// openLocked opens the file to append to it. The caller must hold mu.
 func (f *failureLog) openLocked() error {
 	file, err := os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666)
 	if err != nil {

@@ -36,7 +36,8 @@ func (p *Pool) newDriver(cfg Config) *ownership.Driver[*target, noState] {
 	}, p.applyLocked)
 }
 
-// driveLocked calls f, which uses the driver, and then starts the work that f has caused. It needs mu.
+// driveLocked calls f, which uses the driver, and then starts the work that f has caused. The
+// caller must hold mu.
 func (p *Pool) driveLocked(f func()) {
 	p.driver.Observe(time.Now(), p.set.cfg.View.Load())
 	f()
@@ -89,7 +90,7 @@ func (p *Pool) handleMessages(from string, messages []handover.Message) {
 	})
 }
 
-// applyLocked performs a step of the custody of t. It needs mu.
+// applyLocked performs a step of the custody of t. The caller must hold mu.
 func (p *Pool) applyLocked(t *target, s handover.Step[noState]) {
 	if s.Do == handover.Serve {
 		return
@@ -121,7 +122,7 @@ func (p *Pool) applyLocked(t *target, s handover.Step[noState]) {
 	}
 }
 
-// deleteLocked removes t from the pool. It needs mu.
+// deleteLocked removes t from the pool. The caller must hold mu.
 func (p *Pool) deleteLocked(t *target) {
 	p.clearMoveLocked(t)
 	delete(p.targets, t.id.key)

@@ -22,7 +22,7 @@ import (
 // holdTime is the longest time for which a target's first samples are held.
 const holdTime = 5 * time.Second
 
-// expireHoldsLocked ends all holds. It needs mu.
+// expireHoldsLocked ends all holds. The caller must hold mu.
 func (p *Pool) expireHoldsLocked() {
 	for _, t := range p.targets {
 		if t.hold != nil {
@@ -32,7 +32,8 @@ func (p *Pool) expireHoldsLocked() {
 	}
 }
 
-// endHoldLocked ends the hold of t, if there is one, after its scrapes in flight. It needs mu.
+// endHoldLocked ends the hold of t, if there is one, after its scrapes in flight. The caller must
+// hold mu.
 func (p *Pool) endHoldLocked(t *target) {
 	h := t.hold
 	if h == nil {
@@ -49,9 +50,9 @@ func (p *Pool) endHoldLocked(t *target) {
 	})
 }
 
-// finishHandoversLocked arranges that the new owners of the targets released in this round are notified
-// after the last scrapes here. Targets whose last scrape is done do not wait for the others. It
-// needs mu.
+// finishHandoversLocked arranges that the new owners of the targets released in this round are
+// notified after the last scrapes here. Targets whose last scrape is done do not wait for the
+// others. The caller must hold mu.
 func (p *Pool) finishHandoversLocked() {
 	var done []*target
 	for _, t := range p.released {

@@ -56,7 +56,7 @@ func (p *Pool) addInvalidLocked(next *invalidTargets, found telemetry.Target, er
 	}
 }
 
-// setInvalidLocked replaces the targets that are left out. It needs mu.
+// setInvalidLocked replaces the targets that are left out. The caller must hold mu.
 func (p *Pool) setInvalidLocked(next invalidTargets) {
 	if n := len(next.all); n > maxInvalidLogged && n != len(p.invalid.all) {
 		p.set.log.Error("many targets are left out", "targets", n)

@@ -65,7 +65,7 @@ type targetList struct {
 	pins      atomic.Int32 // readers that do not hold the pool's mu
 }
 
-// pin keeps the memory of l from being reused until unpin. It needs the pool's mu.
+// pin keeps the memory of l from being reused until unpin. The caller must hold the pool's mu.
 func (l *targetList) pin() *targetList {
 	l.pins.Add(1)
 	return l

@@ -211,7 +211,7 @@ func (p *Pool) serveLocked(r schedule.Round) {
 	p.deactivateLocked(time.Now())
 }
 
-// serveSlotLocked serves a slot of t. It needs mu.
+// serveSlotLocked serves a slot of t. The caller must hold mu.
 func (p *Pool) serveSlotLocked(t *target, d schedule.Due) {
 	former, unconfirmed := d.From, t.move != nil
 	if unconfirmed {
@@ -233,7 +233,7 @@ func (p *Pool) serveSlotLocked(t *target, d schedule.Due) {
 // slots are skipped.
 const maxPendingScrapes = 2
 
-// startScrapeLocked starts a scrape; see job for unconfirmed. It needs mu.
+// startScrapeLocked starts a scrape; see job for unconfirmed. The caller must hold mu.
 func (p *Pool) startScrapeLocked(t *target, d schedule.Due, unconfirmed bool) {
 	if t.pendingScrapes == maxPendingScrapes {
 		p.set.metrics.slotsMissed.Inc()

@@ -87,8 +87,8 @@ func (p *Pool) answerQueries(from string, queries []handover.Message) []handover
 	})
 }
 
-// answerDeferredLocked responds to the queries that waited for a scrape of t. It
-// needs mu.
+// answerDeferredLocked responds to the queries that waited for a scrape of t. The caller must hold
+// mu.
 func (p *Pool) answerDeferredLocked(t *target) {
 	if len(t.queries) > 0 && p.targets[t.id.key] == t {
 		for _, d := range t.queries {

@@ -17,7 +17,7 @@ import (
 // would delay other targets.
 const inlineBytes = 256 << 10
 
-// requestLocked starts the scrape of an idle target with package fetch. It needs mu.
+// requestLocked starts the scrape of an idle target with package fetch. The caller must hold mu.
 func (p *Pool) requestLocked(j *job) {
 	p.beginRequestLocked(j)
 	if !j.set.credentials.ReadsFiles() {

@@ -25,7 +25,7 @@ func (p *Pool) findTwinsLocked(t *target, lset telemetry.Labels) []*target {
 	return twins
 }
 
-// indexLabelsLocked adds a target to byLabels, if that has been made. It needs mu.
+// indexLabelsLocked adds a target to byLabels, if that has been made. The caller must hold mu.
 func (p *Pool) indexLabelsLocked(t *target) {
 	if p.byLabels != nil && !t.isGone() {
 		h := t.id.Labels.Hash()

@@ -168,7 +168,7 @@ func (p *Pool) checkTargetLimitLocked() {
 	}
 }
 
-// scheduleLocked passes updates and the deleted targets to the clock. It needs mu.
+// scheduleLocked passes updates and the deleted targets to the clock. The caller must hold mu.
 func (p *Pool) scheduleLocked(updates []schedule.Entry) {
 	deleted := slices.DeleteFunc(p.deleted, func(key owner.Key) bool {
 		_, hasReturned := p.list.find(key)
