@@ -11,39 +11,39 @@ import (
 	"unicode/utf8"
 )
 
-// A cut is a piece of a line that is replaced.
-type cut struct {
-	from, to int
-	with     string
+// A redaction is a piece of a line that is replaced.
+type redaction struct {
+	from, to    int
+	replacement string
 }
 
-// without returns line with its secrets replaced, in memory of w.
-func (w *work) without(cfg *Config, line []byte) []byte {
-	w.cuts = w.cuts[:0]
-	known := map[string]bool{}
+// redactLine returns line with its secrets replaced, in memory of w.
+func (w *workspace) redactLine(cfg *Config, line []byte) []byte {
+	w.redactions = w.redactions[:0]
+	seen := map[string]bool{}
 	for _, f := range w.found {
 		secret := string(line[f.From:f.To])
-		if known[secret] {
+		if seen[secret] {
 			continue
 		}
-		known[secret] = true
-		with := mask(cfg, f.Rule, secret)
+		seen[secret] = true
+		replacement := maskSecret(cfg, f.Rule, secret)
 		for at := 0; ; at += len(secret) {
 			i := bytes.Index(line[at:], []byte(secret))
 			if i < 0 {
 				break
 			}
 			at += i
-			w.cuts = append(w.cuts, cut{at, at + len(secret), with})
+			w.redactions = append(w.redactions, redaction{at, at + len(secret), replacement})
 		}
 	}
 	// Of those that begin together the longest counts. What overlaps with one before it is
 	// hidden without another text.
-	slices.SortFunc(w.cuts, func(a, b cut) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(b.to, a.to)) })
+	slices.SortFunc(w.redactions, func(a, b redaction) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(b.to, a.to)) })
 	start, done := len(w.mem), 0
-	for _, c := range w.cuts {
+	for _, c := range w.redactions {
 		if c.from >= done {
-			w.mem = append(append(w.mem, line[done:c.from]...), c.with...)
+			w.mem = append(append(w.mem, line[done:c.from]...), c.replacement...)
 		}
 		done = max(done, c.to)
 	}
@@ -51,12 +51,12 @@ func (w *work) without(cfg *Config, line []byte) []byte {
 	return w.mem[start:len(w.mem):len(w.mem)]
 }
 
-// mask returns what a secret is replaced by:
+// maskSecret returns what a secret is replaced by:
 //
 //	<$SECRET_NAME:$SECRET_HASH>   the name of the rule and the SHA-1 of the secret, as in Alloy
 //	80 percent                    the first fifth of it, and "..."
 //	100 percent                   "REDACTED"
-func mask(cfg *Config, rule, secret string) string {
+func maskSecret(cfg *Config, rule, secret string) string {
 	switch {
 	case cfg.With != "":
 		hash := ""

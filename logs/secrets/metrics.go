@@ -14,7 +14,7 @@ import (
 type metrics struct {
 	redacted, bypassed, timedOut, dropped prometheus.Counter
 
-	time       *summary
+	duration   *durationSummary
 	byCategory *prometheus.CounterVec
 
 	mu     sync.Mutex
@@ -37,7 +37,7 @@ func newMetrics() *metrics {
 		byCategory: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "loki_secretfilter_secrets_redacted_by_category_total", Help: "Secrets that were replaced, by the rule that found them and the label origin_label.",
 		}, []string{"rule", "origin"}),
-		time: &summary{desc: prometheus.NewDesc("loki_secretfilter_processing_duration_seconds", "Time that the search took, for each line.", nil, nil)},
+		duration: &durationSummary{desc: prometheus.NewDesc("loki_secretfilter_processing_duration_seconds", "Time that the search took, for each line.", nil, nil)},
 	}
 }
 
@@ -46,14 +46,14 @@ func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
-	for _, c := range []prometheus.Collector{m.redacted, m.bypassed, m.timedOut, m.dropped, m.byCategory, m.time} {
+	for _, c := range []prometheus.Collector{m.redacted, m.bypassed, m.timedOut, m.dropped, m.byCategory, m.duration} {
 		// Where another instance has put its own there, those stay.
 		_ = registry.Register(c)
 	}
 }
 
-// found counts a secret.
-func (m *metrics) found(rule, origin string) {
+// countSecret counts a secret.
+func (m *metrics) countSecret(rule, origin string) {
 	rule, origin = telemetry.Text(rule), telemetry.Text(origin)
 	m.redacted.Inc()
 	m.mu.Lock()
@@ -68,22 +68,22 @@ func (m *metrics) found(rule, origin string) {
 	m.byCategory.WithLabelValues(rule, origin).Inc()
 }
 
-// A summary is how many lines there were and how long they took. It is told once per batch.
-type summary struct {
+// A durationSummary is how many lines there were and how long they took. It is told once per batch.
+type durationSummary struct {
 	desc  *prometheus.Desc
 	lines atomic.Uint64
 	took  atomic.Int64 // ns
 }
 
-func (s *summary) add(lines int, took time.Duration) {
+func (s *durationSummary) add(lines int, took time.Duration) {
 	s.lines.Add(uint64(lines))
 	s.took.Add(int64(took))
 }
 
 // Describe is part of prometheus.Collector.
-func (s *summary) Describe(ch chan<- *prometheus.Desc) { ch <- s.desc }
+func (s *durationSummary) Describe(ch chan<- *prometheus.Desc) { ch <- s.desc }
 
 // Collect is part of prometheus.Collector.
-func (s *summary) Collect(ch chan<- prometheus.Metric) {
+func (s *durationSummary) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstSummary(s.desc, s.lines.Load(), time.Duration(s.took.Load()).Seconds(), nil)
 }

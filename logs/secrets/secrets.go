@@ -52,31 +52,31 @@ type Config struct {
 
 // Lines that took too long have this label, if it is wanted.
 const (
-	LabelLate = "secretfilter"
-	valueLate = "timed-out"
+	LabelLate     = "secretfilter"
+	valueTimedOut = "timed-out"
 )
 
 // A Filter is a logs.Sink. Any number of goroutines may use it at the same time.
 type Filter struct {
-	log     *slog.Logger
-	live    *live.Feed
-	flow    *live.Flow
-	metrics *metrics
-	state   atomic.Pointer[Config]
-	said    atomic.Int64 // when a line that took too long was last reported, Unix ns
-	pool    sync.Pool    // of *work
+	log         *slog.Logger
+	live        *live.Feed
+	flow        *live.Flow
+	metrics     *metrics
+	state       atomic.Pointer[Config]
+	lastWarning atomic.Int64 // when a line that took too long was last reported, Unix ns
+	pool        sync.Pool    // of *work
 
-	mu   sync.Mutex
-	late map[*logs.Stream]*logs.Stream // streams with LabelLate
+	mu              sync.Mutex
+	timedOutStreams map[*logs.Stream]*logs.Stream // streams with LabelLate
 }
 
 // New returns the filter that cfg describes.
 func New(cfg Config) *Filter {
-	f := &Filter{log: cfg.Log, live: cfg.Live, flow: cfg.Flow, metrics: newMetrics(), late: map[*logs.Stream]*logs.Stream{}}
+	f := &Filter{log: cfg.Log, live: cfg.Live, flow: cfg.Flow, metrics: newMetrics(), timedOutStreams: map[*logs.Stream]*logs.Stream{}}
 	if f.log == nil {
 		f.log = slog.New(slog.DiscardHandler)
 	}
-	f.pool.New = func() any { return &work{} }
+	f.pool.New = func() any { return &workspace{} }
 	f.Update(cfg)
 	f.metrics.register(cfg.Registry)
 	return f
@@ -95,12 +95,12 @@ func (f *Filter) Delivered(ctx context.Context) error {
 	return logs.Delivered(ctx, f.state.Load().Next)
 }
 
-// work is what one Append needs. It is used again by others.
-type work struct {
-	out   []logs.Entry
-	mem   []byte // lines without their secrets
-	found []rules.Finding
-	cuts  []cut
+// workspace is what one Append needs. It is used again by others.
+type workspace struct {
+	out        []logs.Entry
+	mem        []byte // lines without their secrets
+	found      []rules.Finding
+	redactions []redaction
 }
 
 // maxMemory is how much memory of a work is kept, at most.
@@ -108,12 +108,12 @@ const maxMemory = 4 << 20
 
 // Append passes on list without the secrets in it.
 func (f *Filter) Append(ctx context.Context, list []logs.Entry) error {
-	cfg, w, began := f.state.Load(), f.pool.Get().(*work), time.Now()
+	cfg, w, began := f.state.Load(), f.pool.Get().(*workspace), time.Now()
 	for i := range list {
 		w.out = append(w.out, list[i])
-		f.clean(cfg, w)
+		f.redactLastEntry(cfg, w)
 	}
-	f.metrics.time.add(len(list), time.Since(began))
+	f.metrics.duration.add(len(list), time.Since(began))
 	var err error
 	if len(w.out) > 0 {
 		err = cfg.Next.Append(ctx, w.out)
@@ -128,49 +128,49 @@ func (f *Filter) Append(ctx context.Context, list []logs.Entry) error {
 	return err
 }
 
-// clean takes the secrets out of the last line of w.
-func (f *Filter) clean(cfg *Config, w *work) {
+// redactLastEntry takes the secrets out of the last line of w.
+func (f *Filter) redactLastEntry(cfg *Config, w *workspace) {
 	e := &w.out[len(w.out)-1]
 	if cfg.Rate < 1 && rand.Float64() >= cfg.Rate {
 		f.metrics.bypassed.Inc()
-		f.show(e, nil)
+		f.publishLive(e, nil)
 		return
 	}
-	late := func() bool { return false }
+	isExpired := func() bool { return false }
 	if cfg.Timeout > 0 {
-		until := time.Now().Add(cfg.Timeout)
-		late = func() bool { return time.Now().After(until) }
+		deadline := time.Now().Add(cfg.Timeout)
+		isExpired = func() bool { return time.Now().After(deadline) }
 	}
 	var inTime bool
-	w.found, inTime = cfg.Rules.Find(w.found[:0], e.Line, late)
-	if !inTime && f.tooLate(cfg, e) {
+	w.found, inTime = cfg.Rules.Find(w.found[:0], e.Line, isExpired)
+	if !inTime && f.handleTimeout(cfg, e) {
 		w.out = w.out[:len(w.out)-1]
 		return
 	}
 	if len(w.found) > 0 {
 		origin := e.Stream.Labels.Get(cfg.OriginLabel)
-		for _, one := range w.found {
-			f.metrics.found(one.Rule, origin)
+		for _, finding := range w.found {
+			f.metrics.countSecret(finding.Rule, origin)
 		}
-		e.Line = w.without(cfg, e.Line)
+		e.Line = w.redactLine(cfg, e.Line)
 	}
-	f.show(e, w.found)
+	f.publishLive(e, w.found)
 }
 
-// tooLate counts a line that took too long, and reports whether it is to be dropped.
-func (f *Filter) tooLate(cfg *Config, e *logs.Entry) bool {
+// handleTimeout counts a line that took too long, and reports whether it is to be dropped.
+func (f *Filter) handleTimeout(cfg *Config, e *logs.Entry) bool {
 	f.metrics.timedOut.Inc()
 	if cfg.DropLate {
 		f.metrics.dropped.Inc()
 		return true
 	}
 	now := time.Now().UnixNano()
-	if last := f.said.Load(); now-last >= int64(time.Minute) && f.said.CompareAndSwap(last, now) {
+	if last := f.lastWarning.Load(); now-last >= int64(time.Minute) && f.lastWarning.CompareAndSwap(last, now) {
 		f.log.Warn("a line took longer than processing_timeout and goes on although there may be secrets in it; drop_on_timeout = true drops such lines",
 			"bytes", len(e.Line), "labels", e.Stream.Labels.String())
 	}
 	if cfg.LabelLate {
-		e.Stream = f.labelled(e.Stream)
+		e.Stream = f.getTimedOutStream(e.Stream)
 	}
 	return false
 }
@@ -178,32 +178,32 @@ func (f *Filter) tooLate(cfg *Config, e *logs.Entry) bool {
 // maxStreams is how many streams with LabelLate are remembered.
 const maxStreams = 10_000
 
-// labelled returns a stream with LabelLate: always the same one, so that lines stay in order.
-func (f *Filter) labelled(s *logs.Stream) *logs.Stream {
+// getTimedOutStream returns a stream with LabelLate: always the same one, so that lines stay in order.
+func (f *Filter) getTimedOutStream(s *logs.Stream) *logs.Stream {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if known := f.late[s]; known != nil {
+	if known := f.timedOutStreams[s]; known != nil {
 		return known
 	}
-	if len(f.late) >= maxStreams {
-		clear(f.late)
+	if len(f.timedOutStreams) >= maxStreams {
+		clear(f.timedOutStreams)
 	}
-	out := &logs.Stream{Labels: labels.NewBuilder(s.Labels).Set(LabelLate, valueLate).Labels()}
-	f.late[s] = out
+	out := &logs.Stream{Labels: labels.NewBuilder(s.Labels).Set(LabelLate, valueTimedOut).Labels()}
+	f.timedOutStreams[s] = out
 	return out
 }
 
-// show tells those who watch of a line as it goes on, and of the rules that found something.
-func (f *Filter) show(e *logs.Entry, found []rules.Finding) {
+// publishLive tells those who watch of a line as it goes on, and of the rules that found something.
+func (f *Filter) publishLive(e *logs.Entry, found []rules.Finding) {
 	f.live.Say(func() string {
 		text := e.Stream.Labels.String() + " " + string(e.Line)
-		for i, one := range found {
+		for i, finding := range found {
 			if i == 0 {
 				text += " <= without "
 			} else {
 				text += ", "
 			}
-			text += one.Rule
+			text += finding.Rule
 		}
 		return text
 	})

@@ -39,8 +39,8 @@ const (
 
 var stream = &logs.Stream{Labels: labels.FromStrings("a", "b")}
 
-// through returns what a filter makes of lines.
-func through(t *testing.T, f *Filter, r *recorder, lines ...string) string {
+// filterLines returns what a filter makes of lines.
+func filterLines(t *testing.T, f *Filter, r *recorder, lines ...string) string {
 	t.Helper()
 	r.got = nil
 	var list []logs.Entry
@@ -58,8 +58,8 @@ func through(t *testing.T, f *Filter, r *recorder, lines ...string) string {
 	return strings.Join(r.got, " · ")
 }
 
-// usual returns the usual configuration with a sink.
-func usual(t *testing.T, r *recorder) Config {
+// newDefaultConfig returns the usual configuration with a sink.
+func newDefaultConfig(t *testing.T, r *recorder) Config {
 	t.Helper()
 	set, err := rules.Default()
 	if err != nil {
@@ -70,27 +70,27 @@ func usual(t *testing.T, r *recorder) Config {
 
 func TestSecretsAreReplaced(t *testing.T) {
 	r := &recorder{}
-	cfg := usual(t, r)
+	cfg := newDefaultConfig(t, r)
 	f := New(cfg)
-	is := func(want string, lines ...string) {
+	check := func(want string, lines ...string) {
 		t.Helper()
-		if got := through(t, f, r, lines...); got != want {
+		if got := filterLines(t, f, r, lines...); got != want {
 			t.Errorf("%q becomes %q; want %q", lines, got, want)
 		}
 	}
-	is("x · y", "x", "y")
-	is("t=ghp_aB3d... again ghp_aB3d..., "+aws[:4]+"... · end", "t="+github+" again "+github+", "+aws, "end")
+	check("x · y", "x", "y")
+	check("t=ghp_aB3d... again ghp_aB3d..., "+aws[:4]+"... · end", "t="+github+" again "+github+", "+aws, "end")
 	cfg.Percent = 100
 	f.Update(cfg)
-	is("t=REDACTED!", "t="+github+"!")
+	check("t=REDACTED!", "t="+github+"!")
 	cfg.With = "<$SECRET_NAME:$SECRET_HASH>"
 	f.Update(cfg)
-	is("<aws-access-token:9cb8c2d4aff0c44227ef9d0268b03ba90698dbce> x", aws+" x")
+	check("<aws-access-token:9cb8c2d4aff0c44227ef9d0268b03ba90698dbce> x", aws+" x")
 	cfg.Rate = 0
 	f.Update(cfg)
-	is(aws, aws)
+	check(aws, aws)
 	r.fail = errors.New("full")
-	is("x", "x")
+	check("x", "x")
 }
 
 // What overlaps is hidden as a whole.
@@ -102,16 +102,16 @@ func TestOverlappingSecrets(t *testing.T) {
 }
 
 // A line that takes too long goes on, unless that is forbidden; it is counted and said.
-func TestLinesThatTakeTooLong(t *testing.T) {
+func TestProcessingTimeout(t *testing.T) {
 	var log bytes.Buffer
 	r, registry, feed := &recorder{}, prometheus.NewRegistry(), &live.Feed{}
-	cfg := usual(t, r)
+	cfg := newDefaultConfig(t, r)
 	cfg.Timeout, cfg.LabelLate, cfg.OriginLabel = time.Nanosecond, true, "a"
 	cfg.Registry, cfg.Log, cfg.Live = registry, slog.New(slog.NewTextHandler(&log, nil)), feed
 	f := New(cfg)
 	watcher := feed.Watch(1)
 	defer watcher.Close()
-	if got, want := through(t, f, r, github, github, "x"), `{a="b", secretfilter="timed-out"}`; strings.Count(got, want+"ghp_") != 2 || !strings.HasSuffix(got, " · x") {
+	if got, want := filterLines(t, f, r, github, github, "x"), `{a="b", secretfilter="timed-out"}`; strings.Count(got, want+"ghp_") != 2 || !strings.HasSuffix(got, " · x") {
 		t.Errorf("got %s", got)
 	}
 	if strings.Count(log.String(), "drop_on_timeout") != 1 {
@@ -119,15 +119,15 @@ func TestLinesThatTakeTooLong(t *testing.T) {
 	}
 	cfg.DropLate = true
 	f.Update(cfg)
-	if got := through(t, f, r, github, "x"); got != "x" {
+	if got := filterLines(t, f, r, github, "x"); got != "x" {
 		t.Errorf("got %s", got)
 	}
 	cfg.Timeout = time.Minute
 	f.Update(cfg)
 	watcher.Take()
-	through(t, f, r, "t="+github)
-	if said, _ := watcher.Take(); len(said) != 1 || said[0] != `{a="b"} t=ghp_aB3d... <= without github-pat` {
-		t.Errorf("people see %q", said)
+	filterLines(t, f, r, "t="+github)
+	if got, _ := watcher.Take(); len(got) != 1 || got[0] != `{a="b"} t=ghp_aB3d... <= without github-pat` {
+		t.Errorf("people see %q", got)
 	}
 	all, err := registry.Gather()
 	if err != nil {

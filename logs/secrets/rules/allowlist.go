@@ -8,18 +8,18 @@ import (
 
 // An allowlist says what is no secret.
 type allowlist struct {
-	all     bool   // all conditions have to hold, not one of them
-	never   bool   // one of them is about files or commits, and does not hold
-	target  string // what regexes are compared with: match, line, or "" for the secret
-	regexes func() []*regexp.Regexp
-	words   func() *words // nil: none
-	some    bool          // there are regexes
+	requireAll bool   // all conditions have to hold, not one of them
+	never      bool   // one of them is about files or commits, and does not hold
+	target     string // what regexes are compared with: match, line, or "" for the secret
+	regexes    func() []*regexp.Regexp
+	stopWords  func() *wordMatcher // nil: none
+	hasRegexes bool                // there are regexes
 }
 
 func newAllowlist(b allowBlock) *allowlist {
 	condition := strings.ToUpper(b.Condition)
-	a := &allowlist{all: condition == "AND" || condition == "&&", target: b.RegexTarget, some: len(b.Regexes) > 0}
-	a.never = a.all && len(b.Commits)+len(b.Paths) > 0
+	a := &allowlist{requireAll: condition == "AND" || condition == "&&", target: b.RegexTarget, hasRegexes: len(b.Regexes) > 0}
+	a.never = a.requireAll && len(b.Commits)+len(b.Paths) > 0
 	a.regexes = sync.OnceValue(func() (out []*regexp.Regexp) {
 		for _, expr := range b.Regexes {
 			out = append(out, regexp.MustCompile(expr))
@@ -27,7 +27,7 @@ func newAllowlist(b allowBlock) *allowlist {
 		return out
 	})
 	if len(b.StopWords) > 0 {
-		a.words = sync.OnceValue(func() *words { return newWords(b.StopWords, make([]int, len(b.StopWords))) })
+		a.stopWords = sync.OnceValue(func() *wordMatcher { return newWordMatcher(b.StopWords, make([]int, len(b.StopWords))) })
 	}
 	return a
 }
@@ -35,37 +35,37 @@ func newAllowlist(b allowBlock) *allowlist {
 // anyAllows reports whether one of list says that a match is no secret.
 func anyAllows(list []*allowlist, m *match) bool {
 	for _, a := range list {
-		if a.allows(m) {
+		if a.allowsMatch(m) {
 			return true
 		}
 	}
 	return false
 }
 
-func (a *allowlist) allows(m *match) bool {
+func (a *allowlist) allowsMatch(m *match) bool {
 	switch {
 	case a.never:
 		return false
-	case a.all:
-		return (!a.some || a.matches(m)) && (a.words == nil || a.hasWord(m))
+	case a.requireAll:
+		return (!a.hasRegexes || a.matchesRegex(m)) && (a.stopWords == nil || a.hasStopWord(m))
 	}
-	return a.words != nil && a.hasWord(m) || a.some && a.matches(m)
+	return a.stopWords != nil && a.hasStopWord(m) || a.hasRegexes && a.matchesRegex(m)
 }
 
-// hasWord reports whether the secret has a word that secrets do not have.
-func (a *allowlist) hasWord(m *match) bool {
+// hasStopWord reports whether the secret has a word that secrets do not have.
+func (a *allowlist) hasStopWord(m *match) bool {
 	var found [1]uint64
-	a.words().in(m.secret(), found[:])
+	a.stopWords().findMatches(m.secret(), found[:])
 	return found[0] != 0
 }
 
-func (a *allowlist) matches(m *match) bool {
+func (a *allowlist) matchesRegex(m *match) bool {
 	text := m.secret()
 	switch a.target {
 	case "match":
 		text = m.text[m.from:m.to]
 	case "line":
-		text = m.line()
+		text = m.enclosingLines()
 	}
 	for _, re := range a.regexes() {
 		if re.Match(text) {

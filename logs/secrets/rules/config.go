@@ -17,9 +17,9 @@ import (
 //go:embed gitleaks.toml
 var embedded string
 
-// A file is what divvy reads of a configuration of gitleaks. What is about files and
+// A configFile is what divvy reads of a configuration of gitleaks. What is about files and
 // commits has no meaning for lines of a log.
-type file struct {
+type configFile struct {
 	Extend struct {
 		UseDefault    bool
 		Path          string
@@ -63,21 +63,21 @@ func Default() (*Set, error) {
 
 // Read returns the rules of a file.
 func Read(name string) (*Set, error) {
-	f, err := read(name, 0)
+	f, err := readConfig(name, 0)
 	if err != nil {
 		return nil, err
 	}
-	if err := f.check(); err != nil {
+	if err := f.validate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return newSet(f)
 }
 
-// maxExtend is how many files may extend each other.
-const maxExtend = 2
+// maxExtendDepth is how many files may extend each other.
+const maxExtendDepth = 2
 
-// read reads a file, and those that it extends.
-func read(name string, depth int) (*file, error) {
+// readConfig reads a file, and those that it extends.
+func readConfig(name string, depth int) (*configFile, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("read rules: %w", err)
@@ -86,29 +86,29 @@ func read(name string, depth int) (*file, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	var base *file
+	var base *configFile
 	switch {
 	case f.Extend.UseDefault && f.Extend.Path != "":
 		return nil, fmt.Errorf("%s: extend has useDefault and path; use one of them", name)
-	case depth == maxExtend:
+	case depth == maxExtendDepth:
 		return f, nil
 	case f.Extend.UseDefault:
 		base, err = parse(embedded)
 	case f.Extend.Path != "":
-		base, err = read(f.Extend.Path, depth+1)
+		base, err = readConfig(f.Extend.Path, depth+1)
 	default:
 		return f, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	f.extend(base)
+	f.mergeBase(base)
 	return f, nil
 }
 
 // parse reads a configuration and brings older forms into the present one.
-func parse(text string) (*file, error) {
-	f := &file{}
+func parse(text string) (*configFile, error) {
+	f := &configFile{}
 	if _, err := toml.Decode(text, f); err != nil {
 		return nil, err
 	}
@@ -123,8 +123,8 @@ func parse(text string) (*file, error) {
 	return f, nil
 }
 
-// extend adds the rules of base. Where f has one with the same ID, it changes that.
-func (f *file) extend(base *file) {
+// mergeBase adds the rules of base. Where f has one with the same ID, it changes that.
+func (f *configFile) mergeBase(base *configFile) {
 	for _, r := range base.Rules {
 		if slices.Contains(f.Extend.DisabledRules, r.ID) {
 			continue
@@ -135,16 +135,16 @@ func (f *file) extend(base *file) {
 			continue
 		}
 		own := &f.Rules[i]
-		own.Regex, own.Path = or(own.Regex, r.Regex), or(own.Path, r.Path)
-		own.Entropy, own.SecretGroup = or(own.Entropy, r.Entropy), or(own.SecretGroup, r.SecretGroup)
+		own.Regex, own.Path = orDefault(own.Regex, r.Regex), orDefault(own.Path, r.Path)
+		own.Entropy, own.SecretGroup = orDefault(own.Entropy, r.Entropy), orDefault(own.SecretGroup, r.SecretGroup)
 		own.Keywords = slices.Concat(r.Keywords, own.Keywords)
 		own.Allowlists = slices.Concat(r.Allowlists, own.Allowlists)
 	}
 	f.Allowlists = slices.Concat(f.Allowlists, base.Allowlists)
 }
 
-// or returns a, or b if a is zero.
-func or[T comparable](a, b T) T {
+// orDefault returns a, or b if a is zero.
+func orDefault[T comparable](a, b T) T {
 	var zero T
 	if a != zero {
 		return a
@@ -152,8 +152,8 @@ func or[T comparable](a, b T) T {
 	return b
 }
 
-// check reports what is wrong with a configuration.
-func (f *file) check() error {
+// validate reports what is wrong with a configuration.
+func (f *configFile) validate() error {
 	if len(f.Rules) == 0 {
 		return errors.New("there are no rules; add some, or [extend] with useDefault = true")
 	}
@@ -163,15 +163,15 @@ func (f *file) check() error {
 		for _, word := range r.Keywords {
 			letters += len(word)
 		}
-		if letters > maxLetters {
-			return fmt.Errorf("keywords have more than %d letters together", maxLetters)
+		if letters > maxWordBytes {
+			return fmt.Errorf("keywords have more than %d letters together", maxWordBytes)
 		}
-		if err := r.check(); err != nil {
+		if err := r.validate(); err != nil {
 			return fmt.Errorf("rule %q: %w", r.ID, err)
 		}
 	}
 	for _, a := range f.Allowlists {
-		if err := a.check(); err != nil {
+		if err := a.validate(); err != nil {
 			return fmt.Errorf("allowlists: %w", err)
 		}
 		for _, id := range a.TargetRules {
@@ -183,7 +183,7 @@ func (f *file) check() error {
 	return nil
 }
 
-func (r *ruleBlock) check() error {
+func (r *ruleBlock) validate() error {
 	if r.ID == "" {
 		return errors.New("id is empty")
 	}
@@ -198,19 +198,19 @@ func (r *ruleBlock) check() error {
 		return fmt.Errorf("secretGroup is %d, but regex has %d groups", r.SecretGroup, tree.MaxCap())
 	}
 	for _, a := range r.Allowlists {
-		if err := a.check(); err != nil {
+		if err := a.validate(); err != nil {
 			return fmt.Errorf("allowlists: %w", err)
 		}
 	}
 	return nil
 }
 
-// maxLetters is how many letters words may have together: see words.
-const maxLetters = 1<<16 - 2
+// maxWordBytes is how many letters words may have together: see words.
+const maxWordBytes = 1<<16 - 2
 
-func (a *allowBlock) check() error {
-	if len(strings.Join(a.StopWords, "")) > maxLetters {
-		return fmt.Errorf("stopwords have more than %d letters together", maxLetters)
+func (a *allowBlock) validate() error {
+	if len(strings.Join(a.StopWords, "")) > maxWordBytes {
+		return fmt.Errorf("stopwords have more than %d letters together", maxWordBytes)
 	}
 	if len(a.Commits)+len(a.Paths)+len(a.Regexes)+len(a.StopWords) == 0 {
 		return errors.New("one of them is empty: give it regexes or stopwords")

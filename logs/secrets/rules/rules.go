@@ -27,7 +27,7 @@ import (
 type Set struct {
 	rules    []*rule
 	allow    []*allowlist // for all rules
-	keywords *words
+	keywords *wordMatcher
 	always   []uint64 // rules without keywords, as bits
 }
 
@@ -46,15 +46,15 @@ type expression struct {
 	scout *scout.Scout
 }
 
-func newSet(f *file) (*Set, error) {
+func newSet(f *configFile) (*Set, error) {
 	s := &Set{}
 	var list []string
-	var owners []int
+	var ids []int
 	for _, b := range f.Rules {
 		if b.Path != "" || b.SkipReport {
 			continue
 		}
-		r := &rule{id: b.ID, group: b.SecretGroup, entropy: b.Entropy, expr: lazily(b.Regex)}
+		r := &rule{id: b.ID, group: b.SecretGroup, entropy: b.Entropy, expr: compileLazily(b.Regex)}
 		for _, a := range b.Allowlists {
 			r.allow = append(r.allow, newAllowlist(a))
 		}
@@ -71,7 +71,7 @@ func newSet(f *file) (*Set, error) {
 			s.always[n/64] |= 1 << (n % 64)
 		}
 		for _, word := range b.Keywords {
-			list, owners = append(list, word), append(owners, n)
+			list, ids = append(list, word), append(ids, n)
 		}
 		s.rules = append(s.rules, r)
 	}
@@ -80,18 +80,18 @@ func newSet(f *file) (*Set, error) {
 			s.allow = append(s.allow, newAllowlist(a))
 		}
 	}
-	s.keywords = newWords(list, owners)
+	s.keywords = newWordMatcher(list, ids)
 	return s, nil
 }
 
-// lazily returns what compiles an expression once.
-func lazily(expr string) func() *expression {
+// compileLazily returns what compiles an expression once.
+func compileLazily(expr string) func() *expression {
 	return sync.OnceValue(func() *expression {
-		where, err := scout.New(expr)
+		sc, err := scout.New(expr)
 		if err != nil {
 			panic("BUG: " + err.Error()) // it was checked when it was read
 		}
-		return &expression{re: regexp.MustCompile(expr), scout: where}
+		return &expression{re: regexp.MustCompile(expr), scout: sc}
 	})
 }
 
@@ -103,44 +103,44 @@ type Finding struct {
 
 // Find appends the secrets in text to dst. It stops when late says so, which it asks now and
 // then, and returns false.
-func (s *Set) Find(dst []Finding, text []byte, late func() bool) ([]Finding, bool) {
+func (s *Set) Find(dst []Finding, text []byte, isExpired func() bool) ([]Finding, bool) {
 	first := len(dst)
 	found := slices.Clone(s.always)
-	s.keywords.in(text, found)
+	s.keywords.findMatches(text, found)
 	for i, set := range found {
 		for ; set != 0; set &= set - 1 {
 			r := s.rules[i*64+bits.TrailingZeros64(set)]
 			var ok bool
-			if dst, ok = s.apply(r, dst, text, late); !ok {
+			if dst, ok = s.applyRule(r, dst, text, isExpired); !ok {
 				return dst, false
 			}
 		}
 	}
-	return withoutGeneric(dst, first, text), true
+	return dropGenericDuplicates(dst, first, text), true
 }
 
-// apply appends what one rule finds.
-func (s *Set) apply(r *rule, dst []Finding, text []byte, late func() bool) ([]Finding, bool) {
+// applyRule appends what one rule finds.
+func (s *Set) applyRule(r *rule, dst []Finding, text []byte, isExpired func() bool) ([]Finding, bool) {
 	expr := r.expr()
 	for _, span := range expr.scout.Spans(nil, text) {
-		if late() {
+		if isExpired() {
 			return dst, false
 		}
 		for _, at := range expr.re.FindAllSubmatchIndex(text[span.From:span.To], -1) {
 			m := match{text: text}
-			m.from, m.to = trimmed(text, span.From+at[0], span.From+at[1])
-			from, to := r.secret(at)
-			m.secretFrom, m.secretTo = trimmed(text, span.From+from, span.From+to)
-			if r.means(&m) && !anyAllows(s.allow, &m) {
+			m.from, m.to = trimNewlines(text, span.From+at[0], span.From+at[1])
+			from, to := r.locateSecret(at)
+			m.secretFrom, m.secretTo = trimNewlines(text, span.From+from, span.From+to)
+			if r.isSecret(&m) && !anyAllows(s.allow, &m) {
 				dst = append(dst, Finding{r.id, m.secretFrom, m.secretTo})
 			}
 		}
 	}
-	return dst, !late()
+	return dst, !isExpired()
 }
 
-// trimmed returns a piece of text without the line feeds around it.
-func trimmed(text []byte, from, to int) (int, int) {
+// trimNewlines returns a piece of text without the line feeds around it.
+func trimNewlines(text []byte, from, to int) (int, int) {
 	for from < to && text[from] == '\n' {
 		from++
 	}
@@ -150,8 +150,8 @@ func trimmed(text []byte, from, to int) (int, int) {
 	return from, to
 }
 
-// secret returns where the secret is in a match.
-func (r *rule) secret(at []int) (from, to int) {
+// locateSecret returns where the secret is in a match.
+func (r *rule) locateSecret(at []int) (from, to int) {
 	if r.group > 0 {
 		return max(at[2*r.group], 0), max(at[2*r.group+1], 0)
 	}
@@ -172,8 +172,8 @@ type match struct {
 
 func (m *match) secret() []byte { return m.text[m.secretFrom:m.secretTo] }
 
-// line returns the line of the text, or the lines, in which the match is.
-func (m *match) line() []byte {
+// enclosingLines returns the line of the text, or the lines, in which the match is.
+func (m *match) enclosingLines() []byte {
 	from := bytes.LastIndexByte(m.text[:m.from], '\n') + 1
 	if end := bytes.IndexByte(m.text[m.to:], '\n'); end >= 0 {
 		return m.text[from : m.to+end]
@@ -181,14 +181,14 @@ func (m *match) line() []byte {
 	return m.text[from:]
 }
 
-// means reports whether a match is a secret.
-func (r *rule) means(m *match) bool {
+// isSecret reports whether a match is a secret.
+func (r *rule) isSecret(m *match) bool {
 	secret := m.secret()
-	return len(secret) > 0 && (r.entropy == 0 || entropy(secret) > r.entropy) && !anyAllows(r.allow, m)
+	return len(secret) > 0 && (r.entropy == 0 || shannonEntropy(secret) > r.entropy) && !anyAllows(r.allow, m)
 }
 
-// entropy returns how many bits a byte of text has on average, by how often it occurs.
-func entropy(text []byte) (sum float64) {
+// shannonEntropy returns how many bits a byte of text has on average, by how often it occurs.
+func shannonEntropy(text []byte) (sum float64) {
 	var counts [256]int
 	for _, c := range text {
 		counts[c]++
@@ -202,9 +202,9 @@ func entropy(text []byte) (sum float64) {
 	return sum
 }
 
-// withoutGeneric leaves out, from first on, what a generic rule has found of a secret that
+// dropGenericDuplicates leaves out, from first on, what a generic rule has found of a secret that
 // another one knows by name.
-func withoutGeneric(list []Finding, first int, text []byte) []Finding {
+func dropGenericDuplicates(list []Finding, first int, text []byte) []Finding {
 	generic := func(f Finding) bool { return strings.Contains(strings.ToLower(f.Rule), "generic") }
 	out := list[:first]
 	all := slices.Clone(list[first:])

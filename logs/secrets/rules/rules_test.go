@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-func never() bool { return false }
+func neverExpired() bool { return false }
 
-func standard(t testing.TB) *Set {
+func loadDefaultRules(t testing.TB) *Set {
 	t.Helper()
 	s, err := Default()
 	if err != nil {
@@ -19,9 +19,9 @@ func standard(t testing.TB) *Set {
 	return s
 }
 
-// found returns what a set finds, as "rule: secret".
-func found(s *Set, text string) string {
-	list, _ := s.Find(nil, []byte(text), never)
+// findSecrets returns what a set finds, as "rule: secret".
+func findSecrets(s *Set, text string) string {
+	list, _ := s.Find(nil, []byte(text), neverExpired)
 	var out []string
 	for _, f := range list {
 		out = append(out, f.Rule+": "+text[f.From:f.To])
@@ -37,10 +37,10 @@ const (
 )
 
 func TestSecretsAreFound(t *testing.T) {
-	s := standard(t)
+	s := loadDefaultRules(t)
 	f := func(text, want string) {
 		t.Helper()
-		if got := found(s, text); got != want {
+		if got := findSecrets(s, text); got != want {
 			t.Errorf("%q has %q; want %q", text, got, want)
 		}
 	}
@@ -79,7 +79,7 @@ keywords = ["TOK_"]
 		s, err := Read(write("rules.toml", text))
 		if err != nil {
 			t.Error(err)
-		} else if got := found(s, line); got != want {
+		} else if got := findSecrets(s, line); got != want {
 			t.Errorf("%s\nfinds %q; want %q", text, got, want)
 		}
 	}
@@ -96,21 +96,21 @@ keywords = ["TOK_"]
 	f("[extend]\npath = \""+write("base.toml", own)+"\"\n[[rules]]\nid = \"own\"\nsecretGroup = 1", line, "own: 12345678")
 	f("[[rules]]\nid = \"all\"\nregex = \"[0-9]{8}\"", line, "all: 12345678")
 
-	wrong := func(text, want string) {
+	checkError := func(text, want string) {
 		t.Helper()
 		if _, err := Read(write("rules.toml", text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngives %v; want %q", text, err, want)
 		}
 	}
-	wrong("", "there are no rules")
-	wrong("[[rules", "toml")
-	wrong("[[rules]]\nid = \"a\"\nregex = \"(\"", "missing closing )")
-	wrong("[[rules]]\nid = \"a\"\nregex = \"x\"\nsecretGroup = 2", "regex has 0 groups")
-	wrong("[[rules]]\nregex = \"x\"", "id is empty")
-	wrong(own+"[[allowlists]]\ntargetRules = [\"b\"]\nregexes = [\"1\"]", "no rule")
-	wrong(own+"[[rules.allowlists]]\n", "give it regexes or stopwords")
-	wrong(own+"[[rules.allowlists]]\nregexes = [\"1\"]\nregexTarget = \"x\"", "unknown")
-	wrong("[extend]\nuseDefault = true\npath = \"x\"", "use one of them")
+	checkError("", "there are no rules")
+	checkError("[[rules", "toml")
+	checkError("[[rules]]\nid = \"a\"\nregex = \"(\"", "missing closing )")
+	checkError("[[rules]]\nid = \"a\"\nregex = \"x\"\nsecretGroup = 2", "regex has 0 groups")
+	checkError("[[rules]]\nregex = \"x\"", "id is empty")
+	checkError(own+"[[allowlists]]\ntargetRules = [\"b\"]\nregexes = [\"1\"]", "no rule")
+	checkError(own+"[[rules.allowlists]]\n", "give it regexes or stopwords")
+	checkError(own+"[[rules.allowlists]]\nregexes = [\"1\"]\nregexTarget = \"x\"", "unknown")
+	checkError("[extend]\nuseDefault = true\npath = \"x\"", "use one of them")
 	if _, err := Read(filepath.Join(dir, "none")); err == nil {
 		t.Error("a file that is missing is read")
 	}
@@ -119,11 +119,11 @@ keywords = ["TOK_"]
 // Words are found wherever they are, in either case, also inside each other.
 func TestWords(t *testing.T) {
 	list := []string{"she", "He", "hers", "his", "s"}
-	w := newWords(list, []int{0, 1, 2, 3, 70})
+	w := newWordMatcher(list, []int{0, 1, 2, 3, 70})
 	f := func(text, want string) {
 		t.Helper()
 		bits := make([]uint64, 2)
-		w.in([]byte(text), bits)
+		w.findMatches([]byte(text), bits)
 		if got := fmt.Sprintf("%b %b", bits[0], bits[1]); got != want {
 			t.Errorf("%s: %s; want %s", text, got, want)
 		}
@@ -148,16 +148,16 @@ func FuzzWords(f *testing.F) {
 				return
 			}
 		}
-		owners := make([]int, len(all))
+		ids := make([]int, len(all))
 		want := uint64(0)
 		for i, word := range all {
-			owners[i] = i
+			ids[i] = i
 			if strings.Contains(strings.ToLower(text), strings.ToLower(word)) {
 				want |= 1 << i
 			}
 		}
 		var got [1]uint64
-		newWords(all, owners).in([]byte(text), got[:])
+		newWordMatcher(all, ids).findMatches([]byte(text), got[:])
 		if got[0] != want {
 			t.Errorf("%q in %q: %b; want %b", all, text, got[0], want)
 		}
@@ -166,52 +166,52 @@ func FuzzWords(f *testing.F) {
 
 // A line of 130 KB with words of most rules holds nobody up: regular expressions, which take a
 // microsecond for a byte, look at next to nothing of it.
-func TestLongLinesAreHardlyLookedAt(t *testing.T) {
-	s := standard(t)
-	line := []byte(strings.Repeat(usual+" they ask s.o. sk-1 sg.x okta token, jira linear: key=abc ", 500))
+func TestRegexpsSkipMostOfLongLines(t *testing.T) {
+	s := loadDefaultRules(t)
+	line := []byte(strings.Repeat(typicalLine+" they ask s.o. sk-1 sg.x okta token, jira linear: key=abc ", 500))
 	found := make([]uint64, len(s.always))
-	s.keywords.in(line, found)
-	rules, looked := 0, 0
+	s.keywords.findMatches(line, found)
+	rules, scanned := 0, 0
 	for i, r := range s.rules {
 		if found[i/64]&(1<<(i%64)) != 0 {
 			rules++
 			for _, span := range r.expr().scout.Spans(nil, line) {
-				looked += span.To - span.From
+				scanned += span.To - span.From
 			}
 		}
 	}
-	if rules < 8 || looked > len(line)/10 {
-		t.Errorf("%d rules look at %d of %d bytes", rules, looked, len(line))
+	if rules < 8 || scanned > len(line)/10 {
+		t.Errorf("%d rules look at %d of %d bytes", rules, scanned, len(line))
 	}
 }
 
-const usual = `{"ts":"2026-12-18T15:04:05.123Z","level":"info","msg":"request","access":"granted","path":"/api/v1/keys","user":"anna","duration":12.5,"status":200,"trace_id":"00000000000f2b51","host":"shop-7d9f"}`
+const typicalLine = `{"ts":"2026-12-18T15:04:05.123Z","level":"info","msg":"request","access":"granted","path":"/api/v1/keys","user":"anna","duration":12.5,"status":200,"trace_id":"00000000000f2b51","host":"shop-7d9f"}`
 
 func BenchmarkUsualLine(b *testing.B) {
-	s := standard(b)
-	b.SetBytes(int64(len(usual)))
+	s := loadDefaultRules(b)
+	b.SetBytes(int64(len(typicalLine)))
 	for b.Loop() {
-		if list, _ := s.Find(nil, []byte(usual), never); len(list) > 0 {
+		if list, _ := s.Find(nil, []byte(typicalLine), neverExpired); len(list) > 0 {
 			b.Fatal(list)
 		}
 	}
 }
 
 func BenchmarkLineWithoutKeywords(b *testing.B) {
-	s := standard(b)
+	s := loadDefaultRules(b)
 	line := []byte(`10.0.0.7 - - [18/Dec/2026:15:04:05 +0000] "GET /cart/12 HTTP/1.1" 200 512 "-" "Mozilla/5.0 (X11; Linux x86_64)" 0.012`)
 	b.SetBytes(int64(len(line)))
 	for b.Loop() {
-		s.Find(nil, line, never)
+		s.Find(nil, line, neverExpired)
 	}
 }
 
 // BenchmarkLongLine is 130 KB in which most rules have a keyword.
 func BenchmarkLongLine(b *testing.B) {
-	s := standard(b)
-	line := []byte(strings.Repeat(usual+" they ask s.o. sk-1 sg.x okta token, jira linear: key=abc ", 500))
+	s := loadDefaultRules(b)
+	line := []byte(strings.Repeat(typicalLine+" they ask s.o. sk-1 sg.x okta token, jira linear: key=abc ", 500))
 	b.SetBytes(int64(len(line)))
 	for b.Loop() {
-		s.Find(nil, line, never)
+		s.Find(nil, line, neverExpired)
 	}
 }

@@ -7,24 +7,24 @@ import (
 
 // Words says which of many words are in a text, by reading it once. Letters may be of
 // either case. It is the automaton of Aho and Corasick, with a table for all its steps.
-type words struct {
-	class   [256]uint8 // bytes that no word has are 0
-	classes int
-	next    []uint16   // by state and class
-	ending  uint16     // states from here on are at the end of a word …
-	owners  [][]uint64 // … of these owners, as bits
+type wordMatcher struct {
+	class          [256]uint8 // bytes that no word has are 0
+	classes        int
+	next           []uint16   // by state and class
+	firstAccepting uint16     // states from here on are at the end of a word …
+	ids            [][]uint64 // … of these owners, as bits
 }
 
-// node is a state while the automaton is made.
-type node struct {
-	next   []int // by class; 0: none
-	back   int   // the longest other node that ends the same way
-	owners []uint64
+// trieNode is a state while the automaton is made.
+type trieNode struct {
+	next    []int // by class; 0: none
+	failure int   // the longest other node that ends the same way
+	ids     []uint64
 }
 
-// newWords returns the automaton of words; owners has whom each of them belongs to.
-func newWords(list []string, owners []int) *words {
-	w := &words{classes: 1}
+// newWordMatcher returns the automaton of words; owners has whom each of them belongs to.
+func newWordMatcher(list []string, ids []int) *wordMatcher {
+	w := &wordMatcher{classes: 1}
 	for _, word := range list {
 		for _, c := range []byte(strings.ToLower(word)) {
 			if w.class[c] == 0 {
@@ -37,46 +37,46 @@ func newWords(list []string, owners []int) *words {
 		w.class[c] = w.class[c-'A'+'a']
 	}
 	size := 1
-	if len(owners) > 0 {
-		size += slices.Max(owners) / 64
+	if len(ids) > 0 {
+		size += slices.Max(ids) / 64
 	}
-	nodes := []node{w.node(size)}
+	nodes := []trieNode{w.newNode(size)}
 	for i, word := range list {
 		at := 0
 		for _, c := range []byte(strings.ToLower(word)) {
 			class := w.class[c]
 			if nodes[at].next[class] == 0 {
 				nodes[at].next[class] = len(nodes)
-				nodes = append(nodes, w.node(size))
+				nodes = append(nodes, w.newNode(size))
 			}
 			at = nodes[at].next[class]
 		}
-		nodes[at].owners[owners[i]/64] |= 1 << (owners[i] % 64)
+		nodes[at].ids[ids[i]/64] |= 1 << (ids[i] % 64)
 	}
-	w.number(nodes, w.link(nodes))
+	w.buildTable(nodes, w.linkFailures(nodes))
 	return w
 }
 
-func (w *words) node(size int) node {
-	return node{next: make([]int, w.classes), owners: make([]uint64, size)}
+func (w *wordMatcher) newNode(size int) trieNode {
+	return trieNode{next: make([]int, w.classes), ids: make([]uint64, size)}
 }
 
-// link gives every node a next one for every class, and returns them from the shortest on.
-func (w *words) link(nodes []node) []int {
+// linkFailures gives every node a next one for every class, and returns them from the shortest on.
+func (w *wordMatcher) linkFailures(nodes []trieNode) []int {
 	order := []int{0}
 	for i := 0; i < len(order); i++ {
 		at := order[i]
-		back := nodes[at].back
-		for bit := range nodes[at].owners {
-			nodes[at].owners[bit] |= nodes[back].owners[bit]
+		failure := nodes[at].failure
+		for bit := range nodes[at].ids {
+			nodes[at].ids[bit] |= nodes[failure].ids[bit]
 		}
 		for class, to := range nodes[at].next {
 			switch {
 			case to == 0 && at != 0:
-				nodes[at].next[class] = nodes[back].next[class]
+				nodes[at].next[class] = nodes[failure].next[class]
 			case to != 0:
 				if at != 0 {
-					nodes[to].back = nodes[back].next[class]
+					nodes[to].failure = nodes[failure].next[class]
 				}
 				order = append(order, to)
 			}
@@ -85,11 +85,11 @@ func (w *words) link(nodes []node) []int {
 	return order
 }
 
-// number makes the table. States at the end of a word come last, so that a comparison finds
+// buildTable makes the table. States at the end of a word come last, so that a comparison finds
 // them.
-func (w *words) number(nodes []node, order []int) {
+func (w *wordMatcher) buildTable(nodes []trieNode, order []int) {
 	ends := func(n int) bool {
-		return slices.ContainsFunc(nodes[n].owners, func(bits uint64) bool { return bits != 0 })
+		return slices.ContainsFunc(nodes[n].ids, func(bits uint64) bool { return bits != 0 })
 	}
 	slices.SortStableFunc(order, func(a, b int) int {
 		switch {
@@ -104,7 +104,7 @@ func (w *words) number(nodes []node, order []int) {
 	for i, n := range order {
 		numbers[n] = uint16(i)
 		if !ends(n) {
-			w.ending = uint16(i + 1)
+			w.firstAccepting = uint16(i + 1)
 		}
 	}
 	for _, n := range order {
@@ -112,18 +112,18 @@ func (w *words) number(nodes []node, order []int) {
 			w.next = append(w.next, numbers[to])
 		}
 		if ends(n) {
-			w.owners = append(w.owners, nodes[n].owners)
+			w.ids = append(w.ids, nodes[n].ids)
 		}
 	}
 }
 
-// in sets the bits of those in found who have a word in text.
-func (w *words) in(text []byte, found []uint64) {
+// findMatches sets the bits of those in found who have a word in text.
+func (w *wordMatcher) findMatches(text []byte, found []uint64) {
 	state := uint16(0)
 	for _, c := range text {
 		state = w.next[int(state)*w.classes+int(w.class[c])]
-		if state >= w.ending {
-			for i, bits := range w.owners[state-w.ending] {
+		if state >= w.firstAccepting {
+			for i, bits := range w.ids[state-w.firstAccepting] {
 				found[i] |= bits
 			}
 		}
