@@ -11,13 +11,13 @@ import (
 	"unicode/utf8"
 )
 
-// A redaction is a piece of a line that is replaced.
+// A redaction replaces a range of a line.
 type redaction struct {
 	from, to    int
 	replacement string
 }
 
-// redactLine returns line with its secrets replaced, in memory of w.
+// redactLine returns line with its secrets replaced. The result is a slice of w.mem.
 func (w *workspace) redactLine(cfg *Config, line []byte) []byte {
 	w.redactions = w.redactions[:0]
 	seen := map[string]bool{}
@@ -37,8 +37,8 @@ func (w *workspace) redactLine(cfg *Config, line []byte) []byte {
 			w.redactions = append(w.redactions, redaction{at, at + len(secret), replacement})
 		}
 	}
-	// Of those that begin together the longest counts. What overlaps with one before it is
-	// hidden without another text.
+	// Among ranges with the same start, the longest wins. A range that overlaps an earlier one is
+	// removed without a second replacement.
 	slices.SortFunc(w.redactions, func(a, b redaction) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(b.to, a.to)) })
 	start, done := len(w.mem), 0
 	for _, c := range w.redactions {
@@ -51,7 +51,7 @@ func (w *workspace) redactLine(cfg *Config, line []byte) []byte {
 	return w.mem[start:len(w.mem):len(w.mem)]
 }
 
-// maskSecret returns what a secret is replaced by:
+// maskSecret returns the replacement for a secret:
 //
 //	<$SECRET_NAME:$SECRET_HASH>   the name of the rule and the SHA-1 of the secret, as in Alloy
 //	80 percent                    the first fifth of it, and "..."

@@ -21,7 +21,7 @@ type metrics struct {
 	series map[[2]string]bool // of byCategory, with an origin
 }
 
-// maxSeries is how many series with an origin there are, at most. Beyond it new ones have none.
+// maxSeries limits the series that have an origin. Further origins are counted with an empty label.
 const maxSeries = 10_000
 
 func newMetrics() *metrics {
@@ -32,7 +32,7 @@ func newMetrics() *metrics {
 		series:   map[[2]string]bool{},
 		redacted: counter("secrets_redacted_total", "Secrets that were replaced."),
 		bypassed: counter("entries_bypassed_total", "Lines that were not searched, by rate."),
-		timedOut: counter("lines_timed_out_total", "Lines that took longer than processing_timeout, and were dropped or may have gone on with secrets."),
+		timedOut: counter("lines_timed_out_total", "Lines that took longer than processing_timeout, and were dropped or may have been forwarded with secrets."),
 		dropped:  counter("lines_dropped_total", "Lines that were dropped because they took longer than processing_timeout."),
 		byCategory: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "loki_secretfilter_secrets_redacted_by_category_total", Help: "Secrets that were replaced, by the rule that found them and the label origin_label.",
@@ -41,18 +41,17 @@ func newMetrics() *metrics {
 	}
 }
 
-// register adds them to a registry; nil is none.
+// register adds the metrics to registry, which may be nil.
 func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
 	for _, c := range []prometheus.Collector{m.redacted, m.bypassed, m.timedOut, m.dropped, m.byCategory, m.duration} {
-		// Where another instance has put its own there, those stay.
+		// If another instance has registered the metric, that registration stays.
 		_ = registry.Register(c)
 	}
 }
 
-// countSecret counts a secret.
 func (m *metrics) countSecret(rule, origin string) {
 	rule, origin = telemetry.Text(rule), telemetry.Text(origin)
 	m.redacted.Inc()
@@ -68,7 +67,8 @@ func (m *metrics) countSecret(rule, origin string) {
 	m.byCategory.WithLabelValues(rule, origin).Inc()
 }
 
-// A durationSummary is how many lines there were and how long they took. It is told once per batch.
+// A durationSummary is the number of lines and their total processing time. It is updated once per
+// batch.
 type durationSummary struct {
 	desc  *prometheus.Desc
 	lines atomic.Uint64

@@ -1,5 +1,5 @@
-// Package secrets takes secrets such as tokens, passwords and private keys out of lines, by
-// the rules of package rules.
+// Package secrets redacts secrets such as tokens, passwords and private keys in lines, using
+// package rules.
 //
 //	token=ghp_aB3dE5gH7jK9mN1pQ3sT5vW7yZ9bC1dE3fG5  ─►  token=ghp_aB3d...
 //
@@ -7,8 +7,9 @@
 // they are, and are not copied.
 //
 // Invariant: a secret that was found in a line is replaced everywhere in it.
-// Invariant: a line that goes on without having been searched to its end is counted: by chance
-// it was left out, or it took too long.
+//
+// Invariant: a line that is forwarded without a complete search, because of sampling or a timeout,
+// is counted.
 package secrets
 
 import (
@@ -28,43 +29,43 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Config says what is replaced by what, and where lines go then.
+// Config configures a Filter.
 type Config struct {
 	Rules   *rules.Set
-	With    string  // what secrets are replaced by: see mask; "": Percent counts
+	With    string  // the replacement, see maskSecret; "": use Percent
 	Percent int     // how much of a secret is hidden, from 1 to 100
 	Rate    float64 // the share of lines that are searched; 1: all
 
-	Timeout     time.Duration // how long a line may take; 0: any time
-	DropLate    bool          // lines that take longer are dropped; else they go on with what was found
-	LabelLate   bool          // … and get the label LabelLate
+	Timeout     time.Duration // for each line; 0: none
+	DropLate    bool          // drop lines that time out, instead of forwarding them partly redacted
+	LabelLate   bool          // set the label LabelLate on lines that time out
 	OriginLabel string        // its value is a label of a metric; "": none
 
 	Next logs.Sink // nil: lines are dropped
 
-	// What follows is ignored by Update.
+	// Update ignores the following fields.
 
 	Registry prometheus.Registerer // nil: no metrics
-	Log      *slog.Logger          // nil: nothing is logged
-	Live     *live.Feed            // is told of the lines as they go on; may be nil
-	Flow     *live.Flow            // is told how many do; may be nil
+	Log      *slog.Logger          // nil: no logging
+	Live     *live.Feed            // receives redacted lines for live debugging; may be nil
+	Flow     *live.Flow            // counts lines; may be nil
 }
 
-// Lines that took too long have this label, if it is wanted.
+// The label of lines that timed out, if Config.LabelLate is set.
 const (
 	LabelLate     = "secretfilter"
 	valueTimedOut = "timed-out"
 )
 
-// A Filter is a logs.Sink. Any number of goroutines may use it at the same time.
+// A Filter is a logs.Sink that redacts secrets. It is safe for concurrent use.
 type Filter struct {
 	log         *slog.Logger
 	live        *live.Feed
 	flow        *live.Flow
 	metrics     *metrics
 	state       atomic.Pointer[Config]
-	lastWarning atomic.Int64 // when a line that took too long was last reported, Unix ns
-	pool        sync.Pool    // of *work
+	lastWarning atomic.Int64 // about a timeout, in Unix ns
+	pool        sync.Pool    // of *workspace
 
 	mu              sync.Mutex
 	timedOutStreams map[*logs.Stream]*logs.Stream // streams with LabelLate
@@ -82,7 +83,7 @@ func New(cfg Config) *Filter {
 	return f
 }
 
-// Update replaces everything but what it ignores.
+// Update replaces the configuration, except for the fields noted in Config.
 func (f *Filter) Update(cfg Config) {
 	if cfg.Next == nil {
 		cfg.Next = logs.Fanout(nil)
@@ -95,18 +96,18 @@ func (f *Filter) Delivered(ctx context.Context) error {
 	return logs.Delivered(ctx, f.state.Load().Next)
 }
 
-// workspace is what one Append needs. It is used again by others.
+// A workspace holds the buffers of one Append. Workspaces are pooled.
 type workspace struct {
 	out        []logs.Entry
-	mem        []byte // lines without their secrets
+	mem        []byte // redacted lines
 	found      []rules.Finding
 	redactions []redaction
 }
 
-// maxMemory is how much memory of a work is kept, at most.
+// maxMemory is the largest workspace.mem that is returned to the pool.
 const maxMemory = 4 << 20
 
-// Append passes on list without the secrets in it.
+// Append forwards list with its secrets redacted.
 func (f *Filter) Append(ctx context.Context, list []logs.Entry) error {
 	cfg, w, began := f.state.Load(), f.pool.Get().(*workspace), time.Now()
 	for i := range list {
@@ -128,7 +129,7 @@ func (f *Filter) Append(ctx context.Context, list []logs.Entry) error {
 	return err
 }
 
-// redactLastEntry takes the secrets out of the last line of w.
+// redactLastEntry redacts the last entry of w.out. It may remove the entry after a timeout.
 func (f *Filter) redactLastEntry(cfg *Config, w *workspace) {
 	e := &w.out[len(w.out)-1]
 	if cfg.Rate < 1 && rand.Float64() >= cfg.Rate {
@@ -157,7 +158,7 @@ func (f *Filter) redactLastEntry(cfg *Config, w *workspace) {
 	f.publishLive(e, w.found)
 }
 
-// handleTimeout counts a line that took too long, and reports whether it is to be dropped.
+// handleTimeout counts a line that timed out, and reports whether to drop it.
 func (f *Filter) handleTimeout(cfg *Config, e *logs.Entry) bool {
 	f.metrics.timedOut.Inc()
 	if cfg.DropLate {
@@ -166,7 +167,7 @@ func (f *Filter) handleTimeout(cfg *Config, e *logs.Entry) bool {
 	}
 	now := time.Now().UnixNano()
 	if last := f.lastWarning.Load(); now-last >= int64(time.Minute) && f.lastWarning.CompareAndSwap(last, now) {
-		f.log.Warn("a line took longer than processing_timeout and goes on although there may be secrets in it; drop_on_timeout = true drops such lines",
+		f.log.Warn("a line took longer than processing_timeout and is forwarded although it may contain secrets; drop_on_timeout = true drops such lines",
 			"bytes", len(e.Line), "labels", e.Stream.Labels.String())
 	}
 	if cfg.LabelLate {
@@ -175,10 +176,10 @@ func (f *Filter) handleTimeout(cfg *Config, e *logs.Entry) bool {
 	return false
 }
 
-// maxStreams is how many streams with LabelLate are remembered.
+// maxStreams bounds timedOutStreams.
 const maxStreams = 10_000
 
-// getTimedOutStream returns a stream with LabelLate: always the same one, so that lines stay in order.
+// getTimedOutStream returns s with LabelLate. The result is cached, so that lines stay in order.
 func (f *Filter) getTimedOutStream(s *logs.Stream) *logs.Stream {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -193,7 +194,7 @@ func (f *Filter) getTimedOutStream(s *logs.Stream) *logs.Stream {
 	return out
 }
 
-// publishLive tells those who watch of a line as it goes on, and of the rules that found something.
+// publishLive sends a redacted line and the rules that matched to live debugging.
 func (f *Filter) publishLive(e *logs.Entry, found []rules.Finding) {
 	f.live.Say(func() string {
 		text := e.Stream.Labels.String() + " " + string(e.Line)

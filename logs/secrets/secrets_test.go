@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A recorder is a sink that remembers lines with their labels.
+// A recorder is a sink that records lines with their labels.
 type recorder struct {
 	got  []string
 	fail error
@@ -31,7 +31,7 @@ func (r *recorder) Append(_ context.Context, list []logs.Entry) error {
 	return r.fail
 }
 
-// pieces of secrets are put together here, so that nobody takes this file for a leak.
+// The secrets are concatenated so that scanners do not report this file as a leak.
 const (
 	github = "ghp_" + "aB3dE5gH7jK9mN1pQ3sT5vW7yZ9bC1dE3fG5"
 	aws    = "AKIA" + "Z5QWERTYUIOP2345"
@@ -39,7 +39,7 @@ const (
 
 var stream = &logs.Stream{Labels: labels.FromStrings("a", "b")}
 
-// filterLines returns what a filter makes of lines.
+// filterLines returns the output of f, and checks that the input is unchanged.
 func filterLines(t *testing.T, f *Filter, r *recorder, lines ...string) string {
 	t.Helper()
 	r.got = nil
@@ -58,7 +58,6 @@ func filterLines(t *testing.T, f *Filter, r *recorder, lines ...string) string {
 	return strings.Join(r.got, " · ")
 }
 
-// newDefaultConfig returns the usual configuration with a sink.
 func newDefaultConfig(t *testing.T, r *recorder) Config {
 	t.Helper()
 	set, err := rules.Default()
@@ -93,7 +92,7 @@ func TestSecretsAreReplaced(t *testing.T) {
 	check("x", "x")
 }
 
-// What overlaps is hidden as a whole.
+// Overlapping secrets are redacted as one.
 func TestOverlappingSecrets(t *testing.T) {
 	w := &work{found: []rules.Finding{{Rule: "a", From: 0, To: 4}, {Rule: "b", From: 2, To: 6}, {Rule: "c", From: 0, To: 2}}}
 	if got := string(w.without(&Config{Percent: 100}, []byte("abcdef abcd ef"))); got != "REDACTED REDACTED ef" {
@@ -101,7 +100,7 @@ func TestOverlappingSecrets(t *testing.T) {
 	}
 }
 
-// A line that takes too long goes on, unless that is forbidden; it is counted and said.
+// A line that times out is counted, and is forwarded with a warning unless DropLate is set.
 func TestProcessingTimeout(t *testing.T) {
 	var log bytes.Buffer
 	r, registry, feed := &recorder{}, prometheus.NewRegistry(), &live.Feed{}
@@ -127,7 +126,7 @@ func TestProcessingTimeout(t *testing.T) {
 	watcher.Take()
 	filterLines(t, f, r, "t="+github)
 	if got, _ := watcher.Take(); len(got) != 1 || got[0] != `{a="b"} t=ghp_aB3d... <= without github-pat` {
-		t.Errorf("people see %q", got)
+		t.Errorf("live debugging shows %q", got)
 	}
 	all, err := registry.Gather()
 	if err != nil {

@@ -6,14 +6,14 @@ import (
 	"sync"
 )
 
-// An allowlist says what is no secret.
+// An allowlist describes matches that are not secrets.
 type allowlist struct {
 	requireAll bool   // all conditions have to hold, not one of them
-	never      bool   // one of them is about files or commits, and does not hold
-	target     string // what regexes are compared with: match, line, or "" for the secret
+	never      bool   // a required condition concerns files or commits, so it never holds
+	target     string // the input of regexes: match, line, or "" for the secret
 	regexes    func() []*regexp.Regexp
 	stopWords  func() *wordMatcher // nil: none
-	hasRegexes bool                // there are regexes
+	hasRegexes bool
 }
 
 func newAllowlist(b allowBlock) *allowlist {
@@ -32,7 +32,7 @@ func newAllowlist(b allowBlock) *allowlist {
 	return a
 }
 
-// anyAllows reports whether one of list says that a match is no secret.
+// anyAllows reports whether any allowlist exempts m.
 func anyAllows(list []*allowlist, m *match) bool {
 	for _, a := range list {
 		if a.allowsMatch(m) {
@@ -52,7 +52,6 @@ func (a *allowlist) allowsMatch(m *match) bool {
 	return a.stopWords != nil && a.hasStopWord(m) || a.hasRegexes && a.matchesRegex(m)
 }
 
-// hasStopWord reports whether the secret has a word that secrets do not have.
 func (a *allowlist) hasStopWord(m *match) bool {
 	var found [1]uint64
 	a.stopWords().findMatches(m.secret(), found[:])

@@ -17,8 +17,8 @@ import (
 //go:embed gitleaks.toml
 var embedded string
 
-// A configFile is what divvy reads of a configuration of gitleaks. What is about files and
-// commits has no meaning for lines of a log.
+// A configFile is the subset of a gitleaks configuration that divvy reads. Settings for files and
+// commits do not apply to log lines.
 type configFile struct {
 	Extend struct {
 		UseDefault    bool
@@ -26,24 +26,24 @@ type configFile struct {
 		DisabledRules []string
 	}
 	Rules      []ruleBlock
-	AllowList  *allowBlock // the older form of the next
+	AllowList  *allowBlock // the deprecated form of Allowlists
 	Allowlists []allowBlock
 }
 
 type ruleBlock struct {
 	ID          string
 	Regex       string
-	Path        string // a rule with it is about files
+	Path        string // restricts the rule to files
 	SecretGroup int
 	Entropy     float64
 	Keywords    []string
-	SkipReport  bool        // it only supports others
-	AllowList   *allowBlock // the older form of the next
+	SkipReport  bool        // the rule only supports other rules
+	AllowList   *allowBlock // the deprecated form of Allowlists
 	Allowlists  []allowBlock
 }
 
 type allowBlock struct {
-	TargetRules []string // in a list of its own: whom it is for; none: all
+	TargetRules []string // the rules that a global allowlist applies to; empty: all
 	Condition   string
 	Commits     []string
 	Paths       []string
@@ -73,10 +73,10 @@ func Read(name string) (*Set, error) {
 	return newSet(f)
 }
 
-// maxExtendDepth is how many files may extend each other.
+// maxExtendDepth limits the chain of files that extend each other.
 const maxExtendDepth = 2
 
-// readConfig reads a file, and those that it extends.
+// readConfig reads a file and the files that it extends.
 func readConfig(name string, depth int) (*configFile, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
@@ -106,7 +106,7 @@ func readConfig(name string, depth int) (*configFile, error) {
 	return f, nil
 }
 
-// parse reads a configuration and brings older forms into the present one.
+// parse parses a configuration and converts its deprecated fields.
 func parse(text string) (*configFile, error) {
 	f := &configFile{}
 	if _, err := toml.Decode(text, f); err != nil {
@@ -123,7 +123,8 @@ func parse(text string) (*configFile, error) {
 	return f, nil
 }
 
-// mergeBase adds the rules of base. Where f has one with the same ID, it changes that.
+// mergeBase adds the rules of base. A rule of f with the same ID overrides or extends the fields of
+// the base rule.
 func (f *configFile) mergeBase(base *configFile) {
 	for _, r := range base.Rules {
 		if slices.Contains(f.Extend.DisabledRules, r.ID) {
@@ -152,7 +153,6 @@ func orDefault[T comparable](a, b T) T {
 	return b
 }
 
-// validate reports what is wrong with a configuration.
 func (f *configFile) validate() error {
 	if len(f.Rules) == 0 {
 		return errors.New("there are no rules; add some, or [extend] with useDefault = true")
@@ -176,7 +176,7 @@ func (f *configFile) validate() error {
 		}
 		for _, id := range a.TargetRules {
 			if !known[id] {
-				return fmt.Errorf("allowlists: targetRules names %q, which is no rule", id)
+				return fmt.Errorf("allowlists: targetRules names %q, which is not a rule", id)
 			}
 		}
 	}
@@ -205,7 +205,7 @@ func (r *ruleBlock) validate() error {
 	return nil
 }
 
-// maxWordBytes is how many letters words may have together: see words.
+// maxWordBytes limits the total length of the words in a wordMatcher, whose states have 16 bits.
 const maxWordBytes = 1<<16 - 2
 
 func (a *allowBlock) validate() error {
@@ -213,7 +213,7 @@ func (a *allowBlock) validate() error {
 		return fmt.Errorf("stopwords have more than %d letters together", maxWordBytes)
 	}
 	if len(a.Commits)+len(a.Paths)+len(a.Regexes)+len(a.StopWords) == 0 {
-		return errors.New("one of them is empty: give it regexes or stopwords")
+		return errors.New("an allowlist is empty: give it regexes or stopwords")
 	}
 	if !slices.Contains([]string{"", "OR", "||", "AND", "&&"}, strings.ToUpper(a.Condition)) {
 		return fmt.Errorf("condition %q is unknown: use OR or AND", a.Condition)

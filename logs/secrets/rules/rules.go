@@ -6,9 +6,9 @@
 // Nearly every line ends at the second or third step. A rule is compiled when a line first
 // has one of its keywords.
 //
-// Differences from gitleaks: the comment "gitleaks:allow" allows nothing, since whoever
-// writes lines could add it; rules that are bound to names of files are left out; encoded
-// text is not decoded; and a rule that requires others finds secrets without them.
+// Differences from gitleaks: the comment "gitleaks:allow" is ignored, because the author of a line
+// could add it; rules that are bound to file names are skipped; encoded text is not decoded; and a
+// rule that requires other rules finds secrets without them.
 package rules
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/scout"
 )
 
-// A Set is rules that are looked for together. Any number of goroutines may use it.
+// A Set holds rules that are evaluated together. It is safe for concurrent use.
 type Set struct {
 	rules    []*rule
 	allow    []*allowlist // for all rules
@@ -84,12 +84,12 @@ func newSet(f *configFile) (*Set, error) {
 	return s, nil
 }
 
-// compileLazily returns what compiles an expression once.
+// compileLazily returns a function that compiles expr on its first call.
 func compileLazily(expr string) func() *expression {
 	return sync.OnceValue(func() *expression {
 		sc, err := scout.New(expr)
 		if err != nil {
-			panic("BUG: " + err.Error()) // it was checked when it was read
+			panic("BUG: " + err.Error()) // validated at load
 		}
 		return &expression{re: regexp.MustCompile(expr), scout: sc}
 	})
@@ -101,8 +101,8 @@ type Finding struct {
 	From, To int
 }
 
-// Find appends the secrets in text to dst. It stops when late says so, which it asks now and
-// then, and returns false.
+// Find appends the secrets in text to dst. It polls isExpired, and stops and returns false once
+// that is true.
 func (s *Set) Find(dst []Finding, text []byte, isExpired func() bool) ([]Finding, bool) {
 	first := len(dst)
 	found := slices.Clone(s.always)
@@ -119,7 +119,7 @@ func (s *Set) Find(dst []Finding, text []byte, isExpired func() bool) ([]Finding
 	return dropGenericDuplicates(dst, first, text), true
 }
 
-// applyRule appends what one rule finds.
+// applyRule appends the findings of one rule. It returns false after a timeout.
 func (s *Set) applyRule(r *rule, dst []Finding, text []byte, isExpired func() bool) ([]Finding, bool) {
 	expr := r.expr()
 	for _, span := range expr.scout.Spans(nil, text) {
@@ -139,7 +139,7 @@ func (s *Set) applyRule(r *rule, dst []Finding, text []byte, isExpired func() bo
 	return dst, !isExpired()
 }
 
-// trimNewlines returns a piece of text without the line feeds around it.
+// trimNewlines narrows a range of text to exclude leading and trailing newlines.
 func trimNewlines(text []byte, from, to int) (int, int) {
 	for from < to && text[from] == '\n' {
 		from++
@@ -163,7 +163,7 @@ func (r *rule) locateSecret(at []int) (from, to int) {
 	return at[0], at[1]
 }
 
-// A match is what an expression has found.
+// A match is the range of a match in text, and of the secret within it.
 type match struct {
 	text                 []byte
 	from, to             int
@@ -172,7 +172,7 @@ type match struct {
 
 func (m *match) secret() []byte { return m.text[m.secretFrom:m.secretTo] }
 
-// enclosingLines returns the line of the text, or the lines, in which the match is.
+// enclosingLines returns the lines of the text that contain the match.
 func (m *match) enclosingLines() []byte {
 	from := bytes.LastIndexByte(m.text[:m.from], '\n') + 1
 	if end := bytes.IndexByte(m.text[m.to:], '\n'); end >= 0 {
@@ -187,7 +187,7 @@ func (r *rule) isSecret(m *match) bool {
 	return len(secret) > 0 && (r.entropy == 0 || shannonEntropy(secret) > r.entropy) && !anyAllows(r.allow, m)
 }
 
-// shannonEntropy returns how many bits a byte of text has on average, by how often it occurs.
+// shannonEntropy returns the entropy of text in bits per byte.
 func shannonEntropy(text []byte) (sum float64) {
 	var counts [256]int
 	for _, c := range text {
@@ -202,8 +202,8 @@ func shannonEntropy(text []byte) (sum float64) {
 	return sum
 }
 
-// dropGenericDuplicates leaves out, from first on, what a generic rule has found of a secret that
-// another one knows by name.
+// dropGenericDuplicates removes from list[first:] the findings of generic rules that are part of a
+// secret found by a specific rule.
 func dropGenericDuplicates(list []Finding, first int, text []byte) []Finding {
 	generic := func(f Finding) bool { return strings.Contains(strings.ToLower(f.Rule), "generic") }
 	out := list[:first]

@@ -19,7 +19,7 @@ func loadDefaultRules(t testing.TB) *Set {
 	return s
 }
 
-// findSecrets returns what a set finds, as "rule: secret".
+// findSecrets returns the findings as "rule: secret".
 func findSecrets(s *Set, text string) string {
 	list, _ := s.Find(nil, []byte(text), neverExpired)
 	var out []string
@@ -29,7 +29,7 @@ func findSecrets(s *Set, text string) string {
 	return strings.Join(out, ", ")
 }
 
-// pieces of secrets are put together here, so that nobody takes this file for a leak.
+// The secrets are concatenated so that scanners do not report this file as a leak.
 const (
 	aws    = "AKIA" + "Z5QWERTYUIOP2345"
 	github = "ghp_" + "aB3dE5gH7jK9mN1pQ3sT5vW7yZ9bC1dE3fG5"
@@ -107,7 +107,7 @@ keywords = ["TOK_"]
 	checkError("[[rules]]\nid = \"a\"\nregex = \"(\"", "missing closing )")
 	checkError("[[rules]]\nid = \"a\"\nregex = \"x\"\nsecretGroup = 2", "regex has 0 groups")
 	checkError("[[rules]]\nregex = \"x\"", "id is empty")
-	checkError(own+"[[allowlists]]\ntargetRules = [\"b\"]\nregexes = [\"1\"]", "no rule")
+	checkError(own+"[[allowlists]]\ntargetRules = [\"b\"]\nregexes = [\"1\"]", "not a rule")
 	checkError(own+"[[rules.allowlists]]\n", "give it regexes or stopwords")
 	checkError(own+"[[rules.allowlists]]\nregexes = [\"1\"]\nregexTarget = \"x\"", "unknown")
 	checkError("[extend]\nuseDefault = true\npath = \"x\"", "use one of them")
@@ -164,8 +164,8 @@ func FuzzWords(f *testing.F) {
 	})
 }
 
-// A line of 130 KB with words of most rules holds nobody up: regular expressions, which take a
-// microsecond for a byte, look at next to nothing of it.
+// A line of 130 KB with keywords of many rules does not stall the pipeline: regular expressions,
+// which take a microsecond per byte, scan only a small part of it.
 func TestRegexpsSkipMostOfLongLines(t *testing.T) {
 	s := loadDefaultRules(t)
 	line := []byte(strings.Repeat(typicalLine+" they ask s.o. sk-1 sg.x okta token, jira linear: key=abc ", 500))
@@ -181,7 +181,7 @@ func TestRegexpsSkipMostOfLongLines(t *testing.T) {
 		}
 	}
 	if rules < 8 || scanned > len(line)/10 {
-		t.Errorf("%d rules look at %d of %d bytes", rules, scanned, len(line))
+		t.Errorf("%d rules scan %d of %d bytes", rules, scanned, len(line))
 	}
 }
 

@@ -5,24 +5,24 @@ import (
 	"strings"
 )
 
-// Words says which of many words are in a text, by reading it once. Letters may be of
-// either case. It is the automaton of Aho and Corasick, with a table for all its steps.
+// A wordMatcher finds many words in one pass over a text, ignoring case. It is an Aho-Corasick
+// automaton with a full transition table.
 type wordMatcher struct {
 	class          [256]uint8 // bytes that no word has are 0
 	classes        int
 	next           []uint16   // by state and class
-	firstAccepting uint16     // states from here on are at the end of a word …
-	ids            [][]uint64 // … of these owners, as bits
+	firstAccepting uint16     // this state and all later ones end a word
+	ids            [][]uint64 // by accepting state: a bit for the ID of each word
 }
 
-// trieNode is a state while the automaton is made.
+// A trieNode is a state during construction.
 type trieNode struct {
 	next    []int // by class; 0: none
-	failure int   // the longest other node that ends the same way
+	failure int   // the node of the longest proper suffix
 	ids     []uint64
 }
 
-// newWordMatcher returns the automaton of words; owners has whom each of them belongs to.
+// newWordMatcher returns a matcher for list. ids[i] is the bit to report for list[i].
 func newWordMatcher(list []string, ids []int) *wordMatcher {
 	w := &wordMatcher{classes: 1}
 	for _, word := range list {
@@ -61,7 +61,8 @@ func (w *wordMatcher) newNode(size int) trieNode {
 	return trieNode{next: make([]int, w.classes), ids: make([]uint64, size)}
 }
 
-// linkFailures gives every node a next one for every class, and returns them from the shortest on.
+// linkFailures computes the failure links and fills in the missing transitions. It returns the
+// nodes in breadth-first order.
 func (w *wordMatcher) linkFailures(nodes []trieNode) []int {
 	order := []int{0}
 	for i := 0; i < len(order); i++ {
@@ -85,8 +86,8 @@ func (w *wordMatcher) linkFailures(nodes []trieNode) []int {
 	return order
 }
 
-// buildTable makes the table. States at the end of a word come last, so that a comparison finds
-// them.
+// buildTable builds the transition table. Accepting states come last, so that one comparison
+// detects them.
 func (w *wordMatcher) buildTable(nodes []trieNode, order []int) {
 	ends := func(n int) bool {
 		return slices.ContainsFunc(nodes[n].ids, func(bits uint64) bool { return bits != 0 })
@@ -117,7 +118,7 @@ func (w *wordMatcher) buildTable(nodes []trieNode, order []int) {
 	}
 }
 
-// findMatches sets the bits of those in found who have a word in text.
+// findMatches sets the bit in found for the ID of each word in text.
 func (w *wordMatcher) findMatches(text []byte, found []uint64) {
 	state := uint16(0)
 	for _, c := range text {
