@@ -15,20 +15,20 @@ const (
 
 // Bounds of messages that are not complete.
 const (
-	chunkPatience = 5 * time.Second // as Graylog's server has it
-	maxHeld       = 16 << 20        // bytes
+	chunkTimeout = 5 * time.Second // as Graylog's server has it
+	maxHeldBytes = 16 << 20        // bytes
 
 	partialBytes, sliceBytes = 128, 24 // of the table, for a message and for each of its parts
 )
 
-// chunks holds messages that are not complete.
-type chunks struct {
-	partial map[[8]byte]*partial
+// chunkAssembler holds messages that are not complete.
+type chunkAssembler struct {
+	partial map[[8]byte]*partialMessage
 	held    int // bytes
 	swept   time.Time
 }
 
-type partial struct {
+type partialMessage struct {
 	since   time.Time
 	parts   [][]byte
 	missing int
@@ -38,10 +38,10 @@ type partial struct {
 // isChunk reports whether a datagram is a part of a message.
 func isChunk(b []byte) bool { return len(b) >= 2 && b[0] == 0x1e && b[1] == 0x0f }
 
-// add takes a part. It returns the message if that is complete now, and how many were given
+// addChunk takes a part. It returns the message if that is complete now, and how many were given
 // up: because they are wrong, too old, or too much to hold.
-func (c *chunks) add(b []byte, now time.Time) (whole []byte, lost int) {
-	lost = c.sweep(now)
+func (c *chunkAssembler) addChunk(b []byte, now time.Time) (whole []byte, lost int) {
+	lost = c.dropExpired(now)
 	if len(b) < chunkHeader || b[10] >= b[11] || b[11] > maxChunks {
 		return nil, lost + 1
 	}
@@ -49,9 +49,9 @@ func (c *chunks) add(b []byte, now time.Time) (whole []byte, lost int) {
 	p := c.partial[id]
 	if p == nil {
 		if c.partial == nil {
-			c.partial = map[[8]byte]*partial{}
+			c.partial = map[[8]byte]*partialMessage{}
 		}
-		p = &partial{since: now, parts: make([][]byte, count), missing: count, bytes: partialBytes + sliceBytes*count}
+		p = &partialMessage{since: now, parts: make([][]byte, count), missing: count, bytes: partialBytes + sliceBytes*count}
 		c.partial[id], c.held = p, c.held+p.bytes
 	}
 	if count != len(p.parts) || p.parts[number] != nil {
@@ -64,31 +64,31 @@ func (c *chunks) add(b []byte, now time.Time) (whole []byte, lost int) {
 	c.held += len(part)
 	switch {
 	case p.missing == 0:
-		c.drop(id)
+		c.deleteMessage(id)
 		return bytes.Join(p.parts, nil), lost
-	case c.held > maxHeld:
+	case c.held > maxHeldBytes:
 		lost += len(c.partial)
-		*c = chunks{}
+		*c = chunkAssembler{}
 	}
 	return nil, lost
 }
 
-// sweep gives up what has waited too long, and returns how many messages that are.
-func (c *chunks) sweep(now time.Time) (lost int) {
+// dropExpired gives up what has waited too long, and returns how many messages that are.
+func (c *chunkAssembler) dropExpired(now time.Time) (lost int) {
 	if now.Sub(c.swept) < time.Second {
 		return 0
 	}
 	c.swept = now
 	for id, p := range c.partial {
-		if now.Sub(p.since) > chunkPatience {
-			c.drop(id)
+		if now.Sub(p.since) > chunkTimeout {
+			c.deleteMessage(id)
 			lost++
 		}
 	}
 	return lost
 }
 
-func (c *chunks) drop(id [8]byte) {
+func (c *chunkAssembler) deleteMessage(id [8]byte) {
 	c.held -= c.partial[id].bytes
 	delete(c.partial, id)
 }

@@ -92,8 +92,8 @@ func (l *Listener) Status() (address, problem string, lines int64) {
 	return l.address, cmp.Or(l.problem, l.forwarder.Problem()), l.forwarder.Lines()
 }
 
-// report changes the status, and logs a problem that is new.
-func (l *Listener) report(address, problem string) {
+// setStatus changes the status, and logs a problem that is new.
+func (l *Listener) setStatus(address, problem string) {
 	l.mu.Lock()
 	before := l.problem
 	l.address, l.problem = address, problem
@@ -104,9 +104,9 @@ func (l *Listener) report(address, problem string) {
 }
 
 const (
-	queued    = 1000    // messages between the two goroutines
-	atOnce    = 500     // lines in one list
-	listBytes = 4 << 20 // of lines, from which a list is passed on
+	queueSize     = 1000    // messages between the two goroutines
+	maxBatchLines = 500     // lines in one list
+	maxBatchBytes = 4 << 20 // of lines, from which a list is passed on
 
 	kernelBuffer = 8 << 20 // bytes, which are asked for; the kernel has its own limit
 )
@@ -118,38 +118,38 @@ func (l *Listener) Address() listener.Address {
 
 // Run receives messages until ctx is done, and then forwards those that have arrived, for at most Grace.
 func (l *Listener) Run(ctx context.Context) {
-	work, cancel := listener.WithGrace(ctx, l.cfg.Grace)
+	graceCtx, cancel := listener.WithGrace(ctx, l.cfg.Grace)
 	defer cancel()
-	defer l.report("", "")
-	queue, forwarder := make(chan []byte, queued), supervise.NewGroup(ctx)
+	defer l.setStatus("", "")
+	queue, forwarder := make(chan []byte, queueSize), supervise.NewGroup(ctx)
 	defer forwarder.Wait()
 	defer close(queue)
-	forwarder.Go(func() { l.pass(work, queue) })
-	listener.Retry(ctx, func() error { return l.listen(ctx, queue) }, func(err error) { l.report("", err.Error()) })
+	forwarder.Go(func() { l.forwardMessages(graceCtx, queue) })
+	listener.Retry(ctx, func() error { return l.receiveMessages(ctx, queue) }, func(err error) { l.setStatus("", err.Error()) })
 }
 
-// listen puts messages into the queue until ctx is done or there is an error.
-func (l *Listener) listen(ctx context.Context, queue chan<- []byte) error {
-	socket, err := l.cfg.Sockets.ListenPacket(ctx, listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer, Queue: queued})
+// receiveMessages puts messages into the queue until ctx is done or there is an error.
+func (l *Listener) receiveMessages(ctx context.Context, queue chan<- []byte) error {
+	socket, err := l.cfg.Sockets.ListenPacket(ctx, listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer, Queue: queueSize})
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	l.report(socket.Conn.LocalAddr().String(), "")
-	var parts chunks
+	l.setStatus(socket.Conn.LocalAddr().String(), "")
+	var parts chunkAssembler
 	return listener.ServePackets(ctx, socket, func(whole []byte, _ net.Addr) {
 		if isChunk(whole) {
 			var lost int
-			whole, lost = parts.add(whole, time.Now())
+			whole, lost = parts.addChunk(whole, time.Now())
 			l.cfg.Metrics.incomplete.Add(float64(lost))
 		}
-		if whole != nil && !put(ctx, queue, whole) {
+		if whole != nil && !enqueueMessage(ctx, queue, whole) {
 			l.cfg.Metrics.lost.Inc()
 		}
 	})
 }
 
-// put waits for a place in the queue. Once ctx is done there must be one.
-func put(ctx context.Context, queue chan<- []byte, m []byte) bool {
+// enqueueMessage waits for a place in the queue. Once ctx is done there must be one.
+func enqueueMessage(ctx context.Context, queue chan<- []byte, m []byte) bool {
 	select {
 	case queue <- m:
 		return true
@@ -163,28 +163,28 @@ func put(ctx context.Context, queue chan<- []byte, m []byte) bool {
 	}
 }
 
-// pass gives the sink what is in the queue, until that is closed.
-func (l *Listener) pass(ctx context.Context, queue <-chan []byte) {
-	in := intake{listener: l}
+// forwardMessages gives the sink what is in the queue, until that is closed.
+func (l *Listener) forwardMessages(ctx context.Context, queue <-chan []byte) {
+	batch := batchBuilder{listener: l}
 	for first := range queue {
-		in.begin()
-		in.add(first)
-		for more := true; more && len(in.list) < atOnce && in.bytes < listBytes; {
+		batch.startBatch()
+		batch.addMessage(first)
+		for more := true; more && len(batch.list) < maxBatchLines && batch.bytes < maxBatchBytes; {
 			select {
 			case m, open := <-queue:
 				if more = open; open {
-					in.add(m)
+					batch.addMessage(m)
 				}
 			default:
 				more = false
 			}
 		}
-		in.flush(ctx)
+		batch.flush(ctx)
 	}
 }
 
-// An intake makes lines of messages. One goroutine uses it.
-type intake struct {
+// A batchBuilder makes lines of messages. One goroutine uses it.
+type batchBuilder struct {
 	listener *Listener
 	route    *Route
 	table    arrival.Table
@@ -192,17 +192,17 @@ type intake struct {
 	bytes    int // of the lines in list
 }
 
-// begin prepares for a list. Other rules make other streams.
-func (in *intake) begin() {
+// startBatch prepares for a list. Other rules make other streams.
+func (in *batchBuilder) startBatch() {
 	if route := in.listener.route.Load(); route != in.route {
 		in.route, in.table = route, arrival.Table{}
 	}
 }
 
-// add makes a line of a message.
-func (in *intake) add(b []byte) {
+// addMessage makes a line of a message.
+func (in *batchBuilder) addMessage(b []byte) {
 	metrics := in.listener.cfg.Metrics
-	text, err := unpack(b, in.listener.cfg.Memory)
+	text, err := decompress(b, in.listener.cfg.Memory)
 	var m message
 	if err == nil {
 		text = bytes.TrimRight(text, "\x00\r\n")
@@ -213,7 +213,7 @@ func (in *intake) add(b []byte) {
 		return
 	}
 	stream := in.table.Find([]byte(strings.Join(m.headers[:], "\x00")), func() arrival.Found {
-		return arrival.Found{Stream: in.stream(m)}
+		return arrival.Found{Stream: in.buildStream(m)}
 	}).Stream
 	if stream == nil {
 		metrics.dropped.Inc()
@@ -226,11 +226,11 @@ func (in *intake) add(b []byte) {
 	in.list, in.bytes = append(in.list, e), in.bytes+len(text)
 }
 
-// stream returns the stream of a message, or nil if the rules drop it.
-func (in *intake) stream(m message) *logs.Stream {
+// buildStream returns the stream of a message, or nil if the rules drop it.
+func (in *batchBuilder) buildStream(m message) *logs.Stream {
 	b := labels.NewBuilder(labels.FromStrings("job", in.listener.cfg.Job))
 	for i, value := range m.headers {
-		b.Set(headers[i], telemetry.Text(value))
+		b.Set(headerLabels[i], telemetry.Text(value))
 	}
 	after, keep := arrival.Labels(in.route.Rules, b.Labels())
 	if !keep {
@@ -241,7 +241,7 @@ func (in *intake) stream(m message) *logs.Stream {
 
 // flush passes on the lines. It tries until the sink takes them or ctx is done; then they
 // are counted as lost.
-func (in *intake) flush(ctx context.Context) {
+func (in *batchBuilder) flush(ctx context.Context) {
 	l, n := in.listener, len(in.list)
 	defer func() { clear(in.list); in.list, in.bytes = in.list[:0], 0 }()
 	if err := l.forwarder.Forward(ctx, in.list); err != nil {

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// pack packs text.
-func pack(t testing.TB, to func(io.Writer) io.WriteCloser, text string) []byte {
+// compress packs text.
+func compress(t testing.TB, newWriter func(io.Writer) io.WriteCloser, text string) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	w := to(&b)
+	w := newWriter(&b)
 	if _, err := io.WriteString(w, text); err != nil {
 		t.Fatal(err)
 	}
@@ -24,25 +24,25 @@ func pack(t testing.TB, to func(io.Writer) io.WriteCloser, text string) []byte {
 	return b.Bytes()
 }
 
-func gzipped(w io.Writer) io.WriteCloser { return gzip.NewWriter(w) }
-func zipped(w io.Writer) io.WriteCloser  { return zlib.NewWriter(w) }
+func newGzipWriter(w io.Writer) io.WriteCloser { return gzip.NewWriter(w) }
+func newZlibWriter(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) }
 
-func TestMessagesArePackedInThreeWays(t *testing.T) {
+func TestDecompress(t *testing.T) {
 	const text = `{"short_message": "x"}`
 	f := func(b []byte, want string) {
 		t.Helper()
-		if got, err := unpack(b, nil); err != nil || string(got) != want {
+		if got, err := decompress(b, nil); err != nil || string(got) != want {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 	f([]byte(text), text)
-	f(pack(t, gzipped, text), text)
-	f(pack(t, zipped, text), text)
+	f(compress(t, newGzipWriter, text), text)
+	f(compress(t, newZlibWriter, text), text)
 	f(nil, "")
-	if _, err := unpack(pack(t, gzipped, strings.Repeat("x", maxMessage+1)), nil); err != errTooLong {
+	if _, err := decompress(compress(t, newGzipWriter, strings.Repeat("x", maxMessage+1)), nil); err != errTooLong {
 		t.Errorf("a message without end gives %v", err)
 	}
-	if _, err := unpack(pack(t, gzipped, text)[:15], nil); err == nil {
+	if _, err := decompress(compress(t, newGzipWriter, text)[:15], nil); err == nil {
 		t.Error("half a message is taken")
 	}
 }
@@ -67,45 +67,45 @@ func TestHeadersAreRead(t *testing.T) {
 	}
 }
 
-// chunk returns a part of the message id.
-func chunk(id, number, count byte, text string) []byte {
+// newChunk returns a part of the message id.
+func newChunk(id, number, count byte, text string) []byte {
 	return append([]byte{0x1e, 0x0f, id, 0, 0, 0, 0, 0, 0, 0, number, count}, text...)
 }
 
-func TestPartsOfMessagesAreJoined(t *testing.T) {
+func TestChunksAreReassembled(t *testing.T) {
 	now := time.Unix(1000, 0)
-	var c chunks
+	var c chunkAssembler
 	f := func(b []byte, want string, wantLost int) {
 		t.Helper()
-		if got, lost := c.add(b, now); string(got) != want || lost != wantLost {
+		if got, lost := c.addChunk(b, now); string(got) != want || lost != wantLost {
 			t.Errorf("got %q, %d lost; want %q, %d", got, lost, want, wantLost)
 		}
 	}
-	f(chunk(1, 1, 3, "b"), "", 0)
-	f(chunk(2, 0, 2, "x"), "", 0)
-	f(chunk(1, 2, 3, "c"), "", 0)
-	f(chunk(1, 2, 3, "c"), "", 0) // twice
-	f(chunk(1, 0, 3, "a"), "abc", 0)
-	f(chunk(3, 2, 2, "a"), "", 1)   // a number beyond the count
-	f(chunk(3, 0, 200, "a"), "", 1) // too many
+	f(newChunk(1, 1, 3, "b"), "", 0)
+	f(newChunk(2, 0, 2, "x"), "", 0)
+	f(newChunk(1, 2, 3, "c"), "", 0)
+	f(newChunk(1, 2, 3, "c"), "", 0) // twice
+	f(newChunk(1, 0, 3, "a"), "abc", 0)
+	f(newChunk(3, 2, 2, "a"), "", 1)   // a number beyond the count
+	f(newChunk(3, 0, 200, "a"), "", 1) // too many
 	f([]byte{0x1e, 0x0f, 1}, "", 1)
-	now = now.Add(2 * chunkPatience)
-	f(chunk(4, 0, 1, "whole"), "whole", 1) // and message 2 is given up
+	now = now.Add(2 * chunkTimeout)
+	f(newChunk(4, 0, 1, "whole"), "whole", 1) // and message 2 is given up
 	if len(c.partial) != 0 || c.held != 0 {
 		t.Errorf("%d messages with %d bytes are still held", len(c.partial), c.held)
 	}
 }
 
 // Parts that never become messages do not fill the memory.
-func TestPartsAreBounded(t *testing.T) {
-	var c chunks
+func TestChunkMemoryIsBounded(t *testing.T) {
+	var c chunkAssembler
 	lost, part := 0, strings.Repeat("x", 60<<10)
 	for i := range 1000 {
-		b := chunk(byte(i), 0, 2, part)
+		b := newChunk(byte(i), 0, 2, part)
 		b[3] = byte(i >> 8)
-		_, n := c.add(b, time.Unix(1000, 0))
+		_, n := c.addChunk(b, time.Unix(1000, 0))
 		lost += n
-		if c.held > maxHeld {
+		if c.held > maxHeldBytes {
 			t.Fatalf("%d bytes are held", c.held)
 		}
 	}
@@ -115,15 +115,15 @@ func TestPartsAreBounded(t *testing.T) {
 }
 
 func FuzzDatagrams(f *testing.F) {
-	f.Add(chunk(1, 0, 2, `{"a":`), chunk(1, 1, 2, `1}`))
-	f.Add([]byte(`{"level":1,"timestamp":1e300}`), pack(f, zipped, `{}`))
+	f.Add(newChunk(1, 0, 2, `{"a":`), newChunk(1, 1, 2, `1}`))
+	f.Add([]byte(`{"level":1,"timestamp":1e300}`), compress(f, newZlibWriter, `{}`))
 	f.Fuzz(func(t *testing.T, a, b []byte) {
-		var c chunks
+		var c chunkAssembler
 		for _, datagram := range [][]byte{a, b, a} {
 			if isChunk(datagram) {
-				datagram, _ = c.add(datagram, time.Unix(1000, 0))
+				datagram, _ = c.addChunk(datagram, time.Unix(1000, 0))
 			}
-			if text, err := unpack(datagram, nil); err == nil {
+			if text, err := decompress(datagram, nil); err == nil {
 				if m, err := parse(text); err == nil && m.time < 0 {
 					t.Errorf("%q has the time %d", text, m.time)
 				}

@@ -22,24 +22,24 @@ func (l *listLengths) Append(_ context.Context, list []logs.Entry) error {
 }
 
 func TestListsAreBoundedInBytes(t *testing.T) {
-	queue, datagram := make(chan []byte, 5), pack(t, gzipped, `{"version":"1.1","host":"h","short_message":"`+strings.Repeat("x", 3<<20)+`"}`)
+	queue, datagram := make(chan []byte, 5), compress(t, newGzipWriter, `{"version":"1.1","host":"h","short_message":"`+strings.Repeat("x", 3<<20)+`"}`)
 	for range cap(queue) {
 		queue <- datagram
 	}
 	close(queue)
 	var got listLengths
-	New(Config{Metrics: NewMetrics(prometheus.NewRegistry())}, Route{Next: &got}).pass(t.Context(), queue)
+	New(Config{Metrics: NewMetrics(prometheus.NewRegistry())}, Route{Next: &got}).forwardMessages(t.Context(), queue)
 	if !slices.Equal(got, []int{2, 2, 1}) {
 		t.Errorf("the lists have %v lines of 3 MiB", got)
 	}
 }
 
-func TestTableOfPartsCountsTowardsTheBound(t *testing.T) {
-	var c chunks
+func TestChunkOverheadCountsTowardsLimit(t *testing.T) {
+	var c chunkAssembler
 	for id := range uint32(20_000) {
-		b := chunk(0, 0, maxChunks, "")
+		b := newChunk(0, 0, maxChunks, "")
 		binary.BigEndian.PutUint32(b[2:], id)
-		if c.add(b, time.Unix(1000, 0)); len(c.partial)*maxChunks*24 > maxHeld {
+		if c.addChunk(b, time.Unix(1000, 0)); len(c.partial)*maxChunks*24 > maxHeldBytes {
 			t.Fatalf("%d incomplete messages are held", len(c.partial))
 		}
 	}

@@ -19,8 +19,8 @@ const maxMessage = 4 << 20
 
 var errTooLong = errors.New("the message is longer than 4 MiB")
 
-// unpack returns the text of a message, which may be packed by gzip or zlib.
-func unpack(b []byte, account *memory.Account) ([]byte, error) {
+// decompress returns the text of a message, which may be packed by gzip or zlib.
+func decompress(b []byte, account *memory.Account) ([]byte, error) {
 	var r io.Reader
 	var err error
 	switch {
@@ -45,12 +45,12 @@ func unpack(b []byte, account *memory.Account) ([]byte, error) {
 
 // A message is what rules see of one, and its time.
 type message struct {
-	headers [len(headers)]string
+	headers [len(headerLabels)]string
 	time    int64 // Unix ns; 0: it says none
 }
 
-// headers are the labels that rules see.
-var headers = [...]string{
+// headerLabels are the labels that rules see.
+var headerLabels = [...]string{
 	"__gelf_message_level", "__gelf_message_host", "__gelf_message_version", "__gelf_message_facility",
 }
 
@@ -70,20 +70,20 @@ func parse(text []byte) (message, error) {
 		return message{}, err
 	}
 	m := message{headers: [...]string{
-		plain(fields.Level), plain(fields.Host), plain(fields.Version), plain(fields.Facility),
+		unquoteJSON(fields.Level), unquoteJSON(fields.Host), unquoteJSON(fields.Version), unquoteJSON(fields.Facility),
 	}}
 	if n, err := strconv.Atoi(m.headers[0]); err == nil && n >= 0 && n < len(levels) {
 		m.headers[0] = levels[n]
 	}
-	if s, err := strconv.ParseFloat(plain(fields.Timestamp), 64); err == nil && s > 0 && s < math.MaxInt64/1e9 {
+	if s, err := strconv.ParseFloat(unquoteJSON(fields.Timestamp), 64); err == nil && s > 0 && s < math.MaxInt64/1e9 {
 		whole, part := math.Modf(s)
 		m.time = int64(whole)*1e9 + int64(math.Round(part*1e6))*1e3 // a float has no more digits
 	}
 	return m, nil
 }
 
-// plain returns a JSON value as text: a string without its quotes, and nothing for null.
-func plain(value json.RawMessage) string {
+// unquoteJSON returns a JSON value as text: a string without its quotes, and nothing for null.
+func unquoteJSON(value json.RawMessage) string {
 	var text string
 	if json.Unmarshal(value, &text) == nil {
 		return text

@@ -44,9 +44,9 @@ func Lines(data plog.Logs, table *arrival.Table, now int64) (list []logs.Entry, 
 	for _, rs := range data.ResourceLogs().All() {
 		for _, ss := range rs.ScopeLogs().All() {
 			for _, r := range ss.LogRecords().All() {
-				e, wrong := line(record{r, rs.Resource().Attributes(), ss.Scope()}, table, now)
-				if wrong != nil {
-					err = wrong
+				e, convertErr := convertRecord(record{r, rs.Resource().Attributes(), ss.Scope()}, table, now)
+				if convertErr != nil {
+					err = convertErr
 					continue
 				}
 				list = append(list, e)
@@ -63,9 +63,9 @@ type record struct {
 	scope    pcommon.InstrumentationScope
 }
 
-// line returns one record as a line.
-func line(r record, table *arrival.Table, now int64) (logs.Entry, error) {
-	found := r.labels()
+// convertRecord returns one record as a line.
+func convertRecord(r record, table *arrival.Table, now int64) (logs.Entry, error) {
+	found := r.collectLabels()
 	write, known := formats[r.format()]
 	if !known {
 		return logs.Entry{}, fmt.Errorf("%s is %q; use json, logfmt or raw", formatHint, r.format())
@@ -79,11 +79,11 @@ func line(r record, table *arrival.Table, now int64) (logs.Entry, error) {
 			now = int64(t)
 		}
 	}
-	return logs.Entry{Stream: table.Stream(named(found)), Time: now, Line: text}, nil
+	return logs.Entry{Stream: table.Stream(normalizeLabels(found)), Time: now, Line: text}, nil
 }
 
-// named returns labels with names that Loki takes. What cannot have one is left out.
-func named(found map[string]string) telemetry.Labels {
+// normalizeLabels returns labels with names that Loki takes. What cannot have one is left out.
+func normalizeLabels(found map[string]string) telemetry.Labels {
 	namer := otlptranslator.LabelNamer{}
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for name, value := range found {
@@ -94,8 +94,8 @@ func named(found map[string]string) telemetry.Labels {
 	return b.Labels()
 }
 
-// labels returns the labels of r, by the names of their attributes.
-func (r record) labels() map[string]string {
+// collectLabels returns the labels of r, by the names of their attributes.
+func (r record) collectLabels() map[string]string {
 	found := map[string]string{"exporter": "OTLP"}
 	if service, ok := r.resource.Get("service.name"); ok {
 		found["job"] = service.AsString()
@@ -106,9 +106,9 @@ func (r record) labels() map[string]string {
 	if instance, ok := r.resource.Get("service.instance.id"); ok {
 		found["instance"] = instance.AsString()
 	}
-	promote(found, r.resource, r.resource, resourceHint)
-	promote(found, r.resource, r.Attributes(), resourceHint)
-	promote(found, r.Attributes(), r.Attributes(), recordHint)
+	promoteAttributes(found, r.resource, r.resource, resourceHint)
+	promoteAttributes(found, r.resource, r.Attributes(), resourceHint)
+	promoteAttributes(found, r.Attributes(), r.Attributes(), recordHint)
 	if n := r.SeverityNumber(); n != plog.SeverityNumberUnspecified {
 		found["level"] = strings.ToUpper(n.String())
 		if level, ok := r.Attributes().Get("level"); ok {
@@ -118,8 +118,8 @@ func (r record) labels() map[string]string {
 	return found
 }
 
-// promote adds the attributes of from that a hint of hinted names.
-func promote(found map[string]string, from, hinted pcommon.Map, hint string) {
+// promoteAttributes adds the attributes of from that a hint of hinted names.
+func promoteAttributes(found map[string]string, from, hinted pcommon.Map, hint string) {
 	value, ok := hinted.Get(hint)
 	if !ok {
 		return
@@ -127,20 +127,20 @@ func promote(found map[string]string, from, hinted pcommon.Map, hint string) {
 	names := strings.Split(value.AsString(), ",")
 	if value.Type() == pcommon.ValueTypeSlice {
 		names = nil
-		for _, one := range value.Slice().All() {
-			names = append(names, one.AsString())
+		for _, element := range value.Slice().All() {
+			names = append(names, element.AsString())
 		}
 	}
 	for _, name := range names {
 		name = strings.TrimSpace(name)
-		if v, ok := lookup(from, name); ok {
+		if v, ok := findAttribute(from, name); ok {
 			found[name] = v.AsString()
 		}
 	}
 }
 
-// lookup returns an attribute, or a field of one that is a map: a.b is b in a.
-func lookup(m pcommon.Map, name string) (pcommon.Value, bool) {
+// findAttribute returns an attribute, or a field of one that is a map: a.b is b in a.
+func findAttribute(m pcommon.Map, name string) (pcommon.Value, bool) {
 	if v, ok := m.Get(name); ok {
 		return v, true
 	}
@@ -149,7 +149,7 @@ func lookup(m pcommon.Map, name string) (pcommon.Value, bool) {
 			continue
 		}
 		if v, ok := m.Get(name[:i]); ok && v.Type() == pcommon.ValueTypeMap {
-			if inner, ok := lookup(v.Map(), name[i+1:]); ok {
+			if inner, ok := findAttribute(v.Map(), name[i+1:]); ok {
 				return inner, true
 			}
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/logs/arrival"
 )
 
-// records returns logs in OTLP's JSON.
-func records(t *testing.T, text string) plog.Logs {
+// parseLogs returns logs in OTLP's JSON.
+func parseLogs(t *testing.T, text string) plog.Logs {
 	t.Helper()
 	data, err := (&plog.JSONUnmarshaler{}).UnmarshalLogs([]byte(text))
 	if err != nil {
@@ -22,10 +22,10 @@ func records(t *testing.T, text string) plog.Logs {
 	return data
 }
 
-// one returns logs with one record, of a resource with these attributes.
-func one(t *testing.T, resource, record string) plog.Logs {
+// newSingleRecord returns logs with one record, of a resource with these attributes.
+func newSingleRecord(t *testing.T, resource, record string) plog.Logs {
 	t.Helper()
-	return records(t, `{"resourceLogs": [{"resource": {"attributes": [`+resource+`]},
+	return parseLogs(t, `{"resourceLogs": [{"resource": {"attributes": [`+resource+`]},
 		"scopeLogs": [{"scope": {"name": "lib", "version": "v1"}, "logRecords": [{`+record+`}]}]}]}`)
 }
 
@@ -43,7 +43,7 @@ const (
 func TestLinesOfRecords(t *testing.T) {
 	f := func(resource, record, lset, text string) {
 		t.Helper()
-		list, err := Lines(one(t, resource, record), &arrival.Table{}, 7)
+		list, err := Lines(newSingleRecord(t, resource, record), &arrival.Table{}, 7)
 		if err != nil || len(list) != 1 {
 			t.Fatalf("%d lines, %v", len(list), err)
 		}
@@ -64,9 +64,9 @@ func TestLinesOfRecords(t *testing.T) {
 }
 
 // Only the record with a format that nobody knows is left out.
-func TestUnknownFormatCostsItsRecord(t *testing.T) {
-	data := one(t, shop, `"body": {"stringValue": "a"}, "attributes": [{"key": "loki.format", "value": {"stringValue": "xml"}}]`)
-	one(t, shop, `"body": {"stringValue": "b"}`).ResourceLogs().MoveAndAppendTo(data.ResourceLogs())
+func TestUnknownFormatSkipsOnlyItsRecord(t *testing.T) {
+	data := newSingleRecord(t, shop, `"body": {"stringValue": "a"}, "attributes": [{"key": "loki.format", "value": {"stringValue": "xml"}}]`)
+	newSingleRecord(t, shop, `"body": {"stringValue": "b"}`).ResourceLogs().MoveAndAppendTo(data.ResourceLogs())
 	list, err := Lines(data, &arrival.Table{}, 7)
 	if err == nil || len(list) != 1 || list[0].Time != 7 {
 		t.Errorf("%d lines, %v", len(list), err)
@@ -74,7 +74,7 @@ func TestUnknownFormatCostsItsRecord(t *testing.T) {
 }
 
 // What went through records has the labels of before, and those of Lines.
-func TestLinesComeBackWithTheirLabels(t *testing.T) {
+func TestRoundTripPreservesLabels(t *testing.T) {
 	stream := &logs.Stream{Labels: labels.FromStrings("__path__", "x", "app", "shop", "filename", "/var/log/a.log")}
 	data := Records([]logs.Entry{{Stream: stream, Time: 5, Line: []byte("sold"), Meta: labels.FromStrings("id", "1")}}, 9)
 	r := data.ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().At(0)

@@ -52,24 +52,24 @@ type Rules struct {
 	metrics *metrics
 	live    *live.Feed
 	flow    *live.Flow
-	state   atomic.Pointer[state]
+	state   atomic.Pointer[rulesState]
 	lists   sync.Pool // of *[]logs.Entry, for what is passed on
 }
 
-// A state is what Append works with. It is replaced, never changed, but for its table.
-type state struct {
+// A rulesState is what Append works with. It is replaced, never changed, but for its table.
+type rulesState struct {
 	rules  []*relabel.Config
 	change Change
 	steps  *accounting.Steps
 	next   logs.Sink
-	table  *table
+	cache  *resultCache
 }
 
 // New returns the sink that cfg describes.
 func New(cfg Config) *Rules {
 	r := &Rules{live: cfg.Live, flow: cfg.Flow}
 	r.lists.New = func() any { return new([]logs.Entry) }
-	r.metrics = newMetrics(func() float64 { return float64(r.state.Load().table.size()) })
+	r.metrics = newMetrics(func() float64 { return float64(r.state.Load().cache.size()) })
 	r.Update(cfg)
 	r.metrics.register(cfg.Registry)
 	return r
@@ -82,7 +82,7 @@ func (r *Rules) Update(cfg Config) {
 		next = logs.Fanout(nil)
 	}
 	steps := r.flow.Ledger().SetSteps(accounting.Lines, accounting.NameRules(cfg.Rules))
-	r.state.Store(&state{rules: cfg.Rules, change: cfg.Change, steps: steps, next: next, table: newTable(cfg.CacheSize)})
+	r.state.Store(&rulesState{rules: cfg.Rules, change: cfg.Change, steps: steps, next: next, cache: newResultCache(cfg.CacheSize)})
 }
 
 // Delivered waits for the next sink.
@@ -92,12 +92,12 @@ func (r *Rules) Delivered(ctx context.Context) error { return logs.Delivered(ctx
 // sink does.
 func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 	st := r.state.Load()
-	lent := r.lists.Get().(*[]logs.Entry)
-	kept := r.apply(st, (*lent)[:0], list)
+	pooled := r.lists.Get().(*[]logs.Entry)
+	kept := r.relabelEntries(st, (*pooled)[:0], list)
 	defer func() {
 		clear(kept) // the lines belong to somebody else
-		*lent = kept
-		r.lists.Put(lent)
+		*pooled = kept
+		r.lists.Put(pooled)
 	}()
 	r.metrics.processed.Add(float64(len(list)))
 	r.metrics.dropped.Add(float64(len(list) - len(kept)))
@@ -113,9 +113,9 @@ func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// apply appends to kept what the rules keep of list. Neighbours are mostly of one stream,
+// relabelEntries appends to kept what the rules keep of list. Neighbours are mostly of one stream,
 // which is looked up once.
-func (r *Rules) apply(st *state, kept, list []logs.Entry) []logs.Entry {
+func (r *Rules) relabelEntries(st *rulesState, kept, list []logs.Entry) []logs.Entry {
 	watched, misses := r.live.Watched(), 0
 	from, to, dropped := (*logs.Stream)(nil), result{}, 0
 	for i := range list {
@@ -129,7 +129,7 @@ func (r *Rules) apply(st *state, kept, list []logs.Entry) []logs.Entry {
 			}
 		}
 		if watched {
-			r.live.Say(func() string { return way(e, to.stream) })
+			r.live.Say(func() string { return describeResult(e, to.stream) })
 		}
 		if to.stream == nil {
 			dropped++
@@ -144,8 +144,8 @@ func (r *Rules) apply(st *state, kept, list []logs.Entry) []logs.Entry {
 	return kept
 }
 
-// way says what the rules make of a line's labels.
-func way(e *logs.Entry, to *logs.Stream) string {
+// describeResult says what the rules make of a line's labels.
+func describeResult(e *logs.Entry, to *logs.Stream) string {
 	after := "dropped"
 	if to != nil {
 		after = to.Labels.String()
@@ -154,11 +154,11 @@ func way(e *logs.Entry, to *logs.Stream) string {
 }
 
 // findResult returns the result for a stream, and whether it was in the table.
-func (st *state) findResult(from *logs.Stream) (result, bool) {
-	if to, known := st.table.get(from); known {
+func (st *rulesState) findResult(from *logs.Stream) (result, bool) {
+	if to, known := st.cache.get(from); known {
 		return to, true
 	}
-	after, rule, keep := st.relabel(from.Labels)
+	after, rule, keep := st.applyRules(from.Labels)
 	to := result{rule: rule}
 	switch {
 	case !keep:
@@ -167,10 +167,10 @@ func (st *state) findResult(from *logs.Stream) (result, bool) {
 	default:
 		to.stream = &logs.Stream{Labels: after}
 	}
-	return st.table.put(from, to), false
+	return st.cache.put(from, to), false
 }
 
-func (st *state) relabel(lset telemetry.Labels) (after telemetry.Labels, lastRule int, keep bool) {
+func (st *rulesState) applyRules(lset telemetry.Labels) (after telemetry.Labels, lastRule int, keep bool) {
 	if st.change != nil {
 		after, keep = st.change(lset)
 		return after, -1, keep

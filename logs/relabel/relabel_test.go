@@ -34,7 +34,7 @@ func (r *recorder) Append(_ context.Context, list []logs.Entry) error {
 	return r.fail
 }
 
-func rule(action promrelabel.Action, source, regex, target, replacement string) *promrelabel.Config {
+func newRule(action promrelabel.Action, source, regex, target, replacement string) *promrelabel.Config {
 	c := promrelabel.DefaultRelabelConfig
 	c.Action, c.Regex, c.TargetLabel, c.Replacement = action, promrelabel.MustNewRegexp(regex), target, replacement
 	c.NameValidationScheme = 2 // UTF-8
@@ -44,12 +44,12 @@ func rule(action promrelabel.Action, source, regex, target, replacement string) 
 	return &c
 }
 
-func stream(pairs ...string) *logs.Stream {
+func newStream(pairs ...string) *logs.Stream {
 	return &logs.Stream{Labels: labels.FromStrings(pairs...)}
 }
 
-// lines returns a line for each stream.
-func lines(streams ...*logs.Stream) (list []logs.Entry) {
+// newEntries returns a line for each stream.
+func newEntries(streams ...*logs.Stream) (list []logs.Entry) {
 	for i, s := range streams {
 		list = append(list, logs.Entry{Stream: s, Line: fmt.Append(nil, i)})
 	}
@@ -61,14 +61,14 @@ func lines(streams ...*logs.Stream) (list []logs.Entry) {
 func TestRulesDecideOncePerStream(t *testing.T) {
 	next, reg := &recorder{}, prometheus.NewRegistry()
 	cfg := Config{Next: next, CacheSize: 100, Registry: reg, Rules: []*promrelabel.Config{
-		rule(promrelabel.Drop, "a", "2", "", ""),
-		rule(promrelabel.LabelMap, "", "__(.+)", "", "$1"),
-		rule(promrelabel.LabelDrop, "", "c", "", ""),
+		newRule(promrelabel.Drop, "a", "2", "", ""),
+		newRule(promrelabel.LabelMap, "", "__(.+)", "", "$1"),
+		newRule(promrelabel.LabelDrop, "", "c", "", ""),
 	}}
 	rules := New(cfg)
-	one, two, none, bare := stream("a", "1", "__b", "x"), stream("a", "2"), stream(), stream("c", "1")
+	one, two, none, bare := newStream("a", "1", "__b", "x"), newStream("a", "2"), newStream(), newStream("c", "1")
 	for range 2 {
-		if err := rules.Append(t.Context(), lines(one, one, two, none, bare, one)); err != nil {
+		if err := rules.Append(t.Context(), newEntries(one, one, two, none, bare, one)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -100,37 +100,37 @@ loki_relabel_entries_written 6
 	}
 	next.got, cfg.Rules = nil, nil
 	rules.Update(cfg)
-	if err := rules.Append(t.Context(), lines(two)); err != nil || len(next.got) != 1 || next.got[0] != `{a="2"} 0` {
+	if err := rules.Append(t.Context(), newEntries(two)); err != nil || len(next.got) != 1 || next.got[0] != `{a="2"} 0` {
 		t.Errorf("got %v, %v", next.got, err)
 	}
 }
 
 // The error of the next sink comes back; what is dropped never gets there.
-func TestErrorsComeBack(t *testing.T) {
+func TestSinkErrorIsReturned(t *testing.T) {
 	broken := errors.New("broken")
 	rules := New(Config{
-		Next: &recorder{fail: broken}, CacheSize: 1, Rules: []*promrelabel.Config{rule(promrelabel.Drop, "a", "2", "", "")},
+		Next: &recorder{fail: broken}, CacheSize: 1, Rules: []*promrelabel.Config{newRule(promrelabel.Drop, "a", "2", "", "")},
 	})
-	if err := rules.Append(t.Context(), lines(stream("a", "1"))); !errors.Is(err, broken) {
+	if err := rules.Append(t.Context(), newEntries(newStream("a", "1"))); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
-	if err := rules.Append(t.Context(), lines(stream("a", "2"))); err != nil {
+	if err := rules.Append(t.Context(), newEntries(newStream("a", "2"))); err != nil {
 		t.Errorf("got %v", err)
 	}
 }
 
 // The table stays within its bounds, and a stream that goes on stays in it, whatever else
 // comes.
-func TestTableIsBounded(t *testing.T) {
-	tab, stays := newTable(100), stream("a", "b")
-	to := tab.put(stays, result{stream: stream("a", "c")})
+func TestCacheIsBounded(t *testing.T) {
+	c, active := newResultCache(100), newStream("a", "b")
+	to := c.put(active, result{stream: newStream("a", "c")})
 	for range 1000 {
-		tab.put(stream("a", "x"), result{})
-		if got, known := tab.get(stays); !known || got != to {
+		c.put(newStream("a", "x"), result{})
+		if got, known := c.get(active); !known || got != to {
 			t.Fatal("a stream that goes on is forgotten")
 		}
 	}
-	if n := tab.size(); n > 100 {
+	if n := c.size(); n > 100 {
 		t.Errorf("the table has %d streams", n)
 	}
 }
@@ -138,14 +138,14 @@ func TestTableIsBounded(t *testing.T) {
 // Updates and appends may come at the same time, and each stream keeps its lines in order.
 func TestUpdateWhileLinesPass(t *testing.T) {
 	next := &recorder{}
-	cfg := Config{Next: next, CacheSize: 2, Rules: []*promrelabel.Config{rule(promrelabel.Replace, "a", "(.*)", "b", "x")}}
+	cfg := Config{Next: next, CacheSize: 2, Rules: []*promrelabel.Config{newRule(promrelabel.Replace, "a", "(.*)", "b", "x")}}
 	rules := New(cfg)
 	var wg sync.WaitGroup
 	for i := range 4 {
 		wg.Go(func() {
-			s := stream("a", fmt.Sprint(i))
+			s := newStream("a", fmt.Sprint(i))
 			for range 200 {
-				if err := rules.Append(context.Background(), lines(s, s)); err != nil {
+				if err := rules.Append(context.Background(), newEntries(s, s)); err != nil {
 					t.Error(err)
 				}
 			}
@@ -166,9 +166,9 @@ func TestWatchersSeeBeforeAndAfter(t *testing.T) {
 	w := feed.Watch(1)
 	defer w.Close()
 	rules := New(Config{Next: &recorder{}, CacheSize: 10, Live: feed, Rules: []*promrelabel.Config{
-		rule(promrelabel.Drop, "a", "2", "", ""), rule(promrelabel.Replace, "a", "(.*)", "b", "x$1"),
+		newRule(promrelabel.Drop, "a", "2", "", ""), newRule(promrelabel.Replace, "a", "(.*)", "b", "x$1"),
 	}})
-	if err := rules.Append(t.Context(), lines(stream("a", "1"), stream("a", "2"))); err != nil {
+	if err := rules.Append(t.Context(), newEntries(newStream("a", "1"), newStream("a", "2"))); err != nil {
 		t.Fatal(err)
 	}
 	got, _ := w.Take()
@@ -178,11 +178,11 @@ func TestWatchersSeeBeforeAndAfter(t *testing.T) {
 }
 
 func BenchmarkAppend(b *testing.B) {
-	rules := New(Config{CacheSize: 100, Rules: []*promrelabel.Config{rule(promrelabel.Replace, "a", "(.*)", "b", "x$1")}})
-	one, two := stream("a", "1"), stream("a", "2")
+	rules := New(Config{CacheSize: 100, Rules: []*promrelabel.Config{newRule(promrelabel.Replace, "a", "(.*)", "b", "x$1")}})
+	one, two := newStream("a", "1"), newStream("a", "2")
 	var list []logs.Entry
 	for range 100 {
-		list = append(list, lines(one, one, one, two)...)
+		list = append(list, newEntries(one, one, one, two)...)
 	}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -193,8 +193,8 @@ func BenchmarkAppend(b *testing.B) {
 
 func TestRulesApplyToLinesWithoutLabels(t *testing.T) {
 	next := &recorder{}
-	rules := New(Config{Next: next, CacheSize: 1, Rules: []*promrelabel.Config{rule(promrelabel.Replace, "", "(.*)", "way", "by-rule")}})
-	if err := rules.Append(t.Context(), lines(stream())); err != nil {
+	rules := New(Config{Next: next, CacheSize: 1, Rules: []*promrelabel.Config{newRule(promrelabel.Replace, "", "(.*)", "way", "by-rule")}})
+	if err := rules.Append(t.Context(), newEntries(newStream())); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]string{`{way="by-rule"} 0`}, next.got); diff != "" {

@@ -10,9 +10,9 @@ import (
 // entryBytes is the average size that the table allows for the labels of an entry.
 const entryBytes = 4 << 10
 
-// A table has the results of the rules, by the address of a stream. While a stream is in the table,
+// A resultCache has the results of the rules, by the address of a stream. While a stream is in the table,
 // no other one can have its address. It is safe for concurrent use.
-type table struct {
+type resultCache struct {
 	mu      sync.Mutex
 	results *cache.Cache[*logs.Stream, result]
 }
@@ -23,20 +23,20 @@ type result struct {
 	rule   int          // the last one that was applied
 }
 
-// newTable returns a table of about size streams.
-func newTable(size int) *table {
-	return &table{results: cache.New[*logs.Stream, result](size, min(size, 1<<30)*entryBytes)}
+// newResultCache returns a table of about size streams.
+func newResultCache(size int) *resultCache {
+	return &resultCache{results: cache.New[*logs.Stream, result](size, min(size, 1<<30)*entryBytes)}
 }
 
 // get returns the result for a stream, or false if that is not known.
-func (t *table) get(from *logs.Stream) (result, bool) {
+func (t *resultCache) get(from *logs.Stream) (result, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.results.Get(from)
 }
 
 // put stores the result for a stream and returns it, or that of a faster goroutine.
-func (t *table) put(from *logs.Stream, to result) result {
+func (t *resultCache) put(from *logs.Stream, to result) result {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if first, known := t.results.Get(from); known {
@@ -47,7 +47,7 @@ func (t *table) put(from *logs.Stream, to result) result {
 }
 
 // size returns the number of streams.
-func (t *table) size() int {
+func (t *resultCache) size() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.results.Len()
