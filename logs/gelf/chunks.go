@@ -13,15 +13,15 @@ const (
 	maxChunks   = 128
 )
 
-// Bounds of messages that are not complete.
+// Limits on incomplete messages.
 const (
-	chunkTimeout = 5 * time.Second // as Graylog's server has it
-	maxHeldBytes = 16 << 20        // bytes
+	chunkTimeout = 5 * time.Second // as in Graylog's server
+	maxHeldBytes = 16 << 20
 
-	partialBytes, sliceBytes = 128, 24 // of the table, for a message and for each of its parts
+	partialBytes, sliceBytes = 128, 24 // overhead of a message, and of each of its chunks
 )
 
-// chunkAssembler holds messages that are not complete.
+// A chunkAssembler reassembles chunked messages.
 type chunkAssembler struct {
 	partial map[[8]byte]*partialMessage
 	held    int // bytes
@@ -38,8 +38,8 @@ type partialMessage struct {
 // isChunk reports whether a datagram is a part of a message.
 func isChunk(b []byte) bool { return len(b) >= 2 && b[0] == 0x1e && b[1] == 0x0f }
 
-// addChunk takes a part. It returns the message if that is complete now, and how many were given
-// up: because they are wrong, too old, or too much to hold.
+// addChunk adds a chunk and returns the message if it is now complete. lost counts the messages
+// that were dropped because they were invalid, expired or over the memory limit.
 func (c *chunkAssembler) addChunk(b []byte, now time.Time) (whole []byte, lost int) {
 	lost = c.dropExpired(now)
 	if len(b) < chunkHeader || b[10] >= b[11] || b[11] > maxChunks {
@@ -55,7 +55,7 @@ func (c *chunkAssembler) addChunk(b []byte, now time.Time) (whole []byte, lost i
 		c.partial[id], c.held = p, c.held+p.bytes
 	}
 	if count != len(p.parts) || p.parts[number] != nil {
-		return nil, lost // another message's, or a second time
+		return nil, lost // a chunk of another message, or a duplicate
 	}
 	part := append([]byte{}, b[chunkHeader:]...)
 	p.parts[number] = part
@@ -73,7 +73,7 @@ func (c *chunkAssembler) addChunk(b []byte, now time.Time) (whole []byte, lost i
 	return nil, lost
 }
 
-// dropExpired gives up what has waited too long, and returns how many messages that are.
+// dropExpired drops the messages that have timed out, and returns their number.
 func (c *chunkAssembler) dropExpired(now time.Time) (lost int) {
 	if now.Sub(c.swept) < time.Second {
 		return 0

@@ -1,14 +1,15 @@
-// Package gelf takes messages in Graylog's format, GELF, over UDP.
+// Package gelf receives messages in Graylog's format, GELF, over UDP.
 //
-//	datagram ─► chunks: is it whole? ─► queue ─► unpack ─► parse ─► labels ─► Sink
+//	datagram ─► chunkAssembler ─► queue ─► decompress ─► parse ─► labels ─► Sink
 //
-// A line is the JSON text of a message, as it was sent. One goroutine reads datagrams while
-// another waits for the sink; what does not fit between them the kernel drops.
+// A line is the unchanged JSON text of a message. One goroutine reads datagrams while another waits
+// for the sink. When the buffers between them are full, the kernel drops datagrams.
 //
-// Invariant: what is not GELF is counted, and costs no other message.
-// Invariant: a message has a bound, and so have those that are not complete.
+// Invariant: an invalid message is counted, and does not affect other messages.
 //
-// The life of a Listener: New, Run, Update at any time.
+// Invariant: the size of a message and the memory for incomplete messages are bounded.
+//
+// Create a Listener with New and start it with Run. Update may be called at any time.
 package gelf
 
 import (
@@ -36,30 +37,30 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Config is what a Listener does.
+// Config configures a Listener.
 type Config struct {
 	Address string // host:port
 	Job     string // the label job of all lines
 
 	Memory  *memory.Account   // admits decompression; may be nil
 	Sockets *listener.Sockets // of the component; nil: the Listener has its own
-	Grace   time.Duration     // for what has arrived when Run is to end
+	Grace   time.Duration     // for forwarding received messages when Run stops
 	Metrics *Metrics
 	Log     *slog.Logger
 
-	// Live is told of the lines that pass, Flow how many do. Both may be nil.
+	// Live receives lines for live debugging, and Flow counts them. Both may be nil.
 	Live *live.Feed
 	Flow *live.Flow
 }
 
-// A Route says what becomes of messages.
+// A Route holds the settings that can change while a Listener runs.
 type Route struct {
-	Rules        []*relabel.Config // on the labels, those that begin with "__" included; valid
+	Rules        []*relabel.Config // must be valid; they also see labels with the prefix "__"
 	Next         logs.Sink
-	IncomingTime bool // keep the times of messages; else a line has that of its arrival
+	IncomingTime bool // use the time of the message instead of the arrival time
 }
 
-// A Listener takes messages at one address.
+// A Listener receives messages on one address.
 type Listener struct {
 	cfg       Config
 	route     atomic.Pointer[Route]
@@ -67,8 +68,8 @@ type Listener struct {
 	forwarder *logsource.Forwarder
 
 	mu      sync.Mutex
-	address string // where it listens; empty: nowhere
-	problem string // why not, or why lines wait; empty: all is well
+	address string // the bound address; empty if not listening
+	problem string // the reason for not listening; empty if healthy
 }
 
 // New returns a Listener.
@@ -82,10 +83,10 @@ func New(cfg Config, route Route) *Listener {
 	return l
 }
 
-// Update replaces what becomes of messages.
+// Update replaces the route.
 func (l *Listener) Update(route Route) { l.route.Store(&route) }
 
-// Status returns where the listener listens, what is wrong, and how many lines it has passed on.
+// Status returns the bound address, the current problem, if any, and the number of forwarded lines.
 func (l *Listener) Status() (address, problem string, lines int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,16 +100,16 @@ func (l *Listener) setStatus(address, problem string) {
 	l.address, l.problem = address, problem
 	l.mu.Unlock()
 	if problem != "" && problem != before {
-		l.cfg.Log.Error("cannot take GELF messages, trying again", "address", l.cfg.Address, "err", problem)
+		l.cfg.Log.Error("cannot receive GELF messages, trying again", "address", l.cfg.Address, "err", problem)
 	}
 }
 
 const (
-	queueSize     = 1000    // messages between the two goroutines
-	maxBatchLines = 500     // lines in one list
-	maxBatchBytes = 4 << 20 // of lines, from which a list is passed on
+	queueSize     = 1000 // messages between the two goroutines
+	maxBatchLines = 500
+	maxBatchBytes = 4 << 20 // a batch is forwarded once its lines reach this size
 
-	kernelBuffer = 8 << 20 // bytes, which are asked for; the kernel has its own limit
+	kernelBuffer = 8 << 20 // requested bytes; the kernel may grant fewer
 )
 
 // Address returns the configured socket.
@@ -148,7 +149,8 @@ func (l *Listener) receiveMessages(ctx context.Context, queue chan<- []byte) err
 	})
 }
 
-// enqueueMessage waits for a place in the queue. Once ctx is done there must be one.
+// enqueueMessage waits for room in the queue. Once ctx is done, it returns false if the queue is
+// full.
 func enqueueMessage(ctx context.Context, queue chan<- []byte, m []byte) bool {
 	select {
 	case queue <- m:
@@ -163,7 +165,7 @@ func enqueueMessage(ctx context.Context, queue chan<- []byte, m []byte) bool {
 	}
 }
 
-// forwardMessages gives the sink what is in the queue, until that is closed.
+// forwardMessages sends queued messages to the sink in batches, until the queue is closed.
 func (l *Listener) forwardMessages(ctx context.Context, queue <-chan []byte) {
 	batch := batchBuilder{listener: l}
 	for first := range queue {
@@ -183,7 +185,7 @@ func (l *Listener) forwardMessages(ctx context.Context, queue <-chan []byte) {
 	}
 }
 
-// A batchBuilder makes lines of messages. One goroutine uses it.
+// A batchBuilder converts messages to a batch of lines. It is not safe for concurrent use.
 type batchBuilder struct {
 	listener *Listener
 	route    *Route
@@ -192,14 +194,14 @@ type batchBuilder struct {
 	bytes    int // of the lines in list
 }
 
-// startBatch prepares for a list. Other rules make other streams.
+// startBatch loads the current route. A new route invalidates the cached streams.
 func (in *batchBuilder) startBatch() {
 	if route := in.listener.route.Load(); route != in.route {
 		in.route, in.table = route, arrival.Table{}
 	}
 }
 
-// addMessage makes a line of a message.
+// addMessage parses a message and adds its line to the batch.
 func (in *batchBuilder) addMessage(b []byte) {
 	metrics := in.listener.cfg.Metrics
 	text, err := decompress(b, in.listener.cfg.Memory)
@@ -239,8 +241,8 @@ func (in *batchBuilder) buildStream(m message) *logs.Stream {
 	return in.table.Stream(after)
 }
 
-// flush passes on the lines. It tries until the sink takes them or ctx is done; then they
-// are counted as lost.
+// flush forwards the batch. It retries until the sink accepts it, and counts the lines as lost if
+// ctx is done first.
 func (in *batchBuilder) flush(ctx context.Context) {
 	l, n := in.listener, len(in.list)
 	defer func() { clear(in.list); in.list, in.bytes = in.list[:0], 0 }()

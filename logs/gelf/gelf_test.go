@@ -10,7 +10,6 @@ import (
 	"time"
 )
 
-// compress packs text.
 func compress(t testing.TB, newWriter func(io.Writer) io.WriteCloser, text string) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -40,10 +39,10 @@ func TestDecompress(t *testing.T) {
 	f(compress(t, newZlibWriter, text), text)
 	f(nil, "")
 	if _, err := decompress(compress(t, newGzipWriter, strings.Repeat("x", maxMessage+1)), nil); err != errTooLong {
-		t.Errorf("a message without end gives %v", err)
+		t.Errorf("an oversized message gives %v", err)
 	}
 	if _, err := decompress(compress(t, newGzipWriter, text)[:15], nil); err == nil {
-		t.Error("half a message is taken")
+		t.Error("a truncated message was accepted")
 	}
 }
 
@@ -90,7 +89,7 @@ func TestChunksAreReassembled(t *testing.T) {
 	f(newChunk(3, 0, 200, "a"), "", 1) // too many
 	f([]byte{0x1e, 0x0f, 1}, "", 1)
 	now = now.Add(2 * chunkTimeout)
-	f(newChunk(4, 0, 1, "whole"), "whole", 1) // and message 2 is given up
+	f(newChunk(4, 0, 1, "whole"), "whole", 1) // and message 2 expires
 	if len(c.partial) != 0 || c.held != 0 {
 		t.Errorf("%d messages with %d bytes are still held", len(c.partial), c.held)
 	}
@@ -110,7 +109,7 @@ func TestChunkMemoryIsBounded(t *testing.T) {
 		}
 	}
 	if lost == 0 {
-		t.Error("nothing was given up")
+		t.Error("no message was dropped")
 	}
 }
 

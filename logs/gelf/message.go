@@ -14,12 +14,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// maxMessage bounds a message, whatever it is packed as.
+// maxMessage limits the decompressed size of a message.
 const maxMessage = 4 << 20
 
 var errTooLong = errors.New("the message is longer than 4 MiB")
 
-// decompress returns the text of a message, which may be packed by gzip or zlib.
+// decompress returns the text of a message, which may be compressed with gzip or zlib.
 func decompress(b []byte, account *memory.Account) ([]byte, error) {
 	var r io.Reader
 	var err error
@@ -43,10 +43,10 @@ func decompress(b []byte, account *memory.Account) ([]byte, error) {
 	return text, err
 }
 
-// A message is what rules see of one, and its time.
+// A message holds the time of a GELF message and the fields that rules see.
 type message struct {
 	headers [len(headerLabels)]string
-	time    int64 // Unix ns; 0: it says none
+	time    int64 // Unix ns; 0 if absent
 }
 
 // headerLabels are the labels that rules see.
@@ -54,10 +54,10 @@ var headerLabels = [...]string{
 	"__gelf_message_level", "__gelf_message_host", "__gelf_message_version", "__gelf_message_facility",
 }
 
-// levels are those of syslog.
+// levels are the syslog severities.
 var levels = [...]string{"emergency", "alert", "critical", "error", "warning", "notice", "informational", "debug"}
 
-// parse reads a message. Numbers may be in quotes: some senders write them so.
+// parse parses a message. It accepts quoted numbers, which some senders write.
 func parse(text []byte) (message, error) {
 	var fields struct {
 		Level     json.RawMessage `json:"level"`
@@ -82,7 +82,7 @@ func parse(text []byte) (message, error) {
 	return m, nil
 }
 
-// unquoteJSON returns a JSON value as text: a string without its quotes, and nothing for null.
+// unquoteJSON returns a JSON value as text: a string without its quotes, and "" for null.
 func unquoteJSON(value json.RawMessage) string {
 	var text string
 	if json.Unmarshal(value, &text) == nil {

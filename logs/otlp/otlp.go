@@ -1,16 +1,16 @@
-// Package otlp makes lines of OpenTelemetry's log records, and log records of lines, as
-// the OpenTelemetry Collector's exporter and receiver for Loki do.
+// Package otlp converts between OpenTelemetry log records and lines, as the OpenTelemetry
+// Collector's Loki exporter and receiver do.
 //
 //	record, resource, scope ─► labels and a text ─► logs.Entry      Lines
 //	logs.Entry ─► body, labels as attributes ─► record              Records
 //
-// Attributes of a record or its resource can say what becomes of it:
+// Hint attributes of a record or its resource control the conversion:
 //
 //	loki.attribute.labels  names of its attributes that are labels
 //	loki.resource.labels   names of attributes of the resource that are labels
 //	loki.format            json, logfmt or raw
 //
-// What is a label is not in the text. These functions are pure.
+// An attribute that becomes a label is omitted from the text. These functions are pure.
 package otlp
 
 import (
@@ -35,11 +35,11 @@ const (
 	formatHint   = "loki.format"
 )
 
-// hints are attributes that are not in the text.
+// hints lists the hint attributes, which are omitted from the text.
 var hints = []string{recordHint, resourceHint, tenantHint, formatHint}
 
-// Lines returns a line for each record, with the streams of table. Now is the time, in
-// Unix ns, of records without one. The error is about records that are left out.
+// Lines returns a line for each record, with the streams of table. Records without a time get now,
+// in Unix ns. An error means that some records were skipped.
 func Lines(data plog.Logs, table *arrival.Table, now int64) (list []logs.Entry, err error) {
 	for _, rs := range data.ResourceLogs().All() {
 		for _, ss := range rs.ScopeLogs().All() {
@@ -56,7 +56,7 @@ func Lines(data plog.Logs, table *arrival.Table, now int64) (list []logs.Entry, 
 	return list, err
 }
 
-// A record is a log record with what is around it.
+// A record is a log record with its resource and scope.
 type record struct {
 	plog.LogRecord
 	resource pcommon.Map
@@ -82,7 +82,8 @@ func convertRecord(r record, table *arrival.Table, now int64) (logs.Entry, error
 	return logs.Entry{Stream: table.Stream(normalizeLabels(found)), Time: now, Line: text}, nil
 }
 
-// normalizeLabels returns labels with names that Loki takes. What cannot have one is left out.
+// normalizeLabels returns labels with names that Loki accepts. It skips names that cannot be
+// converted.
 func normalizeLabels(found map[string]string) telemetry.Labels {
 	namer := otlptranslator.LabelNamer{}
 	b := labels.NewBuilder(labels.EmptyLabels())
@@ -118,7 +119,7 @@ func (r record) collectLabels() map[string]string {
 	return found
 }
 
-// promoteAttributes adds the attributes of from that a hint of hinted names.
+// promoteAttributes adds to found the attributes of from that are listed in hinted[hint].
 func promoteAttributes(found map[string]string, from, hinted pcommon.Map, hint string) {
 	value, ok := hinted.Get(hint)
 	if !ok {
@@ -157,7 +158,7 @@ func findAttribute(m pcommon.Map, name string) (pcommon.Value, bool) {
 	return pcommon.Value{}, false
 }
 
-// format returns how r is to be written.
+// format returns the output format of r.
 func (r record) format() string {
 	for _, m := range []pcommon.Map{r.resource, r.Attributes()} {
 		if v, ok := m.Get(formatHint); ok {

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/arrival"
 )
 
-// parseLogs returns logs in OTLP's JSON.
+// parseLogs parses OTLP JSON.
 func parseLogs(t *testing.T, text string) plog.Logs {
 	t.Helper()
 	data, err := (&plog.JSONUnmarshaler{}).UnmarshalLogs([]byte(text))
@@ -39,7 +39,7 @@ const (
 		{"key": "user.name", "value": {"stringValue": "eva"}}]`
 )
 
-// Labels and texts are those of the collector's exporter for Loki.
+// Labels and texts match the Collector's Loki exporter.
 func TestLinesOfRecords(t *testing.T) {
 	f := func(resource, record, lset, text string) {
 		t.Helper()
@@ -63,7 +63,6 @@ func TestLinesOfRecords(t *testing.T) {
 	f(asRaw, nested+`, "body": {"stringValue": "sold"}`, `{a_b="5", exporter="OTLP", job="shop", user_name="eva"}`, `sold`)
 }
 
-// Only the record with a format that nobody knows is left out.
 func TestUnknownFormatSkipsOnlyItsRecord(t *testing.T) {
 	data := newSingleRecord(t, shop, `"body": {"stringValue": "a"}, "attributes": [{"key": "loki.format", "value": {"stringValue": "xml"}}]`)
 	newSingleRecord(t, shop, `"body": {"stringValue": "b"}`).ResourceLogs().MoveAndAppendTo(data.ResourceLogs())
@@ -73,7 +72,7 @@ func TestUnknownFormatSkipsOnlyItsRecord(t *testing.T) {
 	}
 }
 
-// What went through records has the labels of before, and those of Lines.
+// After a round trip, a line has its original labels and the labels that Lines adds.
 func TestRoundTripPreservesLabels(t *testing.T) {
 	stream := &logs.Stream{Labels: labels.FromStrings("__path__", "x", "app", "shop", "filename", "/var/log/a.log")}
 	data := Records([]logs.Entry{{Stream: stream, Time: 5, Line: []byte("sold"), Meta: labels.FromStrings("id", "1")}}, 9)
@@ -90,8 +89,7 @@ func TestRoundTripPreservesLabels(t *testing.T) {
 	}
 }
 
-// Whatever a sender says, each record with a known format is a line with labels that a
-// receiver takes.
+// Every record with a known format becomes a line with valid labels.
 func FuzzLines(f *testing.F) {
 	for _, format := range []string{shop, asFmt, asRaw} {
 		data, err := (&plog.JSONUnmarshaler{}).UnmarshalLogs([]byte(`{"resourceLogs": [{"resource": {"attributes": [` + format + `]},
@@ -117,7 +115,7 @@ func FuzzLines(f *testing.F) {
 		for _, e := range list {
 			e.Stream.Labels.Range(func(l labels.Label) {
 				if !model.LegacyValidation.IsValidLabelName(l.Name) || !utf8.ValidString(l.Value) {
-					t.Errorf("no receiver takes the label %s=%q", l.Name, l.Value)
+					t.Errorf("invalid label %s=%q", l.Name, l.Value)
 				}
 			})
 		}

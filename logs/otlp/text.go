@@ -10,14 +10,15 @@ import (
 	"go.opentelemetry.io/collector/pdata/pcommon"
 )
 
-// formats by the value of loki.format. Each leaves out the attributes that without names.
+// formats maps the values of loki.format to encoders. Each skips the attributes for which omit is
+// true.
 var formats = map[string]func(r record, omit func(string) bool) []byte{
 	"json":   encodeJSON,
 	"logfmt": encodeLogfmt,
 	"raw":    func(r record, _ func(string) bool) []byte { return []byte(r.Body().AsString()) },
 }
 
-// A jsonRecord is the text in JSON.
+// A jsonRecord is a line in the json format.
 type jsonRecord struct {
 	Body       any            `json:"body,omitempty"`
 	TraceID    string         `json:"traceid,omitempty"`
@@ -47,7 +48,7 @@ func encodeJSON(r record, omit func(string) bool) []byte {
 		o.Scope = &jsonScope{name, r.scope.Version(), r.scope.Attributes().AsRaw()}
 	}
 	text, err := json.Marshal(o)
-	if err != nil { // there is a number that JSON does not have, such as NaN
+	if err != nil { // a number that JSON cannot represent, such as NaN
 		return encodeLogfmt(r, omit)
 	}
 	return text
@@ -80,7 +81,6 @@ func filterAttributes(m pcommon.Map, omit func(string) bool) map[string]any {
 	return out
 }
 
-// A logfmtPair is a key with its value in logfmt.
 type logfmtPair struct {
 	key   string
 	value any
@@ -118,12 +118,12 @@ func encodeLogfmt(r record, omit func(string) bool) []byte {
 	var out bytes.Buffer
 	e := logfmt.NewEncoder(&out)
 	for _, p := range list {
-		_ = e.EncodeKeyval(p.key, p.value) // what has no name, or no text, is left out
+		_ = e.EncodeKeyval(p.key, p.value) // skips pairs with an invalid key or value
 	}
 	return out.Bytes()
 }
 
-// setPair sets the value of a key that is there, or adds it.
+// setPair replaces the value of an existing key, or appends the pair.
 func setPair(list []logfmtPair, p logfmtPair) []logfmtPair {
 	for i := range list {
 		if list[i].key == p.key {
@@ -134,7 +134,7 @@ func setPair(list []logfmtPair, p logfmtPair) []logfmtPair {
 	return append(list, p)
 }
 
-// convertBody returns the pairs of a body: those of a text in logfmt are its own.
+// convertBody returns the pairs for a body. A string in logfmt is split into its own pairs.
 func convertBody(v pcommon.Value) (list []logfmtPair) {
 	switch v.Type() {
 	case pcommon.ValueTypeMap:

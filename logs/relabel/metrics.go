@@ -2,14 +2,14 @@ package relabel
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics are those that dashboards know, and how many lines were dropped.
+// metrics holds the metrics that dashboards use, and a counter of dropped lines.
 type metrics struct {
 	all                         []prometheus.Collector
 	processed, written, dropped prometheus.Counter
 	hits, misses                prometheus.Counter
 }
 
-// newMetrics returns metrics that are not registered yet. size is that of the table.
+// newMetrics returns metrics that are not registered yet. size returns the size of the cache.
 func newMetrics(size func() float64) *metrics {
 	m := &metrics{}
 	counter := func(name, help string) prometheus.Counter {
@@ -31,13 +31,13 @@ func newMetrics(size func() float64) *metrics {
 // Dropped returns the counter of lines that are dropped.
 func (r *Rules) Dropped() prometheus.Collector { return r.metrics.dropped }
 
-// register adds them to a registry; nil is none.
+// register adds the metrics to registry, which may be nil.
 func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
 	for _, c := range m.all {
-		// Where another instance has put its own there, those stay.
+		// If another instance has registered the metric, that registration stays.
 		_ = registry.Register(c)
 	}
 }

@@ -1,16 +1,16 @@
 // Package relabel rewrites, keeps and drops lines by rules on the labels of their stream.
 //
-//	Entry.Stream ─► table: was it worked out before? ─► rules ─► another Stream, or none
+//	Entry.Stream ─► cache ─► rules, on a miss ─► another Stream, or none
 //
-// Rules see all labels, those that begin with "__" too. What they make of a stream is
-// worked out once and found again by the stream's address.
+// Rules see all labels, including labels with the prefix "__". The result for a stream is computed
+// once and cached by the stream's address.
 //
-// A Change does what no rule can, such as to look labels up.
+// A Change implements transformations that rules cannot express, such as label lookups.
 //
-// Invariant: a line that the rules drop is counted, and is no error. So is a line that
-// has no labels after the rules, because receivers reject it.
-// Invariant: each stream that comes in has a stream of its own that goes out, so lines of
-// one stream stay in order behind the rules.
+// Invariant: a line that the rules drop is counted, and is not an error. A line without labels
+// after the rules is dropped too, because receivers reject it.
+//
+// Invariant: each input stream has its own output stream, so the lines of a stream stay in order.
 package relabel
 
 import (
@@ -29,34 +29,34 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Config says what is done to lines and where they go then.
+// Config holds the rules and the destination of lines.
 type Config struct {
 	Rules     []*relabel.Config     // applied in order; valid
 	Change    Change                // applied in place of Rules, if it is set
 	Next      logs.Sink             // nil: every line is dropped
-	CacheSize int                   // streams that are remembered, about; at least 1
+	CacheSize int                   // approximate number of cached streams; at least 1
 	Registry  prometheus.Registerer // nil: no metrics; Update ignores it
 
-	// Live is told of the lines that pass, Flow how many do. Both may be nil; Update
-	// ignores them.
+	// Live receives lines for live debugging, and Flow counts them. Both may be nil; Update ignores
+	// them.
 	Live *live.Feed
 	Flow *live.Flow
 }
 
-// A Change returns what becomes of the labels of a stream, or false if its lines are
-// dropped. It always answers the same.
+// A Change returns the new labels of a stream, or false to drop its lines. It must be
+// deterministic.
 type Change func(telemetry.Labels) (telemetry.Labels, bool)
 
-// Rules is a logs.Sink. Any number of goroutines may use it at the same time.
+// Rules is a logs.Sink that relabels lines. It is safe for concurrent use.
 type Rules struct {
 	metrics *metrics
 	live    *live.Feed
 	flow    *live.Flow
 	state   atomic.Pointer[rulesState]
-	lists   sync.Pool // of *[]logs.Entry, for what is passed on
+	lists   sync.Pool // of *[]logs.Entry, for the output
 }
 
-// A rulesState is what Append works with. It is replaced, never changed, but for its table.
+// A rulesState is the configuration that Append uses. It is immutable, except for its cache.
 type rulesState struct {
 	rules  []*relabel.Config
 	change Change
@@ -75,7 +75,7 @@ func New(cfg Config) *Rules {
 	return r
 }
 
-// Update replaces rules and next sink, and forgets what the rules before made of streams.
+// Update replaces the rules and the next sink, and clears the cache.
 func (r *Rules) Update(cfg Config) {
 	next := cfg.Next
 	if next == nil {
@@ -88,14 +88,13 @@ func (r *Rules) Update(cfg Config) {
 // Delivered waits for the next sink.
 func (r *Rules) Delivered(ctx context.Context) error { return logs.Delivered(ctx, r.state.Load().next) }
 
-// Append passes on those of list that the rules keep. What it returns is what the next
-// sink does.
+// Append forwards the entries that the rules keep, and returns the error of the next sink.
 func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 	st := r.state.Load()
 	pooled := r.lists.Get().(*[]logs.Entry)
 	kept := r.relabelEntries(st, (*pooled)[:0], list)
 	defer func() {
-		clear(kept) // the lines belong to somebody else
+		clear(kept) // the caller owns the lines
 		*pooled = kept
 		r.lists.Put(pooled)
 	}()
@@ -113,8 +112,8 @@ func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// relabelEntries appends to kept what the rules keep of list. Neighbours are mostly of one stream,
-// which is looked up once.
+// relabelEntries appends the entries that the rules keep to kept. Consecutive entries usually share
+// a stream, which is looked up once.
 func (r *Rules) relabelEntries(st *rulesState, kept, list []logs.Entry) []logs.Entry {
 	watched, misses := r.live.Watched(), 0
 	from, to, dropped := (*logs.Stream)(nil), result{}, 0
@@ -144,7 +143,7 @@ func (r *Rules) relabelEntries(st *rulesState, kept, list []logs.Entry) []logs.E
 	return kept
 }
 
-// describeResult says what the rules make of a line's labels.
+// describeResult formats a line with its old and new labels, for live debugging.
 func describeResult(e *logs.Entry, to *logs.Stream) string {
 	after := "dropped"
 	if to != nil {
@@ -153,7 +152,7 @@ func describeResult(e *logs.Entry, to *logs.Stream) string {
 	return fmt.Sprintf("entry: %s, labels: %s => %s", e.Line, e.Stream.Labels, after)
 }
 
-// findResult returns the result for a stream, and whether it was in the table.
+// findResult returns the result for a stream, and whether it was cached.
 func (st *rulesState) findResult(from *logs.Stream) (result, bool) {
 	if to, known := st.cache.get(from); known {
 		return to, true

@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A recorder remembers the lines that it was given, and answers fail.
+// A recorder is a sink that records lines and returns fail.
 type recorder struct {
 	mu   sync.Mutex
 	got  []string
@@ -56,8 +56,7 @@ func newEntries(streams ...*logs.Stream) (list []logs.Entry) {
 	return list
 }
 
-// Rules are applied once for each stream; lines of those that they drop, and lines
-// without labels, are counted.
+// Rules are applied once for each stream. Dropped lines and lines without labels are counted.
 func TestRulesDecideOncePerStream(t *testing.T) {
 	next, reg := &recorder{}, prometheus.NewRegistry()
 	cfg := Config{Next: next, CacheSize: 100, Registry: reg, Rules: []*promrelabel.Config{
@@ -105,7 +104,7 @@ loki_relabel_entries_written 6
 	}
 }
 
-// The error of the next sink comes back; what is dropped never gets there.
+// Append returns the error of the next sink, which dropped lines never reach.
 func TestSinkErrorIsReturned(t *testing.T) {
 	broken := errors.New("broken")
 	rules := New(Config{
@@ -119,19 +118,18 @@ func TestSinkErrorIsReturned(t *testing.T) {
 	}
 }
 
-// The table stays within its bounds, and a stream that goes on stays in it, whatever else
-// comes.
+// The cache stays within its bounds, and does not evict an active stream.
 func TestCacheIsBounded(t *testing.T) {
 	c, active := newResultCache(100), newStream("a", "b")
 	to := c.put(active, result{stream: newStream("a", "c")})
 	for range 1000 {
 		c.put(newStream("a", "x"), result{})
 		if got, known := c.get(active); !known || got != to {
-			t.Fatal("a stream that goes on is forgotten")
+			t.Fatal("an active stream was evicted")
 		}
 	}
 	if n := c.size(); n > 100 {
-		t.Errorf("the table has %d streams", n)
+		t.Errorf("the cache has %d streams", n)
 	}
 }
 
@@ -160,7 +158,7 @@ func TestUpdateWhileLinesPass(t *testing.T) {
 	}
 }
 
-// Who watches sees each line with its labels before and after the rules.
+// Live debugging shows each line with its labels before and after the rules.
 func TestWatchersSeeBeforeAndAfter(t *testing.T) {
 	feed := new(live.Feed)
 	w := feed.Watch(1)

@@ -7,11 +7,11 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// entryBytes is the average size that the table allows for the labels of an entry.
+// entryBytes is the average size that the cache allows for the labels of an entry.
 const entryBytes = 4 << 10
 
-// A resultCache has the results of the rules, by the address of a stream. While a stream is in the table,
-// no other one can have its address. It is safe for concurrent use.
+// A resultCache holds the results of the rules, by the address of a stream. While a stream is
+// cached, its address cannot be reused. It is safe for concurrent use.
 type resultCache struct {
 	mu      sync.Mutex
 	results *cache.Cache[*logs.Stream, result]
@@ -23,7 +23,7 @@ type result struct {
 	rule   int          // the last one that was applied
 }
 
-// newResultCache returns a table of about size streams.
+// newResultCache returns a cache for about size streams.
 func newResultCache(size int) *resultCache {
 	return &resultCache{results: cache.New[*logs.Stream, result](size, min(size, 1<<30)*entryBytes)}
 }
@@ -35,7 +35,8 @@ func (t *resultCache) get(from *logs.Stream) (result, bool) {
 	return t.results.Get(from)
 }
 
-// put stores the result for a stream and returns it, or that of a faster goroutine.
+// put stores the result for a stream and returns it. If another goroutine has stored one first, put
+// returns that instead.
 func (t *resultCache) put(from *logs.Stream, to result) result {
 	t.mu.Lock()
 	defer t.mu.Unlock()
