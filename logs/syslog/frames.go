@@ -2,7 +2,7 @@ package syslog
 
 import "bytes"
 
-// frames cuts what a connection brings into messages. There are two ways, by RFC 6587:
+// framer cuts what a connection brings into messages. There are two ways, by RFC 6587:
 //
 //	<34>Oct 11 … text⏎          a message ends with a newline or a zero byte
 //	83 <34>1 2003-10-11 …       or it begins with its length, and may hold newlines
@@ -14,16 +14,16 @@ import "bytes"
 //
 // If the first message ends with a zero byte and a priority follows, only zero bytes end the
 // messages of that connection, so they may contain newlines. With raw, only end is a trailer.
-type frames struct {
-	max int  // bytes of a message; the rest is skipped
-	raw bool // see Raw
-	end byte // of a message without a length
+type framer struct {
+	max       int  // bytes of a message; the rest is skipped
+	raw       bool // see Raw
+	delimiter byte // of a message without a length
 
-	lines    bool // the first message of the connection had no length
-	lengths  bool // it had one
-	skip     int  // bytes to come of a message that was cut
-	skipLine bool // the same, up to the end of the line
-	trailer  trailer
+	delimited    bool // the first message of the connection had no length
+	octetCounted bool // it had one
+	skip         int  // bytes to come of a message that was cut
+	skipLine     bool // the same, up to the end of the line
+	trailer      trailer
 }
 
 // A trailer is the set of bytes that end the messages of a connection.
@@ -37,17 +37,17 @@ const (
 )
 
 // findTrailer returns the index of the byte that ends the current message, or -1.
-func (f *frames) findTrailer(b []byte) int {
+func (f *framer) findTrailer(b []byte) int {
 	switch {
 	case f.raw:
-		return bytes.IndexByte(b, f.end)
+		return bytes.IndexByte(b, f.delimiter)
 	case f.trailer == trailerZero:
 		return bytes.IndexByte(b, 0)
 	}
 	i := indexNewlineOrZero(b)
 	if i >= 0 && f.trailer == trailerUnknown {
 		f.trailer = trailerAny
-		if b[i] == 0 && f.lines {
+		if b[i] == 0 && f.delimited {
 			f.trailer = trailerFirstZero
 		}
 	}
@@ -76,14 +76,14 @@ func indexNewlineOrZero(b []byte) int {
 
 // A frame is one message, or a step without one.
 type frame struct {
-	message []byte
-	found   bool // message is one; it may be empty
-	cut     bool // it was longer, or ended too early
-	bytes   int  // to step over; 0: more bytes are needed
+	message   []byte
+	found     bool // message is one; it may be empty
+	truncated bool // it was longer, or ended too early
+	advance   int  // to step over; 0: more bytes are needed
 }
 
-// next returns the first message of b. last says that nothing comes behind b.
-func (f *frames) next(b []byte, last bool) frame {
+// nextFrame returns the first message of b. last says that nothing comes behind b.
+func (f *framer) nextFrame(b []byte, atEOF bool) frame {
 	if f.trailer == trailerFirstZero && len(b) > 0 {
 		f.trailer = trailerAny
 		if b[0] == '<' {
@@ -96,37 +96,37 @@ func (f *frames) next(b []byte, last bool) frame {
 	case f.skip > 0:
 		n := min(f.skip, len(b))
 		f.skip -= n
-		return frame{bytes: n}
+		return frame{advance: n}
 	case f.skipLine:
 		i := f.findTrailer(b)
 		f.skipLine = i < 0
 		if i < 0 {
-			return frame{bytes: len(b)}
+			return frame{advance: len(b)}
 		}
-		return frame{bytes: i + 1}
+		return frame{advance: i + 1}
 	case b[0] == '\n' || b[0] == '\r' || b[0] == 0:
-		return frame{bytes: 1} // some senders give both a length and a newline
+		return frame{advance: 1} // some senders give both a length and a newline
 	}
-	if !f.lines {
-		head, n, more := f.length(b, last)
+	if !f.delimited {
+		head, n, more := f.parseLength(b, atEOF)
 		if more {
 			return frame{}
 		}
 		if head > 0 {
-			f.lengths = true
-			return f.counted(b, head, n, last)
+			f.octetCounted = true
+			return f.readCounted(b, head, n, atEOF)
 		}
-		f.lines = !f.raw && !f.lengths
+		f.delimited = !f.raw && !f.octetCounted
 	}
-	return f.line(b, last)
+	return f.readDelimited(b, atEOF)
 }
 
-// length reads a length. head is how many bytes it takes with its space; 0: there is none.
+// parseLength reads a length. head is how many bytes it takes with its space; 0: there is none.
 // more says that it takes more bytes to tell.
-func (f *frames) length(b []byte, last bool) (head, n int, more bool) {
-	const most = 7 // digits
+func (f *framer) parseLength(b []byte, atEOF bool) (head, n int, more bool) {
+	const maxDigits = 7 // digits
 	i := 0
-	for i < len(b) && i < most && b[i] >= '0' && b[i] <= '9' {
+	for i < len(b) && i < maxDigits && b[i] >= '0' && b[i] <= '9' {
 		n = 10*n + int(b[i]-'0')
 		i++
 	}
@@ -134,7 +134,7 @@ func (f *frames) length(b []byte, last bool) (head, n int, more bool) {
 	case i == 0 || b[0] == '0':
 		return 0, 0, false
 	case i+1 >= len(b) && (i == len(b) || b[i] == ' '):
-		return 0, 0, !last
+		return 0, 0, !atEOF
 	case b[i] != ' ':
 		return 0, 0, false
 	case b[i+1] == '<':
@@ -144,58 +144,58 @@ func (f *frames) length(b []byte, last bool) (head, n int, more bool) {
 	}
 	// "404 not found" is no length: a message with one seldom has an end in it.
 	rest := b[i+1:]
-	if bytes.IndexByte(rest[:min(n, len(rest))], f.end) >= 0 {
+	if bytes.IndexByte(rest[:min(n, len(rest))], f.delimiter) >= 0 {
 		return 0, 0, false
 	}
 	if len(rest) < n {
-		return 0, 0, !last
+		return 0, 0, !atEOF
 	}
 	return i + 1, n, false
 }
 
-// counted returns a message of n bytes behind head.
-func (f *frames) counted(b []byte, head, n int, last bool) frame {
+// readCounted returns a message of n bytes behind head.
+func (f *framer) readCounted(b []byte, head, n int, atEOF bool) frame {
 	b = b[head:]
 	want := min(n, f.max)
 	if len(b) < want {
-		if !last {
+		if !atEOF {
 			return frame{}
 		}
-		return frame{message: b, found: true, cut: true, bytes: head + len(b)}
+		return frame{message: b, found: true, truncated: true, advance: head + len(b)}
 	}
 	f.skip = n - want
-	return frame{message: b[:want], found: true, cut: n > want, bytes: head + want}
+	return frame{message: b[:want], found: true, truncated: n > want, advance: head + want}
 }
 
-// line returns a message up to its end.
-func (f *frames) line(b []byte, last bool) frame {
+// readDelimited returns a message up to its end.
+func (f *framer) readDelimited(b []byte, atEOF bool) frame {
 	i := f.findTrailer(b)
 	switch {
 	case i > f.max:
-		return frame{message: b[:f.max], found: true, cut: true, bytes: i + 1}
+		return frame{message: b[:f.max], found: true, truncated: true, advance: i + 1}
 	case i >= 0:
-		return frame{message: b[:i], found: true, bytes: i + 1}
+		return frame{message: b[:i], found: true, advance: i + 1}
 	case len(b) > f.max:
 		f.skipLine = true
-		return frame{message: b[:f.max], found: true, cut: true, bytes: len(b)}
-	case last:
-		return frame{message: b, found: true, bytes: len(b)}
+		return frame{message: b[:f.max], found: true, truncated: true, advance: len(b)}
+	case atEOF:
+		return frame{message: b, found: true, advance: len(b)}
 	}
 	return frame{}
 }
 
-// datagram calls f with each message of a datagram. The standard wants one in each; but
+// splitDatagram calls f with each message of a datagram. The standard wants one in each; but
 // some relays pack several, of which each begins a line with its priority. Other newlines
 // belong to the text. With raw each line is a message.
-func datagram(b []byte, format Format, most int, f func(message []byte, cut bool)) {
-	fr := frames{max: most, raw: format.Kind == Raw, end: format.end()}
-	if head, n, _ := fr.length(b, true); fr.raw || head > 0 && head+n <= len(b) {
+func splitDatagram(b []byte, format Format, maxLen int, f func(message []byte, truncated bool)) {
+	fr := framer{max: maxLen, raw: format.Kind == Raw, delimiter: format.delimiter()}
+	if head, n, _ := fr.parseLength(b, true); fr.raw || head > 0 && head+n <= len(b) {
 		for len(b) > 0 {
-			one := fr.next(b, true)
+			one := fr.nextFrame(b, true)
 			if one.found {
-				f(one.message, one.cut)
+				f(one.message, one.truncated)
 			}
-			b = b[one.bytes:]
+			b = b[one.advance:]
 		}
 		return
 	}
@@ -207,24 +207,24 @@ func datagram(b []byte, format Format, most int, f func(message []byte, cut bool
 				i = len(b)
 				break
 			}
-			if i += n; new(Message).begins(b[i+1:]) {
+			if i += n; new(Message).hasPriorityPrefix(b[i+1:]) {
 				break
 			}
 			i++
 		}
-		f(b[:min(i, most)], i > most)
+		f(b[:min(i, maxLen)], i > maxLen)
 		b = b[min(i+1, len(b)):]
 	}
 }
 
-// begins reports whether b begins with a priority.
-func (m *Message) begins(b []byte) bool {
-	_, ok := m.priority(b)
+// hasPriorityPrefix reports whether b begins with a priority.
+func (m *Message) hasPriorityPrefix(b []byte) bool {
+	_, ok := m.parsePriority(b)
 	return ok
 }
 
-// end returns what messages without a length end with.
-func (f Format) end() byte {
+// delimiter returns what messages without a length end with.
+func (f Format) delimiter() byte {
 	if f.Null && f.Kind == Raw {
 		return 0
 	}

@@ -8,23 +8,23 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// split returns the messages of a connection that brings text in pieces of so many bytes.
-func split(fr frames, text string, piece int) (out []string) {
+// splitStream returns the messages of a connection that brings text in pieces of so many bytes.
+func splitStream(fr framer, text string, readSize int) (out []string) {
 	b := []byte(nil)
 	for text != "" {
-		n := min(piece, len(text))
+		n := min(readSize, len(text))
 		b, text = append(b, text[:n]...), text[n:]
 		for {
-			one := fr.next(b, text == "")
-			if one.bytes == 0 {
+			one := fr.nextFrame(b, text == "")
+			if one.advance == 0 {
 				break
 			}
-			if one.found && one.cut {
+			if one.found && one.truncated {
 				out = append(out, string(one.message)+"✂")
 			} else if one.found {
 				out = append(out, string(one.message))
 			}
-			b = b[one.bytes:]
+			b = b[one.advance:]
 		}
 	}
 	if len(b) > 0 {
@@ -34,53 +34,53 @@ func split(fr frames, text string, piece int) (out []string) {
 }
 
 // A connection is cut into the same messages, however its bytes arrive.
-func TestConnectionsAreCutIntoMessages(t *testing.T) {
-	f := func(fr frames, text string, want ...string) {
+func TestStreamsAreSplitIntoMessages(t *testing.T) {
+	f := func(fr framer, text string, want ...string) {
 		t.Helper()
 		fr.max = 20
-		if fr.end == 0 && !fr.raw {
-			fr.end = '\n'
+		if fr.delimiter == 0 && !fr.raw {
+			fr.delimiter = '\n'
 		}
-		for piece := 1; piece <= len(text); piece++ {
-			if diff := cmp.Diff(want, split(fr, text, piece)); diff != "" {
-				t.Errorf("%q, %d bytes at a time: %s", text, piece, diff)
+		for readSize := 1; readSize <= len(text); readSize++ {
+			if diff := cmp.Diff(want, splitStream(fr, text, readSize)); diff != "" {
+				t.Errorf("%q, %d bytes at a time: %s", text, readSize, diff)
 				return
 			}
 		}
 	}
-	f(frames{}, "<1>a\n<2>b\r\n\n<3>c", "<1>a", "<2>b\r", "<3>c")
-	f(frames{}, "<1>a\n12 <4>bcdefghi\n", "<1>a", "12 <4>bcdefghi")
-	f(frames{}, "4 <1>a6 <2>b\nc\n4 <3>d", "<1>a", "<2>b\nc", "<3>d")
-	f(frames{}, "4 <1>awrong\n4 <3>d", "<1>a", "wrong", "<3>d")
-	f(frames{}, "hello\n4 <3>d", "hello", "4 <3>d")
-	f(frames{}, "404 not found\n<1>a\n", "404 not found", "<1>a")
-	f(frames{}, "9 <1>a", "<1>a✂")
-	f(frames{}, "99999999 <1>a\n<1>b", "99999999 <1>a", "<1>b")
-	f(frames{}, "25 <1>"+strings.Repeat("x", 22)+"4 <2>b", "<1>"+strings.Repeat("x", 17)+"✂", "<2>b")
-	f(frames{}, "<1>"+strings.Repeat("x", 17)+"\n<2>b", "<1>"+strings.Repeat("x", 17), "<2>b")
+	f(framer{}, "<1>a\n<2>b\r\n\n<3>c", "<1>a", "<2>b\r", "<3>c")
+	f(framer{}, "<1>a\n12 <4>bcdefghi\n", "<1>a", "12 <4>bcdefghi")
+	f(framer{}, "4 <1>a6 <2>b\nc\n4 <3>d", "<1>a", "<2>b\nc", "<3>d")
+	f(framer{}, "4 <1>awrong\n4 <3>d", "<1>a", "wrong", "<3>d")
+	f(framer{}, "hello\n4 <3>d", "hello", "4 <3>d")
+	f(framer{}, "404 not found\n<1>a\n", "404 not found", "<1>a")
+	f(framer{}, "9 <1>a", "<1>a✂")
+	f(framer{}, "99999999 <1>a\n<1>b", "99999999 <1>a", "<1>b")
+	f(framer{}, "25 <1>"+strings.Repeat("x", 22)+"4 <2>b", "<1>"+strings.Repeat("x", 17)+"✂", "<2>b")
+	f(framer{}, "<1>"+strings.Repeat("x", 17)+"\n<2>b", "<1>"+strings.Repeat("x", 17), "<2>b")
 
 	// A zero byte ends a message, too. Senders that use only zero bytes may send newlines.
-	f(frames{}, "<1>a\x00<2>b\nc\x00<3>d\x00", "<1>a", "<2>b\nc", "<3>d")
-	f(frames{}, "<1>a\n\x00<2>b\n\x00<3>c\x00<4>d", "<1>a", "<2>b", "<3>c", "<4>d")
-	f(frames{}, "<1>a\x00\n<2>b\n<3>c\n", "<1>a", "<2>b", "<3>c")
-	f(frames{}, "<1>a\x00b\n<2>c\n<3>d", "<1>a", "b", "<2>c", "<3>d")
-	f(frames{}, "<1>"+strings.Repeat("x", 30)+"\x00<2>b\x00", "<1>"+strings.Repeat("x", 17)+"✂", "<2>b")
-	f(frames{}, "5 <1>a\x004 <2>b", "<1>a\x00", "<2>b")
-	f(frames{raw: true, end: '\n'}, "a\x00b\nc", "a\x00b", "c")
+	f(framer{}, "<1>a\x00<2>b\nc\x00<3>d\x00", "<1>a", "<2>b\nc", "<3>d")
+	f(framer{}, "<1>a\n\x00<2>b\n\x00<3>c\x00<4>d", "<1>a", "<2>b", "<3>c", "<4>d")
+	f(framer{}, "<1>a\x00\n<2>b\n<3>c\n", "<1>a", "<2>b", "<3>c")
+	f(framer{}, "<1>a\x00b\n<2>c\n<3>d", "<1>a", "b", "<2>c", "<3>d")
+	f(framer{}, "<1>"+strings.Repeat("x", 30)+"\x00<2>b\x00", "<1>"+strings.Repeat("x", 17)+"✂", "<2>b")
+	f(framer{}, "5 <1>a\x004 <2>b", "<1>a\x00", "<2>b")
+	f(framer{raw: true, delimiter: '\n'}, "a\x00b\nc", "a\x00b", "c")
 
-	lines := frames{raw: true, end: '\n'}
+	lines := framer{raw: true, delimiter: '\n'}
 	f(lines, "CEF:0|a\n404 not found\n5 hello4 <1>a12\n", "CEF:0|a", "404 not found", "hello", "<1>a", "12")
 	f(lines, "5 hel", "5 hel")
-	f(frames{raw: true, end: 0}, "a\nb\x00c", "a\nb", "c")
+	f(framer{raw: true, delimiter: 0}, "a\nb\x00c", "a\nb", "c")
 }
 
 // A line without end takes no memory, whatever the pieces are.
-func TestLongLinesAreCut(t *testing.T) {
+func TestLongLinesAreTruncated(t *testing.T) {
 	text := "<1>" + strings.Repeat("x", 100) + "\n<2>b"
-	for piece := range 110 {
-		got := split(frames{max: 20, end: '\n'}, text, piece+1)
+	for readSize := range 110 {
+		got := splitStream(framer{max: 20, delimiter: '\n'}, text, readSize+1)
 		if diff := cmp.Diff([]string{text[:20] + "✂", "<2>b"}, got); diff != "" {
-			t.Errorf("%d bytes at a time: %s", piece+1, diff)
+			t.Errorf("%d bytes at a time: %s", readSize+1, diff)
 		}
 	}
 }
@@ -95,12 +95,12 @@ func TestTrailerIsFoundAtAnyOffset(t *testing.T) {
 	}
 }
 
-func TestDatagramsAreCutIntoMessages(t *testing.T) {
+func TestDatagramsAreSplitIntoMessages(t *testing.T) {
 	f := func(kind Kind, text string, want ...string) {
 		t.Helper()
 		var got []string
-		datagram([]byte(text), Format{Kind: kind}, 20, func(b []byte, cut bool) {
-			if cut {
+		splitDatagram([]byte(text), Format{Kind: kind}, 20, func(b []byte, truncated bool) {
+			if truncated {
 				b = append(b[:len(b):len(b)], "✂"...)
 			}
 			got = append(got, string(b))
@@ -124,14 +124,14 @@ func FuzzFrames(f *testing.F) {
 	f.Add("<1>a\n4 <1>b", 1, false)
 	f.Add("4 <1>a6 <2>b\nc\nx 9999 <1>", 3, false)
 	f.Add("5 hello404 no\n0 1\x00", 2, true)
-	f.Fuzz(func(t *testing.T, text string, piece int, raw bool) {
-		if piece < 1 || len(text) > 300 {
+	f.Fuzz(func(t *testing.T, text string, readSize int, raw bool) {
+		if readSize < 1 || len(text) > 300 {
 			return
 		}
-		fr := frames{max: 30, raw: raw, end: '\n'}
-		whole := split(fr, text, len(text)+1)
-		if diff := cmp.Diff(whole, split(fr, text, piece)); diff != "" {
-			t.Errorf("%q: whole (-) and %d bytes at a time (+) differ: %s", text, piece, diff)
+		fr := framer{max: 30, raw: raw, delimiter: '\n'}
+		whole := splitStream(fr, text, len(text)+1)
+		if diff := cmp.Diff(whole, splitStream(fr, text, readSize)); diff != "" {
+			t.Errorf("%q: whole (-) and %d bytes at a time (+) differ: %s", text, readSize, diff)
 		}
 		for _, m := range whole {
 			if !strings.Contains(text, strings.TrimSuffix(m, "✂")) || len(strings.TrimSuffix(m, "✂")) > 30 {

@@ -27,27 +27,27 @@ const (
 	labelData = "__syslog_message_sd_" // and ID_NAME
 )
 
-// headers are labels of the message, in the order of values.
-var headers = [...]string{
+// headerLabels are labels of the message, in the order of values.
+var headerLabels = [...]string{
 	"__syslog_message_severity", "__syslog_message_facility", "__syslog_message_hostname", "__syslog_message_app_name",
 	"__syslog_message_proc_id", "__syslog_message_msg_id", "__syslog_message_msg_counter", "__syslog_message_sequence",
 }
 
-// values returns what the message says of headers.
-func (m *Message) values() [len(headers)][]byte {
+// headerValues returns what the message says of headers.
+func (m *Message) headerValues() [len(headerLabels)][]byte {
 	return [...][]byte{nil, nil, m.Host, m.App, m.Proc, m.ID, m.Counter, m.Sequence}
 }
 
-// needs says which labels rules look at. Those that none does need not be worked out: a
+// labelUsage says which labels rules look at. Those that none does need not be worked out: a
 // process number that changes with each line then costs nothing, and DNS is not asked.
-type needs struct {
+type labelUsage struct {
 	addr, name, data, priority bool
-	headers                    [len(headers)]bool
+	headers                    [len(headerLabels)]bool
 }
 
-// needsOf returns the needs of rules. data says whether structured data may be labels.
-func needsOf(rules []*relabel.Config, data bool) (n needs) {
-	looks := func(name string) bool {
+// findLabelUsage returns the needs of rules. data says whether structured data may be labels.
+func findLabelUsage(rules []*relabel.Config, data bool) (n labelUsage) {
+	isUsed := func(name string) bool {
 		for _, r := range rules {
 			if r.Action == relabel.LabelMap && r.Regex.MatchString(name) {
 				return true
@@ -63,9 +63,9 @@ func needsOf(rules []*relabel.Config, data bool) (n needs) {
 		}
 		return false
 	}
-	n.addr, n.name = looks(labelAddr), looks(labelName)
-	for i, name := range headers {
-		n.headers[i] = looks(name)
+	n.addr, n.name = isUsed(labelAddr), isUsed(labelName)
+	for i, name := range headerLabels {
+		n.headers[i] = isUsed(name)
 	}
 	n.priority = n.headers[0] || n.headers[1]
 	for _, r := range rules { // names in data are anybody's guess
@@ -77,9 +77,9 @@ func needsOf(rules []*relabel.Config, data bool) (n needs) {
 	return n
 }
 
-// stream returns the stream for a message, or nil if the rules drop it.
-func (in *intake) stream(m *Message, problem string) *logs.Stream {
-	n := &in.state.needs
+// findStream returns the stream for a message, or nil if the rules drop it.
+func (in *batchBuilder) findStream(m *Message, problem string) *logs.Stream {
+	n := &in.state.usage
 	key := append(in.key[:0], byte(len(problem)))
 	if n.priority {
 		key = append(key, byte(m.Priority))
@@ -89,34 +89,34 @@ func (in *intake) stream(m *Message, problem string) *logs.Stream {
 		key = append(key, addr[:]...)
 	}
 	if n.name {
-		key = part(key, in.peer.name)
+		key = appendKeyPart(key, in.peer.name)
 	}
-	for i, value := range m.values() {
+	for i, value := range m.headerValues() {
 		if n.headers[i] {
-			key = part(key, value)
+			key = appendKeyPart(key, value)
 		}
 	}
 	if n.data {
-		key = part(key, m.Data)
+		key = appendKeyPart(key, m.Data)
 	}
 	in.key = key
 	return in.table.Find(key, func() arrival.Found {
-		after, keep := arrival.Labels(in.state.Rules, in.labels(m, problem))
+		after, keep := arrival.Labels(in.state.Rules, in.buildLabels(m, problem))
 		if !keep {
 			return arrival.Found{}
 		}
-		return arrival.Found{Stream: in.table.Stream(goodNames(after))}
+		return arrival.Found{Stream: in.table.Stream(sanitizeLabelNames(after))}
 	}).Stream
 }
 
-// part appends s so that it cannot be taken for the beginning of what follows.
-func part[T string | []byte](key []byte, s T) []byte {
+// appendKeyPart appends s so that it cannot be taken for the beginning of what follows.
+func appendKeyPart[T string | []byte](key []byte, s T) []byte {
 	return append(binary.AppendUvarint(key, uint64(len(s))), s...)
 }
 
-// labels returns all labels of a message that rules look at, and those of its line.
-func (in *intake) labels(m *Message, problem string) telemetry.Labels {
-	n := &in.state.needs
+// buildLabels returns all labels of a message that rules look at, and those of its line.
+func (in *batchBuilder) buildLabels(m *Message, problem string) telemetry.Labels {
+	n := &in.state.usage
 	b := labels.NewBuilder(labels.FromMap(in.listener.cfg.Labels))
 	b.Set(LabelError, problem)
 	if n.addr {
@@ -126,37 +126,37 @@ func (in *intake) labels(m *Message, problem string) telemetry.Labels {
 		b.Set(labelName, telemetry.Text(in.peer.name))
 	}
 	if n.priority {
-		b.Set(headers[0], m.Severity())
-		b.Set(headers[1], m.Facility())
+		b.Set(headerLabels[0], m.Severity())
+		b.Set(headerLabels[1], m.Facility())
 	}
-	for i, value := range m.values() {
+	for i, value := range m.headerValues() {
 		if len(value) > 0 && n.headers[i] {
-			b.Set(headers[i], telemetry.Text(string(value)))
+			b.Set(headerLabels[i], telemetry.Text(string(value)))
 		}
 	}
 	if n.data {
-		pairs(m.Data, func(id, name, value string) {
+		forEachParam(m.Data, func(id, name, value string) {
 			b.Set(telemetry.Text(labelData+strings.ReplaceAll(id, "@", "_")+"_"+name), telemetry.Text(value))
 		})
 	}
 	return b.Labels()
 }
 
-// goodNames returns lset with names that Loki takes: senders choose those of data, and one
+// sanitizeLabelNames returns lset with names that Loki takes: senders choose those of data, and one
 // that is wrong would cost the lines of others.
-func goodNames(lset telemetry.Labels) telemetry.Labels {
+func sanitizeLabelNames(lset telemetry.Labels) telemetry.Labels {
 	b := labels.NewBuilder(lset)
 	lset.Range(func(l labels.Label) {
 		if !model.LegacyValidation.IsValidLabelName(l.Name) {
 			b.Del(l.Name)
-			b.Set(goodName(l.Name), l.Value)
+			b.Set(sanitizeLabelName(l.Name), l.Value)
 		}
 	})
 	return b.Labels()
 }
 
-// goodName replaces what a name may not have.
-func goodName(name string) string {
+// sanitizeLabelName replaces what a name may not have.
+func sanitizeLabelName(name string) string {
 	good := []byte(name)
 	for i, ch := range good {
 		if ch != '_' && (ch < '0' || ch > '9') && (ch < 'a' || ch > 'z') && (ch < 'A' || ch > 'Z') {

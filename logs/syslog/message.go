@@ -22,8 +22,8 @@ type Message struct {
 	Counter, Sequence []byte // Cisco's numbers
 }
 
-// unsaid is the time of a message without one.
-const unsaid = math.MinInt64
+// noTime is the time of a message without one.
+const noTime = math.MinInt64
 
 // Names by RFC 5427.
 var (
@@ -71,8 +71,8 @@ const (
 // has the priority, if there is one, and all that follows it as text. A time without a
 // zone is in the location of now; see wallClock.resolve.
 func (f Format) Parse(b []byte, now time.Time, m *Message) bool {
-	*m = Message{Priority: -1, Time: unsaid}
-	rest, found := m.priority(b)
+	*m = Message{Priority: -1, Time: noTime}
+	rest, found := m.parsePriority(b)
 	if f.Kind == Raw {
 		m.Text = rest
 		return true
@@ -84,13 +84,13 @@ func (f Format) Parse(b []byte, now time.Time, m *Message) bool {
 		ok = m.parse3164(rest, now, f.Cisco)
 	}
 	if !ok {
-		*m = Message{Priority: m.Priority, Time: unsaid, Text: rest}
+		*m = Message{Priority: m.Priority, Time: noTime, Text: rest}
 	}
 	return ok
 }
 
-// priority reads <PRI> and returns what follows.
-func (m *Message) priority(b []byte) ([]byte, bool) {
+// parsePriority reads <PRI> and returns what follows.
+func (m *Message) parsePriority(b []byte) ([]byte, bool) {
 	if len(b) < 3 || b[0] != '<' {
 		return b, false
 	}
@@ -111,26 +111,26 @@ func (m *Message) priority(b []byte) ([]byte, bool) {
 
 // parse5424 reads what follows the priority.
 func (m *Message) parse5424(b []byte) bool {
-	version, b, ok := field(b)
-	if !ok || len(version) > 3 || version[0] == '0' || !digits(version) {
+	version, b, ok := cutField(b)
+	if !ok || len(version) > 3 || version[0] == '0' || !isDigits(version) {
 		return false
 	}
-	at, b, ok := field(b)
+	at, b, ok := cutField(b)
 	if !ok {
 		return false
 	}
 	if string(at) != "-" {
-		if m.Time, ok = standardTime(at); !ok {
+		if m.Time, ok = parseRFC3339(at); !ok {
 			return false
 		}
 	}
 	for _, to := range []*[]byte{&m.Host, &m.App, &m.Proc, &m.ID} {
-		var said []byte
-		if said, b, ok = field(b); !ok {
+		var value []byte
+		if value, b, ok = cutField(b); !ok {
 			return false
 		}
-		if string(said) != "-" {
-			*to = said
+		if string(value) != "-" {
+			*to = value
 		}
 	}
 	if m.Data, b, ok = cutData(b); !ok || len(b) > 0 && b[0] != ' ' {
@@ -142,8 +142,8 @@ func (m *Message) parse5424(b []byte) bool {
 	return true
 }
 
-// field cuts what stands before the first space off b. It must not be empty.
-func field(b []byte) (said, rest []byte, ok bool) {
+// cutField cuts what stands before the first space off b. It must not be empty.
+func cutField(b []byte) (value, rest []byte, ok bool) {
 	i := bytes.IndexByte(b, ' ')
 	if i <= 0 {
 		return nil, nil, false
@@ -151,7 +151,7 @@ func field(b []byte) (said, rest []byte, ok bool) {
 	return b[:i], b[i+1:], true
 }
 
-func digits(b []byte) bool {
+func isDigits(b []byte) bool {
 	for _, ch := range b {
 		if ch < '0' || ch > '9' {
 			return false
@@ -160,17 +160,17 @@ func digits(b []byte) bool {
 	return len(b) > 0
 }
 
-// standardTime reads a time as RFC 3339 writes it.
-func standardTime(b []byte) (int64, bool) {
-	t, err := time.Parse(time.RFC3339Nano, view(b))
+// parseRFC3339 reads a time as RFC 3339 writes it.
+func parseRFC3339(b []byte) (int64, bool) {
+	t, err := time.Parse(time.RFC3339Nano, unsafeString(b))
 	if err != nil || t.Year() < 1970 || t.Year() > 2261 {
-		return unsaid, false
+		return noTime, false
 	}
 	return t.UnixNano(), true
 }
 
-// view returns b as a string that holds as long as b is not changed.
-func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+// unsafeString returns b as a string that holds as long as b is not changed.
+func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // cutData cuts structured data off b: - or any number of [ … ].
 func cutData(b []byte) (data, rest []byte, ok bool) {
@@ -179,7 +179,7 @@ func cutData(b []byte) (data, rest []byte, ok bool) {
 	}
 	i := 0
 	for i < len(b) && b[i] == '[' {
-		n := element(b[i:])
+		n := elementLen(b[i:])
 		if n == 0 {
 			return nil, nil, false
 		}
@@ -188,9 +188,9 @@ func cutData(b []byte) (data, rest []byte, ok bool) {
 	return b[:i], b[i:], i > 0
 }
 
-// element returns the length of the [ … ] that b begins with; 0 if it has no end. Within
+// elementLen returns the length of the [ … ] that b begins with; 0 if it has no end. Within
 // quotes a backslash takes the meaning from what follows it.
-func element(b []byte) int {
+func elementLen(b []byte) int {
 	quoted := false
 	for i := 1; i < len(b); i++ {
 		switch ch := b[i]; {
@@ -209,7 +209,7 @@ func element(b []byte) int {
 // devices put a whole event in brackets in another syntax.
 func isStructured(data []byte) bool {
 	for len(data) > 0 {
-		n := element(data)
+		n := elementLen(data)
 		if n == 0 {
 			return false
 		}
@@ -243,10 +243,10 @@ func areParams(b []byte) bool {
 	return true
 }
 
-// pairs calls f with each value in structured data.
-func pairs(data []byte, f func(id, name string, value string)) {
+// forEachParam calls f with each value in structured data.
+func forEachParam(data []byte, f func(id, name string, value string)) {
 	for len(data) > 0 && data[0] == '[' {
-		n := element(data)
+		n := elementLen(data)
 		if n == 0 {
 			return
 		}

@@ -13,10 +13,10 @@ import (
 // newYear is when messages of the tests arrive.
 var newYear = time.Date(2027, 1, 1, 0, 0, 5, 0, time.UTC)
 
-// said returns what a message has, as text.
-func said(m *Message) string {
+// formatMessage returns what a message has, as text.
+func formatMessage(m *Message) string {
 	out := []string{m.Facility() + "." + m.Severity()}
-	if m.Time != unsaid {
+	if m.Time != noTime {
 		out = append(out, time.Unix(0, m.Time).UTC().Format(time.RFC3339Nano))
 	}
 	for _, f := range []struct {
@@ -35,7 +35,7 @@ func TestMessagesAreParsed(t *testing.T) {
 		t.Helper()
 		var m Message
 		ok := format.Parse([]byte(message), newYear, &m)
-		if got := said(&m); got != want || !ok {
+		if got := formatMessage(&m); got != want || !ok {
 			t.Errorf("%s\ngot  %s, %v\nwant %s", message, got, ok, want)
 		}
 	}
@@ -78,7 +78,7 @@ func TestOtherFormsKeepTheirText(t *testing.T) {
 	f := func(kind Kind, message string, priority int, text string) {
 		t.Helper()
 		var m Message
-		if (Format{Kind: kind}).Parse([]byte(message), newYear, &m) || m.Priority != priority || string(m.Text) != text || m.Time != unsaid || m.Host != nil {
+		if (Format{Kind: kind}).Parse([]byte(message), newYear, &m) || m.Priority != priority || string(m.Text) != text || m.Time != noTime || m.Host != nil {
 			t.Errorf("%s: got %+v", message, m)
 		}
 	}
@@ -95,11 +95,11 @@ func TestOtherFormsKeepTheirText(t *testing.T) {
 	f(RFC3164, "<13>Oct 11 22:14:15x", 13, "Oct 11 22:14:15x")
 }
 
-func TestPairsOfData(t *testing.T) {
+func TestStructuredDataParams(t *testing.T) {
 	f := func(data, want string) {
 		t.Helper()
 		var out strings.Builder
-		pairs([]byte(data), func(id, name, value string) { fmt.Fprintf(&out, "%s.%s=%s;", id, name, value) })
+		forEachParam([]byte(data), func(id, name, value string) { fmt.Fprintf(&out, "%s.%s=%s;", id, name, value) })
 		if out.String() != want {
 			t.Errorf("%s: got %s", data, out.String())
 		}
@@ -110,8 +110,8 @@ func TestPairsOfData(t *testing.T) {
 	f(`-`, ``)
 }
 
-// plain5424 is the grammar of RFC 5424, as far as messages in use keep to it.
-var plain5424 = regexp.MustCompile(`(?s)^<([0-9]{1,3})>[1-9][0-9]{0,2} ([^ ]+) ([^ ]+) ([^ ]+) ([^ ]+) ([^ ]+) (-|(?:\[(?:[^"\]]|"(?:[^"\\]|\\.)*")*\])+)(?: (.*))?$`)
+// regexp5424 is the grammar of RFC 5424, as far as messages in use keep to it.
+var regexp5424 = regexp.MustCompile(`(?s)^<([0-9]{1,3})>[1-9][0-9]{0,2} ([^ ]+) ([^ ]+) ([^ ]+) ([^ ]+) ([^ ]+) (-|(?:\[(?:[^"\]]|"(?:[^"\\]|\\.)*")*\])+)(?: (.*))?$`)
 
 // The parser of RFC 5424 finds what a regular expression does.
 func Fuzz5424(f *testing.F) {
@@ -124,8 +124,8 @@ func Fuzz5424(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var m Message
 		ok := Format{Kind: RFC5424}.Parse(b, newYear, &m)
-		pairs(m.Data, func(string, string, string) {})
-		want := plain5424.FindSubmatch(b)
+		forEachParam(m.Data, func(string, string, string) {})
+		want := regexp5424.FindSubmatch(b)
 		if want != nil {
 			priority, _ := strconv.Atoi(string(want[1]))
 			at, err := time.Parse(time.RFC3339Nano, string(want[2]))
@@ -154,8 +154,8 @@ func Fuzz5424(f *testing.F) {
 	})
 }
 
-// plain3164 is the usual form of a message of RFC 3164.
-var plain3164 = regexp.MustCompile(`(?s)^<([0-9]{1,2})>((?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) (?:[ 1-3][0-9]|[1-9]) [0-9]{2}:[0-9]{2}:[0-9]{2}) ([^ ]*[^: ]) ([^ :\[]+)(?:\[([^\]]*)\])?: (.*)$`)
+// regexp3164 is the usual form of a message of RFC 3164.
+var regexp3164 = regexp.MustCompile(`(?s)^<([0-9]{1,2})>((?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) (?:[ 1-3][0-9]|[1-9]) [0-9]{2}:[0-9]{2}:[0-9]{2}) ([^ ]*[^: ]) ([^ :\[]+)(?:\[([^\]]*)\])?: (.*)$`)
 
 // numericZone matches a UTC offset in the position of the host name.
 var numericZone = regexp.MustCompile(`^[+-](0[0-9]|1[0-4])(:?[0-5][0-9])?(:|$)`)
@@ -172,7 +172,7 @@ func Fuzz3164(f *testing.F) {
 		var m Message
 		Format{Kind: RFC3164, Cisco: Cisco{true, true, true, true}}.Parse(b, newYear, &m)
 		ok := Format{Kind: RFC3164}.Parse(b, newYear, &m)
-		want := plain3164.FindSubmatch(b)
+		want := regexp3164.FindSubmatch(b)
 		if want == nil || numericZone.Match(want[3]) {
 			return
 		}
@@ -185,10 +185,10 @@ func Fuzz3164(f *testing.F) {
 		}
 		wantTime := at.UnixNano()
 		if at.Sub(newYear) > maxSkew {
-			wantTime = unsaid
+			wantTime = noTime
 		}
 		if !ok || m.Time != wantTime || !bytes.Equal(m.Host, want[3]) || !bytes.Equal(m.App, want[4]) || !bytes.Equal(m.Proc, want[5]) || !bytes.Equal(m.Text, want[6]) {
-			t.Errorf("%q: got %s; want %q", b, said(&m), want[2:])
+			t.Errorf("%q: got %s; want %q", b, formatMessage(&m), want[2:])
 		}
 	})
 }

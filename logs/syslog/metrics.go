@@ -4,9 +4,9 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // Metrics are those of all listeners of a component.
 type Metrics struct {
-	entries, errors, empty prometheus.Counter // dashboards know these
-	cut, dropped, lost     prometheus.Counter
-	kernel                 prometheus.Collector
+	entries, errors, empty   prometheus.Counter // dashboards know these
+	truncated, dropped, lost prometheus.Counter
+	kernel                   prometheus.Collector
 }
 
 // NewMetrics returns metrics that are registered, if there is a registry. kernel returns how
@@ -21,12 +21,12 @@ func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 		return c
 	}
 	m := &Metrics{
-		entries: counter("entries_total", "Total number of successful entries sent to the syslog target"),
-		errors:  counter("parsing_errors_total", "Total number of parsing errors while receiving syslog messages"),
-		empty:   counter("empty_messages_total", "Total number of empty messages received from syslog"),
-		cut:     counter("cut_messages_total", "Total number of messages that were longer than max_message_length, or incomplete"),
-		dropped: counter("entries_dropped_total", "Total number of messages dropped by relabeling rules"),
-		lost:    counter("entries_lost_total", "Total number of messages that no receiver took before the component stopped"),
+		entries:   counter("entries_total", "Total number of successful entries sent to the syslog target"),
+		errors:    counter("parsing_errors_total", "Total number of parsing errors while receiving syslog messages"),
+		empty:     counter("empty_messages_total", "Total number of empty messages received from syslog"),
+		truncated: counter("cut_messages_total", "Total number of messages that were longer than max_message_length, or incomplete"),
+		dropped:   counter("entries_dropped_total", "Total number of messages dropped by relabeling rules"),
+		lost:      counter("entries_lost_total", "Total number of messages that no receiver took before the component stopped"),
 	}
 	if kernel == nil {
 		kernel = func() float64 { return 0 }
@@ -43,5 +43,5 @@ func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 
 // Losses returns the counters of messages that are not passed on, or not whole, by reason.
 func (m *Metrics) Losses() map[string]prometheus.Collector {
-	return map[string]prometheus.Collector{"rules": m.dropped, "not_taken": m.lost, "too_long": m.cut, "kernel": m.kernel}
+	return map[string]prometheus.Collector{"rules": m.dropped, "not_taken": m.lost, "too_long": m.truncated, "kernel": m.kernel}
 }

@@ -18,19 +18,19 @@ type Names struct {
 	lookup func(ctx context.Context, addr string) ([]string, error)
 
 	mu    sync.Mutex
-	known map[netip.Addr]name
+	cache map[netip.Addr]cachedName
 }
 
-type name struct {
-	text  string
-	until time.Time // when to ask again
+type cachedName struct {
+	text    string
+	expires time.Time // when to ask again
 }
 
 // How DNS is asked.
 const (
-	dnsTime = time.Second      // nobody waits longer for names
-	nameAge = 10 * time.Minute // a name is believed
-	noneAge = time.Minute      // and that there is none
+	lookupTimeout = time.Second      // nobody waits longer for names
+	positiveTTL   = 10 * time.Minute // a name is believed
+	negativeTTL   = time.Minute      // and that there is none
 )
 
 // NewNames returns names of about size senders, found by lookup; nil is DNS.
@@ -38,11 +38,11 @@ func NewNames(size int, lookup func(ctx context.Context, addr string) ([]string,
 	if lookup == nil {
 		lookup = net.DefaultResolver.LookupAddr
 	}
-	return &Names{size: max(size, 1), lookup: lookup, known: map[netip.Addr]name{}}
+	return &Names{size: max(size, 1), lookup: lookup, cache: map[netip.Addr]cachedName{}}
 }
 
-// all returns the names of those who sent parts.
-func (n *Names) all(ctx context.Context, parts []datagramPart) map[netip.Addr]string {
+// resolveSenders returns the names of those who sent parts.
+func (n *Names) resolveSenders(ctx context.Context, parts []datagramPart) map[netip.Addr]string {
 	out := map[netip.Addr]string{}
 	var list []netip.Addr
 	for _, p := range parts {
@@ -51,52 +51,52 @@ func (n *Names) all(ctx context.Context, parts []datagramPart) map[netip.Addr]st
 			list = append(list, p.from)
 		}
 	}
-	for i, text := range n.find(ctx, list...) {
+	for i, text := range n.resolveAddrs(ctx, list...) {
 		out[list[i]] = text
 	}
 	return out
 }
 
-// find returns the name of each address, or nothing for one without. All that are not known
+// resolveAddrs returns the name of each address, or nothing for one without. All that are not known
 // are asked for at once.
-func (n *Names) find(ctx context.Context, list ...netip.Addr) []string {
+func (n *Names) resolveAddrs(ctx context.Context, list ...netip.Addr) []string {
 	out := make([]string, len(list))
 	if n == nil {
 		return out
 	}
-	ctx, cancel := context.WithTimeout(ctx, dnsTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var wg supervise.Parallel
 	defer wg.Wait()
 	for i, addr := range list {
 		n.mu.Lock()
-		one, known := n.known[addr]
+		cached, known := n.cache[addr]
 		n.mu.Unlock()
-		if known && time.Now().Before(one.until) {
-			out[i] = one.text
+		if known && time.Now().Before(cached.expires) {
+			out[i] = cached.text
 			continue
 		}
 		wg.Go(func() {
 			found, _ := n.lookup(ctx, addr.String())
 			out[i] = strings.Join(found, ",")
-			n.remember(addr, out[i])
+			n.storeName(addr, out[i])
 		})
 	}
 	return out
 }
 
-func (n *Names) remember(addr netip.Addr, text string) {
-	age := nameAge
+func (n *Names) storeName(addr netip.Addr, text string) {
+	ttl := positiveTTL
 	if text == "" {
-		age = noneAge
+		ttl = negativeTTL
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if _, known := n.known[addr]; !known && len(n.known) >= n.size {
-		for other := range n.known { // any will do
-			delete(n.known, other)
+	if _, known := n.cache[addr]; !known && len(n.cache) >= n.size {
+		for other := range n.cache { // any will do
+			delete(n.cache, other)
 			break
 		}
 	}
-	n.known[addr] = name{text: text, until: time.Now().Add(age)}
+	n.cache[addr] = cachedName{text: text, expires: time.Now().Add(ttl)}
 }

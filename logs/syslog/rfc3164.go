@@ -26,11 +26,11 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 		offsets, rest = cutZone(rest, cisco != (Cisco{}))
 		m.Time = wall.resolve(offsets, now)
 	} else {
-		said, after, spaced := field(b)
+		value, after, spaced := cutField(b)
 		if !spaced {
 			return false
 		}
-		if m.Time, ok = standardTime(said); !ok {
+		if m.Time, ok = parseRFC3339(value); !ok {
 			return false
 		}
 		rest = b[len(b)-len(after)-1:]
@@ -47,15 +47,15 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	}
 	rest = rest[1:]
 	// A word that ends with a colon, or is the last one, is no host.
-	if host, after, more := field(rest); more && host[len(host)-1] != ':' {
+	if host, after, more := cutField(rest); more && host[len(host)-1] != ':' {
 		m.Host, rest = host, after
 	}
-	m.tag(rest)
+	m.parseTag(rest)
 	return true
 }
 
-// tag reads APP[PROC]: TEXT. Where there is no such beginning, all is text.
-func (m *Message) tag(b []byte) {
+// parseTag reads APP[PROC]: TEXT. Where there is no such beginning, all is text.
+func (m *Message) parseTag(b []byte) {
 	m.Text = b
 	i := 0
 	for i < len(b) && b[i] != ' ' && b[i] != ':' && b[i] != '[' {
@@ -104,7 +104,7 @@ func (m *Message) parseCiscoHeader(b []byte, cisco Cisco) []byte {
 // numeric or not, as requested. Otherwise it returns nil and b.
 func cutCiscoField(b []byte, numeric bool) (value, rest []byte) {
 	value, rest, found := bytes.Cut(b, []byte(": "))
-	if !found || digits(value) != numeric || bytes.IndexByte(value, ' ') >= 0 {
+	if !found || isDigits(value) != numeric || bytes.IndexByte(value, ' ') >= 0 {
 		return nil, b
 	}
 	return value, rest
@@ -120,46 +120,46 @@ func parseWallClock(b []byte) (wall wallClock, rest []byte, ok bool) {
 	if len(b) < 14 || b[3] != ' ' {
 		return wallClock{}, nil, false
 	}
-	month := strings.Index(months, view(b[:3]))
+	month := strings.Index(months, unsafeString(b[:3]))
 	if month < 0 || month%3 != 0 {
 		return wallClock{}, nil, false
 	}
-	day, b, ok := number(bytes.TrimPrefix(b[4:], []byte{' '}), 2)
+	day, b, ok := cutNumber(bytes.TrimPrefix(b[4:], []byte{' '}), 2)
 	if !ok || day < 1 || day > 31 || len(b) == 0 || b[0] != ' ' {
 		return wallClock{}, nil, false
 	}
 	b = b[1:]
 	year := 0
-	if said, after, found := number(b, 4); found && said >= 1970 && said < 2262 && len(after) > 0 && after[0] == ' ' {
-		year, b = said, after[1:]
+	if value, after, found := cutNumber(b, 4); found && value >= 1970 && value < 2262 && len(after) > 0 && after[0] == ' ' {
+		year, b = value, after[1:]
 	}
 	var clock [3]int
-	for i, most := range [3]int{23, 59, 60} {
+	for i, limit := range [3]int{23, 59, 60} {
 		if i > 0 {
 			if len(b) == 0 || b[0] != ':' {
 				return wallClock{}, nil, false
 			}
 			b = b[1:]
 		}
-		if clock[i], b, ok = number(b, 2); !ok || clock[i] > most {
+		if clock[i], b, ok = cutNumber(b, 2); !ok || clock[i] > limit {
 			return wallClock{}, nil, false
 		}
 	}
-	nano, b := fraction(b)
+	nano, b := cutFraction(b)
 	return wallClock{time.Date(year, time.Month(month/3+1), day, clock[0], clock[1], clock[2], nano, time.UTC)}, b, true
 }
 
-// number reads at most that many digits.
-func number(b []byte, most int) (n int, rest []byte, ok bool) {
+// cutNumber reads at most that many digits.
+func cutNumber(b []byte, maxDigits int) (n int, rest []byte, ok bool) {
 	i := 0
-	for ; i < len(b) && i < most && b[i] >= '0' && b[i] <= '9'; i++ {
+	for ; i < len(b) && i < maxDigits && b[i] >= '0' && b[i] <= '9'; i++ {
 		n = 10*n + int(b[i]-'0')
 	}
 	return n, b[i:], i > 0
 }
 
-// fraction reads the part of a second, in ns, if there is one.
-func fraction(b []byte) (nano int, rest []byte) {
+// cutFraction reads the part of a second, in ns, if there is one.
+func cutFraction(b []byte) (nano int, rest []byte) {
 	if len(b) < 2 || b[0] != '.' || b[1] < '0' || b[1] > '9' {
 		return 0, b
 	}

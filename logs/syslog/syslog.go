@@ -44,8 +44,8 @@ const LabelError = "syslog_error"
 
 // Values of LabelError.
 const (
-	notParsed = "not_parsed" // the message has not the form that was configured
-	wasCut    = "cut"        // it was longer than allowed, or its connection ended too early
+	problemNotParsed = "not_parsed" // the message has not the form that was configured
+	problemTruncated = "cut"        // it was longer than allowed, or its connection ended too early
 )
 
 // Config is what a Listener does.
@@ -88,7 +88,7 @@ type Route struct {
 type Listener struct {
 	cfg   Config
 	clock arrival.Clock
-	state atomic.Pointer[state]
+	state atomic.Pointer[routeState]
 
 	forwarder *logsource.Forwarder
 	waiting   logs.Origin // of times: when lines came that wait for the sink, Unix ns
@@ -107,11 +107,11 @@ type Status struct {
 	Waiting time.Time // when the oldest line came that waits for the sink; zero: none does
 }
 
-// A state is what lines are worked on with. It is replaced, never changed, but for its
+// A routeState is what lines are worked on with. It is replaced, never changed, but for its
 // tables.
-type state struct {
+type routeState struct {
 	Route
-	needs  needs
+	usage  labelUsage
 	tables arrival.Tables
 }
 
@@ -131,7 +131,7 @@ func (l *Listener) Update(route Route) {
 	if route.Next == nil {
 		route.Next = logs.Fanout(nil)
 	}
-	l.state.Store(&state{Route: route, needs: needsOf(route.Rules, l.cfg.LabelData)})
+	l.state.Store(&routeState{Route: route, usage: findLabelUsage(route.Rules, l.cfg.LabelData)})
 }
 
 // Status returns how the listener is.
@@ -146,8 +146,8 @@ func (l *Listener) Status() Status {
 	return s
 }
 
-// report changes the status, and logs a problem that is new.
-func (l *Listener) report(change func(*Status)) {
+// updateStatus changes the status, and logs a problem that is new.
+func (l *Listener) updateStatus(change func(*Status)) {
 	l.mu.Lock()
 	before := l.status
 	change(&l.status)
@@ -170,23 +170,23 @@ func (l *Listener) Address() listener.Address {
 // Run receives messages until ctx is done, and then forwards those that have arrived, for at most
 // Grace. It retries while it cannot listen.
 func (l *Listener) Run(ctx context.Context) {
-	work, cancel := listener.WithGrace(ctx, l.cfg.Grace)
+	graceCtx, cancel := listener.WithGrace(ctx, l.cfg.Grace)
 	defer cancel()
 	serve := l.serveTCP
 	if l.cfg.UDP {
 		serve = l.serveUDP
 	}
-	listener.Retry(ctx, func() error { return serve(ctx, work) }, func(err error) {
-		l.report(func(s *Status) { s.Ready, s.Problem = false, err.Error() })
+	listener.Retry(ctx, func() error { return serve(ctx, graceCtx) }, func(err error) {
+		l.updateStatus(func(s *Status) { s.Ready, s.Problem = false, err.Error() })
 	})
-	l.report(func(s *Status) { s.Ready, s.Problem = false, "" })
+	l.updateStatus(func(s *Status) { s.Ready, s.Problem = false, "" })
 }
 
-// An intake makes lines of the messages of one sender, or of one socket. One goroutine uses
+// A batchBuilder makes lines of the messages of one sender, or of one socket. One goroutine uses
 // it.
-type intake struct {
+type batchBuilder struct {
 	listener *Listener
-	state    *state
+	state    *routeState
 	table    *arrival.Table
 	peer     peer
 	list     []logs.Entry
@@ -196,27 +196,27 @@ type intake struct {
 	times    tiebreak.History // recent times of messages
 }
 
-func (l *Listener) intake() *intake { return &intake{listener: l} }
+func (l *Listener) newBatchBuilder() *batchBuilder { return &batchBuilder{listener: l} }
 
-// begin prepares for what has just arrived.
-func (in *intake) begin() {
+// startBatch prepares for what has just arrived.
+func (in *batchBuilder) startBatch() {
 	in.now = time.Now()
 	if st := in.listener.state.Load(); st != in.state {
-		in.end()
+		in.releaseTable()
 		in.state, in.table = st, st.tables.Take()
 	}
 }
 
-// end gives back what the intake has.
-func (in *intake) end() {
+// releaseTable gives back what the intake has.
+func (in *batchBuilder) releaseTable() {
 	if in.state != nil {
 		in.state.tables.Give(in.table)
 		in.state = nil
 	}
 }
 
-// add makes a line of a message. The line is a part of b.
-func (in *intake) add(b []byte, cut bool) {
+// addMessage makes a line of a message. The line is a part of b.
+func (in *batchBuilder) addMessage(b []byte, truncated bool) {
 	l, m := in.listener, &in.message
 	b = trimEnd(b)
 	if len(b) == 0 {
@@ -225,12 +225,12 @@ func (in *intake) add(b []byte, cut bool) {
 	}
 	problem := ""
 	if !l.cfg.Format.Parse(b, in.now, m) || !isStructured(m.Data) {
-		problem, m.Text = notParsed, b
+		problem, m.Text = problemNotParsed, b
 		l.cfg.Metrics.errors.Inc()
 	}
-	if cut {
-		problem = wasCut
-		l.cfg.Metrics.cut.Inc()
+	if truncated {
+		problem = problemTruncated
+		l.cfg.Metrics.truncated.Inc()
 	}
 	line := m.Text
 	if len(line) == 0 && !l.cfg.AllowEmpty {
@@ -245,19 +245,19 @@ func (in *intake) add(b []byte, cut bool) {
 	if l.cfg.Whole && l.cfg.Format.Kind == RFC5424 {
 		line = b
 	}
-	stream := in.stream(m, problem)
+	stream := in.findStream(m, problem)
 	if stream == nil {
 		l.cfg.Metrics.dropped.Inc()
 		return
 	}
-	in.list = append(in.list, logs.Entry{Stream: stream, Line: line, Time: in.time(m)})
+	in.list = append(in.list, logs.Entry{Stream: stream, Line: line, Time: in.assignTime(m)})
 }
 
-// time returns the time of a line, or unsaid for that of its arrival. Recent messages with
+// assignTime returns the time of a line, or unsaid for that of its arrival. Recent messages with
 // the same time are placed a nanosecond apart, because receivers keep only one of equal lines.
-func (in *intake) time(m *Message) int64 {
-	if !in.listener.cfg.IncomingTime || m.Time == unsaid {
-		return unsaid
+func (in *batchBuilder) assignTime(m *Message) int64 {
+	if !in.listener.cfg.IncomingTime || m.Time == noTime {
+		return noTime
 	}
 	return in.times.Assign(m.Time)
 }
@@ -272,7 +272,7 @@ func trimEnd(b []byte) []byte {
 
 // flush passes on the lines. It tries until the sink takes them or ctx is done; then they
 // are counted as lost, which is what it returns.
-func (in *intake) flush(ctx context.Context) error {
+func (in *batchBuilder) flush(ctx context.Context) error {
 	l := in.listener
 	if len(in.list) == 0 {
 		return nil
@@ -283,7 +283,7 @@ func (in *intake) flush(ctx context.Context) error {
 	}()
 	at := l.clock.Take(in.now.UnixNano(), len(in.list))
 	for i := range in.list {
-		if in.list[i].Time == unsaid {
+		if in.list[i].Time == noTime {
 			in.list[i].Time = at + int64(i)
 		}
 	}

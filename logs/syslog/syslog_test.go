@@ -24,17 +24,17 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds how long something may take; a test that passes never waits it.
-const patience = 20 * time.Second
+// testTimeout bounds how long something may take; a test that passes never waits it.
+const testTimeout = 20 * time.Second
 
-// until waits for ok; each look costs a millisecond.
-func until(t testing.TB, what string, ok func() bool) {
+// waitFor waits for ok; each look costs a millisecond.
+func waitFor(t testing.TB, description string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(patience); !ok(); <-tick.C {
+	for end := time.Now().Add(testTimeout); !ok(); <-tick.C {
 		if time.Now().After(end) {
-			t.Fatalf("%s: not within %s", what, patience)
+			t.Fatalf("%s: not within %s", description, testTimeout)
 		}
 	}
 }
@@ -79,24 +79,24 @@ func mapAll() []*relabel.Config {
 	return []*relabel.Config{&r}
 }
 
-// config returns that of a listener on a free port.
-func config(udp bool, kind Kind) Config {
+// newTestConfig returns that of a listener on a free port.
+func newTestConfig(udp bool, kind Kind) Config {
 	return Config{
-		Address: "127.0.0.1:0", UDP: udp, Format: Format{Kind: kind}, MaxMessage: 200, Idle: patience, Grace: patience,
+		Address: "127.0.0.1:0", UDP: udp, Format: Format{Kind: kind}, MaxMessage: 200, Idle: testTimeout, Grace: testTimeout,
 		Metrics: NewMetrics(nil, nil), Log: slog.New(slog.DiscardHandler),
 		Names: NewNames(2, func(context.Context, string) ([]string, error) { return []string{"sender."}, nil }),
 	}
 }
 
-// run runs a listener until the test ends, or stop is called.
-func run(t testing.TB, l *Listener) (address string, stop func()) {
+// startListener runs a listener until the test ends, or stop is called.
+func startListener(t testing.TB, l *Listener) (address string, stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { l.Run(ctx); close(done) }()
 	stop = func() { cancel(); <-done }
 	t.Cleanup(stop)
-	until(t, "it listens", func() bool { return l.Status().Ready })
+	waitFor(t, "it listens", func() bool { return l.Status().Ready })
 	return l.Status().Address, stop
 }
 
@@ -115,17 +115,17 @@ func send(t testing.TB, network, address, text string) {
 
 // Messages arrive over TCP and UDP with the labels that rules ask for; what cannot be
 // parsed arrives as it came, and is marked and counted.
-func TestEverythingArrives(t *testing.T) {
+func TestValidAndInvalidMessagesAreForwarded(t *testing.T) {
 	for _, network := range []string{"tcp", "udp"} {
-		next, cfg := &recorder{}, config(network == "udp", RFC5424)
+		next, cfg := &recorder{}, newTestConfig(network == "udp", RFC5424)
 		cfg.Labels, cfg.LabelData, cfg.IncomingTime = map[string]string{"job": "syslog"}, true, true
-		address, stop := run(t, New(cfg, Route{Next: next, Rules: mapAll()}))
+		address, stop := startListener(t, New(cfg, Route{Next: next, Rules: mapAll()}))
 		long := "<13>1 - - - - - - " + strings.Repeat("x", 300)
 		sent := []string{`<34>1 2003-10-11T22:14:15.003Z host su 7 ID47 [a.x@1 b="c"] text`, "no syslog \xff", "<13>1 - - - - - -", long}
 		for _, text := range sent {
 			send(t, network, address, text+"\n")
 		}
-		until(t, "lines arrive", func() bool { return len(next.lines()) == 3 })
+		waitFor(t, "lines arrive", func() bool { return len(next.lines()) == 3 })
 		stop()
 		got := next.lines()
 		slices.Sort(got) // connections have no order
@@ -142,28 +142,28 @@ func TestEverythingArrives(t *testing.T) {
 			t.Errorf("%s: the time of the message is lost: %d", network, next.times)
 		}
 		m := cfg.Metrics
-		if e, p, n, c := testutil.ToFloat64(m.entries), testutil.ToFloat64(m.errors), testutil.ToFloat64(m.empty), testutil.ToFloat64(m.cut); e != 3 || p != 1 || n != 1 || c != 1 {
+		if e, p, n, c := testutil.ToFloat64(m.entries), testutil.ToFloat64(m.errors), testutil.ToFloat64(m.empty), testutil.ToFloat64(m.truncated); e != 3 || p != 1 || n != 1 || c != 1 {
 			t.Errorf("%s: counted %v lines, %v not parsed, %v empty, %v cut", network, e, p, n, c)
 		}
 	}
 }
 
 // Without rules that look at them, labels of messages make no streams.
-func TestLabelsThatNobodyNeedsMakeNoStreams(t *testing.T) {
-	l := New(config(false, RFC5424), Route{})
-	in := l.intake()
-	in.begin()
+func TestUnusedLabelsCreateNoStreams(t *testing.T) {
+	l := New(newTestConfig(false, RFC5424), Route{})
+	batch := l.newBatchBuilder()
+	batch.startBatch()
 	for i := range 3 {
-		in.add(fmt.Appendf(nil, "<%d>1 - h a %d - - x", i, i), false)
+		batch.addMessage(fmt.Appendf(nil, "<%d>1 - h a %d - - x", i, i), false)
 	}
-	if in.list[0].Stream != in.list[2].Stream {
+	if batch.list[0].Stream != batch.list[2].Stream {
 		t.Error("equal labels are several streams")
 	}
 	l.Update(Route{Rules: mapAll()})
-	in.begin()
-	in.add([]byte("<1>1 - h a 1 - - x"), false)
-	in.add([]byte("<1>1 - h a 2 - - x"), false)
-	if len(in.list) != 5 || in.list[3].Stream == in.list[4].Stream {
+	batch.startBatch()
+	batch.addMessage([]byte("<1>1 - h a 1 - - x"), false)
+	batch.addMessage([]byte("<1>1 - h a 2 - - x"), false)
+	if len(batch.list) != 5 || batch.list[3].Stream == batch.list[4].Stream {
 		t.Error("labels that are needed are not looked at")
 	}
 }
@@ -171,13 +171,13 @@ func TestLabelsThatNobodyNeedsMakeNoStreams(t *testing.T) {
 func TestArgumentsOfMessages(t *testing.T) {
 	f := func(change func(*Config), message string, want ...string) {
 		t.Helper()
-		cfg := config(false, RFC5424)
+		cfg := newTestConfig(false, RFC5424)
 		change(&cfg)
-		in := New(cfg, Route{}).intake()
-		in.begin()
-		in.add([]byte(message), false)
+		batch := New(cfg, Route{}).newBatchBuilder()
+		batch.startBatch()
+		batch.addMessage([]byte(message), false)
 		var got []string
-		for _, e := range in.list {
+		for _, e := range batch.list {
 			got = append(got, string(e.Line))
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
@@ -200,11 +200,11 @@ func TestEventInBracketsIsForwarded(t *testing.T) {
 	const header = "<134>1 - gw1 CheckPoint 4711 - "
 	f := func(rest, want string) {
 		t.Helper()
-		in := New(config(false, RFC5424), Route{}).intake()
-		in.begin()
-		in.add([]byte(header+rest), false)
+		batch := New(newTestConfig(false, RFC5424), Route{}).newBatchBuilder()
+		batch.startBatch()
+		batch.addMessage([]byte(header+rest), false)
 		got := ""
-		for _, e := range in.list {
+		for _, e := range batch.list {
 			got += fmt.Sprintf("%s %s", e.Stream.Labels, e.Line)
 		}
 		if got != want {
@@ -223,29 +223,29 @@ func TestEventInBracketsIsForwarded(t *testing.T) {
 }
 
 func TestRecurringMessageTimesStayDistinct(t *testing.T) {
-	cfg := config(false, RFC5424)
+	cfg := newTestConfig(false, RFC5424)
 	cfg.IncomingTime = true
-	in := New(cfg, Route{}).intake()
-	in.begin()
+	batch := New(cfg, Route{}).newBatchBuilder()
+	batch.startBatch()
 	for _, second := range []string{"05", "06", "05"} {
-		in.add([]byte("<1>1 2020-01-01T00:00:"+second+"Z h a - - - x"), false)
+		batch.addMessage([]byte("<1>1 2020-01-01T00:00:"+second+"Z h a - - - x"), false)
 	}
-	if d := in.list[2].Time - in.list[0].Time; d != 1 {
+	if d := batch.list[2].Time - batch.list[0].Time; d != 1 {
 		t.Errorf("equal messages are %d ns apart; want 1", d)
 	}
 }
 
 // Equal messages of one second stay several lines.
-func TestEqualMessagesHaveTimesOfTheirOwn(t *testing.T) {
-	cfg := config(false, RFC3164)
+func TestEqualMessagesGetDistinctTimes(t *testing.T) {
+	cfg := newTestConfig(false, RFC3164)
 	cfg.IncomingTime = true
-	in := New(cfg, Route{}).intake()
-	in.begin()
+	batch := New(cfg, Route{}).newBatchBuilder()
+	batch.startBatch()
 	for _, second := range []string{"05", "05", "05", "06"} {
-		in.add([]byte("<1>Jan  1 2026 00:00:"+second+" h a: x"), false)
+		batch.addMessage([]byte("<1>Jan  1 2026 00:00:"+second+" h a: x"), false)
 	}
 	for i, want := range []int64{0, 1, 2, 1e9} {
-		if got := in.list[i].Time - in.list[0].Time; got != want {
+		if got := batch.list[i].Time - batch.list[0].Time; got != want {
 			t.Errorf("line %d is %d ns after the first; want %d", i, got, want)
 		}
 	}
@@ -255,16 +255,16 @@ func TestEqualMessagesHaveTimesOfTheirOwn(t *testing.T) {
 func TestLinesWaitForTheSink(t *testing.T) {
 	for _, network := range []string{"tcp", "udp"} {
 		next := &recorder{fail: errors.New("disk full")}
-		l := New(config(network == "udp", Raw), Route{Next: next})
-		address, _ := run(t, l)
+		l := New(newTestConfig(network == "udp", Raw), Route{Next: next})
+		address, _ := startListener(t, l)
 		send(t, network, address, "one\n")
-		until(t, "the problem is told", func() bool { return strings.Contains(l.Status().Problem, "cannot forward lines: disk full") })
+		waitFor(t, "the problem is told", func() bool { return strings.Contains(l.Status().Problem, "cannot forward lines: disk full") })
 		if s := l.Status(); s.Waiting.IsZero() || s.Lines != 0 {
 			t.Errorf("while lines wait, the status is %+v", s)
 		}
 		send(t, network, address, "two\n")
 		next.failWith(nil)
-		until(t, "lines arrive", func() bool {
+		waitFor(t, "lines arrive", func() bool {
 			s := l.Status()
 			return len(next.lines()) == 2 && s.Problem == "" && s.Lines == 2 && s.Waiting.IsZero()
 		})
@@ -272,16 +272,16 @@ func TestLinesWaitForTheSink(t *testing.T) {
 }
 
 // What has arrived when the listener ends is passed on, and what nobody takes is counted.
-func TestTheEndLosesNothingThatHasArrived(t *testing.T) {
+func TestShutdownForwardsReceivedMessages(t *testing.T) {
 	next := &recorder{}
-	address, stop := run(t, New(config(false, RFC3164), Route{Next: next}))
+	address, stop := startListener(t, New(newTestConfig(false, RFC3164), Route{Next: next}))
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	_, _ = conn.Write([]byte("<1>Jan  1 00:00:00 h a: first\n"))
-	until(t, "a line arrives", func() bool { return len(next.lines()) == 1 })
+	waitFor(t, "a line arrives", func() bool { return len(next.lines()) == 1 })
 	_, _ = conn.Write([]byte("<1>Jan  1 00:00:00 h a: second\n<1>Jan  1 00:00:00 h a: no newline"))
 	send(t, "tcp", address, "<1>Jan  1 00:00:00 h a: not accepted yet\n")
 	stop()
@@ -291,12 +291,12 @@ func TestTheEndLosesNothingThatHasArrived(t *testing.T) {
 		t.Error(diff)
 	}
 
-	cfg := config(false, Raw)
+	cfg := newTestConfig(false, Raw)
 	cfg.Grace = time.Millisecond
 	l := New(cfg, Route{Next: &recorder{fail: errors.New("full")}})
-	address, stop = run(t, l)
+	address, stop = startListener(t, l)
 	send(t, "tcp", address, "x\n")
-	until(t, "it waits", func() bool { return l.Status().Problem != "" })
+	waitFor(t, "it waits", func() bool { return l.Status().Problem != "" })
 	stop()
 	if n := testutil.ToFloat64(cfg.Metrics.lost); n != 1 {
 		t.Errorf("%v lines are counted as lost", n)
@@ -309,30 +309,30 @@ func TestListensWhenTheAddressIsFree(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := config(false, Raw)
+	cfg := newTestConfig(false, Raw)
 	cfg.Address = taken.Addr().String()
 	l := New(cfg, Route{})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { l.Run(ctx); close(done) }()
-	until(t, "the problem is told", func() bool { return strings.Contains(l.Status().Problem, "address already in use") })
+	waitFor(t, "the problem is told", func() bool { return strings.Contains(l.Status().Problem, "address already in use") })
 	_ = taken.Close()
-	until(t, "it listens", func() bool { return l.Status().Ready && l.Status().Problem == "" })
+	waitFor(t, "it listens", func() bool { return l.Status().Ready && l.Status().Problem == "" })
 	cancel()
 	<-done
 }
 
 // A silent connection is closed, and one that says much without a newline takes little.
 func TestConnectionsAreBounded(t *testing.T) {
-	next, cfg := &recorder{}, config(false, Raw)
-	address, _ := run(t, New(cfg, Route{Next: next}))
+	next, cfg := &recorder{}, newTestConfig(false, Raw)
+	address, _ := startListener(t, New(cfg, Route{Next: next}))
 	send(t, "tcp", address, strings.Repeat("x", 3<<20)+"\nend")
-	until(t, "lines arrive", func() bool { return len(next.lines()) == 2 })
+	waitFor(t, "lines arrive", func() bool { return len(next.lines()) == 2 })
 	if got := next.lines(); len(got[0]) != len(`{syslog_error="cut"} `)+200 || got[1] != "{} end" {
 		t.Errorf("got %d bytes and %q", len(got[0]), got[1])
 	}
 	cfg.Idle = 10 * time.Millisecond
-	address, _ = run(t, New(cfg, Route{Next: next}))
+	address, _ = startListener(t, New(cfg, Route{Next: next}))
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
@@ -345,58 +345,58 @@ func TestConnectionsAreBounded(t *testing.T) {
 
 // A buffer grows while reads fill it, and no further than it must.
 func TestBuffersGrowAndShrink(t *testing.T) {
-	l := New(config(false, Raw), Route{})
-	buf, n := make([]byte, firstBuffer), 0
+	l := New(newTestConfig(false, Raw), Route{})
+	buf, n := make([]byte, initialBuffer), 0
 	for range 10 {
 		buf, n = l.resizeBuffer(t.Context(), buf, buf[:10], true, new(memory.Reservation))
 	}
 	if len(buf) != largeBuffer || n != 10 {
 		t.Errorf("%d bytes, %d of them used", len(buf), n)
 	}
-	if buf, _ = l.resizeBuffer(t.Context(), buf, nil, false, new(memory.Reservation)); len(buf) != firstBuffer {
+	if buf, _ = l.resizeBuffer(t.Context(), buf, nil, false, new(memory.Reservation)); len(buf) != initialBuffer {
 		t.Errorf("%d bytes when little comes", len(buf))
 	}
 }
 
 // Names are asked for once, and not more are kept than that.
-func TestNamesAreRemembered(t *testing.T) {
-	asked := 0
+func TestNamesAreCached(t *testing.T) {
+	lookups := 0
 	var mu sync.Mutex
 	n := NewNames(2, func(_ context.Context, addr string) ([]string, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		asked++
+		lookups++
 		if addr == "10.0.0.3" {
 			return nil, errors.New("unknown")
 		}
 		return []string{"a" + addr, "b"}, nil
 	})
-	ips := []datagramPart{{from: address(net.IPv4(10, 0, 0, 1))}, {from: address(net.IPv4(10, 0, 0, 1))}, {from: address(net.IPv4(10, 0, 0, 3))}}
+	ips := []datagramPart{{from: toAddr(net.IPv4(10, 0, 0, 1))}, {from: toAddr(net.IPv4(10, 0, 0, 1))}, {from: toAddr(net.IPv4(10, 0, 0, 3))}}
 	for range 2 {
-		got := n.all(t.Context(), ips)
+		got := n.resolveSenders(t.Context(), ips)
 		if got[ips[0].from] != "a10.0.0.1,b" || got[ips[2].from] != "" {
 			t.Errorf("got %v", got)
 		}
 	}
-	n.find(t.Context(), address(net.IPv4(10, 0, 0, 4)))
-	if asked != 3 || len(n.known) != 2 {
-		t.Errorf("asked %d times, %d are known", asked, len(n.known))
+	n.resolveAddrs(t.Context(), toAddr(net.IPv4(10, 0, 0, 4)))
+	if lookups != 3 || len(n.cache) != 2 {
+		t.Errorf("asked %d times, %d are known", lookups, len(n.cache))
 	}
-	if got := (*Names)(nil).find(t.Context(), ips[0].from); got[0] != "" {
+	if got := (*Names)(nil).resolveAddrs(t.Context(), ips[0].from); got[0] != "" {
 		t.Errorf("nobody found %q", got)
 	}
 }
 
 // What comes faster than the sink takes it the kernel drops in the end, and its count is
 // found.
-func TestKernelDropsAreFound(t *testing.T) {
+func TestKernelDropsAreCounted(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux tells")
 	}
-	cfg := config(true, Raw)
+	cfg := newTestConfig(true, Raw)
 	cfg.MaxMessage, cfg.Grace = 60_000, time.Millisecond
 	l := New(cfg, Route{Next: &recorder{fail: errors.New("full")}})
-	address, _ := run(t, l)
+	address, _ := startListener(t, l)
 	if n := l.Dropped(); n != 0 {
 		t.Errorf("%v datagrams are dropped before one came", n)
 	}
@@ -406,7 +406,7 @@ func TestKernelDropsAreFound(t *testing.T) {
 	}
 	defer conn.Close()
 	large := make([]byte, 60_000)
-	until(t, "datagrams are dropped", func() bool {
+	waitFor(t, "datagrams are dropped", func() bool {
 		for range 50 {
 			_, _ = conn.Write(large)
 		}
@@ -415,19 +415,19 @@ func TestKernelDropsAreFound(t *testing.T) {
 }
 
 func BenchmarkIntake(b *testing.B) {
-	l := New(config(false, RFC5424), Route{Rules: mapAll()})
-	in := l.intake()
+	l := New(newTestConfig(false, RFC5424), Route{Rules: mapAll()})
+	batch := l.newBatchBuilder()
 	message := []byte(`<165>1 2003-10-11T22:14:15.003Z mymachine.example.com evntslog 1234 ID47 - ` + strings.Repeat("x", 120) + "\n")
 	data := []byte(strings.Repeat(string(message), 100))
-	fr := frames{max: 8192, end: '\n'}
+	fr := framer{max: 8192, delimiter: '\n'}
 	b.ReportAllocs()
 	for b.Loop() {
-		in.begin()
-		in.cut(&fr, data, false)
-		if len(in.list) != 100 {
-			b.Fatal(len(in.list))
+		batch.startBatch()
+		batch.truncated(&fr, data, false)
+		if len(batch.list) != 100 {
+			b.Fatal(len(batch.list))
 		}
-		_ = in.flush(b.Context())
+		_ = batch.flush(b.Context())
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*100), "ns/line")
 }

@@ -17,13 +17,13 @@ import (
 
 // Bounds of connections.
 const (
-	firstBuffer   = 16 << 10  // bytes of one that sends little
-	largeBuffer   = 512 << 10 // of one that sends more than is read at a time
-	handshakeTime = 10 * time.Second
+	initialBuffer    = 16 << 10  // bytes of one that sends little
+	largeBuffer      = 512 << 10 // of one that sends more than is read at a time
+	handshakeTimeout = 10 * time.Second
 )
 
 // serveTCP serves connections until ctx is done. work bounds the appending of their lines.
-func (l *Listener) serveTCP(ctx, work context.Context) error {
+func (l *Listener) serveTCP(ctx, graceCtx context.Context) error {
 	cfg := listener.Config{Address: l.Address(), OneWay: true, Memory: l.cfg.Memory, Report: l.reportAccept}
 	if l.cfg.TLS != nil {
 		cfg.TLS = listener.ReloadTLS(l.cfg.TLS)
@@ -32,17 +32,17 @@ func (l *Listener) serveTCP(ctx, work context.Context) error {
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	l.report(func(s *Status) { *s = Status{Address: socket.Addr().String(), Ready: true} })
+	l.updateStatus(func(s *Status) { *s = Status{Address: socket.Addr().String(), Ready: true} })
 	listener.ServeConnections(ctx, socket, l.cfg.Grace, func(conn net.Conn) {
 		if l.finishHandshake(ctx, conn) {
-			l.readConnection(work, conn)
+			l.readConnection(graceCtx, conn)
 		}
 	})
 	return nil
 }
 
 func (l *Listener) reportAccept(err error) {
-	l.report(func(s *Status) {
+	l.updateStatus(func(s *Status) {
 		if s.Problem = ""; err != nil {
 			s.Problem = err.Error()
 		}
@@ -55,7 +55,7 @@ func (l *Listener) finishHandshake(ctx context.Context, conn net.Conn) bool {
 	if !ok {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeTime)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	err := secure.HandshakeContext(ctx)
 	if err != nil {
@@ -69,49 +69,49 @@ func (l *Listener) finishHandshake(ctx context.Context, conn net.Conn) bool {
 }
 
 // readConnection forwards the messages of one connection.
-func (l *Listener) readConnection(work context.Context, conn net.Conn) {
+func (l *Listener) readConnection(graceCtx context.Context, conn net.Conn) {
 	reserved := l.cfg.Memory.ReserveForConnection()
 	defer reserved.Release()
-	in := l.intake()
-	defer in.end()
-	in.begin()
+	batch := l.newBatchBuilder()
+	defer batch.releaseTable()
+	batch.startBatch()
 	if from, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
-		in.peer.addr = address(from.IP)
+		batch.peer.addr = toAddr(from.IP)
 	}
-	fr := frames{max: l.cfg.MaxMessage, raw: l.cfg.Format.Kind == Raw, end: l.cfg.Format.end()}
-	buf, n := make([]byte, firstBuffer), 0
-	for last := false; !last; {
+	fr := framer{max: l.cfg.MaxMessage, raw: l.cfg.Format.Kind == Raw, delimiter: l.cfg.Format.delimiter()}
+	buf, n := make([]byte, initialBuffer), 0
+	for atEOF := false; !atEOF; {
 		if l.cfg.Idle > 0 {
 			_ = conn.SetReadDeadline(time.Now().Add(l.cfg.Idle))
 		}
 		got, err := conn.Read(buf[n:])
-		n, last = n+got, err != nil
-		in.begin()
-		if in.state.needs.name && in.peer.name == "" {
-			in.peer.name = l.cfg.Names.find(work, in.peer.addr)[0]
+		n, atEOF = n+got, err != nil
+		batch.startBatch()
+		if batch.state.usage.name && batch.peer.name == "" {
+			batch.peer.name = l.cfg.Names.resolveAddrs(graceCtx, batch.peer.addr)[0]
 		}
-		rest := in.cut(&fr, buf[:n], last)
-		if in.flush(work) != nil {
+		rest := batch.truncated(&fr, buf[:n], atEOF)
+		if batch.flush(graceCtx) != nil {
 			return
 		}
-		if buf, n = l.resizeBuffer(work, buf, rest, n == len(buf), &reserved); buf == nil {
+		if buf, n = l.resizeBuffer(graceCtx, buf, rest, n == len(buf), &reserved); buf == nil {
 			l.cfg.Metrics.lost.Inc()
 			return
 		}
 	}
 }
 
-// cut adds the messages that b holds, and returns what is left of it.
-func (in *intake) cut(fr *frames, b []byte, last bool) []byte {
+// truncated adds the messages that b holds, and returns what is left of it.
+func (in *batchBuilder) truncated(fr *framer, b []byte, atEOF bool) []byte {
 	for {
-		one := fr.next(b, last)
-		if one.bytes == 0 {
+		one := fr.nextFrame(b, atEOF)
+		if one.advance == 0 {
 			return b
 		}
 		if one.found {
-			in.add(one.message, one.cut)
+			in.addMessage(one.message, one.truncated)
 		}
-		b = b[one.bytes:]
+		b = b[one.advance:]
 	}
 }
 
@@ -121,10 +121,10 @@ func (in *intake) cut(fr *frames, b []byte, last bool) []byte {
 func (l *Listener) resizeBuffer(ctx context.Context, buf, rest []byte, full bool, reserved *memory.Reservation) ([]byte, int) {
 	size := len(buf)
 	// A message may begin with its length, and one byte tells that it goes on.
-	if most := max(largeBuffer, l.cfg.MaxMessage+16); full && size < most {
-		size = min(2*size, most)
-	} else if !full && len(rest) < firstBuffer/2 {
-		size = firstBuffer
+	if limit := max(largeBuffer, l.cfg.MaxMessage+16); full && size < limit {
+		size = min(2*size, limit)
+	} else if !full && len(rest) < initialBuffer/2 {
+		size = initialBuffer
 	}
 	growth := size - len(buf)
 	switch {
@@ -141,8 +141,8 @@ func (l *Listener) resizeBuffer(ctx context.Context, buf, rest []byte, full bool
 	return next, copy(next, rest)
 }
 
-// address returns ip in its shortest form.
-func address(ip net.IP) netip.Addr {
+// toAddr returns ip in its shortest form.
+func toAddr(ip net.IP) netip.Addr {
 	addr, _ := netip.AddrFromSlice(ip)
 	return addr.Unmap()
 }

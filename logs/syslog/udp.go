@@ -18,13 +18,13 @@ import (
 
 // Bounds of what waits for the sink.
 const (
-	readAtOnce   = 64      // datagrams
-	blockBytes   = 4 << 20 // of a block
-	kernelBuffer = 8 << 20 // which is asked for; the kernel has its own limit
+	readBatchSize = 64      // datagrams
+	blockBytes    = 4 << 20 // of a block
+	kernelBuffer  = 8 << 20 // which is asked for; the kernel has its own limit
 )
 
-// A block is datagrams that have been read.
-type block struct {
+// A datagramBlock is datagrams that have been read.
+type datagramBlock struct {
 	bytes []byte
 	parts []datagramPart
 }
@@ -34,59 +34,61 @@ type datagramPart struct {
 	from netip.Addr
 }
 
-// full reports whether nothing more should be put into the block.
-func (b *block) full() bool { return len(b.bytes) >= blockBytes || len(b.parts) >= blockBytes/64 }
+// isFull reports whether nothing more should be put into the block.
+func (b *datagramBlock) isFull() bool {
+	return len(b.bytes) >= blockBytes || len(b.parts) >= blockBytes/64
+}
 
-// A pile is what was read and not passed on: one goroutine reads on while another waits for
+// A datagramBuffer is what was read and not passed on: one goroutine reads on while another waits for
 // the sink.
-type pile struct {
+type datagramBuffer struct {
 	filled  chan struct{} // has one element if there is something in the block; closed at the end
 	emptied chan struct{} // has one element if the block was taken
 
 	mu    sync.Mutex
-	block *block
+	block *datagramBlock
 }
 
-func newPile() *pile {
-	return &pile{filled: make(chan struct{}, 1), emptied: make(chan struct{}, 1), block: &block{}}
+func newDatagramBuffer() *datagramBuffer {
+	return &datagramBuffer{filled: make(chan struct{}, 1), emptied: make(chan struct{}, 1), block: &datagramBlock{}}
 }
 
-// take returns the block, and puts an empty one there.
-func (p *pile) take(empty *block) *block {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	b := p.block
-	p.block = empty
-	signal(p.emptied)
+// swapBlock returns the block, and puts an empty one there.
+func (buf *datagramBuffer) swapBlock(empty *datagramBlock) *datagramBlock {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	b := buf.block
+	buf.block = empty
+	trySignal(buf.emptied)
 	return b
 }
 
-// add puts what was read into the block. If that is full then, it waits until it is taken:
+// addDatagrams puts what was read into the block. If that is full then, it waits until it is taken:
 // meanwhile the kernel keeps what comes, as long as it can.
-func (p *pile) add(list []ipv4.Message) {
+func (buf *datagramBuffer) addDatagrams(list []ipv4.Message) {
 	if len(list) == 0 {
 		return
 	}
-	p.mu.Lock()
+	buf.mu.Lock()
 	for _, d := range list {
-		p.block.bytes = append(p.block.bytes, d.Buffers[0][:d.N]...)
-		p.block.parts = append(p.block.parts, datagramPart{end: len(p.block.bytes), from: address(d.Addr.(*net.UDPAddr).IP)})
+		buf.block.bytes = append(buf.block.bytes, d.Buffers[0][:d.N]...)
+		buf.block.parts = append(buf.block.parts, datagramPart{end: len(buf.block.bytes), from: toAddr(d.Addr.(*net.UDPAddr).IP)})
 	}
-	full := p.block.full()
-	p.mu.Unlock()
-	signal(p.filled)
+	full := buf.block.isFull()
+	buf.mu.Unlock()
+	trySignal(buf.filled)
 	for full {
-		if _, open := <-p.emptied; !open {
+		if _, open := <-buf.emptied; !open {
 			return
 		}
-		p.mu.Lock()
-		full = p.block.full()
-		p.mu.Unlock()
+		buf.mu.Lock()
+		full = buf.block.isFull()
+		buf.mu.Unlock()
 	}
 }
 
-// signal puts an element into a channel that has none.
-func signal(c chan struct{}) {
+// trySignal puts an element into a channel that has none.
+func trySignal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
@@ -95,33 +97,33 @@ func signal(c chan struct{}) {
 
 // serveUDP reads datagrams until ctx is done or there is an error. work is for what has
 // arrived.
-func (l *Listener) serveUDP(ctx, work context.Context) error {
+func (l *Listener) serveUDP(ctx, graceCtx context.Context) error {
 	socket, err := l.cfg.Sockets.ListenPacket(ctx, listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer})
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	l.report(func(s *Status) { *s = Status{Address: socket.Conn.LocalAddr().String(), Ready: true} })
-	p, forwarder := newPile(), supervise.NewGroup(ctx)
+	l.updateStatus(func(s *Status) { *s = Status{Address: socket.Conn.LocalAddr().String(), Ready: true} })
+	buf, forwarder := newDatagramBuffer(), supervise.NewGroup(ctx)
 	defer forwarder.Wait()
 	defer socket.Close()
-	defer close(p.filled)
+	defer close(buf.filled)
 	forwarder.Go(func() {
-		defer close(p.emptied) // the reader must not wait after a panic
-		l.pass(work, p)
+		defer close(buf.emptied) // the reader must not wait after a panic
+		l.forwardDatagrams(graceCtx, buf)
 	})
-	return l.read(socket.Conn, p)
+	return l.readDatagrams(socket.Conn, buf)
 }
 
-// read puts datagrams on the pile until there are no more.
-func (l *Listener) read(conn net.PacketConn, p *pile) error {
-	list := make([]ipv4.Message, readAtOnce)
+// readDatagrams puts datagrams on the pile until there are no more.
+func (l *Listener) readDatagrams(conn net.PacketConn, buf *datagramBuffer) error {
+	list := make([]ipv4.Message, readBatchSize)
 	for i := range list {
 		// One byte more than may be tells a datagram that is too long.
 		list[i].Buffers = [][]byte{make([]byte, min(l.cfg.MaxMessage+1, 64<<10))}
 	}
 	for reader := ipv4.NewPacketConn(conn); ; {
 		n, err := reader.ReadBatch(list, 0)
-		p.add(list[:max(n, 0)])
+		buf.addDatagrams(list[:max(n, 0)])
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return nil
 		}
@@ -131,24 +133,24 @@ func (l *Listener) read(conn net.PacketConn, p *pile) error {
 	}
 }
 
-// pass gives the sink what is on the pile, until the end of it.
-func (l *Listener) pass(work context.Context, p *pile) {
-	in, spare := l.intake(), &block{}
-	defer in.end()
-	for range p.filled {
-		b := p.take(spare)
-		in.begin()
+// forwardDatagrams gives the sink what is on the pile, until the end of it.
+func (l *Listener) forwardDatagrams(graceCtx context.Context, buf *datagramBuffer) {
+	batch, spare := l.newBatchBuilder(), &datagramBlock{}
+	defer batch.releaseTable()
+	for range buf.filled {
+		b := buf.swapBlock(spare)
+		batch.startBatch()
 		var names map[netip.Addr]string
-		if in.state.needs.name {
-			names = l.cfg.Names.all(work, b.parts)
+		if batch.state.usage.name {
+			names = l.cfg.Names.resolveSenders(graceCtx, b.parts)
 		}
 		from := 0
 		for _, d := range b.parts {
-			in.peer = peer{addr: d.from, name: names[d.from]}
-			datagram(b.bytes[from:d.end], l.cfg.Format, l.cfg.MaxMessage, in.add)
+			batch.peer = peer{addr: d.from, name: names[d.from]}
+			splitDatagram(b.bytes[from:d.end], l.cfg.Format, l.cfg.MaxMessage, batch.addMessage)
 			from = d.end
 		}
-		_ = in.flush(work) // what nobody takes is counted
+		_ = batch.flush(graceCtx) // what nobody takes is counted
 		b.bytes, b.parts = b.bytes[:0], b.parts[:0]
 		spare = b
 	}
@@ -169,9 +171,9 @@ func (l *Listener) Dropped() float64 {
 	sockets, _ := fs.NetUDP()
 	more, _ := fs.NetUDP6()
 	dropped := 0.0
-	for _, one := range append(sockets, more...) {
-		if one.Drops != nil && one.LocalPort == uint64(at.Port()) && address(one.LocalAddr) == at.Addr().Unmap() {
-			dropped += float64(*one.Drops)
+	for _, socket := range append(sockets, more...) {
+		if socket.Drops != nil && socket.LocalPort == uint64(at.Port()) && toAddr(socket.LocalAddr) == at.Addr().Unmap() {
+			dropped += float64(*socket.Drops)
 		}
 	}
 	return dropped

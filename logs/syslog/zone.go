@@ -13,8 +13,8 @@ const maxSkew = yearless.MaxSkew
 // A wallClock is a date and time without a zone, stored as UTC. Year 0 means no year.
 type wallClock struct{ time time.Time }
 
-// in returns the time at which clocks in loc show w.
-func (w wallClock) in(loc *time.Location, now time.Time) time.Time {
+// inLocation returns the time at which clocks in loc show w.
+func (w wallClock) inLocation(loc *time.Location, now time.Time) time.Time {
 	t := w.time
 	if t.Year() < 1970 {
 		return yearless.Complete(t, loc, now)
@@ -30,19 +30,19 @@ func (w wallClock) resolve(offsets []time.Duration, now time.Time) int64 {
 	distance := func(t time.Time) time.Duration { return t.Sub(now).Abs() }
 	var best time.Time
 	for i, offset := range offsets {
-		if t := w.in(time.UTC, now.Add(offset)).Add(-offset); i == 0 || distance(t) < distance(best) {
+		if t := w.inLocation(time.UTC, now.Add(offset)).Add(-offset); i == 0 || distance(t) < distance(best) {
 			best = t
 		}
 	}
 	if len(offsets) == 0 {
-		if best = w.in(now.Location(), now); distance(best) > maxSkew {
-			if utc := w.in(time.UTC, now); distance(utc) <= maxSkew {
+		if best = w.inLocation(now.Location(), now); distance(best) > maxSkew {
+			if utc := w.inLocation(time.UTC, now); distance(utc) <= maxSkew {
 				best = utc
 			}
 		}
 	}
 	if best.Sub(now) > maxSkew {
-		return unsaid
+		return noTime
 	}
 	return best.UnixNano()
 }
@@ -70,7 +70,7 @@ func cutZone(b []byte, cisco bool) (offsets []time.Duration, rest []byte) {
 		return offsets, b[i:]
 	}
 	if b[i] == ' ' && known {
-		if host, _, ok := field(b[i+1:]); ok && host[len(host)-1] != ':' {
+		if host, _, ok := cutField(b[i+1:]); ok && host[len(host)-1] != ':' {
 			return offsets, b[i:]
 		}
 	}
@@ -80,13 +80,13 @@ func cutZone(b []byte, cisco bool) (offsets []time.Duration, rest []byte) {
 // cutOffset removes a UTC offset such as +04, -0330 or +05:45 from b, which starts with the
 // sign. A space or a colon must follow the offset.
 func cutOffset(b []byte) (offset time.Duration, rest []byte, ok bool) {
-	hours, rest, _ := number(b[1:], 2)
+	hours, rest, _ := cutNumber(b[1:], 2)
 	if len(b)-len(rest) != len("+04") || hours > 14 {
 		return 0, b, false
 	}
 	offset = time.Duration(hours) * time.Hour
 	tail := bytes.TrimPrefix(rest, []byte{':'})
-	if minutes, after, found := number(tail, 2); found {
+	if minutes, after, found := cutNumber(tail, 2); found {
 		if len(tail)-len(after) != 2 || minutes > 59 {
 			return 0, b, false
 		}

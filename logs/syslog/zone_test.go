@@ -12,7 +12,7 @@ func TestRFC3164TimeZones(t *testing.T) {
 		t.Helper()
 		var m Message
 		ok := format.Parse([]byte("<13>"+message), time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC).In(local), &m)
-		if got := said(&m); !ok || got != "user.notice "+want {
+		if got := formatMessage(&m); !ok || got != "user.notice "+want {
 			t.Errorf("%s in %s: got %s, %v; want %s", message, local, got, ok, want)
 		}
 	}
