@@ -2,27 +2,27 @@ package syslog
 
 import "bytes"
 
-// framer cuts what a connection brings into messages. There are two ways, by RFC 6587:
+// A framer splits a byte stream into messages. RFC 6587 defines two framings:
 //
 //	<34>Oct 11 … text⏎          a message ends with a newline or a zero byte
 //	83 <34>1 2003-10-11 …       or it begins with its length, and may hold newlines
 //
-// The first message of a connection decides. Where it ends with a newline, so do all, since
-// the second line of a text may begin with a number. Behind one with a length each decides
-// for itself: if a length is wrong, the next newline is where reading can go on. With raw
-// each decides, and needs no priority.
+// The first message of a connection selects the framing. If it is delimited, so are all messages,
+// because the second line of a text may start with a number. If it has a length, the framing is
+// detected for each message, so that reading resumes at the next newline after a wrong length. With
+// raw, the framing is always detected for each message, and no priority is required.
 //
 // If the first message ends with a zero byte and a priority follows, only zero bytes end the
-// messages of that connection, so they may contain newlines. With raw, only end is a trailer.
+// messages of that connection, so they may contain newlines. With raw, only delimiter is a trailer.
 type framer struct {
 	max       int  // bytes of a message; the rest is skipped
 	raw       bool // see Raw
-	delimiter byte // of a message without a length
+	delimiter byte // ends a message without a length
 
 	delimited    bool // the first message of the connection had no length
 	octetCounted bool // it had one
-	skip         int  // bytes to come of a message that was cut
-	skipLine     bool // the same, up to the end of the line
+	skip         int  // remaining bytes of a truncated message
+	skipLine     bool // skip the rest of a truncated message, up to its trailer
 	trailer      trailer
 }
 
@@ -74,15 +74,15 @@ func indexNewlineOrZero(b []byte) int {
 	return -1
 }
 
-// A frame is one message, or a step without one.
+// A frame is one message, or bytes to skip.
 type frame struct {
 	message   []byte
-	found     bool // message is one; it may be empty
-	truncated bool // it was longer, or ended too early
-	advance   int  // to step over; 0: more bytes are needed
+	found     bool // message is set, though it may be empty
+	truncated bool // the message was too long or incomplete
+	advance   int  // bytes consumed; 0: more bytes are needed
 }
 
-// nextFrame returns the first message of b. last says that nothing comes behind b.
+// nextFrame returns the first frame of b. atEOF is true if no more data follows b.
 func (f *framer) nextFrame(b []byte, atEOF bool) frame {
 	if f.trailer == trailerFirstZero && len(b) > 0 {
 		f.trailer = trailerAny
@@ -121,10 +121,10 @@ func (f *framer) nextFrame(b []byte, atEOF bool) frame {
 	return f.readDelimited(b, atEOF)
 }
 
-// parseLength reads a length. head is how many bytes it takes with its space; 0: there is none.
-// more says that it takes more bytes to tell.
+// parseLength parses a length prefix n. head is its size including the space, or 0 if there is no
+// prefix. more is true if more bytes are needed to decide.
 func (f *framer) parseLength(b []byte, atEOF bool) (head, n int, more bool) {
-	const maxDigits = 7 // digits
+	const maxDigits = 7
 	i := 0
 	for i < len(b) && i < maxDigits && b[i] >= '0' && b[i] <= '9' {
 		n = 10*n + int(b[i]-'0')
@@ -142,7 +142,7 @@ func (f *framer) parseLength(b []byte, atEOF bool) (head, n int, more bool) {
 	case !f.raw || n > f.max:
 		return 0, 0, false
 	}
-	// "404 not found" is no length: a message with one seldom has an end in it.
+	// "404 not found" has no length prefix: counted messages rarely contain the delimiter.
 	rest := b[i+1:]
 	if bytes.IndexByte(rest[:min(n, len(rest))], f.delimiter) >= 0 {
 		return 0, 0, false
@@ -153,7 +153,7 @@ func (f *framer) parseLength(b []byte, atEOF bool) (head, n int, more bool) {
 	return i + 1, n, false
 }
 
-// readCounted returns a message of n bytes behind head.
+// readCounted returns the message of n bytes that follows a prefix of head bytes.
 func (f *framer) readCounted(b []byte, head, n int, atEOF bool) frame {
 	b = b[head:]
 	want := min(n, f.max)
@@ -167,7 +167,7 @@ func (f *framer) readCounted(b []byte, head, n int, atEOF bool) frame {
 	return frame{message: b[:want], found: true, truncated: n > want, advance: head + want}
 }
 
-// readDelimited returns a message up to its end.
+// readDelimited returns the message up to the next trailer.
 func (f *framer) readDelimited(b []byte, atEOF bool) frame {
 	i := f.findTrailer(b)
 	switch {
@@ -184,9 +184,9 @@ func (f *framer) readDelimited(b []byte, atEOF bool) frame {
 	return frame{}
 }
 
-// splitDatagram calls f with each message of a datagram. The standard wants one in each; but
-// some relays pack several, of which each begins a line with its priority. Other newlines
-// belong to the text. With raw each line is a message.
+// splitDatagram calls f with each message of a datagram. The standard allows only one, but some
+// relays send several, each starting a line with its priority. Other newlines belong to the text.
+// With raw, each line is a message.
 func splitDatagram(b []byte, format Format, maxLen int, f func(message []byte, truncated bool)) {
 	fr := framer{max: maxLen, raw: format.Kind == Raw, delimiter: format.delimiter()}
 	if head, n, _ := fr.parseLength(b, true); fr.raw || head > 0 && head+n <= len(b) {
@@ -223,7 +223,7 @@ func (m *Message) hasPriorityPrefix(b []byte) bool {
 	return ok
 }
 
-// delimiter returns what messages without a length end with.
+// delimiter returns the byte that ends messages without a length prefix.
 func (f Format) delimiter() byte {
 	if f.Null && f.Kind == Raw {
 		return 0

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// splitStream returns the messages of a connection that brings text in pieces of so many bytes.
+// splitStream returns the messages in text, which arrives readSize bytes at a time.
 func splitStream(fr framer, text string, readSize int) (out []string) {
 	b := []byte(nil)
 	for text != "" {
@@ -33,7 +33,7 @@ func splitStream(fr framer, text string, readSize int) (out []string) {
 	return out
 }
 
-// A connection is cut into the same messages, however its bytes arrive.
+// The messages do not depend on the size of reads.
 func TestStreamsAreSplitIntoMessages(t *testing.T) {
 	f := func(fr framer, text string, want ...string) {
 		t.Helper()
@@ -74,7 +74,7 @@ func TestStreamsAreSplitIntoMessages(t *testing.T) {
 	f(framer{raw: true, delimiter: 0}, "a\nb\x00c", "a\nb", "c")
 }
 
-// A line without end takes no memory, whatever the pieces are.
+// An oversized line is truncated for any size of reads.
 func TestLongLinesAreTruncated(t *testing.T) {
 	text := "<1>" + strings.Repeat("x", 100) + "\n<2>b"
 	for readSize := range 110 {
@@ -119,7 +119,7 @@ func TestDatagramsAreSplitIntoMessages(t *testing.T) {
 	f(Raw, "")
 }
 
-// No bytes are lost or made up but what separates messages, and pieces make no difference.
+// Every message is a part of the input, and the size of reads makes no difference.
 func FuzzFrames(f *testing.F) {
 	f.Add("<1>a\n4 <1>b", 1, false)
 	f.Add("4 <1>a6 <2>b\nc\nx 9999 <1>", 3, false)

@@ -14,38 +14,39 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A peer is who sends.
+// A peer is the sender of a message.
 type peer struct {
 	addr netip.Addr
-	name string // by DNS; empty if nobody needs it
+	name string // from reverse DNS; empty if no rule uses it
 }
 
-// Labels that rules see. They are not passed on.
+// Labels that rules see. They are not forwarded.
 const (
 	labelAddr = "__syslog_connection_ip_address"
 	labelName = "__syslog_connection_hostname"
-	labelData = "__syslog_message_sd_" // and ID_NAME
+	labelData = "__syslog_message_sd_" // followed by ID_NAME
 )
 
-// headerLabels are labels of the message, in the order of values.
+// headerLabels are the labels for the message header, in the order of headerValues.
 var headerLabels = [...]string{
 	"__syslog_message_severity", "__syslog_message_facility", "__syslog_message_hostname", "__syslog_message_app_name",
 	"__syslog_message_proc_id", "__syslog_message_msg_id", "__syslog_message_msg_counter", "__syslog_message_sequence",
 }
 
-// headerValues returns what the message says of headers.
+// headerValues returns the values for headerLabels, except for severity and facility.
 func (m *Message) headerValues() [len(headerLabels)][]byte {
 	return [...][]byte{nil, nil, m.Host, m.App, m.Proc, m.ID, m.Counter, m.Sequence}
 }
 
-// labelUsage says which labels rules look at. Those that none does need not be worked out: a
-// process number that changes with each line then costs nothing, and DNS is not asked.
+// labelUsage records which labels the rules read. Other labels are not computed, so a process ID
+// that changes with each line has no cost, and DNS is not queried.
 type labelUsage struct {
 	addr, name, data, priority bool
 	headers                    [len(headerLabels)]bool
 }
 
-// findLabelUsage returns the needs of rules. data says whether structured data may be labels.
+// findLabelUsage returns the labels that rules read. data is true if structured data may become
+// labels.
 func findLabelUsage(rules []*relabel.Config, data bool) (n labelUsage) {
 	isUsed := func(name string) bool {
 		for _, r := range rules {
@@ -68,7 +69,7 @@ func findLabelUsage(rules []*relabel.Config, data bool) (n labelUsage) {
 		n.headers[i] = isUsed(name)
 	}
 	n.priority = n.headers[0] || n.headers[1]
-	for _, r := range rules { // names in data are anybody's guess
+	for _, r := range rules { // the names in structured data are not known in advance
 		n.data = n.data || data && r.Action == relabel.LabelMap
 		for _, source := range r.SourceLabels {
 			n.data = n.data || data && strings.HasPrefix(string(source), labelData)
@@ -109,12 +110,12 @@ func (in *batchBuilder) findStream(m *Message, problem string) *logs.Stream {
 	}).Stream
 }
 
-// appendKeyPart appends s so that it cannot be taken for the beginning of what follows.
+// appendKeyPart appends s with a length prefix, which keeps the key unambiguous.
 func appendKeyPart[T string | []byte](key []byte, s T) []byte {
 	return append(binary.AppendUvarint(key, uint64(len(s))), s...)
 }
 
-// buildLabels returns all labels of a message that rules look at, and those of its line.
+// buildLabels returns the configured labels, LabelError, and the message labels that rules read.
 func (in *batchBuilder) buildLabels(m *Message, problem string) telemetry.Labels {
 	n := &in.state.usage
 	b := labels.NewBuilder(labels.FromMap(in.listener.cfg.Labels))
@@ -142,8 +143,8 @@ func (in *batchBuilder) buildLabels(m *Message, problem string) telemetry.Labels
 	return b.Labels()
 }
 
-// sanitizeLabelNames returns lset with names that Loki takes: senders choose those of data, and one
-// that is wrong would cost the lines of others.
+// sanitizeLabelNames returns lset with names that Loki accepts. Senders choose the names in
+// structured data, and an invalid one would make Loki reject the lines of other senders too.
 func sanitizeLabelNames(lset telemetry.Labels) telemetry.Labels {
 	b := labels.NewBuilder(lset)
 	lset.Range(func(l labels.Label) {
@@ -155,7 +156,8 @@ func sanitizeLabelNames(lset telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
-// sanitizeLabelName replaces what a name may not have.
+// sanitizeLabelName replaces invalid bytes with underscores, and prefixes one if the name is empty
+// or starts with a digit.
 func sanitizeLabelName(name string) string {
 	good := []byte(name)
 	for i, ch := range good {

@@ -7,12 +7,12 @@ import (
 	"unsafe"
 )
 
-// A Message is what a sender says. Its fields are parts of the bytes it was parsed from;
-// what was not said is empty.
+// A Message is a parsed syslog message. Its fields are slices of the input, and absent fields are
+// empty.
 type Message struct {
 	Priority int    // 8 × facility + severity, or -1
-	Time     int64  // Unix ns, or unsaid
-	Host     []byte // that of the first sender, not of a relay
+	Time     int64  // Unix ns, or math.MinInt64 if absent
+	Host     []byte // the original sender, not a relay
 	App      []byte
 	Proc     []byte
 	ID       []byte
@@ -34,7 +34,7 @@ var (
 	}
 )
 
-// Severity returns the name of the severity, or nothing without a priority.
+// Severity returns the name of the severity, or "" if there is no priority.
 func (m *Message) Severity() string {
 	if m.Priority < 0 {
 		return ""
@@ -42,7 +42,7 @@ func (m *Message) Severity() string {
 	return severities[m.Priority%8]
 }
 
-// Facility returns the name of the facility, or nothing without a priority.
+// Facility returns the name of the facility, or "" if there is no priority.
 func (m *Message) Facility() string {
 	if m.Priority < 0 {
 		return ""
@@ -50,11 +50,11 @@ func (m *Message) Facility() string {
 	return facilities[m.Priority/8]
 }
 
-// A Format says how messages are written.
+// A Format describes the syntax of messages.
 type Format struct {
 	Kind  Kind
 	Null  bool  // of Raw: messages end with a zero byte, not with a newline
-	Cisco Cisco // of RFC3164: what Cisco puts before the time
+	Cisco Cisco // of RFC3164: the fields that Cisco devices put before the time
 }
 
 // A Kind is a standard.
@@ -67,9 +67,9 @@ const (
 	Raw     Kind = "raw"     // <PRI>TEXT, or just TEXT
 )
 
-// Parse reads a message that came at now. It returns false if it has another form; then m
-// has the priority, if there is one, and all that follows it as text. A time without a
-// zone is in the location of now; see wallClock.resolve.
+// Parse parses a message that arrived at now. If b has another format, it returns false, and m
+// holds the priority, if any, and the rest as text. A time without a zone is in the location of
+// now; see wallClock.resolve.
 func (f Format) Parse(b []byte, now time.Time, m *Message) bool {
 	*m = Message{Priority: -1, Time: noTime}
 	rest, found := m.parsePriority(b)
@@ -89,7 +89,7 @@ func (f Format) Parse(b []byte, now time.Time, m *Message) bool {
 	return ok
 }
 
-// parsePriority reads <PRI> and returns what follows.
+// parsePriority parses <PRI> and returns the remaining bytes.
 func (m *Message) parsePriority(b []byte) ([]byte, bool) {
 	if len(b) < 3 || b[0] != '<' {
 		return b, false
@@ -109,7 +109,7 @@ func (m *Message) parsePriority(b []byte) ([]byte, bool) {
 	return b, false
 }
 
-// parse5424 reads what follows the priority.
+// parse5424 parses the part of a message after the priority.
 func (m *Message) parse5424(b []byte) bool {
 	version, b, ok := cutField(b)
 	if !ok || len(version) > 3 || version[0] == '0' || !isDigits(version) {
@@ -142,7 +142,7 @@ func (m *Message) parse5424(b []byte) bool {
 	return true
 }
 
-// cutField cuts what stands before the first space off b. It must not be empty.
+// cutField splits b at the first space. It fails if there is none or the field is empty.
 func cutField(b []byte) (value, rest []byte, ok bool) {
 	i := bytes.IndexByte(b, ' ')
 	if i <= 0 {
@@ -160,7 +160,6 @@ func isDigits(b []byte) bool {
 	return len(b) > 0
 }
 
-// parseRFC3339 reads a time as RFC 3339 writes it.
 func parseRFC3339(b []byte) (int64, bool) {
 	t, err := time.Parse(time.RFC3339Nano, unsafeString(b))
 	if err != nil || t.Year() < 1970 || t.Year() > 2261 {
@@ -169,7 +168,7 @@ func parseRFC3339(b []byte) (int64, bool) {
 	return t.UnixNano(), true
 }
 
-// unsafeString returns b as a string that holds as long as b is not changed.
+// unsafeString returns b as a string that is valid until b is modified.
 func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // cutData cuts structured data off b: - or any number of [ … ].
@@ -188,8 +187,8 @@ func cutData(b []byte) (data, rest []byte, ok bool) {
 	return b[:i], b[i:], i > 0
 }
 
-// elementLen returns the length of the [ … ] that b begins with; 0 if it has no end. Within
-// quotes a backslash takes the meaning from what follows it.
+// elementLen returns the length of the [ … ] at the start of b, or 0 if it is unterminated. Within
+// quotes, a backslash escapes the next byte.
 func elementLen(b []byte) int {
 	quoted := false
 	for i := 1; i < len(b); i++ {

@@ -13,7 +13,6 @@ import (
 // newYear is when messages of the tests arrive.
 var newYear = time.Date(2027, 1, 1, 0, 0, 5, 0, time.UTC)
 
-// formatMessage returns what a message has, as text.
 func formatMessage(m *Message) string {
 	out := []string{m.Facility() + "." + m.Severity()}
 	if m.Time != noTime {
@@ -73,7 +72,7 @@ func TestMessagesAreParsed(t *testing.T) {
 	f(Format{Kind: Raw}, `CEF:0|a`, `. | CEF:0|a`)
 }
 
-// What has another form keeps all of its text, and the priority if it has one.
+// A message in another format keeps all of its text, and its priority if it has one.
 func TestOtherFormsKeepTheirText(t *testing.T) {
 	f := func(kind Kind, message string, priority int, text string) {
 		t.Helper()
@@ -113,7 +112,7 @@ func TestStructuredDataParams(t *testing.T) {
 // regexp5424 is the grammar of RFC 5424, as far as messages in use keep to it.
 var regexp5424 = regexp.MustCompile(`(?s)^<([0-9]{1,3})>[1-9][0-9]{0,2} ([^ ]+) ([^ ]+) ([^ ]+) ([^ ]+) ([^ ]+) (-|(?:\[(?:[^"\]]|"(?:[^"\\]|\\.)*")*\])+)(?: (.*))?$`)
 
-// The parser of RFC 5424 finds what a regular expression does.
+// The RFC 5424 parser agrees with a regular expression.
 func Fuzz5424(f *testing.F) {
 	for _, s := range []string{
 		`<34>1 2003-10-11T22:14:15.003Z a su - ID47 - text`, `<165>1 - h e - I [e@1 i="3" s="A\"]l"][b c="d"] x [y]`,
@@ -160,7 +159,7 @@ var regexp3164 = regexp.MustCompile(`(?s)^<([0-9]{1,2})>((?:Jan|Feb|Mar|Apr|May|
 // numericZone matches a UTC offset in the position of the host name.
 var numericZone = regexp.MustCompile(`^[+-](0[0-9]|1[0-4])(:?[0-5][0-9])?(:|$)`)
 
-// The parser of RFC 3164 finds what a regular expression does in usual messages.
+// The RFC 3164 parser agrees with a regular expression on typical messages.
 func Fuzz3164(f *testing.F) {
 	for _, s := range []string{
 		`<34>Oct 11 22:14:15 mymachine su: 'su root'`, `<13>Dec  2 16:31:03 host app[23]: Test`, `<13>Feb 29 16:31:03 host app[]: `,

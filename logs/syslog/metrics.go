@@ -2,20 +2,20 @@ package syslog
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics are those of all listeners of a component.
+// Metrics holds the metrics that all listeners of a component share.
 type Metrics struct {
-	entries, errors, empty   prometheus.Counter // dashboards know these
+	entries, errors, empty   prometheus.Counter // dashboards use these
 	truncated, dropped, lost prometheus.Counter
 	kernel                   prometheus.Collector
 }
 
-// NewMetrics returns metrics that are registered, if there is a registry. kernel returns how
-// many datagrams the kernel has dropped before anybody could read them.
+// NewMetrics returns metrics and registers them with reg, unless it is nil. kernel returns the
+// number of datagrams that the kernel dropped before they were read.
 func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 	counter := func(name, help string) prometheus.Counter {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: "loki_source_syslog_" + name, Help: help})
 		if reg != nil {
-			// Where another instance has put its own there, that stays.
+			// If another instance has registered the metric, that registration stays.
 			_ = reg.Register(c)
 		}
 		return c
@@ -26,7 +26,7 @@ func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 		empty:     counter("empty_messages_total", "Total number of empty messages received from syslog"),
 		truncated: counter("cut_messages_total", "Total number of messages that were longer than max_message_length, or incomplete"),
 		dropped:   counter("entries_dropped_total", "Total number of messages dropped by relabeling rules"),
-		lost:      counter("entries_lost_total", "Total number of messages that no receiver took before the component stopped"),
+		lost:      counter("entries_lost_total", "Total number of messages that no receiver accepted before the component stopped"),
 	}
 	if kernel == nil {
 		kernel = func() float64 { return 0 }
@@ -41,7 +41,7 @@ func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 	return m
 }
 
-// Losses returns the counters of messages that are not passed on, or not whole, by reason.
+// Losses returns the counters of dropped and truncated messages, by reason.
 func (m *Metrics) Losses() map[string]prometheus.Collector {
 	return map[string]prometheus.Collector{"rules": m.dropped, "not_taken": m.lost, "too_long": m.truncated, "kernel": m.kernel}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Names finds the names of senders, and remembers them. Any number of goroutines may use
-// it. A nil one knows none.
+// Names resolves and caches the host names of senders. It is safe for concurrent use. A nil Names
+// resolves every address to "".
 type Names struct {
 	size   int
 	lookup func(ctx context.Context, addr string) ([]string, error)
@@ -23,17 +23,16 @@ type Names struct {
 
 type cachedName struct {
 	text    string
-	expires time.Time // when to ask again
+	expires time.Time
 }
 
-// How DNS is asked.
 const (
-	lookupTimeout = time.Second      // nobody waits longer for names
-	positiveTTL   = 10 * time.Minute // a name is believed
-	negativeTTL   = time.Minute      // and that there is none
+	lookupTimeout = time.Second
+	positiveTTL   = 10 * time.Minute
+	negativeTTL   = time.Minute // for addresses without a name
 )
 
-// NewNames returns names of about size senders, found by lookup; nil is DNS.
+// NewNames returns a cache for about size senders. If lookup is nil, it uses reverse DNS.
 func NewNames(size int, lookup func(ctx context.Context, addr string) ([]string, error)) *Names {
 	if lookup == nil {
 		lookup = net.DefaultResolver.LookupAddr
@@ -41,7 +40,7 @@ func NewNames(size int, lookup func(ctx context.Context, addr string) ([]string,
 	return &Names{size: max(size, 1), lookup: lookup, cache: map[netip.Addr]cachedName{}}
 }
 
-// resolveSenders returns the names of those who sent parts.
+// resolveSenders returns the host names of the senders of parts.
 func (n *Names) resolveSenders(ctx context.Context, parts []datagramPart) map[netip.Addr]string {
 	out := map[netip.Addr]string{}
 	var list []netip.Addr
@@ -57,8 +56,8 @@ func (n *Names) resolveSenders(ctx context.Context, parts []datagramPart) map[ne
 	return out
 }
 
-// resolveAddrs returns the name of each address, or nothing for one without. All that are not known
-// are asked for at once.
+// resolveAddrs returns the name of each address, or "" if it has none. Uncached addresses are
+// looked up concurrently.
 func (n *Names) resolveAddrs(ctx context.Context, list ...netip.Addr) []string {
 	out := make([]string, len(list))
 	if n == nil {
@@ -93,7 +92,7 @@ func (n *Names) storeName(addr netip.Addr, text string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if _, known := n.cache[addr]; !known && len(n.cache) >= n.size {
-		for other := range n.cache { // any will do
+		for other := range n.cache { // evict an arbitrary entry
 			delete(n.cache, other)
 			break
 		}

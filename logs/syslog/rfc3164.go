@@ -14,8 +14,8 @@ import (
 // A device may omit any field. A single number is the counter if Counter is set.
 type Cisco struct{ Counter, Host, Sequence, Fraction bool }
 
-// parse3164 reads what follows the priority. The standard describes what was found in use,
-// and leaves nearly all of it out in some place: host and program may be missing, too.
+// parse3164 parses the part of a message after the priority. The standard only describes existing
+// practice, and nearly every field is optional, including host and program.
 func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	if cisco != (Cisco{}) {
 		b = m.parseCiscoHeader(b, cisco)
@@ -46,7 +46,7 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 		return len(rest) == 0
 	}
 	rest = rest[1:]
-	// A word that ends with a colon, or is the last one, is no host.
+	// A word that ends with a colon, or is the last one, is not a host.
 	if host, after, more := cutField(rest); more && host[len(host)-1] != ':' {
 		m.Host, rest = host, after
 	}
@@ -54,7 +54,7 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	return true
 }
 
-// parseTag reads APP[PROC]: TEXT. Where there is no such beginning, all is text.
+// parseTag parses APP[PROC]: TEXT. Without such a prefix, all of b is text.
 func (m *Message) parseTag(b []byte) {
 	m.Text = b
 	i := 0
@@ -149,7 +149,7 @@ func parseWallClock(b []byte) (wall wallClock, rest []byte, ok bool) {
 	return wallClock{time.Date(year, time.Month(month/3+1), day, clock[0], clock[1], clock[2], nano, time.UTC)}, b, true
 }
 
-// cutNumber reads at most that many digits.
+// cutNumber parses up to maxDigits leading digits.
 func cutNumber(b []byte, maxDigits int) (n int, rest []byte, ok bool) {
 	i := 0
 	for ; i < len(b) && i < maxDigits && b[i] >= '0' && b[i] <= '9'; i++ {
@@ -158,7 +158,7 @@ func cutNumber(b []byte, maxDigits int) (n int, rest []byte, ok bool) {
 	return n, b[i:], i > 0
 }
 
-// cutFraction reads the part of a second, in ns, if there is one.
+// cutFraction parses optional fractional seconds, and returns nanoseconds.
 func cutFraction(b []byte) (nano int, rest []byte) {
 	if len(b) < 2 || b[0] != '.' || b[1] < '0' || b[1] > '9' {
 		return 0, b

@@ -1,20 +1,22 @@
-// Package syslog takes messages that others send by syslog, over TCP, TLS and UDP.
+// Package syslog receives syslog messages over TCP, TLS and UDP.
 //
-//	connection ─► frames ─┐
+//	connection ─► framer ─┐
 //	                      ├─► Format.Parse ─► labels ─► stream ─► list ─► Sink
 //	datagram ─────────────┘
 //
-// A Listener has one address. What comes in one read is appended in one list, and nothing
-// more is read of a connection before the sink has taken it: so a slow sink slows senders
-// over TCP down, and nothing is lost. Over UDP that is not possible; what does not fit into
-// memory then the kernel drops, and counts.
+// A Listener has one address. The messages of one read are appended as one batch, and a connection
+// is not read again until the sink has accepted it. A slow sink therefore applies backpressure to
+// TCP senders without loss. UDP has no backpressure: when the buffers are full, the kernel drops
+// and counts datagrams.
 //
-// Invariant: any bytes pass. What has not the form that was configured is passed on as it
-// came, with the label syslog_error, and is counted. Only empty messages, and what rules
-// drop, go no further; both are counted.
-// Invariant: a message has a bound, whatever length it claims, and so has a connection.
+// Invariant: any input is accepted. A message that does not have the configured format is counted
+// and forwarded unchanged, with the label syslog_error. Only empty messages and messages that rules
+// drop are not forwarded; both are counted.
 //
-// The life of a Listener: New, Run, Update at any time.
+// Invariant: the memory for a message and for a connection is bounded, regardless of the declared
+// length.
+//
+// Create a Listener with New and start it with Run. Update may be called at any time.
 package syslog
 
 import (
@@ -39,16 +41,16 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// LabelError is on lines that are passed on as they came: its value says why.
+// LabelError marks lines that could not be parsed or were truncated. Its value is the reason.
 const LabelError = "syslog_error"
 
 // Values of LabelError.
 const (
-	problemNotParsed = "not_parsed" // the message has not the form that was configured
+	problemNotParsed = "not_parsed" // the message does not have the configured format
 	problemTruncated = "cut"        // it was longer than allowed, or its connection ended too early
 )
 
-// Config is what a Listener does.
+// Config configures a Listener.
 type Config struct {
 	Address string                      // host:port
 	UDP     bool                        // else TCP
@@ -56,59 +58,58 @@ type Config struct {
 	Idle    time.Duration               // after which a connection is closed; 0: never
 
 	Format     Format
-	MaxMessage int               // bytes; what is longer is cut
+	MaxMessage int               // bytes; longer messages are truncated
 	Labels     map[string]string // of every line
 
-	LabelData    bool // make labels of structured data
-	IncomingTime bool // keep the times of messages; else a line has that of its arrival
-	Whole        bool // of RFC5424: pass on the whole message, not its text alone
+	LabelData    bool // turn structured data into labels
+	IncomingTime bool // use the time of the message instead of the arrival time
+	Whole        bool // of RFC5424: forward the whole message, not only its text
 	AllowEmpty   bool // of RFC5424: forward messages without text as empty lines, even if they have structured data
 
 	Sockets *listener.Sockets // of the component; nil: the Listener has its own
 	Index   int               // among the listeners of Sockets that have the same address
 	Memory  *memory.Account   // admits connections and their buffers; may be nil
 
-	Names   *Names        // finds names of senders; nil: nobody does
-	Grace   time.Duration // for what has arrived when Run is to end
+	Names   *Names        // resolves the host names of senders; may be nil
+	Grace   time.Duration // for forwarding received messages when Run stops
 	Metrics *Metrics
 	Log     *slog.Logger
 
-	// Live is told of the lines that pass, Flow how many do. Both may be nil.
+	// Live receives lines for live debugging, and Flow counts them. Both may be nil.
 	Live *live.Feed
 	Flow *live.Flow
 }
 
-// A Route says where lines go.
+// A Route holds the rules and the destination of lines.
 type Route struct {
-	Rules []*relabel.Config // on the labels, those that begin with "__" included; valid
+	Rules []*relabel.Config // must be valid; they also see labels with the prefix "__"
 	Next  logs.Sink
 }
 
-// A Listener takes messages at one address.
+// A Listener receives messages on one address.
 type Listener struct {
 	cfg   Config
 	clock arrival.Clock
 	state atomic.Pointer[routeState]
 
 	forwarder *logsource.Forwarder
-	waiting   logs.Origin // of times: when lines came that wait for the sink, Unix ns
+	waiting   logs.Origin // holds the arrival times, in Unix ns, of batches that wait for the sink
 
 	mu     sync.Mutex
 	status Status
 }
 
-// A Status tells how a Listener is.
+// A Status is the current state of a Listener.
 type Status struct {
-	Address string // where it listens, or is to
-	Ready   bool   // it listens
-	Problem string // why it does not, or why lines wait; empty: all is well
+	Address string // the bound address, or the configured one before that
+	Ready   bool   // the socket is open
+	Problem string // why listening or forwarding fails; empty if healthy
 
-	Lines   int64     // that were passed on
-	Waiting time.Time // when the oldest line came that waits for the sink; zero: none does
+	Lines   int64     // forwarded so far
+	Waiting time.Time // arrival of the oldest line that waits for the sink; zero if there is none
 }
 
-// A routeState is what lines are worked on with. It is replaced, never changed, but for its
-// tables.
+// A routeState is a Route with the data derived from it. It is immutable, except for its tables.
 type routeState struct {
 	Route
 	usage  labelUsage
@@ -126,7 +127,7 @@ func New(cfg Config, route Route) *Listener {
 	return l
 }
 
-// Update replaces where lines go. Connections stay.
+// Update replaces the route. Connections stay open.
 func (l *Listener) Update(route Route) {
 	if route.Next == nil {
 		route.Next = logs.Fanout(nil)
@@ -134,7 +135,7 @@ func (l *Listener) Update(route Route) {
 	l.state.Store(&routeState{Route: route, usage: findLabelUsage(route.Rules, l.cfg.LabelData)})
 }
 
-// Status returns how the listener is.
+// Status returns the current status.
 func (l *Listener) Status() Status {
 	l.mu.Lock()
 	s := l.status
@@ -154,7 +155,7 @@ func (l *Listener) updateStatus(change func(*Status)) {
 	after := l.status
 	l.mu.Unlock()
 	if after.Problem != "" && after.Problem != before.Problem {
-		l.cfg.Log.Error("cannot take syslog messages, trying again", "address", after.Address, "err", after.Problem)
+		l.cfg.Log.Error("cannot receive syslog messages, trying again", "address", after.Address, "err", after.Problem)
 	}
 }
 
@@ -182,8 +183,8 @@ func (l *Listener) Run(ctx context.Context) {
 	l.updateStatus(func(s *Status) { s.Ready, s.Problem = false, "" })
 }
 
-// A batchBuilder makes lines of the messages of one sender, or of one socket. One goroutine uses
-// it.
+// A batchBuilder converts the messages of one connection or UDP socket to batches of lines. It is
+// not safe for concurrent use.
 type batchBuilder struct {
 	listener *Listener
 	state    *routeState
@@ -192,13 +193,13 @@ type batchBuilder struct {
 	list     []logs.Entry
 	message  Message
 	key      []byte
-	now      time.Time        // when what is worked on arrived
+	now      time.Time        // the arrival time of the batch
 	times    tiebreak.History // recent times of messages
 }
 
 func (l *Listener) newBatchBuilder() *batchBuilder { return &batchBuilder{listener: l} }
 
-// startBatch prepares for what has just arrived.
+// startBatch records the arrival time and loads the current route.
 func (in *batchBuilder) startBatch() {
 	in.now = time.Now()
 	if st := in.listener.state.Load(); st != in.state {
@@ -207,7 +208,7 @@ func (in *batchBuilder) startBatch() {
 	}
 }
 
-// releaseTable gives back what the intake has.
+// releaseTable returns the stream table to its pool.
 func (in *batchBuilder) releaseTable() {
 	if in.state != nil {
 		in.state.tables.Give(in.table)
@@ -215,7 +216,7 @@ func (in *batchBuilder) releaseTable() {
 	}
 }
 
-// addMessage makes a line of a message. The line is a part of b.
+// addMessage parses a message and adds its line, which is a slice of b, to the batch.
 func (in *batchBuilder) addMessage(b []byte, truncated bool) {
 	l, m := in.listener, &in.message
 	b = trimEnd(b)
@@ -253,8 +254,8 @@ func (in *batchBuilder) addMessage(b []byte, truncated bool) {
 	in.list = append(in.list, logs.Entry{Stream: stream, Line: line, Time: in.assignTime(m)})
 }
 
-// assignTime returns the time of a line, or unsaid for that of its arrival. Recent messages with
-// the same time are placed a nanosecond apart, because receivers keep only one of equal lines.
+// assignTime returns the time of a line, or noTime to use the arrival time. Recent messages with
+// the same time are placed a nanosecond apart, because receivers deduplicate equal lines.
 func (in *batchBuilder) assignTime(m *Message) int64 {
 	if !in.listener.cfg.IncomingTime || m.Time == noTime {
 		return noTime
@@ -262,7 +263,7 @@ func (in *batchBuilder) assignTime(m *Message) int64 {
 	return in.times.Assign(m.Time)
 }
 
-// trimEnd takes off what senders put behind a message.
+// trimEnd removes trailing line breaks and zero bytes.
 func trimEnd(b []byte) []byte {
 	for len(b) > 0 && (b[len(b)-1] == '\n' || b[len(b)-1] == '\r' || b[len(b)-1] == 0) {
 		b = b[:len(b)-1]
@@ -270,8 +271,8 @@ func trimEnd(b []byte) []byte {
 	return b
 }
 
-// flush passes on the lines. It tries until the sink takes them or ctx is done; then they
-// are counted as lost, which is what it returns.
+// flush forwards the batch, and retries until the sink accepts it. If ctx is done first, it counts
+// the lines as lost and returns an error.
 func (in *batchBuilder) flush(ctx context.Context) error {
 	l := in.listener
 	if len(in.list) == 0 {

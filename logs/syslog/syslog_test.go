@@ -24,10 +24,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testTimeout bounds how long something may take; a test that passes never waits it.
+// testTimeout bounds each wait. A passing test never reaches it.
 const testTimeout = 20 * time.Second
 
-// waitFor waits for ok; each look costs a millisecond.
+// waitFor polls ok every millisecond until it is true.
 func waitFor(t testing.TB, description string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -39,7 +39,7 @@ func waitFor(t testing.TB, description string, ok func() bool) {
 	}
 }
 
-// A recorder remembers the lines that it was given, unless it fails.
+// A recorder is a sink that records lines, unless fail is set.
 type recorder struct {
 	mu    sync.Mutex
 	got   []string
@@ -79,7 +79,7 @@ func mapAll() []*relabel.Config {
 	return []*relabel.Config{&r}
 }
 
-// newTestConfig returns that of a listener on a free port.
+// newTestConfig configures a listener on a free port.
 func newTestConfig(udp bool, kind Kind) Config {
 	return Config{
 		Address: "127.0.0.1:0", UDP: udp, Format: Format{Kind: kind}, MaxMessage: 200, Idle: testTimeout, Grace: testTimeout,
@@ -113,8 +113,8 @@ func send(t testing.TB, network, address, text string) {
 	}
 }
 
-// Messages arrive over TCP and UDP with the labels that rules ask for; what cannot be
-// parsed arrives as it came, and is marked and counted.
+// Messages arrive over TCP and UDP with the labels that rules use. An unparsable message arrives
+// unchanged, and is labelled and counted.
 func TestValidAndInvalidMessagesAreForwarded(t *testing.T) {
 	for _, network := range []string{"tcp", "udp"} {
 		next, cfg := &recorder{}, newTestConfig(network == "udp", RFC5424)
@@ -148,7 +148,6 @@ func TestValidAndInvalidMessagesAreForwarded(t *testing.T) {
 	}
 }
 
-// Without rules that look at them, labels of messages make no streams.
 func TestUnusedLabelsCreateNoStreams(t *testing.T) {
 	l := New(newTestConfig(false, RFC5424), Route{})
 	batch := l.newBatchBuilder()
@@ -164,7 +163,7 @@ func TestUnusedLabelsCreateNoStreams(t *testing.T) {
 	batch.addMessage([]byte("<1>1 - h a 1 - - x"), false)
 	batch.addMessage([]byte("<1>1 - h a 2 - - x"), false)
 	if len(batch.list) != 5 || batch.list[3].Stream == batch.list[4].Stream {
-		t.Error("labels that are needed are not looked at")
+		t.Error("labels that rules use do not separate streams")
 	}
 }
 
@@ -251,14 +250,14 @@ func TestEqualMessagesGetDistinctTimes(t *testing.T) {
 	}
 }
 
-// While nobody takes lines they wait, and senders over TCP with them; the status says so.
+// While the sink rejects lines, the lines and TCP senders wait, and the status reports it.
 func TestLinesWaitForTheSink(t *testing.T) {
 	for _, network := range []string{"tcp", "udp"} {
 		next := &recorder{fail: errors.New("disk full")}
 		l := New(newTestConfig(network == "udp", Raw), Route{Next: next})
 		address, _ := startListener(t, l)
 		send(t, network, address, "one\n")
-		waitFor(t, "the problem is told", func() bool { return strings.Contains(l.Status().Problem, "cannot forward lines: disk full") })
+		waitFor(t, "the problem is reported", func() bool { return strings.Contains(l.Status().Problem, "cannot forward lines: disk full") })
 		if s := l.Status(); s.Waiting.IsZero() || s.Lines != 0 {
 			t.Errorf("while lines wait, the status is %+v", s)
 		}
@@ -271,7 +270,7 @@ func TestLinesWaitForTheSink(t *testing.T) {
 	}
 }
 
-// What has arrived when the listener ends is passed on, and what nobody takes is counted.
+// At shutdown, received messages are forwarded, or counted as lost if the sink rejects them.
 func TestShutdownForwardsReceivedMessages(t *testing.T) {
 	next := &recorder{}
 	address, stop := startListener(t, New(newTestConfig(false, RFC3164), Route{Next: next}))
@@ -303,7 +302,7 @@ func TestShutdownForwardsReceivedMessages(t *testing.T) {
 	}
 }
 
-// An address that is taken is told, and tried again until it is free.
+// An address in use is reported, and retried until it is free.
 func TestListensWhenTheAddressIsFree(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -315,14 +314,14 @@ func TestListensWhenTheAddressIsFree(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { l.Run(ctx); close(done) }()
-	waitFor(t, "the problem is told", func() bool { return strings.Contains(l.Status().Problem, "address already in use") })
+	waitFor(t, "the problem is reported", func() bool { return strings.Contains(l.Status().Problem, "address already in use") })
 	_ = taken.Close()
 	waitFor(t, "it listens", func() bool { return l.Status().Ready && l.Status().Problem == "" })
 	cancel()
 	<-done
 }
 
-// A silent connection is closed, and one that says much without a newline takes little.
+// An idle connection is closed, and a long message without a newline is truncated.
 func TestConnectionsAreBounded(t *testing.T) {
 	next, cfg := &recorder{}, newTestConfig(false, Raw)
 	address, _ := startListener(t, New(cfg, Route{Next: next}))
@@ -354,11 +353,11 @@ func TestBuffersGrowAndShrink(t *testing.T) {
 		t.Errorf("%d bytes, %d of them used", len(buf), n)
 	}
 	if buf, _ = l.resizeBuffer(t.Context(), buf, nil, false, new(memory.Reservation)); len(buf) != initialBuffer {
-		t.Errorf("%d bytes when little comes", len(buf))
+		t.Errorf("%d bytes after a small read", len(buf))
 	}
 }
 
-// Names are asked for once, and not more are kept than that.
+// Each name is looked up once, and the cache is bounded.
 func TestNamesAreCached(t *testing.T) {
 	lookups := 0
 	var mu sync.Mutex
@@ -380,15 +379,14 @@ func TestNamesAreCached(t *testing.T) {
 	}
 	n.resolveAddrs(t.Context(), toAddr(net.IPv4(10, 0, 0, 4)))
 	if lookups != 3 || len(n.cache) != 2 {
-		t.Errorf("asked %d times, %d are known", lookups, len(n.cache))
+		t.Errorf("%d lookups, %d cached names", lookups, len(n.cache))
 	}
 	if got := (*Names)(nil).resolveAddrs(t.Context(), ips[0].from); got[0] != "" {
-		t.Errorf("nobody found %q", got)
+		t.Errorf("a nil Names returned %q", got)
 	}
 }
 
-// What comes faster than the sink takes it the kernel drops in the end, and its count is
-// found.
+// The kernel eventually drops datagrams that the sink does not accept, and Dropped reports them.
 func TestKernelDropsAreCounted(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux tells")

@@ -15,14 +15,14 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// Bounds of connections.
+// Limits of a connection.
 const (
-	initialBuffer    = 16 << 10  // bytes of one that sends little
-	largeBuffer      = 512 << 10 // of one that sends more than is read at a time
+	initialBuffer    = 16 << 10  // bytes, for a slow sender
+	largeBuffer      = 512 << 10 // bytes, for a sender that keeps filling the buffer
 	handshakeTimeout = 10 * time.Second
 )
 
-// serveTCP serves connections until ctx is done. work bounds the appending of their lines.
+// serveTCP serves connections until ctx is done. graceCtx bounds the forwarding of their lines.
 func (l *Listener) serveTCP(ctx, graceCtx context.Context) error {
 	cfg := listener.Config{Address: l.Address(), OneWay: true, Memory: l.cfg.Memory, Report: l.reportAccept}
 	if l.cfg.TLS != nil {
@@ -63,7 +63,7 @@ func (l *Listener) finishHandshake(ctx context.Context, conn net.Conn) bool {
 		if errors.Is(err, io.EOF) { // a probe of the port
 			level = slog.LevelDebug
 		}
-		l.cfg.Log.Log(ctx, level, "cannot take a syslog connection", "from", conn.RemoteAddr(), "err", err)
+		l.cfg.Log.Log(ctx, level, "cannot accept a syslog connection", "from", conn.RemoteAddr(), "err", err)
 	}
 	return err == nil
 }
@@ -101,7 +101,7 @@ func (l *Listener) readConnection(graceCtx context.Context, conn net.Conn) {
 	}
 }
 
-// truncated adds the messages that b holds, and returns what is left of it.
+// addFrames adds the complete messages in b, and returns the remaining bytes.
 func (in *batchBuilder) truncated(fr *framer, b []byte, atEOF bool) []byte {
 	for {
 		one := fr.nextFrame(b, atEOF)
@@ -120,7 +120,7 @@ func (in *batchBuilder) truncated(fr *framer, b []byte, atEOF bool) []byte {
 // if one message needs more memory than is free.
 func (l *Listener) resizeBuffer(ctx context.Context, buf, rest []byte, full bool, reserved *memory.Reservation) ([]byte, int) {
 	size := len(buf)
-	// A message may begin with its length, and one byte tells that it goes on.
+	// Leave room for a length prefix, and for one more byte to detect an oversized message.
 	if limit := max(largeBuffer, l.cfg.MaxMessage+16); full && size < limit {
 		size = min(2*size, limit)
 	} else if !full && len(rest) < initialBuffer/2 {

@@ -16,14 +16,14 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Bounds of what waits for the sink.
+// Limits on buffered datagrams.
 const (
 	readBatchSize = 64      // datagrams
 	blockBytes    = 4 << 20 // of a block
-	kernelBuffer  = 8 << 20 // which is asked for; the kernel has its own limit
+	kernelBuffer  = 8 << 20 // requested bytes; the kernel may grant fewer
 )
 
-// A datagramBlock is datagrams that have been read.
+// A datagramBlock holds received datagrams back to back.
 type datagramBlock struct {
 	bytes []byte
 	parts []datagramPart
@@ -34,16 +34,15 @@ type datagramPart struct {
 	from netip.Addr
 }
 
-// isFull reports whether nothing more should be put into the block.
 func (b *datagramBlock) isFull() bool {
 	return len(b.bytes) >= blockBytes || len(b.parts) >= blockBytes/64
 }
 
-// A datagramBuffer is what was read and not passed on: one goroutine reads on while another waits for
-// the sink.
+// A datagramBuffer holds datagrams until they are forwarded, so that one goroutine can keep reading
+// while another waits for the sink.
 type datagramBuffer struct {
-	filled  chan struct{} // has one element if there is something in the block; closed at the end
-	emptied chan struct{} // has one element if the block was taken
+	filled  chan struct{} // signals that the block is not empty; closed when reading stops
+	emptied chan struct{} // signals that the block was swapped
 
 	mu    sync.Mutex
 	block *datagramBlock
@@ -53,7 +52,7 @@ func newDatagramBuffer() *datagramBuffer {
 	return &datagramBuffer{filled: make(chan struct{}, 1), emptied: make(chan struct{}, 1), block: &datagramBlock{}}
 }
 
-// swapBlock returns the block, and puts an empty one there.
+// swapBlock replaces the current block with an empty one, and returns it.
 func (buf *datagramBuffer) swapBlock(empty *datagramBlock) *datagramBlock {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
@@ -63,8 +62,8 @@ func (buf *datagramBuffer) swapBlock(empty *datagramBlock) *datagramBlock {
 	return b
 }
 
-// addDatagrams puts what was read into the block. If that is full then, it waits until it is taken:
-// meanwhile the kernel keeps what comes, as long as it can.
+// addDatagrams copies list into the block. If that fills the block, it waits for swapBlock, while
+// the kernel buffers as many datagrams as it can.
 func (buf *datagramBuffer) addDatagrams(list []ipv4.Message) {
 	if len(list) == 0 {
 		return
@@ -87,7 +86,7 @@ func (buf *datagramBuffer) addDatagrams(list []ipv4.Message) {
 	}
 }
 
-// trySignal puts an element into a channel that has none.
+// trySignal sends on c without blocking.
 func trySignal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -95,8 +94,8 @@ func trySignal(c chan struct{}) {
 	}
 }
 
-// serveUDP reads datagrams until ctx is done or there is an error. work is for what has
-// arrived.
+// serveUDP reads datagrams until ctx is done or there is an error. graceCtx bounds the forwarding
+// of their lines.
 func (l *Listener) serveUDP(ctx, graceCtx context.Context) error {
 	socket, err := l.cfg.Sockets.ListenPacket(ctx, listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer})
 	if err != nil {
@@ -114,11 +113,11 @@ func (l *Listener) serveUDP(ctx, graceCtx context.Context) error {
 	return l.readDatagrams(socket.Conn, buf)
 }
 
-// readDatagrams puts datagrams on the pile until there are no more.
+// readDatagrams fills buf until the read deadline expires or a read fails.
 func (l *Listener) readDatagrams(conn net.PacketConn, buf *datagramBuffer) error {
 	list := make([]ipv4.Message, readBatchSize)
 	for i := range list {
-		// One byte more than may be tells a datagram that is too long.
+		// One extra byte detects an oversized datagram.
 		list[i].Buffers = [][]byte{make([]byte, min(l.cfg.MaxMessage+1, 64<<10))}
 	}
 	for reader := ipv4.NewPacketConn(conn); ; {
@@ -133,7 +132,7 @@ func (l *Listener) readDatagrams(conn net.PacketConn, buf *datagramBuffer) error
 	}
 }
 
-// forwardDatagrams gives the sink what is on the pile, until the end of it.
+// forwardDatagrams sends buffered datagrams to the sink, until reading stops.
 func (l *Listener) forwardDatagrams(graceCtx context.Context, buf *datagramBuffer) {
 	batch, spare := l.newBatchBuilder(), &datagramBlock{}
 	defer batch.releaseTable()
@@ -150,14 +149,14 @@ func (l *Listener) forwardDatagrams(graceCtx context.Context, buf *datagramBuffe
 			splitDatagram(b.bytes[from:d.end], l.cfg.Format, l.cfg.MaxMessage, batch.addMessage)
 			from = d.end
 		}
-		_ = batch.flush(graceCtx) // what nobody takes is counted
+		_ = batch.flush(graceCtx) // flush counts lost lines
 		b.bytes, b.parts = b.bytes[:0], b.parts[:0]
 		spare = b
 	}
 }
 
-// Dropped returns how many datagrams the kernel dropped at the listener's socket. Only Linux
-// tells.
+// Dropped returns how many datagrams the kernel dropped at the listener's socket. It is 0 on
+// systems other than Linux.
 func (l *Listener) Dropped() float64 {
 	s := l.Status()
 	at, err := netip.ParseAddrPort(s.Address)

@@ -22,7 +22,7 @@ func (w wallClock) inLocation(loc *time.Location, now time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), loc)
 }
 
-// resolve returns w in Unix ns for a message that arrived at now, or unsaid if that time is
+// resolve returns w in Unix ns for a message that arrived at now, or noTime if that time is
 // more than maxSkew in the future. It uses the UTC offset that brings w closest to now.
 // Without offsets, w is in the location of now, as RFC 3164 specifies, unless it matches now
 // only in UTC: many devices run on UTC in any location.
