@@ -421,7 +421,7 @@ func BenchmarkIntake(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		batch.startBatch()
-		batch.truncated(&fr, data, false)
+		batch.addFrames(&fr, data, false)
 		if len(batch.list) != 100 {
 			b.Fatal(len(batch.list))
 		}

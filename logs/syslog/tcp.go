@@ -90,7 +90,7 @@ func (l *Listener) readConnection(graceCtx context.Context, conn net.Conn) {
 		if batch.state.usage.name && batch.peer.name == "" {
 			batch.peer.name = l.cfg.Names.resolveAddrs(graceCtx, batch.peer.addr)[0]
 		}
-		rest := batch.truncated(&fr, buf[:n], atEOF)
+		rest := batch.addFrames(&fr, buf[:n], atEOF)
 		if batch.flush(graceCtx) != nil {
 			return
 		}
@@ -102,7 +102,7 @@ func (l *Listener) readConnection(graceCtx context.Context, conn net.Conn) {
 }
 
 // addFrames adds the complete messages in b, and returns the remaining bytes.
-func (in *batchBuilder) truncated(fr *framer, b []byte, atEOF bool) []byte {
+func (in *batchBuilder) addFrames(fr *framer, b []byte, atEOF bool) []byte {
 	for {
 		one := fr.nextFrame(b, atEOF)
 		if one.advance == 0 {
