@@ -162,7 +162,10 @@ func (f *metricFamily) extractAmount(l *line) (float64, bool) {
 // parseAmount converts a value to a number. Durations become seconds, and booleans 1 or 0.
 func parseAmount(v *value) (float64, bool) {
 	if v.kind == kindBool {
-		return float64(len("false") - len(v.text)), true
+		if string(v.text) == "true" {
+			return 1, true
+		}
+		return 0, true
 	}
 	if n, err := strconv.ParseFloat(string(v.text), 64); err == nil {
 		return n, n-n == 0 // neither Inf nor NaN
