@@ -31,14 +31,14 @@ type Base struct {
 
 // Validate reads the configuration as an Alertmanager does.
 func (b Base) Validate() error {
-	return b.builder(nil).InitializeFromRawConfiguration([]byte(b.Config))
+	return b.newBuilder(nil).InitializeFromRawConfiguration([]byte(b.Config))
 }
 
-// builder returns the operator's generator. It knows the newest fields: what the server does
+// newBuilder returns the operator's generator. It knows the newest fields: what the server does
 // not know it refuses itself.
-func (b Base) builder(find translate.Lookup) *alertmanager.ConfigBuilder {
+func (b Base) newBuilder(lookup translate.Lookup) *alertmanager.ConfigBuilder {
 	return alertmanager.NewConfigBuilder(slog.New(slog.DiscardHandler),
-		semver.MustParse(strings.TrimPrefix(operator.DefaultAlertmanagerVersion, "v")), translate.Assets(find),
+		semver.MustParse(strings.TrimPrefix(operator.DefaultAlertmanagerVersion, "v")), translate.Assets(lookup),
 		&monitoringv1.Alertmanager{
 			ObjectMeta: metav1.ObjectMeta{Namespace: b.Home},
 			Spec: monitoringv1.AlertmanagerSpec{AlertmanagerConfigMatcherStrategy: monitoringv1.AlertmanagerConfigMatcherStrategy{
@@ -47,20 +47,20 @@ func (b Base) builder(find translate.Lookup) *alertmanager.ConfigBuilder {
 		})
 }
 
-// version returns what an object says now, or why it is wrong by itself.
-func (b Base) version(ctx context.Context, o *monitoringv1alpha1.AlertmanagerConfig, find translate.Lookup) (*version, error) {
+// renderObject returns what an object says now, or why it is wrong by itself.
+func (b Base) renderObject(ctx context.Context, o *monitoringv1alpha1.AlertmanagerConfig, lookup translate.Lookup) (*objectVersion, error) {
 	if err := v1alpha1.ValidateAlertmanagerConfig(o); err != nil {
 		return nil, err
 	}
-	v := &version{id: o.Namespace + "/" + o.Name, object: o}
-	doc, err := b.document(ctx, map[string]*version{v.id: v}, find)
+	v := &objectVersion{id: o.Namespace + "/" + o.Name, object: o}
+	doc, err := b.buildDocument(ctx, map[string]*objectVersion{v.id: v}, lookup)
 	v.text = doc.Config
 	return v, err
 }
 
-// document returns the base with objects. It changes none of them.
-func (b Base) document(ctx context.Context, list map[string]*version, find translate.Lookup) (Document, error) {
-	builder := b.builder(find)
+// buildDocument returns the base with objects. It changes none of them.
+func (b Base) buildDocument(ctx context.Context, list map[string]*objectVersion, lookup translate.Lookup) (Document, error) {
+	builder := b.newBuilder(lookup)
 	if err := builder.InitializeFromRawConfiguration([]byte(b.Config)); err != nil {
 		return Document{}, fmt.Errorf("read global_config: %w", err)
 	}
@@ -81,8 +81,8 @@ type Document struct {
 	Config    string            `yaml:"alertmanager_config"`
 }
 
-// same reports whether two documents say the same, in whatever form.
-func (d Document) same(other Document) bool {
+// equal reports whether two documents say the same, in whatever form.
+func (d Document) equal(other Document) bool {
 	if len(d.Templates) != len(other.Templates) || len(d.Templates) > 0 && !reflect.DeepEqual(d.Templates, other.Templates) {
 		return false
 	}
@@ -90,8 +90,8 @@ func (d Document) same(other Document) bool {
 	return yaml.Unmarshal([]byte(d.Config), &x) == nil && yaml.Unmarshal([]byte(other.Config), &y) == nil && reflect.DeepEqual(x, y)
 }
 
-// owner says whose a document is, without its secrets.
-func (d Document) owner() string {
+// summary says whose a document is, without its secrets.
+func (d Document) summary() string {
 	var c struct {
 		Route struct {
 			Receiver string `yaml:"receiver"`
@@ -108,12 +108,12 @@ func (d Document) owner() string {
 // Cortex.
 type Alertmanager Ruler
 
-// read returns the configuration; an empty one if there is none.
-func (a Alertmanager) read(ctx context.Context) (Document, error) {
+// readConfig returns the configuration; an empty one if there is none.
+func (a Alertmanager) readConfig(ctx context.Context) (Document, error) {
 	var d Document
-	body, err := Ruler(a).do(ctx, http.MethodGet, "", "")
-	var refused Refused
-	if errors.As(err, &refused) && refused.Status == http.StatusNotFound {
+	body, err := Ruler(a).sendRequest(ctx, http.MethodGet, "", "")
+	var rejected Refused
+	if errors.As(err, &rejected) && rejected.Status == http.StatusNotFound {
 		return d, nil
 	}
 	if err == nil {
@@ -122,12 +122,12 @@ func (a Alertmanager) read(ctx context.Context) (Document, error) {
 	return d, err
 }
 
-// write replaces the configuration.
-func (a Alertmanager) write(ctx context.Context, d Document) error {
+// writeConfig replaces the configuration.
+func (a Alertmanager) writeConfig(ctx context.Context, d Document) error {
 	text, err := yaml.Marshal(d)
 	if err != nil {
 		return err
 	}
-	_, err = Ruler(a).do(ctx, http.MethodPost, "", string(text))
+	_, err = Ruler(a).sendRequest(ctx, http.MethodPost, "", string(text))
 	return err
 }

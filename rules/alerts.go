@@ -41,48 +41,48 @@ type AlertsConfig struct {
 // when it refuses, the changes are sent in halves until those are found that it refuses. What
 // it had taken of their objects before stays.
 type Alerts struct {
-	board
-	cfg     AlertsConfig
-	taken   map[string]*version // by object: what the server has
-	refused map[string]refusedVersion
-	works   bool // the server has taken Base before
+	statusTracker
+	cfg          AlertsConfig
+	accepted     map[string]*objectVersion // by object: what the server has
+	rejected     map[string]rejectedVersion
+	baseAccepted bool // the server has taken Base before
 
 	sent     Document  // what the server took last
 	listed   Document  // how it lists that
 	restored time.Time // when somebody else's was replaced last
 }
 
-// A version is an object as it was at a time.
-type version struct {
+// An objectVersion is an object as it was at a time.
+type objectVersion struct {
 	id     string // namespace and name
 	object *monitoringv1alpha1.AlertmanagerConfig
 	text   string // what it adds, with the content of Secrets
 }
 
-// refusedVersion is one that the server does not take.
-type refusedVersion struct {
-	text  string
-	why   error
-	until time.Time // when it is tried again all the same
+// rejectedVersion is one that the server does not take.
+type rejectedVersion struct {
+	text    string
+	err     error
+	retryAt time.Time // when it is tried again all the same
 }
 
 // NewAlerts returns one that has not asked anybody yet.
 func NewAlerts(cfg AlertsConfig) *Alerts {
-	return &Alerts{board: board{log: cfg.Log}, cfg: cfg, taken: map[string]*version{}, refused: map[string]refusedVersion{}}
+	return &Alerts{statusTracker: statusTracker{log: cfg.Log}, cfg: cfg, accepted: map[string]*objectVersion{}, rejected: map[string]rejectedVersion{}}
 }
 
 // Write keeps the Alertmanager up to date until ctx is done. mine is asked before each change.
-func (a *Alerts) Write(ctx context.Context, mine func() bool) error {
+func (a *Alerts) Write(ctx context.Context, isOwner func() bool) error {
 	s, err := openSession(ctx, a.cfg.API, a.cfg.Log, watch.Key{Resource: "alertmanagerconfigs", Label: a.cfg.Objects}, a.cfg.Namespaces)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	answered := make(chan struct{}, 1)
-	book := refs.New(refs.From(s.set.Client()), func() {
-		s.tell()
+	updated := make(chan struct{}, 1)
+	cache := refs.New(refs.From(s.set.Client()), func() {
+		s.notifyChange()
 		select {
-		case answered <- struct{}{}:
+		case updated <- struct{}{}:
 		default:
 		}
 	})
@@ -90,56 +90,56 @@ func (a *Alerts) Write(ctx context.Context, mine func() bool) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
-	wg.Go(func() { book.Run(ctx) })
-	teller := newTeller(s.set.Client(), a.cfg.Log, alertmanagerConfig)
-	s.keep(ctx, a.cfg.Every, func() error {
-		book.Changed() // what has is read anew in any case
-		err := a.look(ctx, mine, s, &secrets{ctx: ctx, book: book, answered: answered, used: map[translate.Ref]bool{}})
-		teller.tell(ctx, a.Status().Objects)
+	wg.Go(func() { cache.Run(ctx) })
+	recorder := newEventRecorder(s.set.Client(), a.cfg.Log, alertmanagerConfig)
+	s.reconcileLoop(ctx, a.cfg.Every, func() error {
+		cache.Changed() // what has is read anew in any case
+		err := a.reconcile(ctx, isOwner, s, &secretResolver{ctx: ctx, cache: cache, updated: updated, used: map[translate.Ref]bool{}})
+		recorder.recordErrors(ctx, a.Status().Objects)
 		return err
 	})
 	return nil
 }
 
-// look compares once, and changes what differs. The error is a reason to look again soon.
-func (a *Alerts) look(ctx context.Context, mine func() bool, s *session, secrets *secrets) error {
-	objects, err := s.objects()
+// reconcile compares once, and changes what differs. The error is a reason to look again soon.
+func (a *Alerts) reconcile(ctx context.Context, isOwner func() bool, s *watchSession, secrets *secretResolver) error {
+	objects, err := s.listObjects()
 	if err != nil {
-		return a.failed(err)
+		return a.recordError(err)
 	}
-	list, want := a.read(ctx, objects, secrets)
+	list, want := a.renderObjects(ctx, objects, secrets)
 	if secrets.pending != nil {
-		return a.failed(unseen{fmt.Errorf("waiting for what objects refer to: %w", secrets.pending)})
+		return a.recordError(notSyncedError{fmt.Errorf("waiting for what objects refer to: %w", secrets.pending)})
 	}
-	secrets.book.Keep(func(r translate.Ref) bool { return secrets.used[r] })
-	others, err := a.update(ctx, mine, want, secrets.find)
+	secrets.cache.Keep(func(r translate.Ref) bool { return secrets.used[r] })
+	others, err := a.updateServer(ctx, isOwner, want, secrets.lookup)
 	for i, o := range list {
-		if r, ok := a.refused[o.Namespace+"/"+o.Name]; ok && o.Err == "" {
-			list[i].Err = r.why.Error()
+		if r, ok := a.rejected[o.Namespace+"/"+o.Name]; ok && o.Err == "" {
+			list[i].Err = r.err.Error()
 		}
 	}
-	a.report(list, others, err)
+	a.recordResult(list, others, err)
 	return err
 }
 
-// secrets answers from a Book in one look, and waits for first answers.
-type secrets struct {
-	ctx      context.Context
-	book     *refs.Book
-	answered <-chan struct{} // there is news in book
-	used     map[translate.Ref]bool
-	pending  error // there was no answer in time
+// secretResolver answers from a Book in one look, and waits for first answers.
+type secretResolver struct {
+	ctx     context.Context
+	cache   *refs.Book
+	updated <-chan struct{} // there is news in book
+	used    map[translate.Ref]bool
+	pending error // there was no answer in time
 }
 
-// patience is how long a look waits for a first answer.
-const patience = 10 * time.Second
+// lookupTimeout is how long a look waits for a first answer.
+const lookupTimeout = 10 * time.Second
 
-func (s *secrets) find(r translate.Ref) (translate.Content, error) {
+func (s *secretResolver) lookup(r translate.Ref) (translate.Content, error) {
 	s.used[r] = true
-	late := time.NewTimer(patience)
-	defer late.Stop()
+	timeout := time.NewTimer(lookupTimeout)
+	defer timeout.Stop()
 	for {
-		c, err := s.book.Lookup(r)
+		c, err := s.cache.Lookup(r)
 		if !errors.Is(err, refs.ErrPending) {
 			return c, err
 		}
@@ -147,8 +147,8 @@ func (s *secrets) find(r translate.Ref) (translate.Content, error) {
 			return c, err
 		}
 		select {
-		case <-s.answered:
-		case <-late.C:
+		case <-s.updated:
+		case <-timeout.C:
 			s.pending = err
 		case <-s.ctx.Done():
 			s.pending = err
@@ -156,10 +156,10 @@ func (s *secrets) find(r translate.Ref) (translate.Content, error) {
 	}
 }
 
-// read returns how the objects fare by themselves, and what the server is to have of them. Of
+// renderObjects returns how the objects fare by themselves, and what the server is to have of them. Of
 // one that is wrong that is what it had before, if it is still complete.
-func (a *Alerts) read(ctx context.Context, objects []*watch.Custom, secrets *secrets) (list []Object, want map[string]*version) {
-	want = map[string]*version{}
+func (a *Alerts) renderObjects(ctx context.Context, objects []*watch.Custom, secrets *secretResolver) (list []Object, want map[string]*objectVersion) {
+	want = map[string]*objectVersion{}
 	exists := map[string]bool{}
 	slices.SortFunc(objects, func(x, y *watch.Custom) int {
 		return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name))
@@ -167,107 +167,107 @@ func (a *Alerts) read(ctx context.Context, objects []*watch.Custom, secrets *sec
 	for _, c := range objects {
 		id := c.Namespace + "/" + c.Name
 		exists[id] = true
-		now, err := (*version)(nil), c.Err
+		current, err := (*objectVersion)(nil), c.Err
 		if err == nil {
-			now, err = a.cfg.Base.version(ctx, c.Object.(*monitoringv1alpha1.AlertmanagerConfig), secrets.find)
+			current, err = a.cfg.Base.renderObject(ctx, c.Object.(*monitoringv1alpha1.AlertmanagerConfig), secrets.lookup)
 		}
 		o := Object{Namespace: c.Namespace, Name: c.Name, UID: string(c.UID)}
-		r, refused := a.refused[id]
-		refused = refused && err == nil && r.text == now.text && time.Now().Before(r.until)
+		r, rejected := a.rejected[id]
+		rejected = rejected && err == nil && r.text == current.text && time.Now().Before(r.retryAt)
 		if err != nil {
 			o.Err = err.Error()
 		}
-		if !refused {
-			delete(a.refused, id)
+		if !rejected {
+			delete(a.rejected, id)
 		}
-		if err != nil || refused {
-			now = nil
-			if before := a.taken[id]; before != nil {
-				now, _ = a.cfg.Base.version(ctx, before.object, secrets.find)
+		if err != nil || rejected {
+			current = nil
+			if previous := a.accepted[id]; previous != nil {
+				current, _ = a.cfg.Base.renderObject(ctx, previous.object, secrets.lookup)
 			}
 		}
-		if now != nil {
-			want[id] = now
+		if current != nil {
+			want[id] = current
 		}
 		list = append(list, o)
 	}
-	maps.DeleteFunc(a.refused, func(id string, _ refusedVersion) bool { return !exists[id] })
+	maps.DeleteFunc(a.rejected, func(id string, _ rejectedVersion) bool { return !exists[id] })
 	return list, want
 }
 
-// update has the server take what is wanted. others says who else writes to it.
-func (a *Alerts) update(ctx context.Context, mine func() bool, want map[string]*version, find translate.Lookup) (others []string, err error) {
-	doc, err := a.cfg.Base.document(ctx, want, find)
+// updateServer has the server take what is wanted. others says who else writes to it.
+func (a *Alerts) updateServer(ctx context.Context, isOwner func() bool, want map[string]*objectVersion, lookup translate.Lookup) (others []string, err error) {
+	doc, err := a.cfg.Base.buildDocument(ctx, want, lookup)
 	if err != nil {
 		return nil, err
 	}
-	have, err := a.cfg.Server.read(ctx)
+	have, err := a.cfg.Server.readConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
-	if have.same(doc) || reflect.DeepEqual(doc, a.sent) && reflect.DeepEqual(have, a.listed) {
-		a.taken, a.sent, a.listed, a.works = want, doc, have, true
+	if have.equal(doc) || reflect.DeepEqual(doc, a.sent) && reflect.DeepEqual(have, a.listed) {
+		a.accepted, a.sent, a.listed, a.baseAccepted = want, doc, have, true
 		return nil, nil
 	}
 	if reflect.DeepEqual(doc, a.sent) { // somebody else has written
-		if time.Since(a.restored) < refusedFor {
-			return []string{have.owner()}, nil
+		if time.Since(a.restored) < rejectionRetryInterval {
+			return []string{have.summary()}, nil
 		}
 		a.restored = time.Now()
 	}
-	var changes []*version
-	kept := map[string]*version{}
+	var changes []*objectVersion
+	kept := map[string]*objectVersion{}
 	for _, id := range slices.Sorted(maps.Keys(want)) {
-		if before := a.taken[id]; before != nil {
-			kept[id] = before
-			if before.text == want[id].text {
+		if previous := a.accepted[id]; previous != nil {
+			kept[id] = previous
+			if previous.text == want[id].text {
 				continue
 			}
 		}
 		changes = append(changes, want[id])
 	}
-	a.taken = kept
-	if err := a.send(ctx, mine, changes, find); err != nil {
+	a.accepted = kept
+	if err := a.sendChanges(ctx, isOwner, changes, lookup); err != nil {
 		return nil, err
 	}
-	if have, err = a.cfg.Server.read(ctx); err == nil && have.owner() == a.sent.owner() {
+	if have, err = a.cfg.Server.readConfig(ctx); err == nil && have.summary() == a.sent.summary() {
 		a.listed = have // otherwise somebody else was as quick
 	}
 	return nil, err
 }
 
-// send has the server take as many of the changes as it does, and notes why it refuses others.
-func (a *Alerts) send(ctx context.Context, mine func() bool, changes []*version, find translate.Lookup) error {
-	if !mine() {
+// sendChanges has the server take as many of the changes as it does, and notes why it refuses others.
+func (a *Alerts) sendChanges(ctx context.Context, isOwner func() bool, changes []*objectVersion, lookup translate.Lookup) error {
+	if !isOwner() {
 		return errors.New("another node writes the configuration now")
 	}
-	all := maps.Clone(a.taken)
+	all := maps.Clone(a.accepted)
 	for _, v := range changes {
 		all[v.id] = v
 	}
-	doc, err := a.cfg.Base.document(ctx, all, find)
+	doc, err := a.cfg.Base.buildDocument(ctx, all, lookup)
 	if err != nil {
 		return err
 	}
-	err = a.cfg.Server.write(ctx, doc)
-	switch refused := errors.As(err, new(Refused)); {
+	err = a.cfg.Server.writeConfig(ctx, doc)
+	switch rejected := errors.As(err, new(Refused)); {
 	case err == nil:
-		a.taken, a.sent, a.works = all, doc, true
+		a.accepted, a.sent, a.baseAccepted = all, doc, true
 		a.log.Info("changed the configuration of the Alertmanager", "objects", len(all))
 		return nil
-	case !refused:
+	case !rejected:
 		return fmt.Errorf("write configuration: %w", err)
 	case len(changes) == 0:
 		return fmt.Errorf("write configuration, global_config by itself: %w", err)
 	case len(changes) > 1:
 		half := len(changes) / 2
-		return cmp.Or(a.send(ctx, mine, changes[:half], find), a.send(ctx, mine, changes[half:], find))
+		return cmp.Or(a.sendChanges(ctx, isOwner, changes[:half], lookup), a.sendChanges(ctx, isOwner, changes[half:], lookup))
 	}
-	if !a.works { // it may be the fault of Base
-		if err := a.send(ctx, mine, nil, find); err != nil {
+	if !a.baseAccepted { // it may be the fault of Base
+		if err := a.sendChanges(ctx, isOwner, nil, lookup); err != nil {
 			return err
 		}
 	}
-	a.refused[changes[0].id] = refusedVersion{text: changes[0].text, why: err, until: time.Now().Add(refusedFor)}
+	a.rejected[changes[0].id] = rejectedVersion{text: changes[0].text, err: err, retryAt: time.Now().Add(rejectionRetryInterval)}
 	return nil
 }

@@ -23,11 +23,11 @@ import (
 
 // A fakeAlertmanager answers as Cortex does.
 type fakeAlertmanager struct {
-	mu     sync.Mutex
-	has    string // the document; "": none
-	reads  int
-	writes int
-	status func(text string) int // of a write; 0: take it
+	mu       sync.Mutex
+	document string // the document; "": none
+	reads    int
+	writes   int
+	status   func(text string) int // of a write; 0: take it
 }
 
 func (f *fakeAlertmanager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -35,11 +35,11 @@ func (f *fakeAlertmanager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer f.mu.Unlock()
 	if r.Method == http.MethodGet {
 		f.reads++
-		if f.has == "" {
+		if f.document == "" {
 			http.Error(w, "alertmanager storage object not found", http.StatusNotFound)
 			return
 		}
-		_, _ = io.WriteString(w, f.has)
+		_, _ = io.WriteString(w, f.document)
 		return
 	}
 	body, _ := io.ReadAll(r.Body)
@@ -50,7 +50,7 @@ func (f *fakeAlertmanager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	f.has = string(body)
+	f.document = string(body)
 	w.WriteHeader(http.StatusCreated)
 }
 
@@ -66,7 +66,7 @@ func (f *fakeAlertmanager) config() (string, int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var d Document
-	if err := yaml.Unmarshal([]byte(f.has), &d); err != nil {
+	if err := yaml.Unmarshal([]byte(f.document), &d); err != nil {
 		panic(err)
 	}
 	return d.Config, f.writes
@@ -86,16 +86,16 @@ func (f *fakeAlertmanager) awaitReads(t *testing.T, n int) {
 
 const baseConfig = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n"
 
-// An alertSite is a cluster with an Alertmanager.
-type alertSite struct {
+// An alertFixture is a cluster with an Alertmanager.
+type alertFixture struct {
 	t      *testing.T
 	api    *kubefake.Server
 	server *fakeAlertmanager
 	url    string
 }
 
-func newAlertSite(t *testing.T) *alertSite {
-	s := &alertSite{t: t, api: kubefake.Start(t), server: &fakeAlertmanager{}}
+func newAlertFixture(t *testing.T) *alertFixture {
+	s := &alertFixture{t: t, api: kubefake.Start(t), server: &fakeAlertmanager{}}
 	srv := httptest.NewServer(s.server)
 	t.Cleanup(srv.Close)
 	s.url = srv.URL + "/api/v1/alerts"
@@ -103,14 +103,14 @@ func newAlertSite(t *testing.T) *alertSite {
 }
 
 // start runs a writer until the test ends.
-func (s *alertSite) start(base string) *Alerts {
+func (s *alertFixture) start(base string) *Alerts {
 	return s.startWith(AlertsConfig{
 		Base: Base{Config: base, Strategy: "OnNamespace"}, Server: Alertmanager{URL: s.url, Client: http.DefaultClient}, Log: slog.New(slog.DiscardHandler),
 	})
 }
 
 // startWith runs a writer with other settings.
-func (s *alertSite) startWith(cfg AlertsConfig) *Alerts {
+func (s *alertFixture) startWith(cfg AlertsConfig) *Alerts {
 	cfg.API, cfg.Every = s.api.Config(), 200*time.Millisecond
 	a := NewAlerts(cfg)
 	ctx, cancel := context.WithCancel(s.t.Context())
@@ -125,13 +125,13 @@ func (s *alertSite) startWith(cfg AlertsConfig) *Alerts {
 	return a
 }
 
-// add creates an object that sends to a URL in a Secret.
-func (s *alertSite) add(name, secret string) {
+// addObject creates an object that sends to a URL in a Secret.
+func (s *alertFixture) addObject(name, secret string) {
 	s.addSpec(name, fmt.Sprintf("{route: {receiver: hook}, receivers: [{name: hook, webhookConfigs: [{urlSecret: {name: %s, key: url}}]}]}", secret))
 }
 
 // addSpec creates an object.
-func (s *alertSite) addSpec(name, spec string) {
+func (s *alertFixture) addSpec(name, spec string) {
 	o := &monitoringv1alpha1.AlertmanagerConfig{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}}
 	if err := kyaml.UnmarshalStrict([]byte(spec), &o.Spec); err != nil {
 		s.t.Fatal(err)
@@ -139,12 +139,12 @@ func (s *alertSite) addSpec(name, spec string) {
 	s.api.Set("alertmanagerconfigs", o)
 }
 
-func (s *alertSite) secret(name, url string) {
+func (s *alertFixture) addSecret(name, url string) {
 	s.api.Set("secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Data: map[string][]byte{"url": []byte(url)}})
 }
 
-// has waits until the server has all of some texts, and none that begins with "!".
-func (s *alertSite) has(texts ...string) {
+// awaitConfig waits until the server has all of some texts, and none that begins with "!".
+func (s *alertFixture) awaitConfig(texts ...string) {
 	s.t.Helper()
 	await(s.t, fmt.Sprint(texts), func() bool {
 		config, _ := s.server.config()
@@ -171,12 +171,12 @@ func errorOf(a *Alerts, name string) string {
 // alone, and comes with it.
 func TestObjectsBecomeOneConfiguration(t *testing.T) {
 	t.Parallel()
-	s := newAlertSite(t)
-	s.secret("one", "http://one.example/")
-	s.add("a", "one")
-	s.add("b", "missing")
+	s := newAlertFixture(t)
+	s.addSecret("one", "http://one.example/")
+	s.addObject("a", "one")
+	s.addObject("b", "missing")
 	a := s.start(baseConfig)
-	s.has("http://one.example/", `namespace="shop"`, "receiver: nobody", "shop/a/hook", "!shop/b")
+	s.awaitConfig("http://one.example/", `namespace="shop"`, "receiver: nobody", "shop/a/hook", "!shop/b")
 	await(t, "an error", func() bool { return strings.Contains(errorOf(a, "b"), "missing") })
 	if err := errorOf(a, "a") + a.Status().Err; err != "" {
 		t.Error(err)
@@ -186,20 +186,20 @@ func TestObjectsBecomeOneConfiguration(t *testing.T) {
 		t.Errorf("%d writes", writes)
 	}
 	s.api.Delete("alertmanagerconfigs", "shop", "a")
-	s.has("!shop/a")
+	s.awaitConfig("!shop/a")
 }
 
 // An object that the server refuses costs itself only, and what the server had of it stays.
-func TestRefusedObjectCostsItselfOnly(t *testing.T) {
+func TestRejectedAlertmanagerConfigDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
-	s := newAlertSite(t)
+	s := newAlertFixture(t)
 	for _, name := range []string{"good", "bad", "better"} {
-		s.secret(name, "http://"+name+".example/")
+		s.addSecret(name, "http://"+name+".example/")
 	}
 	for n := range 8 {
-		s.add(fmt.Sprint("o", n), "good")
+		s.addObject(fmt.Sprint("o", n), "good")
 	}
-	s.add("o5", "bad")
+	s.addObject("o5", "bad")
 	s.server.status = func(text string) int {
 		if strings.Contains(text, "bad.example") {
 			return http.StatusBadRequest
@@ -207,28 +207,28 @@ func TestRefusedObjectCostsItselfOnly(t *testing.T) {
 		return 0
 	}
 	a := s.start(baseConfig)
-	s.has("shop/o0/", "shop/o4/", "!shop/o5/", "shop/o6/", "shop/o7/")
+	s.awaitConfig("shop/o0/", "shop/o4/", "!shop/o5/", "shop/o6/", "shop/o7/")
 	await(t, "an error", func() bool { return strings.Contains(errorOf(a, "o5"), "no such thing") })
 	_, before := s.server.config()
 	s.server.awaitReads(t, 5)
 	if _, after := s.server.config(); after != before {
 		t.Errorf("%d writes, then %d", before, after)
 	}
-	s.add("o5", "better")
-	s.has("shop/o5/", "better.example")
-	s.add("o5", "bad")
-	s.add("o1", "better")
+	s.addObject("o5", "better")
+	s.awaitConfig("shop/o5/", "better.example")
+	s.addObject("o5", "bad")
+	s.addObject("o1", "better")
 	await(t, "an error", func() bool { return errorOf(a, "o5") != "" })
-	s.has("shop/o5/", "better.example", "!bad.example")
+	s.awaitConfig("shop/o5/", "better.example", "!bad.example")
 }
 
 // A base that the server refuses is named, and the objects are not.
-func TestRefusedBaseIsNamed(t *testing.T) {
+func TestRejectedBaseIsReported(t *testing.T) {
 	t.Parallel()
-	s := newAlertSite(t)
-	s.secret("one", "http://one.example/")
-	s.add("a", "one")
-	s.add("b", "one")
+	s := newAlertFixture(t)
+	s.addSecret("one", "http://one.example/")
+	s.addObject("a", "one")
+	s.addObject("b", "one")
 	s.server.status = func(string) int { return http.StatusBadRequest }
 	a := s.start(baseConfig)
 	await(t, "an error", func() bool { return strings.Contains(a.Status().Err, "global_config") })
@@ -238,10 +238,10 @@ func TestRefusedBaseIsNamed(t *testing.T) {
 }
 
 // Somebody else's configuration is replaced once. If it returns it stays, and is named.
-func TestTwoWritersOfOneConfigurationEndTheirFight(t *testing.T) {
+func TestCompetingWritersStopOverwritingConfiguration(t *testing.T) {
 	t.Parallel()
-	s := newAlertSite(t)
-	other := newAlertSite(t)
+	s := newAlertFixture(t)
+	other := newAlertFixture(t)
 	other.url = s.url
 	a := s.start(baseConfig)
 	b := other.start(strings.ReplaceAll(baseConfig, "nobody", "somebody"))
@@ -255,13 +255,13 @@ func TestTwoWritersOfOneConfigurationEndTheirFight(t *testing.T) {
 }
 
 // A server that is away costs delay only.
-func TestAlertmanagerThatWasAwayGetsAll(t *testing.T) {
+func TestAlertmanagerIsSyncedAfterOutage(t *testing.T) {
 	t.Parallel()
-	s := newAlertSite(t)
+	s := newAlertFixture(t)
 	s.server.status = func(string) int { return http.StatusServiceUnavailable }
 	a := s.start(baseConfig)
 	await(t, "an error", func() bool { return strings.Contains(a.Status().Err, "503") })
 	s.server.set(func() { s.server.status = nil })
-	s.has("receiver: nobody")
+	s.awaitConfig("receiver: nobody")
 	await(t, "no error", func() bool { return a.Status().Err == "" })
 }

@@ -23,8 +23,8 @@ type Status struct {
 	Since   time.Time
 }
 
-// A board has the latest Status. Any number of goroutines may use it at the same time.
-type board struct {
+// A statusTracker has the latest Status. Any number of goroutines may use it at the same time.
+type statusTracker struct {
 	log *slog.Logger
 
 	mu     sync.Mutex
@@ -32,22 +32,22 @@ type board struct {
 }
 
 // Status returns how it went last.
-func (b *board) Status() Status {
+func (b *statusTracker) Status() Status {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.status
 }
 
-// failed reports that nothing could be compared, and returns err.
-func (b *board) failed(err error) error {
+// recordError reports that nothing could be compared, and returns err.
+func (b *statusTracker) recordError(err error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.noteLocked(err)
+	b.setErrorLocked(err)
 	return err
 }
 
-// warn reports what may be wrong with the settings, which is logged once.
-func (b *board) warn(text string) {
+// setWarning reports what may be wrong with the settings, which is logged once.
+func (b *statusTracker) setWarning(text string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.status.Warning != text && text != "" {
@@ -56,16 +56,16 @@ func (b *board) warn(text string) {
 	b.status.Warning = text
 }
 
-// report reports how the objects fare.
-func (b *board) report(list []Object, others []string, err error) {
+// recordResult reports how the objects fare.
+func (b *statusTracker) recordResult(list []Object, others []string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.status.Objects, b.status.Others = list, others
-	b.noteLocked(err)
+	b.setErrorLocked(err)
 }
 
-// noteLocked notes why the server is not up to date; nil: it is.
-func (b *board) noteLocked(err error) {
+// setErrorLocked notes why the server is not up to date; nil: it is.
+func (b *statusTracker) setErrorLocked(err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()

@@ -78,17 +78,17 @@ alertmanager_storage: {backend: filesystem, filesystem: {dir: DIR/alertmanager}}
 `
 
 // A real ruler takes what rulers are sent, once, and refuses what is wrong by itself.
-func TestCortexHasTheRules(t *testing.T) {
+func TestCortexAcceptsRules(t *testing.T) {
 	url := startCortex(t) + "/api/v1/rules"
-	s := newSite(t)
+	s := newRulerFixture(t)
 	for n := range 30 {
-		s.add(n, "sum by (job) (\n  rate(up[5m])  # why\n) > 1")
+		s.addObject(n, "sum by (job) (\n  rate(up[5m])  # why\n) > 1")
 	}
-	s.add(7, `{a="b"} |= "x"`) // LogQL
+	s.addObject(7, `{a="b"} |= "x"`) // LogQL
 	ruler := Ruler{URL: url, Tenant: "shop", Client: http.DefaultClient}
 	w := s.start(func(c *Config) { c.Ruler = ruler })
 	groups := func() int {
-		have, err := ruler.list(t.Context())
+		have, err := ruler.listGroups(t.Context())
 		if err != nil { // Cortex lists what is just being deleted, and then misses it
 			return -1
 		}
@@ -103,16 +103,16 @@ func TestCortexHasTheRules(t *testing.T) {
 		}
 		return false
 	})
-	have, err := ruler.list(t.Context())
+	have, err := ruler.listGroups(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	again := newMemory() // a node that takes over knows nothing, and writes nothing
+	fresh := newSyncState() // a node that takes over knows nothing, and writes nothing
 	objects := []Group{}
 	for p, text := range have {
 		objects = append(objects, Group{Place: p, Text: text})
 	}
-	if changes, _ := again.plan(Settings{Prefix: "alloy", Separator: "/"}, wanted{groups: objects}, have, time.Now()); len(changes) > 0 {
+	if changes, _ := fresh.planChanges(Settings{Prefix: "alloy", Separator: "/"}, desiredState{groups: objects}, have, time.Now()); len(changes) > 0 {
 		t.Errorf("%d changes", len(changes))
 	}
 	for n := range 30 {
@@ -122,19 +122,19 @@ func TestCortexHasTheRules(t *testing.T) {
 }
 
 // A real ruler has the rules under the names of a template, and loses the old names.
-func TestCortexHasTheNamesOfATemplate(t *testing.T) {
+func TestCortexAcceptsTemplatedNamespaces(t *testing.T) {
 	url := startCortex(t) + "/api/v1/rules"
-	s := newSite(t)
+	s := newRulerFixture(t)
 	for n := range 10 {
-		s.add(n, "up == 0")
+		s.addObject(n, "up == 0")
 	}
 	ruler := Ruler{URL: url, Tenant: "shop", Client: http.DefaultClient}
-	for text, begins := range map[string]string{"": "alloy/shop/o", "{{ .Namespace }}/{{ .Name }}": "shop/o", "{{ .Namespace }}": "shop-"} {
-		_, stop := s.run(func(c *Config) { c.Ruler, c.Settings = ruler, templated(t, "alloy", text) })
-		await(t, begins, func() bool {
-			have, err := ruler.list(t.Context())
+	for text, prefix := range map[string]string{"": "alloy/shop/o", "{{ .Namespace }}/{{ .Name }}": "shop/o", "{{ .Namespace }}": "shop-"} {
+		_, stop := s.run(func(c *Config) { c.Ruler, c.Settings = ruler, templateSettings(t, "alloy", text) })
+		await(t, prefix, func() bool {
+			have, err := ruler.listGroups(t.Context())
 			for p := range have {
-				if !strings.HasPrefix(p.Namespace, begins) {
+				if !strings.HasPrefix(p.Namespace, prefix) {
 					return false
 				}
 			}
@@ -145,17 +145,17 @@ func TestCortexHasTheNamesOfATemplate(t *testing.T) {
 }
 
 // A real Alertmanager takes the configuration, and an object that it refuses costs itself only.
-func TestCortexHasTheAlertRoutes(t *testing.T) {
-	s := newAlertSite(t)
+func TestCortexAcceptsAlertRoutes(t *testing.T) {
+	s := newAlertFixture(t)
 	s.url = startCortex(t) + "/api/v1/alerts"
-	s.secret("one", "http://one.example/")
+	s.addSecret("one", "http://one.example/")
 	for n := range 5 {
-		s.add(fmt.Sprint("o", n), "one")
+		s.addObject(fmt.Sprint("o", n), "one")
 	}
 	server := Alertmanager{URL: s.url, Tenant: "shop", Client: http.DefaultClient}
 	a := s.startWith(AlertsConfig{Base: Base{Config: baseConfig, Strategy: "OnNamespace"}, Server: server, Log: slog.New(slog.DiscardHandler)})
 	has := func(text string) bool {
-		d, err := server.read(t.Context())
+		d, err := server.readConfig(t.Context())
 		if err != nil {
 			t.Error(err)
 		}

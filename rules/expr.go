@@ -32,13 +32,13 @@ var promql = parser.NewParser(parser.Options{
 	EnableExtendedRangeSelectors: true, EnableBinopFillModifiers: true,
 })
 
-// with returns expr with the matchers in each selector, for an object with these labels.
-func (l Language) with(expr string, matchers []Matcher, object map[string]string) (string, error) {
+// injectMatchers returns expr with the matchers in each selector, for an object with these labels.
+func (l Language) injectMatchers(expr string, matchers []Matcher, objectLabels map[string]string) (string, error) {
 	var add []*labels.Matcher
 	for _, m := range matchers {
 		value, known := m.Value, true
 		if m.FromLabel != "" {
-			value, known = object[m.FromLabel]
+			value, known = objectLabels[m.FromLabel]
 		}
 		if !known {
 			return "", fmt.Errorf("the object has no label %q, from which extra_query_matchers take the value of %s", m.FromLabel, m.Name)
@@ -53,7 +53,7 @@ func (l Language) with(expr string, matchers []Matcher, object map[string]string
 		return expr, nil
 	}
 	if l == LogQL {
-		return inStreams(expr, add)
+		return injectLogQLMatchers(expr, add)
 	}
 	parsed, err := promql.ParseExpr(expr)
 	if err != nil {
@@ -61,15 +61,15 @@ func (l Language) with(expr string, matchers []Matcher, object map[string]string
 	}
 	parser.Inspect(parsed, func(n parser.Node, _ []parser.Node) error {
 		if s, ok := n.(*parser.VectorSelector); ok {
-			s.LabelMatchers = slices.Concat(without(s.LabelMatchers, add), add)
+			s.LabelMatchers = slices.Concat(withoutNames(s.LabelMatchers, add), add)
 		}
 		return nil
 	})
 	return parsed.String(), nil
 }
 
-// without returns list but for matchers of the names in others.
-func without(list, others []*labels.Matcher) (kept []*labels.Matcher) {
+// withoutNames returns list but for matchers of the names in others.
+func withoutNames(list, others []*labels.Matcher) (kept []*labels.Matcher) {
 	for _, m := range list {
 		if !slices.ContainsFunc(others, func(o *labels.Matcher) bool { return o.Name == m.Name }) {
 			kept = append(kept, m)
@@ -91,23 +91,23 @@ func (l Language) equal(a, b string) bool {
 	return errX == nil && errY == nil && x.String() == y.String()
 }
 
-// inStreams sets matchers in the stream selectors of a LogQL expression: what stands in
+// injectLogQLMatchers sets matchers in the stream selectors of a LogQL expression: what stands in
 // braces, outside of strings and comments. Whether the rest is right the ruler says.
-func inStreams(expr string, add []*labels.Matcher) (string, error) {
+func injectLogQLMatchers(expr string, add []*labels.Matcher) (string, error) {
 	var out strings.Builder
 	rest := expr
 	for {
-		open := outside(rest, "{")
+		open := indexUnquoted(rest, "{")
 		if open < 0 {
 			out.WriteString(rest)
 			return out.String(), nil
 		}
-		end := outside(rest[open+1:], "}")
+		end := indexUnquoted(rest[open+1:], "}")
 		if end < 0 {
 			return "", fmt.Errorf("a stream selector does not end: %s", expr)
 		}
 		var kept []string
-		for m := range splitOutside(rest[open+1 : open+1+end]) {
+		for m := range splitMatchers(rest[open+1 : open+1+end]) {
 			name := strings.TrimSpace(m)
 			if i := strings.IndexAny(name, "=!~ \t"); i >= 0 {
 				name = name[:i]
@@ -124,8 +124,8 @@ func inStreams(expr string, add []*labels.Matcher) (string, error) {
 	}
 }
 
-// outside returns where one of chars is first outside of strings and comments; -1: nowhere.
-func outside(text, chars string) int {
+// indexUnquoted returns where one of chars is first outside of strings and comments; -1: nowhere.
+func indexUnquoted(text, chars string) int {
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case strings.IndexByte(chars, c) >= 0:
@@ -154,11 +154,11 @@ func endOfString(text string, i int) int {
 	return i
 }
 
-// splitOutside returns the parts of text between commas that are outside of strings.
-func splitOutside(text string) func(yield func(string) bool) {
+// splitMatchers returns the parts of text between commas that are outside of strings.
+func splitMatchers(text string) func(yield func(string) bool) {
 	return func(yield func(string) bool) {
 		for {
-			i := outside(text, ",")
+			i := indexUnquoted(text, ",")
 			if i < 0 {
 				yield(text)
 				return

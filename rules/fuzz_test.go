@@ -21,16 +21,16 @@ func FuzzRulerResponse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		r := Ruler{URL: "http://127.0.0.1", Client: &http.Client{Transport: fuzztest.Response{Status: http.StatusOK, Body: body}}}
 		fuzztest.CheckAllocation(t, len(body), func() {
-			groups, _ := r.list(t.Context())
+			groups, _ := r.listGroups(t.Context())
 			for place, text := range groups {
 				if text == "" {
 					t.Errorf("the group %v has no text", place)
 				}
-				new(memory).same(Settings{}, Group{Place: place, Text: ours}, text)
+				new(syncState).isInSync(Settings{}, Group{Place: place, Text: ours}, text)
 			}
-			if d, err := Alertmanager(r).read(t.Context()); err == nil {
-				d.same(Document{Templates: d.Templates})
-				d.owner()
+			if d, err := Alertmanager(r).readConfig(t.Context()); err == nil {
+				d.equal(Document{Templates: d.Templates})
+				d.summary()
 			}
 		})
 	})
@@ -46,7 +46,7 @@ func FuzzObjectSpec(f *testing.F) {
 		"inhibitRules":[{"sourceMatch":[{"name":"a","value":"b"}],"equal":["c"]}],
 		"muteTimeIntervals":[{"name":"m","timeIntervals":[{"times":[{"startTime":"01:00","endTime":"02:00"}],"weekdays":["monday:friday"],"months":["1:3"]}]}]}`))
 	base := Base{Config: "route: {receiver: x}\nreceivers: [{name: x}]", Strategy: "OnNamespace"}
-	find := func(translate.Ref) (translate.Content, error) {
+	lookup := func(translate.Ref) (translate.Content, error) {
 		return translate.Content{Bytes: map[string][]byte{"k": []byte("http://a")}}, nil
 	}
 	settings := Settings{Matchers: []Matcher{{Name: "cluster", Value: "west"}}}
@@ -56,14 +56,14 @@ func FuzzObjectSpec(f *testing.F) {
 			if o := (&monitoringv1.PrometheusRule{ObjectMeta: meta}); json.Unmarshal(spec, &o.Spec) == nil {
 				groups, _ := settings.Groups(o)
 				for _, g := range groups {
-					var decoded group
+					var decoded groupSpec
 					if err := yaml.Unmarshal([]byte(g.Text), &decoded); err != nil || decoded.Name != g.Name {
 						t.Errorf("the group %q is encoded as %q: %v", g.Name, g.Text, err)
 					}
 				}
 			}
 			if o := (&monitoringv1alpha1.AlertmanagerConfig{ObjectMeta: meta}); json.Unmarshal(spec, &o.Spec) == nil {
-				if v, err := base.version(t.Context(), o, find); err == nil && v.text == "" {
+				if v, err := base.renderObject(t.Context(), o, lookup); err == nil && v.text == "" {
 					t.Error("the configuration is empty")
 				}
 			}

@@ -32,18 +32,18 @@ type Group struct {
 	Text string // YAML
 }
 
-// group is what the text says. Fields that a ruler adds by itself do not count.
-type group struct {
+// groupSpec is what the text says. Fields that a ruler adds by itself do not count.
+type groupSpec struct {
 	Name          string            `yaml:"name"`
 	Interval      string            `yaml:"interval,omitempty"`
 	QueryOffset   string            `yaml:"query_offset,omitempty"`
 	Limit         int               `yaml:"limit,omitempty"`
 	Labels        map[string]string `yaml:"labels,omitempty"`
 	SourceTenants []string          `yaml:"source_tenants,omitempty"`
-	Rules         []rule            `yaml:"rules"`
+	Rules         []ruleSpec        `yaml:"rules"`
 }
 
-type rule struct {
+type ruleSpec struct {
 	Record        string            `yaml:"record,omitempty"`
 	Alert         string            `yaml:"alert,omitempty"`
 	Expr          string            `yaml:"expr"`
@@ -53,8 +53,8 @@ type rule struct {
 	Annotations   map[string]string `yaml:"annotations,omitempty"`
 }
 
-// text returns the group as YAML.
-func (g group) text() string {
+// toYAML returns the group as YAML.
+func (g groupSpec) toYAML() string {
 	text, err := yaml.Marshal(g)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: write strings as YAML: %v", err))
@@ -62,9 +62,9 @@ func (g group) text() string {
 	return string(text)
 }
 
-// unscoped says why the rules read more than the data of this cluster; "": nothing hints at
+// scopeWarning says why the rules read more than the data of this cluster; "": nothing hints at
 // that. added are labels that tell clusters apart, and who adds them.
-func (s Settings) unscoped(added map[string]string) string {
+func (s Settings) scopeWarning(added map[string]string) string {
 	if len(s.Matchers) > 0 || len(added) == 0 {
 		return ""
 	}
@@ -92,7 +92,7 @@ func (s Settings) Groups(r *monitoringv1.PrometheusRule) ([]Group, error) {
 			return nil, fmt.Errorf("two groups are called %q", g.Name)
 		}
 		seen[g.Name] = true
-		out := group{Name: g.Name, Labels: g.Labels, SourceTenants: tenants}
+		out := groupSpec{Name: g.Name, Labels: g.Labels, SourceTenants: tenants}
 		if g.Interval != nil {
 			out.Interval = string(*g.Interval)
 		}
@@ -103,27 +103,27 @@ func (s Settings) Groups(r *monitoringv1.PrometheusRule) ([]Group, error) {
 			out.Limit = *g.Limit
 		}
 		for i, from := range g.Rules {
-			to, err := s.rule(from, r.Labels)
+			to, err := s.convertRule(from, r.Labels)
 			if err != nil {
 				return nil, fmt.Errorf("group %q, rule %d: %w", g.Name, i+1, err)
 			}
 			out.Rules = append(out.Rules, to)
 		}
-		list = append(list, Group{Place: Place{namespace, g.Name}, Text: out.text()})
+		list = append(list, Group{Place: Place{namespace, g.Name}, Text: out.toYAML()})
 	}
 	return list, nil
 }
 
-// rule returns what a rule of an object with these labels says.
-func (s Settings) rule(r monitoringv1.Rule, object map[string]string) (rule, error) {
+// convertRule returns what a rule of an object with these labels says.
+func (s Settings) convertRule(r monitoringv1.Rule, objectLabels map[string]string) (ruleSpec, error) {
 	if (r.Record == "") == (r.Alert == "") {
-		return rule{}, errors.New("set one of record and alert")
+		return ruleSpec{}, errors.New("set one of record and alert")
 	}
-	expr, err := s.Language.with(r.Expr.String(), s.Matchers, object)
+	expr, err := s.Language.injectMatchers(r.Expr.String(), s.Matchers, objectLabels)
 	if err != nil {
-		return rule{}, fmt.Errorf("%s%s: %w", r.Record, r.Alert, err)
+		return ruleSpec{}, fmt.Errorf("%s%s: %w", r.Record, r.Alert, err)
 	}
-	out := rule{Record: r.Record, Alert: r.Alert, Expr: expr, Labels: r.Labels, Annotations: r.Annotations}
+	out := ruleSpec{Record: r.Record, Alert: r.Alert, Expr: expr, Labels: r.Labels, Annotations: r.Annotations}
 	if len(s.Labels) > 0 {
 		out.Labels = maps.Clone(r.Labels)
 		if out.Labels == nil {

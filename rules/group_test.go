@@ -12,8 +12,8 @@ import (
 
 const uid = "61061eff-4b08-4b19-8b5c-1f4c4b2a8a34"
 
-// object returns a PrometheusRule with this spec.
-func object(t *testing.T, name, spec string) *monitoringv1.PrometheusRule {
+// newRuleObject returns a PrometheusRule with this spec.
+func newRuleObject(t *testing.T, name, spec string) *monitoringv1.PrometheusRule {
 	t.Helper()
 	r := new(monitoringv1.PrometheusRule)
 	if err := yaml.Unmarshal([]byte("spec:\n  "+strings.ReplaceAll(strings.TrimSpace(spec), "\n", "\n  ")), r); err != nil {
@@ -25,7 +25,7 @@ func object(t *testing.T, name, spec string) *monitoringv1.PrometheusRule {
 }
 
 func TestObjectBecomesGroups(t *testing.T) {
-	r := object(t, "web", `
+	r := newRuleObject(t, "web", `
 groups:
 - name: errors
   interval: 30s
@@ -74,7 +74,7 @@ rules:
 func TestMatchersAreSetInEverySelector(t *testing.T) {
 	f := func(l Language, expr, want string) {
 		t.Helper()
-		got, err := l.with(expr, []Matcher{{Name: "cluster", Type: labels.MatchEqual, Value: "eu"}, {Name: "ns", Type: labels.MatchRegexp, FromLabel: "space"}}, map[string]string{"space": "a|b"})
+		got, err := l.injectMatchers(expr, []Matcher{{Name: "cluster", Type: labels.MatchEqual, Value: "eu"}, {Name: "ns", Type: labels.MatchRegexp, FromLabel: "space"}}, map[string]string{"space": "a|b"})
 		if err != nil || got != want {
 			t.Errorf("%s:\ngot  %s %v\nwant %s", expr, got, err, want)
 		}
@@ -89,10 +89,10 @@ func TestMatchersAreSetInEverySelector(t *testing.T) {
 		"count_over_time({a=`}`, cluster=\"eu\", ns=~\"a|b\"}[1m]) # not {this}\n/ count_over_time({cluster=\"eu\", ns=~\"a|b\"}[1m])")
 }
 
-func TestWrongObjectSaysWhere(t *testing.T) {
+func TestInvalidObjectErrorNamesLocation(t *testing.T) {
 	f := func(s Settings, spec, want string) {
 		t.Helper()
-		if _, err := s.Groups(object(t, "x", spec)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := s.Groups(newRuleObject(t, "x", spec)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v; want %q", err, want)
 		}
 	}
@@ -113,15 +113,15 @@ func FuzzLogQLMatchers(f *testing.F) {
 	f.Add(`{a="\""}`)
 	add := []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, "cluster", "eu")}
 	f.Fuzz(func(t *testing.T, expr string) {
-		once, err := inStreams(expr, add)
+		once, err := injectLogQLMatchers(expr, add)
 		if err != nil {
 			return
 		}
-		twice, err := inStreams(once, add)
+		twice, err := injectLogQLMatchers(once, add)
 		if err != nil || twice != once {
 			t.Errorf("%q: once %q, twice %q %v", expr, once, twice, err)
 		}
-		if outside(expr, "{") < 0 && once != expr {
+		if indexUnquoted(expr, "{") < 0 && once != expr {
 			t.Errorf("%q has no selector and became %q", expr, once)
 		}
 	})

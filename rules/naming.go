@@ -30,8 +30,8 @@ import (
 // A Template makes the readable part of names. The zero value makes none.
 type Template struct{ t *template.Template }
 
-// named is what a template may use.
-type named struct {
+// templateData is what a template may use.
+type templateData struct {
 	Namespace, Name     string
 	Labels, Annotations map[string]string
 }
@@ -43,7 +43,7 @@ func ParseTemplate(text string) (Template, error) {
 	}
 	t, err := template.New("name").Parse(text)
 	if err == nil {
-		err = t.Execute(new(strings.Builder), named{}) // labels differ, fields do not
+		err = t.Execute(new(strings.Builder), templateData{}) // labels differ, fields do not
 	}
 	if err != nil {
 		return Template{}, fmt.Errorf("%s; a template may use .Namespace, .Name, .Labels and .Annotations of the object, such as {{ .Namespace }}/{{ .Name }}", strings.TrimPrefix(err.Error(), "template: "))
@@ -57,42 +57,42 @@ func (s Settings) Namespace(r *monitoringv1.PrometheusRule) (string, error) {
 		return strings.Join([]string{s.Prefix, r.Namespace, r.Name, string(r.UID)}, s.Separator), nil
 	}
 	var out strings.Builder
-	if err := s.Template.t.Execute(&out, named{r.Namespace, r.Name, r.Labels, r.Annotations}); err != nil {
+	if err := s.Template.t.Execute(&out, templateData{r.Namespace, r.Name, r.Labels, r.Annotations}); err != nil {
 		return "", fmt.Errorf("the template for the name of its namespace at the ruler does not fit: %s", strings.TrimPrefix(err.Error(), "template: "))
 	}
 	text := strings.Join(strings.Fields(out.String()), " ")
 	if text == "" {
 		return "", errors.New("the template for the name of its namespace at the ruler gives no text for it")
 	}
-	text += "-" + short(string(r.UID))
-	return text + s.check(text), nil
+	text += "-" + shortHash(string(r.UID))
+	return text + s.checksum(text), nil
 }
 
-// short returns five letters and digits that stand for a text.
-func short(text string) string {
+// shortHash returns five letters and digits that stand for a text.
+func shortHash(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return strings.ToLower(base32.HexEncoding.EncodeToString(sum[:5]))[:5]
 }
 
-func (s Settings) check(text string) string { return short(s.Prefix + "\x00" + text) }
+func (s Settings) checksum(text string) string { return shortHash(s.Prefix + "\x00" + text) }
 
 var (
-	endsInUID  = regexp.MustCompile(`[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$`)
-	endsInMark = regexp.MustCompile(`-([0-9a-v]{5})[0-9a-v]{5}$`)
+	uidSuffix  = regexp.MustCompile(`[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$`)
+	hashSuffix = regexp.MustCompile(`-([0-9a-v]{5})[0-9a-v]{5}$`)
 )
 
-// objectOf returns which object a namespace of the ruler is for, in short; "": that of
+// objectHash returns which object a namespace of the ruler is for, in short; "": that of
 // nobody with our prefix.
-func (s Settings) objectOf(namespace string) string {
-	if uid := endsInUID.FindString(namespace); uid != "" && strings.HasPrefix(namespace, s.Prefix+s.Separator) {
-		return short(uid)
+func (s Settings) objectHash(namespace string) string {
+	if uid := uidSuffix.FindString(namespace); uid != "" && strings.HasPrefix(namespace, s.Prefix+s.Separator) {
+		return shortHash(uid)
 	}
-	mark := endsInMark.FindStringSubmatch(namespace)
-	if mark == nil {
+	suffix := hashSuffix.FindStringSubmatch(namespace)
+	if suffix == nil {
 		return ""
 	}
-	if text := namespace[:len(namespace)-5]; text+s.check(text) != namespace {
+	if text := namespace[:len(namespace)-5]; text+s.checksum(text) != namespace {
 		return ""
 	}
-	return mark[1]
+	return suffix[1]
 }

@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// templated returns settings with a template.
-func templated(t *testing.T, prefix, text string) Settings {
+// templateSettings returns settings with a template.
+func templateSettings(t *testing.T, prefix, text string) Settings {
 	t.Helper()
 	parsed, err := ParseTemplate(text)
 	if err != nil {
@@ -23,8 +23,8 @@ func templated(t *testing.T, prefix, text string) Settings {
 	return Settings{Prefix: prefix, Separator: "/", Template: parsed}
 }
 
-// namesAt returns the namespaces that the ruler has, in order.
-func (f *fakeRuler) namesAt() []string {
+// namespaces returns the namespaces that the ruler has, in order.
+func (f *fakeRuler) namespaces() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var names []string
@@ -36,11 +36,11 @@ func (f *fakeRuler) namesAt() []string {
 }
 
 func TestTemplateMakesTheReadablePartOfNames(t *testing.T) {
-	r := object(t, "web", "{}")
+	r := newRuleObject(t, "web", "{}")
 	r.Labels = map[string]string{"team": "a b"}
 	f := func(text, want string) {
 		t.Helper()
-		got, err := templated(t, "alloy", text).Namespace(r)
+		got, err := templateSettings(t, "alloy", text).Namespace(r)
 		if err != nil || got != want {
 			t.Errorf("%s: got %q %v, want %q", text, got, err, want)
 		}
@@ -52,34 +52,34 @@ func TestTemplateMakesTheReadablePartOfNames(t *testing.T) {
 }
 
 // Whatever the template is, a collector knows its own names, and no one else's.
-func TestNamesSayWhoseTheyAre(t *testing.T) {
-	r := object(t, "web", "{}")
-	own := templated(t, "alloy", "{{ .Name }}")
+func TestNamespaceIdentifiesWriterAndObject(t *testing.T) {
+	r := newRuleObject(t, "web", "{}")
+	own := templateSettings(t, "alloy", "{{ .Name }}")
 	for _, text := range []string{"", "{{ .Name }}", "x {{ .Namespace }}"} {
-		name, err := templated(t, "alloy", text).Namespace(r)
-		if got := own.objectOf(name); err != nil || got != short(uid) {
+		name, err := templateSettings(t, "alloy", text).Namespace(r)
+		if got := own.objectHash(name); err != nil || got != shortHash(uid) {
 			t.Errorf("%s: object %q %v", name, got, err)
 		}
-		other, _ := templated(t, "alloy-prod", text).Namespace(r)
-		if own.objectOf(other) != "" {
+		other, _ := templateSettings(t, "alloy-prod", text).Namespace(r)
+		if own.objectHash(other) != "" {
 			t.Errorf("%s is taken for one's own", other)
 		}
 	}
 	for _, name := range []string{"", "alerts", "shop/web-puq7c00000", "alloy/kubernetes-apiserver", uid} {
-		if own.objectOf(name) != "" {
+		if own.objectHash(name) != "" {
 			t.Errorf("%q is taken for one's own", name)
 		}
 	}
 }
 
-func TestTemplateThatCannotWorkSaysWhatItMayUse(t *testing.T) {
+func TestInvalidTemplateErrorListsFields(t *testing.T) {
 	for _, text := range []string{"{{ .Namespac }}", "{{ .Name", "{{ name }}"} {
 		if _, err := ParseTemplate(text); err == nil || !strings.Contains(err.Error(), "may use .Namespace, .Name, .Labels") {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
 	for text, want := range map[string]string{"{{ .Labels.team }}": `"team"`, " ": "gives no text"} {
-		if _, err := templated(t, "alloy", text).Namespace(object(t, "web", "{}")); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := templateSettings(t, "alloy", text).Namespace(newRuleObject(t, "web", "{}")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
@@ -89,26 +89,26 @@ func TestTemplateThatCannotWorkSaysWhatItMayUse(t *testing.T) {
 // under the old one. Where the ruler refuses the new name, the old one stays.
 func TestNewTemplateReplacesNames(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newRulerFixture(t)
 	for n := range 4 {
-		s.add(n, "up")
+		s.addObject(n, "up")
 	}
 	foreign := Place{"shop/o1", "by hand"}
 	s.ruler.mu.Lock()
 	s.ruler.groups[foreign] = "name: by hand"
 	s.ruler.mu.Unlock()
-	f := func(text, begins string, times int) {
+	f := func(text, prefix string, times int) {
 		t.Helper()
-		_, stop := s.run(func(c *Config) { c.Settings = templated(t, "alloy", text) })
+		_, stop := s.run(func(c *Config) { c.Settings = templateSettings(t, "alloy", text) })
 		defer stop()
-		await(t, begins, func() bool {
-			names := strings.Join(s.ruler.namesAt(), "\n")
-			return strings.Count(names, "\n") == 4 && strings.Count("\n"+names, "\n"+begins) == times
+		await(t, prefix, func() bool {
+			names := strings.Join(s.ruler.namespaces(), "\n")
+			return strings.Count(names, "\n") == 4 && strings.Count("\n"+names, "\n"+prefix) == times
 		})
 	}
 	f("", "alloy/shop/", 4)
 	s.ruler.mu.Lock()
-	s.ruler.refuse = func(p Place, _ string) int {
+	s.ruler.reject = func(p Place, _ string) int {
 		if strings.HasPrefix(p.Namespace, "new o3") {
 			return http.StatusBadRequest
 		}
@@ -116,40 +116,42 @@ func TestNewTemplateReplacesNames(t *testing.T) {
 	}
 	s.ruler.mu.Unlock()
 	f("new {{ .Name }}", "new o", 3)
-	if got := s.ruler.namesAt(); !strings.HasPrefix(got[0], "alloy/shop/o3/") {
+	if got := s.ruler.namespaces(); !strings.HasPrefix(got[0], "alloy/shop/o3/") {
 		t.Errorf("the object that is refused has lost its rules: %q", got)
 	}
 	f("{{ .Namespace }}", "shop-", 4)
 	f("", "alloy/shop/", 4)
-	if !slices.Contains(s.ruler.namesAt(), foreign.Namespace) {
+	if !slices.Contains(s.ruler.namespaces(), foreign.Namespace) {
 		t.Error("somebody else's rules are gone")
 	}
 }
 
 func TestTemplateReadsLabelsAndAnnotationsOfWatchedObjects(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
-	r := object(t, "web", "groups: [{name: g, rules: [{alert: A, expr: up}]}]")
+	s := newRulerFixture(t)
+	r := newRuleObject(t, "web", "groups: [{name: g, rules: [{alert: A, expr: up}]}]")
 	r.Labels, r.Annotations = map[string]string{"team": "red"}, map[string]string{"owner": "ann"}
 	s.api.Set("prometheusrules", r)
-	s.start(func(c *Config) { c.Settings = templated(t, "alloy", "{{ .Labels.team }} {{ .Annotations.owner }}") })
+	s.start(func(c *Config) {
+		c.Settings = templateSettings(t, "alloy", "{{ .Labels.team }} {{ .Annotations.owner }}")
+	})
 	await(t, "the group is written", func() bool {
-		names := s.ruler.namesAt()
+		names := s.ruler.namespaces()
 		return len(names) == 1 && strings.HasPrefix(names[0], "red ann-")
 	})
 }
 
 // Two collectors with prefixes of their own may have the same template, and the same objects.
-func TestCollectorsWithOneTemplateLeaveEachOtherAlone(t *testing.T) {
+func TestCollectorsWithSameTemplateDoNotConflict(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
-	s.add(1, "up")
+	s := newRulerFixture(t)
+	s.addObject(1, "up")
 	for _, prefix := range []string{"eu", "us"} {
-		s.start(func(c *Config) { c.Settings = templated(t, prefix, "{{ .Name }}") })
+		s.start(func(c *Config) { c.Settings = templateSettings(t, prefix, "{{ .Name }}") })
 	}
-	await(t, "both have written", func() bool { return len(s.ruler.namesAt()) == 2 })
+	await(t, "both have written", func() bool { return len(s.ruler.namespaces()) == 2 })
 	s.ruler.awaitLists(t, 8)
-	if _, writes, deletes := s.ruler.calls(); writes != 2 || deletes != 0 {
+	if _, writes, deletes := s.ruler.counts(); writes != 2 || deletes != 0 {
 		t.Errorf("%d writes, %d deletes", writes, deletes)
 	}
 }
@@ -158,27 +160,27 @@ func TestCollectorsWithOneTemplateLeaveEachOtherAlone(t *testing.T) {
 // other one is told.
 func TestOlderObjectKeepsItsName(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newRulerFixture(t)
 	seen := map[string]types.UID{}
-	var twins []types.UID
-	for n := 0; twins == nil; n++ {
+	var colliding []types.UID
+	for n := 0; colliding == nil; n++ {
 		id := types.UID(fmt.Sprintf("61061eff-4b08-4b19-8b5c-%012d", n))
-		if other, found := seen[short(string(id))]; found {
-			twins = []types.UID{other, id} // the older object has the greater UID
+		if other, found := seen[shortHash(string(id))]; found {
+			colliding = []types.UID{other, id} // the older object has the greater UID
 		}
-		seen[short(string(id))] = id
+		seen[shortHash(string(id))] = id
 	}
-	for i, id := range twins {
-		r := object(t, fmt.Sprint("o", i), "groups: [{name: g, rules: [{alert: A, expr: up}]}]")
+	for i, id := range colliding {
+		r := newRuleObject(t, fmt.Sprint("o", i), "groups: [{name: g, rules: [{alert: A, expr: up}]}]")
 		r.UID, r.CreationTimestamp = id, metav1.Unix(int64(1000-i), 0)
 		s.api.Set("prometheusrules", r)
 	}
-	w := s.start(func(c *Config) { c.Settings = templated(t, "alloy", "all") })
+	w := s.start(func(c *Config) { c.Settings = templateSettings(t, "alloy", "all") })
 	await(t, "a refusal", func() bool {
 		list := w.Status().Objects
 		return len(list) == 2 && list[0].Name == "o1" && list[0].Err == "" && strings.Contains(list[1].Err, "like shop/o1: have the template")
 	})
-	if n, _, _ := s.ruler.calls(); n != 1 {
+	if n, _, _ := s.ruler.counts(); n != 1 {
 		t.Errorf("%d groups", n)
 	}
 	await(t, "an event", func() bool { return s.api.Asked("list", "events") == 1 }) // it takes a post for a list
@@ -186,10 +188,10 @@ func TestOlderObjectKeepsItsName(t *testing.T) {
 
 // Labels that tell clusters apart at the receiver are no use to rules that do not ask for
 // them: whoever has forgotten extra_query_matchers is told, once.
-func TestRulesThatReadAllClustersAreNoted(t *testing.T) {
+func TestUnscopedRulesCauseWarning(t *testing.T) {
 	f := func(matchers []Matcher, added map[string]string, want bool) {
 		t.Helper()
-		got := Settings{Matchers: matchers}.unscoped(added)
+		got := Settings{Matchers: matchers}.scopeWarning(added)
 		if named := strings.Contains(got, "prometheus.remote_write.out adds the label cluster"); named != want || !want && got != "" {
 			t.Error(got)
 		}
@@ -200,9 +202,9 @@ func TestRulesThatReadAllClustersAreNoted(t *testing.T) {
 	f([]Matcher{{Name: "cluster", Value: "eu"}}, cluster, false)
 
 	var log bytes.Buffer
-	b := board{log: slog.New(slog.NewTextHandler(&log, nil))}
+	b := statusTracker{log: slog.New(slog.NewTextHandler(&log, nil))}
 	for range 3 {
-		b.warn(Settings{}.unscoped(cluster))
+		b.setWarning(Settings{}.scopeWarning(cluster))
 	}
 	if strings.Count(log.String(), "extra_query_matchers") != 1 || b.Status().Warning == "" {
 		t.Error(log.String())

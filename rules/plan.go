@@ -10,91 +10,91 @@ import (
 	"go.yaml.in/yaml/v2"
 )
 
-// A change is one call to the ruler.
-type change struct {
+// A groupChange is one call to the ruler.
+type groupChange struct {
 	Place
-	text string // "": the group is deleted
-	heir string // namespace that the object of a deleted group has now; "": there is none, or it is the same
+	text         string // "": the group is deleted
+	newNamespace string // namespace that the object of a deleted group has now; "": there is none, or it is the same
 }
 
-// memory is what a writer remembers of its own calls. Without it everything still comes
+// syncState is what a writer remembers of its own calls. Without it everything still comes
 // out right, after a few needless ones.
-type memory struct {
-	sent    map[Place]sent
-	deleted map[Place]bool // groups that were deleted here, and are not wanted
-	refused map[Place]refusal
+type syncState struct {
+	sent     map[Place]sentGroup
+	deleted  map[Place]bool // groups that were deleted here, and are not wanted
+	rejected map[Place]rejectedGroup
 }
 
-// sent is a group that the ruler took.
-type sent struct {
-	text string
-	list string // how the ruler lists it; "": nobody has looked yet
+// sentGroup is a group that the ruler took.
+type sentGroup struct {
+	text   string
+	listed string // how the ruler lists it; "": nobody has looked yet
 }
 
-// refusal is a group that the ruler does not take.
-type refusal struct {
-	text  string
-	why   error
-	until time.Time // when it is tried again all the same
+// rejectedGroup is a group that the ruler does not take.
+type rejectedGroup struct {
+	text    string
+	err     error
+	retryAt time.Time // when it is tried again all the same
 }
 
-func newMemory() *memory {
-	return &memory{sent: map[Place]sent{}, deleted: map[Place]bool{}, refused: map[Place]refusal{}}
+func newSyncState() *syncState {
+	return &syncState{sent: map[Place]sentGroup{}, deleted: map[Place]bool{}, rejected: map[Place]rejectedGroup{}}
 }
 
-// wanted is what the objects say.
-type wanted struct {
+// desiredState is what the objects say.
+type desiredState struct {
 	groups []Group
 	keep   map[string]bool // objects that are wrong, in short: their namespaces stay as they are
 }
 
-// plan returns how the ruler gets from what it has to what is wanted, and namespaces with
+// planChanges returns how the ruler gets from what it has to what is wanted, and namespaces with
 // our prefix that somebody else brings back.
-func (m *memory) plan(s Settings, want wanted, have map[Place]string, now time.Time) (list []change, others []string) {
-	places, homes := map[Place]bool{}, map[string]string{}
+func (m *syncState) planChanges(s Settings, want desiredState, have map[Place]string, now time.Time) (list []groupChange, others []string) {
+	desired, namespaceOf := map[Place]bool{}, map[string]string{}
 	for _, g := range want.groups {
-		places[g.Place], homes[s.objectOf(g.Namespace)] = true, g.Namespace
+		desired[g.Place], namespaceOf[s.objectHash(g.Namespace)] = true, g.Namespace
 		delete(m.deleted, g.Place)
-		if r := m.refused[g.Place]; r.text == g.Text && now.Before(r.until) {
+		if r := m.rejected[g.Place]; r.text == g.Text && now.Before(r.retryAt) {
 			continue
 		}
-		if there, exists := have[g.Place]; !exists || !m.same(s, g, there) {
-			list = append(list, change{Place: g.Place, text: g.Text})
+		if listed, exists := have[g.Place]; !exists || !m.isInSync(s, g, listed) {
+			list = append(list, groupChange{Place: g.Place, text: g.Text})
 		}
 	}
 	for p := range have {
-		switch object := s.objectOf(p.Namespace); {
-		case places[p] || want.keep[object] || object == "":
+		switch object := s.objectHash(p.Namespace); {
+		case desired[p] || want.keep[object] || object == "":
 		case m.deleted[p]:
 			others = append(others, p.Namespace)
-		case homes[object] == p.Namespace:
-			list = append(list, change{Place: p})
+		case namespaceOf[object] == p.Namespace:
+			list = append(list, groupChange{Place: p})
 		default:
-			list = append(list, change{Place: p, heir: homes[object]})
+			list = append(list, groupChange{Place: p, newNamespace: namespaceOf[object]})
 		}
 	}
-	maps.DeleteFunc(m.refused, func(p Place, _ refusal) bool { return !places[p] })
-	slices.SortFunc(list, func(a, b change) int { // what is new comes before what is old goes
+	maps.DeleteFunc(m.rejected, func(p Place, _ rejectedGroup) bool { return !desired[p] })
+	slices.SortFunc(list, func(a, b groupChange) int { // what is new comes before what is old goes
 		return cmp.Or(-cmp.Compare(min(len(a.text), 1), min(len(b.text), 1)), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
 	slices.Sort(others)
 	return list, slices.Compact(others)
 }
 
-// same reports whether what the ruler lists is g.
-func (m *memory) same(s Settings, g Group, there string) bool {
+// isInSync reports whether what the ruler lists is g.
+func (m *syncState) isInSync(s Settings, g Group, listed string) bool {
 	before, known := m.sent[g.Place]
 	if known && before.text == g.Text {
-		if before.list == "" { // the first look after the write
-			before.list = there
+		if before.listed == "" { // the first look after the write
+			before.listed = listed
 			m.sent[g.Place] = before
 		}
-		if before.list == there {
+		if before.listed == listed {
 			return true
 		}
 	}
-	var a, b group
-	if yaml.Unmarshal([]byte(g.Text), &a) != nil || yaml.Unmarshal([]byte(there), &b) != nil {
+	var a, b groupSpec
+	if yaml.Unmarshal([]byte(g.Text), &a) != nil || yaml.Unmarshal([]byte(listed), &b) != nil {
 		return false
 	}
 	if len(a.Rules) != len(b.Rules) {
@@ -106,16 +106,16 @@ func (m *memory) same(s Settings, g Group, there string) bool {
 		}
 		b.Rules[i].Expr = a.Rules[i].Expr
 	}
-	return reflect.DeepEqual(a.plain(), b.plain())
+	return reflect.DeepEqual(a.normalise(), b.normalise())
 }
 
-// plain returns g with its durations in one form: rulers write 60s as 1m.
-func (g group) plain() group {
-	g.Interval, g.QueryOffset = duration(g.Interval), duration(g.QueryOffset)
+// normalise returns g with its durations in one form: rulers write 60s as 1m.
+func (g groupSpec) normalise() groupSpec {
+	g.Interval, g.QueryOffset = normaliseDuration(g.Interval), normaliseDuration(g.QueryOffset)
 	g.Rules = slices.Clone(g.Rules)
 	for i := range g.Rules {
 		r := &g.Rules[i]
-		r.For, r.KeepFiringFor = duration(r.For), duration(r.KeepFiringFor)
+		r.For, r.KeepFiringFor = normaliseDuration(r.For), normaliseDuration(r.KeepFiringFor)
 		if len(r.Labels) == 0 {
 			r.Labels = nil
 		}
@@ -129,23 +129,23 @@ func (g group) plain() group {
 	return g
 }
 
-// wrote notes that the ruler took a change, or why it refuses it for good.
-func (m *memory) wrote(c change, refused error, now time.Time) {
-	delete(m.refused, c.Place)
+// recordChange notes that the ruler took a change, or why it refuses it for good.
+func (m *syncState) recordChange(c groupChange, rejected error, now time.Time) {
+	delete(m.rejected, c.Place)
 	switch {
-	case refused != nil:
-		m.refused[c.Place] = refusal{text: c.text, why: refused, until: now.Add(refusedFor)}
+	case rejected != nil:
+		m.rejected[c.Place] = rejectedGroup{text: c.text, err: rejected, retryAt: now.Add(rejectionRetryInterval)}
 	case c.text == "":
 		delete(m.sent, c.Place)
 		m.deleted[c.Place] = true
 	default:
-		m.sent[c.Place] = sent{text: c.text}
+		m.sent[c.Place] = sentGroup{text: c.text}
 	}
 }
 
-// refuses reports whether the ruler lacks a group of this namespace, since it refuses it.
-func (m *memory) refuses(namespace string) bool {
-	for p := range m.refused {
+// hasRejectedGroup reports whether the ruler lacks a group of this namespace, since it refuses it.
+func (m *syncState) hasRejectedGroup(namespace string) bool {
+	for p := range m.rejected {
 		if p.Namespace == namespace {
 			return true
 		}
@@ -153,6 +153,6 @@ func (m *memory) refuses(namespace string) bool {
 	return false
 }
 
-// refusedFor is after how long a group that was refused is sent again although it has not
+// rejectionRetryInterval is after how long a group that was refused is sent again although it has not
 // changed: limits of the ruler may have.
-const refusedFor = time.Hour
+const rejectionRetryInterval = time.Hour

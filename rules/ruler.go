@@ -23,8 +23,8 @@ type Ruler struct {
 }
 
 const (
-	answerWithin = 30 * time.Second
-	mostAnswer   = 256 << 20 // bytes of a list
+	requestTimeout  = 30 * time.Second
+	maxResponseSize = 256 << 20 // bytes of a list
 )
 
 // Refused is an answer that will be the same next time.
@@ -38,16 +38,16 @@ func (r Refused) Error() string {
 	return fmt.Sprintf("the ruler answers %d: %s", r.Status, cmp.Or(r.Text, "it gives no reason"))
 }
 
-// unparsed reports whether the rule may be written for another kind of server: PrometheusRules
+// isParseError reports whether the rule may be written for another kind of server: PrometheusRules
 // are used for both languages, and without a selector a ruler gets all of them. Cortex gives no
 // reason for an expression that it cannot parse.
-func (r Refused) unparsed() bool { return r.Text == "" || strings.Contains(r.Text, "parse") }
+func (r Refused) isParseError() bool { return r.Text == "" || strings.Contains(r.Text, "parse") }
 
-// list returns all groups of the tenant as the ruler writes them.
-func (r Ruler) list(ctx context.Context) (map[Place]string, error) {
-	body, err := r.do(ctx, http.MethodGet, "", "")
-	var refused Refused
-	if errors.As(err, &refused) && refused.Status == http.StatusNotFound && strings.Contains(refused.Text, "no rule groups found") {
+// listGroups returns all groups of the tenant as the ruler writes them.
+func (r Ruler) listGroups(ctx context.Context) (map[Place]string, error) {
+	body, err := r.sendRequest(ctx, http.MethodGet, "", "")
+	var rejected Refused
+	if errors.As(err, &rejected) && rejected.Status == http.StatusNotFound && strings.Contains(rejected.Text, "no rule groups found") {
 		return nil, nil
 	}
 	if err != nil {
@@ -76,15 +76,15 @@ func (r Ruler) list(ctx context.Context) (map[Place]string, error) {
 	return have, nil
 }
 
-// apply makes one change. Deleting what is gone already is no error.
-func (r Ruler) apply(ctx context.Context, c change) error {
+// applyChange makes one change. Deleting what is gone already is no error.
+func (r Ruler) applyChange(ctx context.Context, c groupChange) error {
 	method, path := http.MethodPost, "/"+url.PathEscape(c.Namespace)
 	if c.text == "" {
 		method, path = http.MethodDelete, path+"/"+url.PathEscape(c.Name)
 	}
-	_, err := r.do(ctx, method, path, c.text)
-	var refused Refused
-	if !errors.As(err, &refused) || refused.Status != http.StatusNotFound {
+	_, err := r.sendRequest(ctx, method, path, c.text)
+	var rejected Refused
+	if !errors.As(err, &rejected) || rejected.Status != http.StatusNotFound {
 		return err
 	}
 	if c.text == "" {
@@ -96,9 +96,9 @@ func (r Ruler) apply(ctx context.Context, c change) error {
 	return err
 }
 
-// do asks the ruler. An answer that may be another one next time is no Refused.
-func (r Ruler) do(ctx context.Context, method, path, body string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+// sendRequest asks the ruler. An answer that may be another one next time is no Refused.
+func (r Ruler) sendRequest(ctx context.Context, method, path, body string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, r.URL+path, strings.NewReader(body))
 	if err != nil {
@@ -112,23 +112,23 @@ func (r Ruler) do(ctx context.Context, method, path, body string) ([]byte, error
 		return nil, err
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, mostAnswer))
+	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
 	if err != nil {
 		return nil, err
 	}
 	if resp.StatusCode/100 == 2 {
-		return answer, nil
+		return response, nil
 	}
-	refused := Refused{Status: resp.StatusCode, Text: strings.Join(strings.Fields(string(answer[:min(len(answer), 2000)])), " ")}
+	rejected := Refused{Status: resp.StatusCode, Text: strings.Join(strings.Fields(string(response[:min(len(response), 2000)])), " ")}
 	switch {
-	case refused.Status/100 == 5, refused.Status == http.StatusTooManyRequests, refused.Status == http.StatusUnauthorized, refused.Status == http.StatusForbidden:
-		return nil, errors.New(refused.Error())
+	case rejected.Status/100 == 5, rejected.Status == http.StatusTooManyRequests, rejected.Status == http.StatusUnauthorized, rejected.Status == http.StatusForbidden:
+		return nil, errors.New(rejected.Error())
 	}
-	return nil, refused
+	return nil, rejected
 }
 
-// duration returns a duration as Prometheus writes it.
-func duration(text string) string {
+// normaliseDuration returns a duration as Prometheus writes it.
+func normaliseDuration(text string) string {
 	if d, err := model.ParseDuration(text); err == nil && d != 0 {
 		return d.String()
 	}

@@ -14,25 +14,25 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// A session follows the objects of one kind, and calls a look whenever there may be
+// A watchSession follows the objects of one kind, and calls a look whenever there may be
 // something to do.
-type session struct {
-	set        *watch.Set
-	changed    chan struct{}
-	all        *watch.Lease
-	namespaces *watch.Lease // those that are chosen; nil: all
+type watchSession struct {
+	set            *watch.Set
+	changed        chan struct{}
+	objectLease    *watch.Lease
+	namespaceLease *watch.Lease // those that are chosen; nil: all
 }
 
 // openSession follows what k means, in namespaces with these labels.
-func openSession(ctx context.Context, api *rest.Config, log *slog.Logger, k watch.Key, namespaces string) (*session, error) {
+func openSession(ctx context.Context, api *rest.Config, log *slog.Logger, k watch.Key, namespaces string) (*watchSession, error) {
 	set, err := watch.Open(api, log)
 	if err != nil {
 		return nil, fmt.Errorf("connect to Kubernetes: %w", err)
 	}
 	set.Attach(ctx)
-	s := &session{set: set, changed: make(chan struct{}, 1)}
-	if s.all, err = s.follow(k); err == nil && namespaces != "" {
-		s.namespaces, err = s.follow(watch.Key{Resource: "namespaces", Label: namespaces})
+	s := &watchSession{set: set, changed: make(chan struct{}, 1)}
+	if s.objectLease, err = s.watchResource(k); err == nil && namespaces != "" {
+		s.namespaceLease, err = s.watchResource(watch.Key{Resource: "namespaces", Label: namespaces})
 	}
 	if err != nil {
 		s.close()
@@ -41,8 +41,8 @@ func openSession(ctx context.Context, api *rest.Config, log *slog.Logger, k watc
 	return s, nil
 }
 
-func (s *session) close() {
-	for _, l := range []*watch.Lease{s.all, s.namespaces} {
+func (s *watchSession) close() {
+	for _, l := range []*watch.Lease{s.objectLease, s.namespaceLease} {
 		if l != nil {
 			l.Close()
 		}
@@ -50,13 +50,13 @@ func (s *session) close() {
 	s.set.Close()
 }
 
-// follow returns a lease on what k means, whose changes are told.
-func (s *session) follow(k watch.Key) (*watch.Lease, error) {
+// watchResource returns a lease on what k means, whose changes are told.
+func (s *watchSession) watchResource(k watch.Key) (*watch.Lease, error) {
 	l := s.set.Lease(k)
 	_, err := l.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(any) { s.tell() },
-		UpdateFunc: func(any, any) { s.tell() },
-		DeleteFunc: func(any) { s.tell() },
+		AddFunc:    func(any) { s.notifyChange() },
+		UpdateFunc: func(any, any) { s.notifyChange() },
+		DeleteFunc: func(any) { s.notifyChange() },
 	})
 	if err != nil {
 		l.Close()
@@ -65,36 +65,36 @@ func (s *session) follow(k watch.Key) (*watch.Lease, error) {
 	return l, nil
 }
 
-// tell says that something has changed.
-func (s *session) tell() {
+// notifyChange says that something has changed.
+func (s *watchSession) notifyChange() {
 	select {
 	case s.changed <- struct{}{}:
 	default:
 	}
 }
 
-// unseen says what is not known of the objects yet.
-type unseen struct{ error }
+// notSyncedError says what is not known of the objects yet.
+type notSyncedError struct{ error }
 
-// objects returns those that are chosen; the error is an unseen.
-func (s *session) objects() ([]*watch.Custom, error) {
-	for _, l := range []*watch.Lease{s.all, s.namespaces} {
+// listObjects returns those that are chosen; the error is an unseen.
+func (s *watchSession) listObjects() ([]*watch.Custom, error) {
+	for _, l := range []*watch.Lease{s.objectLease, s.namespaceLease} {
 		if l != nil && !l.Seen() {
 			err := l.Err()
 			if err == nil {
 				err = fmt.Errorf("waiting for the list of %s", l.Key.Resource)
 			}
-			return nil, unseen{err}
+			return nil, notSyncedError{err}
 		}
 	}
 	var list []*watch.Custom
-	for _, item := range s.all.GetStore().List() {
+	for _, item := range s.objectLease.GetStore().List() {
 		c, ok := item.(*watch.Custom)
 		if !ok {
 			continue
 		}
-		if s.namespaces != nil {
-			if _, chosen, _ := s.namespaces.GetStore().GetByKey(c.Namespace); !chosen {
+		if s.namespaceLease != nil {
+			if _, selected, _ := s.namespaceLease.GetStore().GetByKey(c.Namespace); !selected {
 				continue
 			}
 		}
@@ -104,35 +104,35 @@ func (s *session) objects() ([]*watch.Custom, error) {
 }
 
 const (
-	settles   = time.Second // in which more objects may change
-	firstWait = time.Second // after a failure; then twice as long each time
-	lastWait  = 30 * time.Second
+	debounceDelay = time.Second // in which more objects may change
+	minBackoff    = time.Second // after a failure; then twice as long each time
+	maxBackoff    = 30 * time.Second
 )
 
-// keep calls look until ctx is done: after changes, soon after an error, and every so often.
-func (s *session) keep(ctx context.Context, every time.Duration, look func() error) {
-	retry := backoff.Backoff{Min: firstWait, Max: lastWait}
+// reconcileLoop calls look until ctx is done: after changes, soon after an error, and every so often.
+func (s *watchSession) reconcileLoop(ctx context.Context, interval time.Duration, reconcile func() error) {
+	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
 	for {
-		began := time.Now()
-		again := every
-		switch err := look(); {
+		start := time.Now()
+		delay := interval
+		switch err := reconcile(); {
 		case err == nil:
 			retry.Reset()
-		case errors.As(err, new(unseen)): // looking again asks nobody
-			again = firstWait
+		case errors.As(err, new(notSyncedError)): // looking again asks nobody
+			delay = minBackoff
 		default:
-			again = retry.Next()
+			delay = retry.Next()
 		}
-		if !idle(ctx, s.changed, again, max(settles, 5*time.Since(began))) {
+		if !waitForChange(ctx, s.changed, delay, max(debounceDelay, 5*time.Since(start))) {
 			return
 		}
 	}
 }
 
-// idle waits until it is time to look again; false: ctx is done. Changes count after
+// waitForChange waits until it is time to look again; false: ctx is done. Changes count after
 // pause, in which more of them may come.
-func idle(ctx context.Context, changed <-chan struct{}, again, pause time.Duration) bool {
-	timer := time.NewTimer(again)
+func waitForChange(ctx context.Context, changed <-chan struct{}, delay, debounce time.Duration) bool {
+	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
@@ -141,7 +141,7 @@ func idle(ctx context.Context, changed <-chan struct{}, again, pause time.Durati
 		return true
 	case <-changed:
 	}
-	timer.Reset(pause)
+	timer.Reset(debounce)
 	select {
 	case <-ctx.Done():
 		return false

@@ -12,33 +12,33 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// A teller puts an Event beside an object that the ruler refuses: who wrote it looks
+// An eventRecorder puts an Event beside an object that the ruler refuses: who wrote it looks
 // at the object, and not at the collector's log.
-type teller struct {
-	client kubernetes.Interface
-	log    *slog.Logger
-	kind   string               // of the objects
-	told   map[[2]string]string // by namespace and name
-	mute   bool                 // the account may not create events
+type eventRecorder struct {
+	client    kubernetes.Interface
+	log       *slog.Logger
+	kind      string               // of the objects
+	reported  map[[2]string]string // by namespace and name
+	forbidden bool                 // the account may not create events
 }
 
-func newTeller(client kubernetes.Interface, log *slog.Logger, kind string) *teller {
-	return &teller{client: client, log: log, kind: kind, told: map[[2]string]string{}}
+func newEventRecorder(client kubernetes.Interface, log *slog.Logger, kind string) *eventRecorder {
+	return &eventRecorder{client: client, log: log, kind: kind, reported: map[[2]string]string{}}
 }
 
-// tell says what is new.
-func (t *teller) tell(ctx context.Context, list []Object) {
+// recordErrors says what is new.
+func (t *eventRecorder) recordErrors(ctx context.Context, list []Object) {
 	for _, o := range list {
 		key := [2]string{o.Namespace, o.Name}
-		if t.told[key] == o.Err {
+		if t.reported[key] == o.Err {
 			continue
 		}
-		t.told[key] = o.Err
+		t.reported[key] = o.Err
 		if o.Err == "" {
 			continue
 		}
 		t.log.Warn("an object is refused", "kind", t.kind, "object", o.Namespace+"/"+o.Name, "err", o.Err)
-		if t.mute {
+		if t.forbidden {
 			continue
 		}
 		reason, version := "RulesRefused", "monitoring.coreos.com/v1"
@@ -53,7 +53,7 @@ func (t *teller) tell(ctx context.Context, list []Object) {
 			Source: corev1.EventSource{Component: "divvy"}, FirstTimestamp: now, LastTimestamp: now, Count: 1,
 		}, metav1.CreateOptions{})
 		if apierrors.IsForbidden(err) {
-			t.mute = true
+			t.forbidden = true
 			t.log.Info("no events are created beside objects that are refused: the account may not", "err", err)
 		}
 	}

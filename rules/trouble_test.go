@@ -14,11 +14,11 @@ import (
 )
 
 // inVirtualTime runs a test with a site whose ruler does what handle says, and a writer.
-func inVirtualTime(t *testing.T, handle func(ruler *fakeRuler, w http.ResponseWriter, r *http.Request), test func(s *site, w *Writer)) {
+func inVirtualTime(t *testing.T, handle func(ruler *fakeRuler, w http.ResponseWriter, r *http.Request), test func(s *rulerFixture, w *Writer)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		api, stop := kubefake.StartIn(t, network)
-		s := &site{t: t, api: api, ruler: &fakeRuler{groups: map[Place]string{}}}
+		s := &rulerFixture{t: t, api: api, ruler: &fakeRuler{groups: map[Place]string{}}}
 		srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(s.ruler, w, r) })}
 		served := make(chan error)
 		go func() { served <- srv.Serve(network.Listen("10.0.0.9:80")) }()
@@ -47,46 +47,46 @@ func inVirtualTime(t *testing.T, handle func(ruler *fakeRuler, w http.ResponseWr
 	})
 }
 
-// until returns how long it takes until right returns true.
-func until(t *testing.T, right func() bool) time.Duration {
+// waitUntil returns how long it takes until right returns true.
+func waitUntil(t *testing.T, cond func() bool) time.Duration {
 	t.Helper()
-	began := time.Now()
-	for !right() {
-		if time.Since(began) > time.Hour {
+	start := time.Now()
+	for !cond() {
+		if time.Since(start) > time.Hour {
 			t.Fatal("never happens")
 		}
 		time.Sleep(time.Second)
 	}
-	return time.Since(began)
+	return time.Since(start)
 }
 
 // A ruler that is silent or fails for ten minutes has everything soon after it is back.
-func TestRulerThatIsSilentCostsDelayOnly(t *testing.T) {
-	f := func(trouble http.HandlerFunc, most time.Duration) {
+func TestRulerIsSyncedSoonAfterLongOutage(t *testing.T) {
+	f := func(fail http.HandlerFunc, limit time.Duration) {
 		t.Helper()
-		back := false
+		recovered := false
 		inVirtualTime(t, func(ruler *fakeRuler, w http.ResponseWriter, r *http.Request) {
 			ruler.mu.Lock()
-			in := !back
+			failing := !recovered
 			ruler.mu.Unlock()
-			if in {
-				trouble(w, r)
+			if failing {
+				fail(w, r)
 				return
 			}
 			ruler.ServeHTTP(w, r)
-		}, func(s *site, w *Writer) {
-			s.add(1, "up")
-			s.add(2, "up")
+		}, func(s *rulerFixture, w *Writer) {
+			s.addObject(1, "up")
+			s.addObject(2, "up")
 			time.Sleep(10 * time.Minute)
 			if w.Status().Err == "" {
 				t.Error("no error")
 			}
 			s.ruler.mu.Lock()
-			back = true
+			recovered = true
 			s.ruler.mu.Unlock()
-			took := until(t, func() bool { n, _, _ := s.ruler.calls(); return n == 2 })
-			if took > most {
-				t.Errorf("took %s; want at most %s", took, most)
+			took := waitUntil(t, func() bool { n, _, _ := s.ruler.counts(); return n == 2 })
+			if took > limit {
+				t.Errorf("took %s; want at most %s", took, limit)
 			}
 		})
 	}
@@ -96,21 +96,21 @@ func TestRulerThatIsSilentCostsDelayOnly(t *testing.T) {
 
 // Without the definition of the objects, or the right to list them, the status says so, and
 // nothing waits. What the ruler has stays.
-func TestWithoutRightsNothingIsTouched(t *testing.T) {
+func TestRulerIsUnchangedIfObjectsCannotBeListed(t *testing.T) {
 	f := func(status int, want string) {
 		t.Helper()
-		inVirtualTime(t, (*fakeRuler).ServeHTTP, func(s *site, w *Writer) {
+		inVirtualTime(t, (*fakeRuler).ServeHTTP, func(s *rulerFixture, w *Writer) {
 			s.api.Deny("prometheusrules", status)
-			s.add(1, "up")
+			s.addObject(1, "up")
 			s.ruler.mu.Lock()
 			s.ruler.groups[Place{"alloy/shop/o9/61061eff-4b08-4b19-8b5c-000000000009", "g"}] = "name: g"
 			s.ruler.mu.Unlock()
-			until(t, func() bool { return strings.Contains(w.Status().Err, want) })
-			if n, writes, deletes := s.ruler.calls(); n != 1 || writes+deletes != 0 {
+			waitUntil(t, func() bool { return strings.Contains(w.Status().Err, want) })
+			if n, writes, deletes := s.ruler.counts(); n != 1 || writes+deletes != 0 {
 				t.Errorf("%d groups, %d writes, %d deletes", n, writes, deletes)
 			}
 			s.api.Deny("prometheusrules", 0)
-			until(t, func() bool { _, writes, deletes := s.ruler.calls(); return writes == 1 && deletes == 1 })
+			waitUntil(t, func() bool { _, writes, deletes := s.ruler.counts(); return writes == 1 && deletes == 1 })
 		})
 	}
 	f(http.StatusForbidden, "prometheusrules")
@@ -119,18 +119,18 @@ func TestWithoutRightsNothingIsTouched(t *testing.T) {
 
 // A refusal says what to do where the cause is likely: a proxy that does not pass on %2F, or a
 // rule in another language.
-func TestRefusalNamesTheRemedy(t *testing.T) {
-	f := func(status int, answer, want string) {
+func TestRejectionSuggestsFix(t *testing.T) {
+	f := func(status int, response, want string) {
 		t.Helper()
 		inVirtualTime(t, func(ruler *fakeRuler, w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost {
-				http.Error(w, answer, status)
+				http.Error(w, response, status)
 				return
 			}
 			ruler.ServeHTTP(w, r)
-		}, func(s *site, w *Writer) {
-			s.add(1, "up")
-			until(t, func() bool {
+		}, func(s *rulerFixture, w *Writer) {
+			s.addObject(1, "up")
+			waitUntil(t, func() bool {
 				list := w.Status().Objects
 				return len(list) == 1 && strings.Contains(list[0].Err, want)
 			})

@@ -33,68 +33,68 @@ type Config struct {
 
 // A Writer writes rules. Only one may do so at a time: Write is for a once.Task.
 type Writer struct {
-	board
-	cfg    Config
-	memory *memory
+	statusTracker
+	cfg   Config
+	state *syncState
 }
 
 // New returns a Writer that has not asked anybody yet.
 func New(cfg Config) *Writer {
-	return &Writer{board: board{log: cfg.Log}, cfg: cfg, memory: newMemory()}
+	return &Writer{statusTracker: statusTracker{log: cfg.Log}, cfg: cfg, state: newSyncState()}
 }
 
 // Write keeps the ruler up to date until ctx is done. mine is asked before each change.
-func (w *Writer) Write(ctx context.Context, mine func() bool) error {
+func (w *Writer) Write(ctx context.Context, isOwner func() bool) error {
 	s, err := openSession(ctx, w.cfg.API, w.cfg.Log, watch.Key{Resource: "prometheusrules", Label: w.cfg.Objects}, w.cfg.Namespaces)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	teller := newTeller(s.set.Client(), w.cfg.Log, "PrometheusRule")
-	s.keep(ctx, w.cfg.Every, func() error {
-		err := w.look(ctx, mine, s)
-		teller.tell(ctx, w.Status().Objects)
+	recorder := newEventRecorder(s.set.Client(), w.cfg.Log, "PrometheusRule")
+	s.reconcileLoop(ctx, w.cfg.Every, func() error {
+		err := w.reconcile(ctx, isOwner, s)
+		recorder.recordErrors(ctx, w.Status().Objects)
 		return err
 	})
 	return nil
 }
 
-// look compares once, and changes what differs. The error is a reason to look again soon.
-func (w *Writer) look(ctx context.Context, mine func() bool, s *session) error {
+// reconcile compares once, and changes what differs. The error is a reason to look again soon.
+func (w *Writer) reconcile(ctx context.Context, isOwner func() bool, s *watchSession) error {
 	if w.cfg.Added != nil {
-		w.warn(w.cfg.Settings.unscoped(w.cfg.Added()))
+		w.setWarning(w.cfg.Settings.scopeWarning(w.cfg.Added()))
 	}
-	objects, err := s.objects()
+	objects, err := s.listObjects()
 	if err != nil {
-		return w.failed(err)
+		return w.recordError(err)
 	}
-	list, want := w.read(objects)
-	have, err := w.cfg.Ruler.list(ctx)
+	list, want := w.convertObjects(objects)
+	have, err := w.cfg.Ruler.listGroups(ctx)
 	if err != nil {
-		return w.failed(err)
+		return w.recordError(err)
 	}
-	changes, others := w.memory.plan(w.cfg.Settings, want, have, time.Now())
-	wrong, err := w.change(ctx, mine, changes)
-	for p, r := range w.memory.refused {
-		if wrong[p.Namespace] == nil && time.Now().Before(r.until) {
-			wrong[p.Namespace] = r.why
+	changes, others := w.state.planChanges(w.cfg.Settings, want, have, time.Now())
+	rejections, err := w.applyChanges(ctx, isOwner, changes)
+	for p, r := range w.state.rejected {
+		if rejections[p.Namespace] == nil && time.Now().Before(r.retryAt) {
+			rejections[p.Namespace] = r.err
 		}
 	}
 	for i, o := range list {
-		if e := wrong[o.Ruler]; e != nil && o.Err == "" {
+		if e := rejections[o.Ruler]; e != nil && o.Err == "" {
 			list[i].Err = e.Error()
 		}
 	}
 	if len(others) > len(w.Status().Others) {
 		w.cfg.Log.Warn("somebody else writes rules with the same prefix; they stay", "namespaces", others)
 	}
-	w.report(list, others, err)
+	w.recordResult(list, others, err)
 	return err
 }
 
-// read returns what the objects say. Of two whose names at the ruler are the same, the
+// convertObjects returns what the objects say. Of two whose names at the ruler are the same, the
 // older one has it.
-func (w *Writer) read(objects []*watch.Custom) (list []Object, want wanted) {
+func (w *Writer) convertObjects(objects []*watch.Custom) (list []Object, want desiredState) {
 	slices.SortFunc(objects, func(a, b *watch.Custom) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.UID, b.UID))
 	})
@@ -119,47 +119,47 @@ func (w *Writer) read(objects []*watch.Custom) (list []Object, want wanted) {
 		o := Object{Namespace: c.Namespace, Name: c.Name, UID: string(c.UID), Groups: len(groups), Ruler: name}
 		if err != nil {
 			o.Err = err.Error()
-			want.keep[short(o.UID)] = true
+			want.keep[shortHash(o.UID)] = true
 		}
 		list, want.groups = append(list, o), append(want.groups, groups...)
 	}
 	return list, want
 }
 
-// mostFailures is after how many changes in a row that fail the others wait.
-const mostFailures = 3
+// maxConsecutiveFailures is after how many changes in a row that fail the others wait.
+const maxConsecutiveFailures = 3
 
-// change makes changes. wrong has the groups that the ruler refuses, by their namespace;
+// applyChanges makes changes. wrong has the groups that the ruler refuses, by their namespace;
 // err is what may go better next time.
-func (w *Writer) change(ctx context.Context, mine func() bool, list []change) (wrong map[string]error, err error) {
-	wrong = map[string]error{}
+func (w *Writer) applyChanges(ctx context.Context, isOwner func() bool, list []groupChange) (rejections map[string]error, err error) {
+	rejections = map[string]error{}
 	failures, failed := 0, map[string]bool{}
-	var refused Refused
+	var rejected Refused
 	for _, c := range list {
-		if c.heir != "" && (failed[c.heir] || w.memory.refuses(c.heir)) {
+		if c.newNamespace != "" && (failed[c.newNamespace] || w.state.hasRejectedGroup(c.newNamespace)) {
 			continue // until it has all under its new name, the object keeps the old one
 		}
-		if !mine() {
-			return wrong, errors.New("another node writes the rules now")
+		if !isOwner() {
+			return rejections, errors.New("another node writes the rules now")
 		}
-		switch e := w.cfg.Ruler.apply(ctx, c); {
+		switch e := w.cfg.Ruler.applyChange(ctx, c); {
 		case e == nil:
 			failures = 0
-			w.memory.wrote(c, nil, time.Now())
+			w.state.recordChange(c, nil, time.Now())
 			w.cfg.Log.Info("changed rules", "namespace", c.Namespace, "group", c.Name, "deleted", c.text == "")
-		case errors.As(e, &refused):
-			if w.cfg.Objects == "" && refused.unparsed() {
+		case errors.As(e, &rejected):
+			if w.cfg.Objects == "" && rejected.isParseError() {
 				e = fmt.Errorf("%w; if the rule is for another server, choose objects by label with rule_selector", e)
 			}
-			w.memory.wrote(c, e, time.Now())
-			wrong[c.Namespace] = fmt.Errorf("group %q: %w", c.Name, e)
+			w.state.recordChange(c, e, time.Now())
+			rejections[c.Namespace] = fmt.Errorf("group %q: %w", c.Name, e)
 		default:
 			err = fmt.Errorf("write group %q of %s: %w", c.Name, c.Namespace, e)
 			failed[c.Namespace] = true
-			if failures++; failures == mostFailures {
-				return wrong, err
+			if failures++; failures == maxConsecutiveFailures {
+				return rejections, err
 			}
 		}
 	}
-	return wrong, err
+	return rejections, err
 }

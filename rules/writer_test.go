@@ -27,7 +27,7 @@ type fakeRuler struct {
 	lists   int
 	writes  []Place
 	deletes []Place
-	refuse  func(p Place, text string) int // a status; 0: take it
+	reject  func(p Place, text string) int // a status; 0: take it
 	format  func(text string) string       // how it gives a group back
 }
 
@@ -48,14 +48,14 @@ func (f *fakeRuler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.list(w)
 	case http.MethodPost:
 		body, _ := io.ReadAll(r.Body)
-		var g group
+		var g groupSpec
 		if err := yaml.UnmarshalStrict(body, &g); err != nil || len(parts) != 1 {
 			http.Error(w, "unable to decode rule group", http.StatusBadRequest)
 			return
 		}
 		p := Place{parts[0], g.Name}
-		if f.refuse != nil {
-			if status := f.refuse(p, string(body)); status != 0 {
+		if f.reject != nil {
+			if status := f.reject(p, string(body)); status != 0 {
 				http.Error(w, "not this one", status)
 				return
 			}
@@ -91,8 +91,8 @@ func (f *fakeRuler) list(w http.ResponseWriter) {
 	_, _ = w.Write(text)
 }
 
-// calls returns how many groups there are, and how many were written and deleted.
-func (f *fakeRuler) calls() (groups, writes, deletes int) {
+// counts returns how many groups there are, and how many were written and deleted.
+func (f *fakeRuler) counts() (groups, writes, deletes int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.groups), len(f.writes), len(f.deletes)
@@ -110,16 +110,16 @@ func (f *fakeRuler) awaitLists(t *testing.T, n int) {
 	await(t, "a look", func() bool { return lists() >= before+n })
 }
 
-// A site is a cluster with a ruler.
-type site struct {
+// A rulerFixture is a cluster with a ruler.
+type rulerFixture struct {
 	t     *testing.T
 	api   *kubefake.Server
 	ruler *fakeRuler
 	url   string
 }
 
-func newSite(t *testing.T) *site {
-	s := &site{t: t, api: kubefake.Start(t), ruler: &fakeRuler{groups: map[Place]string{}}}
+func newRulerFixture(t *testing.T) *rulerFixture {
+	s := &rulerFixture{t: t, api: kubefake.Start(t), ruler: &fakeRuler{groups: map[Place]string{}}}
 	srv := httptest.NewServer(s.ruler)
 	t.Cleanup(srv.Close)
 	s.url = srv.URL + "/api/v1/rules"
@@ -127,14 +127,14 @@ func newSite(t *testing.T) *site {
 }
 
 // start runs a writer until the test ends.
-func (s *site) start(change func(*Config)) *Writer {
+func (s *rulerFixture) start(change func(*Config)) *Writer {
 	w, stop := s.run(change)
 	s.t.Cleanup(stop)
 	return w
 }
 
 // run runs a writer until stop is called.
-func (s *site) run(change func(*Config)) (w *Writer, stop func()) {
+func (s *rulerFixture) run(change func(*Config)) (w *Writer, stop func()) {
 	cfg := Config{
 		API: s.api.Config(), Every: 200 * time.Millisecond, Log: slog.New(slog.DiscardHandler),
 		Settings: Settings{Prefix: "alloy", Separator: "/"}, Ruler: Ruler{URL: s.url, Client: http.DefaultClient},
@@ -154,49 +154,49 @@ func (s *site) run(change func(*Config)) (w *Writer, stop func()) {
 	}
 }
 
-// add creates an object with one rule.
-func (s *site) add(n int, expr string) {
-	r := object(s.t, fmt.Sprint("o", n), fmt.Sprintf("groups: [{name: g, rules: [{alert: A, expr: %q}]}]", expr))
+// addObject creates an object with one rule.
+func (s *rulerFixture) addObject(n int, expr string) {
+	r := newRuleObject(s.t, fmt.Sprint("o", n), fmt.Sprintf("groups: [{name: g, rules: [{alert: A, expr: %q}]}]", expr))
 	r.UID = types.UID(fmt.Sprintf("61061eff-4b08-4b19-8b5c-%012d", n))
 	s.api.Set("prometheusrules", r)
 }
 
 // await waits until right returns true.
-func await(t *testing.T, what string, right func() bool) {
+func await(t *testing.T, desc string, cond func() bool) {
 	t.Helper()
-	look, late := time.NewTicker(10*time.Millisecond), time.After(20*time.Second)
-	defer look.Stop()
-	for !right() {
+	tick, timeout := time.NewTicker(10*time.Millisecond), time.After(20*time.Second)
+	defer tick.Stop()
+	for !cond() {
 		select {
-		case <-look.C:
-		case <-late:
-			t.Fatalf("%s: never happens", what)
+		case <-tick.C:
+		case <-timeout:
+			t.Fatalf("%s: never happens", desc)
 		}
 	}
 }
 
 // One object that the ruler refuses costs the others nothing, keeps what it had, and is
 // named. Deleted objects lose their rules.
-func TestOneBadObjectCostsItselfOnly(t *testing.T) {
+func TestRejectedRuleDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newRulerFixture(t)
 	for n := range 20 {
-		s.add(n, "up")
+		s.addObject(n, "up")
 	}
 	w := s.start(nil)
-	await(t, "20 groups", func() bool { n, _, _ := s.ruler.calls(); return n == 20 })
+	await(t, "20 groups", func() bool { n, _, _ := s.ruler.counts(); return n == 20 })
 	s.ruler.mu.Lock()
-	s.ruler.refuse = func(_ Place, text string) int {
+	s.ruler.reject = func(_ Place, text string) int {
 		if strings.Contains(text, "bad") {
 			return http.StatusBadRequest
 		}
 		return 0
 	}
 	s.ruler.mu.Unlock()
-	s.add(3, "bad")
-	s.add(20, "up")
+	s.addObject(3, "bad")
+	s.addObject(20, "up")
 	s.api.Delete("prometheusrules", "shop", "o5")
-	await(t, "a new group and one less", func() bool { n, _, deletes := s.ruler.calls(); return n == 20 && deletes == 1 })
+	await(t, "a new group and one less", func() bool { n, _, deletes := s.ruler.counts(); return n == 20 && deletes == 1 })
 	await(t, "an error", func() bool {
 		return slices.ContainsFunc(w.Status().Objects, func(o Object) bool {
 			return o.Name == "o3" && strings.Contains(o.Err, "400: not this one")
@@ -210,48 +210,48 @@ func TestOneBadObjectCostsItselfOnly(t *testing.T) {
 // A ruler that gives groups back in other words gets each of them once.
 func TestReformattingRulerIsWrittenOnce(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newRulerFixture(t)
 	s.ruler.format = func(text string) string {
 		return strings.ReplaceAll(text, "count_over_time", "COUNT") + "evaluated: true\n"
 	}
-	s.add(1, `count_over_time({a="b"}[1m]) > 1`)
+	s.addObject(1, `count_over_time({a="b"}[1m]) > 1`)
 	s.start(func(c *Config) { c.Settings.Language = LogQL })
-	await(t, "a write", func() bool { _, writes, _ := s.ruler.calls(); return writes > 0 })
+	await(t, "a write", func() bool { _, writes, _ := s.ruler.counts(); return writes > 0 })
 	s.ruler.awaitLists(t, 5)
-	if _, writes, _ := s.ruler.calls(); writes != 1 {
+	if _, writes, _ := s.ruler.counts(); writes != 1 {
 		t.Errorf("%d writes", writes)
 	}
 }
 
 // Two writers with one prefix and other objects do not delete each other's rules for ever.
-func TestTwoWritersWithOnePrefixEndTheirFight(t *testing.T) {
+func TestWritersWithSamePrefixStopDeleting(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
-	s.add(1, "up")
-	other := newSite(t)
+	s := newRulerFixture(t)
+	s.addObject(1, "up")
+	other := newRulerFixture(t)
 	other.url = s.url
-	other.add(2, "up")
+	other.addObject(2, "up")
 	a, b := s.start(nil), other.start(nil)
 	await(t, "both notice", func() bool { return len(a.Status().Others)+len(b.Status().Others) > 0 })
-	_, _, before := s.ruler.calls()
+	_, _, before := s.ruler.counts()
 	s.ruler.awaitLists(t, 20)
-	if n, _, after := s.ruler.calls(); after-before > 1 || n != 2 {
+	if n, _, after := s.ruler.counts(); after-before > 1 || n != 2 {
 		t.Errorf("%d groups, %d deletes, then %d", n, before, after)
 	}
 }
 
 // A ruler that is away costs delay only.
-func TestRulerThatWasAwayGetsAll(t *testing.T) {
+func TestRulerIsSyncedAfterOutage(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
-	s.ruler.refuse = func(Place, string) int { return http.StatusServiceUnavailable }
+	s := newRulerFixture(t)
+	s.ruler.reject = func(Place, string) int { return http.StatusServiceUnavailable }
 	for n := range 5 {
-		s.add(n, "up")
+		s.addObject(n, "up")
 	}
 	w := s.start(nil)
 	await(t, "an error", func() bool { return strings.Contains(w.Status().Err, "503") })
 	s.ruler.mu.Lock()
-	s.ruler.refuse = nil
+	s.ruler.reject = nil
 	s.ruler.mu.Unlock()
-	await(t, "all groups", func() bool { n, _, _ := s.ruler.calls(); return n == 5 && w.Status().Err == "" })
+	await(t, "all groups", func() bool { n, _, _ := s.ruler.counts(); return n == 5 && w.Status().Err == "" })
 }
