@@ -21,21 +21,21 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
 
-// A Base is what objects add to.
+// A Base is the Alertmanager configuration into which the objects are merged.
 type Base struct {
-	Config    string            // of the Alertmanager, as YAML
-	Templates map[string]string // their texts by the names of files
-	Strategy  string            // which alerts the routes of an object get: OnNamespace, OnNamespaceExceptForAlertmanagerNamespace or None
-	Home      string            // the namespace that the second excepts
+	Config    string            // Alertmanager configuration, as YAML
+	Templates map[string]string // template contents by file name
+	Strategy  string            // selects the alerts that an object's routes match: OnNamespace, OnNamespaceExceptForAlertmanagerNamespace or None
+	Home      string            // the namespace that OnNamespaceExceptForAlertmanagerNamespace exempts
 }
 
-// Validate reads the configuration as an Alertmanager does.
+// Validate parses the configuration as an Alertmanager does.
 func (b Base) Validate() error {
 	return b.newBuilder(nil).InitializeFromRawConfiguration([]byte(b.Config))
 }
 
-// newBuilder returns the operator's generator. It knows the newest fields: what the server does
-// not know it refuses itself.
+// newBuilder returns the Prometheus Operator's configuration generator. It allows the newest fields
+// and leaves it to the server to reject unsupported ones.
 func (b Base) newBuilder(lookup translate.Lookup) *alertmanager.ConfigBuilder {
 	return alertmanager.NewConfigBuilder(slog.New(slog.DiscardHandler),
 		semver.MustParse(strings.TrimPrefix(operator.DefaultAlertmanagerVersion, "v")), translate.Assets(lookup),
@@ -47,7 +47,7 @@ func (b Base) newBuilder(lookup translate.Lookup) *alertmanager.ConfigBuilder {
 		})
 }
 
-// renderObject returns what an object says now, or why it is wrong by itself.
+// renderObject validates an object in isolation and returns its current version.
 func (b Base) renderObject(ctx context.Context, o *monitoringv1alpha1.AlertmanagerConfig, lookup translate.Lookup) (*objectVersion, error) {
 	if err := v1alpha1.ValidateAlertmanagerConfig(o); err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (b Base) renderObject(ctx context.Context, o *monitoringv1alpha1.Alertmanag
 	return v, err
 }
 
-// buildDocument returns the base with objects. It changes none of them.
+// buildDocument merges objects into the base configuration. It does not modify the objects.
 func (b Base) buildDocument(ctx context.Context, list map[string]*objectVersion, lookup translate.Lookup) (Document, error) {
 	builder := b.newBuilder(lookup)
 	if err := builder.InitializeFromRawConfiguration([]byte(b.Config)); err != nil {
@@ -71,7 +71,7 @@ func (b Base) buildDocument(ctx context.Context, list map[string]*objectVersion,
 	if err := builder.AddAlertmanagerConfigs(ctx, objects); err != nil {
 		return Document{}, err
 	}
-	text, err := builder.MarshalJSON() // which is YAML
+	text, err := builder.MarshalJSON() // returns YAML, despite its name
 	return Document{Templates: b.Templates, Config: string(text)}, err
 }
 
@@ -81,7 +81,7 @@ type Document struct {
 	Config    string            `yaml:"alertmanager_config"`
 }
 
-// equal reports whether two documents say the same, in whatever form.
+// equal reports whether two documents are equal apart from formatting.
 func (d Document) equal(other Document) bool {
 	if len(d.Templates) != len(other.Templates) || len(d.Templates) > 0 && !reflect.DeepEqual(d.Templates, other.Templates) {
 		return false
@@ -90,7 +90,7 @@ func (d Document) equal(other Document) bool {
 	return yaml.Unmarshal([]byte(d.Config), &x) == nil && yaml.Unmarshal([]byte(other.Config), &y) == nil && reflect.DeepEqual(x, y)
 }
 
-// summary says whose a document is, without its secrets.
+// summary describes a document well enough to identify its writer, without revealing secrets.
 func (d Document) summary() string {
 	var c struct {
 		Route struct {
@@ -104,11 +104,11 @@ func (d Document) summary() string {
 	return fmt.Sprintf("a configuration with the receiver %q and %d routes", c.Route.Receiver, len(c.Route.Routes))
 }
 
-// An Alertmanager is the API of Mimir's, with the configuration of one tenant. It is the one of
-// Cortex.
+// An Alertmanager is a client for one tenant's configuration in Mimir's Alertmanager. The API is
+// the same as in Cortex.
 type Alertmanager Ruler
 
-// readConfig returns the configuration; an empty one if there is none.
+// readConfig returns the tenant's configuration, or an empty one if there is none.
 func (a Alertmanager) readConfig(ctx context.Context) (Document, error) {
 	var d Document
 	body, err := Ruler(a).sendRequest(ctx, http.MethodGet, "", "")

@@ -23,55 +23,55 @@ import (
 // alertmanagerConfig is the kind of objects that Alerts reads.
 const alertmanagerConfig = "AlertmanagerConfig"
 
-// AlertsConfig says which objects are written to which Alertmanager.
+// AlertsConfig selects the objects and the Alertmanager to which they are written.
 type AlertsConfig struct {
 	API        *rest.Config
-	Objects    string // selector of labels; "": all
-	Namespaces string // selector of Kubernetes' namespaces by their labels; "": all
+	Objects    string // label selector for objects; "" selects all
+	Namespaces string // label selector for Kubernetes namespaces; "" selects all
 	Base       Base
 	Server     Alertmanager
-	Every      time.Duration // after which the server is looked at again although nothing has changed
+	Every      time.Duration // resync interval when no object changes
 	Log        *slog.Logger
 }
 
-// Alerts keeps the configuration of one tenant of an Alertmanager equal to a Base with
-// AlertmanagerConfig objects. Only one may do so at a time: Write is for a once.Task.
+// Alerts synchronises one tenant's Alertmanager configuration with a Base and AlertmanagerConfig
+// objects. Only one may run at a time, so run Write as a once.Task.
 //
-// An Alertmanager takes one text or refuses it, and says not always whose part is wrong. So
-// when it refuses, the changes are sent in halves until those are found that it refuses. What
-// it had taken of their objects before stays.
+// An Alertmanager accepts or rejects the configuration as a whole, and its error does not always
+// identify the invalid part. After a rejection, the changes are therefore bisected to find the
+// rejected objects. These keep their last accepted version.
 type Alerts struct {
 	statusTracker
 	cfg          AlertsConfig
-	accepted     map[string]*objectVersion // by object: what the server has
+	accepted     map[string]*objectVersion // the versions on the server, by object ID
 	rejected     map[string]rejectedVersion
-	baseAccepted bool // the server has taken Base before
+	baseAccepted bool // the server has accepted Base before
 
-	sent     Document  // what the server took last
-	listed   Document  // how it lists that
-	restored time.Time // when somebody else's was replaced last
+	sent     Document  // the last accepted document
+	listed   Document  // sent, as the server returns it
+	restored time.Time // when another writer's configuration was last replaced
 }
 
-// An objectVersion is an object as it was at a time.
+// An objectVersion is a snapshot of an AlertmanagerConfig object.
 type objectVersion struct {
 	id     string // namespace and name
 	object *monitoringv1alpha1.AlertmanagerConfig
-	text   string // what it adds, with the content of Secrets
+	text   string // the rendered configuration, including the content of Secrets
 }
 
-// rejectedVersion is one that the server does not take.
+// A rejectedVersion records that the server rejected a version of an object.
 type rejectedVersion struct {
 	text    string
 	err     error
-	retryAt time.Time // when it is tried again all the same
+	retryAt time.Time // when it is retried even if unchanged
 }
 
-// NewAlerts returns one that has not asked anybody yet.
+// NewAlerts returns an Alerts. It makes no requests until Write is called.
 func NewAlerts(cfg AlertsConfig) *Alerts {
 	return &Alerts{statusTracker: statusTracker{log: cfg.Log}, cfg: cfg, accepted: map[string]*objectVersion{}, rejected: map[string]rejectedVersion{}}
 }
 
-// Write keeps the Alertmanager up to date until ctx is done. mine is asked before each change.
+// Write keeps the Alertmanager up to date until ctx is done. It checks isOwner before each change.
 func (a *Alerts) Write(ctx context.Context, isOwner func() bool) error {
 	s, err := openSession(ctx, a.cfg.API, a.cfg.Log, watch.Key{Resource: "alertmanagerconfigs", Label: a.cfg.Objects}, a.cfg.Namespaces)
 	if err != nil {
@@ -93,7 +93,7 @@ func (a *Alerts) Write(ctx context.Context, isOwner func() bool) error {
 	wg.Go(func() { cache.Run(ctx) })
 	recorder := newEventRecorder(s.set.Client(), a.cfg.Log, alertmanagerConfig)
 	s.reconcileLoop(ctx, a.cfg.Every, func() error {
-		cache.Changed() // what has is read anew in any case
+		cache.Changed() // discard the changes: every reference is looked up again anyway
 		err := a.reconcile(ctx, isOwner, s, &secretResolver{ctx: ctx, cache: cache, updated: updated, used: map[translate.Ref]bool{}})
 		recorder.recordErrors(ctx, a.Status().Objects)
 		return err
@@ -101,7 +101,8 @@ func (a *Alerts) Write(ctx context.Context, isOwner func() bool) error {
 	return nil
 }
 
-// reconcile compares once, and changes what differs. The error is a reason to look again soon.
+// reconcile compares the objects with the server once and applies the differences. After an error,
+// the caller should retry soon.
 func (a *Alerts) reconcile(ctx context.Context, isOwner func() bool, s *watchSession, secrets *secretResolver) error {
 	objects, err := s.listObjects()
 	if err != nil {
@@ -109,7 +110,7 @@ func (a *Alerts) reconcile(ctx context.Context, isOwner func() bool, s *watchSes
 	}
 	list, want := a.renderObjects(ctx, objects, secrets)
 	if secrets.pending != nil {
-		return a.recordError(notSyncedError{fmt.Errorf("waiting for what objects refer to: %w", secrets.pending)})
+		return a.recordError(notSyncedError{fmt.Errorf("waiting for referenced Secrets and ConfigMaps: %w", secrets.pending)})
 	}
 	secrets.cache.Keep(func(r translate.Ref) bool { return secrets.used[r] })
 	others, err := a.updateServer(ctx, isOwner, want, secrets.lookup)
@@ -122,16 +123,17 @@ func (a *Alerts) reconcile(ctx context.Context, isOwner func() bool, s *watchSes
 	return err
 }
 
-// secretResolver answers from a Book in one look, and waits for first answers.
+// A secretResolver resolves references during one reconciliation. It waits for references that have
+// not been fetched yet.
 type secretResolver struct {
 	ctx     context.Context
 	cache   *refs.Book
-	updated <-chan struct{} // there is news in book
+	updated <-chan struct{} // signals an update of cache
 	used    map[translate.Ref]bool
-	pending error // there was no answer in time
+	pending error // set once a lookup has timed out
 }
 
-// lookupTimeout is how long a look waits for a first answer.
+// lookupTimeout limits the wait for the first fetch of a reference.
 const lookupTimeout = 10 * time.Second
 
 func (s *secretResolver) lookup(r translate.Ref) (translate.Content, error) {
@@ -143,7 +145,7 @@ func (s *secretResolver) lookup(r translate.Ref) (translate.Content, error) {
 		if !errors.Is(err, refs.ErrPending) {
 			return c, err
 		}
-		if s.pending != nil { // it has waited before
+		if s.pending != nil { // an earlier lookup timed out
 			return c, err
 		}
 		select {
@@ -156,8 +158,8 @@ func (s *secretResolver) lookup(r translate.Ref) (translate.Content, error) {
 	}
 }
 
-// renderObjects returns how the objects fare by themselves, and what the server is to have of them. Of
-// one that is wrong that is what it had before, if it is still complete.
+// renderObjects returns the validation result and the desired version of each object. An invalid or
+// rejected object falls back to its last accepted version, if that can still be rendered.
 func (a *Alerts) renderObjects(ctx context.Context, objects []*watch.Custom, secrets *secretResolver) (list []Object, want map[string]*objectVersion) {
 	want = map[string]*objectVersion{}
 	exists := map[string]bool{}
@@ -195,7 +197,8 @@ func (a *Alerts) renderObjects(ctx context.Context, objects []*watch.Custom, sec
 	return list, want
 }
 
-// updateServer has the server take what is wanted. others says who else writes to it.
+// updateServer writes the desired versions to the server. others describes the configuration of a
+// competing writer, if there is one.
 func (a *Alerts) updateServer(ctx context.Context, isOwner func() bool, want map[string]*objectVersion, lookup translate.Lookup) (others []string, err error) {
 	doc, err := a.cfg.Base.buildDocument(ctx, want, lookup)
 	if err != nil {
@@ -209,7 +212,7 @@ func (a *Alerts) updateServer(ctx context.Context, isOwner func() bool, want map
 		a.accepted, a.sent, a.listed, a.baseAccepted = want, doc, have, true
 		return nil, nil
 	}
-	if reflect.DeepEqual(doc, a.sent) { // somebody else has written
+	if reflect.DeepEqual(doc, a.sent) { // another writer has replaced the configuration
 		if time.Since(a.restored) < rejectionRetryInterval {
 			return []string{have.summary()}, nil
 		}
@@ -231,12 +234,12 @@ func (a *Alerts) updateServer(ctx context.Context, isOwner func() bool, want map
 		return nil, err
 	}
 	if have, err = a.cfg.Server.readConfig(ctx); err == nil && have.summary() == a.sent.summary() {
-		a.listed = have // otherwise somebody else was as quick
+		a.listed = have // otherwise another writer has already replaced it
 	}
 	return nil, err
 }
 
-// sendChanges has the server take as many of the changes as it does, and notes why it refuses others.
+// sendChanges writes as many of the changes as the server accepts, and records the rejected ones.
 func (a *Alerts) sendChanges(ctx context.Context, isOwner func() bool, changes []*objectVersion, lookup translate.Lookup) error {
 	if !isOwner() {
 		return errors.New("another node writes the configuration now")
@@ -263,7 +266,7 @@ func (a *Alerts) sendChanges(ctx context.Context, isOwner func() bool, changes [
 		half := len(changes) / 2
 		return cmp.Or(a.sendChanges(ctx, isOwner, changes[:half], lookup), a.sendChanges(ctx, isOwner, changes[half:], lookup))
 	}
-	if !a.baseAccepted { // it may be the fault of Base
+	if !a.baseAccepted { // Base may be the cause
 		if err := a.sendChanges(ctx, isOwner, nil, lookup); err != nil {
 			return err
 		}

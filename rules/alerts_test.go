@@ -21,13 +21,13 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubefake"
 )
 
-// A fakeAlertmanager answers as Cortex does.
+// A fakeAlertmanager responds as Cortex does.
 type fakeAlertmanager struct {
 	mu       sync.Mutex
-	document string // the document; "": none
+	document string // "" if there is none
 	reads    int
 	writes   int
-	status   func(text string) int // of a write; 0: take it
+	status   func(text string) int // status code for a write; 0 accepts it
 }
 
 func (f *fakeAlertmanager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -54,14 +54,14 @@ func (f *fakeAlertmanager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusCreated)
 }
 
-// set changes what the server does, or has.
+// set calls change with the server locked.
 func (f *fakeAlertmanager) set(change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change()
 }
 
-// config returns what the server has, and how often it was written to.
+// config returns the stored configuration and the number of writes.
 func (f *fakeAlertmanager) config() (string, int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -72,7 +72,7 @@ func (f *fakeAlertmanager) config() (string, int) {
 	return d.Config, f.writes
 }
 
-// awaitReads waits until writers have looked at the server n more times.
+// awaitReads waits for n more reads of the configuration.
 func (f *fakeAlertmanager) awaitReads(t *testing.T, n int) {
 	t.Helper()
 	reads := func() int {
@@ -81,12 +81,12 @@ func (f *fakeAlertmanager) awaitReads(t *testing.T, n int) {
 		return f.reads
 	}
 	before := reads()
-	await(t, "a look", func() bool { return reads() >= before+n })
+	await(t, "more reads", func() bool { return reads() >= before+n })
 }
 
 const baseConfig = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n"
 
-// An alertFixture is a cluster with an Alertmanager.
+// An alertFixture is a fake Kubernetes API server and a fake Alertmanager.
 type alertFixture struct {
 	t      *testing.T
 	api    *kubefake.Server
@@ -143,7 +143,8 @@ func (s *alertFixture) addSecret(name, url string) {
 	s.api.Set("secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Data: map[string][]byte{"url": []byte(url)}})
 }
 
-// awaitConfig waits until the server has all of some texts, and none that begins with "!".
+// awaitConfig waits until the server's configuration contains all texts. A text with the prefix "!"
+// must be absent.
 func (s *alertFixture) awaitConfig(texts ...string) {
 	s.t.Helper()
 	await(s.t, fmt.Sprint(texts), func() bool {
@@ -167,8 +168,8 @@ func errorOf(a *Alerts, name string) string {
 	return ""
 }
 
-// Routes of objects get the alerts of their namespace; an object without its Secret is left out
-// alone, and comes with it.
+// An object's routes match the alerts of its namespace. Only the object whose Secret is missing is
+// omitted.
 func TestObjectsBecomeOneConfiguration(t *testing.T) {
 	t.Parallel()
 	s := newAlertFixture(t)
@@ -189,7 +190,7 @@ func TestObjectsBecomeOneConfiguration(t *testing.T) {
 	s.awaitConfig("!shop/a")
 }
 
-// An object that the server refuses costs itself only, and what the server had of it stays.
+// A rejected object also keeps its last accepted version.
 func TestRejectedAlertmanagerConfigDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	s := newAlertFixture(t)
@@ -222,7 +223,7 @@ func TestRejectedAlertmanagerConfigDoesNotAffectOthers(t *testing.T) {
 	s.awaitConfig("shop/o5/", "better.example", "!bad.example")
 }
 
-// A base that the server refuses is named, and the objects are not.
+// The error is attributed to the base configuration, not to the objects.
 func TestRejectedBaseIsReported(t *testing.T) {
 	t.Parallel()
 	s := newAlertFixture(t)
@@ -237,7 +238,8 @@ func TestRejectedBaseIsReported(t *testing.T) {
 	}
 }
 
-// Somebody else's configuration is replaced once. If it returns it stays, and is named.
+// Another writer's configuration is replaced once. If it is restored, it is left in place and
+// reported.
 func TestCompetingWritersStopOverwritingConfiguration(t *testing.T) {
 	t.Parallel()
 	s := newAlertFixture(t)
@@ -245,7 +247,7 @@ func TestCompetingWritersStopOverwritingConfiguration(t *testing.T) {
 	other.url = s.url
 	a := s.start(baseConfig)
 	b := other.start(strings.ReplaceAll(baseConfig, "nobody", "somebody"))
-	await(t, "one notices", func() bool { return len(a.Status().Others)+len(b.Status().Others) > 0 })
+	await(t, "a reported conflict", func() bool { return len(a.Status().Others)+len(b.Status().Others) > 0 })
 	s.server.awaitReads(t, 10)
 	_, before := s.server.config()
 	s.server.awaitReads(t, 10)
@@ -254,7 +256,6 @@ func TestCompetingWritersStopOverwritingConfiguration(t *testing.T) {
 	}
 }
 
-// A server that is away costs delay only.
 func TestAlertmanagerIsSyncedAfterOutage(t *testing.T) {
 	t.Parallel()
 	s := newAlertFixture(t)

@@ -6,24 +6,24 @@ import (
 	"time"
 )
 
-// An Object is how one object fares.
+// An Object is the sync status of one Kubernetes object.
 type Object struct {
 	Namespace, Name, UID string
-	Groups               int    // of rules
-	Ruler                string // namespace that the ruler has for it
-	Err                  string // why the server does not have it as it is; "": it does
+	Groups               int    // number of rule groups
+	Ruler                string // its namespace in the ruler
+	Err                  string // why it is out of sync; "" if it is in sync
 }
 
-// A Status is how a Writer fares.
+// A Status is the result of the latest synchronisation.
 type Status struct {
 	Objects []Object
-	Others  []string // what somebody else writes: namespaces with our prefix, or a configuration
-	Warning string   // what may be wrong with the settings; "": nothing
-	Err     string   // why nothing can be compared; "": it was, the last time
+	Others  []string // data of competing writers: namespaces with the same prefix, or a configuration
+	Warning string   // a likely error in the settings; "" if none
+	Err     string   // why the synchronisation failed; "" if it succeeded
 	Since   time.Time
 }
 
-// A statusTracker has the latest Status. Any number of goroutines may use it at the same time.
+// A statusTracker holds the latest Status. It is safe for concurrent use.
 type statusTracker struct {
 	log *slog.Logger
 
@@ -31,14 +31,14 @@ type statusTracker struct {
 	status Status
 }
 
-// Status returns how it went last.
+// Status returns the result of the latest synchronisation.
 func (b *statusTracker) Status() Status {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.status
 }
 
-// recordError reports that nothing could be compared, and returns err.
+// recordError records a failed synchronisation and returns err.
 func (b *statusTracker) recordError(err error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -46,7 +46,7 @@ func (b *statusTracker) recordError(err error) error {
 	return err
 }
 
-// setWarning reports what may be wrong with the settings, which is logged once.
+// setWarning records a likely error in the settings, and logs it once.
 func (b *statusTracker) setWarning(text string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -56,7 +56,7 @@ func (b *statusTracker) setWarning(text string) {
 	b.status.Warning = text
 }
 
-// recordResult reports how the objects fare.
+// recordResult records the status of the objects after a synchronisation.
 func (b *statusTracker) recordResult(list []Object, others []string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,7 +64,8 @@ func (b *statusTracker) recordResult(list []Object, others []string, err error) 
 	b.setErrorLocked(err)
 }
 
-// setErrorLocked notes why the server is not up to date; nil: it is.
+// setErrorLocked records why the server is out of date; nil means that it is up to date. The caller
+// must hold mu.
 func (b *statusTracker) setErrorLocked(err error) {
 	text := ""
 	if err != nil {

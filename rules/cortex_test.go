@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-var cortex = flag.String("cortex", "", "`path` of Cortex' program, whose ruler and Alertmanager take part in tests")
+var cortex = flag.String("cortex", "", "`path` of the Cortex binary, for tests against a real ruler and Alertmanager")
 
 // startCortex runs a real ruler and Alertmanager until the test ends, and returns their URL.
 func startCortex(t *testing.T) string {
@@ -77,7 +77,7 @@ alertmanager: {enable_api: true, data_dir: DIR/alerts, external_url: "http://127
 alertmanager_storage: {backend: filesystem, filesystem: {dir: DIR/alertmanager}}
 `
 
-// A real ruler takes what rulers are sent, once, and refuses what is wrong by itself.
+// A real ruler accepts the valid groups, which are written once, and rejects only the invalid one.
 func TestCortexAcceptsRules(t *testing.T) {
 	url := startCortex(t) + "/api/v1/rules"
 	s := newRulerFixture(t)
@@ -89,7 +89,7 @@ func TestCortexAcceptsRules(t *testing.T) {
 	w := s.start(func(c *Config) { c.Ruler = ruler })
 	groups := func() int {
 		have, err := ruler.listGroups(t.Context())
-		if err != nil { // Cortex lists what is just being deleted, and then misses it
+		if err != nil { // Cortex fails to list a group that is being deleted
 			return -1
 		}
 		return len(have)
@@ -107,7 +107,7 @@ func TestCortexAcceptsRules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fresh := newSyncState() // a node that takes over knows nothing, and writes nothing
+	fresh := newSyncState() // a new owner has no state, and must not rewrite the groups
 	objects := []Group{}
 	for p, text := range have {
 		objects = append(objects, Group{Place: p, Text: text})
@@ -121,7 +121,7 @@ func TestCortexAcceptsRules(t *testing.T) {
 	await(t, "no groups", func() bool { return groups() == 0 })
 }
 
-// A real ruler has the rules under the names of a template, and loses the old names.
+// A real ruler stores the rules under templated names, and the old names are deleted.
 func TestCortexAcceptsTemplatedNamespaces(t *testing.T) {
 	url := startCortex(t) + "/api/v1/rules"
 	s := newRulerFixture(t)
@@ -144,7 +144,7 @@ func TestCortexAcceptsTemplatedNamespaces(t *testing.T) {
 	}
 }
 
-// A real Alertmanager takes the configuration, and an object that it refuses costs itself only.
+// A real Alertmanager accepts the configuration, and a rejected object does not affect the others.
 func TestCortexAcceptsAlertRoutes(t *testing.T) {
 	s := newAlertFixture(t)
 	s.url = startCortex(t) + "/api/v1/alerts"
@@ -163,9 +163,9 @@ func TestCortexAcceptsAlertRoutes(t *testing.T) {
 	}
 	await(t, "five routes", func() bool { return has("shop/o0/hook") && has("shop/o4/hook") && a.Status().Err == "" })
 	s.addSpec("files", `{route: {receiver: hook}, receivers: [{name: hook, webhookConfigs: [{url: "http://x/", httpConfig: {tlsConfig: {ca: {secret: {name: one, key: url}}}}}]}]}`)
-	await(t, "a refusal", func() bool { return errorOf(a, "files") != "" })
+	await(t, "a rejection", func() bool { return errorOf(a, "files") != "" })
 	if has("shop/files/") || !has("shop/o4/hook") {
-		t.Error("the others were touched")
+		t.Error("the rejected object was stored, or a valid one was removed")
 	}
 	t.Log(errorOf(a, "files"))
 }

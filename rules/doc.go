@@ -1,15 +1,17 @@
-// Package rules keeps the rules of a ruler, such as Mimir's or Loki's, equal to what
-// PrometheusRule objects in Kubernetes say.
+// Package rules synchronises PrometheusRule objects in Kubernetes to a ruler, such as Mimir's or
+// Loki's.
 //
-//	objects ── Settings.Groups ──► groups that are wanted ─┐
-//	ruler ───────── list ────────► groups that it has ─────┴► memory.plan ─► write or delete
+//	objects ── Settings.Groups ──► desired groups ─┐
+//	ruler ────── listGroups ─────► current groups ─┴► syncState.planChanges ─► write or delete
 //
-// Every object has a namespace of the ruler for itself, whose name says whose it is: see
-// Template. What is ours and belongs to no object is deleted.
+// Every object has its own ruler namespace, whose name identifies the writer and the object: see
+// Template. Groups with this writer's prefix that belong to no object are deleted.
 //
-// Invariant: an object that is wrong, or that the ruler refuses, costs itself only, and
-// what the ruler had of it before stays.
-// Invariant: a group is written when it is new or has changed. A ruler that gives it back
-// in other words is no reason to write it again.
-// Invariant: of two writers with one prefix neither deletes what the other brings back.
+// Invariant: an invalid or rejected object does not affect other objects, and the ruler keeps its
+// previous groups.
+//
+// Invariant: a group is written when it is new or has changed. It is not written again because the
+// ruler reformats it.
+//
+// Invariant: if two writers share a prefix, neither deletes a group that the other has restored.
 package rules

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// A Language is what the ruler's expressions are written in.
+// A Language is the query language of a ruler.
 type Language uint8
 
 // Languages.
@@ -23,16 +23,18 @@ type Matcher struct {
 	Name      string
 	Type      labels.MatchType
 	Value     string
-	FromLabel string // of the object, whose value it is; "": Value
+	FromLabel string // the object label that supplies the value; "" uses Value
 }
 
-// promql takes all that a ruler may know: what it does not know it will refuse itself.
+// promql enables all experimental syntax, and leaves it to the ruler to reject unsupported
+// features.
 var promql = parser.NewParser(parser.Options{
 	EnableExperimentalFunctions: true, ExperimentalDurationExpr: true,
 	EnableExtendedRangeSelectors: true, EnableBinopFillModifiers: true,
 })
 
-// injectMatchers returns expr with the matchers in each selector, for an object with these labels.
+// injectMatchers sets the matchers in each selector of expr. objectLabels supplies the values for
+// Matcher.FromLabel.
 func (l Language) injectMatchers(expr string, matchers []Matcher, objectLabels map[string]string) (string, error) {
 	var add []*labels.Matcher
 	for _, m := range matchers {
@@ -68,7 +70,7 @@ func (l Language) injectMatchers(expr string, matchers []Matcher, objectLabels m
 	return parsed.String(), nil
 }
 
-// withoutNames returns list but for matchers of the names in others.
+// withoutNames returns the matchers in list whose label name does not occur in others.
 func withoutNames(list, others []*labels.Matcher) (kept []*labels.Matcher) {
 	for _, m := range list {
 		if !slices.ContainsFunc(others, func(o *labels.Matcher) bool { return o.Name == m.Name }) {
@@ -78,7 +80,7 @@ func withoutNames(list, others []*labels.Matcher) (kept []*labels.Matcher) {
 	return kept
 }
 
-// equal reports whether two texts of the language say the same.
+// equal reports whether two expressions are equal apart from formatting.
 func (l Language) equal(a, b string) bool {
 	if a == b {
 		return true
@@ -91,8 +93,8 @@ func (l Language) equal(a, b string) bool {
 	return errX == nil && errY == nil && x.String() == y.String()
 }
 
-// injectLogQLMatchers sets matchers in the stream selectors of a LogQL expression: what stands in
-// braces, outside of strings and comments. Whether the rest is right the ruler says.
+// injectLogQLMatchers sets matchers in the stream selectors of a LogQL expression. A selector is
+// any text in braces outside strings and comments. The ruler validates the rest of the expression.
 func injectLogQLMatchers(expr string, add []*labels.Matcher) (string, error) {
 	var out strings.Builder
 	rest := expr
@@ -124,7 +126,7 @@ func injectLogQLMatchers(expr string, add []*labels.Matcher) (string, error) {
 	}
 }
 
-// indexUnquoted returns where one of chars is first outside of strings and comments; -1: nowhere.
+// indexUnquoted returns the index of the first of chars outside strings and comments, or -1.
 func indexUnquoted(text, chars string) int {
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
@@ -143,7 +145,7 @@ func indexUnquoted(text, chars string) int {
 	return -1
 }
 
-// endOfString returns where the string that begins at i ends.
+// endOfString returns the index of the closing quote of the string that starts at i.
 func endOfString(text string, i int) int {
 	quote := text[i]
 	for i++; i < len(text) && text[i] != quote; i++ {
@@ -154,7 +156,7 @@ func endOfString(text string, i int) int {
 	return i
 }
 
-// splitMatchers returns the parts of text between commas that are outside of strings.
+// splitMatchers splits text at the commas outside strings.
 func splitMatchers(text string) func(yield func(string) bool) {
 	return func(yield func(string) bool) {
 		for {

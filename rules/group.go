@@ -11,28 +11,28 @@ import (
 	"go.yaml.in/yaml/v2"
 )
 
-// sourceTenants is the annotation that says whose data the rules of an object read.
+// sourceTenants is the annotation that lists the tenants that an object's rules query.
 const sourceTenants = "monitoring.grafana.com/source_tenants"
 
-// Settings say how objects become groups.
+// Settings control the conversion of objects to rule groups.
 type Settings struct {
 	Language          Language
-	Prefix, Separator string            // of the ruler's namespaces
-	Template          Template          // of their names instead
-	Labels            map[string]string // added to each rule, over its own
-	Matchers          []Matcher         // set in each selector, over its own
+	Prefix, Separator string            // for the names of ruler namespaces
+	Template          Template          // if set, replaces the default namespace names
+	Labels            map[string]string // added to each rule, overriding its labels
+	Matchers          []Matcher         // set in each selector, overriding its matchers
 }
 
-// A Place is where a ruler has a group.
+// A Place identifies a rule group in a ruler.
 type Place struct{ Namespace, Name string }
 
-// A Group is a group of rules as it is sent.
+// A Group is a rule group, encoded for the ruler.
 type Group struct {
 	Place
 	Text string // YAML
 }
 
-// groupSpec is what the text says. Fields that a ruler adds by itself do not count.
+// A groupSpec is the decoded form of Group.Text. Fields that a ruler adds are ignored.
 type groupSpec struct {
 	Name          string            `yaml:"name"`
 	Interval      string            `yaml:"interval,omitempty"`
@@ -53,7 +53,6 @@ type ruleSpec struct {
 	Annotations   map[string]string `yaml:"annotations,omitempty"`
 }
 
-// toYAML returns the group as YAML.
 func (g groupSpec) toYAML() string {
 	text, err := yaml.Marshal(g)
 	if err != nil {
@@ -62,18 +61,18 @@ func (g groupSpec) toYAML() string {
 	return string(text)
 }
 
-// scopeWarning says why the rules read more than the data of this cluster; "": nothing hints at
-// that. added are labels that tell clusters apart, and who adds them.
+// scopeWarning returns a warning if the rules probably query the data of other clusters too, or "".
+// added maps each label that distinguishes clusters to the component that adds it.
 func (s Settings) scopeWarning(added map[string]string) string {
 	if len(s.Matchers) > 0 || len(added) == 0 {
 		return ""
 	}
 	name := slices.Min(slices.Collect(maps.Keys(added)))
-	return fmt.Sprintf("the rules read the data of all clusters that write to this tenant: %s adds the label %s to what it sends, and no rule asks for it; add it with extra_query_matchers", added[name], name)
+	return fmt.Sprintf("the rules read the data of all clusters that write to this tenant: %s adds the label %s to its data, but no rule selects on it; add it with extra_query_matchers", added[name], name)
 }
 
-// Groups returns what an object says. The strategy for partial responses, which only
-// Thanos knows, is left out.
+// Groups converts an object to rule groups. It omits the partial response strategy, which only
+// Thanos supports.
 func (s Settings) Groups(r *monitoringv1.PrometheusRule) ([]Group, error) {
 	namespace, err := s.Namespace(r)
 	if err != nil {
@@ -114,7 +113,7 @@ func (s Settings) Groups(r *monitoringv1.PrometheusRule) ([]Group, error) {
 	return list, nil
 }
 
-// convertRule returns what a rule of an object with these labels says.
+// convertRule converts one rule, adding the configured labels and matchers.
 func (s Settings) convertRule(r monitoringv1.Rule, objectLabels map[string]string) (ruleSpec, error) {
 	if (r.Record == "") == (r.Alert == "") {
 		return ruleSpec{}, errors.New("set one of record and alert")

@@ -105,8 +105,7 @@ func TestInvalidObjectErrorNamesLocation(t *testing.T) {
 	f(matching, `groups: [{name: g, rules: [{alert: A, expr: '{a="b'}]}]`, "a stream selector does not end")
 }
 
-// Whatever text an expression has, nothing outside of the selectors changes, and what has
-// them already stays as it is.
+// Injecting matchers is idempotent, and leaves an expression without selectors unchanged.
 func FuzzLogQLMatchers(f *testing.F) {
 	f.Add(`sum(rate({app="x"} |= "{a}" [5m]))`)
 	f.Add("{a=`\"`} # {")

@@ -12,38 +12,39 @@ import (
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 )
 
-// A ruler keeps a name and rules, and no word about whose they are. So the name says it.
-// Without a template it has our prefix and the object's UID:
+// A ruler does not record the owner of a namespace, so the name must identify it. Without a
+// template, the name contains the prefix and the object's UID:
 //
 //	alloy/shop/web/61061eff-4b08-4b19-8b5c-1f4c4b2a8a34
 //
-// A template makes the readable part. The rest is a mark:
+// A template produces the readable part of the name, which is followed by two hashes:
 //
 //	shop/web-k3f9atg2m0
 //	         ├───┘├───┘
-//	         │    └ check of all that stands before it, and our prefix
-//	         └ the object, by its UID
+//	         │    └ checksum of the preceding text and the prefix
+//	         └ hash of the object's UID
 //
-// Both are recognised whatever the template is now, so after a change of it the old names
-// are replaced. Nobody with another prefix has the same check.
+// Both forms are recognised regardless of the current template, so old names are replaced when the
+// template changes. Writers with another prefix compute another checksum.
 
-// A Template makes the readable part of names. The zero value makes none.
+// A Template produces the readable part of namespace names. The zero value selects the default
+// names.
 type Template struct{ t *template.Template }
 
-// templateData is what a template may use.
+// templateData holds the fields available to a Template.
 type templateData struct {
 	Namespace, Name     string
 	Labels, Annotations map[string]string
 }
 
-// ParseTemplate reads a template of package text/template; "" is the zero value.
+// ParseTemplate parses a text/template. For "" it returns the zero value.
 func ParseTemplate(text string) (Template, error) {
 	if text == "" {
 		return Template{}, nil
 	}
 	t, err := template.New("name").Parse(text)
 	if err == nil {
-		err = t.Execute(new(strings.Builder), templateData{}) // labels differ, fields do not
+		err = t.Execute(new(strings.Builder), templateData{}) // detects unknown fields; label names vary by object
 	}
 	if err != nil {
 		return Template{}, fmt.Errorf("%s; a template may use .Namespace, .Name, .Labels and .Annotations of the object, such as {{ .Namespace }}/{{ .Name }}", strings.TrimPrefix(err.Error(), "template: "))
@@ -51,24 +52,24 @@ func ParseTemplate(text string) (Template, error) {
 	return Template{t.Option("missingkey=error")}, nil
 }
 
-// Namespace returns where the ruler has the groups of an object.
+// Namespace returns the ruler namespace for the groups of an object.
 func (s Settings) Namespace(r *monitoringv1.PrometheusRule) (string, error) {
 	if s.Template.t == nil {
 		return strings.Join([]string{s.Prefix, r.Namespace, r.Name, string(r.UID)}, s.Separator), nil
 	}
 	var out strings.Builder
 	if err := s.Template.t.Execute(&out, templateData{r.Namespace, r.Name, r.Labels, r.Annotations}); err != nil {
-		return "", fmt.Errorf("the template for the name of its namespace at the ruler does not fit: %s", strings.TrimPrefix(err.Error(), "template: "))
+		return "", fmt.Errorf("the template for its ruler namespace failed: %s", strings.TrimPrefix(err.Error(), "template: "))
 	}
 	text := strings.Join(strings.Fields(out.String()), " ")
 	if text == "" {
-		return "", errors.New("the template for the name of its namespace at the ruler gives no text for it")
+		return "", errors.New("the template for its ruler namespace produced an empty name")
 	}
 	text += "-" + shortHash(string(r.UID))
 	return text + s.checksum(text), nil
 }
 
-// shortHash returns five letters and digits that stand for a text.
+// shortHash returns a hash of text as five letters and digits.
 func shortHash(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return strings.ToLower(base32.HexEncoding.EncodeToString(sum[:5]))[:5]
@@ -81,8 +82,8 @@ var (
 	hashSuffix = regexp.MustCompile(`-([0-9a-v]{5})[0-9a-v]{5}$`)
 )
 
-// objectHash returns which object a namespace of the ruler is for, in short; "": that of
-// nobody with our prefix.
+// objectHash returns the shortHash of the UID of the object that a ruler namespace belongs to. It
+// returns "" unless the name was generated with this prefix.
 func (s Settings) objectHash(namespace string) string {
 	if uid := uidSuffix.FindString(namespace); uid != "" && strings.HasPrefix(namespace, s.Prefix+s.Separator) {
 		return shortHash(uid)

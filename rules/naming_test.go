@@ -23,7 +23,7 @@ func templateSettings(t *testing.T, prefix, text string) Settings {
 	return Settings{Prefix: prefix, Separator: "/", Template: parsed}
 }
 
-// namespaces returns the namespaces that the ruler has, in order.
+// namespaces returns the ruler's namespaces, sorted.
 func (f *fakeRuler) namespaces() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -51,7 +51,7 @@ func TestTemplateMakesTheReadablePartOfNames(t *testing.T) {
 	f("{{ .Labels.team }}\n", "a b-puq7c8cqeb")
 }
 
-// Whatever the template is, a collector knows its own names, and no one else's.
+// With any template, a collector recognises only its own namespaces.
 func TestNamespaceIdentifiesWriterAndObject(t *testing.T) {
 	r := newRuleObject(t, "web", "{}")
 	own := templateSettings(t, "alloy", "{{ .Name }}")
@@ -62,12 +62,12 @@ func TestNamespaceIdentifiesWriterAndObject(t *testing.T) {
 		}
 		other, _ := templateSettings(t, "alloy-prod", text).Namespace(r)
 		if own.objectHash(other) != "" {
-			t.Errorf("%s is taken for one's own", other)
+			t.Errorf("%s is wrongly recognised as this writer's", other)
 		}
 	}
 	for _, name := range []string{"", "alerts", "shop/web-puq7c00000", "alloy/kubernetes-apiserver", uid} {
 		if own.objectHash(name) != "" {
-			t.Errorf("%q is taken for one's own", name)
+			t.Errorf("%q is wrongly recognised as this writer's", name)
 		}
 	}
 }
@@ -78,15 +78,15 @@ func TestInvalidTemplateErrorListsFields(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
-	for text, want := range map[string]string{"{{ .Labels.team }}": `"team"`, " ": "gives no text"} {
+	for text, want := range map[string]string{"{{ .Labels.team }}": `"team"`, " ": "produced an empty name"} {
 		if _, err := templateSettings(t, "alloy", text).Namespace(newRuleObject(t, "web", "{}")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
 }
 
-// After a change of the template each object has its rules under the new name, and nothing
-// under the old one. Where the ruler refuses the new name, the old one stays.
+// After the template changes, each object's rules move to the new namespace. If the ruler rejects
+// the new namespace, the old one is kept.
 func TestNewTemplateReplacesNames(t *testing.T) {
 	t.Parallel()
 	s := newRulerFixture(t)
@@ -117,12 +117,12 @@ func TestNewTemplateReplacesNames(t *testing.T) {
 	s.ruler.mu.Unlock()
 	f("new {{ .Name }}", "new o", 3)
 	if got := s.ruler.namespaces(); !strings.HasPrefix(got[0], "alloy/shop/o3/") {
-		t.Errorf("the object that is refused has lost its rules: %q", got)
+		t.Errorf("the rejected object has lost its rules: %q", got)
 	}
 	f("{{ .Namespace }}", "shop-", 4)
 	f("", "alloy/shop/", 4)
 	if !slices.Contains(s.ruler.namespaces(), foreign.Namespace) {
-		t.Error("somebody else's rules are gone")
+		t.Error("another writer's rules were deleted")
 	}
 }
 
@@ -141,7 +141,7 @@ func TestTemplateReadsLabelsAndAnnotationsOfWatchedObjects(t *testing.T) {
 	})
 }
 
-// Two collectors with prefixes of their own may have the same template, and the same objects.
+// Two collectors with different prefixes may use the same template and objects.
 func TestCollectorsWithSameTemplateDoNotConflict(t *testing.T) {
 	t.Parallel()
 	s := newRulerFixture(t)
@@ -156,8 +156,8 @@ func TestCollectorsWithSameTemplateDoNotConflict(t *testing.T) {
 	}
 }
 
-// Of two objects that would have the same name at the ruler, the older one has it, and the
-// other one is told.
+// If two objects map to the same ruler namespace, the older one gets it and the other gets an
+// Event.
 func TestOlderObjectKeepsItsName(t *testing.T) {
 	t.Parallel()
 	s := newRulerFixture(t)
@@ -176,18 +176,18 @@ func TestOlderObjectKeepsItsName(t *testing.T) {
 		s.api.Set("prometheusrules", r)
 	}
 	w := s.start(func(c *Config) { c.Settings = templateSettings(t, "alloy", "all") })
-	await(t, "a refusal", func() bool {
+	await(t, "a rejection", func() bool {
 		list := w.Status().Objects
-		return len(list) == 2 && list[0].Name == "o1" && list[0].Err == "" && strings.Contains(list[1].Err, "like shop/o1: have the template")
+		return len(list) == 2 && list[0].Name == "o1" && list[0].Err == "" && strings.Contains(list[1].Err, "used by shop/o1: change the template")
 	})
 	if n, _, _ := s.ruler.counts(); n != 1 {
 		t.Errorf("%d groups", n)
 	}
-	await(t, "an event", func() bool { return s.api.Asked("list", "events") == 1 }) // it takes a post for a list
+	await(t, "an event", func() bool { return s.api.Asked("list", "events") == 1 }) // the fake counts a POST as a list
 }
 
-// Labels that tell clusters apart at the receiver are no use to rules that do not ask for
-// them: whoever has forgotten extra_query_matchers is told, once.
+// If labels distinguish clusters at the receiver but extra_query_matchers is not set, one warning
+// is logged.
 func TestUnscopedRulesCauseWarning(t *testing.T) {
 	f := func(matchers []Matcher, added map[string]string, want bool) {
 		t.Helper()

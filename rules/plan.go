@@ -10,46 +10,46 @@ import (
 	"go.yaml.in/yaml/v2"
 )
 
-// A groupChange is one call to the ruler.
+// A groupChange is a request to write or delete one group.
 type groupChange struct {
 	Place
-	text         string // "": the group is deleted
-	newNamespace string // namespace that the object of a deleted group has now; "": there is none, or it is the same
+	text         string // "" deletes the group
+	newNamespace string // for a deletion, the namespace to which the object has moved; "" if it has not moved
 }
 
-// syncState is what a writer remembers of its own calls. Without it everything still comes
-// out right, after a few needless ones.
+// A syncState records the results of a writer's earlier requests. Losing it only causes a few
+// redundant requests.
 type syncState struct {
 	sent     map[Place]sentGroup
-	deleted  map[Place]bool // groups that were deleted here, and are not wanted
+	deleted  map[Place]bool // groups that this writer deleted and that are still not desired
 	rejected map[Place]rejectedGroup
 }
 
-// sentGroup is a group that the ruler took.
+// A sentGroup is a group that the ruler accepted.
 type sentGroup struct {
 	text   string
-	listed string // how the ruler lists it; "": nobody has looked yet
+	listed string // the text as the ruler lists it; "" until the next listing
 }
 
-// rejectedGroup is a group that the ruler does not take.
+// A rejectedGroup is a group that the ruler rejected.
 type rejectedGroup struct {
 	text    string
 	err     error
-	retryAt time.Time // when it is tried again all the same
+	retryAt time.Time // when it is retried even if unchanged
 }
 
 func newSyncState() *syncState {
 	return &syncState{sent: map[Place]sentGroup{}, deleted: map[Place]bool{}, rejected: map[Place]rejectedGroup{}}
 }
 
-// desiredState is what the objects say.
+// desiredState holds the groups that the objects define.
 type desiredState struct {
 	groups []Group
-	keep   map[string]bool // objects that are wrong, in short: their namespaces stay as they are
+	keep   map[string]bool // UID hashes of invalid objects, whose namespaces are left unchanged
 }
 
-// planChanges returns how the ruler gets from what it has to what is wanted, and namespaces with
-// our prefix that somebody else brings back.
+// planChanges returns the changes that bring the ruler to the desired state, and the namespaces
+// with this prefix that another writer has restored.
 func (m *syncState) planChanges(s Settings, want desiredState, have map[Place]string, now time.Time) (list []groupChange, others []string) {
 	desired, namespaceOf := map[Place]bool{}, map[string]string{}
 	for _, g := range want.groups {
@@ -74,18 +74,18 @@ func (m *syncState) planChanges(s Settings, want desiredState, have map[Place]st
 		}
 	}
 	maps.DeleteFunc(m.rejected, func(p Place, _ rejectedGroup) bool { return !desired[p] })
-	slices.SortFunc(list, func(a, b groupChange) int { // what is new comes before what is old goes
+	slices.SortFunc(list, func(a, b groupChange) int { // writes before deletions
 		return cmp.Or(-cmp.Compare(min(len(a.text), 1), min(len(b.text), 1)), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
 	slices.Sort(others)
 	return list, slices.Compact(others)
 }
 
-// isInSync reports whether what the ruler lists is g.
+// isInSync reports whether the text listed by the ruler is equivalent to g.
 func (m *syncState) isInSync(s Settings, g Group, listed string) bool {
 	before, known := m.sent[g.Place]
 	if known && before.text == g.Text {
-		if before.listed == "" { // the first look after the write
+		if before.listed == "" { // the first listing after the write
 			before.listed = listed
 			m.sent[g.Place] = before
 		}
@@ -109,7 +109,7 @@ func (m *syncState) isInSync(s Settings, g Group, listed string) bool {
 	return reflect.DeepEqual(a.normalise(), b.normalise())
 }
 
-// normalise returns g with its durations in one form: rulers write 60s as 1m.
+// normalise returns g with canonical durations and without empty maps. Rulers rewrite 60s as 1m.
 func (g groupSpec) normalise() groupSpec {
 	g.Interval, g.QueryOffset = normaliseDuration(g.Interval), normaliseDuration(g.QueryOffset)
 	g.Rules = slices.Clone(g.Rules)
@@ -129,7 +129,8 @@ func (g groupSpec) normalise() groupSpec {
 	return g
 }
 
-// recordChange notes that the ruler took a change, or why it refuses it for good.
+// recordChange records that the ruler accepted a change, or the error with which it rejected the
+// change.
 func (m *syncState) recordChange(c groupChange, rejected error, now time.Time) {
 	delete(m.rejected, c.Place)
 	switch {
@@ -143,7 +144,7 @@ func (m *syncState) recordChange(c groupChange, rejected error, now time.Time) {
 	}
 }
 
-// hasRejectedGroup reports whether the ruler lacks a group of this namespace, since it refuses it.
+// hasRejectedGroup reports whether the ruler has rejected a group of the namespace.
 func (m *syncState) hasRejectedGroup(namespace string) bool {
 	for p := range m.rejected {
 		if p.Namespace == namespace {
@@ -153,6 +154,6 @@ func (m *syncState) hasRejectedGroup(namespace string) bool {
 	return false
 }
 
-// rejectionRetryInterval is after how long a group that was refused is sent again although it has not
-// changed: limits of the ruler may have.
+// rejectionRetryInterval is the delay before a rejected group is sent again unchanged, in case the
+// ruler's limits have changed.
 const rejectionRetryInterval = time.Hour

@@ -15,35 +15,35 @@ import (
 	"go.yaml.in/yaml/v2"
 )
 
-// A Ruler is the API of a server that evaluates rules. It is the one of Cortex.
+// A Ruler is a client for a server that evaluates rules. It uses the Cortex ruler API.
 type Ruler struct {
-	URL    string // of the rules, such as http://mimir/prometheus/config/v1/rules
-	Tenant string // "": none
+	URL    string // rules endpoint, such as http://mimir/prometheus/config/v1/rules
+	Tenant string // optional
 	Client *http.Client
 }
 
 const (
 	requestTimeout  = 30 * time.Second
-	maxResponseSize = 256 << 20 // bytes of a list
+	maxResponseSize = 256 << 20 // bytes
 )
 
-// Refused is an answer that will be the same next time.
+// Refused is a permanent error response: a retry would get the same result.
 type Refused struct {
 	Status int
 	Text   string
 }
 
-// Error returns the ruler's words.
+// Error returns the ruler's status code and message.
 func (r Refused) Error() string {
-	return fmt.Sprintf("the ruler answers %d: %s", r.Status, cmp.Or(r.Text, "it gives no reason"))
+	return fmt.Sprintf("the ruler returned %d: %s", r.Status, cmp.Or(r.Text, "no reason given"))
 }
 
-// isParseError reports whether the rule may be written for another kind of server: PrometheusRules
-// are used for both languages, and without a selector a ruler gets all of them. Cortex gives no
-// reason for an expression that it cannot parse.
+// isParseError reports whether the ruler probably failed to parse a rule, which may be meant for
+// another type of server. PrometheusRules hold both PromQL and LogQL, and without a selector a
+// ruler receives all of them. Cortex gives no reason for an expression that it cannot parse.
 func (r Refused) isParseError() bool { return r.Text == "" || strings.Contains(r.Text, "parse") }
 
-// listGroups returns all groups of the tenant as the ruler writes them.
+// listGroups returns all groups of the tenant, as formatted by the ruler.
 func (r Ruler) listGroups(ctx context.Context) (map[Place]string, error) {
 	body, err := r.sendRequest(ctx, http.MethodGet, "", "")
 	var rejected Refused
@@ -76,7 +76,7 @@ func (r Ruler) listGroups(ctx context.Context) (map[Place]string, error) {
 	return have, nil
 }
 
-// applyChange makes one change. Deleting what is gone already is no error.
+// applyChange writes or deletes one group. Deleting a missing group is not an error.
 func (r Ruler) applyChange(ctx context.Context, c groupChange) error {
 	method, path := http.MethodPost, "/"+url.PathEscape(c.Namespace)
 	if c.text == "" {
@@ -91,12 +91,13 @@ func (r Ruler) applyChange(ctx context.Context, c groupChange) error {
 		return nil
 	}
 	if strings.Contains(path, "%2F") {
-		return fmt.Errorf("%w; if a proxy before the ruler does not pass on %%2F, set the separator of namespaces to something else than a slash, or leave slashes out of their template", err)
+		return fmt.Errorf("%w; if a proxy in front of the ruler does not preserve %%2F, use a namespace separator other than a slash, or remove slashes from the namespace template", err)
 	}
 	return err
 }
 
-// sendRequest asks the ruler. An answer that may be another one next time is no Refused.
+// sendRequest sends a request to the ruler and returns the response body. Only permanent errors
+// have the type Refused.
 func (r Ruler) sendRequest(ctx context.Context, method, path, body string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -127,7 +128,7 @@ func (r Ruler) sendRequest(ctx context.Context, method, path, body string) ([]by
 	return nil, rejected
 }
 
-// normaliseDuration returns a duration as Prometheus writes it.
+// normaliseDuration formats a duration as Prometheus does. It returns "" for zero.
 func normaliseDuration(text string) string {
 	if d, err := model.ParseDuration(text); err == nil && d != 0 {
 		return d.String()

@@ -14,16 +14,15 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// A watchSession follows the objects of one kind, and calls a look whenever there may be
-// something to do.
+// A watchSession watches the objects of one kind and triggers reconciliations.
 type watchSession struct {
 	set            *watch.Set
 	changed        chan struct{}
 	objectLease    *watch.Lease
-	namespaceLease *watch.Lease // those that are chosen; nil: all
+	namespaceLease *watch.Lease // the selected namespaces; nil selects all
 }
 
-// openSession follows what k means, in namespaces with these labels.
+// openSession starts watching the objects for k in the namespaces that match a label selector.
 func openSession(ctx context.Context, api *rest.Config, log *slog.Logger, k watch.Key, namespaces string) (*watchSession, error) {
 	set, err := watch.Open(api, log)
 	if err != nil {
@@ -50,7 +49,7 @@ func (s *watchSession) close() {
 	s.set.Close()
 }
 
-// watchResource returns a lease on what k means, whose changes are told.
+// watchResource returns a lease on the objects for k, and calls notifyChange when they change.
 func (s *watchSession) watchResource(k watch.Key) (*watch.Lease, error) {
 	l := s.set.Lease(k)
 	_, err := l.AddEventHandler(cache.ResourceEventHandlerFuncs{
@@ -60,12 +59,12 @@ func (s *watchSession) watchResource(k watch.Key) (*watch.Lease, error) {
 	})
 	if err != nil {
 		l.Close()
-		return nil, fmt.Errorf("follow %s: %w", k.Resource, err)
+		return nil, fmt.Errorf("watch %s: %w", k.Resource, err)
 	}
 	return l, nil
 }
 
-// notifyChange says that something has changed.
+// notifyChange wakes reconcileLoop. It does not block.
 func (s *watchSession) notifyChange() {
 	select {
 	case s.changed <- struct{}{}:
@@ -73,10 +72,10 @@ func (s *watchSession) notifyChange() {
 	}
 }
 
-// notSyncedError says what is not known of the objects yet.
+// A notSyncedError means that the objects or their references have not been fetched yet.
 type notSyncedError struct{ error }
 
-// listObjects returns those that are chosen; the error is an unseen.
+// listObjects returns the selected objects. Any error is a notSyncedError.
 func (s *watchSession) listObjects() ([]*watch.Custom, error) {
 	for _, l := range []*watch.Lease{s.objectLease, s.namespaceLease} {
 		if l != nil && !l.Seen() {
@@ -104,12 +103,13 @@ func (s *watchSession) listObjects() ([]*watch.Custom, error) {
 }
 
 const (
-	debounceDelay = time.Second // in which more objects may change
-	minBackoff    = time.Second // after a failure; then twice as long each time
+	debounceDelay = time.Second // lets further changes accumulate
+	minBackoff    = time.Second // doubles after each failure
 	maxBackoff    = 30 * time.Second
 )
 
-// reconcileLoop calls look until ctx is done: after changes, soon after an error, and every so often.
+// reconcileLoop calls reconcile until ctx is done: after changes, with backoff after an error, and
+// otherwise once per interval.
 func (s *watchSession) reconcileLoop(ctx context.Context, interval time.Duration, reconcile func() error) {
 	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
 	for {
@@ -118,7 +118,7 @@ func (s *watchSession) reconcileLoop(ctx context.Context, interval time.Duration
 		switch err := reconcile(); {
 		case err == nil:
 			retry.Reset()
-		case errors.As(err, new(notSyncedError)): // looking again asks nobody
+		case errors.As(err, new(notSyncedError)): // this retry sends no request, so it needs no backoff
 			delay = minBackoff
 		default:
 			delay = retry.Next()
@@ -129,8 +129,8 @@ func (s *watchSession) reconcileLoop(ctx context.Context, interval time.Duration
 	}
 }
 
-// waitForChange waits until it is time to look again; false: ctx is done. Changes count after
-// pause, in which more of them may come.
+// waitForChange waits until delay has passed, or until debounce has passed after a change. It
+// returns false if ctx is done.
 func waitForChange(ctx context.Context, changed <-chan struct{}, delay, debounce time.Duration) bool {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()

@@ -12,21 +12,21 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// An eventRecorder puts an Event beside an object that the ruler refuses: who wrote it looks
-// at the object, and not at the collector's log.
+// An eventRecorder creates Kubernetes Events for rejected objects, because their authors check the
+// object rather than the collector's log.
 type eventRecorder struct {
 	client    kubernetes.Interface
 	log       *slog.Logger
-	kind      string               // of the objects
-	reported  map[[2]string]string // by namespace and name
-	forbidden bool                 // the account may not create events
+	kind      string               // Kubernetes kind of the objects
+	reported  map[[2]string]string // the last error, by namespace and name
+	forbidden bool                 // the service account may not create events
 }
 
 func newEventRecorder(client kubernetes.Interface, log *slog.Logger, kind string) *eventRecorder {
 	return &eventRecorder{client: client, log: log, kind: kind, reported: map[[2]string]string{}}
 }
 
-// recordErrors says what is new.
+// recordErrors logs each new error and creates an Event for it.
 func (t *eventRecorder) recordErrors(ctx context.Context, list []Object) {
 	for _, o := range list {
 		key := [2]string{o.Namespace, o.Name}
@@ -37,7 +37,7 @@ func (t *eventRecorder) recordErrors(ctx context.Context, list []Object) {
 		if o.Err == "" {
 			continue
 		}
-		t.log.Warn("an object is refused", "kind", t.kind, "object", o.Namespace+"/"+o.Name, "err", o.Err)
+		t.log.Warn("an object was rejected", "kind", t.kind, "object", o.Namespace+"/"+o.Name, "err", o.Err)
 		if t.forbidden {
 			continue
 		}
@@ -54,7 +54,7 @@ func (t *eventRecorder) recordErrors(ctx context.Context, list []Object) {
 		}, metav1.CreateOptions{})
 		if apierrors.IsForbidden(err) {
 			t.forbidden = true
-			t.log.Info("no events are created beside objects that are refused: the account may not", "err", err)
+			t.log.Info("cannot create events for rejected objects: the service account lacks permission", "err", err)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/memnet"
 )
 
-// inVirtualTime runs a test with a site whose ruler does what handle says, and a writer.
+// inVirtualTime runs a test with a Writer and a fixture whose ruler requests go to handle.
 func inVirtualTime(t *testing.T, handle func(ruler *fakeRuler, w http.ResponseWriter, r *http.Request), test func(s *rulerFixture, w *Writer)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
@@ -47,20 +47,20 @@ func inVirtualTime(t *testing.T, handle func(ruler *fakeRuler, w http.ResponseWr
 	})
 }
 
-// waitUntil returns how long it takes until right returns true.
+// waitUntil waits until cond returns true, and returns the elapsed time.
 func waitUntil(t *testing.T, cond func() bool) time.Duration {
 	t.Helper()
 	start := time.Now()
 	for !cond() {
 		if time.Since(start) > time.Hour {
-			t.Fatal("never happens")
+			t.Fatal("timed out waiting for the condition")
 		}
 		time.Sleep(time.Second)
 	}
 	return time.Since(start)
 }
 
-// A ruler that is silent or fails for ten minutes has everything soon after it is back.
+// A ruler that hangs or fails for ten minutes has all groups soon after it recovers.
 func TestRulerIsSyncedSoonAfterLongOutage(t *testing.T) {
 	f := func(fail http.HandlerFunc, limit time.Duration) {
 		t.Helper()
@@ -94,8 +94,8 @@ func TestRulerIsSyncedSoonAfterLongOutage(t *testing.T) {
 	f(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }, 31*time.Second)
 }
 
-// Without the definition of the objects, or the right to list them, the status says so, and
-// nothing waits. What the ruler has stays.
+// If the CRD or the permission to list it is missing, the status reports that, the writer does not
+// block, and the ruler keeps its groups.
 func TestRulerIsUnchangedIfObjectsCannotBeListed(t *testing.T) {
 	f := func(status int, want string) {
 		t.Helper()
@@ -117,8 +117,8 @@ func TestRulerIsUnchangedIfObjectsCannotBeListed(t *testing.T) {
 	f(http.StatusNotFound, "prometheusrules")
 }
 
-// A refusal says what to do where the cause is likely: a proxy that does not pass on %2F, or a
-// rule in another language.
+// A rejection suggests a fix for two likely causes: a proxy that decodes %2F, and a rule in another
+// query language.
 func TestRejectionSuggestsFix(t *testing.T) {
 	f := func(status int, response, want string) {
 		t.Helper()
@@ -136,6 +136,6 @@ func TestRejectionSuggestsFix(t *testing.T) {
 			})
 		})
 	}
-	f(http.StatusNotFound, "404 page not found", "set the separator of namespaces to something else than a slash")
+	f(http.StatusNotFound, "404 page not found", "use a namespace separator other than a slash")
 	f(http.StatusBadRequest, `could not parse expression: 1:3: parse error: unexpected "{"`, "choose objects by label with rule_selector")
 }

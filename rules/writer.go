@@ -15,35 +15,35 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// Config says which objects are written to which ruler.
+// Config selects the objects and the ruler to which they are written.
 type Config struct {
 	API        *rest.Config
-	Objects    string // selector of labels; "": all
-	Namespaces string // selector of Kubernetes' namespaces by their labels; "": all
+	Objects    string // label selector for objects; "" selects all
+	Namespaces string // label selector for Kubernetes namespaces; "" selects all
 	Settings   Settings
 	Ruler      Ruler
-	Every      time.Duration // after which the ruler is looked at again although nothing has changed
+	Every      time.Duration // resync interval when no object changes
 
-	// Added returns the labels that are added to all data on their way to the server, and
-	// by whom. Nil: none is.
+	// Added maps each label that is added to all data sent to the server to the component that adds
+	// it. Nil means that no labels are added.
 	Added func() map[string]string
 
 	Log *slog.Logger
 }
 
-// A Writer writes rules. Only one may do so at a time: Write is for a once.Task.
+// A Writer synchronises rules to a ruler. Only one may run at a time, so run Write as a once.Task.
 type Writer struct {
 	statusTracker
 	cfg   Config
 	state *syncState
 }
 
-// New returns a Writer that has not asked anybody yet.
+// New returns a Writer. It makes no requests until Write is called.
 func New(cfg Config) *Writer {
 	return &Writer{statusTracker: statusTracker{log: cfg.Log}, cfg: cfg, state: newSyncState()}
 }
 
-// Write keeps the ruler up to date until ctx is done. mine is asked before each change.
+// Write keeps the ruler up to date until ctx is done. It checks isOwner before each change.
 func (w *Writer) Write(ctx context.Context, isOwner func() bool) error {
 	s, err := openSession(ctx, w.cfg.API, w.cfg.Log, watch.Key{Resource: "prometheusrules", Label: w.cfg.Objects}, w.cfg.Namespaces)
 	if err != nil {
@@ -59,7 +59,8 @@ func (w *Writer) Write(ctx context.Context, isOwner func() bool) error {
 	return nil
 }
 
-// reconcile compares once, and changes what differs. The error is a reason to look again soon.
+// reconcile compares the objects with the ruler once and applies the differences. After an error,
+// the caller should retry soon.
 func (w *Writer) reconcile(ctx context.Context, isOwner func() bool, s *watchSession) error {
 	if w.cfg.Added != nil {
 		w.setWarning(w.cfg.Settings.scopeWarning(w.cfg.Added()))
@@ -86,14 +87,14 @@ func (w *Writer) reconcile(ctx context.Context, isOwner func() bool, s *watchSes
 		}
 	}
 	if len(others) > len(w.Status().Others) {
-		w.cfg.Log.Warn("somebody else writes rules with the same prefix; they stay", "namespaces", others)
+		w.cfg.Log.Warn("another writer uses the same prefix; its rules are not deleted", "namespaces", others)
 	}
 	w.recordResult(list, others, err)
 	return err
 }
 
-// convertObjects returns what the objects say. Of two whose names at the ruler are the same, the
-// older one has it.
+// convertObjects returns the status of each object and the desired groups. If two objects map to
+// the same ruler namespace, the older one gets it.
 func (w *Writer) convertObjects(objects []*watch.Custom) (list []Object, want desiredState) {
 	slices.SortFunc(objects, func(a, b *watch.Custom) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.UID, b.UID))
@@ -108,7 +109,7 @@ func (w *Writer) convertObjects(objects []*watch.Custom) (list []Object, want de
 		}
 		id := c.Namespace + "/" + c.Name
 		if other := owners[name]; err == nil && other != "" {
-			err = fmt.Errorf("the ruler would have it as %s, like %s: have the template give them different names", name, other)
+			err = fmt.Errorf("the ruler namespace %s is already used by %s: change the template so that their names differ", name, other)
 			name = ""
 		}
 		var groups []Group
@@ -126,18 +127,19 @@ func (w *Writer) convertObjects(objects []*watch.Custom) (list []Object, want de
 	return list, want
 }
 
-// maxConsecutiveFailures is after how many changes in a row that fail the others wait.
+// After maxConsecutiveFailures failed requests, the remaining changes wait for the next
+// reconciliation.
 const maxConsecutiveFailures = 3
 
-// applyChanges makes changes. wrong has the groups that the ruler refuses, by their namespace;
-// err is what may go better next time.
+// applyChanges sends changes to the ruler. rejections holds permanent errors by namespace; err is a
+// retryable error.
 func (w *Writer) applyChanges(ctx context.Context, isOwner func() bool, list []groupChange) (rejections map[string]error, err error) {
 	rejections = map[string]error{}
 	failures, failed := 0, map[string]bool{}
 	var rejected Refused
 	for _, c := range list {
 		if c.newNamespace != "" && (failed[c.newNamespace] || w.state.hasRejectedGroup(c.newNamespace)) {
-			continue // until it has all under its new name, the object keeps the old one
+			continue // keep the old namespace until the new one is complete
 		}
 		if !isOwner() {
 			return rejections, errors.New("another node writes the rules now")

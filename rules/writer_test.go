@@ -20,15 +20,15 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubefake"
 )
 
-// A fakeRuler answers as Cortex does.
+// A fakeRuler responds as Cortex does.
 type fakeRuler struct {
 	mu      sync.Mutex
 	groups  map[Place]string
 	lists   int
 	writes  []Place
 	deletes []Place
-	reject  func(p Place, text string) int // a status; 0: take it
-	format  func(text string) string       // how it gives a group back
+	reject  func(p Place, text string) int // status code for a write; 0 accepts it
+	format  func(text string) string       // reformats a group for listing
 }
 
 func (f *fakeRuler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -98,7 +98,7 @@ func (f *fakeRuler) counts() (groups, writes, deletes int) {
 	return len(f.groups), len(f.writes), len(f.deletes)
 }
 
-// awaitLists waits until writers have looked at the ruler n more times.
+// awaitLists waits for n more list requests.
 func (f *fakeRuler) awaitLists(t *testing.T, n int) {
 	t.Helper()
 	lists := func() int {
@@ -107,10 +107,10 @@ func (f *fakeRuler) awaitLists(t *testing.T, n int) {
 		return f.lists
 	}
 	before := lists()
-	await(t, "a look", func() bool { return lists() >= before+n })
+	await(t, "more list requests", func() bool { return lists() >= before+n })
 }
 
-// A rulerFixture is a cluster with a ruler.
+// A rulerFixture is a fake Kubernetes API server and a fake ruler.
 type rulerFixture struct {
 	t     *testing.T
 	api   *kubefake.Server
@@ -161,7 +161,7 @@ func (s *rulerFixture) addObject(n int, expr string) {
 	s.api.Set("prometheusrules", r)
 }
 
-// await waits until right returns true.
+// await waits until cond returns true.
 func await(t *testing.T, desc string, cond func() bool) {
 	t.Helper()
 	tick, timeout := time.NewTicker(10*time.Millisecond), time.After(20*time.Second)
@@ -170,13 +170,13 @@ func await(t *testing.T, desc string, cond func() bool) {
 		select {
 		case <-tick.C:
 		case <-timeout:
-			t.Fatalf("%s: never happens", desc)
+			t.Fatalf("timed out waiting for: %s", desc)
 		}
 	}
 }
 
-// One object that the ruler refuses costs the others nothing, keeps what it had, and is
-// named. Deleted objects lose their rules.
+// A rejected object keeps its previous rules and is reported. The rules of deleted objects are
+// removed.
 func TestRejectedRuleDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	s := newRulerFixture(t)
@@ -207,7 +207,7 @@ func TestRejectedRuleDoesNotAffectOthers(t *testing.T) {
 	}
 }
 
-// A ruler that gives groups back in other words gets each of them once.
+// A ruler that reformats groups receives each of them once.
 func TestReformattingRulerIsWrittenOnce(t *testing.T) {
 	t.Parallel()
 	s := newRulerFixture(t)
@@ -223,7 +223,7 @@ func TestReformattingRulerIsWrittenOnce(t *testing.T) {
 	}
 }
 
-// Two writers with one prefix and other objects do not delete each other's rules for ever.
+// Two writers with the same prefix and different objects do not keep deleting each other's rules.
 func TestWritersWithSamePrefixStopDeleting(t *testing.T) {
 	t.Parallel()
 	s := newRulerFixture(t)
@@ -232,7 +232,7 @@ func TestWritersWithSamePrefixStopDeleting(t *testing.T) {
 	other.url = s.url
 	other.addObject(2, "up")
 	a, b := s.start(nil), other.start(nil)
-	await(t, "both notice", func() bool { return len(a.Status().Others)+len(b.Status().Others) > 0 })
+	await(t, "a reported conflict", func() bool { return len(a.Status().Others)+len(b.Status().Others) > 0 })
 	_, _, before := s.ruler.counts()
 	s.ruler.awaitLists(t, 20)
 	if n, _, after := s.ruler.counts(); after-before > 1 || n != 2 {
@@ -240,7 +240,6 @@ func TestWritersWithSamePrefixStopDeleting(t *testing.T) {
 	}
 }
 
-// A ruler that is away costs delay only.
 func TestRulerIsSyncedAfterOutage(t *testing.T) {
 	t.Parallel()
 	s := newRulerFixture(t)
