@@ -32,12 +32,12 @@ func FuzzResponse(f *testing.F) {
 			return errors.New("invalid") // nothing is stored
 		}
 		s := &Server{URL: "http://127.0.0.1", Client: &http.Client{Transport: response}}
-		c := &conversation{
+		c := &pollSession{
 			Follower: New(Store{}, load, slog.New(slog.DiscardHandler)), server: s, registered: true,
 			client: collectorv1connect.NewCollectorServiceClient(s.Client, s.URL),
 		}
 		fuzztest.CheckAllocation(t, len(body), func() {
-			if err := c.ask(t.Context()); isError && err == nil || err != nil && loaded {
+			if err := c.pollOnce(t.Context()); isError && err == nil || err != nil && loaded {
 				t.Errorf("status %d: the error is %v, and loaded is %t", response.Status, err, loaded)
 			}
 		})

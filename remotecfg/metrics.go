@@ -8,8 +8,8 @@ import (
 
 // metrics have the names that Alloy's have.
 type metrics struct {
-	attempts, failures    prometheus.Counter
-	good, when, unchanged prometheus.Gauge
+	attempts, failures                           prometheus.Counter
+	lastSuccessful, lastSuccessTime, notModified prometheus.Gauge
 }
 
 func newMetrics() *metrics {
@@ -20,24 +20,24 @@ func newMetrics() *metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "remotecfg_" + name, Help: help})
 	}
 	return &metrics{
-		attempts:  counter("load_attempts_total", "Configurations from the remotecfg server that were tried."),
-		failures:  counter("load_failures_total", "Configurations from the remotecfg server that could not be loaded."),
-		good:      gauge("last_load_successful", "Whether the last configuration from the remotecfg server was loaded."),
-		when:      gauge("last_load_success_timestamp_seconds", "When a configuration from the remotecfg server was loaded last."),
-		unchanged: gauge("last_load_not_modified", "Whether the remotecfg server had nothing new when it was asked last."),
+		attempts:        counter("load_attempts_total", "Configurations from the remotecfg server that were tried."),
+		failures:        counter("load_failures_total", "Configurations from the remotecfg server that could not be loaded."),
+		lastSuccessful:  gauge("last_load_successful", "Whether the last configuration from the remotecfg server was loaded."),
+		lastSuccessTime: gauge("last_load_success_timestamp_seconds", "When a configuration from the remotecfg server was loaded last."),
+		notModified:     gauge("last_load_not_modified", "Whether the remotecfg server had nothing new when it was asked last."),
 	}
 }
 
-// loaded notes how a load went.
-func (m *metrics) loaded(err error) {
+// recordLoad notes how a load went.
+func (m *metrics) recordLoad(err error) {
 	m.attempts.Inc()
 	if err != nil {
 		m.failures.Inc()
-		m.good.Set(0)
+		m.lastSuccessful.Set(0)
 		return
 	}
-	m.good.Set(1)
-	m.when.Set(float64(time.Now().Unix()))
+	m.lastSuccessful.Set(1)
+	m.lastSuccessTime.Set(float64(time.Now().Unix()))
 }
 
 // Describe sends nothing: without a server there are no metrics.
@@ -48,7 +48,7 @@ func (f *Follower) Collect(ch chan<- prometheus.Metric) {
 	if s, _ := f.server.Get(); s == nil {
 		return
 	}
-	for _, c := range []prometheus.Collector{f.metrics.attempts, f.metrics.failures, f.metrics.good, f.metrics.when, f.metrics.unchanged} {
+	for _, c := range []prometheus.Collector{f.metrics.attempts, f.metrics.failures, f.metrics.lastSuccessful, f.metrics.lastSuccessTime, f.metrics.notModified} {
 		c.Collect(ch)
 	}
 }

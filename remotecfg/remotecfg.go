@@ -43,8 +43,8 @@ type Server struct {
 	Client     *http.Client
 }
 
-// attributes are those of the user with what the server knows every collector by.
-func (s *Server) attributes() map[string]string {
+// localAttributes are those of the user with what the server knows every collector by.
+func (s *Server) localAttributes() map[string]string {
 	all := map[string]string{"collector.os": runtime.GOOS, "collector.version": s.Version}
 	maps.Copy(all, s.Attributes)
 	return all
@@ -72,11 +72,11 @@ func (f *Follower) Run(ctx context.Context) {
 	defer f.unregister(context.WithoutCancel(ctx))
 	for ctx.Err() == nil {
 		s, replaced := f.server.Get()
-		now, cancel := context.WithCancel(ctx)
+		pollCtx, cancel := context.WithCancel(ctx)
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			f.follow(now, s)
+			f.pollLoop(pollCtx, s)
 		}()
 		select {
 		case <-ctx.Done():
@@ -107,32 +107,32 @@ func (f *Follower) unregister(ctx context.Context) {
 	}
 }
 
-// follow has the collector run what is kept for s, and asks s until ctx is done.
-func (f *Follower) follow(ctx context.Context, s *Server) {
+// pollLoop has the collector run what is kept for s, and asks s until ctx is done.
+func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 	if s == nil {
 		if err := f.load(""); err != nil && ctx.Err() == nil {
 			f.log.Error("what a remotecfg server had loaded cannot be removed", "err", err)
 		}
 		return
 	}
-	c := &conversation{Follower: f, server: s, client: collectorv1connect.NewCollectorServiceClient(s.Client, s.URL)}
+	c := &pollSession{Follower: f, server: s, client: collectorv1connect.NewCollectorServiceClient(s.Client, s.URL)}
 	if err := c.loadStored(); err != nil && ctx.Err() == nil {
 		f.log.Error("what the remotecfg server gave last cannot be loaded any more", "err", err)
 	}
-	said := ""
+	lastErr := ""
 	for ctx.Err() == nil {
-		err := c.ask(ctx)
+		err := c.pollOnce(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err != nil && err.Error() != said:
+		case err != nil && err.Error() != lastErr:
 			f.log.Error("the remotecfg server gives no configuration; what was loaded last goes on", "err", err)
-		case err == nil && said != "":
+		case err == nil && lastErr != "":
 			f.log.Info("the remotecfg server answers again")
 		}
-		said = ""
+		lastErr = ""
 		if err != nil {
-			said = err.Error()
+			lastErr = err.Error()
 		}
 		select {
 		case <-ctx.Done():
@@ -141,14 +141,14 @@ func (f *Follower) follow(ctx context.Context, s *Server) {
 	}
 }
 
-// A conversation is what one server and the collector know of each other.
-type conversation struct {
+// A pollSession is what one server and the collector know of each other.
+type pollSession struct {
 	*Follower
 	server     *Server
 	client     collectorv1connect.CollectorServiceClient
 	registered bool
 
-	received  *saved                          // the text that was received last; nil: none
+	received  *storedConfig                   // the text that was received last; nil: none
 	status    *collectorv1.RemoteConfigStatus // the result of loading that text
 	effective *collectorv1.EffectiveConfig    // the text that runs; nil: none
 
@@ -156,20 +156,20 @@ type conversation struct {
 }
 
 // loadStored loads the text that is stored for the server. Without one it loads an empty text.
-func (c *conversation) loadStored() error {
-	stored := c.store.read(c.server)
-	if err := c.load(stored.Content); err != nil || stored == (saved{}) {
+func (c *pollSession) loadStored() error {
+	stored := c.store.readConfig(c.server)
+	if err := c.load(stored.Content); err != nil || stored == (storedConfig{}) {
 		return err
 	}
 	c.received = &stored
-	c.metrics.good.Set(1)
+	c.metrics.lastSuccessful.Set(1)
 	c.markApplied(stored.Content)
 	return nil
 }
 
 // markApplied records that a text runs. The text is reported as the server sent it, so it
 // contains no secret that the server does not have.
-func (c *conversation) markApplied(text string) {
+func (c *pollSession) markApplied(text string) {
 	c.status = &collectorv1.RemoteConfigStatus{Status: collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED}
 	c.effective = &collectorv1.EffectiveConfig{ConfigMap: &collectorv1.AgentConfigMap{
 		ConfigMap: map[string]*collectorv1.AgentConfigFile{"": {Body: []byte(text), ContentType: "text/plain"}},
@@ -178,8 +178,8 @@ func (c *conversation) markApplied(text string) {
 }
 
 // buildRequest returns a request for the configuration, with the reports that are pending.
-func (c *conversation) buildRequest() *collectorv1.GetConfigRequest {
-	r := &collectorv1.GetConfigRequest{Id: c.server.ID, LocalAttributes: c.server.attributes()}
+func (c *pollSession) buildRequest() *collectorv1.GetConfigRequest {
+	r := &collectorv1.GetConfigRequest{Id: c.server.ID, LocalAttributes: c.server.localAttributes()}
 	if c.received != nil {
 		r.Hash = c.received.Hash
 	}
@@ -192,14 +192,14 @@ func (c *conversation) buildRequest() *collectorv1.GetConfigRequest {
 	return r
 }
 
-// ask asks once, and loads what is new.
-func (c *conversation) ask(ctx context.Context) error {
-	asking, cancel := context.WithTimeout(ctx, pollTimeout)
+// pollOnce asks once, and loads what is new.
+func (c *pollSession) pollOnce(ctx context.Context) error {
+	reqCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	s := c.server
 	if !c.registered {
-		_, err := c.client.RegisterCollector(asking, connect.NewRequest(&collectorv1.RegisterCollectorRequest{
-			Id: s.ID, Name: s.Name, LocalAttributes: s.attributes(),
+		_, err := c.client.RegisterCollector(reqCtx, connect.NewRequest(&collectorv1.RegisterCollectorRequest{
+			Id: s.ID, Name: s.Name, LocalAttributes: s.localAttributes(),
 		}))
 		if err != nil {
 			return fmt.Errorf("register collector %q: %w", s.ID, err)
@@ -207,7 +207,7 @@ func (c *conversation) ask(ctx context.Context) error {
 		c.registered, c.statusSent, c.effectiveSent = true, false, false
 	}
 	request := c.buildRequest()
-	response, err := c.client.GetConfig(asking, connect.NewRequest(request))
+	response, err := c.client.GetConfig(reqCtx, connect.NewRequest(request))
 	if err != nil {
 		if connect.CodeOf(err) == connect.CodeNotFound { // the server has forgotten it
 			c.registered = false
@@ -215,18 +215,18 @@ func (c *conversation) ask(ctx context.Context) error {
 		return fmt.Errorf("get configuration: %w", err)
 	}
 	c.statusSent, c.effectiveSent = true, true
-	next := saved{Hash: response.Msg.Hash, Content: response.Msg.Content}
+	next := storedConfig{Hash: response.Msg.Hash, Content: response.Msg.Content}
 	if response.Msg.NotModified || next.Hash != "" && next.Hash == request.Hash || c.received != nil && next == *c.received {
-		c.metrics.unchanged.Set(1)
+		c.metrics.notModified.Set(1)
 		return nil
 	}
-	c.metrics.unchanged.Set(0)
+	c.metrics.notModified.Set(0)
 	c.applyConfig(next)
 	return nil
 }
 
 // applyConfig loads a text unless only its hash is new, and stores it if it runs.
-func (c *conversation) applyConfig(next saved) {
+func (c *pollSession) applyConfig(next storedConfig) {
 	if c.received == nil || c.received.Content != next.Content {
 		c.loadConfig(next)
 	}
@@ -234,15 +234,15 @@ func (c *conversation) applyConfig(next saved) {
 	if c.status.Status != collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED {
 		return
 	}
-	if err := c.store.write(c.server, next); err != nil {
+	if err := c.store.writeConfig(c.server, next); err != nil {
 		c.log.Warn("the configuration from the remotecfg server cannot be kept; the next start needs the server", "err", err)
 	}
 }
 
 // loadConfig loads a text and records the result.
-func (c *conversation) loadConfig(next saved) {
+func (c *pollSession) loadConfig(next storedConfig) {
 	err := c.load(next.Content)
-	c.metrics.loaded(err)
+	c.metrics.recordLoad(err)
 	if err != nil {
 		c.log.Error("the configuration from the remotecfg server is wrong; the one before goes on", "err", err)
 		c.status = &collectorv1.RemoteConfigStatus{

@@ -23,37 +23,37 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A fleet is a server of the protocol.
-type fleet struct {
+// A fakeServer is a server of the protocol.
+type fakeServer struct {
 	collectorv1connect.UnimplementedCollectorServiceHandler
 
-	mu       sync.Mutex
-	text     string
-	down     bool
-	known    map[string]*collectorv1.RegisterCollectorRequest
-	asked    int
-	sent     int // texts
-	statuses []*collectorv1.RemoteConfigStatus
+	mu         sync.Mutex
+	text       string
+	down       bool
+	registered map[string]*collectorv1.RegisterCollectorRequest
+	polls      int
+	sent       int // texts
+	statuses   []*collectorv1.RemoteConfigStatus
 }
 
-func (f *fleet) RegisterCollector(_ context.Context, r *connect.Request[collectorv1.RegisterCollectorRequest]) (*connect.Response[collectorv1.RegisterCollectorResponse], error) {
+func (f *fakeServer) RegisterCollector(_ context.Context, r *connect.Request[collectorv1.RegisterCollectorRequest]) (*connect.Response[collectorv1.RegisterCollectorResponse], error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.down {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("closed today"))
 	}
-	f.known[r.Msg.Id] = r.Msg
+	f.registered[r.Msg.Id] = r.Msg
 	return connect.NewResponse(&collectorv1.RegisterCollectorResponse{}), nil
 }
 
-func (f *fleet) GetConfig(_ context.Context, r *connect.Request[collectorv1.GetConfigRequest]) (*connect.Response[collectorv1.GetConfigResponse], error) {
+func (f *fakeServer) GetConfig(_ context.Context, r *connect.Request[collectorv1.GetConfigRequest]) (*connect.Response[collectorv1.GetConfigResponse], error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.asked++
+	f.polls++
 	switch {
 	case f.down:
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("closed today"))
-	case f.known[r.Msg.Id] == nil:
+	case f.registered[r.Msg.Id] == nil:
 		return nil, connect.NewError(connect.CodeNotFound, errors.New("never heard of it"))
 	}
 	if r.Msg.RemoteConfigStatus != nil {
@@ -67,41 +67,41 @@ func (f *fleet) GetConfig(_ context.Context, r *connect.Request[collectorv1.GetC
 	return connect.NewResponse(&collectorv1.GetConfigResponse{Hash: hash, Content: f.text}), nil
 }
 
-func (f *fleet) set(change func()) {
+func (f *fakeServer) set(change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change()
 }
 
-// A collector runs what it is given, unless it begins with "wrong".
-type collector struct {
-	mu   sync.Mutex
-	runs []string
+// A fakeCollector runs what it is given, unless it begins with "wrong".
+type fakeCollector struct {
+	mu     sync.Mutex
+	loaded []string
 }
 
-func (c *collector) load(text string) error {
+func (c *fakeCollector) load(text string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if strings.HasPrefix(text, "wrong") {
 		return errors.New("line 1 makes no sense")
 	}
-	if len(c.runs) == 0 || c.runs[len(c.runs)-1] != text {
-		c.runs = append(c.runs, text)
+	if len(c.loaded) == 0 || c.loaded[len(c.loaded)-1] != text {
+		c.loaded = append(c.loaded, text)
 	}
 	return nil
 }
 
-func (c *collector) last() string {
+func (c *fakeCollector) last() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.runs) == 0 {
+	if len(c.loaded) == 0 {
 		return "nothing yet"
 	}
-	return c.runs[len(c.runs)-1]
+	return c.loaded[len(c.loaded)-1]
 }
 
-func startFleet(t *testing.T, text string) (*fleet, *Server) {
-	f := &fleet{text: text, known: map[string]*collectorv1.RegisterCollectorRequest{}}
+func startFakeServer(t *testing.T, text string) (*fakeServer, *Server) {
+	f := &fakeServer{text: text, registered: map[string]*collectorv1.RegisterCollectorRequest{}}
 	_, handler := collectorv1connect.NewCollectorServiceHandler(f)
 	srv := httptest.NewServer(handler)
 	client := &http.Client{Transport: &http.Transport{}}
@@ -112,9 +112,9 @@ func startFleet(t *testing.T, text string) (*fleet, *Server) {
 	return f, &Server{URL: srv.URL, ID: "c1", Name: "one", Attributes: map[string]string{"team": "shop"}, Version: "v1", Every: 10 * time.Millisecond, Client: client}
 }
 
-// follow follows s until the returned function is called.
-func follow(t *testing.T, dir string, s *Server) (*collector, *Follower, func()) {
-	c := &collector{}
+// startCollector follows s until the returned function is called.
+func startCollector(t *testing.T, dir string, s *Server) (*fakeCollector, *Follower, func()) {
+	c := &fakeCollector{}
 	f := New(OpenStore(dir), c.load, slog.New(slog.DiscardHandler))
 	f.Set(s)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -125,43 +125,43 @@ func follow(t *testing.T, dir string, s *Server) (*collector, *Follower, func())
 	return c, f, stop
 }
 
-func await(t *testing.T, what string, right func() bool) {
+func await(t *testing.T, desc string, cond func() bool) {
 	t.Helper()
-	look, late := time.NewTicker(5*time.Millisecond), time.After(20*time.Second)
-	defer look.Stop()
-	for !right() {
+	tick, timeout := time.NewTicker(5*time.Millisecond), time.After(20*time.Second)
+	defer tick.Stop()
+	for !cond() {
 		select {
-		case <-look.C:
-		case <-late:
-			t.Fatalf("%s: never happens", what)
+		case <-tick.C:
+		case <-timeout:
+			t.Fatalf("%s: never happens", desc)
 		}
 	}
 }
 
 // A collector registers, runs what it is sent, and is sent each text once.
-func TestTextIsSentOnceAndRun(t *testing.T) {
+func TestConfigIsSentOnceAndLoaded(t *testing.T) {
 	t.Parallel()
-	f, s := startFleet(t, "one")
-	c, _, _ := follow(t, t.TempDir(), s)
+	f, s := startFakeServer(t, "one")
+	c, _, _ := startCollector(t, t.TempDir(), s)
 	await(t, "one", func() bool { return c.last() == "one" })
 	f.set(func() { f.text = "two" })
 	await(t, "two", func() bool { return c.last() == "two" })
-	f.set(func() { f.asked = 0 })
-	await(t, "more questions", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return f.asked > 3 })
+	f.set(func() { f.polls = 0 })
+	await(t, "more questions", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return f.polls > 3 })
 	f.set(func() {
-		who := f.known["c1"]
-		if f.sent != 2 || who.Name != "one" || who.LocalAttributes["team"] != "shop" || who.LocalAttributes["collector.version"] != "v1" || who.LocalAttributes["collector.os"] == "" {
-			t.Errorf("%d texts, %v", f.sent, who)
+		registration := f.registered["c1"]
+		if f.sent != 2 || registration.Name != "one" || registration.LocalAttributes["team"] != "shop" || registration.LocalAttributes["collector.version"] != "v1" || registration.LocalAttributes["collector.os"] == "" {
+			t.Errorf("%d texts, %v", f.sent, registration)
 		}
 	})
 }
 
 // A wrong text changes nothing, is tried once, and the server learns what is wrong with it.
-func TestWrongTextIsReported(t *testing.T) {
+func TestInvalidConfigIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	f, s := startFleet(t, "one")
-	c, _, stop := follow(t, dir, s)
+	f, s := startFakeServer(t, "one")
+	c, _, stop := startCollector(t, dir, s)
 	await(t, "one", func() bool { return c.last() == "one" })
 	f.set(func() { f.text = "wrong" })
 	await(t, "a report", func() bool {
@@ -176,7 +176,7 @@ func TestWrongTextIsReported(t *testing.T) {
 	}
 	stop()
 	f.set(func() { f.down = true })
-	again, _, _ := follow(t, dir, s)
+	again, _, _ := startCollector(t, dir, s)
 	await(t, "the last good text", func() bool { return again.last() == "one" })
 }
 
@@ -185,18 +185,18 @@ func TestWrongTextIsReported(t *testing.T) {
 func TestCollectorStartsWithoutItsServer(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	f, s := startFleet(t, "one")
-	c, _, stop := follow(t, dir, s)
+	f, s := startFakeServer(t, "one")
+	c, _, stop := startCollector(t, dir, s)
 	await(t, "one", func() bool { return c.last() == "one" })
 	stop()
-	f.set(func() { f.down, f.text, f.known = true, "two", map[string]*collectorv1.RegisterCollectorRequest{} })
+	f.set(func() { f.down, f.text, f.registered = true, "two", map[string]*collectorv1.RegisterCollectorRequest{} })
 	other := *s
 	other.Attributes = nil
-	c, follower, _ := follow(t, dir, &other)
+	c, follower, _ := startCollector(t, dir, &other)
 	await(t, "the last good text", func() bool { return c.last() == "one" })
 	f.set(func() { f.down = false })
 	await(t, "two", func() bool { return c.last() == "two" })
-	f.set(func() { f.text, f.known = "three", map[string]*collectorv1.RegisterCollectorRequest{} })
+	f.set(func() { f.text, f.registered = "three", map[string]*collectorv1.RegisterCollectorRequest{} })
 	await(t, "three", func() bool { return c.last() == "three" })
 	follower.Set(nil)
 	await(t, "nothing", func() bool { return c.last() == "" })
@@ -206,16 +206,16 @@ func TestCollectorStartsWithoutItsServer(t *testing.T) {
 func TestFilesOnDisk(t *testing.T) {
 	dir := t.TempDir()
 	s := &Server{URL: "http://h", ID: "c"}
-	if err := OpenStore(dir).write(s, saved{Hash: "h", Content: "text"}); err != nil {
+	if err := OpenStore(dir).writeConfig(s, storedConfig{Hash: "h", Content: "text"}); err != nil {
 		t.Fatal(err)
 	}
-	if got := OpenStore(dir).read(s); got.Content != "text" {
+	if got := OpenStore(dir).readConfig(s); got.Content != "text" {
 		t.Errorf("got %v", got)
 	}
-	if err := os.WriteFile(OpenStore(dir).file(s), []byte(`{"hash": "h", "cont`), 0o600); err != nil {
+	if err := os.WriteFile(OpenStore(dir).filePath(s), []byte(`{"hash": "h", "cont`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := OpenStore(dir).read(s); got != (saved{}) {
+	if got := OpenStore(dir).readConfig(s); got != (storedConfig{}) {
 		t.Errorf("got %v", got)
 	}
 	first, err := ID(dir)

@@ -118,7 +118,7 @@ func TestSameTextIsLoadedAndReportedOnce(t *testing.T) {
 		_, stop := s.startFollower(dir)
 		defer stop()
 		s.expectEvents("load one", "APPLIED", "effective one (text/plain)")
-		file := OpenStore(dir).file(s.settings())
+		file := OpenStore(dir).filePath(s.settings())
 		if err := os.Remove(file); err != nil {
 			t.Fatal(err)
 		}

@@ -25,33 +25,33 @@ type Store struct {
 // OpenStore returns the Store in a folder, which is made when there is something to keep.
 func OpenStore(dir string) Store { return Store{dir: dir, memory: new(sync.Map)} }
 
-// saved is a text with the hash by which its server knows it.
-type saved struct {
+// storedConfig is a text with the hash by which its server knows it.
+type storedConfig struct {
 	Hash    string `json:"hash"`
 	Content string `json:"content"`
 }
 
-// file is where the text of s is. Settings that do not change whose text it is do not matter.
-func (st Store) file(s *Server) string {
+// filePath is where the text of s is. Settings that do not change whose text it is do not matter.
+func (st Store) filePath(s *Server) string {
 	sum := sha256.Sum256([]byte(s.URL + "\n" + s.ID))
 	return filepath.Join(st.dir, hex.EncodeToString(sum[:8])+".json")
 }
 
-// read returns what is kept for s; nothing if that is damaged.
-func (st Store) read(s *Server) (out saved) {
-	name := st.file(s)
+// readConfig returns what is kept for s; nothing if that is damaged.
+func (st Store) readConfig(s *Server) (out storedConfig) {
+	name := st.filePath(s)
 	if v, ok := st.memory.Load(name); ok {
-		return v.(saved)
+		return v.(storedConfig)
 	}
 	if text, err := os.ReadFile(name); err != nil || json.Unmarshal(text, &out) != nil {
-		return saved{}
+		return storedConfig{}
 	}
 	return out
 }
 
-// write keeps v, which may have secrets, for s.
-func (st Store) write(s *Server, v saved) error {
-	name := st.file(s)
+// writeConfig keeps v, which may have secrets, for s.
+func (st Store) writeConfig(s *Server, v storedConfig) error {
+	name := st.filePath(s)
 	st.memory.Store(name, v)
 	text, err := json.Marshal(v)
 	if err != nil {
