@@ -29,7 +29,7 @@ func FuzzResponse(f *testing.F) {
 		loaded := false
 		load := func(string) error {
 			loaded = true
-			return errors.New("invalid") // nothing is stored
+			return errors.New("invalid") // prevents writes to the Store
 		}
 		s := &Server{URL: "http://127.0.0.1", Client: &http.Client{Transport: response}}
 		c := &pollSession{

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics have the names that Alloy's have.
+// metrics uses the same metric names as Alloy.
 type metrics struct {
 	attempts, failures                           prometheus.Counter
 	lastSuccessful, lastSuccessTime, notModified prometheus.Gauge
@@ -20,15 +20,15 @@ func newMetrics() *metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "remotecfg_" + name, Help: help})
 	}
 	return &metrics{
-		attempts:        counter("load_attempts_total", "Configurations from the remotecfg server that were tried."),
+		attempts:        counter("load_attempts_total", "Attempts to load a configuration from the remotecfg server."),
 		failures:        counter("load_failures_total", "Configurations from the remotecfg server that could not be loaded."),
 		lastSuccessful:  gauge("last_load_successful", "Whether the last configuration from the remotecfg server was loaded."),
-		lastSuccessTime: gauge("last_load_success_timestamp_seconds", "When a configuration from the remotecfg server was loaded last."),
-		notModified:     gauge("last_load_not_modified", "Whether the remotecfg server had nothing new when it was asked last."),
+		lastSuccessTime: gauge("last_load_success_timestamp_seconds", "Time of the last successful load of a configuration from the remotecfg server."),
+		notModified:     gauge("last_load_not_modified", "Whether the configuration was unchanged at the last poll of the remotecfg server."),
 	}
 }
 
-// recordLoad notes how a load went.
+// recordLoad records the result of loading a configuration.
 func (m *metrics) recordLoad(err error) {
 	m.attempts.Inc()
 	if err != nil {
@@ -40,10 +40,10 @@ func (m *metrics) recordLoad(err error) {
 	m.lastSuccessTime.Set(float64(time.Now().Unix()))
 }
 
-// Describe sends nothing: without a server there are no metrics.
+// Describe sends no descriptors, because the metrics exist only while a server is configured.
 func (f *Follower) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends the metrics while there is a server.
+// Collect sends the metrics if a server is configured.
 func (f *Follower) Collect(ch chan<- prometheus.Metric) {
 	if s, _ := f.server.Get(); s == nil {
 		return

@@ -1,18 +1,18 @@
-// Package remotecfg follows a server that says what a collector runs, by the protocol of
-// Grafana's Fleet Management (collector.v1).
+// Package remotecfg polls a server for a collector's configuration, using the protocol of Grafana
+// Fleet Management (collector.v1).
 //
-//	register ─► ask for the text ─► load it ─► keep it on disk
-//	                 ▲                 │
-//	                 └── say how that went ◄┘
+//	register ─► poll ─► load the configuration ─► store it on disk
+//	             ▲                     │
+//	             └─ report the result ─┘
 //
-// The collector runs the text beside its own configuration. Where the server is away, or its
-// text is wrong, what was loaded last goes on, also after a restart.
+// The collector runs the remote configuration alongside its local one. If the server is unreachable
+// or sends an invalid configuration, the last valid one keeps running, also after a restart.
 //
-// The collector reports the text that it runs as its effective configuration, and unregisters when
-// it stops. Its own configuration and the values of expressions are never sent.
+// The collector reports the running remote configuration as its effective configuration, and
+// unregisters when it stops. The local configuration and the values of expressions are never sent.
 //
-// Invariant: a text that could not be loaded is not tried again until it changes, and is never
-// kept.
+// Invariant: a configuration that failed to load is not retried until it changes, and is never
+// stored.
 package remotecfg
 
 import (
@@ -32,28 +32,28 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 )
 
-// Server says whom to ask, and as whom.
+// Server holds the address of a server and the identity under which the collector polls it.
 type Server struct {
 	URL        string
-	ID         string // of this collector
-	Name       string // for people; may be empty
+	ID         string // collector ID
+	Name       string // display name; may be empty
 	Attributes map[string]string
-	Version    string // of this collector
+	Version    string // collector version
 	Every      time.Duration
 	Client     *http.Client
 }
 
-// localAttributes are those of the user with what the server knows every collector by.
+// localAttributes returns the user's attributes merged with the built-in ones.
 func (s *Server) localAttributes() map[string]string {
 	all := map[string]string{"collector.os": runtime.GOOS, "collector.version": s.Version}
 	maps.Copy(all, s.Attributes)
 	return all
 }
 
-// A Follower follows one server after another.
+// A Follower polls the configured server, which may be replaced at run time.
 type Follower struct {
 	store   Store
-	load    func(text string) error // has the collector run a text; "" runs nothing
+	load    func(text string) error // runs a configuration; "" unloads it
 	log     *slog.Logger
 	metrics *metrics
 	server  *cell.Cell[*Server]
@@ -64,10 +64,10 @@ func New(store Store, load func(text string) error, log *slog.Logger) *Follower 
 	return &Follower{store: store, load: load, log: log, metrics: newMetrics(), server: cell.New[*Server](nil)}
 }
 
-// Set says which server is followed from now on; nil: none.
+// Set replaces the server to poll. Nil disables remote configuration.
 func (f *Follower) Set(s *Server) { f.server.Set(s) }
 
-// Run follows the latest server until ctx is done, and then unregisters the collector there.
+// Run polls the current server until ctx is done, and then unregisters the collector there.
 func (f *Follower) Run(ctx context.Context) {
 	defer f.unregister(context.WithoutCancel(ctx))
 	for ctx.Err() == nil {
@@ -107,17 +107,17 @@ func (f *Follower) unregister(ctx context.Context) {
 	}
 }
 
-// pollLoop has the collector run what is kept for s, and asks s until ctx is done.
+// pollLoop loads the configuration stored for s, and then polls s until ctx is done.
 func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 	if s == nil {
 		if err := f.load(""); err != nil && ctx.Err() == nil {
-			f.log.Error("what a remotecfg server had loaded cannot be removed", "err", err)
+			f.log.Error("cannot unload the configuration from the remotecfg server", "err", err)
 		}
 		return
 	}
 	c := &pollSession{Follower: f, server: s, client: collectorv1connect.NewCollectorServiceClient(s.Client, s.URL)}
 	if err := c.loadStored(); err != nil && ctx.Err() == nil {
-		f.log.Error("what the remotecfg server gave last cannot be loaded any more", "err", err)
+		f.log.Error("cannot load the stored configuration from the remotecfg server", "err", err)
 	}
 	lastErr := ""
 	for ctx.Err() == nil {
@@ -126,9 +126,9 @@ func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 		case ctx.Err() != nil:
 			return
 		case err != nil && err.Error() != lastErr:
-			f.log.Error("the remotecfg server gives no configuration; what was loaded last goes on", "err", err)
+			f.log.Error("cannot get a configuration from the remotecfg server; the previous one keeps running", "err", err)
 		case err == nil && lastErr != "":
-			f.log.Info("the remotecfg server answers again")
+			f.log.Info("the remotecfg server is responding again")
 		}
 		lastErr = ""
 		if err != nil {
@@ -141,7 +141,7 @@ func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 	}
 }
 
-// A pollSession is what one server and the collector know of each other.
+// A pollSession holds the protocol state for one server.
 type pollSession struct {
 	*Follower
 	server     *Server
@@ -192,7 +192,7 @@ func (c *pollSession) buildRequest() *collectorv1.GetConfigRequest {
 	return r
 }
 
-// pollOnce asks once, and loads what is new.
+// pollOnce registers if necessary, requests the configuration, and loads it if it has changed.
 func (c *pollSession) pollOnce(ctx context.Context) error {
 	reqCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -209,7 +209,7 @@ func (c *pollSession) pollOnce(ctx context.Context) error {
 	request := c.buildRequest()
 	response, err := c.client.GetConfig(reqCtx, connect.NewRequest(request))
 	if err != nil {
-		if connect.CodeOf(err) == connect.CodeNotFound { // the server has forgotten it
+		if connect.CodeOf(err) == connect.CodeNotFound { // the server has lost the registration
 			c.registered = false
 		}
 		return fmt.Errorf("get configuration: %w", err)
@@ -235,7 +235,7 @@ func (c *pollSession) applyConfig(next storedConfig) {
 		return
 	}
 	if err := c.store.writeConfig(c.server, next); err != nil {
-		c.log.Warn("the configuration from the remotecfg server cannot be kept; the next start needs the server", "err", err)
+		c.log.Warn("the configuration from the remotecfg server cannot be stored; the next start needs the server", "err", err)
 	}
 }
 
@@ -244,7 +244,7 @@ func (c *pollSession) loadConfig(next storedConfig) {
 	err := c.load(next.Content)
 	c.metrics.recordLoad(err)
 	if err != nil {
-		c.log.Error("the configuration from the remotecfg server is wrong; the one before goes on", "err", err)
+		c.log.Error("the configuration from the remotecfg server is invalid; the previous one keeps running", "err", err)
 		c.status = &collectorv1.RemoteConfigStatus{
 			Status: collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_FAILED, ErrorMessage: err.Error(),
 		}

@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A fakeServer is a server of the protocol.
+// A fakeServer implements the collector.v1 protocol.
 type fakeServer struct {
 	collectorv1connect.UnimplementedCollectorServiceHandler
 
@@ -32,7 +32,7 @@ type fakeServer struct {
 	down       bool
 	registered map[string]*collectorv1.RegisterCollectorRequest
 	polls      int
-	sent       int // texts
+	sent       int // number of configurations sent
 	statuses   []*collectorv1.RemoteConfigStatus
 }
 
@@ -73,7 +73,7 @@ func (f *fakeServer) set(change func()) {
 	change()
 }
 
-// A fakeCollector runs what it is given, unless it begins with "wrong".
+// A fakeCollector loads any configuration that does not start with "wrong".
 type fakeCollector struct {
 	mu     sync.Mutex
 	loaded []string
@@ -112,7 +112,7 @@ func startFakeServer(t *testing.T, text string) (*fakeServer, *Server) {
 	return f, &Server{URL: srv.URL, ID: "c1", Name: "one", Attributes: map[string]string{"team": "shop"}, Version: "v1", Every: 10 * time.Millisecond, Client: client}
 }
 
-// startCollector follows s until the returned function is called.
+// startCollector polls s until the returned function is called.
 func startCollector(t *testing.T, dir string, s *Server) (*fakeCollector, *Follower, func()) {
 	c := &fakeCollector{}
 	f := New(OpenStore(dir), c.load, slog.New(slog.DiscardHandler))
@@ -133,12 +133,12 @@ func await(t *testing.T, desc string, cond func() bool) {
 		select {
 		case <-tick.C:
 		case <-timeout:
-			t.Fatalf("%s: never happens", desc)
+			t.Fatalf("timed out waiting for: %s", desc)
 		}
 	}
 }
 
-// A collector registers, runs what it is sent, and is sent each text once.
+// A collector registers, and receives and loads each configuration once.
 func TestConfigIsSentOnceAndLoaded(t *testing.T) {
 	t.Parallel()
 	f, s := startFakeServer(t, "one")
@@ -147,7 +147,7 @@ func TestConfigIsSentOnceAndLoaded(t *testing.T) {
 	f.set(func() { f.text = "two" })
 	await(t, "two", func() bool { return c.last() == "two" })
 	f.set(func() { f.polls = 0 })
-	await(t, "more questions", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return f.polls > 3 })
+	await(t, "more polls", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return f.polls > 3 })
 	f.set(func() {
 		registration := f.registered["c1"]
 		if f.sent != 2 || registration.Name != "one" || registration.LocalAttributes["team"] != "shop" || registration.LocalAttributes["collector.version"] != "v1" || registration.LocalAttributes["collector.os"] == "" {
@@ -156,7 +156,8 @@ func TestConfigIsSentOnceAndLoaded(t *testing.T) {
 	})
 }
 
-// A wrong text changes nothing, is tried once, and the server learns what is wrong with it.
+// An invalid configuration does not replace the running or the stored one, and its error is
+// reported to the server.
 func TestInvalidConfigIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -180,8 +181,8 @@ func TestInvalidConfigIsReported(t *testing.T) {
 	await(t, "the last good text", func() bool { return again.last() == "one" })
 }
 
-// Where the server is away, a collector starts with the last good text, whatever else has
-// changed in its settings. It registers again at a server that has forgotten it.
+// If the server is down, a collector starts with the last valid configuration, even if its other
+// settings have changed. It registers again if the server has lost the registration.
 func TestCollectorStartsWithoutItsServer(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -202,7 +203,7 @@ func TestCollectorStartsWithoutItsServer(t *testing.T) {
 	await(t, "nothing", func() bool { return c.last() == "" })
 }
 
-// A damaged file is as good as none, and the name of a collector stays.
+// A corrupt file is treated as missing, and the collector ID persists.
 func TestFilesOnDisk(t *testing.T) {
 	dir := t.TempDir()
 	s := &Server{URL: "http://h", ID: "c"}

@@ -15,29 +15,30 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A Store keeps the last good text of each server in a folder, and in memory where the folder
-// cannot be written.
+// A Store keeps the last valid configuration of each server in a directory. It also keeps a copy in
+// memory, in case the directory is not writable.
 type Store struct {
 	dir    string
-	memory *sync.Map // saved, by file
+	memory *sync.Map // storedConfig by file path
 }
 
-// OpenStore returns the Store in a folder, which is made when there is something to keep.
+// OpenStore returns a Store in dir. The directory is created at the first write.
 func OpenStore(dir string) Store { return Store{dir: dir, memory: new(sync.Map)} }
 
-// storedConfig is a text with the hash by which its server knows it.
+// A storedConfig is a configuration with the hash that its server assigned.
 type storedConfig struct {
 	Hash    string `json:"hash"`
 	Content string `json:"content"`
 }
 
-// filePath is where the text of s is. Settings that do not change whose text it is do not matter.
+// filePath returns the path of the configuration for s. It depends only on the URL and the
+// collector ID, so changing other settings keeps the file.
 func (st Store) filePath(s *Server) string {
 	sum := sha256.Sum256([]byte(s.URL + "\n" + s.ID))
 	return filepath.Join(st.dir, hex.EncodeToString(sum[:8])+".json")
 }
 
-// readConfig returns what is kept for s; nothing if that is damaged.
+// readConfig returns the configuration stored for s, or the zero value if it is missing or corrupt.
 func (st Store) readConfig(s *Server) (out storedConfig) {
 	name := st.filePath(s)
 	if v, ok := st.memory.Load(name); ok {
@@ -49,7 +50,7 @@ func (st Store) readConfig(s *Server) (out storedConfig) {
 	return out
 }
 
-// writeConfig keeps v, which may have secrets, for s.
+// writeConfig stores v, which may contain secrets, for s.
 func (st Store) writeConfig(s *Server, v storedConfig) error {
 	name := st.filePath(s)
 	st.memory.Store(name, v)
@@ -60,9 +61,9 @@ func (st Store) writeConfig(s *Server, v storedConfig) error {
 	return atomicfile.Write(vfs.OS(), name, text)
 }
 
-// ID returns the name that a collector gives itself if nobody names it. It is in the file
-// alloy_seed.json of its storage path, as Alloy's is, so a collector that replaces one in its
-// folder keeps the name.
+// ID returns the default collector ID, generating it on first use. As in Alloy, it is stored in
+// alloy_seed.json in the storage path, so a collector that takes over Alloy's directory keeps the
+// ID.
 func ID(storage string) (string, error) {
 	name := filepath.Join(storage, "alloy_seed.json")
 	var seed struct {
@@ -77,7 +78,7 @@ func ID(storage string) (string, error) {
 		return "", err
 	}
 	if err := atomicfile.Write(vfs.OS(), name, text); err != nil {
-		return seed.UID, fmt.Errorf("keep the name of this collector: %w", err)
+		return seed.UID, fmt.Errorf("store the collector ID: %w", err)
 	}
 	return seed.UID, nil
 }
