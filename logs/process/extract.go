@@ -40,7 +40,7 @@ func (s Regex) compile(b *builder) error {
 	groups := captureGroups{}
 	for i, name := range re.Names() {
 		if name != "" {
-			groups.add(b, name, i)
+			groups.addGroup(b, name, i)
 		}
 	}
 	if len(groups.list) == 0 {
@@ -51,7 +51,7 @@ func (s Regex) compile(b *builder) error {
 		if err := checkLabels(groups.labelNames()); err != nil {
 			return err
 		}
-		groups.stage, groups.setsLabels = b.registerRelabeler(), true
+		groups.relabeler, groups.setsLabels = b.registerRelabeler(), true
 	}
 	d.groups = groups
 	b.addStep(d)
@@ -62,7 +62,7 @@ func (s Regex) compile(b *builder) error {
 type captureGroups struct {
 	list       []captureGroup
 	setsLabels bool
-	stage      int // the relabeler index, if setsLabels is true
+	relabeler  int // the relabeler index, if setsLabels is true
 }
 
 // A captureGroup maps the capture at index to a named value.
@@ -71,8 +71,8 @@ type captureGroup struct {
 	slot, index int
 }
 
-// add appends a group. If two groups have the same name, the last one wins.
-func (g *captureGroups) add(b *builder, name string, index int) {
+// addGroup appends a group. If two groups have the same name, the last one wins.
+func (g *captureGroups) addGroup(b *builder, name string, index int) {
 	g.list = append(g.list, captureGroup{name, b.findSlot(name), index})
 }
 
@@ -91,12 +91,12 @@ func (g *captureGroups) applyCaptures(l *line, captures [][]byte) {
 	if !g.setsLabels {
 		return
 	}
-	key := l.startTransitionKey(g.stage)
+	key := l.startTransitionKey(g.relabeler)
 	for _, group := range g.list {
 		key = appendValue(key, captures[group.index], true)
 	}
 	l.w.captures = captures
-	l.applyTransition(g.stage, key, g)
+	l.applyTransition(g.relabeler, key, g)
 }
 
 // relabel sets labels from the captures that were passed to applyCaptures.
@@ -159,10 +159,10 @@ func (s Pattern) compile(b *builder) error {
 	for n := 1; n <= len(p.Names()); n++ {
 		found := captureGroups{}
 		for i, name := range p.Names()[:n] {
-			found.add(b, name, i)
+			found.addGroup(b, name, i)
 		}
 		if s.Labels {
-			found.stage, found.setsLabels = b.registerRelabeler(), true
+			found.relabeler, found.setsLabels = b.registerRelabeler(), true
 		}
 		d.found = append(d.found, found)
 	}

@@ -115,9 +115,9 @@ func extractFromConcat(parts []*syntax.Regexp) (literals []literal, exact bool) 
 		parts = parts[:len(parts)-1]
 	}
 	for _, part := range parts {
-		lit, all := extractLiterals(part)
-		if len(lit) > 0 && (literals == nil || minLiteralLen(lit) > minLiteralLen(literals)) {
-			literals, exact = lit, all
+		found, all := extractLiterals(part)
+		if len(found) > 0 && (literals == nil || minLiteralLen(found) > minLiteralLen(literals)) {
+			literals, exact = found, all
 		}
 	}
 	return literals, exact && len(parts) == 1
@@ -127,11 +127,11 @@ func extractFromConcat(parts []*syntax.Regexp) (literals []literal, exact bool) 
 func extractFromAlternation(parts []*syntax.Regexp) (literals []literal, exact bool) {
 	exact = true
 	for _, part := range parts {
-		lit, all := extractLiterals(part)
-		if len(lit) == 0 {
+		found, all := extractLiterals(part)
+		if len(found) == 0 {
 			return nil, false
 		}
-		literals = append(literals, lit...)
+		literals = append(literals, found...)
 		exact = exact && all
 	}
 	return literals, exact
