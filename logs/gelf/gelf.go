@@ -117,7 +117,7 @@ func (l *Listener) Address() listener.Address {
 	return listener.Address{Network: "udp", Address: l.cfg.Address}
 }
 
-// Run receives messages until ctx is done, and then forwards those that have arrived, for at most Grace.
+// Run receives messages until ctx is done, and then forwards pending messages for at most Grace.
 func (l *Listener) Run(ctx context.Context) {
 	graceCtx, cancel := listener.WithGrace(ctx, l.cfg.Grace)
 	defer cancel()

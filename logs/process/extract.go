@@ -62,7 +62,7 @@ func (s Regex) compile(b *builder) error {
 type captureGroups struct {
 	list       []captureGroup
 	setsLabels bool
-	relabeler  int // the relabeler index, if setsLabels is true
+	relabeler  int // its index, if setsLabels is true
 }
 
 // A captureGroup maps the capture at index to a named value.

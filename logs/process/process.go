@@ -1,5 +1,4 @@
-// Package process changes, drops and joins lines on their way to the next sink, by a list
-// of stages such as those of loki.process.
+// Package process transforms, drops and joins log lines with the stages of loki.process.
 //
 // The list is compiled at load. Stages communicate through extracted values: one stage extracts a
 // value from a line, and another turns it into a label. Each stage declares the values that it

@@ -168,8 +168,8 @@ func (l *Listener) Address() listener.Address {
 	return a
 }
 
-// Run receives messages until ctx is done, and then forwards those that have arrived, for at most
-// Grace. It retries while it cannot listen.
+// Run receives messages until ctx is done, and then forwards pending messages for at most Grace. It
+// retries while it cannot listen.
 func (l *Listener) Run(ctx context.Context) {
 	graceCtx, cancel := listener.WithGrace(ctx, l.cfg.Grace)
 	defer cancel()

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	_ "time/tzdata" // for images that have nothing but the binary
+	_ "time/tzdata" // for images that contain only the binary
 
 	"github.com/divvy-collector/divvy/internal/yearless"
 )
