@@ -40,8 +40,8 @@ type Config struct {
 	Fault func(err error)
 }
 
-// files returns the files that there are, and perhaps Path, which need not be.
-func (c *Config) files() (list []string) {
+// listFiles returns the files that there are, and perhaps Path, which need not be.
+func (c *Config) listFiles() (list []string) {
 	if c.Path != "" {
 		list = append(list, c.Path)
 	}
@@ -53,21 +53,21 @@ func (c *Config) files() (list []string) {
 }
 
 const (
-	// settle is the rest after a change before the file is looked at, so
+	// debounceDelay is the rest after a change before the file is looked at, so
 	// that what is written in pieces is read once, and whole. While it goes
-	// on changing there are more rests, but no more than maxRests.
-	settle   = 50 * time.Millisecond
-	maxRests = 20
+	// on changing there are more rests, but no more than maxDebounces.
+	debounceDelay = 50 * time.Millisecond
+	maxDebounces  = 20
 
 	// maxLinks bounds a chain of symbolic links, as the kernel does.
 	maxLinks = 40
 )
 
 // Watch calls look whenever the file may have changed, until ctx is done.
-func Watch(ctx context.Context, cfg Config, look func()) {
+func Watch(ctx context.Context, cfg Config, check func()) {
 	tick := time.NewTicker(cfg.Every)
 	defer tick.Stop()
-	events, faults := make(<-chan fsnotify.Event), make(<-chan error)
+	events, errs := make(<-chan fsnotify.Event), make(<-chan error)
 	var dirs *watchedDirs
 	if !cfg.Poll {
 		w, err := fsnotify.NewWatcher()
@@ -80,46 +80,46 @@ func Watch(ctx context.Context, cfg Config, look func()) {
 		} else {
 			defer w.Close()
 			dirs = &watchedDirs{watcher: w, watched: map[string]bool{}}
-			dirs.follow(&cfg)
-			events, faults = w.Events, w.Errors
+			dirs.updateWatches(&cfg)
+			events, errs = w.Events, w.Errors
 		}
 	}
-	last := stampOf(cfg.files())
-	var quiet <-chan time.Time
-	for rests := 0; ; {
+	last := fingerprintFiles(cfg.listFiles())
+	var debounce <-chan time.Time
+	for debounces := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-events:
-			if quiet == nil {
-				quiet = time.After(settle)
+			if debounce == nil {
+				debounce = time.After(debounceDelay)
 			}
 			continue
 		case <-tick.C:
-		case <-faults: // an overflow: something was missed
-		case <-quiet:
-			quiet = nil
+		case <-errs: // an overflow: something was missed
+		case <-debounce:
+			debounce = nil
 		}
-		if now := stampOf(cfg.files()); now != last && rests < maxRests {
-			last, quiet = now, time.After(settle)
-			rests++
+		if now := fingerprintFiles(cfg.listFiles()); now != last && debounces < maxDebounces {
+			last, debounce = now, time.After(debounceDelay)
+			debounces++
 			continue
 		}
-		rests = 0
+		debounces = 0
 		if dirs != nil {
-			dirs.follow(&cfg)
+			dirs.updateWatches(&cfg)
 		}
-		look()
+		check()
 	}
 }
 
-// stampOf returns a text that is another one while any of the files is being
+// fingerprintFiles returns a text that is another one while any of the files is being
 // written, and when there are others.
-func stampOf(files []string) string {
+func fingerprintFiles(files []string) string {
 	var b []byte
 	for _, path := range files {
-		if about, err := os.Stat(path); err == nil {
-			b = fmt.Appendf(b, "%q %d %d\n", path, about.Size(), about.ModTime().UnixNano())
+		if info, err := os.Stat(path); err == nil {
+			b = fmt.Appendf(b, "%q %d %d\n", path, info.Size(), info.ModTime().UnixNano())
 		}
 	}
 	return string(b)
@@ -131,14 +131,14 @@ type watchedDirs struct {
 	watched map[string]bool
 }
 
-// follow watches the directories of the files and of everything that they link
+// updateWatches watches the directories of the files and of everything that they link
 // to, and no others. What cannot be watched is tried again at the next call.
-func (d *watchedDirs) follow(c *Config) {
+func (d *watchedDirs) updateWatches(c *Config) {
 	want := map[string]bool{}
 	for _, p := range c.Patterns {
 		want[filepath.Dir(p)] = true
 	}
-	for _, path := range c.files() {
+	for _, path := range c.listFiles() {
 		addLinks(want, path)
 	}
 	for dir := range d.watched {

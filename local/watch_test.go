@@ -17,14 +17,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestPollLooksOnItsInterval(t *testing.T) {
+func TestPollsOncePerInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute+time.Second)
 		defer cancel()
-		looks := 0
-		Watch(ctx, Config{Path: "/nowhere/at/all", Every: 10 * time.Second, Poll: true, Log: slog.New(slog.DiscardHandler)}, func() { looks++ })
-		if looks != 6 {
-			t.Errorf("looked %d times in a minute; want 6", looks)
+		polls := 0
+		Watch(ctx, Config{Path: "/nowhere/at/all", Every: 10 * time.Second, Poll: true, Log: slog.New(slog.DiscardHandler)}, func() { polls++ })
+		if polls != 6 {
+			t.Errorf("looked %d times in a minute; want 6", polls)
 		}
 	})
 }
@@ -33,13 +33,13 @@ func TestPollLooksOnItsInterval(t *testing.T) {
 func TestWritingInPiecesIsReadOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "secret")
-		write(t, path, "")
+		writeFile(t, path, "")
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 		defer cancel()
 		go func() {
 			time.Sleep(995 * time.Millisecond) // a look falls between the pieces
 			for i := range 5 {
-				write(t, path, "piece"+strings.Repeat(" piece", i))
+				writeFile(t, path, "piece"+strings.Repeat(" piece", i))
 				time.Sleep(20 * time.Millisecond)
 			}
 		}()
@@ -56,31 +56,31 @@ func TestWritingInPiecesIsReadOnce(t *testing.T) {
 }
 
 // A file that never rests is read all the same.
-func TestEndlessWritingIsReadInTheEnd(t *testing.T) {
+func TestConstantlyChangingFileIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "log")
-		write(t, path, "")
+		writeFile(t, path, "")
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		var writer sync.WaitGroup
 		defer writer.Wait()
 		writer.Go(func() {
 			for n := 1; ctx.Err() == nil; n++ {
-				write(t, path, strings.Repeat("x", n))
+				writeFile(t, path, strings.Repeat("x", n))
 				time.Sleep(10 * time.Millisecond)
 			}
 		})
-		looks := 0
-		Watch(ctx, Config{Path: path, Every: time.Second, Poll: true, Log: slog.New(slog.DiscardHandler)}, func() { looks++ })
-		if looks == 0 {
+		polls := 0
+		Watch(ctx, Config{Path: path, Every: time.Second, Poll: true, Log: slog.New(slog.DiscardHandler)}, func() { polls++ })
+		if polls == 0 {
 			t.Error("never read")
 		}
 	})
 }
 
-// watch runs Watch until the test ends and returns what the file holds at
+// startWatch runs Watch until the test ends and returns what the file holds at
 // each look.
-func watch(t *testing.T, path string) <-chan string {
+func startWatch(t *testing.T, path string) <-chan string {
 	t.Helper()
 	seen := make(chan string, 1024)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -98,7 +98,7 @@ func watch(t *testing.T, path string) <-chan string {
 	return seen
 }
 
-func await(t *testing.T, seen <-chan string, want string) {
+func awaitContent(t *testing.T, seen <-chan string, want string) {
 	t.Helper()
 	timeout := time.After(20 * time.Second)
 	for {
@@ -113,7 +113,7 @@ func await(t *testing.T, seen <-chan string, want string) {
 	}
 }
 
-func write(t *testing.T, path, text string) {
+func writeFile(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -123,21 +123,21 @@ func write(t *testing.T, path, text string) {
 func TestWritesAndReplacementsAreSeen(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "secret")
-	write(t, path, "one")
-	seen := watch(t, path)
-	write(t, path, "two")
-	await(t, seen, "two")
-	write(t, path+".next", "three")
+	writeFile(t, path, "one")
+	seen := startWatch(t, path)
+	writeFile(t, path, "two")
+	awaitContent(t, seen, "two")
+	writeFile(t, path+".next", "three")
 	if err := os.Rename(path+".next", path); err != nil {
 		t.Fatal(err)
 	}
-	await(t, seen, "three")
+	awaitContent(t, seen, "three")
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	await(t, seen, "")
-	write(t, path, "four")
-	await(t, seen, "four")
+	awaitContent(t, seen, "")
+	writeFile(t, path, "four")
+	awaitContent(t, seen, "four")
 }
 
 // Kubernetes swaps a link to a directory by renaming another over it.
@@ -148,7 +148,7 @@ func TestSwappedLinksAreSeen(t *testing.T) {
 		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		write(t, filepath.Join(dir, name, "key"), text)
+		writeFile(t, filepath.Join(dir, name, "key"), text)
 		next := filepath.Join(dir, "..data_tmp")
 		if err := os.Symlink(name, next); err != nil {
 			t.Fatal(err)
@@ -162,27 +162,27 @@ func TestSwappedLinksAreSeen(t *testing.T) {
 	if err := os.Symlink(filepath.Join("..data", "key"), path); err != nil {
 		t.Fatal(err)
 	}
-	seen := watch(t, path)
+	seen := startWatch(t, path)
 	publish("..2", "two")
-	await(t, seen, "two")
+	awaitContent(t, seen, "two")
 	publish("..3", "three")
-	await(t, seen, "three")
+	awaitContent(t, seen, "three")
 }
 
 // A link that leads in a circle is a file that cannot be read, not a hang.
-func TestCircleOfLinksEnds(t *testing.T) {
+func TestSymlinkLoopDoesNotHang(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a")
 	if err := os.Symlink("a", path); err != nil {
 		t.Fatal(err)
 	}
-	seen := watch(t, path)
-	await(t, seen, "")
+	seen := startWatch(t, path)
+	awaitContent(t, seen, "")
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	write(t, path, "straight")
-	await(t, seen, "straight")
+	writeFile(t, path, "straight")
+	awaitContent(t, seen, "straight")
 }
 
 // Files of a pattern are noticed when they come, change and go.
@@ -193,12 +193,12 @@ func TestPatternsAreWatched(t *testing.T) {
 		defer cancel()
 		go func() {
 			time.Sleep(15 * time.Second)
-			write(t, filepath.Join(dir, "a.json"), "[]")
-			write(t, filepath.Join(dir, "b.txt"), "")
+			writeFile(t, filepath.Join(dir, "a.json"), "[]")
+			writeFile(t, filepath.Join(dir, "b.txt"), "")
 		}()
 		var seen []int
 		conf := Config{Patterns: []string{filepath.Join(dir, "*.json")}, Every: 10 * time.Second, Poll: true, Log: slog.New(slog.DiscardHandler)}
-		Watch(ctx, conf, func() { seen = append(seen, len(conf.files())) })
+		Watch(ctx, conf, func() { seen = append(seen, len(conf.listFiles())) })
 		if !slices.Equal(seen, []int{0, 1, 1, 1}) {
 			t.Errorf("saw %v files", seen)
 		}

@@ -78,50 +78,50 @@ type Watcher struct {
 
 const (
 	// Events are said to come when a request for them has held for this long.
-	steady = 100 * time.Millisecond
+	connectedAfter = 100 * time.Millisecond
 
 	// Pauses between two requests for events.
-	leastPause = 250 * time.Millisecond
-	mostPause  = time.Minute
+	minBackoff = 250 * time.Millisecond
+	maxBackoff = time.Minute
 )
 
 // Watch follows the events of containers until ctx is done. What happens while there is no
 // connection is not told: who wants to know looks again when Listening says true.
 func Watch(ctx context.Context, c *client.Client, w Watcher) {
-	retry := backoff.Backoff{Min: leastPause, Max: mostPause}
+	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
-		begin := time.Now()
-		w.listen(ctx, c)
+		start := time.Now()
+		w.readEvents(ctx, c)
 		w.Listening(false)
-		if time.Since(begin) > time.Second { // it was not refused
+		if time.Since(start) > time.Second { // it was not refused
 			retry.Reset()
 		}
 		retry.Wait(ctx)
 	}
 }
 
-// listen follows one answer to its end.
-func (w *Watcher) listen(ctx context.Context, c *client.Client) {
+// readEvents follows one answer to its end.
+func (w *Watcher) readEvents(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithCancel(ctx)
 	filters := client.Filters{}.Add("type", string(events.ContainerEventType))
 	for _, a := range w.Actions {
 		filters.Add("event", string(a))
 	}
-	answer := c.Events(ctx, client.EventsListOptions{Filters: filters})
+	stream := c.Events(ctx, client.EventsListOptions{Filters: filters})
 	defer func() {
 		cancel()
-		for range answer.Err { // it is closed when the client has ended
+		for range stream.Err { // it is closed when the client has ended
 		}
 	}()
-	holds := time.NewTimer(steady)
-	defer holds.Stop()
+	connected := time.NewTimer(connectedAfter)
+	defer connected.Stop()
 	for {
 		select {
-		case <-holds.C:
+		case <-connected.C:
 			w.Listening(true)
-		case m := <-answer.Messages:
+		case m := <-stream.Messages:
 			w.Happened(m.Actor.ID, m.Action)
-		case <-answer.Err:
+		case <-stream.Err:
 			return
 		}
 	}

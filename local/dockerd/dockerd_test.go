@@ -36,7 +36,7 @@ func TestHostIsChecked(t *testing.T) {
 }
 
 // The client says in its own words that there is no right to the socket.
-func TestMissingRightNamesTheGroup(t *testing.T) {
+func TestPermissionErrorSuggestsDockerGroup(t *testing.T) {
 	c, err := client.New(client.WithHTTPClient(&http.Client{Transport: &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, os.ErrPermission },
 	}}))
@@ -53,7 +53,7 @@ func TestMissingRightNamesTheGroup(t *testing.T) {
 }
 
 // Events are followed again after a connection broke, and Watch leaves nothing behind.
-func TestWatchGoesOn(t *testing.T) {
+func TestWatchReconnects(t *testing.T) {
 	d := dockerfake.Start(t)
 	c, err := New(d.Host, config.DefaultHTTPClientConfig)
 	if err != nil {
@@ -61,18 +61,18 @@ func TestWatchGoesOn(t *testing.T) {
 	}
 	defer c.Close()
 	ctx, cancel := context.WithCancel(t.Context())
-	is, happened, done := make(chan bool, 100), make(chan string, 100), make(chan struct{})
+	listening, happened, done := make(chan bool, 100), make(chan string, 100), make(chan struct{})
 	go func() {
 		defer close(done)
 		Watch(ctx, c, Watcher{
-			Actions: []events.Action{events.ActionStart}, Listening: func(ok bool) { is <- ok },
+			Actions: []events.Action{events.ActionStart}, Listening: func(ok bool) { listening <- ok },
 			Happened: func(id string, a events.Action) { happened <- id + " " + string(a) },
 		})
 	}()
-	next := func(want bool) {
+	expectListening := func(want bool) {
 		t.Helper()
 		select {
-		case got := <-is:
+		case got := <-listening:
 			if got != want {
 				t.Fatalf("listening: %v; want %v", got, want)
 			}
@@ -81,7 +81,7 @@ func TestWatchGoesOn(t *testing.T) {
 		}
 	}
 	d.Create("a", false, nil)
-	next(true)
+	expectListening(true)
 	d.Stop("a")
 	d.Run("a")
 	if got := <-happened; got != "a start" {
@@ -89,10 +89,10 @@ func TestWatchGoesOn(t *testing.T) {
 	}
 	d.Deny("events", http.StatusForbidden)
 	d.Break()
-	next(false)
-	next(false)
+	expectListening(false)
+	expectListening(false)
 	d.Deny("events", 0)
-	next(true)
+	expectListening(true)
 	cancel()
 	<-done
 }

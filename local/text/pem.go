@@ -8,9 +8,9 @@ import (
 	"regexp"
 )
 
-// border matches where something stands before a first line of PEM, or behind a
+// joinedBoundary matches where something stands before a first line of PEM, or behind a
 // last one, that should have a line of its own.
-var border = regexp.MustCompile(`([^\n])(-----BEGIN )|(-----END [A-Z0-9 ]+-----)([^\n])`)
+var joinedBoundary = regexp.MustCompile(`([^\n])(-----BEGIN )|(-----END [A-Z0-9 ]+-----)([^\n])`)
 
 // PEM returns certificates and keys in the form that Go's library reads whole: one
 // in DER is encoded, and files that were glued together without a newline are taken
@@ -29,7 +29,7 @@ func PEM(b []byte) ([]byte, error) {
 	}
 	b = Lines(b)
 	for range 2 { // an end and a beginning may share their border
-		b = border.ReplaceAll(b, []byte("$1$3\n$2$4"))
+		b = joinedBoundary.ReplaceAll(b, []byte("$1$3\n$2$4"))
 	}
 	return b, nil
 }
@@ -57,14 +57,14 @@ func fromDER(b []byte) *pem.Block {
 // CheckPEM returns an error with the remedy if Go's library does not find all that
 // is in a file which PEM would read.
 func CheckPEM(b []byte) error {
-	whole, err := PEM(b)
+	normalised, err := PEM(b)
 	if err != nil {
 		return err
 	}
-	switch n := blocks(whole); {
+	switch n := countBlocks(normalised); {
 	case n == 0:
 		return errors.New("it has no certificate or key in PEM")
-	case blocks(b) == n:
+	case countBlocks(b) == n:
 		return nil
 	case fromDER(b) != nil:
 		return errors.New("it is in DER: convert it to PEM, for instance with openssl x509 -inform der -in FILE -out FILE.pem")
@@ -72,8 +72,8 @@ func CheckPEM(b []byte) error {
 	return errors.New("not all of it can be read: it must be UTF-8 without a byte-order mark, and each -----BEGIN and -----END needs a line of its own")
 }
 
-// blocks counts what Go's library finds.
-func blocks(b []byte) (n int) {
+// countBlocks counts what Go's library finds.
+func countBlocks(b []byte) (n int) {
 	for {
 		block, rest := pem.Decode(b)
 		if block == nil {

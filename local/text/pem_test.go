@@ -14,13 +14,13 @@ import (
 
 // Certificates and keys are found whole, however they were saved, and a file that
 // the library would read in part is refused with the remedy.
-func TestPEMIsReadWhole(t *testing.T) {
+func TestPEMPreservesAllBlocks(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	about := &x509.Certificate{SerialNumber: big.NewInt(1)}
-	der, err := x509.CreateCertificate(rand.Reader, about, about, key.Public(), key)
+	info := &x509.Certificate{SerialNumber: big.NewInt(1)}
+	der, err := x509.CreateCertificate(rand.Reader, info, info, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,9 +31,9 @@ func TestPEMIsReadWhole(t *testing.T) {
 	one := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	f := func(name, file string, want int, reason string) {
 		t.Helper()
-		whole, err := PEM([]byte(file))
-		if err != nil || blocks(whole) != want {
-			t.Errorf("%s: %d blocks, %v; want %d", name, blocks(whole), err, want)
+		normalised, err := PEM([]byte(file))
+		if err != nil || countBlocks(normalised) != want {
+			t.Errorf("%s: %d blocks, %v; want %d", name, countBlocks(normalised), err, want)
 		}
 		switch err := CheckPEM([]byte(file)); {
 		case reason == "" && err != nil, reason != "" && (err == nil || !strings.Contains(err.Error(), reason)):

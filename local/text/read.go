@@ -8,27 +8,27 @@ import (
 	"os"
 )
 
-// maxFile bounds what ReadFile takes. A path may be that of a log or a device.
-const maxFile = 64 << 20
+// maxFileSize bounds what ReadFile takes. A path may be that of a log or a device.
+const maxFileSize = 64 << 20
 
 // ReadFile returns the bytes of a file, which Decode is for. It refuses what has no
 // end, or would be waited for: a pipe, a device, a file of more than 64 MiB.
 func ReadFile(path string) ([]byte, error) {
-	about, err := os.Stat(path)
+	info, err := os.Stat(path)
 	switch {
 	case err != nil:
 		return nil, err
-	case about.IsDir():
+	case info.IsDir():
 		return nil, errors.New("it is a directory")
-	case !about.Mode().IsRegular():
+	case !info.Mode().IsRegular():
 		return nil, errors.New("it is a pipe, a socket or a device, not a file")
-	case about.Size() > maxFile:
+	case info.Size() > maxFileSize:
 		return nil, errTooLarge
 	}
 	return ReadStream(path)
 }
 
-var errTooLarge = fmt.Errorf("it is larger than the limit of %d MiB", maxFile>>20)
+var errTooLarge = fmt.Errorf("it is larger than the limit of %d MiB", maxFileSize>>20)
 
 // ReadStream is like ReadFile, but also reads pipes and devices.
 func ReadStream(path string) ([]byte, error) {
@@ -37,8 +37,8 @@ func ReadStream(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err == nil && len(content) > maxFile {
+	content, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if err == nil && len(content) > maxFileSize {
 		return nil, errTooLarge
 	}
 	return content, err

@@ -8,7 +8,7 @@ import (
 )
 
 // What would be waited for or has no end is refused; it is not opened.
-func TestReadFileTakesFilesOnly(t *testing.T) {
+func TestReadFileAcceptsOnlyRegularFiles(t *testing.T) {
 	f := func(path, reason string) {
 		t.Helper()
 		_, err := ReadFile(path)
@@ -18,7 +18,7 @@ func TestReadFileTakesFilesOnly(t *testing.T) {
 	}
 	dir := t.TempDir()
 	small, large := filepath.Join(dir, "small"), filepath.Join(dir, "large")
-	for path, size := range map[string]int64{small: 1, large: maxFile + 1} {
+	for path, size := range map[string]int64{small: 1, large: maxFileSize + 1} {
 		file, err := os.Create(path)
 		if err != nil {
 			t.Fatal(err)

@@ -20,8 +20,8 @@ import (
 	"unicode/utf8"
 )
 
-// foreign lists what files begin with that are no text.
-var foreign = []struct{ start, what string }{
+// unsupportedFormats lists what files begin with that are no text.
+var unsupportedFormats = []struct{ start, what string }{
 	{"\x1f\x8b", "is compressed with gzip: unpack it first"},
 	{"PK\x03\x04", "is a spreadsheet or a zip archive: export it as plain text"},
 	{"\x00\x00\xfe\xff", "is encoded in UTF-32: save it as UTF-8"},
@@ -31,7 +31,7 @@ var foreign = []struct{ start, what string }{
 // Decode returns the text of a file in UTF-8, without a byte-order mark. It
 // returns b itself where nothing is to be changed.
 func Decode(b []byte) ([]byte, error) {
-	for _, f := range foreign {
+	for _, f := range unsupportedFormats {
 		if bytes.HasPrefix(b, []byte(f.start)) {
 			return nil, errors.New("file " + f.what)
 		}
@@ -47,7 +47,7 @@ func Decode(b []byte) ([]byte, error) {
 		return decodeUTF16(b, binary.BigEndian)
 	}
 	b = bytes.TrimPrefix(b, []byte("\xef\xbb\xbf"))
-	return b, valid(b)
+	return b, checkUTF8(b)
 }
 
 // Odd says what of a text file only forgiving readers accept; empty: nothing.
@@ -65,8 +65,8 @@ func Odd(b []byte) string {
 	return ""
 }
 
-// valid returns an error that says where b is not UTF-8, if it is not.
-func valid(b []byte) error {
+// checkUTF8 returns an error that says where b is not UTF-8, if it is not.
+func checkUTF8(b []byte) error {
 	if utf8.Valid(b) {
 		return nil
 	}

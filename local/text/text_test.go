@@ -8,7 +8,7 @@ import (
 
 // Text is the same whatever encoding and line ends it was saved with, if the file
 // says which; else it is refused with the line and the remedy.
-func TestDecodeReadsWhatWindowsSaves(t *testing.T) {
+func TestDecodeReadsWindowsEncodings(t *testing.T) {
 	f := func(file, want, reason string) {
 		t.Helper()
 		got, err := Decode([]byte(file))
@@ -63,7 +63,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestOddNamesWhatStrictReadersRefuse(t *testing.T) {
+func TestOddReportsNonStandardText(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		if got := Odd([]byte(text)); !strings.Contains(got, want) || (want == "") != (got == "") {
