@@ -6,9 +6,8 @@ import (
 	"unicode/utf16"
 )
 
-// Text returns the text of a file as editors on Windows save it, too: without
-// the byte-order mark that it begins with, and from UTF-16 if that is what the
-// mark says. Anything else is returned as it is.
+// Text decodes a file that may have been saved on Windows. It removes a leading byte-order mark,
+// and converts from UTF-16 if the mark indicates that. Other content is returned unchanged.
 func Text(content []byte) string {
 	var order binary.ByteOrder
 	switch {

@@ -2,7 +2,6 @@ package local
 
 import "testing"
 
-// A text is the same however an editor has saved it.
 func TestTextIsReadInEachEncoding(t *testing.T) {
 	f := func(content, want string) {
 		t.Helper()
@@ -16,6 +15,6 @@ func TestTextIsReadInEachEncoding(t *testing.T) {
 	f("\xfe\xff\x00\xe9\x00\n", "é\n")
 	f("\xff\xfe", "")
 	f("", "")
-	f("\xff\xfe\xe9", "\xff\xfe\xe9") // no UTF-16: it is left alone
+	f("\xff\xfe\xe9", "\xff\xfe\xe9") // invalid UTF-16 is returned unchanged
 	f("Z\xfcrich", "Z\xfcrich")
 }

@@ -1,16 +1,15 @@
-// Package local notices changes of files on this machine.
+// Package local detects changes to local files.
 //
-// Notifications of the file system are a hint that makes it fast; looking at
-// the file again and again is what makes it certain: they are lost on network
-// file systems, on directories that do not exist yet and when the kernel's
-// limits are reached. So Watch does both, and whoever is called compares.
+// File system notifications are fast but unreliable: they are lost on network file systems, for
+// directories that do not exist yet, and when kernel limits are reached. Watch therefore also
+// polls, and its callback must check whether the content has changed.
 //
 // Directories are watched, not files, because editors and Kubernetes replace a
 // file instead of writing to it:
 //
 //	key -> ..data/key      ..data -> ..2026_05_01   (swapped by rename)
 //
-// Invariant: look is called by one goroutine, and not after Watch has returned.
+// Invariant: the callback is called by one goroutine, and not after Watch has returned.
 package local
 
 import (
@@ -25,22 +24,22 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// Config says what to watch.
+// Config selects the files to watch.
 type Config struct {
 	Path  string        // file; it need not exist
-	Every time.Duration // look this often in any case; greater than 0
-	Poll  bool          // take no notifications
+	Every time.Duration // poll interval, also with notifications; must be positive
+	Poll  bool          // disables notifications
 	Log   *slog.Logger
 
-	// Patterns are of further files, as in package filepath. A directory is
-	// never one.
+	// Patterns are filepath.Glob patterns for further files. The directory part must not contain
+	// wildcards.
 	Patterns []string
 
-	// Fault is told when notifications cannot be had. It may be nil.
+	// Fault is called if notifications are unavailable. It may be nil.
 	Fault func(err error)
 }
 
-// listFiles returns the files that there are, and perhaps Path, which need not be.
+// listFiles returns Path, if set, whether or not it exists, and the files that match Patterns.
 func (c *Config) listFiles() (list []string) {
 	if c.Path != "" {
 		list = append(list, c.Path)
@@ -53,9 +52,9 @@ func (c *Config) listFiles() (list []string) {
 }
 
 const (
-	// debounceDelay is the rest after a change before the file is looked at, so
-	// that what is written in pieces is read once, and whole. While it goes
-	// on changing there are more rests, but no more than maxDebounces.
+	// debounceDelay is the wait between a change and the callback, so that a file written in pieces
+	// is read once, when it is complete. The wait is repeated while the file keeps changing, up to
+	// maxDebounces times.
 	debounceDelay = 50 * time.Millisecond
 	maxDebounces  = 20
 
@@ -63,7 +62,7 @@ const (
 	maxLinks = 40
 )
 
-// Watch calls look whenever the file may have changed, until ctx is done.
+// Watch calls check whenever a file may have changed, until ctx is done.
 func Watch(ctx context.Context, cfg Config, check func()) {
 	tick := time.NewTicker(cfg.Every)
 	defer tick.Stop()
@@ -96,7 +95,7 @@ func Watch(ctx context.Context, cfg Config, check func()) {
 			}
 			continue
 		case <-tick.C:
-		case <-errs: // an overflow: something was missed
+		case <-errs: // overflow: events were lost
 		case <-debounce:
 			debounce = nil
 		}
@@ -113,8 +112,7 @@ func Watch(ctx context.Context, cfg Config, check func()) {
 	}
 }
 
-// fingerprintFiles returns a text that is another one while any of the files is being
-// written, and when there are others.
+// fingerprintFiles returns a string that changes when a file is written, added or removed.
 func fingerprintFiles(files []string) string {
 	var b []byte
 	for _, path := range files {
@@ -131,8 +129,8 @@ type watchedDirs struct {
 	watched map[string]bool
 }
 
-// updateWatches watches the directories of the files and of everything that they link
-// to, and no others. What cannot be watched is tried again at the next call.
+// updateWatches watches exactly the directories of the files and of their link targets. A directory
+// that cannot be watched is retried at the next call.
 func (d *watchedDirs) updateWatches(c *Config) {
 	want := map[string]bool{}
 	for _, p := range c.Patterns {
@@ -147,8 +145,8 @@ func (d *watchedDirs) updateWatches(c *Config) {
 			delete(d.watched, dir)
 		}
 	}
-	// A directory that was replaced keeps its name, so each is added again:
-	// for one that is watched already that changes nothing.
+	// A replaced directory keeps its name, so add every directory again. This is a no-op for one
+	// that is already watched.
 	for dir := range want {
 		if err := d.watcher.Add(dir); err == nil {
 			d.watched[dir] = true
@@ -156,7 +154,7 @@ func (d *watchedDirs) updateWatches(c *Config) {
 	}
 }
 
-// addLinks adds the directory of path and of everything that it links to.
+// addLinks adds the directories of path and of each target in its chain of symbolic links.
 func addLinks(dirs map[string]bool, path string) {
 	for range maxLinks {
 		dirs[filepath.Dir(path)] = true

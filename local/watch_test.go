@@ -24,12 +24,12 @@ func TestPollsOncePerInterval(t *testing.T) {
 		polls := 0
 		Watch(ctx, Config{Path: "/nowhere/at/all", Every: 10 * time.Second, Poll: true, Log: slog.New(slog.DiscardHandler)}, func() { polls++ })
 		if polls != 6 {
-			t.Errorf("looked %d times in a minute; want 6", polls)
+			t.Errorf("polled %d times in a minute; want 6", polls)
 		}
 	})
 }
 
-// A file that is being written is read when it is whole.
+// A file that is being written is read when it is complete.
 func TestWritingInPiecesIsReadOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "secret")
@@ -37,7 +37,7 @@ func TestWritingInPiecesIsReadOnce(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 		defer cancel()
 		go func() {
-			time.Sleep(995 * time.Millisecond) // a look falls between the pieces
+			time.Sleep(995 * time.Millisecond) // a poll falls between the writes
 			for i := range 5 {
 				writeFile(t, path, "piece"+strings.Repeat(" piece", i))
 				time.Sleep(20 * time.Millisecond)
@@ -55,7 +55,6 @@ func TestWritingInPiecesIsReadOnce(t *testing.T) {
 	})
 }
 
-// A file that never rests is read all the same.
 func TestConstantlyChangingFileIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "log")
@@ -78,8 +77,7 @@ func TestConstantlyChangingFileIsRead(t *testing.T) {
 	})
 }
 
-// startWatch runs Watch until the test ends and returns what the file holds at
-// each look.
+// startWatch runs Watch until the test ends, and sends the file's content at each callback.
 func startWatch(t *testing.T, path string) <-chan string {
 	t.Helper()
 	seen := make(chan string, 1024)
@@ -87,8 +85,7 @@ func startWatch(t *testing.T, path string) <-chan string {
 	var wg sync.WaitGroup
 	t.Cleanup(func() { cancel(); wg.Wait() })
 	wg.Go(func() {
-		// The interval is a net below the notifications, in case an event
-		// falls between the start of the test and that of the watcher.
+		// Polling is the fallback for an event that occurs before the watcher has started.
 		cfg := Config{Path: path, Every: 500 * time.Millisecond, Log: slog.New(slog.DiscardHandler)}
 		Watch(ctx, cfg, func() {
 			text, _ := os.ReadFile(path)
@@ -169,7 +166,6 @@ func TestSwappedLinksAreSeen(t *testing.T) {
 	awaitContent(t, seen, "three")
 }
 
-// A link that leads in a circle is a file that cannot be read, not a hang.
 func TestSymlinkLoopDoesNotHang(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a")
@@ -185,7 +181,7 @@ func TestSymlinkLoopDoesNotHang(t *testing.T) {
 	awaitContent(t, seen, "straight")
 }
 
-// Files of a pattern are noticed when they come, change and go.
+// A new file that matches a pattern is detected.
 func TestPatternsAreWatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()

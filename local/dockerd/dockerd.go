@@ -1,7 +1,7 @@
-// Package dockerd reaches the daemon of Docker: it makes the client, follows the events of
-// containers, and says what to do where the daemon cannot be reached.
+// Package dockerd connects to the Docker daemon. It creates the client, watches container events,
+// and suggests fixes for connection errors.
 //
-// Invariant: when Watch returns, nothing that it began is alive.
+// Invariant: when Watch returns, all goroutines that it started have exited.
 package dockerd
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
-// CheckHost reports an address at which no daemon can be.
+// CheckHost returns an error if host is not a valid daemon address.
 func CheckHost(host string) error {
 	u, err := url.Parse(host)
 	if err != nil {
@@ -40,8 +40,8 @@ func CheckHost(host string) error {
 	return nil
 }
 
-// New returns a client of the daemon at host. settings count for http:// and https:// only.
-// No request is ended by a timeout: logs and events are answers without an end.
+// New returns a client for the daemon at host. settings apply only to http:// and https://.
+// Requests have no timeout, because logs and events are endless streams.
 func New(host string, settings config.HTTPClientConfig) (*client.Client, error) {
 	if err := CheckHost(host); err != nil {
 		return nil, err
@@ -56,12 +56,12 @@ func New(host string, settings config.HTTPClientConfig) (*client.Client, error) 
 	}
 	c, err := client.New(options...)
 	if err != nil {
-		return nil, fmt.Errorf("set up client of Docker: %w", err)
+		return nil, fmt.Errorf("set up Docker client: %w", err)
 	}
 	return c, nil
 }
 
-// Explain returns what an error says, with what to do about it if that is known.
+// Explain appends a suggested fix to an error message, if one is known.
 func Explain(text string) string {
 	if strings.Contains(text, "permission denied while trying to connect to the docker API") {
 		return text + ": add the user that runs divvy to the group docker, and restart divvy"
@@ -69,38 +69,38 @@ func Explain(text string) string {
 	return text
 }
 
-// A Watcher is told what happens to containers. It must return soon.
+// A Watcher holds the callbacks for container events. They must return quickly.
 type Watcher struct {
-	Listening func(is bool)                    // events will come, or cannot be had for now
-	Happened  func(id string, a events.Action) // one of Actions
+	Listening func(is bool)                    // called when the event stream connects or fails
+	Happened  func(id string, a events.Action) // called for each event whose action is in Actions
 	Actions   []events.Action
 }
 
 const (
-	// Events are said to come when a request for them has held for this long.
+	// The event stream counts as connected once its request has lasted this long.
 	connectedAfter = 100 * time.Millisecond
 
-	// Pauses between two requests for events.
+	// Backoff between requests for events.
 	minBackoff = 250 * time.Millisecond
 	maxBackoff = time.Minute
 )
 
-// Watch follows the events of containers until ctx is done. What happens while there is no
-// connection is not told: who wants to know looks again when Listening says true.
+// Watch streams container events until ctx is done. Events that occur while it is disconnected are
+// lost, so the caller should list the containers again on Listening(true).
 func Watch(ctx context.Context, c *client.Client, w Watcher) {
 	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
 		start := time.Now()
 		w.readEvents(ctx, c)
 		w.Listening(false)
-		if time.Since(start) > time.Second { // it was not refused
+		if time.Since(start) > time.Second { // the request was not rejected
 			retry.Reset()
 		}
 		retry.Wait(ctx)
 	}
 }
 
-// readEvents follows one answer to its end.
+// readEvents reads one event stream to its end.
 func (w *Watcher) readEvents(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithCancel(ctx)
 	filters := client.Filters{}.Add("type", string(events.ContainerEventType))
@@ -110,7 +110,7 @@ func (w *Watcher) readEvents(ctx context.Context, c *client.Client) {
 	stream := c.Events(ctx, client.EventsListOptions{Filters: filters})
 	defer func() {
 		cancel()
-		for range stream.Err { // it is closed when the client has ended
+		for range stream.Err { // closed when the client's goroutine exits
 		}
 	}()
 	connected := time.NewTimer(connectedAfter)

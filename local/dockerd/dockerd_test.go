@@ -35,7 +35,7 @@ func TestHostIsChecked(t *testing.T) {
 	f("tcp://", "must name a host")
 }
 
-// The client says in its own words that there is no right to the socket.
+// Explain must match the Docker client's own wording of a permission error.
 func TestPermissionErrorSuggestsDockerGroup(t *testing.T) {
 	c, err := client.New(client.WithHTTPClient(&http.Client{Transport: &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, os.ErrPermission },
@@ -52,7 +52,7 @@ func TestPermissionErrorSuggestsDockerGroup(t *testing.T) {
 	}
 }
 
-// Events are followed again after a connection broke, and Watch leaves nothing behind.
+// Watch reconnects after the connection breaks, and leaks no goroutines.
 func TestWatchReconnects(t *testing.T) {
 	d := dockerfake.Start(t)
 	c, err := New(d.Host, config.DefaultHTTPClientConfig)
@@ -77,7 +77,7 @@ func TestWatchReconnects(t *testing.T) {
 				t.Fatalf("listening: %v; want %v", got, want)
 			}
 		case <-time.After(20 * time.Second):
-			t.Fatalf("nothing says that listening is %v", want)
+			t.Fatalf("timed out waiting for Listening(%v)", want)
 		}
 	}
 	d.Create("a", false, nil)

@@ -8,14 +8,12 @@ import (
 	"regexp"
 )
 
-// joinedBoundary matches where something stands before a first line of PEM, or behind a
-// last one, that should have a line of its own.
+// joinedBoundary matches a PEM BEGIN or END boundary that is not on a line of its own.
 var joinedBoundary = regexp.MustCompile(`([^\n])(-----BEGIN )|(-----END [A-Z0-9 ]+-----)([^\n])`)
 
-// PEM returns certificates and keys in the form that Go's library reads whole: one
-// in DER is encoded, and files that were glued together without a newline are taken
-// apart. The library skips what it does not understand, so a certificate would be
-// missing without a word.
+// PEM normalises certificates and keys so that encoding/pem reads all of them. It converts DER, and
+// separates files that were concatenated without a newline. encoding/pem silently skips malformed
+// blocks, so a certificate would otherwise be lost.
 func PEM(b []byte) ([]byte, error) {
 	if block := fromDER(b); block != nil {
 		return pem.EncodeToMemory(block), nil
@@ -28,15 +26,15 @@ func PEM(b []byte) ([]byte, error) {
 		return nil, err
 	}
 	b = Lines(b)
-	for range 2 { // an end and a beginning may share their border
+	for range 2 { // matches overlap if BEGIN directly follows END
 		b = joinedBoundary.ReplaceAll(b, []byte("$1$3\n$2$4"))
 	}
 	return b, nil
 }
 
-// fromDER returns the certificate or the key that b is in DER, or nil.
+// fromDER returns b as a PEM block if it is a DER certificate or key, and nil otherwise.
 func fromDER(b []byte) *pem.Block {
-	if len(b) == 0 || b[0] != 0x30 { // a sequence
+	if len(b) == 0 || b[0] != 0x30 { // ASN.1 SEQUENCE
 		return nil
 	}
 	if _, err := x509.ParseCertificate(b); err == nil {
@@ -54,8 +52,8 @@ func fromDER(b []byte) *pem.Block {
 	return nil
 }
 
-// CheckPEM returns an error with the remedy if Go's library does not find all that
-// is in a file which PEM would read.
+// CheckPEM returns an error that suggests a fix unless encoding/pem can read every block of b
+// without normalisation by PEM.
 func CheckPEM(b []byte) error {
 	normalised, err := PEM(b)
 	if err != nil {
@@ -72,7 +70,7 @@ func CheckPEM(b []byte) error {
 	return errors.New("not all of it can be read: it must be UTF-8 without a byte-order mark, and each -----BEGIN and -----END needs a line of its own")
 }
 
-// countBlocks counts what Go's library finds.
+// countBlocks returns the number of blocks that encoding/pem finds in b.
 func countBlocks(b []byte) (n int) {
 	for {
 		block, rest := pem.Decode(b)

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// Certificates and keys are found whole, however they were saved, and a file that
-// the library would read in part is refused with the remedy.
+// PEM finds all certificates and keys, however they were saved. CheckPEM rejects a file that
+// encoding/pem would read only in part, and suggests a fix.
 func TestPEMPreservesAllBlocks(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -37,7 +37,7 @@ func TestPEMPreservesAllBlocks(t *testing.T) {
 		}
 		switch err := CheckPEM([]byte(file)); {
 		case reason == "" && err != nil, reason != "" && (err == nil || !strings.Contains(err.Error(), reason)):
-			t.Errorf("%s: check says %v; want %q", name, err, reason)
+			t.Errorf("%s: CheckPEM returned %v; want %q", name, err, reason)
 		}
 	}
 	f("as it is", one+one, 2, "")

@@ -8,11 +8,11 @@ import (
 	"os"
 )
 
-// maxFileSize bounds what ReadFile takes. A path may be that of a log or a device.
+// maxFileSize limits reads, in case a path names a log file or a device.
 const maxFileSize = 64 << 20
 
-// ReadFile returns the bytes of a file, which Decode is for. It refuses what has no
-// end, or would be waited for: a pipe, a device, a file of more than 64 MiB.
+// ReadFile returns the raw content of a file, to be passed to Decode. It rejects pipes and devices,
+// which may block or never end, and files larger than 64 MiB.
 func ReadFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -44,7 +44,8 @@ func ReadStream(path string) ([]byte, error) {
 	return content, err
 }
 
-// NameFile returns an error of ReadFile or ReadStream with the path, unless it has that already.
+// NameFile adds the path to an error from ReadFile or ReadStream, unless the error already contains
+// it.
 func NameFile(path string, err error) error {
 	if _, named := errors.AsType[*fs.PathError](err); named {
 		return err

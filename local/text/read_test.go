@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// What would be waited for or has no end is refused; it is not opened.
+// Devices, directories and oversized files are rejected without being opened.
 func TestReadFileAcceptsOnlyRegularFiles(t *testing.T) {
 	f := func(path, reason string) {
 		t.Helper()

@@ -1,13 +1,13 @@
-// Package text reads text files as people, editors and scripts save them.
+// Package text decodes text files with various encodings and line endings.
 //
 //	file ─► Decode ─► UTF-8 without a byte-order mark ─► Lines ─► lines that end in \n
 //
-// Windows saves files with a byte-order mark, in UTF-16 and with CR LF. All of
-// that says what it is, so it is read right. A code page such as Windows-1252
-// does not: the same bytes are other letters in another one. So a file that is
-// not UTF-8 is refused, with the line and the remedy.
+// Windows saves files with a byte-order mark, in UTF-16 and with CR LF. These can all be detected,
+// so they are converted. A code page such as Windows-1252 cannot: the same bytes are different
+// letters in another one. Any other file that is not UTF-8 is therefore rejected, with the line
+// number and a suggested fix.
 //
-// Invariant: what is returned is valid UTF-8, and no character of it was guessed.
+// Invariant: the decoded text is valid UTF-8, and no character of it was guessed.
 package text
 
 import (
@@ -20,7 +20,7 @@ import (
 	"unicode/utf8"
 )
 
-// unsupportedFormats lists what files begin with that are no text.
+// unsupportedFormats lists the magic numbers of files that Decode rejects.
 var unsupportedFormats = []struct{ start, what string }{
 	{"\x1f\x8b", "is compressed with gzip: unpack it first"},
 	{"PK\x03\x04", "is a spreadsheet or a zip archive: export it as plain text"},
@@ -28,8 +28,8 @@ var unsupportedFormats = []struct{ start, what string }{
 	{"\xff\xfe\x00\x00", "is encoded in UTF-32: save it as UTF-8"},
 }
 
-// Decode returns the text of a file in UTF-8, without a byte-order mark. It
-// returns b itself where nothing is to be changed.
+// Decode returns the text of a file in UTF-8, without a byte-order mark. It returns b itself if no
+// conversion is needed.
 func Decode(b []byte) ([]byte, error) {
 	for _, f := range unsupportedFormats {
 		if bytes.HasPrefix(b, []byte(f.start)) {
@@ -50,7 +50,7 @@ func Decode(b []byte) ([]byte, error) {
 	return b, checkUTF8(b)
 }
 
-// Odd says what of a text file only forgiving readers accept; empty: nothing.
+// Odd returns the reason why a strict parser would reject a text file, or "".
 func Odd(b []byte) string {
 	switch {
 	case bytes.HasPrefix(b, []byte("\xef\xbb\xbf")):
@@ -65,7 +65,7 @@ func Odd(b []byte) string {
 	return ""
 }
 
-// checkUTF8 returns an error that says where b is not UTF-8, if it is not.
+// checkUTF8 returns an error with the line of the first invalid byte, if there is one.
 func checkUTF8(b []byte) error {
 	if utf8.Valid(b) {
 		return nil
@@ -82,7 +82,7 @@ func checkUTF8(b []byte) error {
 	return fmt.Errorf("line %d has the byte 0x%02X, which is not UTF-8: save the file with the encoding UTF-8", line, b[at])
 }
 
-// decodeUTF16 returns b, which is UTF-16, in UTF-8.
+// decodeUTF16 converts b from UTF-16 to UTF-8.
 func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(b)%2 != 0 {
 		return nil, errors.New("file is encoded in UTF-16 and ends in the middle of a character: save it as UTF-8")
@@ -105,8 +105,8 @@ func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	return out, nil
 }
 
-// Lines returns text whose lines end in a newline, the last one included,
-// whatever they ended in before: CR LF, or CR alone throughout.
+// Lines converts CR LF line endings to LF, and also CR if the text contains no LF. It adds a final
+// newline if that is missing.
 func Lines(text []byte) []byte {
 	if bytes.IndexByte(text, '\r') >= 0 {
 		if bytes.IndexByte(text, '\n') < 0 {
@@ -120,8 +120,8 @@ func Lines(text []byte) []byte {
 	return text
 }
 
-// Printable returns a name, such as that of a file, as valid UTF-8: each byte
-// that is not is written as \xNN. Names that differ still do.
+// Printable returns a name, such as a file name, as valid UTF-8. Invalid bytes are escaped as \xNN,
+// so that names that differ in them remain distinct.
 func Printable(name string) string {
 	if utf8.ValidString(name) {
 		return name

@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// Text is the same whatever encoding and line ends it was saved with, if the file
-// says which; else it is refused with the line and the remedy.
+// Detectable encodings and line endings decode to the same text. Other files are rejected with the
+// line number and a suggested fix.
 func TestDecodeReadsWindowsEncodings(t *testing.T) {
 	f := func(file, want, reason string) {
 		t.Helper()
@@ -50,7 +50,7 @@ func TestPrintableNamesStayDifferent(t *testing.T) {
 	f("z\xfcrich.json", `z\xfcrich.json`)
 }
 
-// Whatever the bytes, the result is valid or there is an error.
+// For any input, Decode returns valid UTF-8 or an error.
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{"x 1\r\n", "\xef\xbb\xbfx", "\xff\xfex\x00", "\xfe\xff\x00x", "\x80"} {
 		f.Add([]byte(seed))
