@@ -16,14 +16,14 @@ import (
 
 // An appender collects what the translator appends.
 type appender struct {
-	add    func(receive.Point)
-	origin origin
-	told   map[info]bool
+	add       func(receive.Point)
+	origin    origin
+	seenInfos map[infoSample]bool
 }
 
-// An info is a sample of target_info. There is one for each origin in a resource, though
+// An infoSample is a sample of target_info. There is one for each origin in a resource, though
 // they are the same.
-type info struct {
+type infoSample struct {
 	labels telemetry.Labels
 	t      int64
 }
@@ -32,20 +32,20 @@ const infoName = "target_info"
 
 var _ storage.AppenderV2 = (*appender)(nil)
 
-// errNoHistory says that nothing can be taken back.
-var errNoHistory = errors.New("not supported")
+// errRollbackUnsupported says that nothing can be taken back.
+var errRollbackUnsupported = errors.New("not supported")
 
 func (a *appender) Append(_ storage.SeriesRef, ls labels.Labels, start, t int64, v float64, h *histogram.Histogram, fh *histogram.FloatHistogram, o storage.AppendV2Options) (storage.SeriesRef, error) {
 	ls = repairLabels(ls)
 	if o.MetricFamilyName == infoName {
-		if key := (info{ls, t}); a.told[key] {
+		if key := (infoSample{ls, t}); a.seenInfos[key] {
 			return 0, nil
 		} else {
-			a.told[key] = true
+			a.seenInfos[key] = true
 		}
 	}
-	if a.origin == open {
-		ls = openBounds(ls, o.Metadata.Type)
+	if a.origin == originOpenMetrics {
+		ls = formatOpenMetricsBound(ls, o.Metadata.Type)
 	}
 	a.add(receive.Point{
 		Labels: ls, Start: start, T: t, V: v, H: h, FH: fh, Exemplars: slices.Clone(o.Exemplars),
@@ -58,7 +58,7 @@ func (a *appender) Append(_ storage.SeriesRef, ls labels.Labels, start, t int64,
 func (*appender) Commit() error { return nil }
 
 // Rollback is never called.
-func (*appender) Rollback() error { return errNoHistory }
+func (*appender) Rollback() error { return errRollbackUnsupported }
 
 // boundLabels are those that have the bound of a bucket or a quantile.
 var boundLabels = map[model.MetricType]string{
@@ -66,8 +66,8 @@ var boundLabels = map[model.MetricType]string{
 	model.MetricTypeSummary:   model.QuantileLabel,
 }
 
-// openBounds returns ls with the bound as OpenMetrics writes it.
-func openBounds(ls labels.Labels, t model.MetricType) labels.Labels {
+// formatOpenMetricsBound returns ls with the bound as OpenMetrics writes it.
+func formatOpenMetricsBound(ls labels.Labels, t model.MetricType) labels.Labels {
 	name := boundLabels[t]
 	if name == "" || !ls.Has(name) {
 		return ls

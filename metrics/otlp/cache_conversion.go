@@ -28,7 +28,7 @@ type Conversion struct {
 	gaps     []gap      // one for each metric of Rest
 	keys     []pointKey // one for each point of Rest
 	times    timeRange  // of the current resource
-	infos    map[info]bool
+	infos    map[infoSample]bool
 	request  receive.Request
 }
 
@@ -40,7 +40,7 @@ type pointKey struct {
 	samples int
 }
 
-var conversions = sync.Pool{New: func() any { return &Conversion{infos: map[info]bool{}} }}
+var conversions = sync.Pool{New: func() any { return &Conversion{infos: map[infoSample]bool{}} }}
 
 // Begin converts the known points of a request, which must be valid protobuf with valid UTF-8. The
 // result is nil if the whole request needs Convert, for example because it has deltas.
@@ -107,7 +107,7 @@ func (v *Conversion) addTargetInfo(key uint64, resource []byte) bool {
 		return ok
 	}
 	for _, t := range [...]int64{int64(first) / 1e6, int64(last) / 1e6} {
-		if sample := (info{target.labels[0], t}); !v.infos[sample] {
+		if sample := (infoSample{target.labels[0], t}); !v.infos[sample] {
 			v.infos[sample] = true
 			v.known = append(v.known, receive.Point{Labels: sample.labels, Metadata: &target.metric.metadata, T: t, V: 1})
 		}

@@ -83,7 +83,7 @@ func compareConversions(t *testing.T, c *Cache, body []byte, s Settings) int {
 	return r.Items - v.Rest.DataPointCount()
 }
 
-func TestCacheGivesTheSamplesOfConvert(t *testing.T) {
+func TestCacheMatchesConvert(t *testing.T) {
 	cached := 0
 	for seed := range uint64(40) {
 		r, c := rand.New(rand.NewPCG(seed, 2)), NewCache(1<<20, new(Collisions))
@@ -110,9 +110,9 @@ func TestCollisionOfCachedPointsIsDetected(t *testing.T) {
 	var collisions Collisions
 	c, now := NewCache(1<<20, &collisions), time.Unix(1e9, 0)
 	for i := range 30 {
-		d := risen(1, 1)
+		d := newDeltaCounter(1, 1)
 		d.ResourceMetrics().At(0).Resource().Attributes().PutInt("process.pid", int64(i%2))
-		for m := range each(d) {
+		for m := range allMetrics(d) {
 			if m.Type() == pmetric.MetricTypeSum {
 				m.Sum().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 			}

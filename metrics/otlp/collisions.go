@@ -82,7 +82,7 @@ func visitStreams(d pmetric.Metrics, settings Settings, visit func(pmetric.Metri
 			source := mixHash(resource, "") + scope
 			for _, m := range s.Metrics().All() {
 				key := mixHash(mixHash(target, m.Name()), m.Unit())
-				if settings.ScopeLabels || originOf(m) != elsewhere {
+				if settings.ScopeLabels || originOf(m) != originOTLP {
 					key += scope
 				}
 				visit(m, metricSource{key, source, isCumulative(m)})

@@ -16,7 +16,7 @@ func TestAlternatingCumulativeStreamsAreDetected(t *testing.T) {
 		var c Collisions
 		now, got := time.Unix(1000, 0), ""
 		for _, source := range sources {
-			d := risen(1, 1)
+			d := newDeltaCounter(1, 1)
 			r := d.ResourceMetrics().At(0)
 			metric(r).Sum().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 			for _, edit := range edits {

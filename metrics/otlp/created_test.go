@@ -12,7 +12,7 @@ import (
 
 func TestCreatedSeriesBecomeStartTimes(t *testing.T) {
 	var untyped telemetry.Metadata
-	p := page{t: 9000}
+	p := pageGenerator{t: 9000}
 	counter := telemetry.Metadata{Family: "c", Type: "counter"}
 	p.add(counter, "c_total", 1, false, "x", "1")
 	p.add(untyped, "c_created", 1.5, false, "x", "1")
@@ -34,7 +34,7 @@ func TestCreatedSeriesBecomeStartTimes(t *testing.T) {
 
 	all, _ := Metrics(p.points)
 	var got []string
-	for _, q := range back(t, all) {
+	for _, q := range exportSamples(t, all) {
 		got = append(got, fmt.Sprint(q.Series, " ", q.ST))
 	}
 	slices.Sort(got)

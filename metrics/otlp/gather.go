@@ -35,10 +35,10 @@ type Point struct {
 // there; what is left alone stays what it is, under its own name. Points of one series are
 // to come in order. Dropped counts native histograms that are too wide or are gauge histograms.
 func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
-	g := gatherer{out: pmetric.NewMetrics(), resources: map[target]pmetric.ResourceMetrics{}, scopes: map[scopeKey]pmetric.ScopeMetrics{}, metrics: map[metricKey]pmetric.Metric{}}
+	b := metricsBuilder{out: pmetric.NewMetrics(), resources: map[target]pmetric.ResourceMetrics{}, scopes: map[scopeKey]pmetric.ScopeMetrics{}, metrics: map[metricKey]pmetric.Metric{}}
 	var infos []Point
-	var groups []*group
-	byKey := map[groupKey]*group{}
+	var groups []*pointGroup
+	byKey := map[groupKey]*pointGroup{}
 	discovered := map[target]*telemetry.Discovery{}
 	var last Point // consecutive points mostly have the same target
 	for _, p := range applyCreated(points) {
@@ -48,42 +48,42 @@ func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 		}
 		switch {
 		case p.H != nil || p.FH != nil:
-			if !g.native(p) {
+			if !b.addNativeHistogram(p) {
 				dropped++
 			}
 		case s.name == infoName && p.V == 1 && s.target != (target{}):
 			infos = append(infos, p)
-		case s.part == whole:
-			g.number(p)
+		case s.role == roleStandalone:
+			b.addNumber(p)
 		default:
 			key := p.groupKey(s.family)
 			if byKey[key] == nil {
-				byKey[key] = &group{}
+				byKey[key] = &pointGroup{}
 				groups = append(groups, byKey[key])
 			}
 			byKey[key].add(p)
 		}
 	}
-	for _, one := range groups {
-		if o, complete := one.origin(); !complete {
-			one.each(g.number)
-		} else if one.count.Series.typ == model.MetricTypeSummary {
-			g.summary(one, o)
+	for _, group := range groups {
+		if o, complete := group.checkComplete(); !complete {
+			group.forEachPoint(b.addNumber)
+		} else if group.count.Series.typ == model.MetricTypeSummary {
+			b.addSummary(group, o)
 		} else {
-			g.histogram(one, o)
+			b.addHistogram(group, o)
 		}
 	}
 	for _, p := range infos {
-		g.info(p)
+		b.addTargetInfo(p)
 	}
-	for t, r := range g.resources {
+	for t, r := range b.resources {
 		addTargetAttributes(r.Resource().Attributes(), t.instance, discovered[t])
 	}
-	return g.out, dropped
+	return b.out, dropped
 }
 
-// A gatherer builds metrics.
-type gatherer struct {
+// A metricsBuilder builds metrics.
+type metricsBuilder struct {
 	out       pmetric.Metrics
 	resources map[target]pmetric.ResourceMetrics
 	scopes    map[scopeKey]pmetric.ScopeMetrics
@@ -102,15 +102,15 @@ type metricKey struct {
 	origin origin
 }
 
-// info makes attributes of the target's resource of the labels of target_info. If there is
+// addTargetInfo makes attributes of the target's resource of the labels of target_info. If there is
 // no other metric of the target, or another target_info, it stays a metric.
-func (g *gatherer) info(p Point) {
+func (g *metricsBuilder) addTargetInfo(p Point) {
 	r, ok := g.resources[p.Series.target]
-	if !ok || slices.ContainsFunc(identity, func(name string) bool { return p.Series.labels.Has(name) }) || r.Resource().Attributes().Len() > p.Series.target.attributes() {
-		g.number(p)
+	if !ok || slices.ContainsFunc(identifyingAttributes, func(name string) bool { return p.Series.labels.Has(name) }) || r.Resource().Attributes().Len() > p.Series.target.countAttributes() {
+		g.addNumber(p)
 		return
 	}
-	put(r.Resource().Attributes(), p.Series.labels)
+	putLabels(r.Resource().Attributes(), p.Series.labels)
 }
 
 // Attributes of a resource that are the labels job and instance.
@@ -119,10 +119,10 @@ const (
 	instanceID  = "service.instance.id"
 )
 
-var identity = []string{serviceName, instanceID}
+var identifyingAttributes = []string{serviceName, instanceID}
 
-// attributes returns how many attributes the identity of t takes.
-func (t target) attributes() (n int) {
+// countAttributes returns how many attributes the identity of t takes.
+func (t target) countAttributes() (n int) {
 	for _, text := range []string{t.job, t.instance} {
 		if text != "" {
 			n++
@@ -131,8 +131,8 @@ func (t target) attributes() (n int) {
 	return n
 }
 
-// scope returns where the metrics of a series are.
-func (g *gatherer) scope(key scopeKey) pmetric.ScopeMetrics {
+// getOrCreateScope returns where the metrics of a series are.
+func (g *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
 	if s, ok := g.scopes[key]; ok {
 		return s
 	}
@@ -164,29 +164,29 @@ func (g *gatherer) scope(key scopeKey) pmetric.ScopeMetrics {
 	return s
 }
 
-// metric returns the metric of that name and type that s belongs to.
-func (g *gatherer) metric(s *Series, name string, typ model.MetricType, o origin) (m pmetric.Metric, isNew bool) {
+// getOrCreateMetric returns the metric of that name and type that s belongs to.
+func (g *metricsBuilder) getOrCreateMetric(s *Series, name string, typ model.MetricType, o origin) (m pmetric.Metric, isNew bool) {
 	key := metricKey{scopeKey{s.target, s.scope}, name, typ, o}
 	if m, ok := g.metrics[key]; ok {
 		return m, false
 	}
-	m = g.scope(key.scopeKey).Metrics().AppendEmpty()
+	m = g.getOrCreateScope(key.scopeKey).Metrics().AppendEmpty()
 	m.SetName(name)
 	m.SetDescription(s.help)
-	m.SetUnit(unitOf(s.unit))
+	m.SetUnit(convertUnit(s.unit))
 	m.Metadata().PutStr(typeKey, string(typ))
 	m.Metadata().PutStr(originKey, string(o))
 	g.metrics[key] = m
 	return m, true
 }
 
-// number adds a point that is a number.
-func (g *gatherer) number(p Point) {
+// addNumber adds a point that is a number.
+func (g *metricsBuilder) addNumber(p Point) {
 	s, typ := p.Series, p.Series.typ
-	if s.part != whole || boundLabels[typ] != "" {
+	if s.role != roleStandalone || boundLabels[typ] != "" {
 		typ = model.MetricTypeUnknown // a part of what is not complete
 	}
-	m, isNew := g.metric(s, s.name, typ, open)
+	m, isNew := g.getOrCreateMetric(s, s.name, typ, originOpenMetrics)
 	var to pmetric.NumberDataPoint
 	switch typ {
 	case model.MetricTypeCounter, model.MetricTypeInfo, model.MetricTypeStateset:
@@ -201,57 +201,57 @@ func (g *gatherer) number(p Point) {
 		}
 		to = m.Gauge().DataPoints().AppendEmpty()
 	}
-	begin(p, to)
+	initDataPoint(p, to)
 	if value.IsStaleNaN(p.V) {
 		to.SetFlags(to.Flags().WithNoRecordedValue(true))
 	} else {
 		to.SetDoubleValue(p.V)
 	}
-	s.bounded(to.Attributes())
-	exemplars(to.Exemplars(), p.Exemplars)
+	s.putBoundAttribute(to.Attributes())
+	appendExemplars(to.Exemplars(), p.Exemplars)
 }
 
-// bounded adds the label of the bound, which is one like others where nothing is gathered.
-func (s *Series) bounded(to pcommon.Map) {
-	if s.text != "" {
-		to.PutStr(boundLabels[s.typ], s.text)
+// putBoundAttribute adds the label of the bound, which is one like others where nothing is gathered.
+func (s *Series) putBoundAttribute(to pcommon.Map) {
+	if s.boundText != "" {
+		to.PutStr(boundLabels[s.typ], s.boundText)
 	}
 }
 
-// begin sets what all data points have.
-func begin(p Point, to interface {
+// initDataPoint sets what all data points have.
+func initDataPoint(p Point, to interface {
 	SetStartTimestamp(pcommon.Timestamp)
 	SetTimestamp(pcommon.Timestamp)
 	Attributes() pcommon.Map
 }) {
-	to.SetStartTimestamp(nanos(p.Start))
-	to.SetTimestamp(nanos(p.T))
-	put(to.Attributes(), p.Series.labels)
+	to.SetStartTimestamp(millisToTimestamp(p.Start))
+	to.SetTimestamp(millisToTimestamp(p.T))
+	putLabels(to.Attributes(), p.Series.labels)
 }
 
-func nanos(ms int64) pcommon.Timestamp { return pcommon.Timestamp(max(ms, 0) * 1e6) }
+func millisToTimestamp(ms int64) pcommon.Timestamp { return pcommon.Timestamp(max(ms, 0) * 1e6) }
 
-func put(to pcommon.Map, from telemetry.Labels) {
+func putLabels(to pcommon.Map, from telemetry.Labels) {
 	to.EnsureCapacity(to.Len() + from.Len())
 	from.Range(func(l labels.Label) { to.PutStr(l.Name, l.Value) })
 }
 
-// exemplars adds a list, ordered by value, since that is how they find their buckets again.
-func exemplars(to pmetric.ExemplarSlice, list []exemplar.Exemplar) {
+// appendExemplars adds a list, ordered by value, since that is how they find their buckets again.
+func appendExemplars(to pmetric.ExemplarSlice, list []exemplar.Exemplar) {
 	list = slices.SortedStableFunc(slices.Values(list), func(a, b exemplar.Exemplar) int { return cmp.Compare(a.Value, b.Value) })
 	for _, from := range list {
 		e := to.AppendEmpty()
 		e.SetDoubleValue(from.Value)
 		if from.HasTs {
-			e.SetTimestamp(nanos(from.Ts))
+			e.SetTimestamp(millisToTimestamp(from.Ts))
 		}
 		from.Labels.Range(func(l labels.Label) {
 			var trace pcommon.TraceID
 			var span pcommon.SpanID
 			switch {
-			case l.Name == "trace_id" && isHex(trace[:], l.Value):
+			case l.Name == "trace_id" && decodeHexID(trace[:], l.Value):
 				e.SetTraceID(trace)
-			case l.Name == "span_id" && isHex(span[:], l.Value):
+			case l.Name == "span_id" && decodeHexID(span[:], l.Value):
 				e.SetSpanID(span)
 			default:
 				e.FilteredAttributes().PutStr(l.Name, l.Value)
@@ -260,9 +260,9 @@ func exemplars(to pmetric.ExemplarSlice, list []exemplar.Exemplar) {
 	}
 }
 
-// isHex reports whether text is the lower-case hexadecimal form of as many bytes as to
+// decodeHexID reports whether text is the lower-case hexadecimal form of as many bytes as to
 // has, which it then gets.
-func isHex(to []byte, text string) bool {
+func decodeHexID(to []byte, text string) bool {
 	if len(text) != 2*len(to) || strings.ToLower(text) != text {
 		return false
 	}
@@ -270,5 +270,5 @@ func isHex(to []byte, text string) bool {
 	return err == nil && slices.Max(to) > 0
 }
 
-// isWhole reports whether v is a count.
-func isWhole(v float64) bool { return v >= 0 && v <= 1<<53 && v == math.Trunc(v) }
+// isValidCount reports whether v is a count.
+func isValidCount(v float64) bool { return v >= 0 && v <= 1<<53 && v == math.Trunc(v) }

@@ -12,11 +12,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A group is what may be one data point of a histogram or a summary.
-type group struct {
+// A pointGroup is what may be one data point of a histogram or a summary.
+type pointGroup struct {
 	sum, count Point // without a Series if there is none
 	buckets    []Point
-	double     []Point // what was there already
+	duplicates []Point // what was there already
 }
 
 type groupKey struct {
@@ -30,48 +30,48 @@ func (p *Point) groupKey(family string) groupKey {
 	return groupKey{p.Series.target, p.Series.scope, p.Series.labels, family, p.T}
 }
 
-func (g *group) add(p Point) {
+func (g *pointGroup) add(p Point) {
 	switch {
-	case p.Series.part == bucket:
+	case p.Series.role == roleBucket:
 		g.buckets = append(g.buckets, p)
-	case p.Series.part == sum && g.sum.Series == nil:
+	case p.Series.role == roleSum && g.sum.Series == nil:
 		g.sum = p
-	case p.Series.part == count && g.count.Series == nil:
+	case p.Series.role == roleCount && g.count.Series == nil:
 		g.count = p
 	default:
-		g.double = append(g.double, p)
+		g.duplicates = append(g.duplicates, p)
 	}
 }
 
-// each calls f for each point.
-func (g *group) each(f func(Point)) {
-	for _, p := range g.points() {
+// forEachPoint calls f for each point.
+func (g *pointGroup) forEachPoint(f func(Point)) {
+	for _, p := range g.listPoints() {
 		f(p)
 	}
 }
 
-func (g *group) points() []Point {
-	list := slices.Concat([]Point{g.sum, g.count}, g.buckets, g.double)
+func (g *pointGroup) listPoints() []Point {
+	list := slices.Concat([]Point{g.sum, g.count}, g.buckets, g.duplicates)
 	return slices.DeleteFunc(list, func(p Point) bool { return p.Series == nil })
 }
 
-// origin reports whether the group is complete and says nothing that a data point cannot
+// checkComplete reports whether the group is complete and says nothing that a data point cannot
 // say. It also returns how its bounds are written.
-func (g *group) origin() (o origin, complete bool) {
-	if g.count.Series == nil || len(g.double) > 0 {
+func (g *pointGroup) checkComplete() (o origin, complete bool) {
+	if g.count.Series == nil || len(g.duplicates) > 0 {
 		return "", false
 	}
 	slices.SortStableFunc(g.buckets, func(a, b Point) int { return cmp.Compare(a.Series.bound, b.Series.bound) })
-	o = open
-	for _, p := range g.points() {
+	o = originOpenMetrics
+	for _, p := range g.listPoints() {
 		if p.Start != g.count.Start || value.IsStaleNaN(p.V) != value.IsStaleNaN(g.count.V) || p.Series.typ != g.count.Series.typ {
 			return "", false
 		}
-		if p.Series.part == bucket && !p.Series.writes(open) {
-			o = plain
+		if p.Series.role == roleBucket && !p.Series.hasBoundFormat(originOpenMetrics) {
+			o = originPlain
 		}
 	}
-	if slices.ContainsFunc(g.buckets, func(p Point) bool { return !p.Series.writes(o) }) {
+	if slices.ContainsFunc(g.buckets, func(p Point) bool { return !p.Series.hasBoundFormat(o) }) {
 		return "", false
 	}
 	for i := range g.buckets[min(1, len(g.buckets)):] {
@@ -80,16 +80,16 @@ func (g *group) origin() (o origin, complete bool) {
 		}
 	}
 	if g.count.Series.typ == model.MetricTypeSummary {
-		return o, g.sum.Series != nil && (g.isStale() || isWhole(g.count.V))
+		return o, g.sum.Series != nil && (g.isStale() || isValidCount(g.count.V))
 	}
 	return o, g.isCumulative()
 }
 
-func (g *group) isStale() bool { return value.IsStaleNaN(g.count.V) }
+func (g *pointGroup) isStale() bool { return value.IsStaleNaN(g.count.V) }
 
 // isCumulative reports whether the buckets are those of a histogram, up to infinity.
-func (g *group) isCumulative() bool {
-	if len(g.buckets) == 0 || g.buckets[len(g.buckets)-1].Series.text != "+Inf" {
+func (g *pointGroup) isCumulative() bool {
+	if len(g.buckets) == 0 || g.buckets[len(g.buckets)-1].Series.boundText != "+Inf" {
 		return false
 	}
 	if g.isStale() {
@@ -97,7 +97,7 @@ func (g *group) isCumulative() bool {
 	}
 	last := 0.0
 	for _, p := range g.buckets {
-		if !isWhole(p.V) || p.V < last {
+		if !isValidCount(p.V) || p.V < last {
 			return false
 		}
 		last = p.V
@@ -105,30 +105,30 @@ func (g *group) isCumulative() bool {
 	return last == g.count.V
 }
 
-// histogram adds a group as a data point.
-func (g *gatherer) histogram(from *group, o origin) {
+// addHistogram adds a group as a data point.
+func (g *metricsBuilder) addHistogram(from *pointGroup, o origin) {
 	s := from.count.Series
-	m, isNew := g.metric(s, s.family, s.typ, o)
+	m, isNew := g.getOrCreateMetric(s, s.family, s.typ, o)
 	if isNew {
 		m.SetEmptyHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}
 	to := m.Histogram().DataPoints().AppendEmpty()
-	begin(from.count, to)
+	initDataPoint(from.count, to)
 	bounds, counts, last := make([]float64, 0, len(from.buckets)), make([]uint64, len(from.buckets)), uint64(0)
-	var examples []exemplar.Exemplar
+	var exemplars []exemplar.Exemplar
 	for i, p := range from.buckets {
-		if p.Series.text != "+Inf" {
+		if p.Series.boundText != "+Inf" {
 			bounds = append(bounds, p.Series.bound)
 		}
 		if !from.isStale() {
 			counts[i] = uint64(p.V) - last
 			last = uint64(p.V)
 		}
-		examples = append(examples, p.Exemplars...)
+		exemplars = append(exemplars, p.Exemplars...)
 	}
 	to.ExplicitBounds().FromRaw(bounds)
 	to.BucketCounts().FromRaw(counts)
-	exemplars(to.Exemplars(), examples)
+	appendExemplars(to.Exemplars(), exemplars)
 	if from.sum.Series != nil {
 		to.SetSum(0) // or there would be no such series
 	}
@@ -142,15 +142,15 @@ func (g *gatherer) histogram(from *group, o origin) {
 	}
 }
 
-// summary adds a group as a data point.
-func (g *gatherer) summary(from *group, o origin) {
+// addSummary adds a group as a data point.
+func (g *metricsBuilder) addSummary(from *pointGroup, o origin) {
 	s := from.count.Series
-	m, isNew := g.metric(s, s.family, s.typ, o)
+	m, isNew := g.getOrCreateMetric(s, s.family, s.typ, o)
 	if isNew {
 		m.SetEmptySummary()
 	}
 	to := m.Summary().DataPoints().AppendEmpty()
-	begin(from.count, to)
+	initDataPoint(from.count, to)
 	for _, p := range from.buckets {
 		q := to.QuantileValues().AppendEmpty()
 		q.SetQuantile(p.Series.bound)

@@ -55,12 +55,12 @@ func (r *timeRange) addMetric(m pmetric.Metric) {
 	}
 }
 
-type pointSlice[P timed] interface {
+type pointSlice[P timestampedPoint] interface {
 	Len() int
 	At(int) P
 }
 
-func addPoints[P timed](r *timeRange, points pointSlice[P]) {
+func addPoints[P timestampedPoint](r *timeRange, points pointSlice[P]) {
 	for i := range points.Len() {
 		t := points.At(i).Timestamp()
 		r.earliest, r.latest = min(r.earliest, t), max(r.latest, t)

@@ -38,7 +38,7 @@ func TestUnknownOriginsAreConvertedTogether(t *testing.T) {
 		list.AppendEmpty().Metadata().PutStr(originKey, fmt.Sprint("origin ", i))
 	}
 	parts := 0
-	for range byOrigin(metrics) {
+	for range splitByOrigin(metrics) {
 		parts++
 	}
 	if parts != 1 {

@@ -15,17 +15,17 @@ import (
 // rejects, because it would skip the rest of their metric or resource. The error describes the
 // first of them.
 func removeInvalid(metrics pmetric.Metrics) error {
-	var f filter
+	var f invalidItemFilter
 	for _, r := range metrics.ResourceMetrics().All() {
 		r.Resource().Attributes().RemoveIf(func(name string, _ pcommon.Value) bool {
 			if hasLabelName(name) {
 				return false
 			}
-			f.notef("drop resource attribute %q: its name has no ASCII letter or digit", name)
+			f.recordErrorf("drop resource attribute %q: its name has no ASCII letter or digit", name)
 			return true
 		})
 	}
-	for m := range each(metrics) {
+	for m := range allMetrics(metrics) {
 		f.metric = m.Name()
 		switch m.Type() {
 		case pmetric.MetricTypeGauge:
@@ -43,13 +43,13 @@ func removeInvalid(metrics pmetric.Metrics) error {
 	return f.err
 }
 
-// A filter is the state of one call of removeInvalid.
-type filter struct {
+// An invalidItemFilter is the state of one call of removeInvalid.
+type invalidItemFilter struct {
 	metric string // the name of the current one
 	err    error
 }
 
-func (f *filter) notef(format string, args ...any) {
+func (f *invalidItemFilter) recordErrorf(format string, args ...any) {
 	if f.err == nil {
 		f.err = fmt.Errorf(format, args...)
 	}
@@ -57,21 +57,21 @@ func (f *filter) notef(format string, args ...any) {
 
 type attributed interface{ Attributes() pcommon.Map }
 
-func removePoints[P attributed](f *filter, removeIf func(func(P) bool)) {
+func removePoints[P attributed](f *invalidItemFilter, removeIf func(func(P) bool)) {
 	removeIf(func(p P) bool { return !f.checkPoint(p) })
 }
 
 // checkPoint reports whether p is valid, and removes its invalid exemplars. A point with an invalid
 // attribute is dropped as a whole: without the attribute it could collide with another series.
-func (f *filter) checkPoint(p attributed) bool {
+func (f *invalidItemFilter) checkPoint(p attributed) bool {
 	for name := range p.Attributes().All() {
 		if !hasLabelName(name) {
-			f.notef("drop a point of metric %q: the name of attribute %q has no ASCII letter or digit", f.metric, name)
+			f.recordErrorf("drop a point of metric %q: the name of attribute %q has no ASCII letter or digit", f.metric, name)
 			return false
 		}
 	}
 	if h, ok := p.(pmetric.ExponentialHistogramDataPoint); ok && h.Scale() < histogram.ExponentialSchemaMin {
-		f.notef("drop a point of metric %q: its scale is below %d", f.metric, histogram.ExponentialSchemaMin)
+		f.recordErrorf("drop a point of metric %q: its scale is below %d", f.metric, histogram.ExponentialSchemaMin)
 		return false
 	}
 	if p, ok := p.(dataPoint); ok && p.Exemplars().Len() > 0 {
@@ -79,7 +79,7 @@ func (f *filter) checkPoint(p attributed) bool {
 			if e.ValueType() != pmetric.ExemplarValueTypeEmpty {
 				return false
 			}
-			f.notef("drop an exemplar of metric %q: it has no value", f.metric)
+			f.recordErrorf("drop an exemplar of metric %q: it has no value", f.metric)
 			return true
 		})
 	}

@@ -13,10 +13,10 @@ import (
 // Prometheus' form of it, but here they do.
 const maxBuckets = 1 << 14
 
-// native adds a native histogram: an exponential one, or one with bounds of its own. It
+// addNativeHistogram adds a native histogram: an exponential one, or one with bounds of its own. It
 // returns false if the histogram has too many buckets, or is a gauge histogram: OTLP has no such
 // type, and the decreases of a cumulative histogram look like resets.
-func (g *gatherer) native(p Point) bool {
+func (g *metricsBuilder) addNativeHistogram(p Point) bool {
 	h := p.FH
 	if h == nil {
 		h = p.H.ToFloat(nil)
@@ -24,15 +24,15 @@ func (g *gatherer) native(p Point) bool {
 	if h.CounterResetHint == histogram.GaugeType || p.Series.typ == model.MetricTypeGaugeHistogram {
 		return false
 	}
-	positive, from, ok := dense(h.PositiveSpans, h.PositiveBuckets)
-	negative, below, fits := dense(h.NegativeSpans, h.NegativeBuckets)
+	positive, offset, ok := expandSpans(h.PositiveSpans, h.PositiveBuckets)
+	negative, negativeOffset, fits := expandSpans(h.NegativeSpans, h.NegativeBuckets)
 	if !ok || !fits {
 		return false
 	}
 	if h.UsesCustomBuckets() {
-		return g.custom(p, h, positive, from)
+		return g.addCustomBucketHistogram(p, h, positive, offset)
 	}
-	m, isNew := g.metric(p.Series, p.Series.name, p.Series.typ, native)
+	m, isNew := g.getOrCreateMetric(p.Series, p.Series.name, p.Series.typ, originNative)
 	if isNew {
 		m.SetEmptyExponentialHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}
@@ -40,8 +40,8 @@ func (g *gatherer) native(p Point) bool {
 		return false // another series of the name has bounds of its own
 	}
 	to := m.ExponentialHistogram().DataPoints().AppendEmpty()
-	begin(p, to)
-	exemplars(to.Exemplars(), p.Exemplars)
+	initDataPoint(p, to)
+	appendExemplars(to.Exemplars(), p.Exemplars)
 	to.SetScale(h.Schema)
 	to.SetZeroThreshold(h.ZeroThreshold)
 	if value.IsStaleNaN(h.Sum) {
@@ -49,24 +49,24 @@ func (g *gatherer) native(p Point) bool {
 		return true
 	}
 	to.SetSum(h.Sum)
-	to.SetCount(round(h.Count))
-	to.SetZeroCount(round(h.ZeroCount))
+	to.SetCount(roundCount(h.Count))
+	to.SetZeroCount(roundCount(h.ZeroCount))
 	// Bucket i ends at base^i there, and begins at it here.
-	to.Positive().SetOffset(from - 1)
+	to.Positive().SetOffset(offset - 1)
 	to.Positive().BucketCounts().FromRaw(positive)
-	to.Negative().SetOffset(below - 1)
+	to.Negative().SetOffset(negativeOffset - 1)
 	to.Negative().BucketCounts().FromRaw(negative)
 	return true
 }
 
-// custom adds a histogram with bounds of its own.
-func (g *gatherer) custom(p Point, h *histogram.FloatHistogram, counts []uint64, from int32) bool {
+// addCustomBucketHistogram adds a histogram with bounds of its own.
+func (g *metricsBuilder) addCustomBucketHistogram(p Point, h *histogram.FloatHistogram, counts []uint64, offset int32) bool {
 	all := make([]uint64, len(h.CustomValues)+1)
-	if from < 0 || int(from)+len(counts) > len(all) {
+	if offset < 0 || int(offset)+len(counts) > len(all) {
 		return false
 	}
-	copy(all[from:], counts)
-	m, isNew := g.metric(p.Series, p.Series.name, p.Series.typ, native)
+	copy(all[offset:], counts)
+	m, isNew := g.getOrCreateMetric(p.Series, p.Series.name, p.Series.typ, originNative)
 	if isNew {
 		m.SetEmptyHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}
@@ -74,8 +74,8 @@ func (g *gatherer) custom(p Point, h *histogram.FloatHistogram, counts []uint64,
 		return false
 	}
 	to := m.Histogram().DataPoints().AppendEmpty()
-	begin(p, to)
-	exemplars(to.Exemplars(), p.Exemplars)
+	initDataPoint(p, to)
+	appendExemplars(to.Exemplars(), p.Exemplars)
 	to.ExplicitBounds().FromRaw(h.CustomValues)
 	to.BucketCounts().FromRaw(all)
 	if value.IsStaleNaN(h.Sum) {
@@ -83,16 +83,16 @@ func (g *gatherer) custom(p Point, h *histogram.FloatHistogram, counts []uint64,
 		return true
 	}
 	to.SetSum(h.Sum)
-	to.SetCount(round(h.Count))
+	to.SetCount(roundCount(h.Count))
 	return true
 }
 
-// dense returns the counts of all buckets from the first one on, the empty ones among
+// expandSpans returns the counts of all buckets from the first one on, the empty ones among
 // them; false if they are too many.
-func dense(spans []histogram.Span, buckets []float64) (counts []uint64, from int32, ok bool) {
+func expandSpans(spans []histogram.Span, buckets []float64) (counts []uint64, offset int32, ok bool) {
 	for i, s := range spans {
 		if i == 0 {
-			from = s.Offset
+			offset = s.Offset
 		} else if s.Offset < 0 || len(counts)+int(s.Offset) > maxBuckets {
 			return nil, 0, false
 		} else {
@@ -102,15 +102,15 @@ func dense(spans []histogram.Span, buckets []float64) (counts []uint64, from int
 			return nil, 0, false
 		}
 		for _, n := range buckets[:s.Length] {
-			counts = append(counts, round(n))
+			counts = append(counts, roundCount(n))
 		}
 		buckets = buckets[s.Length:]
 	}
-	return counts, from, true
+	return counts, offset, true
 }
 
-// round returns a count; some native histograms have fractions.
-func round(n float64) uint64 {
+// roundCount returns a count; some native histograms have fractions.
+func roundCount(n float64) uint64 {
 	if !(n > 0) {
 		return 0
 	}

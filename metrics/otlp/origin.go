@@ -13,10 +13,10 @@ type origin string
 // Origins. They are also how series of Prometheus write whole numbers in the labels le and
 // quantile, since both ways are in use, and a metric only has the numbers.
 const (
-	elsewhere origin = ""
-	plain     origin = "1"
-	open      origin = "1.0"    // as OpenMetrics wants it
-	native    origin = "native" // a native histogram, whose buckets are no series
+	originOTLP        origin = ""
+	originPlain       origin = "1"
+	originOpenMetrics origin = "1.0"    // as OpenMetrics wants it
+	originNative      origin = "native" // a native histogram, whose buckets are no series
 )
 
 const (
@@ -24,23 +24,23 @@ const (
 	typeKey   = "prometheus.type"  // the same; the OpenTelemetry Collector writes it, too
 )
 
-// originOf returns plain for an unknown origin, so that byOrigin makes at most four copies.
+// originOf returns plain for an unknown origin, so that splitByOrigin makes at most four copies.
 func originOf(m pmetric.Metric) origin {
 	v, ok := m.Metadata().Get(originKey)
 	if !ok {
-		return elsewhere
+		return originOTLP
 	}
-	if o := origin(v.Str()); o == elsewhere || o == open || o == native {
+	if o := origin(v.Str()); o == originOTLP || o == originOpenMetrics || o == originNative {
 		return o
 	}
-	return plain
+	return originPlain
 }
 
-// byOrigin returns the metrics of each origin.
-func byOrigin(all pmetric.Metrics) iter.Seq2[origin, pmetric.Metrics] {
+// splitByOrigin returns the metrics of each origin.
+func splitByOrigin(all pmetric.Metrics) iter.Seq2[origin, pmetric.Metrics] {
 	var found []origin
 	seen := map[origin]bool{}
-	for m := range each(all) {
+	for m := range allMetrics(all) {
 		if o := originOf(m); !seen[o] {
 			seen[o] = true
 			found = append(found, o)
@@ -50,7 +50,7 @@ func byOrigin(all pmetric.Metrics) iter.Seq2[origin, pmetric.Metrics] {
 		for _, o := range found {
 			part := all
 			if len(found) > 1 {
-				part = only(all, o)
+				part = filterByOrigin(all, o)
 			}
 			if !yield(o, part) {
 				return
@@ -59,8 +59,8 @@ func byOrigin(all pmetric.Metrics) iter.Seq2[origin, pmetric.Metrics] {
 	}
 }
 
-// each returns every metric.
-func each(all pmetric.Metrics) iter.Seq[pmetric.Metric] {
+// allMetrics returns every metric.
+func allMetrics(all pmetric.Metrics) iter.Seq[pmetric.Metric] {
 	return func(yield func(pmetric.Metric) bool) {
 		for _, r := range all.ResourceMetrics().All() {
 			for _, s := range r.ScopeMetrics().All() {
@@ -74,8 +74,8 @@ func each(all pmetric.Metrics) iter.Seq[pmetric.Metric] {
 	}
 }
 
-// only returns a copy of the metrics of one origin.
-func only(all pmetric.Metrics, o origin) pmetric.Metrics {
+// filterByOrigin returns a copy of the metrics of one origin.
+func filterByOrigin(all pmetric.Metrics, o origin) pmetric.Metrics {
 	part := pmetric.NewMetrics()
 	all.CopyTo(part)
 	for _, r := range part.ResourceMetrics().All() {

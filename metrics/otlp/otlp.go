@@ -45,16 +45,16 @@ func Convert(ctx context.Context, metrics pmetric.Metrics, s Settings) (*receive
 
 // convertPoints is like Convert, and calls add for each sample.
 func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add func(receive.Point)) error {
-	a := appender{add: add, told: map[info]bool{}}
+	a := appender{add: add, seenInfos: map[infoSample]bool{}}
 	if metrics.IsReadOnly() {
 		shared := metrics
 		metrics = pmetric.NewMetrics()
 		shared.CopyTo(metrics)
 	}
 	errs := []error{removeInvalid(metrics)}
-	for o, part := range byOrigin(metrics) {
+	for o, part := range splitByOrigin(metrics) {
 		a.origin = o
-		settings := s.translator(o)
+		settings := s.translatorSettings(o)
 		settings.LookbackDelta = chooseLookback(part)
 		_, err := prometheusremotewrite.NewPrometheusConverter(&a).FromMetrics(ctx, part, settings)
 		errs = append(errs, err)
@@ -65,8 +65,8 @@ func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add
 	return errors.Join(errs...)
 }
 
-// translator returns the translator's settings for metrics of an origin.
-func (s Settings) translator(o origin) prometheusremotewrite.Settings {
+// translatorSettings returns the translator's settings for metrics of an origin.
+func (s Settings) translatorSettings(o origin) prometheusremotewrite.Settings {
 	t := prometheusremotewrite.Settings{
 		DisableTargetInfo: !s.TargetInfo, AddMetricSuffixes: s.Suffixes, PromoteScopeMetadata: s.ScopeLabels,
 		KeepIdentifyingResourceAttributes: s.IdentifyingInfo, ConvertHistogramsToNHCB: s.NativeHistograms,
@@ -74,9 +74,9 @@ func (s Settings) translator(o origin) prometheusremotewrite.Settings {
 		// As in the collector, so that series are the same ones.
 		LabelNameUnderscoreSanitization: true, LabelNamePreserveMultipleUnderscores: true,
 	}
-	if o != elsewhere {
+	if o != originOTLP {
 		t.AddMetricSuffixes, t.PromoteScopeMetadata, t.LabelNameUnderscoreSanitization = false, true, false
-		t.ConvertHistogramsToNHCB = s.NativeHistograms || o == native
+		t.ConvertHistogramsToNHCB = s.NativeHistograms || o == originNative
 	}
 	return t
 }

@@ -22,18 +22,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// A page makes random samples as one scrape has them.
-type page struct {
+// A pageGenerator makes random samples as one scrape has them.
+type pageGenerator struct {
 	*rand.Rand
 	target []string // labels job and instance
 	t      int64
 	points []Point
 }
 
-func (p *page) pick(list ...string) string { return list[p.IntN(len(list))] }
+func (p *pageGenerator) pick(list ...string) string { return list[p.IntN(len(list))] }
 
 // add adds a sample of a series of the family md. One of ten series has ended.
-func (p *page) add(md telemetry.Metadata, name string, v float64, stale bool, more ...string) {
+func (p *pageGenerator) add(md telemetry.Metadata, name string, v float64, stale bool, more ...string) {
 	if stale {
 		v = math.Float64frombits(value.StaleNaN)
 	}
@@ -41,8 +41,8 @@ func (p *page) add(md telemetry.Metadata, name string, v float64, stale bool, mo
 	p.points = append(p.points, Point{Series: Describe(lset, &md), T: p.t, V: v})
 }
 
-// family adds a random family.
-func (p *page) family(i int) {
+// addFamily adds a random family.
+func (p *pageGenerator) addFamily(i int) {
 	base := fmt.Sprintf("%s_%d%s", p.pick("a", "b__c", "d:e", "_f"), i, p.pick("", "_seconds", "_bytes"))
 	md := telemetry.Metadata{Family: base, Unit: p.pick("", "seconds", "ratio", "widgets"), Help: p.pick("", "Helps.")}
 	more := []string{p.pick("x", "_y", "z__"), p.pick("1", "two")}
@@ -52,7 +52,7 @@ func (p *page) family(i int) {
 	stale := p.IntN(10) == 0
 	switch md.Type = model.MetricType(p.pick("counter", "gauge", "unknown", "info", "stateset", "gaugehistogram", "histogram", "summary")); md.Type {
 	case model.MetricTypeHistogram:
-		p.histogram(md, stale, more)
+		p.addHistogram(md, stale, more)
 	case model.MetricTypeSummary:
 		for _, q := range []string{"0.5", p.pick("1", "1.0")} {
 			p.add(md, base, p.Float64(), stale, append(slices.Clone(more), "quantile", q)...)
@@ -66,8 +66,8 @@ func (p *page) family(i int) {
 	}
 }
 
-// histogram adds a histogram. Some lack a part, or have fractions.
-func (p *page) histogram(md telemetry.Metadata, stale bool, more []string) {
+// addHistogram adds a histogram. Some lack a part, or have fractions.
+func (p *pageGenerator) addHistogram(md telemetry.Metadata, stale bool, more []string) {
 	write := labels.FormatOpenMetricsFloat
 	if p.IntN(2) == 0 {
 		write = func(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
@@ -89,13 +89,13 @@ func (p *page) histogram(md telemetry.Metadata, stale bool, more []string) {
 	}
 }
 
-// written returns samples in one way.
-func written(lset fmt.Stringer, t int64, v float64) string {
+// formatSample returns samples in one way.
+func formatSample(lset fmt.Stringer, t int64, v float64) string {
 	return fmt.Sprintf("%s %d %x", lset, t, math.Float64bits(v))
 }
 
-// back returns what otelcol.exporter.prometheus makes of metrics.
-func back(t *testing.T, m pmetric.Metrics) []sinktest.Point {
+// exportSamples returns what otelcol.exporter.prometheus makes of metrics.
+func exportSamples(t *testing.T, m pmetric.Metrics) []sinktest.Point {
 	t.Helper()
 	request, err := Convert(t.Context(), m, Settings{TargetInfo: true, Suffixes: true})
 	if err != nil {
@@ -114,17 +114,17 @@ func back(t *testing.T, m pmetric.Metrics) []sinktest.Point {
 
 // Samples that pass otelcol.receiver.prometheus and otelcol.exporter.prometheus are the
 // same samples of the same series, except that target_info gets the address of the target.
-func TestSamplesComeBackAsTheyWere(t *testing.T) {
+func TestSamplesRoundTrip(t *testing.T) {
 	for range 300 {
 		seed := rand.Uint64()
-		p := page{Rand: rand.New(rand.NewPCG(seed, 0)), t: 1_700_000_000_123}
+		p := pageGenerator{Rand: rand.New(rand.NewPCG(seed, 0)), t: 1_700_000_000_123}
 		var want, got []string
 		for target := range 2 {
 			p.target = []string{"job", p.pick("shop", "eu/shop"), "instance", fmt.Sprint(target)}
 			families := p.IntN(12)
 			before := len(p.points)
 			for i := range families {
-				p.family(i)
+				p.addFamily(i)
 			}
 			info := labels.NewBuilder(labels.FromStrings(slices.Concat(p.target, []string{
 				"__name__", "target_info", "server_address", p.target[3], "net_host_name", p.target[3], "url_scheme", "http", "http_scheme", "http",
@@ -134,18 +134,18 @@ func TestSamplesComeBackAsTheyWere(t *testing.T) {
 				p.add(telemetry.Metadata{Family: "target_info", Type: "info"}, "target_info", 1, false, "host_name", "h")
 			}
 			for _, q := range p.points[before:] {
-				want = append(want, written(q.Series.all(), q.T, q.V))
+				want = append(want, formatSample(q.Series.originalLabels(), q.T, q.V))
 			}
 			if hasInfo && families > 0 {
 				p.add(telemetry.Metadata{Family: "target_info", Type: "info"}, "target_info", 1, false, "host_name", "h")
 				info.Set("host_name", "h")
 			}
 			if len(p.points) > before {
-				want = append(want, written(info.Labels(), p.t, 1))
+				want = append(want, formatSample(info.Labels(), p.t, 1))
 			}
 		}
 		all, _ := Metrics(p.points)
-		for _, q := range back(t, all) {
+		for _, q := range exportSamples(t, all) {
 			got = append(got, fmt.Sprintf("%s %d %x", q.Series, q.T, math.Float64bits(q.V)))
 		}
 		slices.Sort(want)
@@ -157,9 +157,9 @@ func TestSamplesComeBackAsTheyWere(t *testing.T) {
 }
 
 // What receivers of OTLP get are metrics as an application would have made them.
-func TestSeriesAreGathered(t *testing.T) {
+func TestHistogramSeriesBecomeOneDataPoint(t *testing.T) {
 	md := telemetry.Metadata{Family: "took_seconds", Type: "histogram", Unit: "seconds"}
-	p := page{t: 5000, target: []string{"job", "shop", "instance", "a:1"}}
+	p := pageGenerator{t: 5000, target: []string{"job", "shop", "instance", "a:1"}}
 	p.add(telemetry.Metadata{Family: "target_info", Type: "gauge"}, "target_info", 1, false, "host_name", "h")
 	for _, b := range []struct {
 		le string
@@ -185,12 +185,12 @@ func TestSeriesAreGathered(t *testing.T) {
 }
 
 // Native histograms come back as they were, but for the width of their zero.
-func TestNativeHistogramsComeBack(t *testing.T) {
+func TestNativeHistogramsRoundTrip(t *testing.T) {
 	f := func(h *histogram.Histogram) {
 		t.Helper()
 		s := Describe(labels.FromStrings("__name__", "took", "job", "a"), &telemetry.Metadata{Family: "took", Type: "histogram"})
 		all, dropped := Metrics([]Point{{Series: s, T: 5, H: h}})
-		got := back(t, all)
+		got := exportSamples(t, all)
 		if dropped != 0 || len(got) != 1 || got[0].Series != `{__name__="took", job="a"}` || got[0].H == nil {
 			t.Fatalf("got %+v", got)
 		}

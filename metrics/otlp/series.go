@@ -13,30 +13,30 @@ import (
 
 // A Series is what OpenTelemetry is to know of a series. It is worked out once.
 type Series struct {
-	target target
-	scope  telemetry.Labels // its labels otel_scope_*
-	name   string           // of the series
-	family string           // of the histogram or summary that it is a part of
-	labels telemetry.Labels // all others, but for the bound
-	help   string
-	unit   string
-	typ    model.MetricType
-	part   part
-	bound  float64
-	text   string // of the bound
+	target    target
+	scope     telemetry.Labels // its labels otel_scope_*
+	name      string           // of the series
+	family    string           // of the histogram or summary that it is a part of
+	labels    telemetry.Labels // all others, but for the bound
+	help      string
+	unit      string
+	typ       model.MetricType
+	role      seriesRole
+	bound     float64
+	boundText string // of the bound
 }
 
 // A target is what has one resource.
 type target struct{ job, instance string }
 
-// A part is what a series is in its metric.
-type part uint8
+// A seriesRole is what a series is in its metric.
+type seriesRole uint8
 
 const (
-	whole  part = iota // all there is
-	bucket             // of a histogram; or a quantile of a summary
-	sum
-	count
+	roleStandalone seriesRole = iota // all there is
+	roleBucket                       // of a histogram; or a quantile of a summary
+	roleSum
+	roleCount
 )
 
 const scopePrefix = "otel_scope_"
@@ -47,7 +47,7 @@ func Describe(lset telemetry.Labels, md *telemetry.Metadata) *Series {
 	s := &Series{typ: model.MetricTypeUnknown}
 	if md != nil && md.Type != "" {
 		s.typ, s.help, s.unit = md.Type, strings.Clone(md.Help), strings.Clone(md.Unit)
-		s.part, s.family = partOf(lset, md)
+		s.role, s.family = classifySeries(lset, md)
 	}
 	rest, scope := labels.NewScratchBuilder(lset.Len()), labels.NewScratchBuilder(0)
 	scoped := lset.Get(scopePrefix+"name") != ""
@@ -59,8 +59,8 @@ func Describe(lset telemetry.Labels, md *telemetry.Metadata) *Series {
 			s.target.job = strings.Clone(l.Value)
 		case l.Name == model.InstanceLabel:
 			s.target.instance = strings.Clone(l.Value)
-		case s.part == bucket && l.Name == boundLabels[s.typ]:
-			s.text = strings.Clone(l.Value)
+		case s.role == roleBucket && l.Name == boundLabels[s.typ]:
+			s.boundText = strings.Clone(l.Value)
 			s.bound, _ = strconv.ParseFloat(l.Value, 64)
 		case scoped && strings.HasPrefix(l.Name, scopePrefix):
 			scope.Add(l.Name, l.Value)
@@ -72,12 +72,12 @@ func Describe(lset telemetry.Labels, md *telemetry.Metadata) *Series {
 	return s
 }
 
-// partOf returns what a series is in the family of md, and the name of that, if it is a
+// classifySeries returns what a series is in the family of md, and the name of that, if it is a
 // histogram or a summary.
-func partOf(lset telemetry.Labels, md *telemetry.Metadata) (part, string) {
+func classifySeries(lset telemetry.Labels, md *telemetry.Metadata) (seriesRole, string) {
 	label := boundLabels[md.Type]
 	if label == "" {
-		return whole, ""
+		return roleStandalone, ""
 	}
 	name := lset.Get(model.MetricNameLabel)
 	text := lset.Get(label)
@@ -88,30 +88,30 @@ func partOf(lset telemetry.Labels, md *telemetry.Metadata) (part, string) {
 		family, isBucket = name, true
 	}
 	if bounded && isBucket && (md.Family == "" || md.Family == family) {
-		return bucket, strings.Clone(family)
+		return roleBucket, strings.Clone(family)
 	}
-	part := sum
-	family, is := strings.CutSuffix(name, "_sum")
-	if !is {
-		part = count
-		family, is = strings.CutSuffix(name, "_count")
+	role := roleSum
+	family, ok := strings.CutSuffix(name, "_sum")
+	if !ok {
+		role = roleCount
+		family, ok = strings.CutSuffix(name, "_count")
 	}
-	if is && text == "" && (md.Family == "" || md.Family == family) {
-		return part, strings.Clone(family)
+	if ok && text == "" && (md.Family == "" || md.Family == family) {
+		return role, strings.Clone(family)
 	}
-	return whole, ""
+	return roleStandalone, ""
 }
 
-// writes reports whether origin o writes the bound of s as it is.
-func (s *Series) writes(o origin) bool {
-	if o == open {
-		return s.text == labels.FormatOpenMetricsFloat(s.bound)
+// hasBoundFormat reports whether origin o writes the bound of s as it is.
+func (s *Series) hasBoundFormat(o origin) bool {
+	if o == originOpenMetrics {
+		return s.boundText == labels.FormatOpenMetricsFloat(s.bound)
 	}
-	return s.text == strconv.FormatFloat(s.bound, 'f', -1, 64) || s.text == "+Inf"
+	return s.boundText == strconv.FormatFloat(s.bound, 'f', -1, 64) || s.boundText == "+Inf"
 }
 
-// units are the words of Prometheus in the notation of OpenTelemetry.
-var units = map[string]string{
+// otelUnits are the words of Prometheus in the notation of OpenTelemetry.
+var otelUnits = map[string]string{
 	"days": "d", "hours": "h", "minutes": "min", "seconds": "s", "milliseconds": "ms", "microseconds": "us", "nanoseconds": "ns",
 	"bytes": "By", "kibibytes": "KiBy", "mebibytes": "MiBy", "gibibytes": "GiBy", "tebibytes": "TiBy", "tibibytes": "TiBy",
 	"kilobytes": "KBy", "megabytes": "MBy", "gigabytes": "GBy", "terabytes": "TBy",
@@ -119,10 +119,10 @@ var units = map[string]string{
 	"celsius": "Cel", "hertz": "Hz", "ratio": "1", "percent": "%",
 }
 
-// unitOf returns a unit in OpenTelemetry's notation, or as it is.
-func unitOf(word string) string {
-	if unit, ok := units[word]; ok {
+// convertUnit returns a unit in OpenTelemetry's notation, or as it is.
+func convertUnit(name string) string {
+	if unit, ok := otelUnits[name]; ok {
 		return unit
 	}
-	return word
+	return name
 }

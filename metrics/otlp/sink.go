@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	settle     = 10 * time.Millisecond  // after which nothing more belongs to a request
-	latest     = 250 * time.Millisecond // after which it is sent all the same: see telemetry.Sink
-	lastRetry  = 5 * time.Second        // between attempts, at most
-	maxWaiting = 1_000_000              // samples that are not sent yet
+	idleTimeout   = 10 * time.Millisecond  // after which nothing more belongs to a request
+	maxBatchDelay = 250 * time.Millisecond // after which it is sent all the same: see telemetry.Sink
+	maxBackoff    = 5 * time.Second        // between attempts, at most
+	maxPending    = 1_000_000              // samples that are not sent yet
 )
 
 // A Sink is a telemetry.Sink that sends metrics. What Send cannot take now is sent again,
@@ -35,10 +35,10 @@ type Sink struct {
 	wake  chan struct{} // has a value when there is something to send
 
 	mu       sync.Mutex
-	series   []held // index 0 is never used
+	series   []seriesEntry // index 0 is never used
 	byLabels map[telemetry.Labels]int
 	free     []int
-	waiting  []Point
+	pending  []Point
 	appended uint64        // points, ever
 	sent     uint64        // the same
 	err      error         // of the last attempt to send
@@ -46,11 +46,11 @@ type Sink struct {
 	closed   bool
 }
 
-// held is a series with its holds.
-type held struct {
+// seriesEntry is a series with its holds.
+type seriesEntry struct {
 	*Series
-	key   telemetry.Labels
-	holds int
+	key      telemetry.Labels
+	refCount int
 }
 
 var _ telemetry.Sink = (*Sink)(nil)
@@ -71,7 +71,7 @@ func NewSink(next func(context.Context, pmetric.Metrics) error, log *slog.Logger
 	}
 	return &Sink{
 		send: send, log: log, id: telemetry.NewSinkID(), epoch: telemetry.NextEpoch(), wake: make(chan struct{}, 1),
-		series: make([]held, 1), byLabels: map[telemetry.Labels]int{}, attempt: make(chan struct{}),
+		series: make([]seriesEntry, 1), byLabels: map[telemetry.Labels]int{}, attempt: make(chan struct{}),
 	}
 }
 
@@ -88,21 +88,21 @@ func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.
 			i, s.free = s.free[n-1], s.free[:n-1]
 		} else {
 			i = len(s.series)
-			s.series = append(s.series, held{})
+			s.series = append(s.series, seriesEntry{})
 		}
 		s.series[i].key = lset.Copy()
 		s.byLabels[s.series[i].key] = i
 	}
 	h := &s.series[i]
-	if h.Series == nil || md != nil && !h.fits(md) {
+	if h.Series == nil || md != nil && !h.hasMetadata(md) {
 		h.Series = Describe(h.key, md)
 	}
-	h.holds++
+	h.refCount++
 	return s.id.Handle(i)
 }
 
-// fits reports whether md says what is known.
-func (s *Series) fits(md *telemetry.Metadata) bool {
+// hasMetadata reports whether md says what is known.
+func (s *Series) hasMetadata(md *telemetry.Metadata) bool {
 	return s.typ == md.Type && s.help == md.Help && s.unit == md.Unit
 }
 
@@ -112,13 +112,13 @@ func (s *Sink) Release(handles []telemetry.Handle) {
 	defer s.mu.Unlock()
 	for _, handle := range handles {
 		i, ours := s.id.Index(handle)
-		if !ours || i >= len(s.series) || s.series[i].holds == 0 {
+		if !ours || i >= len(s.series) || s.series[i].refCount == 0 {
 			continue
 		}
 		h := &s.series[i]
-		if h.holds--; h.holds == 0 {
+		if h.refCount--; h.refCount == 0 {
 			delete(s.byLabels, h.key)
-			*h = held{}
+			*h = seriesEntry{}
 			s.free = append(s.free, i)
 		}
 	}
@@ -134,20 +134,20 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	switch {
 	case s.closed:
 		return errClosed
-	case len(s.waiting)+len(b.Samples)+len(b.Histograms) > maxWaiting:
+	case len(s.pending)+len(b.Samples)+len(b.Histograms) > maxPending:
 		return errFull
 	}
-	examples := map[telemetry.Handle][]exemplar.Exemplar{}
+	exemplars := map[telemetry.Handle][]exemplar.Exemplar{}
 	for _, e := range b.Exemplars {
 		e.Exemplar.Labels = e.Exemplar.Labels.Copy()
-		examples[e.Handle] = append(examples[e.Handle], e.Exemplar)
+		exemplars[e.Handle] = append(exemplars[e.Handle], e.Exemplar)
 	}
-	before := len(s.waiting)
+	before := len(s.pending)
 	add := func(h telemetry.Handle, p Point) {
-		if i, ours := s.id.Index(h); ours && i < len(s.series) && s.series[i].holds > 0 {
-			p.Series, p.Exemplars, p.discovery = s.series[i].Series, examples[h], b.Discovery
-			delete(examples, h) // one point of the series has them
-			s.waiting = append(s.waiting, p)
+		if i, ours := s.id.Index(h); ours && i < len(s.series) && s.series[i].refCount > 0 {
+			p.Series, p.Exemplars, p.discovery = s.series[i].Series, exemplars[h], b.Discovery
+			delete(exemplars, h) // one point of the series has them
+			s.pending = append(s.pending, p)
 		}
 	}
 	starts := b.Starts
@@ -167,7 +167,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 		}
 		add(v.Handle, p)
 	}
-	s.appended += uint64(len(s.waiting) - before)
+	s.appended += uint64(len(s.pending) - before)
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -210,17 +210,17 @@ func (s *Sink) Run(ctx context.Context) {
 			return
 		case <-s.wake:
 		}
-		s.settle(ctx)
-		for retry := (backoff.Backoff{Min: latest, Max: lastRetry}); ctx.Err() == nil && s.trySend(ctx) != nil; {
+		s.waitUntilIdle(ctx)
+		for retry := (backoff.Backoff{Min: maxBatchDelay, Max: maxBackoff}); ctx.Err() == nil && s.trySend(ctx) != nil; {
 			retry.Wait(ctx)
 		}
 	}
 }
 
-// settle waits until nothing has come for a moment.
-func (s *Sink) settle(ctx context.Context) {
+// waitUntilIdle waits until nothing has come for a moment.
+func (s *Sink) waitUntilIdle(ctx context.Context) {
 	last := uint64(0)
-	for range latest / settle {
+	for range maxBatchDelay / idleTimeout {
 		s.mu.Lock()
 		now := s.appended
 		s.mu.Unlock()
@@ -231,14 +231,14 @@ func (s *Sink) settle(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(settle):
+		case <-time.After(idleTimeout):
 		}
 	}
 }
 
 // close sends what is left, and takes nothing more.
 func (s *Sink) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), lastRetry)
+	ctx, cancel := context.WithTimeout(context.Background(), maxBackoff)
 	defer cancel()
 	if err := s.trySend(ctx); err != nil {
 		s.log.Warn("samples lost at the end", "err", err)
@@ -253,7 +253,7 @@ func (s *Sink) close() {
 // trySend sends what waits. It stays if the next component cannot take it now.
 func (s *Sink) trySend(ctx context.Context) error {
 	s.mu.Lock()
-	list := s.waiting
+	list := s.pending
 	s.mu.Unlock()
 	if len(list) == 0 {
 		return nil
@@ -267,7 +267,7 @@ func (s *Sink) trySend(ctx context.Context) error {
 	defer s.mu.Unlock()
 	if s.err = err; err == nil {
 		s.sent += uint64(len(list))
-		s.waiting = append([]Point(nil), s.waiting[len(list):]...)
+		s.pending = append([]Point(nil), s.pending[len(list):]...)
 	}
 	close(s.attempt)
 	s.attempt = make(chan struct{})

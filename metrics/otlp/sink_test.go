@@ -18,19 +18,19 @@ import (
 )
 
 // whole returns the labels of s as they came.
-func (s *Series) all() telemetry.Labels {
+func (s *Series) originalLabels() telemetry.Labels {
 	b := labels.NewBuilder(s.labels)
 	s.scope.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
 	b.Set(model.MetricNameLabel, s.name).Set(model.JobLabel, s.target.job).Set(model.InstanceLabel, s.target.instance)
-	if s.text != "" {
-		b.Set(boundLabels[s.typ], s.text)
+	if s.boundText != "" {
+		b.Set(boundLabels[s.typ], s.boundText)
 	}
 	return b.Labels()
 }
 
 // point returns p as the tests of sinks have it, and its exemplars.
-func (p Point) points() []sinktest.Point {
-	list := []sinktest.Point{{Series: p.Series.all().String(), T: p.T, ST: p.Start, V: p.V, H: p.H, FH: p.FH}}
+func (p Point) toTestPoints() []sinktest.Point {
+	list := []sinktest.Point{{Series: p.Series.originalLabels().String(), T: p.T, ST: p.Start, V: p.V, H: p.H, FH: p.FH}}
 	for _, e := range p.Exemplars {
 		list = append(list, sinktest.Point{Series: list[0].Series, T: e.Ts, V: e.Value, Exemplar: e.Labels.String()})
 	}
@@ -46,18 +46,18 @@ func TestSinkIsASink(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, p := range list {
-				got = append(got, p.points()...)
+				got = append(got, p.toTestPoints()...)
 			}
 			return nil
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		var life sync.WaitGroup
-		life.Go(func() { s.Run(ctx) })
-		beside := sinktest.NewRecorder() // whose rules change
+		var wg sync.WaitGroup
+		wg.Go(func() { s.Run(ctx) })
+		other := sinktest.NewRecorder() // whose rules change
 		return sinktest.Fixture{
-			Sink:     telemetry.Fanout([]telemetry.Sink{s, beside}),
-			Change:   beside.Change,
-			Received: func() []sinktest.Point { cancel(); life.Wait(); return got },
+			Sink:     telemetry.Fanout([]telemetry.Sink{s, other}),
+			Change:   other.Change,
+			Received: func() []sinktest.Point { cancel(); wg.Wait(); return got },
 		}
 	})
 }
@@ -65,12 +65,12 @@ func TestSinkIsASink(t *testing.T) {
 // What the next component cannot take now is sent again, with what came meanwhile.
 func TestSamplesWaitForTheNextComponent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		away, got := errors.New("away"), 0
+		sendErr, got := errors.New("away"), 0
 		s := NewSink(func(_ context.Context, m pmetric.Metrics) error {
-			if away == nil {
+			if sendErr == nil {
 				got += m.DataPointCount()
 			}
-			return away
+			return sendErr
 		}, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -80,11 +80,11 @@ func TestSamplesWaitForTheNextComponent(t *testing.T) {
 			if err := s.Append(&telemetry.Batch{Epoch: s.Epoch(), Samples: []telemetry.Sample{{Handle: h, T: int64(i)}}}); err != nil {
 				t.Fatal(err)
 			}
-			if err := s.Flush(ctx); !errors.Is(err, away) {
+			if err := s.Flush(ctx); !errors.Is(err, sendErr) {
 				t.Errorf("flushed with %v", err)
 			}
 		}
-		away = nil
+		sendErr = nil
 		if err := s.Flush(ctx); err != nil || got != 3 {
 			t.Errorf("%d samples arrived, %v", got, err)
 		}

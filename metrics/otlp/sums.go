@@ -33,16 +33,16 @@ type Sums struct {
 
 	mu       sync.Mutex
 	settings Settings
-	series   map[string]*total // by seriesKeys.buildKey
+	series   map[string]*runningTotal // by seriesKeys.buildKey
 	recent   recentDeltas
-	zeros    map[*total]pcommon.Timestamp // times of the zeros that are not stored yet
-	removed  pcommon.Timestamp            // of the latest sample of all removed totals
+	zeros    map[*runningTotal]pcommon.Timestamp // times of the zeros that are not stored yet
+	removed  pcommon.Timestamp                   // of the latest sample of all removed totals
 
 	isDelegate bool // see SetDelegate
 }
 
-// A total is the state of one output series: a request with one data point.
-type total struct {
+// A runningTotal is the state of one output series: a request with one data point.
+type runningTotal struct {
 	pmetric.Metrics
 	metric    pmetric.Metric
 	source    uint64    // hash of the resource, scope, metric and attributes in Metrics
@@ -54,7 +54,7 @@ type total struct {
 
 const (
 	repeatAfter = time.Minute
-	forgetAfter = time.Hour // without a delta
+	expireAfter = time.Hour // without a delta
 	maxTotals   = 100_000
 	maxRepeated = 500  // in one call of Repeat
 	totalBytes  = 1536 // without its attributes
@@ -81,7 +81,7 @@ func (s *Sums) SetSettings(settings Settings) {
 }
 
 // removeTotalLocked removes the total t of a series. The caller holds mu.
-func (s *Sums) removeTotalLocked(key string, t *total) {
+func (s *Sums) removeTotalLocked(key string, t *runningTotal) {
 	s.removed = max(s.removed, t.point().Timestamp())
 	delete(s.series, key)
 	delete(s.zeros, t)
@@ -117,7 +117,7 @@ func (s *Sums) Add(d pmetric.Metrics, now time.Time) { _ = s.Accumulate(d, now) 
 // Accumulate removes invalid points and the points of new series that exceed a limit. The error
 // describes the first invalid point; all other points are processed.
 func (s *Sums) Accumulate(d pmetric.Metrics, now time.Time) error {
-	a := accumulation{Sums: s, now: now, occurrences: map[uint64]uint64{}, output: map[*total]dataPoint{}}
+	a := accumulation{Sums: s, now: now, occurrences: map[uint64]uint64{}, output: map[*runningTotal]dataPoint{}}
 	for _, r := range d.ResourceMetrics().All() {
 		for _, scope := range r.ScopeMetrics().All() {
 			scope.Metrics().RemoveIf(func(m pmetric.Metric) bool { return isDelta(m) && !a.addMetric(scopedMetric{r, scope, m}) })
@@ -128,7 +128,7 @@ func (s *Sums) Accumulate(d pmetric.Metrics, now time.Time) error {
 
 // HasDeltas reports whether d has a metric with delta temporality.
 func HasDeltas(d pmetric.Metrics) bool {
-	for m := range each(d) {
+	for m := range allMetrics(d) {
 		if isDelta(m) {
 			return true
 		}
@@ -160,8 +160,8 @@ type scopedMetric struct {
 type accumulation struct {
 	*Sums
 	now         time.Time
-	occurrences map[uint64]uint64    // of equal deltas in the request
-	output      map[*total]dataPoint // the last point of the request that carries each total
+	occurrences map[uint64]uint64           // of equal deltas in the request
+	output      map[*runningTotal]dataPoint // the last point of the request that carries each total
 	err         error
 }
 
@@ -170,7 +170,7 @@ func (a *accumulation) addMetric(in scopedMetric) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.series == nil {
-		a.series = map[string]*total{}
+		a.series = map[string]*runningTotal{}
 	}
 	const cumulative = pmetric.AggregationTemporalityCumulative
 	keys := newSeriesKeys(in, a.settings)
@@ -241,7 +241,7 @@ func (a *accumulation) addPointLocked(keys *seriesKeys, p dataPoint) bool {
 
 // writeTotal copies t to p and returns true. If the request already has a sample of t and p is
 // not later, it updates that sample instead, so that timestamps do not drift into the future.
-func (a *accumulation) writeTotal(t *total, p dataPoint) bool {
+func (a *accumulation) writeTotal(t *runningTotal, p dataPoint) bool {
 	sum := t.point()
 	if earlier, ok := a.output[t]; ok && earlier.Timestamp() == sum.Timestamp() && p.Timestamp() < sum.Timestamp()+millisecond {
 		p.Exemplars().MoveAndAppendTo(earlier.Exemplars())
@@ -256,7 +256,7 @@ func (a *accumulation) writeTotal(t *total, p dataPoint) bool {
 
 // createTotalLocked adds a total with the value of p, whose source takes size bytes. It returns
 // nil if the series is rejected. The caller holds mu.
-func (s *Sums) createTotalLocked(key string, in scopedMetric, p dataPoint, size int) *total {
+func (s *Sums) createTotalLocked(key string, in scopedMetric, p dataPoint, size int) *runningTotal {
 	if len(s.series) >= maxTotals && !s.isDelegate {
 		s.Memory.NoteRejectedSeries(errTooManyTotals)
 		return nil
@@ -264,7 +264,7 @@ func (s *Sums) createTotalLocked(key string, in scopedMetric, p dataPoint, size 
 	if s.Memory.AdmitSeries(totalBytes+len(key)+size) != nil {
 		return nil
 	}
-	t := &total{Metrics: pmetric.NewMetrics(), charged: size}
+	t := &runningTotal{Metrics: pmetric.NewMetrics(), charged: size}
 	t.metric = t.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
 	const cumulative = pmetric.AggregationTemporalityCumulative
 	switch in.metric.Type() {
@@ -285,7 +285,7 @@ func (s *Sums) createTotalLocked(key string, in scopedMetric, p dataPoint, size 
 }
 
 // setSource sets the resource, scope, name and attributes with which Repeat returns t.
-func (t *total) setSource(in scopedMetric, attributes pcommon.Map) {
+func (t *runningTotal) setSource(in scopedMetric, attributes pcommon.Map) {
 	r := t.ResourceMetrics().At(0)
 	in.resource.Resource().CopyTo(r.Resource())
 	scope := r.ScopeMetrics().At(0)
@@ -295,7 +295,7 @@ func (t *total) setSource(in scopedMetric, attributes pcommon.Map) {
 	t.metric.SetUnit(in.metric.Unit())
 	t.metric.SetDescription(in.metric.Description())
 	t.metric.Metadata().Clear()
-	if o := originOf(in.metric); o != elsewhere {
+	if o := originOf(in.metric); o != originOTLP {
 		t.metric.Metadata().PutStr(originKey, string(o))
 	}
 	if t.metric.Type() == pmetric.MetricTypeSum {
@@ -304,7 +304,7 @@ func (t *total) setSource(in scopedMetric, attributes pcommon.Map) {
 	attributes.CopyTo(t.point().Attributes())
 }
 
-func (t *total) point() dataPoint {
+func (t *runningTotal) point() dataPoint {
 	switch t.metric.Type() {
 	case pmetric.MetricTypeSum:
 		return t.metric.Sum().DataPoints().At(0)
@@ -323,7 +323,7 @@ func (s *Sums) Repeat(now time.Time) pmetric.Metrics {
 	defer s.mu.Unlock()
 	s.recent.expire(now)
 	for key, t := range s.series {
-		if now.Sub(t.received) >= forgetAfter {
+		if now.Sub(t.received) >= expireAfter {
 			s.removeTotalLocked(key, t)
 			continue
 		}
@@ -339,8 +339,8 @@ func (s *Sums) Repeat(now time.Time) pmetric.Metrics {
 	return out
 }
 
-// timed is any data point.
-type timed interface {
+// timestampedPoint is any data point.
+type timestampedPoint interface {
 	Timestamp() pcommon.Timestamp
 	SetTimestamp(pcommon.Timestamp)
 }
@@ -358,6 +358,6 @@ func limitTimes(p dataPoint, now pcommon.Timestamp) {
 
 // advanceTime sets the time of p to at, or to a millisecond after its current time if that is
 // later. Receivers reject samples that are out of order, and a late delta must still count.
-func advanceTime(p timed, at pcommon.Timestamp) {
+func advanceTime(p timestampedPoint, at pcommon.Timestamp) {
 	p.SetTimestamp(max(at, p.Timestamp()+millisecond))
 }

@@ -31,7 +31,7 @@ type seriesKeys struct {
 }
 
 func newSeriesKeys(in scopedMetric, settings Settings) *seriesKeys {
-	t := settings.translator(originOf(in.metric))
+	t := settings.translatorSettings(originOf(in.metric))
 	k := &seriesKeys{scopedMetric: in, defaults: map[string]string{}, overrides: map[string]string{}}
 	k.namer = otlptranslator.LabelNamer{
 		//lint:ignore SA1019 The translator sets this field, and the keys must match its labels.
@@ -124,7 +124,7 @@ func fingerprintDelta(source uint64, p dataPoint) uint64 {
 	text := appendNumbers(make([]byte, 0, 256), source, uint64(p.StartTimestamp()), uint64(p.Timestamp()))
 	switch p := p.(type) {
 	case pmetric.NumberDataPoint:
-		text = appendNumbers(text, math.Float64bits(number(p)))
+		text = appendNumbers(text, math.Float64bits(floatValue(p)))
 	case pmetric.HistogramDataPoint:
 		text = appendNumbers(text, p.Count(), math.Float64bits(p.Sum()))
 		text = appendNumbers(text, p.BucketCounts().AsRaw()...)

@@ -175,13 +175,13 @@ func firstSumPoints(d pmetric.Metrics) pmetric.NumberDataPointSlice {
 func TestWorkersShareOneTotal(t *testing.T) {
 	var s Sums
 	for second := range 10 {
-		d := risen([]int64{100, 1}[second%2], 1+second)
+		d := newDeltaCounter([]int64{100, 1}[second%2], 1+second)
 		d.ResourceMetrics().At(0).Resource().Attributes().PutInt("process.pid", int64(second%2))
 		s.Add(d, time.Unix(10, 0))
 	}
 	d := s.Repeat(time.Unix(100, 0))
 	pid, _ := d.ResourceMetrics().At(0).Resource().Attributes().Get("process.pid")
-	if got := number(firstSumPoints(d).At(0)); d.DataPointCount() != 1 || got != 505 || pid.Int() != 1 {
+	if got := floatValue(firstSumPoints(d).At(0)); d.DataPointCount() != 1 || got != 505 || pid.Int() != 1 {
 		t.Errorf("got %d totals, the first with %v from process %d; want one with 505 from process 1", d.DataPointCount(), got, pid.Int())
 	}
 }
@@ -189,48 +189,48 @@ func TestWorkersShareOneTotal(t *testing.T) {
 func TestEqualDeltasInOneRequestAllCount(t *testing.T) {
 	var s Sums
 	for range 2 {
-		d := risen(1, 1)
+		d := newDeltaCounter(1, 1)
 		points := firstSumPoints(d)
 		points.At(0).CopyTo(points.AppendEmpty())
 		points.At(0).CopyTo(points.AppendEmpty())
 		s.Add(d, time.Unix(1, 0))
-		if points.Len() != 1 || number(points.At(0)) != 3 {
-			t.Errorf("got %q; want one sample with the value 3", told(t, d))
+		if points.Len() != 1 || floatValue(points.At(0)) != 3 {
+			t.Errorf("got %q; want one sample with the value 3", formatSamples(t, d))
 		}
 	}
 }
 
 func TestInvalidDeltaLeavesTotalIntact(t *testing.T) {
 	var s Sums
-	s.Add(risen(5, 1), time.Unix(1, 0))
+	s.Add(newDeltaCounter(5, 1), time.Unix(1, 0))
 	for _, v := range []float64{math.NaN(), math.Inf(1), -1} {
-		d := risen(0, 2)
+		d := newDeltaCounter(0, 2)
 		firstSumPoints(d).At(0).SetDoubleValue(v)
 		if err := s.Accumulate(d, time.Unix(2, 0)); err == nil || d.MetricCount() != 0 {
 			t.Errorf("the delta %v is accepted", v)
 		}
 	}
-	if got := number(firstSumPoints(s.Repeat(time.Unix(100, 0))).At(0)); got != 5 {
+	if got := floatValue(firstSumPoints(s.Repeat(time.Unix(100, 0))).At(0)); got != 5 {
 		t.Errorf("got the total %v; want 5", got)
 	}
 }
 
 func TestKnownSeriesContinueAtSeriesLimit(t *testing.T) {
 	var s Sums
-	s.Add(risen(10, 1), time.Unix(1, 0))
-	noisy := risen(1, 1)
+	s.Add(newDeltaCounter(10, 1), time.Unix(1, 0))
+	noisy := newDeltaCounter(1, 1)
 	for i := range maxTotals {
 		firstSumPoints(noisy).AppendEmpty().Attributes().PutInt("user", int64(i))
 	}
 	firstSumPoints(noisy).At(0).Attributes().Clear()
 	s.Add(noisy, time.Unix(1, 0))
-	known := risen(10, 2)
+	known := newDeltaCounter(10, 2)
 	s.Add(known, time.Unix(2, 0))
-	if s.Len() != maxTotals || known.DataPointCount() != 1 || number(firstSumPoints(known).At(0)) != 20 {
-		t.Errorf("got %d totals and %q; want %d and the value 20", s.Len(), told(t, known), maxTotals)
+	if s.Len() != maxTotals || known.DataPointCount() != 1 || floatValue(firstSumPoints(known).At(0)) != 20 {
+		t.Errorf("got %d totals and %q; want %d and the value 20", s.Len(), formatSamples(t, known), maxTotals)
 	}
 	s.SetDelegate(true)
-	other := risen(1, 3)
+	other := newDeltaCounter(1, 3)
 	firstSumPoints(other).At(0).Attributes().PutStr("user", "new")
 	if s.Add(other, time.Unix(3, 0)); s.Len() != maxTotals+1 {
 		t.Errorf("a delegate has %d totals; want %d", s.Len(), maxTotals+1)
@@ -239,7 +239,7 @@ func TestKnownSeriesContinueAtSeriesLimit(t *testing.T) {
 
 func TestNewSettingsRemoveOnlyRenamedTotals(t *testing.T) {
 	var s Sums
-	s.Add(risen(1, 1), time.Unix(1, 0))
+	s.Add(newDeltaCounter(1, 1), time.Unix(1, 0))
 	if s.SetSettings(Settings{ResourceLabels: true}); s.Len() != 1 {
 		t.Error("the total of an unchanged series is removed")
 	}

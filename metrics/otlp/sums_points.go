@@ -14,7 +14,7 @@ import (
 
 // A dataPoint is a point of a sum, a histogram or an exponential histogram.
 type dataPoint interface {
-	timed
+	timestampedPoint
 	StartTimestamp() pcommon.Timestamp
 	SetStartTimestamp(pcommon.Timestamp)
 	Attributes() pcommon.Map
@@ -33,7 +33,7 @@ func validateDelta(m pmetric.Metric, p dataPoint) error {
 	var v float64
 	switch p := p.(type) {
 	case pmetric.NumberDataPoint:
-		if v = number(p); v < 0 && m.Sum().IsMonotonic() {
+		if v = floatValue(p); v < 0 && m.Sum().IsMonotonic() {
 			return errNegative
 		}
 	case pmetric.HistogramDataPoint:
@@ -82,7 +82,7 @@ func copyValue(to, from dataPoint) {
 	switch to := to.(type) {
 	case pmetric.NumberDataPoint:
 		to.SetStartTimestamp(from.StartTimestamp())
-		to.SetDoubleValue(number(from.(pmetric.NumberDataPoint)))
+		to.SetDoubleValue(floatValue(from.(pmetric.NumberDataPoint)))
 	case pmetric.HistogramDataPoint:
 		from := from.(pmetric.HistogramDataPoint)
 		copySummary(to, from)
@@ -135,7 +135,7 @@ func addSummary(to, from histogramPoint) {
 func addDelta(to, from dataPoint, account *memory.Account) {
 	switch to := to.(type) {
 	case pmetric.NumberDataPoint:
-		to.SetDoubleValue(number(to) + number(from.(pmetric.NumberDataPoint)))
+		to.SetDoubleValue(floatValue(to) + floatValue(from.(pmetric.NumberDataPoint)))
 	case pmetric.HistogramDataPoint:
 		addHistogram(to, from.(pmetric.HistogramDataPoint), account)
 	case pmetric.ExponentialHistogramDataPoint:
@@ -143,7 +143,7 @@ func addDelta(to, from dataPoint, account *memory.Account) {
 	}
 }
 
-func number(p pmetric.NumberDataPoint) float64 {
+func floatValue(p pmetric.NumberDataPoint) float64 {
 	if p.ValueType() == pmetric.NumberDataPointValueTypeInt {
 		return float64(p.IntValue())
 	}
@@ -196,36 +196,36 @@ func addBuckets(to, from pmetric.HistogramDataPoint) {
 func addExponential(to, from pmetric.ExponentialHistogramDataPoint) {
 	scale := min(to.Scale(), from.Scale())
 	for ; ; scale-- {
-		if width(to, from, scale, pmetric.ExponentialHistogramDataPoint.Positive) <= maxWidth && width(to, from, scale, pmetric.ExponentialHistogramDataPoint.Negative) <= maxWidth {
+		if mergedWidth(to, from, scale, pmetric.ExponentialHistogramDataPoint.Positive) <= maxWidth && mergedWidth(to, from, scale, pmetric.ExponentialHistogramDataPoint.Negative) <= maxWidth {
 			break
 		}
 	}
-	merge(to.Positive(), to.Scale()-scale, from.Positive(), from.Scale()-scale)
-	merge(to.Negative(), to.Scale()-scale, from.Negative(), from.Scale()-scale)
+	mergeBuckets(to.Positive(), to.Scale()-scale, from.Positive(), from.Scale()-scale)
+	mergeBuckets(to.Negative(), to.Scale()-scale, from.Negative(), from.Scale()-scale)
 	to.SetScale(scale)
 	to.SetZeroCount(to.ZeroCount() + from.ZeroCount())
 	addSummary(to, from)
 }
 
-// width returns how many buckets two histograms have together at a scale.
-func width(a, b pmetric.ExponentialHistogramDataPoint, scale int32, side func(pmetric.ExponentialHistogramDataPoint) pmetric.ExponentialHistogramDataPointBuckets) int64 {
-	first, last := span(side(a), a.Scale()-scale, side(b), b.Scale()-scale)
+// mergedWidth returns how many buckets two histograms have together at a scale.
+func mergedWidth(a, b pmetric.ExponentialHistogramDataPoint, scale int32, side func(pmetric.ExponentialHistogramDataPoint) pmetric.ExponentialHistogramDataPointBuckets) int64 {
+	first, last := mergedRange(side(a), a.Scale()-scale, side(b), b.Scale()-scale)
 	return int64(last) - int64(first)
 }
 
-// span returns the first bucket of two lists, and the one behind the last, when each is
+// mergedRange returns the first bucket of two lists, and the one behind the last, when each is
 // coarser by so many halvings. Empty lists have none.
-func span(a pmetric.ExponentialHistogramDataPointBuckets, byA int32, b pmetric.ExponentialHistogramDataPointBuckets, byB int32) (first, last int32) {
+func mergedRange(a pmetric.ExponentialHistogramDataPointBuckets, shiftA int32, b pmetric.ExponentialHistogramDataPointBuckets, shiftB int32) (first, last int32) {
 	isFirst := true
-	for _, one := range []struct {
+	for _, list := range []struct {
 		pmetric.ExponentialHistogramDataPointBuckets
 		by int32
-	}{{a, byA}, {b, byB}} {
-		n := int32(one.BucketCounts().Len())
+	}{{a, shiftA}, {b, shiftB}} {
+		n := int32(list.BucketCounts().Len())
 		if n == 0 {
 			continue
 		}
-		from, to := one.Offset()>>one.by, (one.Offset()+n-1)>>one.by+1
+		from, to := list.Offset()>>list.by, (list.Offset()+n-1)>>list.by+1
 		if isFirst {
 			first, last, isFirst = from, to, false
 		}
@@ -234,15 +234,15 @@ func span(a pmetric.ExponentialHistogramDataPointBuckets, byA int32, b pmetric.E
 	return first, last
 }
 
-// merge adds the buckets of b to those of a.
-func merge(a pmetric.ExponentialHistogramDataPointBuckets, byA int32, b pmetric.ExponentialHistogramDataPointBuckets, byB int32) {
-	first, last := span(a, byA, b, byB)
+// mergeBuckets adds the buckets of b to those of a.
+func mergeBuckets(a pmetric.ExponentialHistogramDataPointBuckets, shiftA int32, b pmetric.ExponentialHistogramDataPointBuckets, shiftB int32) {
+	first, last := mergedRange(a, shiftA, b, shiftB)
 	counts := make([]uint64, last-first)
 	for i, n := range a.BucketCounts().All() {
-		counts[(a.Offset()+int32(i))>>byA-first] += n
+		counts[(a.Offset()+int32(i))>>shiftA-first] += n
 	}
 	for i, n := range b.BucketCounts().All() {
-		counts[(b.Offset()+int32(i))>>byB-first] += n
+		counts[(b.Offset()+int32(i))>>shiftB-first] += n
 	}
 	a.SetOffset(first)
 	a.BucketCounts().FromRaw(counts)

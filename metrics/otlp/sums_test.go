@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 )
 
-// risen returns a counter that says by how much it rose, at a second.
-func risen(by int64, second int) pmetric.Metrics {
+// newDeltaCounter returns a counter that says by how much it rose, at a second.
+func newDeltaCounter(by int64, second int) pmetric.Metrics {
 	d := pmetric.NewMetrics()
 	m := d.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
 	m.SetName("sold")
@@ -27,27 +27,27 @@ func risen(by int64, second int) pmetric.Metrics {
 	return d
 }
 
-// told returns the samples that Prometheus gets.
-func told(t *testing.T, d pmetric.Metrics) (list []string) {
+// formatSamples returns the samples that Prometheus gets.
+func formatSamples(t *testing.T, d pmetric.Metrics) (list []string) {
 	t.Helper()
-	for _, p := range back(t, d) {
+	for _, p := range exportSamples(t, d) {
 		list = append(list, fmt.Sprintf("%s %d %v", p.Series, p.T, p.V))
 	}
 	return list
 }
 
 // A counter that rose once is still there after ten minutes, and gone after an hour.
-func TestDifferencesBecomeTotals(t *testing.T) {
+func TestDeltasBecomeTotals(t *testing.T) {
 	var s Sums
 	f := func(d pmetric.Metrics, want ...string) {
 		t.Helper()
-		if got := told(t, d); !slices.Equal(got, want) {
+		if got := formatSamples(t, d); !slices.Equal(got, want) {
 			t.Errorf("got %q; want %q", got, want)
 		}
 	}
 	at := func(second int) time.Time { return time.Unix(int64(second), 0) }
 	add := func(by int64, second int) pmetric.Metrics {
-		d := risen(by, second)
+		d := newDeltaCounter(by, second)
 		s.Add(d, at(second))
 		return d
 	}
@@ -61,7 +61,7 @@ func TestDifferencesBecomeTotals(t *testing.T) {
 	f(add(2, 4001), `{__name__="sold_total", a="b"} 4001000 2`)
 }
 
-func TestDifferencesOfHistogramsAreAdded(t *testing.T) {
+func TestHistogramDeltasAreAdded(t *testing.T) {
 	var s Sums
 	add := func(second int, bounds []float64, counts ...uint64) string {
 		d := pmetric.NewMetrics()
@@ -123,7 +123,7 @@ func TestKnownTotalsContinueWhileNewOnesAreRejected(t *testing.T) {
 	second := 0
 	add := func(series int) pmetric.Metrics {
 		second++
-		d := risen(2, second)
+		d := newDeltaCounter(2, second)
 		d.ResourceMetrics().At(0).Resource().Attributes().PutInt(instanceID, int64(series))
 		s.Add(d, time.Unix(1, 0))
 		return d
@@ -133,8 +133,8 @@ func TestKnownTotalsContinueWhileNewOnesAreRejected(t *testing.T) {
 	}
 	heap.SetLive(100 << 20)
 	_ = account.Check(1 << 20) // it measures the heap
-	if known, other := add(0), add(-1); !strings.HasSuffix(told(t, known)[0], " 4") || other.MetricCount() != 0 {
-		t.Errorf("got %q and %q; want the total 4 and nothing", told(t, known), told(t, other))
+	if known, other := add(0), add(-1); !strings.HasSuffix(formatSamples(t, known)[0], " 4") || other.MetricCount() != 0 {
+		t.Errorf("got %q and %q; want the total 4 and nothing", formatSamples(t, known), formatSamples(t, other))
 	}
 	for _, want := range []int{maxRepeated, 1, 0} {
 		if got := s.Repeat(time.Unix(100, 0)).DataPointCount(); got != want {

@@ -8,7 +8,7 @@ import (
 // scheduleZeroLocked schedules a zero one millisecond before the new total t. It omits the zero
 // if an earlier total of the series may have a later sample: a receiver that accepts samples out
 // of order would then count that total twice. The caller holds mu.
-func (s *Sums) scheduleZeroLocked(t *total) {
+func (s *Sums) scheduleZeroLocked(t *runningTotal) {
 	if s.Started.IsZero() || t.metric.Type() == pmetric.MetricTypeSum && !t.metric.Sum().IsMonotonic() {
 		return
 	}
@@ -17,7 +17,7 @@ func (s *Sums) scheduleZeroLocked(t *total) {
 		return
 	}
 	if s.zeros == nil {
-		s.zeros = map[*total]pcommon.Timestamp{}
+		s.zeros = map[*runningTotal]pcommon.Timestamp{}
 	}
 	s.zeros[t] = first - millisecond
 }
@@ -45,14 +45,14 @@ func (s *Sums) StoreZeros(store func(pmetric.Metrics) error) error {
 }
 
 // buildZeros returns at most maxRepeated of the scheduled zeros, and their totals.
-func (s *Sums) buildZeros() (zeros pmetric.Metrics, totals []*total) {
+func (s *Sums) buildZeros() (zeros pmetric.Metrics, totals []*runningTotal) {
 	zeros = pmetric.NewMetrics()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for t, at := range s.zeros {
 		r := zeros.ResourceMetrics().AppendEmpty()
 		t.ResourceMetrics().At(0).CopyTo(r)
-		p := (&total{metric: r.ScopeMetrics().At(0).Metrics().At(0)}).point()
+		p := (&runningTotal{metric: r.ScopeMetrics().At(0).Metrics().At(0)}).point()
 		clearValue(p)
 		p.SetTimestamp(at)
 		p.SetStartTimestamp(min(p.StartTimestamp(), at))

@@ -14,17 +14,17 @@ func TestZeroNeverPrecedesEarlierTotal(t *testing.T) {
 		t.Helper()
 		s.Add(d, time.Unix(second, 0))
 		var got []string
-		_ = s.StoreZeros(func(d pmetric.Metrics) error { got = append(got, told(t, d)...); return nil })
+		_ = s.StoreZeros(func(d pmetric.Metrics) error { got = append(got, formatSamples(t, d)...); return nil })
 		if !slices.Equal(got, want) {
 			t.Errorf("got %q; want %q", got, want)
 		}
 		s.Repeat(time.Unix(second+3000, 0))
 		s.Repeat(time.Unix(second+3600, 0)) // removes the total
 	}
-	f(risen(5, 99), 101) // before the start
-	f(risen(5, 4000), 4000, `{__name__="sold_total", a="b"} 3999999 0`)
-	f(risen(5, 6999), 8000) // before the last sample of the removed total
-	gauge := risen(5, 12000)
+	f(newDeltaCounter(5, 99), 101) // before the start
+	f(newDeltaCounter(5, 4000), 4000, `{__name__="sold_total", a="b"} 3999999 0`)
+	f(newDeltaCounter(5, 6999), 8000) // before the last sample of the removed total
+	gauge := newDeltaCounter(5, 12000)
 	gauge.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0).Sum().SetIsMonotonic(false)
 	f(gauge, 12000)
 }
@@ -33,9 +33,9 @@ func TestFutureDeltaCountsAtPresentTime(t *testing.T) {
 	var s Sums
 	f := func(stamped int, now int64, want string) {
 		t.Helper()
-		d := risen(1, stamped)
+		d := newDeltaCounter(1, stamped)
 		s.Add(d, time.Unix(now, 0))
-		if got := told(t, d); len(got) != 1 || got[0] != `{__name__="sold_total", a="b"} `+want {
+		if got := formatSamples(t, d); len(got) != 1 || got[0] != `{__name__="sold_total", a="b"} `+want {
 			t.Errorf("got %q; want %s", got, want)
 		}
 	}
