@@ -14,15 +14,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// An appender collects what the translator appends.
+// An appender collects the samples that the translator produces.
 type appender struct {
 	add       func(receive.Point)
 	origin    origin
 	seenInfos map[infoSample]bool
 }
 
-// An infoSample is a sample of target_info. There is one for each origin in a resource, though
-// they are the same.
+// An infoSample identifies a sample of target_info. The translator emits the same sample once per
+// origin in a resource, so duplicates must be removed.
 type infoSample struct {
 	labels telemetry.Labels
 	t      int64
@@ -32,7 +32,6 @@ const infoName = "target_info"
 
 var _ storage.AppenderV2 = (*appender)(nil)
 
-// errRollbackUnsupported says that nothing can be taken back.
 var errRollbackUnsupported = errors.New("not supported")
 
 func (a *appender) Append(_ storage.SeriesRef, ls labels.Labels, start, t int64, v float64, h *histogram.Histogram, fh *histogram.FloatHistogram, o storage.AppendV2Options) (storage.SeriesRef, error) {
@@ -54,19 +53,19 @@ func (a *appender) Append(_ storage.SeriesRef, ls labels.Labels, start, t int64,
 	return 0, nil
 }
 
-// Commit has nothing to do.
+// Commit is a no-op.
 func (*appender) Commit() error { return nil }
 
 // Rollback is never called.
 func (*appender) Rollback() error { return errRollbackUnsupported }
 
-// boundLabels are those that have the bound of a bucket or a quantile.
+// boundLabels maps a metric type to the label that holds its bucket bound or quantile.
 var boundLabels = map[model.MetricType]string{
 	model.MetricTypeHistogram: model.BucketLabel,
 	model.MetricTypeSummary:   model.QuantileLabel,
 }
 
-// formatOpenMetricsBound returns ls with the bound as OpenMetrics writes it.
+// formatOpenMetricsBound returns ls with its le or quantile label in OpenMetrics format.
 func formatOpenMetricsBound(ls labels.Labels, t model.MetricType) labels.Labels {
 	name := boundLabels[t]
 	if name == "" || !ls.Has(name) {

@@ -15,11 +15,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Cache remembers the labels that Convert has given to data points, by a hash of their encoded
-// resource, scope, metric and attributes. Known points are converted without being decoded. A Cache
-// is safe for concurrent use.
+// A Cache stores the labels that Convert has assigned to data points, keyed by a hash of their
+// encoded resource, scope, metric and attributes. Known points are converted without being decoded.
+// A Cache is safe for concurrent use.
 //
-// Invariant: a Conversion gives the samples that Convert gives, in the same order.
+// Invariant: a Conversion returns the same samples as Convert, in the same order.
 type Cache struct {
 	collisions *Collisions
 
@@ -97,7 +97,7 @@ func listSamples(ctx context.Context, d pmetric.Metrics, s Settings) (list []rec
 
 var keySeed = maphash.MakeSeed()
 
-// mixField returns a hash of a hash and a field.
+// mixField combines hash with a field.
 func mixField(hash, tag uint64, content []byte) uint64 {
 	const odd = 0x9E3779B97F4A7C15
 	return (bits.RotateLeft64(hash*odd, 31)+tag)*odd ^ maphash.Bytes(keySeed, content)
@@ -106,7 +106,7 @@ func mixField(hash, tag uint64, content []byte) uint64 {
 // childTag is the field with the scopes of a resource, and with the metrics of a scope.
 const childTag = 2<<3 | protofield.Bytes
 
-// mixParent returns a hash of a hash and of a resource or scope without its children.
+// mixParent combines hash with the fields of a resource or scope, except its children.
 func mixParent(hash uint64, message []byte) uint64 {
 	for tag, content := range protofield.All(message) {
 		if tag != childTag {

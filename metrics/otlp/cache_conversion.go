@@ -15,10 +15,10 @@ import (
 	"github.com/divvy-collector/divvy/metrics/receive"
 )
 
-// A Conversion is one encoded request on its way through a Cache.
+// A Conversion is the state of converting one encoded request with a Cache.
 type Conversion struct {
-	// Rest has the metrics that need the translator: those with new points, exemplars, quantiles,
-	// native histograms or several sources.
+	// Rest holds the metrics that need the translator because they have new points, exemplars,
+	// quantiles, native histograms or several sources.
 	Rest pmetric.Metrics
 
 	cache    *Cache
@@ -32,7 +32,7 @@ type Conversion struct {
 	request  receive.Request
 }
 
-// A gap is the place of a metric among the known samples.
+// A gap is the position among the known samples at which a metric of Rest belongs.
 type gap struct{ index, points int }
 
 type pointKey struct {
@@ -59,7 +59,8 @@ func (c *Cache) Begin(body []byte, s Settings, now time.Time) *Conversion {
 	return v
 }
 
-// filterChildren calls read for each field with a number, and returns its results as such fields.
+// filterChildren calls read for each field with the given number, and returns the non-nil results
+// encoded as fields with that number.
 func filterChildren(message []byte, number protowire.Number, read func([]byte) ([]byte, bool)) (rest []byte, ok bool) {
 	for tag, content := range protofield.All(message) {
 		if tag != uint64(number)<<3|protofield.Bytes {
@@ -76,7 +77,8 @@ func filterChildren(message []byte, number protowire.Number, read func([]byte) (
 	return rest, true
 }
 
-// readResource converts the known metrics of a resource, and returns it with the others, or nil.
+// readResource converts the known metrics of a resource. It returns the resource with the remaining
+// metrics, or nil if there are none.
 func (v *Conversion) readResource(b []byte) (rest []byte, ok bool) {
 	key := mixParent(maphash.Comparable(keySeed, v.settings), b)
 	v.times = timeRange{earliest: math.MaxUint64}
@@ -174,7 +176,7 @@ func (v *Conversion) addSamples(list []receive.Point) {
 // maxPooledPoints is the size of the largest request whose memory is reused.
 const maxPooledPoints = 20_000
 
-// Release ends the use of v.
+// Release recycles v, which must not be used afterwards.
 func (v *Conversion) Release() {
 	if cap(v.known)+cap(v.keys) <= maxPooledPoints {
 		v.request.Reset()

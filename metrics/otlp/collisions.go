@@ -173,7 +173,7 @@ func hashAttributes(m pcommon.Map) (hash uint64) {
 	return hash
 }
 
-// mixHash returns a hash of a hash and a text.
+// mixHash combines hash with text.
 func mixHash(hash uint64, text string) uint64 {
 	var buf [16]byte
 	return xxhash.Sum64(appendNumbers(buf[:0], hash, xxhash.Sum64String(text)))

@@ -30,10 +30,10 @@ type Point struct {
 	discovery *telemetry.Discovery // of the batch; may be nil
 }
 
-// Metrics returns points as metrics, with a resource for each target. The series of a
-// histogram or a summary are gathered in one data point, if all that belongs to it is
-// there; what is left alone stays what it is, under its own name. Points of one series are
-// to come in order. Dropped counts native histograms that are too wide or are gauge histograms.
+// Metrics converts points to OTLP metrics, with one resource per target. The series of a complete
+// histogram or summary are combined into one data point; the series of an incomplete one become
+// separate metrics under their own names. The points of each series must be in order. dropped
+// counts native histograms that have too many buckets or are gauge histograms.
 func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 	b := metricsBuilder{out: pmetric.NewMetrics(), resources: map[target]pmetric.ResourceMetrics{}, scopes: map[scopeKey]pmetric.ScopeMetrics{}, metrics: map[metricKey]pmetric.Metric{}}
 	var infos []Point
@@ -82,7 +82,7 @@ func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 	return b.out, dropped
 }
 
-// A metricsBuilder builds metrics.
+// A metricsBuilder builds OTLP metrics from points.
 type metricsBuilder struct {
 	out       pmetric.Metrics
 	resources map[target]pmetric.ResourceMetrics
@@ -102,8 +102,8 @@ type metricKey struct {
 	origin origin
 }
 
-// addTargetInfo makes attributes of the target's resource of the labels of target_info. If there is
-// no other metric of the target, or another target_info, it stays a metric.
+// addTargetInfo adds the labels of target_info to the target's resource as attributes. The series
+// remains a metric if the target has no other metric or already has a target_info.
 func (g *metricsBuilder) addTargetInfo(p Point) {
 	r, ok := g.resources[p.Series.target]
 	if !ok || slices.ContainsFunc(identifyingAttributes, func(name string) bool { return p.Series.labels.Has(name) }) || r.Resource().Attributes().Len() > p.Series.target.countAttributes() {
@@ -113,7 +113,7 @@ func (g *metricsBuilder) addTargetInfo(p Point) {
 	putLabels(r.Resource().Attributes(), p.Series.labels)
 }
 
-// Attributes of a resource that are the labels job and instance.
+// Resource attributes that correspond to the job and instance labels.
 const (
 	serviceName = "service.name"
 	instanceID  = "service.instance.id"
@@ -121,7 +121,7 @@ const (
 
 var identifyingAttributes = []string{serviceName, instanceID}
 
-// countAttributes returns how many attributes the identity of t takes.
+// countAttributes returns the number of resource attributes that identify t.
 func (t target) countAttributes() (n int) {
 	for _, text := range []string{t.job, t.instance} {
 		if text != "" {
@@ -131,7 +131,7 @@ func (t target) countAttributes() (n int) {
 	return n
 }
 
-// getOrCreateScope returns where the metrics of a series are.
+// getOrCreateScope returns the ScopeMetrics for key, creating its resource if necessary.
 func (g *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
 	if s, ok := g.scopes[key]; ok {
 		return s
@@ -180,11 +180,11 @@ func (g *metricsBuilder) getOrCreateMetric(s *Series, name string, typ model.Met
 	return m, true
 }
 
-// addNumber adds a point that is a number.
+// addNumber adds a float sample as a point of a sum or gauge.
 func (g *metricsBuilder) addNumber(p Point) {
 	s, typ := p.Series, p.Series.typ
 	if s.role != roleStandalone || boundLabels[typ] != "" {
-		typ = model.MetricTypeUnknown // a part of what is not complete
+		typ = model.MetricTypeUnknown // part of an incomplete histogram or summary
 	}
 	m, isNew := g.getOrCreateMetric(s, s.name, typ, originOpenMetrics)
 	var to pmetric.NumberDataPoint
@@ -211,14 +211,15 @@ func (g *metricsBuilder) addNumber(p Point) {
 	appendExemplars(to.Exemplars(), p.Exemplars)
 }
 
-// putBoundAttribute adds the label of the bound, which is one like others where nothing is gathered.
+// putBoundAttribute adds the le or quantile label as an ordinary attribute, for a series that is
+// not combined with others.
 func (s *Series) putBoundAttribute(to pcommon.Map) {
 	if s.boundText != "" {
 		to.PutStr(boundLabels[s.typ], s.boundText)
 	}
 }
 
-// initDataPoint sets what all data points have.
+// initDataPoint sets the timestamps and attributes, which all data point types have.
 func initDataPoint(p Point, to interface {
 	SetStartTimestamp(pcommon.Timestamp)
 	SetTimestamp(pcommon.Timestamp)
@@ -236,7 +237,8 @@ func putLabels(to pcommon.Map, from telemetry.Labels) {
 	from.Range(func(l labels.Label) { to.PutStr(l.Name, l.Value) })
 }
 
-// appendExemplars adds a list, ordered by value, since that is how they find their buckets again.
+// appendExemplars appends list sorted by value, which the translator needs to assign exemplars to
+// buckets.
 func appendExemplars(to pmetric.ExemplarSlice, list []exemplar.Exemplar) {
 	list = slices.SortedStableFunc(slices.Values(list), func(a, b exemplar.Exemplar) int { return cmp.Compare(a.Value, b.Value) })
 	for _, from := range list {
@@ -260,8 +262,8 @@ func appendExemplars(to pmetric.ExemplarSlice, list []exemplar.Exemplar) {
 	}
 }
 
-// decodeHexID reports whether text is the lower-case hexadecimal form of as many bytes as to
-// has, which it then gets.
+// decodeHexID decodes text into to. It reports whether text is a nonzero ID of len(to) bytes in
+// lower-case hexadecimal.
 func decodeHexID(to []byte, text string) bool {
 	if len(text) != 2*len(to) || strings.ToLower(text) != text {
 		return false
@@ -270,5 +272,5 @@ func decodeHexID(to []byte, text string) bool {
 	return err == nil && slices.Max(to) > 0
 }
 
-// isValidCount reports whether v is a count.
+// isValidCount reports whether v is a non-negative integer in the exact range of a float64.
 func isValidCount(v float64) bool { return v >= 0 && v <= 1<<53 && v == math.Trunc(v) }

@@ -12,11 +12,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A pointGroup is what may be one data point of a histogram or a summary.
+// A pointGroup holds the samples that may form one histogram or summary data point.
 type pointGroup struct {
 	sum, count Point // without a Series if there is none
 	buckets    []Point
-	duplicates []Point // what was there already
+	duplicates []Point // further sum or count samples
 }
 
 type groupKey struct {
@@ -43,7 +43,6 @@ func (g *pointGroup) add(p Point) {
 	}
 }
 
-// forEachPoint calls f for each point.
 func (g *pointGroup) forEachPoint(f func(Point)) {
 	for _, p := range g.listPoints() {
 		f(p)
@@ -55,8 +54,8 @@ func (g *pointGroup) listPoints() []Point {
 	return slices.DeleteFunc(list, func(p Point) bool { return p.Series == nil })
 }
 
-// checkComplete reports whether the group is complete and says nothing that a data point cannot
-// say. It also returns how its bounds are written.
+// checkComplete reports whether the group is complete and can be represented exactly by one data
+// point. It also returns the origin that matches the format of its bounds.
 func (g *pointGroup) checkComplete() (o origin, complete bool) {
 	if g.count.Series == nil || len(g.duplicates) > 0 {
 		return "", false
@@ -87,7 +86,7 @@ func (g *pointGroup) checkComplete() (o origin, complete bool) {
 
 func (g *pointGroup) isStale() bool { return value.IsStaleNaN(g.count.V) }
 
-// isCumulative reports whether the buckets are those of a histogram, up to infinity.
+// isCumulative reports whether the buckets are valid cumulative counts that end with +Inf.
 func (g *pointGroup) isCumulative() bool {
 	if len(g.buckets) == 0 || g.buckets[len(g.buckets)-1].Series.boundText != "+Inf" {
 		return false
@@ -130,7 +129,7 @@ func (g *metricsBuilder) addHistogram(from *pointGroup, o origin) {
 	to.BucketCounts().FromRaw(counts)
 	appendExemplars(to.Exemplars(), exemplars)
 	if from.sum.Series != nil {
-		to.SetSum(0) // or there would be no such series
+		to.SetSum(0) // without a sum, Convert would omit the _sum series
 	}
 	if from.isStale() {
 		to.SetFlags(to.Flags().WithNoRecordedValue(true))

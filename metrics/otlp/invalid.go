@@ -45,7 +45,7 @@ func removeInvalid(metrics pmetric.Metrics) error {
 
 // An invalidItemFilter is the state of one call of removeInvalid.
 type invalidItemFilter struct {
-	metric string // the name of the current one
+	metric string // name of the current metric
 	err    error
 }
 
@@ -86,8 +86,9 @@ func (f *invalidItemFilter) checkPoint(p attributed) bool {
 	return true
 }
 
-// hasLabelName reports whether the translator can convert the name of an attribute. It replaces
-// all but ASCII letters and digits with underscores, and rejects a name that has nothing else.
+// hasLabelName reports whether the translator can convert the name of an attribute. The translator
+// replaces all but ASCII letters and digits with underscores, and rejects a name of only
+// underscores.
 func hasLabelName(attribute string) bool {
 	return strings.ContainsFunc(attribute, func(c rune) bool {
 		return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'

@@ -9,13 +9,13 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 )
 
-// maxBuckets bounds the buckets of a native histogram. Those that are empty take no room in
-// Prometheus' form of it, but here they do.
+// maxBuckets limits the buckets of a native histogram. Empty buckets use no memory in Prometheus'
+// sparse form, but they do in OTLP.
 const maxBuckets = 1 << 14
 
-// addNativeHistogram adds a native histogram: an exponential one, or one with bounds of its own. It
-// returns false if the histogram has too many buckets, or is a gauge histogram: OTLP has no such
-// type, and the decreases of a cumulative histogram look like resets.
+// addNativeHistogram adds a native histogram with exponential or custom buckets. It returns false
+// if the histogram has too many buckets or is a gauge histogram: OTLP has no such type, and
+// decreases of a cumulative histogram look like resets.
 func (g *metricsBuilder) addNativeHistogram(p Point) bool {
 	h := p.FH
 	if h == nil {
@@ -37,7 +37,7 @@ func (g *metricsBuilder) addNativeHistogram(p Point) bool {
 		m.SetEmptyExponentialHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}
 	if m.Type() != pmetric.MetricTypeExponentialHistogram {
-		return false // another series of the name has bounds of its own
+		return false // another series with this name has custom buckets
 	}
 	to := m.ExponentialHistogram().DataPoints().AppendEmpty()
 	initDataPoint(p, to)
@@ -51,7 +51,7 @@ func (g *metricsBuilder) addNativeHistogram(p Point) bool {
 	to.SetSum(h.Sum)
 	to.SetCount(roundCount(h.Count))
 	to.SetZeroCount(roundCount(h.ZeroCount))
-	// Bucket i ends at base^i there, and begins at it here.
+	// Bucket i ends at base^i in Prometheus, but starts there in OTLP.
 	to.Positive().SetOffset(offset - 1)
 	to.Positive().BucketCounts().FromRaw(positive)
 	to.Negative().SetOffset(negativeOffset - 1)
@@ -59,7 +59,8 @@ func (g *metricsBuilder) addNativeHistogram(p Point) bool {
 	return true
 }
 
-// addCustomBucketHistogram adds a histogram with bounds of its own.
+// addCustomBucketHistogram adds a native histogram with custom buckets as an explicit-bucket
+// histogram.
 func (g *metricsBuilder) addCustomBucketHistogram(p Point, h *histogram.FloatHistogram, counts []uint64, offset int32) bool {
 	all := make([]uint64, len(h.CustomValues)+1)
 	if offset < 0 || int(offset)+len(counts) > len(all) {
@@ -87,8 +88,8 @@ func (g *metricsBuilder) addCustomBucketHistogram(p Point, h *histogram.FloatHis
 	return true
 }
 
-// expandSpans returns the counts of all buckets from the first one on, the empty ones among
-// them; false if they are too many.
+// expandSpans returns the counts of all buckets, including empty ones, and the index of the first.
+// It returns false if there are too many or the spans are invalid.
 func expandSpans(spans []histogram.Span, buckets []float64) (counts []uint64, offset int32, ok bool) {
 	for i, s := range spans {
 		if i == 0 {
@@ -109,7 +110,7 @@ func expandSpans(spans []histogram.Span, buckets []float64) (counts []uint64, of
 	return counts, offset, true
 }
 
-// roundCount returns a count; some native histograms have fractions.
+// roundCount rounds a count, which may be fractional in a float histogram.
 func roundCount(n float64) uint64 {
 	if !(n > 0) {
 		return 0

@@ -6,25 +6,26 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 )
 
-// An origin says who has named a metric. Prometheus' names are complete; to others the
-// translator adds the unit and the type.
+// An origin records whether a metric was converted from Prometheus series. Their names are
+// complete; to other names the translator adds unit and type suffixes.
 type origin string
 
-// Origins. They are also how series of Prometheus write whole numbers in the labels le and
-// quantile, since both ways are in use, and a metric only has the numbers.
+// The origin of a Prometheus series also records how it formats integers in the le and quantile
+// labels. Both formats are in use, and OTLP stores only the number.
 const (
 	originOTLP        origin = ""
 	originPlain       origin = "1"
-	originOpenMetrics origin = "1.0"    // as OpenMetrics wants it
-	originNative      origin = "native" // a native histogram, whose buckets are no series
+	originOpenMetrics origin = "1.0"    // as OpenMetrics requires
+	originNative      origin = "native" // a native histogram, whose buckets are not separate series
 )
 
 const (
 	originKey = "divvy.prometheus" // in a metric's metadata
-	typeKey   = "prometheus.type"  // the same; the OpenTelemetry Collector writes it, too
+	typeKey   = "prometheus.type"  // in a metric's metadata; the OpenTelemetry Collector also sets it
 )
 
-// originOf returns plain for an unknown origin, so that splitByOrigin makes at most four copies.
+// originOf returns originPlain for an unknown origin, so that splitByOrigin makes at most four
+// copies.
 func originOf(m pmetric.Metric) origin {
 	v, ok := m.Metadata().Get(originKey)
 	if !ok {
@@ -59,7 +60,7 @@ func splitByOrigin(all pmetric.Metrics) iter.Seq2[origin, pmetric.Metrics] {
 	}
 }
 
-// allMetrics returns every metric.
+// allMetrics iterates over the metrics of all resources and scopes.
 func allMetrics(all pmetric.Metrics) iter.Seq[pmetric.Metric] {
 	return func(yield func(pmetric.Metric) bool) {
 		for _, r := range all.ResourceMetrics().All() {

@@ -1,16 +1,15 @@
-// Package otlp makes samples of Prometheus of OpenTelemetry's metrics, with the names and
-// labels that Prometheus itself gives them when it receives OTLP, and the other way round.
+// Package otlp converts between OpenTelemetry metrics and Prometheus samples. Series get the names
+// and labels that Prometheus gives them when it receives OTLP.
 //
 //	resource, scope, metric, data point ─► series with job and instance     Convert
 //	series, samples ─► data points of metrics, with a resource per target   Metrics
 //
-// Convert is a function around Prometheus' own translator, and a Cache remembers its labels
-// for encoded requests. A Sink takes batches of samples
-// and sends what Metrics makes of them.
+// Convert wraps Prometheus' translator, and a Cache stores the resulting labels for encoded
+// requests. A Sink accepts batches of samples, converts them with Metrics and sends the result.
 //
-// Invariant: of what Metrics made of samples, Convert makes the same samples, though it
-// otherwise names metrics by its own rules: see origin. There are two exceptions: target_info
-// gets the target's address and discovery data, and _created series become start times.
+// Invariant: Convert restores the original samples from the result of Metrics, although it applies
+// its own naming rules to other metrics: see origin. There are two exceptions: target_info gets the
+// target's address and discovery data, and _created series become start times.
 package otlp
 
 import (
@@ -24,7 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/metrics/receive"
 )
 
-// Settings say what becomes of a metric beyond its values.
+// Settings controls the names, labels and additional series of converted metrics.
 type Settings struct {
 	TargetInfo       bool // a series target_info with the attributes of each resource
 	Suffixes         bool // unit and type in the names
@@ -32,7 +31,7 @@ type Settings struct {
 	ScopeLabels      bool // otel_scope_name and the like on each series
 	ScopeInfo        bool // a series otel_scope_info with the attributes of each scope
 	IdentifyingInfo  bool // service name, namespace and instance on target_info, too
-	NativeHistograms bool // native histograms of those with explicit buckets
+	NativeHistograms bool // convert explicit-bucket histograms to native histograms
 }
 
 // Convert returns the samples of metrics. The error describes items that cannot be converted,
@@ -71,7 +70,7 @@ func (s Settings) translatorSettings(o origin) prometheusremotewrite.Settings {
 		DisableTargetInfo: !s.TargetInfo, AddMetricSuffixes: s.Suffixes, PromoteScopeMetadata: s.ScopeLabels,
 		KeepIdentifyingResourceAttributes: s.IdentifyingInfo, ConvertHistogramsToNHCB: s.NativeHistograms,
 		PromoteResourceAttributes: prometheusremotewrite.NewPromoteResourceAttributes(config.OTLPConfig{PromoteAllResourceAttributes: s.ResourceLabels}),
-		// As in the collector, so that series are the same ones.
+		// As in the OpenTelemetry Collector, so that the series are identical.
 		LabelNameUnderscoreSanitization: true, LabelNamePreserveMultipleUnderscores: true,
 	}
 	if o != originOTLP {

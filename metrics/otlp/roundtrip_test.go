@@ -22,7 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// A pageGenerator makes random samples as one scrape has them.
+// A pageGenerator generates the random samples of one scrape.
 type pageGenerator struct {
 	*rand.Rand
 	target []string // labels job and instance
@@ -32,7 +32,7 @@ type pageGenerator struct {
 
 func (p *pageGenerator) pick(list ...string) string { return list[p.IntN(len(list))] }
 
-// add adds a sample of a series of the family md. One of ten series has ended.
+// add adds a sample or a staleness marker for a series of the family md.
 func (p *pageGenerator) add(md telemetry.Metadata, name string, v float64, stale bool, more ...string) {
 	if stale {
 		v = math.Float64frombits(value.StaleNaN)
@@ -41,7 +41,7 @@ func (p *pageGenerator) add(md telemetry.Metadata, name string, v float64, stale
 	p.points = append(p.points, Point{Series: Describe(lset, &md), T: p.t, V: v})
 }
 
-// addFamily adds a random family.
+// addFamily adds a random family. One in ten is stale.
 func (p *pageGenerator) addFamily(i int) {
 	base := fmt.Sprintf("%s_%d%s", p.pick("a", "b__c", "d:e", "_f"), i, p.pick("", "_seconds", "_bytes"))
 	md := telemetry.Metadata{Family: base, Unit: p.pick("", "seconds", "ratio", "widgets"), Help: p.pick("", "Helps.")}
@@ -66,7 +66,7 @@ func (p *pageGenerator) addFamily(i int) {
 	}
 }
 
-// addHistogram adds a histogram. Some lack a part, or have fractions.
+// addHistogram adds a histogram, which sometimes lacks a series or has fractional counts.
 func (p *pageGenerator) addHistogram(md telemetry.Metadata, stale bool, more []string) {
 	write := labels.FormatOpenMetricsFloat
 	if p.IntN(2) == 0 {
@@ -89,12 +89,12 @@ func (p *pageGenerator) addHistogram(md telemetry.Metadata, stale bool, more []s
 	}
 }
 
-// formatSample returns samples in one way.
+// formatSample returns a canonical text for comparing samples.
 func formatSample(lset fmt.Stringer, t int64, v float64) string {
 	return fmt.Sprintf("%s %d %x", lset, t, math.Float64bits(v))
 }
 
-// exportSamples returns what otelcol.exporter.prometheus makes of metrics.
+// exportSamples returns the samples that otelcol.exporter.prometheus produces from m.
 func exportSamples(t *testing.T, m pmetric.Metrics) []sinktest.Point {
 	t.Helper()
 	request, err := Convert(t.Context(), m, Settings{TargetInfo: true, Suffixes: true})
@@ -156,7 +156,7 @@ func TestSamplesRoundTrip(t *testing.T) {
 	}
 }
 
-// What receivers of OTLP get are metrics as an application would have made them.
+// OTLP receivers get metrics in the form that an instrumented application would send.
 func TestHistogramSeriesBecomeOneDataPoint(t *testing.T) {
 	md := telemetry.Metadata{Family: "took_seconds", Type: "histogram", Unit: "seconds"}
 	p := pageGenerator{t: 5000, target: []string{"job", "shop", "instance", "a:1"}}
@@ -184,7 +184,7 @@ func TestHistogramSeriesBecomeOneDataPoint(t *testing.T) {
 	}
 }
 
-// Native histograms come back as they were, but for the width of their zero.
+// Native histograms are unchanged, except for their zero threshold.
 func TestNativeHistogramsRoundTrip(t *testing.T) {
 	f := func(h *histogram.Histogram) {
 		t.Helper()
@@ -198,7 +198,7 @@ func TestNativeHistogramsRoundTrip(t *testing.T) {
 		want.ZeroThreshold = got[0].H.ZeroThreshold
 		if math.Float64bits(want.Sum) == value.StaleNaN {
 			if math.Float64bits(got[0].H.Sum) != value.StaleNaN {
-				t.Error("the series does not end")
+				t.Error("the staleness marker is lost")
 			}
 		} else if !got[0].H.ToFloat(nil).Compact(0).Equals(want.ToFloat(nil).Compact(0)) {
 			t.Errorf("got %v; want %v", got[0].H, want)
@@ -215,6 +215,6 @@ func TestNativeHistogramsRoundTrip(t *testing.T) {
 	f(&histogram.Histogram{Schema: 1, Sum: math.Float64frombits(value.StaleNaN)})
 	wide := &histogram.Histogram{Schema: 8, Count: 2, PositiveSpans: []histogram.Span{{Offset: 0, Length: 1}, {Offset: 1 << 30, Length: 1}}, PositiveBuckets: []int64{1, 0}}
 	if _, dropped := Metrics([]Point{{Series: Describe(labels.FromStrings("__name__", "x"), nil), H: wide}}); dropped != 1 {
-		t.Error("a histogram fills the memory")
+		t.Error("a histogram with too many buckets is not dropped")
 	}
 }

@@ -11,29 +11,29 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Series is what OpenTelemetry is to know of a series. It is worked out once.
+// A Series holds the labels and metadata of a series, parsed once for conversion to OTLP.
 type Series struct {
 	target    target
 	scope     telemetry.Labels // its labels otel_scope_*
 	name      string           // of the series
 	family    string           // of the histogram or summary that it is a part of
-	labels    telemetry.Labels // all others, but for the bound
+	labels    telemetry.Labels // all other labels, except the bound
 	help      string
 	unit      string
 	typ       model.MetricType
 	role      seriesRole
 	bound     float64
-	boundText string // of the bound
+	boundText string // value of the le or quantile label
 }
 
-// A target is what has one resource.
+// A target identifies one resource.
 type target struct{ job, instance string }
 
-// A seriesRole is what a series is in its metric.
+// A seriesRole is the role of a series in its metric family.
 type seriesRole uint8
 
 const (
-	roleStandalone seriesRole = iota // all there is
+	roleStandalone seriesRole = iota // not part of a histogram or summary
 	roleBucket                       // of a histogram; or a quantile of a summary
 	roleSum
 	roleCount
@@ -41,8 +41,7 @@ const (
 
 const scopePrefix = "otel_scope_"
 
-// Describe returns what is to be known of the series with these labels; md may be nil. It
-// keeps neither.
+// Describe returns the Series for lset and md, which may be nil. It retains neither argument.
 func Describe(lset telemetry.Labels, md *telemetry.Metadata) *Series {
 	s := &Series{typ: model.MetricTypeUnknown}
 	if md != nil && md.Type != "" {
@@ -72,8 +71,8 @@ func Describe(lset telemetry.Labels, md *telemetry.Metadata) *Series {
 	return s
 }
 
-// classifySeries returns what a series is in the family of md, and the name of that, if it is a
-// histogram or a summary.
+// classifySeries returns the role of a series in the family of md, and the family's name if it is a
+// histogram or summary.
 func classifySeries(lset telemetry.Labels, md *telemetry.Metadata) (seriesRole, string) {
 	label := boundLabels[md.Type]
 	if label == "" {
@@ -102,7 +101,7 @@ func classifySeries(lset telemetry.Labels, md *telemetry.Metadata) (seriesRole, 
 	return roleStandalone, ""
 }
 
-// hasBoundFormat reports whether origin o writes the bound of s as it is.
+// hasBoundFormat reports whether the bound label of s has the format that origin o produces.
 func (s *Series) hasBoundFormat(o origin) bool {
 	if o == originOpenMetrics {
 		return s.boundText == labels.FormatOpenMetricsFloat(s.bound)
@@ -110,7 +109,7 @@ func (s *Series) hasBoundFormat(o origin) bool {
 	return s.boundText == strconv.FormatFloat(s.bound, 'f', -1, 64) || s.boundText == "+Inf"
 }
 
-// otelUnits are the words of Prometheus in the notation of OpenTelemetry.
+// otelUnits maps Prometheus unit names to OpenTelemetry's notation.
 var otelUnits = map[string]string{
 	"days": "d", "hours": "h", "minutes": "min", "seconds": "s", "milliseconds": "ms", "microseconds": "us", "nanoseconds": "ns",
 	"bytes": "By", "kibibytes": "KiBy", "mebibytes": "MiBy", "gibibytes": "GiBy", "tebibytes": "TiBy", "tibibytes": "TiBy",
@@ -119,7 +118,7 @@ var otelUnits = map[string]string{
 	"celsius": "Cel", "hertz": "Hz", "ratio": "1", "percent": "%",
 }
 
-// convertUnit returns a unit in OpenTelemetry's notation, or as it is.
+// convertUnit returns a unit in OpenTelemetry's notation. An unknown unit is unchanged.
 func convertUnit(name string) string {
 	if unit, ok := otelUnits[name]; ok {
 		return unit

@@ -16,37 +16,37 @@ import (
 )
 
 const (
-	idleTimeout   = 10 * time.Millisecond  // after which nothing more belongs to a request
-	maxBatchDelay = 250 * time.Millisecond // after which it is sent all the same: see telemetry.Sink
-	maxBackoff    = 5 * time.Second        // between attempts, at most
+	idleTimeout   = 10 * time.Millisecond  // without new samples, after which a request is sent
+	maxBatchDelay = 250 * time.Millisecond // after which a request is sent regardless: see telemetry.Sink
+	maxBackoff    = 5 * time.Second        // between attempts
 	maxPending    = 1_000_000              // samples that are not sent yet
 )
 
-// A Sink is a telemetry.Sink that sends metrics. What Send cannot take now is sent again,
-// in order; when too much waits, the Sink takes nothing.
+// A Sink is a telemetry.Sink that sends OTLP metrics. It retries temporary failures in order, and
+// rejects new samples while too many are pending.
 //
-// One request may come in several batches, since others spread its series. So what is
-// there is sent together once nothing has come for a moment.
+// The series of one request may be spread over several batches. The Sink therefore sends the
+// pending samples together, once no new ones have arrived for a short time.
 type Sink struct {
 	send  func(context.Context, []Point) error
 	log   *slog.Logger
 	id    telemetry.SinkID
 	epoch telemetry.Epoch
-	wake  chan struct{} // has a value when there is something to send
+	wake  chan struct{} // signals that samples are pending
 
 	mu       sync.Mutex
 	series   []seriesEntry // index 0 is never used
 	byLabels map[telemetry.Labels]int
 	free     []int
 	pending  []Point
-	appended uint64        // points, ever
-	sent     uint64        // the same
+	appended uint64        // total points appended
+	sent     uint64        // total points sent or permanently rejected
 	err      error         // of the last attempt to send
 	attempt  chan struct{} // closed after the next attempt
 	closed   bool
 }
 
-// seriesEntry is a series with its holds.
+// A seriesEntry is a reference-counted series.
 type seriesEntry struct {
 	*Series
 	key      telemetry.Labels
@@ -56,7 +56,7 @@ type seriesEntry struct {
 var _ telemetry.Sink = (*Sink)(nil)
 
 var (
-	errFull   = errors.New("too many samples wait for the next component")
+	errFull   = errors.New("too many samples are waiting for the next component")
 	errClosed = errors.New("the component has stopped")
 )
 
@@ -75,10 +75,10 @@ func NewSink(next func(context.Context, pmetric.Metrics) error, log *slog.Logger
 	}
 }
 
-// Epoch never changes: every series is taken as it is.
+// Epoch returns a constant, because a Sink has no rules that could change.
 func (s *Sink) Epoch() telemetry.Epoch { return s.epoch }
 
-// Resolve describes a series, again if its metadata have changed.
+// Resolve returns the handle of a series, and updates the series if its metadata has changed.
 func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,12 +101,12 @@ func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.
 	return s.id.Handle(i)
 }
 
-// hasMetadata reports whether md says what is known.
+// hasMetadata reports whether s has the type, help and unit of md.
 func (s *Series) hasMetadata(md *telemetry.Metadata) bool {
 	return s.typ == md.Type && s.help == md.Help && s.unit == md.Unit
 }
 
-// Release gives up holds. A series without any is forgotten.
+// Release releases handles and removes series that are no longer referenced.
 func (s *Sink) Release(handles []telemetry.Handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +146,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	add := func(h telemetry.Handle, p Point) {
 		if i, ours := s.id.Index(h); ours && i < len(s.series) && s.series[i].refCount > 0 {
 			p.Series, p.Exemplars, p.discovery = s.series[i].Series, exemplars[h], b.Discovery
-			delete(exemplars, h) // one point of the series has them
+			delete(exemplars, h) // attach them to only one point of the series
 			s.pending = append(s.pending, p)
 		}
 	}
@@ -175,7 +175,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	return nil
 }
 
-// Flush returns once all that was appended is sent, or the next attempt to send failed.
+// Flush returns once all previously appended samples are sent, or the next attempt to send fails.
 func (s *Sink) Flush(ctx context.Context) error {
 	s.mu.Lock()
 	until := s.appended
@@ -201,7 +201,7 @@ func (s *Sink) Flush(ctx context.Context) error {
 	return nil
 }
 
-// Run sends what comes until ctx is done, and then what is left, if that works at once.
+// Run sends samples until ctx is done, then makes one attempt to send the rest.
 func (s *Sink) Run(ctx context.Context) {
 	defer s.close()
 	for {
@@ -217,7 +217,7 @@ func (s *Sink) Run(ctx context.Context) {
 	}
 }
 
-// waitUntilIdle waits until nothing has come for a moment.
+// waitUntilIdle waits until no sample has arrived for idleTimeout, but at most for maxBatchDelay.
 func (s *Sink) waitUntilIdle(ctx context.Context) {
 	last := uint64(0)
 	for range maxBatchDelay / idleTimeout {
@@ -236,12 +236,12 @@ func (s *Sink) waitUntilIdle(ctx context.Context) {
 	}
 }
 
-// close sends what is left, and takes nothing more.
+// close makes one attempt to send the pending samples, then rejects further ones.
 func (s *Sink) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), maxBackoff)
 	defer cancel()
 	if err := s.trySend(ctx); err != nil {
-		s.log.Warn("samples lost at the end", "err", err)
+		s.log.Warn("samples lost at shutdown", "err", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -250,7 +250,7 @@ func (s *Sink) close() {
 	s.attempt = make(chan struct{})
 }
 
-// trySend sends what waits. It stays if the next component cannot take it now.
+// trySend sends the pending samples. After a temporary error they remain pending.
 func (s *Sink) trySend(ctx context.Context) error {
 	s.mu.Lock()
 	list := s.pending
@@ -260,7 +260,7 @@ func (s *Sink) trySend(ctx context.Context) error {
 	}
 	err := s.send(ctx, list)
 	if consumererror.IsPermanent(err) {
-		s.log.Warn("samples dropped: the next component refuses them", "samples", len(list), "err", err)
+		s.log.Warn("samples dropped: the next component rejects them", "samples", len(list), "err", err)
 		err = nil
 	}
 	s.mu.Lock()

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// whole returns the labels of s as they came.
+// originalLabels returns the labels that were passed to Describe.
 func (s *Series) originalLabels() telemetry.Labels {
 	b := labels.NewBuilder(s.labels)
 	s.scope.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
@@ -28,7 +28,7 @@ func (s *Series) originalLabels() telemetry.Labels {
 	return b.Labels()
 }
 
-// point returns p as the tests of sinks have it, and its exemplars.
+// toTestPoints converts p and its exemplars to sinktest points.
 func (p Point) toTestPoints() []sinktest.Point {
 	list := []sinktest.Point{{Series: p.Series.originalLabels().String(), T: p.T, ST: p.Start, V: p.V, H: p.H, FH: p.FH}}
 	for _, e := range p.Exemplars {
@@ -53,7 +53,7 @@ func TestSinkIsASink(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
 		wg.Go(func() { s.Run(ctx) })
-		other := sinktest.NewRecorder() // whose rules change
+		other := sinktest.NewRecorder() // provides the epoch changes
 		return sinktest.Fixture{
 			Sink:     telemetry.Fanout([]telemetry.Sink{s, other}),
 			Change:   other.Change,
@@ -62,7 +62,7 @@ func TestSinkIsASink(t *testing.T) {
 	})
 }
 
-// What the next component cannot take now is sent again, with what came meanwhile.
+// After a temporary error, samples are resent together with the newer ones.
 func TestSamplesWaitForTheNextComponent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sendErr, got := errors.New("away"), 0
@@ -90,12 +90,12 @@ func TestSamplesWaitForTheNextComponent(t *testing.T) {
 		}
 		s.Release([]telemetry.Handle{h})
 		if len(s.byLabels) != 0 || !slices.Equal(s.free, []int{1}) {
-			t.Error("a series is remembered that nobody holds")
+			t.Error("a released series is not removed")
 		}
 		cancel()
 		<-done
 		if err := s.Append(&telemetry.Batch{Epoch: s.Epoch()}); !errors.Is(err, errClosed) {
-			t.Errorf("took samples after the end: %v", err)
+			t.Errorf("Append after Run returned %v; want errClosed", err)
 		}
 	})
 }

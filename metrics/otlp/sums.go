@@ -80,7 +80,7 @@ func (s *Sums) SetSettings(settings Settings) {
 	}
 }
 
-// removeTotalLocked removes the total t of a series. The caller holds mu.
+// removeTotalLocked removes the total t of a series. The caller must hold mu.
 func (s *Sums) removeTotalLocked(key string, t *runningTotal) {
 	s.removed = max(s.removed, t.point().Timestamp())
 	delete(s.series, key)
@@ -192,7 +192,7 @@ func (a *accumulation) addMetric(in scopedMetric) bool {
 }
 
 // addPointLocked adds a delta to its total, and reports whether p stays in the request to carry
-// that total. The caller holds mu.
+// that total. The caller must hold mu.
 func (a *accumulation) addPointLocked(keys *seriesKeys, p dataPoint) bool {
 	if p.Flags().NoRecordedValue() {
 		return false // other sources may continue the series
@@ -255,7 +255,7 @@ func (a *accumulation) writeTotal(t *runningTotal, p dataPoint) bool {
 }
 
 // createTotalLocked adds a total with the value of p, whose source takes size bytes. It returns
-// nil if the series is rejected. The caller holds mu.
+// nil if the series is rejected. The caller must hold mu.
 func (s *Sums) createTotalLocked(key string, in scopedMetric, p dataPoint, size int) *runningTotal {
 	if len(s.series) >= maxTotals && !s.isDelegate {
 		s.Memory.NoteRejectedSeries(errTooManyTotals)

@@ -23,7 +23,7 @@ type seriesKeys struct {
 	scopedMetric
 	namer     otlptranslator.LabelNamer
 	defaults  map[string]string // labels that the attributes of a point override
-	overrides map[string]string // labels that override those attributes
+	overrides map[string]string // labels that override the attributes of a point
 	err       error             // of the metric's name
 
 	sourceHash  uint64 // of the resource, the scope and the metric

@@ -150,7 +150,7 @@ func floatValue(p pmetric.NumberDataPoint) float64 {
 	return p.DoubleValue()
 }
 
-// maxWidth limits the buckets that a total gains from deltas with other buckets than its own.
+// maxWidth limits the buckets of a total that grows from deltas with a different bucket layout.
 const maxWidth = 160
 
 // addHistogram adds a delta to a total. If their bounds differ, the total gets the union, and
@@ -213,8 +213,8 @@ func mergedWidth(a, b pmetric.ExponentialHistogramDataPoint, scale int32, side f
 	return int64(last) - int64(first)
 }
 
-// mergedRange returns the first bucket of two lists, and the one behind the last, when each is
-// coarser by so many halvings. Empty lists have none.
+// mergedRange returns the half-open range of bucket indexes that covers a and b after their scales
+// are reduced by shiftA and shiftB. Empty lists are ignored.
 func mergedRange(a pmetric.ExponentialHistogramDataPointBuckets, shiftA int32, b pmetric.ExponentialHistogramDataPointBuckets, shiftB int32) (first, last int32) {
 	isFirst := true
 	for _, list := range []struct {
@@ -234,7 +234,7 @@ func mergedRange(a pmetric.ExponentialHistogramDataPointBuckets, shiftA int32, b
 	return first, last
 }
 
-// mergeBuckets adds the buckets of b to those of a.
+// mergeBuckets adds the buckets of b to a, after reducing their scales by shiftB and shiftA.
 func mergeBuckets(a pmetric.ExponentialHistogramDataPointBuckets, shiftA int32, b pmetric.ExponentialHistogramDataPointBuckets, shiftB int32) {
 	first, last := mergedRange(a, shiftA, b, shiftB)
 	counts := make([]uint64, last-first)

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 )
 
-// newDeltaCounter returns a counter that says by how much it rose, at a second.
+// newDeltaCounter returns a counter with one delta at the given second.
 func newDeltaCounter(by int64, second int) pmetric.Metrics {
 	d := pmetric.NewMetrics()
 	m := d.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
@@ -36,7 +36,7 @@ func formatSamples(t *testing.T, d pmetric.Metrics) (list []string) {
 	return list
 }
 
-// A counter that rose once is still there after ten minutes, and gone after an hour.
+// A counter with one delta is still repeated after ten minutes, and expires after an hour.
 func TestDeltasBecomeTotals(t *testing.T) {
 	var s Sums
 	f := func(d pmetric.Metrics, want ...string) {
@@ -134,7 +134,7 @@ func TestKnownTotalsContinueWhileNewOnesAreRejected(t *testing.T) {
 	heap.SetLive(100 << 20)
 	_ = account.Check(1 << 20) // it measures the heap
 	if known, other := add(0), add(-1); !strings.HasSuffix(formatSamples(t, known)[0], " 4") || other.MetricCount() != 0 {
-		t.Errorf("got %q and %q; want the total 4 and nothing", formatSamples(t, known), formatSamples(t, other))
+		t.Errorf("got %q and %q; want the total 4 and no samples", formatSamples(t, known), formatSamples(t, other))
 	}
 	for _, want := range []int{maxRepeated, 1, 0} {
 		if got := s.Repeat(time.Unix(100, 0)).DataPointCount(); got != want {
