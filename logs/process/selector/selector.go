@@ -66,9 +66,9 @@ func (s *Selector) Needs() *regex.Regexp {
 	for _, f := range s.lines {
 		expr := f.expr
 		if expr == nil {
-			expr, _ = regex.Compile(regexp.QuoteMeta(string(f.text))) // it is a valid one
+			expr, _ = regex.Compile(regexp.QuoteMeta(string(f.text))) // nil if the text is not UTF-8
 		}
-		if !f.negated && expr.CanScreen() {
+		if expr != nil && !f.negated && expr.CanScreen() {
 			return expr
 		}
 	}

@@ -97,3 +97,13 @@ func FuzzLabelsAreThoseOfPromQL(f *testing.F) {
 		}
 	})
 }
+
+func TestFilterWithInvalidUTF8NeedsNoExpression(t *testing.T) {
+	s, err := Parse(`{a="b"} |= "\xff"`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if expr := s.Needs(); expr != nil {
+		t.Errorf("got %v; want nil", expr)
+	}
+}
