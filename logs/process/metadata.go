@@ -93,7 +93,7 @@ func (s *metadataStage) processLine(l *line) verdict {
 		}
 	}
 	if s.nameRegex != nil {
-		l.Each(func(name string, v []byte) {
+		l.forEachValue(func(name string, v []byte) {
 			if s.matchesName(name) {
 				set(name, telemetry.Text(string(v)))
 			}

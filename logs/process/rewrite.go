@@ -124,6 +124,15 @@ func (l *line) Value(name string) ([]byte, bool) {
 
 // Each is part of templates.Values.
 func (l *line) Each(f func(name string, text []byte)) {
+	l.forEachValue(f)
+	f("Entry", l.entry.Line)
+	if l.w.templateValue.kind > kindNull {
+		f("Value", l.w.templateValue.text)
+	}
+}
+
+// forEachValue calls f for each extracted value.
+func (l *line) forEachValue(f func(name string, text []byte)) {
 	for slot, name := range l.w.prog.values {
 		if t, ok := l.getText(slot); ok {
 			f(name, t)
@@ -133,10 +142,6 @@ func (l *line) Each(f func(name string, text []byte)) {
 		if e.kind > kindNull {
 			f(e.name, e.text)
 		}
-	}
-	f("Entry", l.entry.Line)
-	if l.w.templateValue.kind > kindNull {
-		f("Value", l.w.templateValue.text)
 	}
 }
 

@@ -165,6 +165,12 @@ func TestMetadata(t *testing.T) {
 	newChecker(t, StructuredMetadata{Values: map[string]string{"a": "", "q": "a"}}, StructuredMetadataDrop{Values: []string{"a"}})(`-a x meta {q="b"}`, `x`)
 }
 
+// Value holds the text that stage.replace has redacted.
+func TestMetadataRegexDoesNotSelectTemplateVariables(t *testing.T) {
+	redact := Replace{Expression: "(secret)", Replace: "{{ len .Value }}"}
+	newChecker(t, redact, StructuredMetadata{Regex: ".*"})(`-a x 6 meta {a="b"}`, `x secret`)
+}
+
 func TestDrop(t *testing.T) {
 	f := newChecker(t, extractJSON("p", "q"), Drop{Source: "p,q", Value: "1;2", Separator: ";"})
 	f(`{"p":1}`, `{"p":1,"q":2}`, `{"p":1}`)
