@@ -18,7 +18,7 @@ import (
 // yields only that one.
 func (p *Pipeline) listLedgers(only string) iter.Seq2[string, *accounting.Ledger] {
 	return func(yield func(string, *accounting.Ledger) bool) {
-		for _, n := range p.current().components() {
+		for _, n := range p.currentTree().listComponents() {
 			if n.inst == nil || only != "" && n.id != only {
 				continue
 			}
@@ -44,8 +44,8 @@ func (p *Pipeline) RecordBalances(ctx context.Context) {
 	}
 }
 
-// noteReload marks the ledgers of a tree that is about to replace another one.
-func (p *Pipeline) noteReload(t *tree) {
+// recordReload marks the ledgers of a tree that is about to replace another one.
+func (p *Pipeline) recordReload(t *tree) {
 	if p.tree == nil {
 		return
 	}

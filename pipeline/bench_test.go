@@ -15,8 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/redact"
 )
 
-// mistaken are blocks with a mistake each; %d is a number of their own.
-var mistaken = map[string]string{
+// blocksByError are blocks with a mistake each; %d is a number of their own.
+var blocksByError = map[string]string{
 	"argument":  "test.source \"a%d\" {\n  forward_to = []\n  frobnicate = 1\n}\n",
 	"value":     "test.source \"a%d\" {\n  forward_to = 1\n}\n",
 	"reference": "test.source \"a%d\" {\n  forward_to = [test.sink.nowhere.receiver]\n}\n",
@@ -27,7 +27,7 @@ var mistaken = map[string]string{
 
 // What validation costs for each mistake does not grow with their number.
 func BenchmarkValidate(b *testing.B) {
-	for kind, block := range mistaken {
+	for kind, block := range blocksByError {
 		for _, n := range []int{100, 1_000, 10_000} {
 			b.Run(fmt.Sprintf("%s/%d", kind, n), func(b *testing.B) {
 				var text strings.Builder
@@ -35,7 +35,7 @@ func BenchmarkValidate(b *testing.B) {
 					fmt.Fprintf(&text, block, i)
 				}
 				sources := map[string][]byte{"main.alloy": []byte(text.String())}
-				cfg := storyConfig(newRecorder(), nil)
+				cfg := newTestConfig(newRecorder(), nil)
 				for b.Loop() {
 					if err := Validate(cfg, sources); err != nil {
 						_ = Render(io.Discard, err)
@@ -52,13 +52,13 @@ func BenchmarkValidate(b *testing.B) {
 func loadMetered(tb testing.TB, n int) (*Pipeline, *prometheus.Registry) {
 	tb.Helper()
 	registry := prometheus.NewRegistry()
-	cfg := storyConfig(newRecorder(), registry)
+	cfg := newTestConfig(newRecorder(), registry)
 	cfg.Secrets = redact.NewSet()
 	p := New(cfg)
-	if err := p.Load(pairs(n)); err != nil {
+	if err := p.Load(generatePairs(n)); err != nil {
 		tb.Fatal(err)
 	}
-	for _, n := range p.tree.components() {
+	for _, n := range p.tree.listComponents() {
 		for i := 0; i < 30 && n.Name == "test.source"; i++ {
 			n.inst.generation.registry.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: fmt.Sprintf("test_%d_total", i)}))
 		}
@@ -71,7 +71,7 @@ func BenchmarkReload(b *testing.B) {
 	for _, n := range []int{1_000, 10_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			p, _ := loadMetered(b, n/2)
-			next, last := pairs(n/2), pairs(n/2)
+			next, last := generatePairs(n/2), generatePairs(n/2)
 			for name, text := range next {
 				next[name] = bytes.Replace(text, []byte("rule {"), []byte("limit = 1\nrule {"), 1)
 			}

@@ -27,8 +27,8 @@ func BlockOf[A any](name string, apply func(A) error) Block {
 	}
 }
 
-// defaults returns the arguments of a block that is not given.
-func (b Block) defaults() any {
+// defaultArguments returns the arguments of a block that is not given.
+func (b Block) defaultArguments() any {
 	v := reflect.New(b.Arguments)
 	if d, ok := v.Interface().(syntax.Defaulter); ok {
 		d.SetToDefault()

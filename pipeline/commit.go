@@ -15,7 +15,7 @@ import (
 // them first, and at last the new sources start.
 func (p *Pipeline) commit(s *stage) {
 	var undo []func()
-	p.noteReload(s.tree)
+	p.recordReload(s.tree)
 	blocks := p.stagedBlocks(s)
 	ok := p.applyBlocks(s, blocks, &undo) && p.updateAll(s, &undo)
 	if !ok {
@@ -32,25 +32,25 @@ func (p *Pipeline) commit(s *stage) {
 	p.tree, p.ready = s.tree, true
 	p.mu.Unlock()
 	s.markHealth()
-	p.start(true)
-	p.retire(old)
+	p.startComponents(true)
+	p.stopRemoved(old)
 	// A removed component may still log while it stops.
 	p.cfg.Secrets.Retain(func(id string) bool { return s.tree.byID(id) != nil || old.byID(id) != nil })
-	p.start(false)
+	p.startComponents(false)
 }
 
-// start starts the components that are new: those that others refer to if
+// startComponents starts the components that are new: those that others refer to if
 // referred is true, all others if not. What is referred to may be sent to from
 // now on, so it starts before anything is stopped. What nobody refers to
 // starts after that: it might listen where a removed one still does, or fetch
 // what that one still fetches.
-func (p *Pipeline) start(referred bool) {
+func (p *Pipeline) startComponents(withDependants bool) {
 	if p.phase != running {
 		return
 	}
 	p.startedAt.CompareAndSwap(nil, new(time.Now()))
 	for _, n := range p.tree.nodes {
-		if n.inst != nil && len(p.tree.dependants[n]) > 0 == referred {
+		if n.inst != nil && len(p.tree.dependants[n]) > 0 == withDependants {
 			n.inst.start()
 		}
 	}
@@ -66,7 +66,7 @@ type stagedBlock struct {
 func (p *Pipeline) stagedBlocks(s *stage) map[string]stagedBlock {
 	staged := map[string]stagedBlock{}
 	for _, b := range p.cfg.Blocks {
-		staged[b.Name] = stagedBlock{args: b.defaults()}
+		staged[b.Name] = stagedBlock{args: b.defaultArguments()}
 	}
 	for _, n := range s.tree.nodes {
 		if n.Role == graph.Config && n.pending == "" {
@@ -85,11 +85,11 @@ func (p *Pipeline) applyBlocks(s *stage, staged map[string]stagedBlock, undo *[]
 			continue
 		}
 		if err := b.apply(want.args); err != nil {
-			s.refused(want.n, b.Name, err)
+			s.reportRejection(want.n, b.Name, err)
 			return false
 		}
 		if known {
-			*undo = append(*undo, func() { p.restore(b.Name, b.apply(last)) })
+			*undo = append(*undo, func() { p.logRollbackError(b.Name, b.apply(last)) })
 		}
 	}
 	return true
@@ -100,28 +100,28 @@ func (p *Pipeline) updateAll(s *stage, undo *[]func()) bool {
 	for _, u := range s.updates {
 		inst, last := u.n.inst, u.n.inst.args
 		if err := inst.update(u.args); err != nil {
-			s.refused(u.n, u.n.ID(), err)
+			s.reportRejection(u.n, u.n.ID(), err)
 			return false
 		}
-		*undo = append(*undo, func() { p.restore(inst.id, inst.update(last)) })
+		*undo = append(*undo, func() { p.logRollbackError(inst.id, inst.update(last)) })
 	}
 	return true
 }
 
-// restore logs that what was in force could not be put in force again.
-func (p *Pipeline) restore(what string, err error) {
+// logRollbackError logs that what was in force could not be put in force again.
+func (p *Pipeline) logRollbackError(name string, err error) {
 	if err != nil {
-		p.log.Error("cannot go back to the last configuration", "component", what, "err", err)
+		p.log.Error("cannot go back to the last configuration", "component", name, "err", err)
 	}
 }
 
-// refused reports that a component or block has refused its arguments.
-func (s *stage) refused(n *node, what string, err error) {
+// reportRejection reports that a component or block has refused its arguments.
+func (s *stage) reportRejection(n *node, name string, err error) {
 	if n == nil {
-		s.ds = append(s.ds, diagnostic(what+": "+err.Error()))
+		s.ds = append(s.ds, newDiagnostic(name+": "+err.Error()))
 		return
 	}
-	s.ds.Merge(graph.At(n.Block, "%s: %v", what, err))
+	s.ds.Merge(graph.At(n.Block, "%s: %v", name, err))
 }
 
 // markHealth sets the health of components that wait or have defects.
@@ -130,9 +130,9 @@ func (s *stage) markHealth() {
 		switch {
 		case n.inst == nil:
 		case n.pending != "":
-			n.inst.fail(waiting(n))
+			n.inst.setEvalError(formatWaitMessage(n))
 		default:
-			n.inst.fine()
+			n.inst.clearEvalError()
 		}
 		if n.inst != nil {
 			s.p.setDefects(n, n.defects)
@@ -140,19 +140,19 @@ func (s *stage) markHealth() {
 	}
 }
 
-// waiting is the health message of a node that waits.
-func waiting(n *node) string {
-	if n.health != "" {
-		return "waiting for " + n.pending + ": " + n.health
+// formatWaitMessage is the health message of a node that waits.
+func formatWaitMessage(n *node) string {
+	if n.evalError != "" {
+		return "waiting for " + n.pending + ": " + n.evalError
 	}
 	return "waiting for " + n.pending
 }
 
-// retire stops what is in old and not in the tree that runs, and waits for it
+// stopRemoved stops what is in old and not in the tree that runs, and waits for it
 // a little. What takes longer, such as a sink that delivers what it has, ends
 // in the background: it is joined by a later load that needs its name, or by
 // Run before it returns.
-func (p *Pipeline) retire(old *tree) {
+func (p *Pipeline) stopRemoved(old *tree) {
 	if old == nil {
 		return
 	}
@@ -160,19 +160,19 @@ func (p *Pipeline) retire(old *tree) {
 	for _, n := range p.tree.nodes {
 		kept[n.inst] = true
 	}
-	gone := map[*node]bool{}
+	removed := map[*node]bool{}
 	for _, n := range old.nodes {
 		if n.inst != nil && !kept[n.inst] {
-			gone[n] = true
-			p.leaving[n.id] = n.inst
+			removed[n] = true
+			p.stopping[n.id] = n.inst
 		}
 	}
-	if len(gone) > 0 {
-		p.stopAll(old, func(n *node) bool { return gone[n] }, time.After(leaveGrace))
+	if len(removed) > 0 {
+		p.stopAll(old, func(n *node) bool { return removed[n] }, time.After(stopGracePeriod))
 	}
-	for id, inst := range p.leaving {
-		if inst.joined(0) {
-			delete(p.leaving, id)
+	for id, inst := range p.stopping {
+		if inst.waitForExit(0) {
+			delete(p.stopping, id)
 		}
 	}
 }

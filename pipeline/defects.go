@@ -18,8 +18,8 @@ import (
 //
 // Invariant: no change of arguments adds a defect to a component that is built.
 
-// recheckEvery is the time between two checks of the defects that may pass.
-const recheckEvery = 2 * time.Second
+// recheckInterval is the time between two checks of the defects that may pass.
+const recheckInterval = 2 * time.Second
 
 // findDefects returns the defects of a component's arguments. An import has none, because the
 // configuration is incomplete without it.
@@ -41,12 +41,12 @@ func findDefects(n *node, args any) []component.Defect {
 // which are rarely on the machine that validates.
 func (s *stage) examineDefects(n *node, args any) {
 	for _, d := range findDefects(n, args) {
-		switch source := s.p.unexported(n, s.dry); {
+		switch source := s.p.findMissingExport(n, s.dryRun); {
 		case source != "" && n.Depends(n.Locate(d)):
-			n.pending, n.health = cmp.Or(n.pending, source), d.Text
-		case s.dry && !d.MayPass:
+			n.pending, n.evalError = cmp.Or(n.pending, source), d.Text
+		case s.dryRun && !d.MayPass:
 			d.Text = n.ID() + " will be unhealthy: " + d.Text
-			s.doubt(n.Locate(d))
+			s.addWarning(n.Locate(d))
 		default:
 			n.defects = append(n.defects, d)
 		}
@@ -76,15 +76,15 @@ func exportsHandle(k component.Kind) bool {
 	return false
 }
 
-func mayPass(defects []component.Defect) bool {
+func hasTransientDefect(defects []component.Defect) bool {
 	return slices.ContainsFunc(defects, func(d component.Defect) bool { return d.MayPass })
 }
 
-func listPassingDefect(text string) []component.Defect {
+func listTransientDefect(text string) []component.Defect {
 	return []component.Defect{{Mistake: component.Mistake{Text: text}, MayPass: true}}
 }
 
-const schemeRemedy = "; it must begin with http:// or https://"
+const schemeHint = "; it must begin with http:// or https://"
 
 // lacksScheme recognizes the error of package url for an address such as 10.0.0.1:80.
 func lacksScheme(message string) bool {
@@ -102,16 +102,16 @@ func (s *stage) deferForAddress(n *node, ds diag.Diagnostics) bool {
 	for _, d := range ds {
 		switch {
 		case lacksScheme(d.Message):
-			d.Message += schemeRemedy
-		case !n.HasUnsetAddress() || lasting(d) || !n.Blame(&d):
+			d.Message += schemeHint
+		case !n.HasUnsetAddress() || isTypeError(d) || !n.Blame(&d):
 			return false
 		}
 		found = append(found, d)
 	}
 	for _, d := range found {
 		n.defects = append(n.defects, component.Defect{Mistake: component.Mistake{Text: d.Message}})
-		if d.Message = n.ID() + " will be unhealthy: " + d.Message; s.dry {
-			s.doubt(d)
+		if d.Message = n.ID() + " will be unhealthy: " + d.Message; s.dryRun {
+			s.addWarning(d)
 		}
 	}
 	return true
@@ -127,7 +127,7 @@ func describeDefects(defects []component.Defect) string {
 
 // setDefects records the defects of a node in the running tree. The caller holds Pipeline.turn.
 func (p *Pipeline) setDefects(n *node, defects []component.Defect) {
-	if mayPass(defects) {
+	if hasTransientDefect(defects) {
 		p.scheduleRecheck(n)
 	}
 	text := describeDefects(defects)
@@ -151,11 +151,11 @@ func (p *Pipeline) scheduleRecheck(n *node) {
 		return
 	}
 	p.rechecks[n] = true
-	time.AfterFunc(recheckEvery, func() {
+	time.AfterFunc(recheckInterval, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		delete(p.rechecks, n)
-		p.due = append(p.due, n)
+		p.dueRechecks = append(p.dueRechecks, n)
 		p.wakeUp()
 	})
 }

@@ -19,7 +19,7 @@ type Evaluated struct {
 // Evaluate is like Validate, and calls export for each component, after those that it refers to.
 // The result stands for the exports of the component; nil stands for empty ones.
 func Evaluate(cfg Config, sources map[string][]byte, export func(Evaluated) any) error {
-	_, err := check(cfg, sources, export)
+	_, err := checkSources(cfg, sources, export)
 	return err
 }
 

@@ -12,14 +12,14 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// foreach evaluates the collection of n and stages the template once for each
+// stageForeach evaluates the collection of n and stages the template once for each
 // item.
-func (s *stage) foreach(n *node) {
+func (s *stage) stageForeach(n *node) {
 	if n.pending != "" {
 		return
 	}
-	v, ds := s.p.collection(n)
-	if s.problem(n, ds); len(ds) > 0 {
+	v, ds := s.p.evaluateForeach(n)
+	if s.reportOrWait(n, ds); len(ds) > 0 {
 		return
 	}
 	n.value = v
@@ -28,15 +28,15 @@ func (s *stage) foreach(n *node) {
 		id := itemID(v, item)
 		seen[id]++
 		f := &frame{
-			plan:  n.Template,
-			id:    join(n.id, fmt.Sprintf("foreach_%s_%d", id, seen[id])),
-			path:  n.frame.path,
-			vars:  map[string]any{v.Var: item},
-			outer: n.frame,
-			call:  n,
+			plan:   n.Template,
+			id:     joinID(n.id, fmt.Sprintf("foreach_%s_%d", id, seen[id])),
+			path:   n.frame.path,
+			vars:   map[string]any{v.Var: item},
+			outer:  n.frame,
+			caller: n,
 		}
-		n.under = append(n.under, f)
-		s.module(f)
+		n.children = append(n.children, f)
+		s.stageNodes(f)
 	}
 }
 
@@ -45,7 +45,7 @@ func (s *stage) foreach(n *node) {
 func itemID(v graph.ForeachArguments, item any) string {
 	key := item
 	if v.ID != "" {
-		key = field(item, v.ID)
+		key = lookupField(item, v.ID)
 	}
 	switch key.(type) {
 	case string, bool, int, int64, uint64, float64:
@@ -58,11 +58,11 @@ func itemID(v graph.ForeachArguments, item any) string {
 		h.Write([]byte(text))
 		return fmt.Sprintf("%016x", h.Sum64())
 	}
-	return strings.Map(wordRune, text)
+	return strings.Map(sanitizeIDRune, text)
 }
 
-// field returns the value of a field of an object, or of what can be one.
-func field(item any, name string) any {
+// lookupField returns the value of a field of an object, or of what can be one.
+func lookupField(item any, name string) any {
 	switch item := item.(type) {
 	case map[string]any:
 		return item[name]
@@ -78,8 +78,8 @@ func field(item any, name string) any {
 	return nil
 }
 
-// wordRune replaces what cannot be part of an ID.
-func wordRune(r rune) rune {
+// sanitizeIDRune replaces what cannot be part of an ID.
+func sanitizeIDRune(r rune) rune {
 	switch {
 	case r >= '0' && r <= '9', r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r == '_':
 		return r
@@ -89,9 +89,9 @@ func wordRune(r rune) rune {
 
 var foreachArguments = reflect.TypeFor[graph.ForeachArguments]()
 
-// collection evaluates the arguments of a foreach.
-func (p *Pipeline) collection(n *node) (graph.ForeachArguments, diag.Diagnostics) {
-	v, ds := graph.Decode(graph.Without(n.Block, "template"), foreachArguments, p.vars(n))
+// evaluateForeach evaluates the arguments of a foreach.
+func (p *Pipeline) evaluateForeach(n *node) (graph.ForeachArguments, diag.Diagnostics) {
+	v, ds := graph.Decode(graph.Without(n.Block, "template"), foreachArguments, p.buildScope(n))
 	if len(ds) > 0 {
 		return graph.ForeachArguments{}, ds
 	}

@@ -8,23 +8,23 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// pairs returns a configuration of n components that pass a text on, n that
+// generatePairs returns a configuration of n components that pass a text on, n that
 // read it from them and send to one sink, and that sink.
-func pairs(n int) map[string][]byte {
+func generatePairs(n int) map[string][]byte {
 	var b strings.Builder
 	for i := range n {
 		fmt.Fprintf(&b, "test.pass \"p%d\" { value = \"x\" }\n", i)
 		fmt.Fprintf(&b, "test.source \"s%d\" {\n\trule { regex = test.pass.p%d.value }\n\tforward_to = [test.sink.one.receiver]\n}\n", i, i)
 	}
 	b.WriteString("test.sink \"one\" { }\n")
-	return main(b.String())
+	return mainSource(b.String())
 }
 
 // Eight times the components cost about eight times the work: to load, to load
 // again, to evaluate what has changed, to list and to count.
-func TestWorkGrowsWithComponents(t *testing.T) {
+func TestAllocationsGrowLinearlyWithComponents(t *testing.T) {
 	work := func(n int) map[string]float64 {
-		cfg, sources := storyConfig(newRecorder(), nil), pairs(n)
+		cfg, sources := newTestConfig(newRecorder(), nil), generatePairs(n)
 		load := func(p *Pipeline) {
 			if err := p.Load(sources); err != nil {
 				t.Fatal(err)
@@ -40,15 +40,15 @@ func TestWorkGrowsWithComponents(t *testing.T) {
 		load(p)
 		cost["reload"] = testing.AllocsPerRun(1, func() { load(p) })
 		cost["settle"] = testing.AllocsPerRun(1, func() {
-			for _, n := range p.tree.components() {
+			for _, n := range p.tree.listComponents() {
 				if n.Name == "test.pass" {
-					n.inst.export(n.inst.generation, text{"y"})
+					n.inst.export(n.inst.generation, textValue{"y"})
 				}
 			}
-			p.settle()
+			p.propagateExports()
 		})
 		cost["list"] = testing.AllocsPerRun(1, func() {
-			linksOf(p.tree)
+			computeLinks(p.tree)
 			p.Components()
 		})
 		cost["metrics"] = testing.AllocsPerRun(1, func() {
@@ -59,10 +59,10 @@ func TestWorkGrowsWithComponents(t *testing.T) {
 		return cost
 	}
 	few, many := work(50), work(400)
-	for what, cost := range many {
-		t.Logf("%s: %.0f and %.0f allocations", what, few[what], cost)
-		if cost > 10*few[what] {
-			t.Errorf("%s: %.0f allocations with 100 components, %.0f with 800", what, few[what], cost)
+	for operation, cost := range many {
+		t.Logf("%s: %.0f and %.0f allocations", operation, few[operation], cost)
+		if cost > 10*few[operation] {
+			t.Errorf("%s: %.0f allocations with 100 components, %.0f with 800", operation, few[operation], cost)
 		}
 	}
 }

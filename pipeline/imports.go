@@ -22,15 +22,15 @@ import (
 // text of a library; a change of that is a change of structure. Nothing but
 // names of custom components can refer to it.
 
-// imported is what an import block exports: the text of a library.
-type imported struct {
+// importContent is what an import block exports: the text of a library.
+type importContent struct {
 	files map[string][]byte // by name, as diagnostics call them
 	path  string            // module_path in the library; "": as where it is imported
 }
 
 // A fetcher is the arguments of an import block whose content is at hand.
 type fetcher interface {
-	fetch() (imported, error)
+	fetch() (importContent, error)
 }
 
 // Imports returns the kinds of the import blocks. import.http is remote.http
@@ -38,20 +38,20 @@ type fetcher interface {
 // kinds. Its text comes when it comes: until then, what it declares waits.
 func Imports(kinds []component.Kind) []component.Kind {
 	list := []component.Kind{
-		component.Of[stringArguments, imported]("import.string", newImport),
-		component.Of[fileArguments, imported]("import.file", newImport),
-		component.Of[gitArguments, imported]("import.git", newGitImport),
+		component.Of[stringArguments, importContent]("import.string", newImport),
+		component.Of[fileArguments, importContent]("import.file", newImport),
+		component.Of[gitArguments, importContent]("import.git", newGitImport),
 	}
 	for _, k := range kinds {
 		if k.Name == "remote.http" {
-			list = append(list, k.Translate("import.http", contentOf))
+			list = append(list, k.Translate("import.http", convertHTTPExports))
 		}
 	}
 	return list
 }
 
-// contentOf makes a library of the export content of remote.http.
-func contentOf(exports any) any {
+// convertHTTPExports makes a library of the export content of remote.http.
+func convertHTTPExports(exports any) any {
 	v := reflect.ValueOf(exports)
 	for f := range v.Type().Fields() {
 		if name, _, _ := strings.Cut(f.Tag.Get("alloy"), ","); name != "content" {
@@ -59,25 +59,25 @@ func contentOf(exports any) any {
 		}
 		switch content := v.FieldByIndex(f.Index).Interface().(type) {
 		case alloytypes.OptionalSecret:
-			return library(content.Value)
+			return newImportContent(content.Value)
 		case string:
-			return library(content)
+			return newImportContent(content)
 		}
 	}
-	return imported{}
+	return importContent{}
 }
 
-// library is one file with the given content; nothing if there is no content.
-func library(content string) imported {
+// newImportContent is one file with the given content; nothing if there is no content.
+func newImportContent(content string) importContent {
 	if content == "" {
-		return imported{}
+		return importContent{}
 	}
-	return imported{files: map[string][]byte{"": []byte(content)}}
+	return importContent{files: map[string][]byte{"": []byte(content)}}
 }
 
-// called returns i with its file named after the import block id, if it has no
+// withDefaultName returns i with its file named after the import block id, if it has no
 // name of its own.
-func (i imported) called(id string) imported {
+func (i importContent) withDefaultName(id string) importContent {
 	if content, ok := i.files[""]; ok {
 		i.files = map[string][]byte{id: content}
 	}
@@ -89,8 +89,8 @@ type stringArguments struct {
 	Content alloytypes.OptionalSecret `alloy:"content,attr"`
 }
 
-func (a stringArguments) fetch() (imported, error) {
-	return library(a.Content.Value), nil
+func (a stringArguments) fetch() (importContent, error) {
+	return newImportContent(a.Content.Value), nil
 }
 
 func (a stringArguments) watch() (string, time.Duration, bool) { return "", 0, false }
@@ -122,26 +122,26 @@ func (a *fileArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a fileArguments) fetch() (imported, error) { return readLibrary(a.Filename) }
+func (a fileArguments) fetch() (importContent, error) { return readLibrary(a.Filename) }
 
 // readLibrary reads a file, or all *.alloy files of a directory.
-func readLibrary(name string) (imported, error) {
+func readLibrary(name string) (importContent, error) {
 	stat, err := os.Stat(name)
 	if err != nil {
-		return imported{}, err
+		return importContent{}, err
 	}
-	content := imported{files: map[string][]byte{}, path: name}
+	content := importContent{files: map[string][]byte{}, path: name}
 	list := []string{name}
 	if stat.IsDir() {
 		if list, err = filepath.Glob(filepath.Join(name, "*.alloy")); err != nil || len(list) == 0 {
-			return imported{}, errors.Join(err, fmt.Errorf("directory %s has no *.alloy file", name))
+			return importContent{}, errors.Join(err, fmt.Errorf("directory %s has no *.alloy file", name))
 		}
 	} else {
 		content.path = filepath.Dir(name)
 	}
 	for _, name := range list {
 		if content.files[name], err = textfile.ReadFile(name); err != nil {
-			return imported{}, textfile.NameFile(name, err)
+			return importContent{}, textfile.NameFile(name, err)
 		}
 	}
 	return content, nil
@@ -151,23 +151,23 @@ func (a fileArguments) watch() (string, time.Duration, bool) {
 	return a.Filename, a.PollFrequency, a.Detector == "fsnotify"
 }
 
-// source is the arguments of an import block that fetches by itself: what to
+// importSource is the arguments of an import block that fetches by itself: what to
 // fetch, and which file to watch for it: how often, and whether by events.
-type source interface {
+type importSource interface {
 	fetcher
-	watch() (file string, every time.Duration, events bool)
+	watch() (file string, interval time.Duration, events bool)
 }
 
 // An importer is a running import block. Its content is fetched when it is
 // built, since what the configuration means depends on it.
-type importer[A source] struct {
+type importer[A importSource] struct {
 	env     component.Env
 	changed chan A // the newest arguments, for Run
 	args    A
-	last    imported
+	last    importContent
 }
 
-func newImport[A source](env component.Env, args A) (component.Instance[A], error) {
+func newImport[A importSource](env component.Env, args A) (component.Instance[A], error) {
 	i := &importer[A]{env: env, changed: make(chan A, 1), args: args}
 	content, err := args.fetch()
 	if err != nil {
@@ -197,28 +197,28 @@ func (i *importer[A]) Update(args A) error {
 func (i *importer[A]) Run(ctx context.Context) error {
 	args := i.args
 	for ctx.Err() == nil {
-		i.follow(ctx, &args)
+		i.watchFile(ctx, &args)
 	}
 	return nil
 }
 
-// follow watches the file of args until there are others.
-func (i *importer[A]) follow(ctx context.Context, args *A) {
-	file, every, events := (*args).watch()
+// watchFile watches the file of args until there are others.
+func (i *importer[A]) watchFile(ctx context.Context, args *A) {
+	file, interval, events := (*args).watch()
 	var tick <-chan time.Time
 	if file != "" {
-		t := time.NewTicker(every)
+		t := time.NewTicker(interval)
 		defer t.Stop()
 		tick = t.C
 	}
-	var notes chan fsnotify.Event
+	var fileEvents chan fsnotify.Event
 	if events {
 		if w, err := fsnotify.NewWatcher(); err != nil {
 			i.env.Log.Warn("cannot watch the file; it is polled", "file", file, "err", err)
 		} else {
 			defer w.Close()
-			notes = w.Events
-			i.observe(w, file)
+			fileEvents = w.Events
+			i.addWatches(w, file)
 		}
 	}
 	for {
@@ -228,15 +228,15 @@ func (i *importer[A]) follow(ctx context.Context, args *A) {
 		case *args = <-i.changed:
 			return
 		case <-tick:
-		case <-notes:
+		case <-fileEvents:
 		}
-		i.fetch(*args)
+		i.exportIfChanged(*args)
 	}
 }
 
-// observe watches file and the directory that it is in, so that a file that is
+// addWatches watches file and the directory that it is in, so that a file that is
 // replaced is seen, too.
-func (i *importer[A]) observe(w *fsnotify.Watcher, file string) {
+func (i *importer[A]) addWatches(w *fsnotify.Watcher, file string) {
 	for _, name := range []string{file, filepath.Dir(file)} {
 		if err := w.Add(name); err != nil {
 			i.env.Log.Warn("cannot watch the file; it is polled", "file", name, "err", err)
@@ -244,9 +244,9 @@ func (i *importer[A]) observe(w *fsnotify.Watcher, file string) {
 	}
 }
 
-// fetch exports the content if it has changed. A file that cannot be read
+// exportIfChanged exports the content if it has changed. A file that cannot be read
 // keeps its last content.
-func (i *importer[A]) fetch(args A) {
+func (i *importer[A]) exportIfChanged(args A) {
 	content, err := args.fetch()
 	if err != nil {
 		i.env.Log.Warn("cannot read the import; its last content is kept", "err", err)

@@ -97,8 +97,8 @@ func (a *gitArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// source reads the files that the arguments name.
-func (a gitArguments) source() (clone.Source, error) {
+// buildSource reads the files that the arguments name.
+func (a gitArguments) buildSource() (clone.Source, error) {
 	s := clone.Source{URL: a.Repository, Revision: a.Revision, Insecure: a.TLS.Insecure}
 	var errs []error
 	read := func(text, file string) []byte {
@@ -140,48 +140,48 @@ func (a gitArguments) source() (clone.Source, error) {
 // an earlier run, so that a server which is away keeps nothing from starting. Without
 // them, what it declares waits for the first answer.
 type gitImport struct {
-	env  component.Env
-	pull *cell.Cell[*pull]
+	env      component.Env
+	checkout *cell.Cell[*checkout]
 
 	mu     sync.Mutex
 	health component.Health
-	last   imported
+	last   importContent
 }
 
-// A pull is what is fetched for one set of arguments, and where it is kept.
-type pull struct {
+// A checkout is what is fetched for one set of arguments, and where it is kept.
+type checkout struct {
 	args  gitArguments
 	files clone.Copy
 }
 
 func newGitImport(env component.Env, args gitArguments) (component.Instance[gitArguments], error) {
 	g := &gitImport{env: env}
-	p, err := g.newPull(args)
+	c, err := g.newCheckout(args)
 	if err != nil {
 		return nil, err
 	}
-	g.pull = cell.New(p)
-	if err := g.resume(p); err != nil {
-		return g, p.files.Forget() // so that they are fetched again
+	g.checkout = cell.New(c)
+	if err := g.exportCached(c); err != nil {
+		return g, c.files.Forget() // so that they are fetched again
 	}
 	return g, nil
 }
 
-// newPull asks nobody. Each repository and revision has a folder, so that the files of
+// newCheckout asks nobody. Each repository and revision has a folder, so that the files of
 // one are never taken for those of another.
-func (g *gitImport) newPull(args gitArguments) (*pull, error) {
-	source, err := args.source()
+func (g *gitImport) newCheckout(args gitArguments) (*checkout, error) {
+	source, err := args.buildSource()
 	if err != nil {
 		return nil, err
 	}
 	id := sha256.Sum256([]byte(args.Repository + "\n" + args.Revision))
-	return &pull{args: args, files: clone.Copy{
-		Dir: filepath.Join(g.env.Dir, fmt.Sprintf("%x", id[:8])), Source: source, Check: args.check,
+	return &checkout{args: args, files: clone.Copy{
+		Dir: filepath.Join(g.env.Dir, fmt.Sprintf("%x", id[:8])), Source: source, Check: args.validateLibrary,
 	}}, nil
 }
 
-// check reports whether the files in root are a library.
-func (a gitArguments) check(root string) error {
+// validateLibrary reports whether the files in root are a library.
+func (a gitArguments) validateLibrary(root string) error {
 	content, err := readLibrary(filepath.Join(root, a.Path))
 	if err != nil {
 		return errors.New(strings.ReplaceAll(err.Error(), root+string(filepath.Separator), ""))
@@ -190,54 +190,54 @@ func (a gitArguments) check(root string) error {
 	for name, text := range content.files {
 		short[strings.TrimPrefix(name, root+string(filepath.Separator))] = text
 	}
-	if _, ds := graph.Parse(names(short), short); len(ds) > 0 {
+	if _, ds := graph.Parse(sortedNames(short), short); len(ds) > 0 {
 		return ds[0]
 	}
 	return nil
 }
 
-// resume exports what is on disk. The error says why that cannot be used.
-func (g *gitImport) resume(p *pull) error {
-	version := p.files.Version()
+// exportCached exports what is on disk. The error says why that cannot be used.
+func (g *gitImport) exportCached(c *checkout) error {
+	version := c.files.Version()
 	if version == "" {
-		g.tell(component.Unhealthy, "no answer yet")
+		g.setHealth(component.Unhealthy, "no answer yet")
 		return nil
 	}
-	err := p.args.check(p.files.Root())
+	err := c.args.validateLibrary(c.files.Root())
 	if err == nil {
-		err = g.publish(p)
+		err = g.exportIfChanged(c)
 	}
 	if err != nil {
-		g.tell(component.Unhealthy, "the files on disk cannot be used: "+err.Error())
+		g.setHealth(component.Unhealthy, "the files on disk cannot be used: "+err.Error())
 		return err
 	}
-	g.tell(component.Healthy, fmt.Sprintf("uses the last good checkout, version %.7s, until the server answers", version))
+	g.setHealth(component.Healthy, fmt.Sprintf("uses the last good checkout, version %.7s, until the server answers", version))
 	return nil
 }
 
-// publish exports the current files if they have changed.
-func (g *gitImport) publish(p *pull) error {
-	content, err := readLibrary(filepath.Join(p.files.Root(), p.args.Path))
+// exportIfChanged exports the current files if they have changed.
+func (g *gitImport) exportIfChanged(c *checkout) error {
+	content, err := readLibrary(filepath.Join(c.files.Root(), c.args.Path))
 	if err != nil {
 		return err
 	}
 	g.mu.Lock()
-	news := !reflect.DeepEqual(content, g.last)
+	changed := !reflect.DeepEqual(content, g.last)
 	g.last = content
 	g.mu.Unlock()
-	if news {
+	if changed {
 		g.env.Export(content)
 	}
 	return nil
 }
 
-// tell sets the health, and reports whether it says something new.
-func (g *gitImport) tell(state component.HealthState, message string) bool {
+// setHealth sets the health, and reports whether it says something new.
+func (g *gitImport) setHealth(state component.HealthState, message string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	news := state != g.health.State || message != g.health.Message
+	changed := state != g.health.State || message != g.health.Message
 	g.health = component.Health{State: state, Message: message, Since: time.Now()}
-	return news
+	return changed
 }
 
 // Health tells which version is used, and how the last attempt to get a newer one went.
@@ -249,33 +249,33 @@ func (g *gitImport) Health() component.Health {
 
 // Update fetches by the new arguments at once. What was imported stays until then.
 func (g *gitImport) Update(args gitArguments) error {
-	p, err := g.newPull(args)
+	c, err := g.newCheckout(args)
 	if err != nil {
 		return err
 	}
-	_ = g.resume(p) // the next version may be better: Health says what is wrong until then
-	g.pull.Set(p)
+	_ = g.exportCached(c) // the next version may be better: Health says what is wrong until then
+	g.checkout.Set(c)
 	return nil
 }
 
 // Run pulls until ctx is done.
 func (g *gitImport) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		p, changed := g.pull.Get()
-		g.follow(ctx, p, changed)
+		c, changed := g.checkout.Get()
+		g.pullLoop(ctx, c, changed)
 	}
 	return nil
 }
 
-// retryPull is how soon a pull that has failed is repeated, or sooner.
-const retryPull = time.Minute
+// maxPullBackoff is how soon a pull that has failed is repeated, or sooner.
+const maxPullBackoff = time.Minute
 
-// follow pulls until ctx is done or the arguments have changed.
-func (g *gitImport) follow(ctx context.Context, p *pull, changed <-chan struct{}) {
+// pullLoop pulls until ctx is done or the arguments have changed.
+func (g *gitImport) pullLoop(ctx context.Context, c *checkout, changed <-chan struct{}) {
 	for {
-		wait := p.args.Every
-		if err := g.fetch(ctx, p); err != nil {
-			wait = min(cmp.Or(wait, retryPull), retryPull)
+		wait := c.args.Every
+		if err := g.pullOnce(ctx, c); err != nil {
+			wait = min(cmp.Or(wait, maxPullBackoff), maxPullBackoff)
 		}
 		var due <-chan time.Time
 		if wait > 0 {
@@ -291,23 +291,23 @@ func (g *gitImport) follow(ctx context.Context, p *pull, changed <-chan struct{}
 	}
 }
 
-// fetch pulls once.
-func (g *gitImport) fetch(ctx context.Context, p *pull) error {
-	err := p.files.Fetch(ctx)
+// pullOnce pulls once.
+func (g *gitImport) pullOnce(ctx context.Context, c *checkout) error {
+	err := c.files.Fetch(ctx)
 	if err == nil {
-		err = g.publish(p)
+		err = g.exportIfChanged(c)
 	}
-	version := p.files.Version()
+	version := c.files.Version()
 	switch {
 	case ctx.Err() != nil:
 	case err == nil:
-		g.tell(component.Healthy, fmt.Sprintf("version %.7s of %s", version, p.args.Revision))
+		g.setHealth(component.Healthy, fmt.Sprintf("version %.7s of %s", version, c.args.Revision))
 	default:
 		message := fmt.Sprintf("cannot pull: %v; nothing is imported yet", err)
 		if version != "" {
 			message = fmt.Sprintf("cannot pull: %v; version %.7s is still used", err, version)
 		}
-		if g.tell(component.Unhealthy, message) {
+		if g.setHealth(component.Unhealthy, message) {
 			g.env.Log.Error("cannot pull the repository; what was imported last is still used", "err", err)
 		}
 	}

@@ -9,21 +9,21 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/clone/clonetest"
 )
 
-// declares is a library whose component "one" exports the text n.
-func declares(n string) string {
+// formatLibrary is a library whose component "one" exports the text n.
+func formatLibrary(n string) string {
 	return `declare "one" { export "n" { value = "` + n + `" } }`
 }
 
-// await waits until right returns true; otherwise it shows what was there instead.
-func await(t *testing.T, right func() bool, instead func() string) {
+// waitUntil waits until right returns true; otherwise it shows what was there instead.
+func waitUntil(t *testing.T, condition func() bool, describeState func() string) {
 	t.Helper()
-	look, late := time.NewTicker(10*time.Millisecond), time.After(time.Minute)
-	defer look.Stop()
-	for !right() {
+	poll, timeout := time.NewTicker(10*time.Millisecond), time.After(time.Minute)
+	defer poll.Stop()
+	for !condition() {
 		select {
-		case <-look.C:
-		case <-late:
-			t.Fatalf("never happens; instead: %s", instead())
+		case <-poll.C:
+		case <-timeout:
+			t.Fatalf("never happens; instead: %s", describeState())
 		}
 	}
 }
@@ -32,15 +32,15 @@ func await(t *testing.T, right func() bool, instead func() string) {
 func awaitEvent(t *testing.T, rec *recorder, text string) {
 	t.Helper()
 	seen := ""
-	await(t, func() bool {
-		seen += rec.take()
+	waitUntil(t, func() bool {
+		seen += rec.drainEvents()
 		return strings.Contains(seen, text)
 	}, func() string { return seen })
 }
 
 func TestImportGitFollowsItsRepositoryAndStartsWithoutIt(t *testing.T) {
 	repo := clonetest.New(t)
-	repo.Commit("lib/a.alloy", declares("first"))
+	repo.Commit("lib/a.alloy", formatLibrary("first"))
 	config := `
 		import.git "lib" {
 			repository     = "` + repo.URL + `"
@@ -52,9 +52,9 @@ func TestImportGitFollowsItsRepositoryAndStartsWithoutIt(t *testing.T) {
 	dir := t.TempDir()
 	run := func() (*Pipeline, *recorder, func() error) {
 		rec := newRecorder()
-		cfg := storyConfig(rec, nil)
+		cfg := newTestConfig(rec, nil)
 		cfg.Env.Dir = dir
-		p, stop := open(t, cfg, config)
+		p, stop := startPipeline(t, cfg, config)
 		return p, rec, stop
 	}
 
@@ -64,10 +64,10 @@ func TestImportGitFollowsItsRepositoryAndStartsWithoutIt(t *testing.T) {
 		return s.Health.Message
 	}
 	awaitEvent(t, rec, "{Value:first}")
-	repo.Commit("lib/a.alloy", declares("second"))
+	repo.Commit("lib/a.alloy", formatLibrary("second"))
 	awaitEvent(t, rec, "{Value:second}")
 	repo.Commit("lib/a.alloy", "declare {") // which does not replace the good one
-	await(t, func() bool { return strings.Contains(health(), "cannot pull") }, health)
+	waitUntil(t, func() bool { return strings.Contains(health(), "cannot pull") }, health)
 	if err := stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestImportGitFollowsItsRepositoryAndStartsWithoutIt(t *testing.T) {
 	}
 	p, rec, stop = run()
 	awaitEvent(t, rec, "{Value:second}")
-	await(t, func() bool { return strings.Contains(health(), "is still used") }, health)
+	waitUntil(t, func() bool { return strings.Contains(health(), "is still used") }, health)
 	if err := stop(); err != nil {
 		t.Fatal(err)
 	}

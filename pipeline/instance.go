@@ -49,7 +49,7 @@ type instance struct {
 	running    component.Running
 	args       any
 	exports    any              // nil before the first export
-	problem    component.Health // of evaluation; Since is zero if there is none
+	evalError  component.Health // of evaluation; Since is zero if there is none
 	defect     component.Health // of the arguments; the same
 	health     component.Health // of Run
 }
@@ -76,8 +76,8 @@ func moduleID(id string) string {
 // componentPath is the label component_path of a component.
 func componentPath(id string) string { return "/" + moduleID(id) }
 
-// alive returns the running instance that n goes on with, or nil.
-func (p *Pipeline) alive(n *node) *instance {
+// findReusableInstance returns the running instance that n goes on with, or nil.
+func (p *Pipeline) findReusableInstance(n *node) *instance {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.tree.byID(n.id)
@@ -97,7 +97,7 @@ func (i *instance) build(args any) error {
 	i.p.mu.Unlock()
 	var running component.Running
 	err := g.supervisor.Call(func() (err error) {
-		running, err = i.kind.Build(i.env(g), args)
+		running, err = i.kind.Build(i.newEnv(g), args)
 		return err
 	})
 	if err != nil {
@@ -107,7 +107,7 @@ func (i *instance) build(args any) error {
 	i.p.mu.Lock()
 	defer i.p.mu.Unlock()
 	i.running, i.args, i.built = running, args, true
-	i.problem = component.Health{}
+	i.evalError = component.Health{}
 	i.health = component.Health{State: component.Unknown, Message: "built, and not started yet", Since: time.Now()}
 	return nil
 }
@@ -119,20 +119,20 @@ func (i *instance) unregisterMetrics() {
 	}
 }
 
-// env returns the environment of one generation.
-func (i *instance) env(g *generation) component.Env {
+// newEnv returns the environment of one generation.
+func (i *instance) newEnv(g *generation) component.Env {
 	env := i.p.cfg.Env
 	env.ID = i.id
 	env.Log = env.Log.With("component", i.id)
 	env.Dir = filepath.Join(env.Dir, filepath.FromSlash(i.id))
 	env.Registry, env.Memory, env.Supervisor = g.registry, i.memory, g.supervisor
 	env.HTTPPath = "/api/v0/component/" + i.id + "/"
-	env.Export = func(exports any) { i.export(g, exports) }
+	env.Export = func(exports any) { i.setExports(g, exports) }
 	env.Live, env.Flow = &i.live, i.flow
-	env.Stamps = i.p.stamps
-	env.SendMessage = func(node string, note []byte) {
-		if tell := i.p.cfg.SendMessage; tell != nil {
-			tell(node, i.id, note)
+	env.Stamps = i.p.listAddedLabels
+	env.SendMessage = func(node string, message []byte) {
+		if send := i.p.cfg.SendMessage; send != nil {
+			send(node, i.id, message)
 		}
 	}
 	if handOver := i.p.cfg.HandOver; handOver != nil {
@@ -143,10 +143,10 @@ func (i *instance) env(g *generation) component.Env {
 	return env
 }
 
-// export takes new exports and has what refers to them evaluated again. It is
+// setExports takes new exports and has what refers to them evaluated again. It is
 // called by components, from any goroutine, also while they are built, and does
 // no more than to take a note: see settle.
-func (i *instance) export(g *generation, exports any) {
+func (i *instance) setExports(g *generation, exports any) {
 	p := i.p
 	p.mu.Lock()
 	if g != i.generation {
@@ -154,7 +154,7 @@ func (i *instance) export(g *generation, exports any) {
 		return
 	}
 	i.exports = exports
-	if _, waits := p.dirty[i]; !waits {
+	if _, isDirty := p.dirty[i]; !isDirty {
 		p.dirty[i] = time.Now()
 	}
 	p.mu.Unlock()
@@ -177,7 +177,7 @@ func (i *instance) update(args any) error {
 	i.p.mu.Lock()
 	defer i.p.mu.Unlock()
 	i.args = args
-	i.problem = component.Health{}
+	i.evalError = component.Health{}
 	return nil
 }
 
@@ -207,14 +207,14 @@ func (i *instance) stop() {
 	i.cancel()
 }
 
-// joined waits for the component to have ended, for at most limit.
-func (i *instance) joined(limit time.Duration) bool {
+// waitForExit waits for the component to have ended, for at most limit.
+func (i *instance) waitForExit(timeout time.Duration) bool {
 	select {
 	case <-i.done:
 		return true
 	default:
 	}
-	t := time.NewTimer(limit)
+	t := time.NewTimer(timeout)
 	defer t.Stop()
 	select {
 	case <-i.done:
@@ -230,32 +230,32 @@ func (i *instance) setHealth(s component.HealthState, message string) {
 	i.health = component.Health{State: s, Message: message, Since: time.Now()}
 }
 
-// fail records what was wrong at an evaluation, and reports whether that is new.
-func (i *instance) fail(message string) (isNew bool) {
+// setEvalError records what was wrong at an evaluation, and reports whether that is new.
+func (i *instance) setEvalError(message string) (isNew bool) {
 	i.p.mu.Lock()
 	defer i.p.mu.Unlock()
-	if isNew = i.problem.Message != message; isNew {
-		i.problem = component.Health{State: component.Unhealthy, Message: message, Since: time.Now()}
+	if isNew = i.evalError.Message != message; isNew {
+		i.evalError = component.Health{State: component.Unhealthy, Message: message, Since: time.Now()}
 	}
 	return isNew
 }
 
-// fine records that the last evaluation found nothing wrong.
-func (i *instance) fine() {
+// clearEvalError records that the last evaluation found nothing wrong.
+func (i *instance) clearEvalError() {
 	i.p.mu.Lock()
 	defer i.p.mu.Unlock()
-	i.problem = component.Health{}
+	i.evalError = component.Health{}
 }
 
-// exports returns the value that references to n take fields from.
-func (p *Pipeline) exports(n *node) any {
+// loadExports returns the value that references to n take fields from.
+func (p *Pipeline) loadExports(n *node) any {
 	switch n.Role {
 	case graph.Argument:
-		return map[string]any{"value": p.value(n)}
+		return map[string]any{"value": p.loadValue(n)}
 	case graph.Custom:
 		out := map[string]any{}
 		for name, e := range n.exportNodes() {
-			out[name] = p.value(e)
+			out[name] = p.loadValue(e)
 		}
 		return out
 	}
@@ -264,23 +264,23 @@ func (p *Pipeline) exports(n *node) any {
 	if n.inst != nil && n.inst.exports != nil {
 		return n.inst.exports
 	}
-	return nothing(n.Kind.Exports)
+	return zeroExports(n.Kind.Exports)
 }
 
-// nothing returns the exports of a component that has exported nothing: the
+// zeroExports returns the exports of a component that has exported nothing: the
 // zero value of its type.
-func nothing(t reflect.Type) any {
+func zeroExports(t reflect.Type) any {
 	if t == nil {
 		return nil
 	}
 	return reflect.Zero(t).Interface()
 }
 
-// sample returns exports to check types with: the zero value of t, with one
+// sampleExports returns exports to check types with: the zero value of t, with one
 // element in each list, since an empty list goes wherever a list is due.
-func sample(t reflect.Type) any {
+func sampleExports(t reflect.Type) any {
 	if t == nil || t.Kind() != reflect.Struct {
-		return nothing(t)
+		return zeroExports(t)
 	}
 	v := reflect.New(t).Elem()
 	for i := range v.NumField() {
@@ -291,25 +291,25 @@ func sample(t reflect.Type) any {
 	return v.Interface()
 }
 
-// value returns n.value.
-func (p *Pipeline) value(n *node) any {
+// loadValue returns n.value.
+func (p *Pipeline) loadValue(n *node) any {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return n.value
 }
 
-// unexported returns the ID of a component that n reads, through modules, and
+// findMissingExport returns the ID of a component that n reads, through modules, and
 // that has exported nothing yet; "" if all have. In a dry run, none has.
-func (p *Pipeline) unexported(n *node, dry bool) string {
-	for _, r := range n.reads {
+func (p *Pipeline) findMissingExport(n *node, dryRun bool) string {
+	for _, r := range n.dependencies {
 		switch {
 		case r.pending != "":
 			return r.id
 		case r.Role != graph.Component && r.Role != graph.Import:
-			if id := p.unexported(r, dry); id != "" {
+			if id := p.findMissingExport(r, dryRun); id != "" {
 				return id
 			}
-		case dry || !p.hasExported(r.inst):
+		case dryRun || !p.hasExported(r.inst):
 			return r.id
 		}
 	}

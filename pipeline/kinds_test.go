@@ -17,21 +17,21 @@ import (
 
 // A recorder notes what happens to the components of a test.
 type recorder struct {
-	mu     sync.Mutex
-	events []string
-	late   map[string]func(any) // Export of each test.late, by ID
+	mu          sync.Mutex
+	events      []string
+	exportFuncs map[string]func(any) // Export of each test.late, by ID
 }
 
-func newRecorder() *recorder { return &recorder{late: map[string]func(any){}} }
+func newRecorder() *recorder { return &recorder{exportFuncs: map[string]func(any){}} }
 
-func (r *recorder) note(format string, args ...any) {
+func (r *recorder) record(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.events = append(r.events, fmt.Sprintf(format, args...))
 }
 
-// take returns the events since the last call.
-func (r *recorder) take() string {
+// drainEvents returns the events since the last call.
+func (r *recorder) drainEvents() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := strings.Join(r.events, "\n")
@@ -41,8 +41,8 @@ func (r *recorder) take() string {
 	return out
 }
 
-// text is the arguments and exports of the kinds that hand a text on.
-type text struct {
+// textValue is the arguments and exports of the kinds that hand a text on.
+type textValue struct {
 	Value string `alloy:"value,attr"`
 }
 
@@ -107,70 +107,70 @@ type secretExports struct {
 	Content alloytypes.Secret `alloy:"content,attr"`
 }
 
-// fake is the instance of every test kind.
-type fake[A any] struct {
-	rec    *recorder
-	env    component.Env
-	args   A
-	export func(A) any
-	check  func(A) error
-	wedged bool // Run does not end when it is told to
+// fakeInstance is the instance of every test kind.
+type fakeInstance[A any] struct {
+	rec         *recorder
+	env         component.Env
+	args        A
+	export      func(A) any
+	check       func(A) error
+	hangsOnStop bool // Run does not end when it is told to
 }
 
-func (f *fake[A]) Run(ctx context.Context) error {
+func (f *fakeInstance[A]) Run(ctx context.Context) error {
 	<-ctx.Done()
-	if f.wedged {
+	if f.hangsOnStop {
 		<-time.After(time.Hour)
 	}
-	f.rec.note("stopped %s", f.env.ID)
+	f.rec.record("stopped %s", f.env.ID)
 	return nil
 }
 
-func (f *fake[A]) Update(args A) error {
+func (f *fakeInstance[A]) Update(args A) error {
 	if err := f.check(args); err != nil {
 		return err
 	}
-	f.rec.note("update %s: %v", f.env.ID, show(args))
+	f.rec.record("update %s: %v", f.env.ID, formatArguments(args))
 	if f.args = args; f.export != nil {
 		f.env.Export(f.export(args))
 	}
 	return nil
 }
 
-// show prints arguments without what is alive in them.
-func show(args any) string {
+// formatArguments prints arguments without what is alive in them.
+func formatArguments(args any) string {
 	if a, ok := args.(sourceArguments); ok {
 		return fmt.Sprintf("every=%s receivers=%d rules=%d", a.Every, len(a.ForwardTo), len(a.Rules))
 	}
 	return fmt.Sprintf("%+v", args)
 }
 
-// kind returns a test kind. export may be nil, and says what to export for
+// newTestKind returns a test kind. export may be nil, and says what to export for
 // arguments; check says which are refused.
-func kind[A, X any](rec *recorder, name string, export func(A) any, check func(A) error) component.Kind {
+func newTestKind[A, X any](rec *recorder, name string, export func(A) any, check func(A) error) component.Kind {
 	return component.Of[A, X](name, func(env component.Env, args A) (component.Instance[A], error) {
 		if err := check(args); err != nil {
 			return nil, err
 		}
-		rec.note("build %s: %s", env.ID, show(args))
+		rec.record("build %s: %s", env.ID, formatArguments(args))
 		env.Registry.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "test_alive", Help: "."}))
 		if export != nil {
 			env.Export(export(args))
 		}
-		return &fake[A]{rec: rec, env: env, args: args, export: export, check: check}, nil
+		return &fakeInstance[A]{rec: rec, env: env, args: args, export: export, check: check}, nil
 	})
 }
 
-func accept[A any](A) error { return nil }
+func acceptAll[A any](A) error { return nil }
 
 // testKinds are the components of the tests.
 func testKinds(rec *recorder) []component.Kind {
-	late := component.Of[text, text]("test.late", func(env component.Env, args text) (component.Instance[text], error) {
-		rec.note("build %s: %s", env.ID, show(args))
+	late := component.Of[textValue, textValue]("test.late", func(env component.Env, args textValue) (component.Instance[textValue], error) {
+		rec.record("build %s: %s", env.ID, formatArguments(args))
 		rec.mu.Lock()
 		defer rec.mu.Unlock()
-		rec.late[env.ID] = env.Export
-		return &fake[text]{rec: rec, env: env, args: args, check: accept[text]}, nil
+		rec.exportFuncs[env.ID] = env.Export
+		return &fakeInstance[textValue]{rec: rec, env: env, args: args, check: acceptAll[textValue]}, nil
 	})
 	sink := component.Of[sinkArguments, receiverExports]("test.sink",
 		func(env component.Env, args sinkArguments) (component.Instance[sinkArguments], error) {
@@ -183,30 +183,30 @@ func testKinds(rec *recorder) []component.Kind {
 			if err := check(args); err != nil {
 				return nil, err
 			}
-			rec.note("build %s: %s", env.ID, show(args))
+			rec.record("build %s: %s", env.ID, formatArguments(args))
 			env.Export(receiverExports{receiver{rec}})
-			return &fake[sinkArguments]{rec: rec, env: env, args: args, check: check, wedged: args.Stubborn}, nil
+			return &fakeInstance[sinkArguments]{rec: rec, env: env, args: args, check: check, hangsOnStop: args.Stubborn}, nil
 		})
-	remote := component.Of[text, contentExports]("remote.http",
-		func(env component.Env, args text) (component.Instance[text], error) {
+	remote := component.Of[textValue, contentExports]("remote.http",
+		func(env component.Env, args textValue) (component.Instance[textValue], error) {
 			rec.mu.Lock()
 			defer rec.mu.Unlock()
-			rec.late[env.ID] = func(v any) { env.Export(contentExports{alloytypes.OptionalSecret{Value: v.(text).Value}}) }
-			return &fake[text]{rec: rec, env: env, args: args, check: accept[text]}, nil
+			rec.exportFuncs[env.ID] = func(v any) { env.Export(contentExports{alloytypes.OptionalSecret{Value: v.(textValue).Value}}) }
+			return &fakeInstance[textValue]{rec: rec, env: env, args: args, check: acceptAll[textValue]}, nil
 		})
 	return append([]component.Kind{
-		kind[text, text](rec, "test.pass", func(a text) any { return a }, func(a text) error {
+		newTestKind[textValue, textValue](rec, "test.pass", func(a textValue) any { return a }, func(a textValue) error {
 			if a.Value == "" {
 				return errors.New("value is empty")
 			}
 			return nil
 		}),
-		kind[text, secretExports](rec, "test.secret",
-			func(a text) any { return secretExports{alloytypes.Secret(a.Value)} }, accept[text]),
-		kind[sourceArguments, component.None](rec, "test.source", nil, accept[sourceArguments]),
-		kind[text, component.None](rec, "test.young", nil, accept[text]).At(component.Experimental),
-		late, sink, remote, exiting(),
-		kind[struct{}, manyExports](rec, "test.many", nil, accept[struct{}]),
+		newTestKind[textValue, secretExports](rec, "test.secret",
+			func(a textValue) any { return secretExports{alloytypes.Secret(a.Value)} }, acceptAll[textValue]),
+		newTestKind[sourceArguments, component.None](rec, "test.source", nil, acceptAll[sourceArguments]),
+		newTestKind[textValue, component.None](rec, "test.young", nil, acceptAll[textValue]).At(component.Experimental),
+		late, sink, remote, newExitingKind(),
+		newTestKind[struct{}, manyExports](rec, "test.many", nil, acceptAll[struct{}]),
 	}, partialKinds(rec)...)
 }
 
@@ -218,10 +218,10 @@ type contentExports struct {
 	Content alloytypes.OptionalSecret `alloy:"content,attr"`
 }
 
-// exits is a component whose Run returns by itself, after a while.
-type exits struct{ args text }
+// exitingInstance is a component whose Run returns by itself, after a while.
+type exitingInstance struct{ args textValue }
 
-func (e *exits) Run(ctx context.Context) error {
+func (e *exitingInstance) Run(ctx context.Context) error {
 	d, err := time.ParseDuration(e.args.Value)
 	if err != nil {
 		return fmt.Errorf("parse value: %w", err)
@@ -233,14 +233,14 @@ func (e *exits) Run(ctx context.Context) error {
 	return nil
 }
 
-func (e *exits) Update(args text) error {
+func (e *exitingInstance) Update(args textValue) error {
 	e.args = args
 	return nil
 }
 
-func exiting() component.Kind {
-	return component.Of[text, component.None]("test.exits", func(_ component.Env, args text) (component.Instance[text], error) {
-		return &exits{args}, nil
+func newExitingKind() component.Kind {
+	return component.Of[textValue, component.None]("test.exits", func(_ component.Env, args textValue) (component.Instance[textValue], error) {
+		return &exitingInstance{args}, nil
 	})
 }
 
@@ -265,7 +265,7 @@ func testBlocks(rec *recorder) []Block {
 		if a.Level == "broken" {
 			return errors.New("cannot log at this level")
 		}
-		rec.note("logging at %s", a.Level)
+		rec.record("logging at %s", a.Level)
 		return nil
 	})}
 }

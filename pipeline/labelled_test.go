@@ -11,7 +11,7 @@ import (
 
 // Metrics of components are the same as with the labels of the library, whoever
 // else adds labels, and are refused and removed in the same cases.
-func TestLabelsAreThoseOfTheLibrary(t *testing.T) {
+func TestRegistryMatchesWrapRegistererWith(t *testing.T) {
 	labels := prometheus.Labels{"component_path": "/", "component_id": "a"}
 	gather := func(r prometheus.Registerer, all prometheus.Gatherer) string {
 		t.Helper()

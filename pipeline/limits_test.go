@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-func TestEndlessConfigurationsAreRejectedWithOneMessage(t *testing.T) {
+func TestRecursiveAndOversizedConfigurationsAreRejected(t *testing.T) {
 	dir := t.TempDir()
 	imports := func(label, file string) string {
 		return fmt.Sprintf("import.file %q {\nfilename = %q\n}\n", label, filepath.Join(dir, file))
@@ -37,9 +37,9 @@ func TestEndlessConfigurationsAreRejectedWithOneMessage(t *testing.T) {
 	}
 	f := func(config, want string) {
 		t.Helper()
-		p, stop := open(t, Config{}, "")
+		p, stop := startPipeline(t, Config{}, "")
 		defer stop()
-		if err := p.Load(main(config)); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 3000 {
+		if err := p.Load(mainSource(config)); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 3000 {
 			t.Errorf("%.60q: got %.3100v; want %q", config, err, want)
 		}
 	}
@@ -60,10 +60,10 @@ func TestRejectionsForMemoryShowInHealthAndMetrics(t *testing.T) {
 		var account *memory.Account
 		kind := component.Of[struct{}, component.None]("test.hungry", func(env component.Env, _ struct{}) (component.Instance[struct{}], error) {
 			account = env.Memory
-			return &fake[struct{}]{rec: newRecorder(), env: env}, nil
+			return &fakeInstance[struct{}]{rec: newRecorder(), env: env}, nil
 		})
 		registry := prometheus.NewRegistry()
-		p, stop := open(t, Config{
+		p, stop := startPipeline(t, Config{
 			Kinds: []component.Kind{kind}, Env: component.Env{Registry: registry},
 			Memory: memory.NewBudget(memory.Config{Limit: 1 << 20, Heap: &memorytest.Heap{}}),
 		}, `test.hungry "a" {}`)

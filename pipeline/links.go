@@ -9,39 +9,39 @@ import (
 // links are the references from and to a node within its module, as local IDs
 // in order, each once. They are read by many and never written again.
 type links struct {
-	to   []string // what the node refers to
-	by   []string // what refers to the node
-	flow []string // what the node passes data to
+	referencesTo []string // what the node refers to
+	referencedBy []string // what refers to the node
+	dataFlowTo   []string // what the node passes data to
 }
 
-// linksOf returns the links of every node of t. The structure of a tree does
+// computeLinks returns the links of every node of t. The structure of a tree does
 // not change, so they are found once, when they are asked for first.
-func linksOf(t *tree) map[*node]*links {
+func computeLinks(t *tree) map[*node]*links {
 	all := make(map[*node]*links, len(t.nodes))
 	for _, n := range t.nodes {
 		all[n] = &links{}
 	}
 	for _, n := range t.nodes {
 		id := n.Node.ID()
-		for _, ref := range refsOf(n.Node) {
+		for _, ref := range listRefs(n.Node) {
 			to := n.frame.nodes[ref.To]
 			from, other := all[n], all[to]
-			from.to = append(from.to, ref.To.ID())
+			from.referencesTo = append(from.referencesTo, ref.To.ID())
 			flows := n.frame.flowsTo(ref)
 			if flows {
-				from.flow = append(from.flow, ref.To.ID())
+				from.dataFlowTo = append(from.dataFlowTo, ref.To.ID())
 			}
 			if other == nil || to == n {
 				continue // it is in a module further out, or n itself
 			}
-			other.by = append(other.by, id)
+			other.referencedBy = append(other.referencedBy, id)
 			if !flows {
-				other.flow = append(other.flow, id)
+				other.dataFlowTo = append(other.dataFlowTo, id)
 			}
 		}
 	}
 	for _, l := range all {
-		for _, list := range []*[]string{&l.to, &l.by, &l.flow} {
+		for _, list := range []*[]string{&l.referencesTo, &l.referencedBy, &l.dataFlowTo} {
 			slices.Sort(*list)
 			*list = slices.Clip(slices.Compact(*list))
 		}
@@ -49,15 +49,15 @@ func linksOf(t *tree) map[*node]*links {
 	return all
 }
 
-// refsOf returns what n refers to. A foreach also refers to what its template
+// listRefs returns what n refers to. A foreach also refers to what its template
 // takes from around it.
-func refsOf(n *graph.Node) []graph.Ref {
+func listRefs(n *graph.Node) []graph.Ref {
 	if n.Template == nil {
 		return n.Refs
 	}
 	list := slices.Clone(n.Refs)
 	for _, inner := range n.Template.Nodes {
-		for _, ref := range refsOf(inner) {
+		for _, ref := range listRefs(inner) {
 			if ref.To.Module != n.Template {
 				list = append(list, ref)
 			}
@@ -73,7 +73,7 @@ func (f *frame) flowsTo(r graph.Ref) bool {
 	if len(r.Path) == 0 {
 		return false
 	}
-	if to := f.find(r.To); to != nil && to.Role == graph.Custom {
+	if to := f.findNode(r.To); to != nil && to.Role == graph.Custom {
 		export := to.exportNodes()[r.Path[0]]
 		return export != nil && slices.ContainsFunc(export.Refs, export.frame.flowsTo)
 	}

@@ -20,8 +20,8 @@ func (s *stage) lint(n *node, args any) {
 		found = append(found, n.Kind.Lint(args)...)
 	}
 	for _, m := range found {
-		if s.dry {
-			s.doubt(n.Locate(component.Defect{Mistake: m}))
+		if s.dryRun {
+			s.addWarning(n.Locate(component.Defect{Mistake: m}))
 		} else {
 			s.p.log.Warn("the configuration is probably wrong", "component", n.id, "reason", m.Text)
 		}
@@ -32,7 +32,7 @@ func (s *stage) lint(n *node, args any) {
 func findLostSignals(n *node) (found []component.Mistake) {
 	outputs := readOutputs(n.Block)
 	for _, signal := range slices.Sorted(maps.Keys(outputs)) {
-		for _, to := range n.reads {
+		for _, to := range n.dependencies {
 			reason := ""
 			switch {
 			case to.frame != n.frame || !strings.Contains(outputs[signal], to.ID()+".input"):

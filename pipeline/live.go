@@ -18,14 +18,14 @@ var ErrNoLive = errors.New("no live data")
 func (p *Pipeline) ShowLive(on bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.shown = on
+	p.liveEnabled = on
 }
 
 // LiveShown reports whether live data may be watched.
 func (p *Pipeline) LiveShown() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.shown
+	return p.liveEnabled
 }
 
 // Watch returns a watcher of what passes through a component, which gets each
@@ -33,7 +33,7 @@ func (p *Pipeline) LiveShown() bool {
 // itself neither with the component nor when live data may not be watched any
 // more.
 func (p *Pipeline) Watch(id string, probability float64) (*live.Watcher, error) {
-	inst, err := p.shownInstance(id)
+	inst, err := p.findWatchableInstance(id)
 	if err != nil {
 		return nil, err
 	}
@@ -42,20 +42,20 @@ func (p *Pipeline) Watch(id string, probability float64) (*live.Watcher, error) 
 
 // FindFeed returns the feed of a component while it may be watched. Its errors are those of Watch.
 func (p *Pipeline) FindFeed(id string) (*live.Feed, error) {
-	inst, err := p.shownInstance(id)
+	inst, err := p.findWatchableInstance(id)
 	if err != nil {
 		return nil, err
 	}
 	return &inst.live, nil
 }
 
-// shownInstance returns the instance whose live data may be watched.
-func (p *Pipeline) shownInstance(id string) (*instance, error) {
+// findWatchableInstance returns the instance whose live data may be watched.
+func (p *Pipeline) findWatchableInstance(id string) (*instance, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := p.tree.byID(id)
 	switch {
-	case !p.shown:
+	case !p.liveEnabled:
 		return nil, ErrLiveOff
 	case n == nil:
 		return nil, fmt.Errorf("%w: there is no component %q", ErrNoLive, id)

@@ -31,7 +31,7 @@ func (c memoryCollector) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(memoryLimit, prometheus.GaugeValue, float64(b.Limit()))
 		ch <- prometheus.MustNewConstMetric(memoryFree, prometheus.GaugeValue, float64(b.CountFree()))
 	}
-	for _, n := range c.p.current().components() {
+	for _, n := range c.p.currentTree().listComponents() {
 		if n.inst == nil {
 			continue
 		}

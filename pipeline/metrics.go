@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// slow is how long an evaluation takes that is counted as slow.
-const slow = time.Minute
+// slowEvaluationThreshold is how long an evaluation takes that is counted as slow.
+const slowEvaluationThreshold = time.Minute
 
 // metrics are those of the pipeline about itself. Dashboards know their names.
 type metrics struct {
@@ -82,8 +82,8 @@ func (m *metrics) unregister() {
 	}
 }
 
-// loaded records the result of a load.
-func (m *metrics) loaded(err error) {
+// recordLoad records the result of a load.
+func (m *metrics) recordLoad(err error) {
 	if err != nil {
 		m.successful.Set(0)
 		m.loadFailures.Inc()
@@ -93,8 +93,8 @@ func (m *metrics) loaded(err error) {
 	m.lastSuccess.SetToCurrentTime()
 }
 
-// hash records which configuration runs.
-func (m *metrics) hash(sources map[string][]byte, cluster string) {
+// recordConfigHash records which configuration runs.
+func (m *metrics) recordConfigHash(sources map[string][]byte, cluster string) {
 	h := Hash(sources)
 	m.configHash.Reset()
 	m.configHash.WithLabelValues(hex.EncodeToString(h[:]), cluster).Set(1)
@@ -104,17 +104,17 @@ func (m *metrics) hash(sources map[string][]byte, cluster string) {
 // equal hashes run the same configuration.
 func Hash(sources map[string][]byte) (sum [sha256.Size]byte) {
 	h := sha256.New()
-	for _, name := range names(sources) {
+	for _, name := range sortedNames(sources) {
 		h.Write(sources[name])
 	}
 	h.Sum(sum[:0])
 	return sum
 }
 
-// evaluated records one evaluation.
-func (m *metrics) evaluated(id string, took time.Duration) {
+// recordEvaluation records one evaluation.
+func (m *metrics) recordEvaluation(id string, took time.Duration) {
 	m.evaluation.Observe(took.Seconds())
-	if took >= slow {
+	if took >= slowEvaluationThreshold {
 		m.slowSeconds.WithLabelValues(id).Add(took.Seconds())
 	}
 }

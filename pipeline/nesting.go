@@ -28,21 +28,21 @@ type openImport struct {
 func (s *stage) stageModule(n *node, f *frame) {
 	switch {
 	case s.nesting.endless:
-		s.fail(n)
+		s.markFailed(n)
 	case s.nesting.depth == maxModuleDepth:
 		s.nesting.endless = true
-		s.report(graph.At(n.Block, "%s: modules are nested more than %d levels deep; a module must not use itself", n.ID(), maxModuleDepth))
+		s.reportErrors(graph.At(n.Block, "%s: modules are nested more than %d levels deep; a module must not use itself", n.ID(), maxModuleDepth))
 	default:
-		n.under = []*frame{f}
+		n.children = []*frame{f}
 		s.nesting.depth++
-		s.module(f)
+		s.stageNodes(f)
 		s.nesting.depth--
 	}
 }
 
 // stageLibrary is like stageModule for the library that n imports, and also names an import cycle.
-func (s *stage) stageLibrary(n *node, f *frame, content imported) {
-	this := openImport{strings.Join(names(content.files), ", "), Hash(content.files)}
+func (s *stage) stageLibrary(n *node, f *frame, content importContent) {
+	this := openImport{strings.Join(sortedNames(content.files), ", "), Hash(content.files)}
 	open := s.nesting.imports
 	if first := slices.Index(open, this); first >= 0 && !s.nesting.endless {
 		var cycle []string
@@ -50,7 +50,7 @@ func (s *stage) stageLibrary(n *node, f *frame, content imported) {
 			cycle = append(cycle, i.name)
 		}
 		s.nesting.endless = true
-		s.report(graph.At(n.Block, "%s: the imports form a cycle: %s -> %s; remove one of them", n.ID(), strings.Join(cycle, " -> "), this.name))
+		s.reportErrors(graph.At(n.Block, "%s: the imports form a cycle: %s -> %s; remove one of them", n.ID(), strings.Join(cycle, " -> "), this.name))
 	}
 	s.nesting.imports = append(open, this)
 	s.stageModule(n, f)

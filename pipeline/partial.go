@@ -6,8 +6,8 @@ import (
 	"github.com/grafana/alloy/syntax/diag"
 )
 
-// sharing describes the arguments with which a component runs.
-type sharing struct {
+// sharingState describes the arguments with which a component runs.
+type sharingState struct {
 	sharesDiscovery   bool
 	hasPartialTargets bool
 }
@@ -30,7 +30,7 @@ func (p *Pipeline) SharesDiscovery() bool {
 }
 
 // setSharing needs Pipeline.mu if t is the running tree.
-func (t *tree) setSharing(n *node, s sharing) {
+func (t *tree) setSharing(n *node, s sharingState) {
 	if n.sharing.sharesDiscovery {
 		t.discoverySharers--
 	}
@@ -46,7 +46,7 @@ func (p *Pipeline) recheckPartialLists(n *node, args any) (t partialTrace, ds di
 	t = tracePartialLists(n, args)
 	message := ""
 	if len(t.misuses) > 0 {
-		ds = diag.Diagnostics{t.misuses[0].describe(n)}
+		ds = diag.Diagnostics{t.misuses[0].toDiagnostic(n)}
 		message = ds[0].Error()
 	}
 	p.mu.Lock()
@@ -62,7 +62,7 @@ func (p *Pipeline) applyTrace(n *node, t partialTrace) (changed bool) {
 	if n.inst != nil && n.inst.built {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.tree.setSharing(n, sharing{sharesDiscovery(n.inst.args), t.isReader})
+		p.tree.setSharing(n, sharingState{sharesDiscovery(n.inst.args), t.isReader})
 	}
 	return changed
 }
@@ -70,7 +70,7 @@ func (p *Pipeline) applyTrace(n *node, t partialTrace) (changed bool) {
 // findBoundaryMisuse returns the misuse in an argument or export block of the module n, or "".
 // These blocks have no health of their own. The caller holds Pipeline.mu.
 func findBoundaryMisuse(n *node) string {
-	for _, f := range n.under {
+	for _, f := range n.children {
 		for _, plan := range f.plan.Nodes {
 			if inner := f.nodes[plan]; inner.misuse != "" && !inner.isComponent() {
 				return inner.misuse

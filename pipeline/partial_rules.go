@@ -54,13 +54,13 @@ type partialTrace struct {
 func tracePartialLists(n *node, args any) partialTrace {
 	var t partialTrace
 	if sharesDiscovery(args) {
-		t.provide(targetsName, partialSource{id: n.id})
+		t.markPartial(targetsName, partialSource{id: n.id})
 	}
-	if !slices.ContainsFunc(n.reads, func(r *node) bool { return len(r.partial) > 0 }) {
+	if !slices.ContainsFunc(n.dependencies, func(r *node) bool { return len(r.partial) > 0 }) {
 		return t
 	}
-	if n.Role == graph.Argument && n.frame.call.HasStatement(n.Label) { // the default is not used
-		t.provide("value", n.frame.call.partial[n.Label])
+	if n.Role == graph.Argument && n.frame.caller.HasStatement(n.Label) { // the default is not used
+		t.markPartial("value", n.frame.caller.partial[n.Label])
 		return t
 	}
 	for _, use := range n.ListUses() {
@@ -84,11 +84,11 @@ func (t *partialTrace) addUse(n *node, args any, use graph.Use, source partialSo
 	isTargets := isList && use.Statement == targetsName
 	switch {
 	case isList && n.Role == graph.Custom:
-		t.provide(use.Statement, source)
+		t.markPartial(use.Statement, source)
 	case isList && (n.Role == graph.Export || n.Role == graph.Argument && use.Statement == "default"):
-		t.provide("value", source)
+		t.markPartial("value", source)
 	case isTargets && isMapper:
-		t.provide(mapper.MappedExport(), source)
+		t.markPartial(mapper.MappedExport(), source)
 		t.isReader = true
 	case isTargets && isSharer && sharer.SharesTargets():
 		t.isReader = true
@@ -97,8 +97,8 @@ func (t *partialTrace) addUse(n *node, args any, use graph.Use, source partialSo
 	}
 }
 
-// provide marks a value as partial. Of several sources it keeps the first that is certain.
-func (t *partialTrace) provide(name string, source partialSource) {
+// markPartial marks a value as partial. Of several sources it keeps the first that is certain.
+func (t *partialTrace) markPartial(name string, source partialSource) {
 	if known, ok := t.provided[name]; source.id == "" || ok && known.awaited == "" {
 		return
 	}
@@ -110,7 +110,7 @@ func (t *partialTrace) provide(name string, source partialSource) {
 
 // findPartialSource returns the origin of a partial list that the referenced value is or contains.
 func findPartialSource(f *frame, ref graph.Ref) partialSource {
-	to := f.find(ref.To)
+	to := f.findNode(ref.To)
 	var source partialSource
 	switch {
 	case to.Role == graph.Custom:
@@ -139,8 +139,8 @@ func selectExports(module *node, path []string) []*node {
 	return nil
 }
 
-// describe returns the diagnostic for a misuse in n.
-func (m partialMisuse) describe(n *node) diag.Diagnostic {
+// toDiagnostic returns the diagnostic for a misuse in n.
+func (m partialMisuse) toDiagnostic(n *node) diag.Diagnostic {
 	remedy := "pass it directly or through array.concat as the targets of a component with clustering { enabled = true }"
 	if m.needsClustering {
 		remedy = "add clustering { enabled = true } to " + n.id

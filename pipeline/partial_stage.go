@@ -18,10 +18,10 @@ func (s *stage) checkPartialLists(n *node, args any) {
 	}
 	t := tracePartialLists(n, args)
 	if sharesDiscovery(args) {
-		t.provided[targetsName] = partialSource{n.id, s.findAwaitedInput(n, clusteringName, visited{})}
+		t.provided[targetsName] = partialSource{n.id, s.findAwaitedInput(n, clusteringName, visitedSet{})}
 	}
 	n.partial = t.provided
-	n.sharing = sharing{sharesDiscovery: sharesDiscovery(args), hasPartialTargets: t.isReader}
+	n.sharing = sharingState{sharesDiscovery: sharesDiscovery(args), hasPartialTargets: t.isReader}
 	for _, m := range t.misuses {
 		if !m.needsClustering || !isClusteringUnknown {
 			s.reportMisuse(n, m)
@@ -32,36 +32,36 @@ func (s *stage) checkPartialLists(n *node, args any) {
 // reportMisuse fails the load, unless a clustering block depends on an input that is still
 // missing. In that case n waits for the input, and a dry run warns.
 func (s *stage) reportMisuse(n *node, m partialMisuse) {
-	d, awaited := m.describe(n), m.source.awaited
+	d, awaited := m.toDiagnostic(n), m.source.awaited
 	if awaited == "" && m.needsClustering {
-		awaited = s.findAwaitedInput(n, clusteringName, visited{})
+		awaited = s.findAwaitedInput(n, clusteringName, visitedSet{})
 	}
 	switch {
 	case awaited == "":
-		s.report(diag.Diagnostics{d})
-		s.fail(n)
-	case s.dry:
+		s.reportErrors(diag.Diagnostics{d})
+		s.markFailed(n)
+	case s.dryRun:
 		d.Message = "depending on " + awaited + ", " + d.Message
-		s.doubt(d)
+		s.addWarning(d)
 	default:
-		n.pending, n.health = cmp.Or(n.pending, awaited), d.Message
+		n.pending, n.evalError = cmp.Or(n.pending, awaited), d.Message
 	}
 }
 
-// visited is a set of argument and export blocks.
-type visited map[*node]bool
+// visitedSet is a set of argument and export blocks.
+type visitedSet map[*node]bool
 
 // findAwaitedInput names a missing input of one top-level statement of n, or returns "". Unlike
 // Pipeline.unexported, it follows each argument of a module separately.
-func (s *stage) findAwaitedInput(n *node, statement string, seen visited) string {
-	if s.dry && n.HasUnsetVariable(statement) {
+func (s *stage) findAwaitedInput(n *node, statement string, seen visitedSet) string {
+	if s.dryRun && n.HasUnsetVariable(statement) {
 		return "the environment"
 	}
 	for _, use := range n.ListUses() {
 		if use.Statement != statement {
 			continue
 		}
-		to := n.frame.find(use.To)
+		to := n.frame.findNode(use.To)
 		inputs := []*node{to}
 		if to.exportNodes() != nil {
 			inputs = selectExports(to, use.Path)
@@ -76,14 +76,14 @@ func (s *stage) findAwaitedInput(n *node, statement string, seen visited) string
 }
 
 // findAwaitedValue is like findAwaitedInput for the value that n provides.
-func (s *stage) findAwaitedValue(n *node, seen visited) string {
+func (s *stage) findAwaitedValue(n *node, seen visitedSet) string {
 	if seen[n] {
 		return ""
 	}
 	seen[n] = true
 	switch {
-	case n.Role == graph.Argument && n.frame.call.HasStatement(n.Label):
-		return s.findAwaitedInput(n.frame.call, n.Label, seen)
+	case n.Role == graph.Argument && n.frame.caller.HasStatement(n.Label):
+		return s.findAwaitedInput(n.frame.caller, n.Label, seen)
 	case n.Role == graph.Argument:
 		return s.findAwaitedInput(n, "default", seen)
 	case n.Role == graph.Export:
@@ -98,7 +98,7 @@ func (s *stage) findAwaitedValue(n *node, seen visited) string {
 // A component that waits keeps its old arguments, and so its exports stay partial if they were.
 func (s *stage) recordSharing(n *node) {
 	next := n.sharing
-	n.sharing = sharing{}
+	n.sharing = sharingState{}
 	if n.inst == nil || !n.inst.built {
 		return
 	}
@@ -106,7 +106,7 @@ func (s *stage) recordSharing(n *node) {
 		next = old.sharing
 		t := partialTrace{provided: n.partial}
 		for name, source := range old.partial {
-			t.provide(name, partialSource{source.id, n.pending})
+			t.markPartial(name, partialSource{source.id, n.pending})
 		}
 		n.partial = t.provided
 	}

@@ -48,7 +48,7 @@ type scrapeArguments struct {
 func (a scrapeArguments) SharesTargets() bool { return a.Clustering.Enabled }
 
 // An unprimedScraper never reports that it is primed.
-type unprimedScraper struct{ fake[scrapeArguments] }
+type unprimedScraper struct{ fakeInstance[scrapeArguments] }
 
 func (*unprimedScraper) Primed() bool { return false }
 
@@ -60,13 +60,13 @@ func partialKinds(rec *recorder) []component.Kind {
 		component.Of[discoverArguments, targetList]("test.discover",
 			func(env component.Env, args discoverArguments) (component.Instance[discoverArguments], error) {
 				env.Export(targetList{[]string{"a"}})
-				return &fake[discoverArguments]{rec: rec, env: env, args: args, check: accept[discoverArguments]}, nil
+				return &fakeInstance[discoverArguments]{rec: rec, env: env, args: args, check: acceptAll[discoverArguments]}, nil
 			}),
-		kind[mapArguments, mapExports](silent, "test.map", func(a mapArguments) any { return mapExports{Output: a.Targets} }, accept[mapArguments]),
-		kind[targetList, component.None](silent, "test.match", nil, accept[targetList]),
+		newTestKind[mapArguments, mapExports](silent, "test.map", func(a mapArguments) any { return mapExports{Output: a.Targets} }, acceptAll[mapArguments]),
+		newTestKind[targetList, component.None](silent, "test.match", nil, acceptAll[targetList]),
 		component.Of[scrapeArguments, component.None]("test.scrape",
 			func(env component.Env, args scrapeArguments) (component.Instance[scrapeArguments], error) {
-				return &unprimedScraper{fake[scrapeArguments]{rec: rec, env: env, args: args, check: accept[scrapeArguments]}}, nil
+				return &unprimedScraper{fakeInstance[scrapeArguments]{rec: rec, env: env, args: args, check: acceptAll[scrapeArguments]}}, nil
 			}),
 	}
 }
@@ -112,15 +112,15 @@ func TestSharingFollowsExportsAndReloads(t *testing.T) {
 				}
 			}
 		}
-		f(New(storyConfig(rec, nil)), false)
-		p, stop := open(t, storyConfig(rec, nil), switchedDiscovery)
+		f(New(newTestConfig(rec, nil)), false)
+		p, stop := startPipeline(t, newTestConfig(rec, nil), switchedDiscovery)
 		f(p, false)
 		for _, value := range []string{"yes", "no", "yes"} {
-			rec.late["test.late.on"](text{value})
+			rec.exportFuncs["test.late.on"](textValue{value})
 			f(p, value == "yes")
 		}
 		for _, config := range []string{switchedDiscovery, ""} {
-			if err := p.Load(main(config)); err != nil {
+			if err := p.Load(mainSource(config)); err != nil {
 				t.Fatal(err)
 			}
 			f(p, config != "")
@@ -134,10 +134,10 @@ func TestSharingFollowsExportsAndReloads(t *testing.T) {
 func TestComponentWithPartialTargetsIsPrimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newRecorder()
-		p, stop := open(t, storyConfig(rec, nil), switchedDiscovery)
+		p, stop := startPipeline(t, newTestConfig(rec, nil), switchedDiscovery)
 		f := func(value string, wantPrimed bool, wantUnprimed ...string) {
 			t.Helper()
-			rec.late["test.late.on"](text{value})
+			rec.exportFuncs["test.late.on"](textValue{value})
 			synctest.Wait()
 			if got := p.Primed("test.scrape.pods"); got != wantPrimed {
 				t.Errorf("Primed = %t, want %t", got, wantPrimed)

@@ -36,7 +36,7 @@ type Config struct {
 
 	// SendMessage sends a note to a component of the same ID on another node, whose
 	// ReceiveMessage gets it, or not. It returns at once. Nil: there are no other nodes.
-	SendMessage func(node, component string, note []byte)
+	SendMessage func(node, component string, message []byte)
 
 	// HandOver passes a request to ReceiveBacklog on another node, and returns its error.
 	// Nil: backlogs stay on their nodes.
@@ -53,7 +53,7 @@ type Config struct {
 	Secrets *redact.Set    // learns the secrets in all arguments; may be nil
 
 	// Deprecated: Use SendMessage.
-	Tell func(node, component string, note []byte)
+	Tell func(node, component string, message []byte)
 }
 
 // A Pipeline runs a configuration. Any number of goroutines may use it at the
@@ -67,40 +67,40 @@ type Pipeline struct {
 
 	collector *componentCollector
 
-	// turn is held by whoever changes what runs. It is held across calls into
+	// loadLock is held by whoever changes what runs. It is held across calls into
 	// components, which promise not to block in them.
-	turn    token
-	phase   phase
-	sources map[string][]byte    // of the configuration that runs
-	applied map[string]any       // arguments of the collector's own blocks
-	leaving map[string]*instance // removed, and not joined yet
-	runs    sync.WaitGroup       // goroutines that run instances
+	loadLock chanMutex
+	phase    phase
+	sources  map[string][]byte    // of the configuration that runs
+	applied  map[string]any       // arguments of the collector's own blocks
+	stopping map[string]*instance // removed, and not joined yet
+	runs     sync.WaitGroup       // goroutines that run instances
 
 	// mu guards the fields below, and the values in nodes and instances. It
 	// is held for moments, and never across a call into a component.
-	mu    sync.Mutex
-	shown bool  // live data may be watched
-	tree  *tree // what runs; nil before the first load
-	ready bool  // a load has succeeded
+	mu          sync.Mutex
+	liveEnabled bool  // live data may be watched
+	tree        *tree // what runs; nil before the first load
+	ready       bool  // a load has succeeded
 
 	startedAt  atomic.Pointer[time.Time] // of the first components; nil before
 	hasStarted atomic.Bool
 	dirty      map[*instance]time.Time
 
-	rechecks map[*node]bool // nodes whose defects will be checked again
-	due      []*node        // those whose time has come
+	rechecks    map[*node]bool // nodes whose defects will be checked again
+	dueRechecks []*node        // those whose time has come
 }
 
-// A token is a lock that is held for seconds, while components are waited for.
+// A chanMutex is a lock that is held for seconds, while components are waited for.
 // It is a channel, not a mutex, so that waiting for it is waiting like any
 // other.
-type token chan struct{}
+type chanMutex chan struct{}
 
 // Lock waits for the token and takes it.
-func (t token) Lock() { t <- struct{}{} }
+func (t chanMutex) Lock() { t <- struct{}{} }
 
 // Unlock gives the token back.
-func (t token) Unlock() { <-t }
+func (t chanMutex) Unlock() { <-t }
 
 // phase says what a Pipeline does.
 type phase uint8
@@ -121,21 +121,21 @@ func New(cfg Config) *Pipeline {
 	}
 	p := &Pipeline{
 		cfg:      cfg,
-		lang:     language(cfg),
+		lang:     newLanguage(cfg),
 		log:      cfg.Env.Log,
 		wake:     make(chan struct{}, 1),
 		rechecks: map[*node]bool{},
-		turn:     make(token, 1),
+		loadLock: make(chanMutex, 1),
 		applied:  map[string]any{},
-		leaving:  map[string]*instance{},
+		stopping: map[string]*instance{},
 		dirty:    map[*instance]time.Time{},
 	}
 	p.metrics, p.collector = newMetrics(p), newComponentCollector(cfg.Env.Registry)
 	return p
 }
 
-// language is the language of the configurations that cfg can run.
-func language(cfg Config) *graph.Language {
+// newLanguage is the language of the configurations that cfg can run.
+func newLanguage(cfg Config) *graph.Language {
 	blocks := make([]component.Kind, len(cfg.Blocks))
 	for i, b := range cfg.Blocks {
 		blocks[i] = component.Kind{Name: b.Name, Arguments: func() reflect.Type { return b.Arguments }}
@@ -152,14 +152,14 @@ var errStopped = errors.New("the collector is shutting down")
 // before and while Run runs. The error is a *Problems with everything that is
 // wrong; then the configuration that runs is kept as it is.
 func (p *Pipeline) Load(sources map[string][]byte) error {
-	p.turn.Lock()
-	defer p.turn.Unlock()
+	p.loadLock.Lock()
+	defer p.loadLock.Unlock()
 	err := p.loadLocked(sources)
-	p.metrics.loaded(err)
+	p.metrics.recordLoad(err)
 	if err != nil {
 		return err
 	}
-	p.metrics.hash(sources, p.cfg.ClusterName)
+	p.metrics.recordConfigHash(sources, p.cfg.ClusterName)
 	return nil
 }
 
@@ -171,12 +171,12 @@ func (p *Pipeline) loadLocked(sources map[string][]byte) error {
 	p.metrics.evaluating.Set(1)
 	defer p.metrics.evaluating.Set(0)
 	s := p.newStage(sources)
-	if s.root(); len(s.ds) == 0 {
+	if s.stageRoot(); len(s.ds) == 0 {
 		p.commit(s)
 	}
 	if len(s.ds) > 0 {
 		s.discard()
-		return &Problems{Diagnostics: graph.Summary(s.ds), Sources: s.texts}
+		return &Problems{Diagnostics: graph.Summary(s.ds), Sources: s.allSources}
 	}
 	p.sources = maps.Clone(sources)
 	return nil
@@ -191,9 +191,9 @@ func (p *Pipeline) Ready() bool {
 
 // ReceiveMessage hands a note from another node to the component with the given ID. It is
 // lost if there is none, or none that listens.
-func (p *Pipeline) ReceiveMessage(component, from string, note []byte) {
+func (p *Pipeline) ReceiveMessage(component, from string, message []byte) {
 	if r, s, ok := p.findRunning(component); ok {
-		_ = s.Call(func() error { r.ReceiveMessage(from, note); return nil })
+		_ = s.Call(func() error { r.ReceiveMessage(from, message); return nil })
 	}
 }
 
@@ -233,7 +233,7 @@ func (p *Pipeline) findRunning(id string) (component.Running, *supervise.Supervi
 	return n.inst.running, n.inst.generation.supervisor, true
 }
 
-// names returns the names of sources in the order in which they are read.
-func names(sources map[string][]byte) []string {
+// sortedNames returns the names of sources in the order in which they are read.
+func sortedNames(sources map[string][]byte) []string {
 	return slices.Sorted(maps.Keys(sources))
 }

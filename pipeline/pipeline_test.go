@@ -21,12 +21,12 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// open returns a pipeline that has loaded config, and runs it. stop ends it and
+// startPipeline returns a pipeline that has loaded config, and runs it. stop ends it and
 // returns what Run returned.
-func open(t *testing.T, cfg Config, config string) (p *Pipeline, stop func() error) {
+func startPipeline(t *testing.T, cfg Config, config string) (p *Pipeline, stop func() error) {
 	t.Helper()
 	p = New(cfg)
-	if err := p.Load(main(config)); err != nil {
+	if err := p.Load(mainSource(config)); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -35,11 +35,13 @@ func open(t *testing.T, cfg Config, config string) (p *Pipeline, stop func() err
 	return p, func() error { cancel(); return <-done }
 }
 
-func main(config string) map[string][]byte { return map[string][]byte{"main.alloy": []byte(config)} }
+func mainSource(config string) map[string][]byte {
+	return map[string][]byte{"main.alloy": []byte(config)}
+}
 
 // A component ends only after everything that refers to it has ended, also
 // where a module stands between them.
-func TestDependantsEndFirst(t *testing.T) {
+func TestDependantsStopFirst(t *testing.T) {
 	const config = `
 		test.sink "write" { }
 		declare "relabel" {
@@ -53,12 +55,12 @@ func TestDependantsEndFirst(t *testing.T) {
 		test.source "other" { forward_to = [test.sink.write.receiver] }`
 	synctest.Test(t, func(t *testing.T) {
 		rec := newRecorder()
-		_, stop := open(t, storyConfig(rec, nil), config)
+		_, stop := startPipeline(t, newTestConfig(rec, nil), config)
 		synctest.Wait()
 		if err := stop(); err != nil {
 			t.Fatal(err)
 		}
-		events := strings.Split(rec.take(), "\n")
+		events := strings.Split(rec.drainEvents(), "\n")
 		f := func(first, second string) {
 			t.Helper()
 			a, b := slices.Index(events, "stopped "+first), slices.Index(events, "stopped "+second)
@@ -75,15 +77,15 @@ func TestDependantsEndFirst(t *testing.T) {
 
 // What has not ended at the deadline is abandoned and named; what it refers to
 // is told to end all the same.
-func TestDeadlineAbandonsAndNames(t *testing.T) {
+func TestShutdownDeadlineReportsAbandonedComponents(t *testing.T) {
 	const config = `
 		test.sink "wedged" { stubborn = true }
 		test.pass "fine" { value = "x" }`
 	synctest.Test(t, func(t *testing.T) {
 		rec := newRecorder()
-		cfg := storyConfig(rec, nil)
+		cfg := newTestConfig(rec, nil)
 		cfg.ShutdownDeadline = time.Minute
-		_, stop := open(t, cfg, config)
+		_, stop := startPipeline(t, cfg, config)
 		synctest.Wait()
 		start := time.Now()
 		err := stop()
@@ -99,22 +101,22 @@ func TestDeadlineAbandonsAndNames(t *testing.T) {
 
 // A load waits a little for what it removes, and goes on without it; what has
 // the same name waits for it to be gone.
-func TestRemovedComponentDoesNotHoldUpLoads(t *testing.T) {
+func TestRemovedComponentDoesNotBlockLoads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, stop := open(t, storyConfig(newRecorder(), nil), `test.sink "slow" { stubborn = true }`)
+		p, stop := startPipeline(t, newTestConfig(newRecorder(), nil), `test.sink "slow" { stubborn = true }`)
 		synctest.Wait()
 		start := time.Now()
-		if err := p.Load(main(`test.pass "a" { value = "x" }`)); err != nil {
+		if err := p.Load(mainSource(`test.pass "a" { value = "x" }`)); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(start); took != leaveGrace {
-			t.Errorf("load took %s; want %s", took, leaveGrace)
+		if took := time.Since(start); took != stopGracePeriod {
+			t.Errorf("load took %s; want %s", took, stopGracePeriod)
 		}
-		if err := p.Load(main(`test.sink "slow" { }`)); err == nil || !strings.Contains(err.Error(), "still stopping") {
+		if err := p.Load(mainSource(`test.sink "slow" { }`)); err == nil || !strings.Contains(err.Error(), "still stopping") {
 			t.Errorf("load beside the old component returned %v", err)
 		}
 		time.Sleep(time.Hour)
-		if err := p.Load(main(`test.sink "slow" { }`)); err != nil {
+		if err := p.Load(mainSource(`test.sink "slow" { }`)); err != nil {
 			t.Error(err)
 		}
 		if err := stop(); err != nil {
@@ -125,10 +127,10 @@ func TestRemovedComponentDoesNotHoldUpLoads(t *testing.T) {
 
 // A new component that others refer to runs before the old one is stopped, and
 // one that nobody refers to after that.
-func TestReplacementsOverlapOnlyWhereTheyAreReferredTo(t *testing.T) {
+func TestOnlyReplacementsWithDependantsStartEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newRecorder()
-		p, stop := open(t, storyConfig(rec, nil), `
+		p, stop := startPipeline(t, newTestConfig(rec, nil), `
 			test.sink "old" { stubborn = true }
 			test.source "old" { forward_to = [test.sink.old.receiver] }`)
 		synctest.Wait()
@@ -143,7 +145,7 @@ func TestReplacementsOverlapOnlyWhereTheyAreReferredTo(t *testing.T) {
 			f("test.sink.new", component.Healthy)
 			f("test.source.new", component.Unknown)
 		}()
-		err := p.Load(main(`
+		err := p.Load(mainSource(`
 			test.sink "new" { }
 			test.source "new" { forward_to = [test.sink.new.receiver] }`))
 		if err != nil {
@@ -157,12 +159,12 @@ func TestReplacementsOverlapOnlyWhereTheyAreReferredTo(t *testing.T) {
 }
 
 // A pipeline that is stopped loads nothing, and runs once.
-func TestStoppedPipelineLoadsNothing(t *testing.T) {
-	p, stop := open(t, storyConfig(newRecorder(), nil), "")
+func TestStoppedPipelineRejectsLoadAndRun(t *testing.T) {
+	p, stop := startPipeline(t, newTestConfig(newRecorder(), nil), "")
 	if err := stop(); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Load(main("")); err == nil {
+	if err := p.Load(mainSource("")); err == nil {
 		t.Error("loaded")
 	}
 	if err := p.Run(t.Context()); err == nil {
@@ -184,7 +186,7 @@ func TestImportFollowsPolledFile(t *testing.T) {
 		}
 		write("1")
 		rec := newRecorder()
-		_, stop := open(t, storyConfig(rec, nil), fmt.Sprintf(`
+		_, stop := startPipeline(t, newTestConfig(rec, nil), fmt.Sprintf(`
 			import.file "lib" {
 				filename       = %q
 				detector       = "poll"
@@ -193,12 +195,12 @@ func TestImportFollowsPolledFile(t *testing.T) {
 			lib.one "a" { }
 			test.pass "out" { value = lib.one.a.n }`, file))
 		synctest.Wait()
-		rec.take()
+		rec.drainEvents()
 		f := func(want string) {
 			t.Helper()
 			time.Sleep(11 * time.Second)
 			synctest.Wait()
-			if got := rec.take(); got != want {
+			if got := rec.drainEvents(); got != want {
 				t.Errorf("got %q; want %q", got, want)
 			}
 		}
@@ -230,13 +232,13 @@ func TestImportFollowsWatchedFile(t *testing.T) {
 		}
 	}
 	write("first")
-	p, stop := open(t, storyConfig(newRecorder(), nil), fmt.Sprintf(`
+	p, stop := startPipeline(t, newTestConfig(newRecorder(), nil), fmt.Sprintf(`
 		import.file "lib" { filename = %q }
 		lib.one "a" { }
 		test.pass "out" { value = lib.one.a.n }`, file))
 	value := func() string {
 		s, _ := p.Component("test.pass.out")
-		return s.Exports.(text).Value
+		return s.Exports.(textValue).Value
 	}
 	for n := 0; value() != "last" && t.Context().Err() == nil; n++ {
 		if n%1000 == 0 { // the watch may begin after the first of them
@@ -262,21 +264,21 @@ func TestConcurrentExportsAndLoads(t *testing.T) {
 		return b.String()
 	}
 	rec, reg := newRecorder(), prometheus.NewRegistry()
-	p, stop := open(t, storyConfig(rec, reg), config(0))
+	p, stop := startPipeline(t, newTestConfig(rec, reg), config(0))
 	var wg sync.WaitGroup
 	for i := range late {
 		rng := rand.New(rand.NewPCG(1, uint64(i)))
-		export := rec.late[fmt.Sprintf("test.late.l%d", i)]
+		export := rec.exportFuncs[fmt.Sprintf("test.late.l%d", i)]
 		wg.Go(func() {
 			for range 100 {
-				export(text{Value: fmt.Sprint(rng.IntN(10))})
+				export(textValue{Value: fmt.Sprint(rng.IntN(10))})
 			}
-			export(text{Value: "last"})
+			export(textValue{Value: "last"})
 		})
 	}
 	wg.Go(func() {
 		for n := range 20 {
-			if err := p.Load(main(config(n))); err != nil {
+			if err := p.Load(mainSource(config(n))); err != nil {
 				t.Error(err)
 			}
 		}
@@ -294,7 +296,7 @@ func TestConcurrentExportsAndLoads(t *testing.T) {
 		settled = true
 		for i := range late {
 			s, _ := p.Component(fmt.Sprintf("test.pass.p%d", i))
-			settled = settled && s.Exports.(text).Value == "19:last"
+			settled = settled && s.Exports.(textValue).Value == "19:last"
 		}
 	}
 	if err := stop(); err != nil {
@@ -303,20 +305,20 @@ func TestConcurrentExportsAndLoads(t *testing.T) {
 }
 
 // A component is lent what is its own.
-func TestEnvIsNarrowed(t *testing.T) {
+func TestEnvIsScopedToComponent(t *testing.T) {
 	var got component.Env
-	k := component.Of[text, component.None]("test.env", func(env component.Env, _ text) (component.Instance[text], error) {
+	k := component.Of[textValue, component.None]("test.env", func(env component.Env, _ textValue) (component.Instance[textValue], error) {
 		got = env
-		return &exits{}, nil
+		return &exitingInstance{}, nil
 	})
 	var logged bytes.Buffer
 	p := New(Config{Kinds: []component.Kind{k}, Env: component.Env{
 		Dir: "store", Self: "me", Drain: time.Second, Log: slog.New(slog.NewTextHandler(&logged, nil)),
 	}})
-	if err := p.Load(main(`declare "m" { test.env "a" { value = "x" } } m "i" { }`)); err == nil {
+	if err := p.Load(mainSource(`declare "m" { test.env "a" { value = "x" } } m "i" { }`)); err == nil {
 		t.Fatal("two blocks in one line")
 	}
-	if err := p.Load(main("declare \"m\" {\n test.env \"a\" { value = \"x\" }\n}\nm \"i\" { }")); err != nil {
+	if err := p.Load(mainSource("declare \"m\" {\n test.env \"a\" { value = \"x\" }\n}\nm \"i\" { }")); err != nil {
 		t.Fatal(err)
 	}
 	got.Log.Info("hello")
@@ -337,7 +339,7 @@ func TestEnvIsNarrowed(t *testing.T) {
 }
 
 // What a component has unregistered is not held until it ends.
-func TestUnregisteredCollectorsAreForgotten(t *testing.T) {
+func TestUnregisteredCollectorsAreReleased(t *testing.T) {
 	all := prometheus.NewRegistry()
 	r := newRegistry(newComponentCollector(all), "/", "a", slog.New(slog.DiscardHandler))
 	for n := range 3 {
@@ -359,7 +361,7 @@ func TestUnregisteredCollectorsAreForgotten(t *testing.T) {
 
 // A collector that panics, as those of libraries do for label values that are
 // not UTF-8, costs its own metrics only.
-func TestCollectorThatPanicsEndsNothing(t *testing.T) {
+func TestCollectorPanicIsRecovered(t *testing.T) {
 	all := prometheus.NewRegistry()
 	r := newRegistry(newComponentCollector(all), "/", "a", slog.New(slog.DiscardHandler))
 	r.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: "good"}), invalidCollector{})
@@ -381,8 +383,8 @@ func (invalidCollector) Collect(ch chan<- prometheus.Metric) {
 // Whatever the text is, loading and validating it ends, and does not panic.
 func FuzzLoad(f *testing.F) {
 	files, _ := filepath.Glob("testdata/*.txt")
-	mistakes, _ := filepath.Glob("testdata/mistakes/*.txt")
-	for _, name := range append(files, mistakes...) {
+	errorFiles, _ := filepath.Glob("testdata/mistakes/*.txt")
+	for _, name := range append(files, errorFiles...) {
 		content, err := os.ReadFile(name)
 		if err != nil {
 			f.Fatal(err)
@@ -401,7 +403,7 @@ func FuzzLoad(f *testing.F) {
 		if bytes.Contains(config, []byte("import.file")) {
 			return // reads what the text says
 		}
-		cfg := storyConfig(newRecorder(), nil)
+		cfg := newTestConfig(newRecorder(), nil)
 		sources := map[string][]byte{"main.alloy": config}
 		invalid := Validate(cfg, sources)
 		err := New(cfg).Load(sources)

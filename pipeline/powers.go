@@ -16,12 +16,12 @@ import (
 // component.Scraper, by ID, in the order of evaluation.
 func Powers[T any](p *Pipeline) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
-		for _, n := range p.current().components() {
+		for _, n := range p.currentTree().listComponents() {
 			r, ok := p.runningOf(n.id)
 			if !ok {
 				continue
 			}
-			if power, ok := component.Power[T](r); ok && !yield(n.id, power) {
+			if typed, ok := component.Power[T](r); ok && !yield(n.id, typed) {
 				return
 			}
 		}
@@ -38,10 +38,10 @@ func PowerOf[T any](p *Pipeline, id string) (T, bool) {
 	return component.Power[T](r)
 }
 
-// stamps returns the labels that running components add to all data that they send of this
+// listAddedLabels returns the labels that running components add to all data that they send of this
 // sort, and the ID of the first one that does: see component.Stamper.
-func (p *Pipeline) stamps(data string) map[string]string {
-	nodes := p.current().components()
+func (p *Pipeline) listAddedLabels(data string) map[string]string {
+	nodes := p.currentTree().listComponents()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	added := map[string]string{}
@@ -62,23 +62,23 @@ func (p *Pipeline) stamps(data string) map[string]string {
 // it can be told from another one. Layout and comments do not count. The map is
 // shared with others: it is not to be changed.
 func (p *Pipeline) Fingerprints() map[string]string {
-	t := p.current()
+	t := p.currentTree()
 	if t == nil {
 		return map[string]string{}
 	}
 	return t.fingerprints()
 }
 
-// fingerprintsOf returns the fingerprints of the components of t. A text does
+// computeFingerprints returns the fingerprints of the components of t. A text does
 // not change while it runs, so this is done once, when they are asked for first.
-func fingerprintsOf(t *tree) map[string]string {
-	prints := map[string]string{}
-	for _, n := range t.components() {
+func computeFingerprints(t *tree) map[string]string {
+	hashes := map[string]string{}
+	for _, n := range t.listComponents() {
 		if hash := computeFingerprint(n); hash != "" {
-			prints[n.id] = hash
+			hashes[n.id] = hash
 		}
 	}
-	return prints
+	return hashes
 }
 
 // computeFingerprint returns "" for a node without text.

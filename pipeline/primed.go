@@ -17,7 +17,7 @@ func (p *Pipeline) Primed(id string) bool {
 // does not count, because it must not delay the others.
 func (p *Pipeline) Unprimed() []string {
 	var ids []string
-	for _, n := range p.current().components() {
+	for _, n := range p.currentTree().listComponents() {
 		if n.inst == nil {
 			continue
 		}

@@ -10,17 +10,17 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A primer is a component that can do its share from some time on.
-type primer struct {
-	fake[text]
+// A fakePrimer is a component that can do its share from some time on.
+type fakePrimer struct {
+	fakeInstance[textValue]
 	primed *atomic.Bool
 }
 
-func (p *primer) Primed() bool { return p.primed.Load() }
+func (p *fakePrimer) Primed() bool { return p.primed.Load() }
 
 // A node can do its share once every component is built and says so, wherever
 // it stands.
-func TestUnprimedNamesWhatIsWaitedFor(t *testing.T) {
+func TestUnprimedListsPendingComponents(t *testing.T) {
 	const config = `
 		declare "inner" { test.primer "in" { value = "x" } }
 		inner "a" { }
@@ -32,11 +32,11 @@ func TestUnprimedNamesWhatIsWaitedFor(t *testing.T) {
 		`
 	synctest.Test(t, func(t *testing.T) {
 		rec := newRecorder()
-		cfg := storyConfig(rec, nil)
+		cfg := newTestConfig(rec, nil)
 		var primed atomic.Bool
-		cfg.Kinds = append(cfg.Kinds, component.Of[text, component.None]("test.primer",
-			func(env component.Env, args text) (component.Instance[text], error) {
-				return &primer{fake[text]{rec: rec, env: env, args: args, check: accept[text]}, &primed}, nil
+		cfg.Kinds = append(cfg.Kinds, component.Of[textValue, component.None]("test.primer",
+			func(env component.Env, args textValue) (component.Instance[textValue], error) {
+				return &fakePrimer{fakeInstance[textValue]{rec: rec, env: env, args: args, check: acceptAll[textValue]}, &primed}, nil
 			}))
 		f := func(p *Pipeline, want ...string) {
 			t.Helper()
@@ -46,9 +46,9 @@ func TestUnprimedNamesWhatIsWaitedFor(t *testing.T) {
 			}
 		}
 		f(New(cfg))
-		p, stop := open(t, cfg, config)
+		p, stop := startPipeline(t, cfg, config)
 		f(p, "inner.a/test.primer.in", "test.source.reads")
-		rec.late["test.late.targets"](text{Value: "1m"})
+		rec.exportFuncs["test.late.targets"](textValue{Value: "1m"})
 		f(p, "inner.a/test.primer.in")
 		primed.Store(true)
 		f(p)

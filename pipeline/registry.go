@@ -30,16 +30,16 @@ type registry struct {
 	log       *slog.Logger
 
 	mu        sync.Mutex
-	all       map[string]*shelter // by their descriptors; nil after clear
-	unchecked []*shelter          // collectors without descriptors; only clear removes them
-	list      []*shelter          // all and unchecked; immutable, and nil after a change
+	all       map[string]*safeCollector // by their descriptors; nil after clear
+	unchecked []*safeCollector          // collectors without descriptors; only clear removes them
+	list      []*safeCollector          // all and unchecked; immutable, and nil after a change
 }
 
 func newRegistry(collector *componentCollector, path, id string, log *slog.Logger) *registry {
 	labels := prometheus.Labels{pathLabel: path, idLabel: id}
 	r := &registry{
 		collector: collector, path: path, id: id, labels: labels, pairs: makeLabelPairs(path, id),
-		log: log, all: map[string]*shelter{},
+		log: log, all: map[string]*safeCollector{},
 	}
 	collector.addRegistry(r)
 	return r
@@ -47,7 +47,7 @@ func newRegistry(collector *componentCollector, path, id string, log *slog.Logge
 
 // Register registers c and remembers it for clear.
 func (r *registry) Register(c prometheus.Collector) error {
-	key, s := describe(c), &shelter{Collector: c, log: r.log}
+	key, s := descriptorKey(c), &safeCollector{Collector: c, log: r.log}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -67,7 +67,7 @@ func (r *registry) Register(c prometheus.Collector) error {
 
 // Unregister unregisters the collector that has the descriptors of c, and forgets it.
 func (r *registry) Unregister(c prometheus.Collector) bool {
-	key := describe(c)
+	key := descriptorKey(c)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.all[key] == nil {
@@ -78,9 +78,9 @@ func (r *registry) Unregister(c prometheus.Collector) bool {
 	return r.collector.parent.Unregister(&placeholder{c, r.labels})
 }
 
-// describe returns the set of descriptors of c. They identify it, since each layer that adds labels
+// descriptorKey returns the set of descriptors of c. They identify it, since each layer that adds labels
 // wraps it anew.
-func describe(c prometheus.Collector) string {
+func descriptorKey(c prometheus.Collector) string {
 	var descriptors []string
 	for d := range supervise.Iterate(c.Describe) {
 		descriptors = append(descriptors, d.String())
@@ -99,7 +99,7 @@ func (r *registry) MustRegister(cs ...prometheus.Collector) {
 }
 
 // listCollectors returns the collectors that are registered.
-func (r *registry) listCollectors() []*shelter {
+func (r *registry) listCollectors() []*safeCollector {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.list == nil {

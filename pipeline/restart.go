@@ -42,7 +42,7 @@ func (i *instance) newGeneration() *generation {
 	log := i.p.log.With("component", i.id)
 	ctx, cancel := context.WithCancel(accounting.NewContext(context.Background(), i.flow.Ledger()))
 	s := supervise.New(log, func(p *supervise.Panic, restart bool) {
-		i.notePanic(p)
+		i.recordPanic(p)
 		if restart {
 			cancel()
 		}
@@ -53,8 +53,8 @@ func (i *instance) newGeneration() *generation {
 	}
 }
 
-// notePanic does not use Pipeline.mu, which the goroutine that has panicked may hold.
-func (i *instance) notePanic(p *supervise.Panic) {
+// recordPanic does not use Pipeline.mu, which the goroutine that has panicked may hold.
+func (i *instance) recordPanic(p *supervise.Panic) {
 	i.panicsMu.Lock()
 	defer i.panicsMu.Unlock()
 	i.panics = panicRecord{count: i.panics.count + 1, last: time.Now(), message: p.Error()}
@@ -112,11 +112,11 @@ func (g *generation) start(ctx context.Context, running component.Running) <-cha
 	done := make(chan error, 1)
 	go func() {
 		defer close(done)
-		life, cancel := context.WithCancel(g.ctx)
+		runCtx, cancel := context.WithCancel(g.ctx)
 		defer cancel()
 		defer context.AfterFunc(ctx, cancel)()
 		defer g.supervisor.Recover()
-		done <- running.Run(life)
+		done <- running.Run(runCtx)
 	}()
 	return done
 }
@@ -129,7 +129,7 @@ func (i *instance) restart(ctx context.Context, done <-chan error, retry *backof
 	i.setHealth(component.Unhealthy, "restarting after a "+i.loadPanics().message)
 	select {
 	case <-done:
-	case <-time.After(i.p.cfg.Env.Drain + leaveGrace):
+	case <-time.After(i.p.cfg.Env.Drain + stopGracePeriod):
 		i.p.log.Error("the component has not stopped after its panic; restart divvy if it stays unhealthy", "component", i.id)
 	}
 	for {
@@ -150,8 +150,8 @@ func (i *instance) restart(ctx context.Context, done <-chan error, retry *backof
 // discard it replaces one that is built.
 func (i *instance) rebuild(ctx context.Context, discard bool) bool {
 	select {
-	case i.p.turn <- struct{}{}:
-		defer i.p.turn.Unlock()
+	case i.p.loadLock <- struct{}{}:
+		defer i.p.loadLock.Unlock()
 	case <-ctx.Done(): // the holder of the turn may wait for this instance
 		return false
 	}
@@ -163,7 +163,7 @@ func (i *instance) rebuild(ctx context.Context, discard bool) bool {
 	i.p.mu.Unlock()
 	err := i.build(i.args)
 	if err != nil {
-		i.fail(fmt.Sprintf("cannot restart after a %s: %v", i.loadPanics().message, err))
+		i.setEvalError(fmt.Sprintf("cannot restart after a %s: %v", i.loadPanics().message, err))
 	}
 	return err == nil
 }
@@ -186,7 +186,7 @@ func (panicCollector) Describe(ch chan<- *prometheus.Desc) { ch <- panicsDesc }
 
 // Collect implements prometheus.Collector.
 func (c panicCollector) Collect(ch chan<- prometheus.Metric) {
-	for _, n := range c.p.current().components() {
+	for _, n := range c.p.currentTree().listComponents() {
 		if n.inst == nil {
 			continue
 		}

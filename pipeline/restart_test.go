@@ -36,7 +36,7 @@ type faulty struct {
 	number int
 }
 
-func (f *faults) build(env component.Env, args text) (component.Instance[text], error) {
+func (f *faults) build(env component.Env, args textValue) (component.Instance[textValue], error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failsBuild {
@@ -60,11 +60,11 @@ func (f *faults) listStarts() []time.Time {
 	return slices.Clone(f.starts)
 }
 
-func (c *faulty) Update(args text) error {
+func (c *faulty) Update(args textValue) error {
 	if args.Value == "panic" {
 		panic("bad arguments")
 	}
-	c.env.Export(text{fmt.Sprint(args.Value, c.number)})
+	c.env.Export(textValue{fmt.Sprint(args.Value, c.number)})
 	return nil
 }
 
@@ -84,7 +84,7 @@ func (c *faulty) Run(ctx context.Context) error {
 		if where == "goroutine that holds a lock" {
 			time.Sleep(time.Hour)
 			c.env.Registry.Unregister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "test_faulty", Help: "."}))
-			c.env.Export(text{"outdated"})
+			c.env.Export(textValue{"outdated"})
 		}
 		<-ctx.Done()
 	case <-ctx.Done():
@@ -114,12 +114,12 @@ func formatFaultyConfig(value string) string {
 func runFaultTest(t *testing.T, test func(faultTest)) {
 	synctest.Test(t, func(t *testing.T) {
 		ft := faultTest{T: t, faults: &faults{trigger: make(chan string)}, events: newRecorder(), metrics: prometheus.NewRegistry()}
-		cfg := Config{Kinds: append(testKinds(ft.events), component.Of[text, text]("test.faulty", ft.build)), Env: component.Env{Registry: ft.metrics}}
-		p, stop := open(t, cfg, formatFaultyConfig("a"))
+		cfg := Config{Kinds: append(testKinds(ft.events), component.Of[textValue, textValue]("test.faulty", ft.build)), Env: component.Env{Registry: ft.metrics}}
+		p, stop := startPipeline(t, cfg, formatFaultyConfig("a"))
 		ft.p = p
 		synctest.Wait()
 		test(ft)
-		if events := ft.events.take(); strings.Contains(events, "stopped") {
+		if events := ft.events.drainEvents(); strings.Contains(events, "stopped") {
 			t.Errorf("another component has stopped:\n%s", events)
 		}
 		if err := stop(); err != nil {
@@ -135,7 +135,7 @@ func (t faultTest) expect(after time.Duration, health, value string) {
 	synctest.Wait()
 	x, _ := t.p.Component("test.faulty.x")
 	next, _ := t.p.Component("test.pass.next")
-	if got := x.Health.State.String() + ": " + x.Health.Message; !strings.HasPrefix(got, health) || next.Arguments != (text{value}) {
+	if got := x.Health.State.String() + ": " + x.Health.Message; !strings.HasPrefix(got, health) || next.Arguments != (textValue{value}) {
 		t.Errorf("got %q and %v; want %q and %s", got, next.Arguments, health, value)
 	}
 }
@@ -188,7 +188,7 @@ func TestRestartBackoffGrowsAndResets(t *testing.T) {
 func TestComponentThatHangsAfterAPanicIsReplaced(t *testing.T) {
 	runFaultTest(t, func(t faultTest) {
 		t.trigger <- "goroutine that holds a lock"
-		t.expect(leaveGrace, "unhealthy: recovered from a panic", "a2")
+		t.expect(stopGracePeriod, "unhealthy: recovered from a panic", "a2")
 		t.expect(2*time.Hour, "healthy", "a2")
 		t.expectPanics(1)
 	})
@@ -198,7 +198,7 @@ func TestReloadDuringTheBackoffReachesTheNewComponent(t *testing.T) {
 	runFaultTest(t, func(t faultTest) {
 		t.trigger <- "Run"
 		synctest.Wait()
-		if err := t.p.Load(main(formatFaultyConfig("b"))); err != nil {
+		if err := t.p.Load(mainSource(formatFaultyConfig("b"))); err != nil {
 			t.Fatal(err)
 		}
 		t.expect(time.Second, "unhealthy: recovered", "b2")
@@ -226,7 +226,7 @@ func TestPanicInACallFailsOnlyThatCall(t *testing.T) {
 			return nil
 		})
 		for _, config := range []string{formatFaultyConfig("panic"), formatFaultyConfig("a") + "\n" + `test.faulty "y" { value = "panic" }`} {
-			if err := t.p.Load(main(config)); !strings.Contains(fmt.Sprint(err), "bad arguments") {
+			if err := t.p.Load(mainSource(config)); !strings.Contains(fmt.Sprint(err), "bad arguments") {
 				t.Errorf("load: %v; want the panic", err)
 			}
 		}

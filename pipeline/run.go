@@ -11,63 +11,63 @@ import (
 	"github.com/grafana/alloy/syntax/diag"
 )
 
-// errTwice is returned by a second Run.
-var errTwice = errors.New("the pipeline has been run already")
+// errAlreadyRun is returned by a second Run.
+var errAlreadyRun = errors.New("the pipeline has been run already")
 
 // Run runs the components of the configuration, and of those loaded later,
 // until ctx is cancelled. Then it stops them, each after those that refer to
 // it, and returns. An error names the components that did not end within
 // Config.ShutdownDeadline; they are abandoned. Run is called once.
 func (p *Pipeline) Run(ctx context.Context) error {
-	if err := p.begin(); err != nil {
+	if err := p.startRunning(); err != nil {
 		return err
 	}
 	for {
 		select {
 		case <-ctx.Done():
-			return p.end()
+			return p.shutdown()
 		case <-p.wake:
-			p.turn.Lock()
-			p.settle()
-			p.turn.Unlock()
+			p.loadLock.Lock()
+			p.propagateExports()
+			p.loadLock.Unlock()
 		}
 	}
 }
 
-// begin starts what is loaded.
-func (p *Pipeline) begin() error {
-	p.turn.Lock()
-	defer p.turn.Unlock()
+// startRunning starts what is loaded.
+func (p *Pipeline) startRunning() error {
+	p.loadLock.Lock()
+	defer p.loadLock.Unlock()
 	if p.phase != idle {
-		return errTwice
+		return errAlreadyRun
 	}
 	p.phase = running
 	if p.tree != nil {
-		p.start(true)
-		p.start(false)
+		p.startComponents(true)
+		p.startComponents(false)
 	}
 	return nil
 }
 
-// end stops everything.
-func (p *Pipeline) end() error {
-	p.turn.Lock()
-	defer p.turn.Unlock()
+// shutdown stops everything.
+func (p *Pipeline) shutdown() error {
+	p.loadLock.Lock()
+	defer p.loadLock.Unlock()
 	p.phase = stopped
 	defer p.metrics.unregister()
 	deadline := time.NewTimer(p.cfg.ShutdownDeadline)
 	defer deadline.Stop()
-	var left []string
+	var remaining []string
 	if p.tree != nil {
-		left = p.stopAll(p.tree, func(n *node) bool { return n.inst != nil }, deadline.C)
+		remaining = p.stopAll(p.tree, func(n *node) bool { return n.inst != nil }, deadline.C)
 	}
-	for id, inst := range p.leaving {
-		if !inst.joined(p.cfg.ShutdownDeadline) {
-			left = append(left, id)
+	for id, inst := range p.stopping {
+		if !inst.waitForExit(p.cfg.ShutdownDeadline) {
+			remaining = append(remaining, id)
 		}
 	}
-	if len(left) > 0 {
-		return fmt.Errorf("stop: abandoned after %s: %s", p.cfg.ShutdownDeadline, strings.Join(left, ", "))
+	if len(remaining) > 0 {
+		return fmt.Errorf("stop: abandoned after %s: %s", p.cfg.ShutdownDeadline, strings.Join(remaining, ", "))
 	}
 	p.runs.Wait()
 	return nil
@@ -81,8 +81,8 @@ func (p *Pipeline) end() error {
 // that read from it, so that the order holds through modules as well, and what
 // does not depend on each other ends at the same time. All of them have ended
 // when stopAll returns.
-func (p *Pipeline) stopAll(t *tree, which func(*node) bool, deadline <-chan time.Time) []string {
-	late := make(chan struct{})
+func (p *Pipeline) stopAll(t *tree, shouldStop func(*node) bool, deadline <-chan time.Time) []string {
+	expired := make(chan struct{})
 	ended := make([]chan struct{}, len(t.nodes))
 	for i := range ended {
 		ended[i] = make(chan struct{})
@@ -94,11 +94,11 @@ func (p *Pipeline) stopAll(t *tree, which func(*node) bool, deadline <-chan time
 			for _, d := range t.dependants[n] {
 				<-ended[d.order]
 			}
-			if which(n) {
+			if shouldStop(n) {
 				n.inst.stop()
 				select {
 				case <-n.inst.done:
-				case <-late:
+				case <-expired:
 				}
 			}
 		})
@@ -108,19 +108,19 @@ func (p *Pipeline) stopAll(t *tree, which func(*node) bool, deadline <-chan time
 	select {
 	case <-all:
 	case <-deadline:
-		close(late)
+		close(expired)
 		<-all
 	}
-	var left []string
+	var remaining []string
 	for _, n := range t.nodes {
-		if which(n) && !n.inst.joined(0) {
-			left = append(left, n.id)
+		if shouldStop(n) && !n.inst.waitForExit(0) {
+			remaining = append(remaining, n.id)
 		}
 	}
-	return left
+	return remaining
 }
 
-// diagnostic returns a problem that has no place in a file.
-func diagnostic(message string) diag.Diagnostic {
+// newDiagnostic returns a problem that has no place in a file.
+func newDiagnostic(message string) diag.Diagnostic {
 	return diag.Diagnostic{Severity: diag.SeverityLevelError, Message: message}
 }

@@ -23,20 +23,20 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // Everything that happens to a configuration, told in texts.
 func TestScripts(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
-		return newStory(t).execute
+		return newScriptRunner(t).execute
 	})
 }
 
 // Each mistake has a message with a position and a remedy, from Validate and
 // from Load alike.
-func TestMistakes(t *testing.T) {
+func TestConfigurationErrors(t *testing.T) {
 	script.Run(t, "testdata/mistakes/*.txt", func(t *testing.T) func(script.Command) string {
-		return newStory(t).execute
+		return newScriptRunner(t).execute
 	})
 }
 
-// A story is one pipeline that a script tells of.
-type story struct {
+// A scriptRunner is one pipeline that a script tells of.
+type scriptRunner struct {
 	t       *testing.T
 	dir     string // for files that the configuration reads; $DIR in scripts
 	rec     *recorder
@@ -47,11 +47,11 @@ type story struct {
 	done    chan error
 }
 
-func newStory(t *testing.T) *story {
+func newScriptRunner(t *testing.T) *scriptRunner {
 	rec, reg := newRecorder(), prometheus.NewRegistry()
-	s := &story{
+	s := &scriptRunner{
 		t: t, dir: t.TempDir(), rec: rec, reg: reg, sources: map[string][]byte{},
-		p: New(storyConfig(rec, reg)),
+		p: New(newTestConfig(rec, reg)),
 	}
 	t.Cleanup(func() {
 		if s.cancel != nil {
@@ -61,23 +61,23 @@ func newStory(t *testing.T) *story {
 	return s
 }
 
-func storyConfig(rec *recorder, reg prometheus.Registerer) Config {
+func newTestConfig(rec *recorder, reg prometheus.Registerer) Config {
 	return Config{
 		Kinds: testKinds(rec), Blocks: testBlocks(rec), Level: component.GenerallyAvailable,
 		Env: component.Env{Registry: reg}, Path: "conf",
 	}
 }
 
-func (s *story) execute(c script.Command) string {
-	out := s.command(c)
-	s.quiet()
-	return strings.ReplaceAll(out+orderless(s.rec.take()), s.dir, "$DIR")
+func (s *scriptRunner) execute(c script.Command) string {
+	out := s.runCommand(c)
+	s.waitUntilIdle()
+	return strings.ReplaceAll(out+sortStopEvents(s.rec.drainEvents()), s.dir, "$DIR")
 }
 
-// orderless sorts each run of lines that begin with "stopped": those that do
-// not refer to each other end in any order. TestDependantsEndFirst has the
+// sortStopEvents sorts each run of lines that begin with "stopped": those that do
+// not refer to each other end in any order. TestDependantsStopFirst has the
 // order of those that do.
-func orderless(events string) string {
+func sortStopEvents(events string) string {
 	lines := strings.SplitAfter(events, "\n")
 	for i := 0; i < len(lines); i++ {
 		j := i
@@ -90,7 +90,7 @@ func orderless(events string) string {
 	return strings.Join(lines, "")
 }
 
-func (s *story) command(c script.Command) string {
+func (s *scriptRunner) runCommand(c script.Command) string {
 	input := strings.ReplaceAll(c.Input, "$DIR", s.dir)
 	switch c.Words[0] {
 	case "source": // another file of the configuration
@@ -100,39 +100,39 @@ func (s *story) command(c script.Command) string {
 			s.t.Fatal(err)
 		}
 	case "experimental":
-		cfg := storyConfig(s.rec, prometheus.NewRegistry())
+		cfg := newTestConfig(s.rec, prometheus.NewRegistry())
 		cfg.Level = component.Experimental
 		s.p = New(cfg)
 	case "load":
 		s.sources["main.alloy"] = []byte(input)
-		return rendered("loaded", s.p.Load(s.sources))
+		return renderResult("loaded", s.p.Load(s.sources))
 	case "validate":
 		s.sources["main.alloy"] = []byte(input)
-		doubts, err := Check(s.validationConfig(), s.sources)
-		if err == nil && doubts != nil {
-			return rendered("", doubts)
+		warnings, err := Check(s.validationConfig(), s.sources)
+		if err == nil && warnings != nil {
+			return renderResult("", warnings)
 		}
-		return rendered("valid", err)
+		return renderResult("valid", err)
 	case "mistake": // found by validate and by load alike, with the same words
-		return s.mistake(input)
+		return s.validateAndLoad(input)
 	case "run":
 		s.run()
 	case "stop":
 		return s.stop()
 	case "export":
-		s.rec.late[c.Words[1]](text{Value: c.Words[2]})
+		s.rec.exportFuncs[c.Words[1]](textValue{Value: c.Words[2]})
 	case "exited": // wait for it
 		for c, _ := s.p.Component(c.Words[1]); c.Health.State != component.Exited; c, _ = s.p.Component(c.ID) {
 			runtime.Gosched()
 		}
 	case "health":
-		return s.health()
+		return s.formatHealth()
 	case "sharing":
 		return describeSharing(s.p)
 	case "references":
-		return s.references()
+		return s.formatReferences()
 	case "metrics":
-		return s.metrics(c.Words[1])
+		return s.formatMetric(c.Words[1])
 	default:
 		s.t.Fatalf("unknown command %q", c.Words[0])
 	}
@@ -140,34 +140,34 @@ func (s *story) command(c script.Command) string {
 }
 
 // validationConfig returns a configuration with the stability level of the story's pipeline.
-func (s *story) validationConfig() Config {
-	cfg := storyConfig(s.rec, nil)
+func (s *scriptRunner) validationConfig() Config {
+	cfg := newTestConfig(s.rec, nil)
 	cfg.Level = s.p.cfg.Level
 	return cfg
 }
 
-func rendered(good string, err error) string {
+func renderResult(success string, err error) string {
 	if err == nil {
-		return good + "\n"
+		return success + "\n"
 	}
 	var b bytes.Buffer
 	Render(&b, err)
 	return b.String()
 }
 
-func (s *story) mistake(input string) string {
+func (s *scriptRunner) validateAndLoad(input string) string {
 	s.sources["main.alloy"] = []byte(input)
-	valid := rendered("valid", Validate(s.validationConfig(), s.sources))
-	s.rec.take()
-	loaded := rendered("loaded", s.p.Load(s.sources))
-	s.rec.take()
+	valid := renderResult("valid", Validate(s.validationConfig(), s.sources))
+	s.rec.drainEvents()
+	loaded := renderResult("loaded", s.p.Load(s.sources))
+	s.rec.drainEvents()
 	if valid != loaded {
 		return "validate:\n" + valid + "load:\n" + loaded
 	}
 	return loaded
 }
 
-func (s *story) run() {
+func (s *scriptRunner) run() {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	s.cancel, s.done = cancel, make(chan error, 1)
 	go func() { s.done <- s.p.Run(ctx) }()
@@ -176,13 +176,13 @@ func (s *story) run() {
 	}
 }
 
-func (s *story) phase() phase {
-	s.p.turn.Lock()
-	defer s.p.turn.Unlock()
+func (s *scriptRunner) phase() phase {
+	s.p.loadLock.Lock()
+	defer s.p.loadLock.Unlock()
 	return s.p.phase
 }
 
-func (s *story) stop() string {
+func (s *scriptRunner) stop() string {
 	s.cancel()
 	s.cancel = nil
 	if err := <-s.done; err != nil {
@@ -191,22 +191,22 @@ func (s *story) stop() string {
 	return ""
 }
 
-// quiet waits until nothing is left to evaluate.
-func (s *story) quiet() {
+// waitUntilIdle waits until nothing is left to evaluate.
+func (s *scriptRunner) waitUntilIdle() {
 	for s.cancel != nil {
-		s.p.turn.Lock()
+		s.p.loadLock.Lock()
 		s.p.mu.Lock()
-		calm := len(s.p.dirty) == 0
+		isIdle := len(s.p.dirty) == 0
 		s.p.mu.Unlock()
-		s.p.turn.Unlock()
-		if calm {
+		s.p.loadLock.Unlock()
+		if isIdle {
 			return
 		}
 		runtime.Gosched()
 	}
 }
 
-func (s *story) health() string {
+func (s *scriptRunner) formatHealth() string {
 	var b strings.Builder
 	for _, c := range s.p.Components() {
 		fmt.Fprintf(&b, "%s: %s: %s\n", c.ID, c.Health.State, c.Health.Message)
@@ -214,7 +214,7 @@ func (s *story) health() string {
 	return b.String()
 }
 
-func (s *story) references() string {
+func (s *scriptRunner) formatReferences() string {
 	var b strings.Builder
 	for _, c := range s.p.Components() {
 		fmt.Fprintf(&b, "%s: to %v, by %v, data to %v, modules %v\n", c.ID, c.ReferencesTo, c.ReferencedBy, c.DataFlowTo, c.ModuleIDs)
@@ -222,8 +222,8 @@ func (s *story) references() string {
 	return b.String()
 }
 
-// metrics lists the series of one metric.
-func (s *story) metrics(name string) string {
+// formatMetric lists the series of one metric.
+func (s *scriptRunner) formatMetric(name string) string {
 	families, err := s.reg.Gather()
 	if err != nil {
 		return err.Error() + "\n"

@@ -11,7 +11,7 @@ import (
 func TestReloadDoesNotSearchUnchangedArgumentsForSecrets(t *testing.T) {
 	const n = 100
 	countAllocations := func(secrets *redact.Set) float64 {
-		cfg, sources := storyConfig(newRecorder(), nil), pairs(n)
+		cfg, sources := newTestConfig(newRecorder(), nil), generatePairs(n)
 		cfg.Secrets = secrets
 		p := New(cfg)
 		return testing.AllocsPerRun(1, func() { // the warm-up run is the first load
@@ -27,11 +27,11 @@ func TestReloadDoesNotSearchUnchangedArgumentsForSecrets(t *testing.T) {
 
 // The set keeps only a few versions of a component's secrets, and rejected loads add to them.
 func TestReloadRestoresSecretsAfterRejectedLoads(t *testing.T) {
-	cfg := storyConfig(newRecorder(), nil)
+	cfg := newTestConfig(newRecorder(), nil)
 	cfg.Secrets = redact.NewSet()
 	p := New(cfg)
 	load := func(token, rest string) error {
-		return p.Load(main(fmt.Sprintf("test.source \"a\" {\n\ttoken = %q\n\tforward_to = []\n}\n%s", token, rest)))
+		return p.Load(mainSource(fmt.Sprintf("test.source \"a\" {\n\ttoken = %q\n\tforward_to = []\n}\n%s", token, rest)))
 	}
 	if err := load("running-4711", ""); err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ func (p *Pipeline) HasStarted() bool {
 		return true
 	}
 	since := p.startedAt.Load()
-	if since == nil || time.Since(*since) < startTimeout && slices.ContainsFunc(p.current().components(), p.isStarting) {
+	if since == nil || time.Since(*since) < startTimeout && slices.ContainsFunc(p.currentTree().listComponents(), p.isStarting) {
 		return false
 	}
 	p.hasStarted.Store(true)

@@ -10,7 +10,7 @@ import (
 )
 
 type slowListener struct {
-	fake[text]
+	fakeInstance[textValue]
 	started *atomic.Bool
 }
 
@@ -20,11 +20,11 @@ func TestPipelineHasStartedWithItsListenersOrAfterATimeout(t *testing.T) {
 	for _, hangs := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			rec := newRecorder()
-			cfg := storyConfig(rec, nil)
+			cfg := newTestConfig(rec, nil)
 			var started atomic.Bool
-			cfg.Kinds = append(cfg.Kinds, component.Of[text, component.None]("test.listener",
-				func(env component.Env, args text) (component.Instance[text], error) {
-					return &slowListener{fake[text]{rec: rec, env: env, args: args, check: accept[text]}, &started}, nil
+			cfg.Kinds = append(cfg.Kinds, component.Of[textValue, component.None]("test.listener",
+				func(env component.Env, args textValue) (component.Instance[textValue], error) {
+					return &slowListener{fakeInstance[textValue]{rec: rec, env: env, args: args, check: acceptAll[textValue]}, &started}, nil
 				}))
 			expect := func(p *Pipeline, when string, want bool) {
 				t.Helper()
@@ -33,7 +33,7 @@ func TestPipelineHasStartedWithItsListenersOrAfterATimeout(t *testing.T) {
 				}
 			}
 			expect(New(cfg), "before the load", false)
-			p, stop := open(t, cfg, `test.listener "a" { value = "x" }`)
+			p, stop := startPipeline(t, cfg, `test.listener "a" { value = "x" }`)
 			time.Sleep(time.Second)
 			expect(p, "before the component listens", false)
 			if started.Store(!hangs); hangs {

@@ -43,75 +43,75 @@ func (s ComponentState) DebugInfo() any {
 // Components returns the components of all modules, in the order of
 // evaluation. It costs as much as there are components.
 func (p *Pipeline) Components() []ComponentState {
-	t := p.current()
-	nodes := t.components()
+	t := p.currentTree()
+	nodes := t.listComponents()
 	out := make([]ComponentState, len(nodes))
 	for i, n := range nodes {
-		out[i] = p.state(t, n)
+		out[i] = p.snapshotNode(t, n)
 	}
 	return out
 }
 
 // Component returns the component with the given ID, or false.
 func (p *Pipeline) Component(id string) (ComponentState, bool) {
-	t := p.current()
+	t := p.currentTree()
 	if n := t.byID(id); n != nil && n.isComponent() {
-		return p.state(t, n), true
+		return p.snapshotNode(t, n), true
 	}
 	return ComponentState{}, false
 }
 
-// current returns the tree that runs, or nil.
-func (p *Pipeline) current() *tree {
+// currentTree returns the tree that runs, or nil.
+func (p *Pipeline) currentTree() *tree {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.tree
 }
 
-// state returns a snapshot of n, which is in t.
-func (p *Pipeline) state(t *tree, n *node) ComponentState {
+// snapshotNode returns a snapshot of n, which is in t.
+func (p *Pipeline) snapshotNode(t *tree, n *node) ComponentState {
 	s := ComponentState{ID: n.id, Name: n.Name, Label: n.Label, LocalID: n.Node.ID(), ModuleID: n.frame.id}
-	for _, f := range n.under {
+	for _, f := range n.children {
 		s.ModuleIDs = append(s.ModuleIDs, f.id)
 	}
 	l := t.links()[n]
-	s.ReferencesTo, s.ReferencedBy, s.DataFlowTo = l.to, l.by, l.flow
+	s.ReferencesTo, s.ReferencedBy, s.DataFlowTo = l.referencesTo, l.referencedBy, l.dataFlowTo
 	if n.inst != nil {
-		p.instanceState(n, &s)
+		p.fillInstanceState(n, &s)
 		return s
 	}
-	s.Exports = p.exports(n)
+	s.Exports = p.loadExports(n)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s.Arguments = n.value
 	switch misuse := findBoundaryMisuse(n); {
 	case misuse != "":
 		s.Health = component.Health{State: component.Unhealthy, Message: misuse}
-	case n.health != "":
-		s.Health = component.Health{State: component.Unhealthy, Message: n.health}
+	case n.evalError != "":
+		s.Health = component.Health{State: component.Unhealthy, Message: n.evalError}
 	case n.pending != "":
-		s.Health = component.Health{State: component.Unhealthy, Message: waiting(n)}
+		s.Health = component.Health{State: component.Unhealthy, Message: formatWaitMessage(n)}
 	default:
 		s.Health = component.Health{State: component.Healthy, Message: "evaluated"}
 	}
-	s.Health.Since = t.made
+	s.Health.Since = t.createdAt
 	return s
 }
 
-// instanceState fills in what the instance of n knows.
-func (p *Pipeline) instanceState(n *node, s *ComponentState) {
+// fillInstanceState fills in what the instance of n knows.
+func (p *Pipeline) fillInstanceState(n *node, s *ComponentState) {
 	p.mu.Lock()
 	i := n.inst
-	problem, defect := i.problem, i.defect
+	evalError, defect := i.evalError, i.defect
 	s.Health, s.Arguments, s.Exports = i.health, i.args, i.exports
 	s.debug, s.instanceBuilt = i.running, i.built
 	s.Data, s.Passed = i.kind.Data, i.flow.Count()
 	p.mu.Unlock()
-	if _, isImport := s.Exports.(imported); isImport {
+	if _, isImport := s.Exports.(importContent); isImport {
 		s.Exports = nil
 	}
 	if !s.instanceBuilt {
-		s.Health = cmp.Or(defect, problem, s.Health)
+		s.Health = cmp.Or(defect, evalError, s.Health)
 		return
 	}
 	s.HasHandler = s.debug.Handler() != nil
@@ -122,8 +122,8 @@ func (p *Pipeline) instanceState(n *node, s *ComponentState) {
 		}
 	}
 	s.Health = addRejections(addPanics(s.Health, i.loadPanics()), i.memory.LoadRejections())
-	if !problem.Since.IsZero() && s.Health.State < component.Unhealthy {
-		s.Health = problem
+	if !evalError.Since.IsZero() && s.Health.State < component.Unhealthy {
+		s.Health = evalError
 	}
 	if s.Health.State != component.Exited {
 		s.Health = cmp.Or(defect, s.Health) // it is the cause of other failures

@@ -16,7 +16,7 @@ import (
 // Invariant: a node's order is greater than that of every node it reads, so
 // that evaluating what is dirty by order evaluates each node once.
 type tree struct {
-	made       time.Time
+	createdAt  time.Time
 	nodes      []*node           // in the order of evaluation
 	ids        map[string]*node  // by full ID
 	dependants map[*node][]*node // reads, the other way round
@@ -25,8 +25,8 @@ type tree struct {
 
 	// What follows is worked out at the first call, which comes once the tree
 	// is whole.
-	links        func() map[*node]*links  // see linksOf
-	fingerprints func() map[string]string // see fingerprintsOf
+	links        func() map[*node]*links  // see computeLinks
+	fingerprints func() map[string]string // see computeFingerprints
 }
 
 // A node is a block with its value. Of a declare block that is instantiated
@@ -36,22 +36,22 @@ type tree struct {
 // and read by a holder of either.
 type node struct {
 	*graph.Node
-	id    string // unique in the tree: <module>/<local ID>
-	order int    // index in tree.nodes
-	frame *frame
-	reads []*node   // whose values its expressions use, through modules
-	inst  *instance // of a Component or an Import, built or not; nil for others
-	under []*frame  // modules that it instantiates: Custom, Foreach, Import
+	id           string // unique in the tree: <module>/<local ID>
+	order        int    // index in tree.nodes
+	frame        *frame
+	dependencies []*node   // whose values its expressions use, through modules
+	inst         *instance // of a Component or an Import, built or not; nil for others
+	children     []*frame  // modules that it instantiates: Custom, Foreach, Import
 
 	partial partialLists // Pipeline.turn guards it
 
 	// What follows belongs to Pipeline.mu.
-	pending string             // ID of the node that it waits for; "" if it does not wait
-	value   any                // Custom: arguments by name; Argument, Export, Config, Foreach: the value
-	health  string             // what was wrong at the last evaluation; "" if nothing was
-	defects []component.Defect // of a Component
-	sharing sharing            // of a Component that is built
-	misuse  string             // the invalid use of a partial list since the load; "" if there is none
+	pending   string             // ID of the node that it waits for; "" if it does not wait
+	value     any                // Custom: arguments by name; Argument, Export, Config, Foreach: the value
+	evalError string             // what was wrong at the last evaluation; "" if nothing was
+	defects   []component.Defect // of a Component
+	sharing   sharingState       // of a Component that is built
+	misuse    string             // the invalid use of a partial list since the load; "" if there is none
 }
 
 // A frame is a module that has been instantiated: the nodes of one body.
@@ -61,21 +61,21 @@ type node struct {
 // it is instantiated: a declare block sees the import blocks around it, and
 // knows nothing of who calls it but the arguments.
 type frame struct {
-	plan  *graph.Module
-	id    string // full ID of the component that made it; "" for the root
-	path  string // module_path
-	vars  map[string]any
-	outer *frame // instance of the module in which this one is written
-	call  *node  // what instantiated it; nil for the root
-	nodes map[*graph.Node]*node
+	plan   *graph.Module
+	id     string // full ID of the component that made it; "" for the root
+	path   string // module_path
+	vars   map[string]any
+	outer  *frame // instance of the module in which this one is written
+	caller *node  // what instantiated it; nil for the root
+	nodes  map[*graph.Node]*node
 
 	exports map[string]*node // the export blocks among nodes, by name
 }
 
 func newTree() *tree {
-	t := &tree{made: time.Now(), ids: map[string]*node{}, dependants: map[*node][]*node{}}
-	t.links = sync.OnceValue(func() map[*node]*links { return linksOf(t) })
-	t.fingerprints = sync.OnceValue(func() map[string]string { return fingerprintsOf(t) })
+	t := &tree{createdAt: time.Now(), ids: map[string]*node{}, dependants: map[*node][]*node{}}
+	t.links = sync.OnceValue(func() map[*node]*links { return computeLinks(t) })
+	t.fingerprints = sync.OnceValue(func() map[string]string { return computeFingerprints(t) })
 	return t
 }
 
@@ -87,8 +87,8 @@ func (t *tree) byID(id string) *node {
 	return t.ids[id]
 }
 
-// components returns the nodes that users know as components, in order.
-func (t *tree) components() []*node {
+// listComponents returns the nodes that users know as components, in order.
+func (t *tree) listComponents() []*node {
 	if t == nil {
 		return nil
 	}
@@ -115,32 +115,32 @@ func (t *tree) add(n *node) {
 	n.order = len(t.nodes)
 	t.nodes = append(t.nodes, n)
 	t.ids[n.id] = n
-	for _, r := range n.reads {
+	for _, r := range n.dependencies {
 		t.dependants[r] = append(t.dependants[r], n)
 	}
 }
 
-// join returns the full ID of what is called local in the module id.
-func join(id, local string) string {
+// joinID returns the full ID of what is called local in the module id.
+func joinID(id, local string) string {
 	if id == "" {
 		return local
 	}
 	return id + "/" + local
 }
 
-// find returns the instance of plan node n that f sees: its own, or that of an
+// findNode returns the instance of plan node n that f sees: its own, or that of an
 // enclosing module.
-func (f *frame) find(n *graph.Node) *node {
+func (f *frame) findNode(n *graph.Node) *node {
 	for ; f != nil; f = f.outer {
-		if live := f.nodes[n]; live != nil {
-			return live
+		if found := f.nodes[n]; found != nil {
+			return found
 		}
 	}
 	return nil
 }
 
-// of returns the instance of plan that f sees, or nil.
-func (f *frame) of(plan *graph.Module) *frame {
+// findFrame returns the instance of plan that f sees, or nil.
+func (f *frame) findFrame(plan *graph.Module) *frame {
 	for ; f != nil; f = f.outer {
 		if f.plan == plan {
 			return f
@@ -149,8 +149,8 @@ func (f *frame) of(plan *graph.Module) *frame {
 	return nil
 }
 
-// variables returns the variables that f sees, those of foreach among them.
-func (f *frame) variables() graph.Vars {
+// collectVariables returns the variables that f sees, those of foreach among them.
+func (f *frame) collectVariables() graph.Vars {
 	vars := graph.Vars{"module_path": f.path}
 	for ; f != nil; f = f.outer {
 		for name, v := range f.vars {
@@ -162,8 +162,8 @@ func (f *frame) variables() graph.Vars {
 	return vars
 }
 
-// put sets the variable with a dotted name.
-func put(vars graph.Vars, name string, value any) {
+// setVariable sets the variable with a dotted name.
+func setVariable(vars graph.Vars, name string, value any) {
 	parts := strings.Split(name, ".")
 	at := map[string]any(vars)
 	for _, part := range parts[:len(parts)-1] {
@@ -180,8 +180,8 @@ func put(vars graph.Vars, name string, value any) {
 // exportNodes returns the export blocks of a Custom, by name; nil while it
 // waits for its module. It is not to be changed.
 func (n *node) exportNodes() map[string]*node {
-	if n.Role != graph.Custom || len(n.under) == 0 {
+	if n.Role != graph.Custom || len(n.children) == 0 {
 		return nil
 	}
-	return n.under[0].exports
+	return n.children[0].exports
 }

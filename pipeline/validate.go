@@ -16,34 +16,34 @@ func Validate(cfg Config, sources map[string][]byte) error {
 
 // Check is Validate that also returns what cannot be checked here, as warnings.
 // They are nil if everything can.
-func Check(cfg Config, sources map[string][]byte) (doubts *Problems, err error) {
-	return check(cfg, sources, nil)
+func Check(cfg Config, sources map[string][]byte) (warnings *Problems, err error) {
+	return checkSources(cfg, sources, nil)
 }
 
-func check(cfg Config, sources map[string][]byte, export func(Evaluated) any) (doubts *Problems, err error) {
+func checkSources(cfg Config, sources map[string][]byte, export func(Evaluated) any) (warnings *Problems, err error) {
 	cfg.Env.Registry, cfg.Env.Log = nil, nil
 	s := New(cfg).newStage(sources)
-	s.dry, s.export = true, export
-	if s.root(); len(s.ds) > 0 {
-		return nil, &Problems{Diagnostics: graph.Summary(s.ds), Sources: s.texts}
+	s.dryRun, s.export = true, export
+	if s.stageRoot(); len(s.ds) > 0 {
+		return nil, &Problems{Diagnostics: graph.Summary(s.ds), Sources: s.allSources}
 	}
-	s.doubtImports()
-	if len(s.doubts) == 0 {
+	s.warnOfMissingImports()
+	if len(s.warnings) == 0 {
 		return nil, nil
 	}
-	return &Problems{Diagnostics: graph.Sort(s.doubts), Sources: s.texts}, nil
+	return &Problems{Diagnostics: graph.Sort(s.warnings), Sources: s.allSources}, nil
 }
 
-// doubtImports warns of imports whose text is not here, unless another warning
+// warnOfMissingImports warns of imports whose text is not here, unless another warning
 // is about them.
-func (s *stage) doubtImports() {
+func (s *stage) warnOfMissingImports() {
 	known := graph.Places{}
-	known.Add(s.doubts)
+	known.Add(s.warnings)
 	for _, n := range s.tree.nodes {
-		if n.Role == graph.Import && len(n.under) == 0 && !known.In(n.Block) {
+		if n.Role == graph.Import && len(n.children) == 0 && !known.In(n.Block) {
 			d := graph.At(n.Block, "cannot check what %s declares: divvy fetches it when it runs", n.ID())[0]
 			n.Blame(&d)
-			s.doubt(d)
+			s.addWarning(d)
 		}
 	}
 }

@@ -45,8 +45,8 @@ type Copy struct {
 	Source Source
 	Check  func(root string) error // whether a version may become current
 
-	refused    string // a version that did not pass
-	refusedErr error
+	rejected    string // a version that did not pass
+	rejectedErr error
 }
 
 // Root returns the folder of the current files. It stays the same when they change.
@@ -63,8 +63,8 @@ func (c *Copy) Forget() error { return os.Remove(c.Root()) }
 
 // Limits on a server that does not answer.
 const (
-	listLimit  = 30 * time.Second
-	cloneLimit = 10 * time.Minute
+	listTimeout  = 30 * time.Second
+	cloneTimeout = 10 * time.Minute
 )
 
 // Fetch makes the newest version current. If it fails, the last one stays.
@@ -72,14 +72,14 @@ func (c *Copy) Fetch(ctx context.Context) error {
 	if isCommit(c.Source.Revision) && c.Version() == c.Source.Revision {
 		return nil // a commit does not change
 	}
-	ref, version, err := c.Source.newest(ctx)
+	ref, version, err := c.Source.resolveRevision(ctx)
 	switch {
 	case err != nil:
 		return err
 	case version == c.Version():
 		return nil
-	case version == c.refused:
-		return c.refusedErr
+	case version == c.rejected:
+		return c.rejectedErr
 	}
 	fresh := filepath.Join(c.Dir, "new")
 	defer os.RemoveAll(fresh)
@@ -93,14 +93,14 @@ func (c *Copy) Fetch(ctx context.Context) error {
 		return err
 	}
 	if err := c.Check(fresh); err != nil {
-		c.refused, c.refusedErr = version, fmt.Errorf("version %.7s: %w", version, err)
-		return c.refusedErr
+		c.rejected, c.rejectedErr = version, fmt.Errorf("version %.7s: %w", version, err)
+		return c.rejectedErr
 	}
-	return c.use(fresh, version)
+	return c.activateVersion(fresh, version)
 }
 
-// use makes the files in fresh current, in one step for whoever reads.
-func (c *Copy) use(fresh, version string) error {
+// activateVersion makes the files in fresh current, in one step for whoever reads.
+func (c *Copy) activateVersion(fresh, version string) error {
 	old, files, link := c.Version(), filepath.Join(c.Dir, version), filepath.Join(c.Dir, "next")
 	if err := errors.Join(os.RemoveAll(files), os.RemoveAll(link)); err != nil {
 		return err
@@ -123,13 +123,13 @@ func (c *Copy) use(fresh, version string) error {
 // isCommit reports whether a revision is a whole hash.
 func isCommit(revision string) bool { return plumbing.IsHash(revision) }
 
-// partOfHash is what may name a commit.
-var partOfHash = regexp.MustCompile(`^[0-9a-f]{7,40}$`)
+// hashPrefixPattern is what may name a commit.
+var hashPrefixPattern = regexp.MustCompile(`^[0-9a-f]{7,40}$`)
 
-// newest asks the server what the revision is now: a reference and its hash. For a
+// resolveRevision asks the server what the revision is now: a reference and its hash. For a
 // commit, which no reference has to lead to, the reference is empty.
-func (s Source) newest(ctx context.Context) (plumbing.ReferenceName, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, listLimit)
+func (s Source) resolveRevision(ctx context.Context) (plumbing.ReferenceName, string, error) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	remote := git.NewRemote(memory.NewStorage(), &config.RemoteConfig{Name: git.DefaultRemoteName, URLs: []string{s.URL}})
 	list, err := remote.ListContext(ctx, &git.ListOptions{
@@ -152,7 +152,7 @@ func (s Source) newest(ctx context.Context) (plumbing.ReferenceName, string, err
 			return ref.Name(), ref.Hash().String(), nil
 		}
 	}
-	if partOfHash.MatchString(s.Revision) {
+	if hashPrefixPattern.MatchString(s.Revision) {
 		return "", s.Revision, nil
 	}
 	return "", "", fmt.Errorf("the repository has no tag, branch or commit %q", s.Revision)
@@ -160,7 +160,7 @@ func (s Source) newest(ctx context.Context) (plumbing.ReferenceName, string, err
 
 // clone brings the files of ref to dir; without ref, those of the commit Revision.
 func (s Source) clone(ctx context.Context, ref plumbing.ReferenceName, dir string) error {
-	ctx, cancel := context.WithTimeout(ctx, cloneLimit)
+	ctx, cancel := context.WithTimeout(ctx, cloneTimeout)
 	defer cancel()
 	o := &git.CloneOptions{
 		URL: s.URL, Auth: s.Auth, ReferenceName: ref, SingleBranch: true, Depth: 1, Tags: git.NoTags,

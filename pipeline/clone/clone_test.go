@@ -14,7 +14,7 @@ func newCopy(t *testing.T, url, revision string) *Copy {
 	return &Copy{Dir: t.TempDir(), Source: Source{URL: url, Revision: revision}, Check: func(string) error { return nil }}
 }
 
-func content(t *testing.T, c *Copy) string {
+func readContent(t *testing.T, c *Copy) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(c.Root(), "file"))
 	if err != nil {
@@ -23,7 +23,7 @@ func content(t *testing.T, c *Copy) string {
 	return string(text)
 }
 
-func fetch(t *testing.T, c *Copy) {
+func mustFetch(t *testing.T, c *Copy) {
 	t.Helper()
 	if err := c.Fetch(t.Context()); err != nil {
 		t.Fatal(err)
@@ -34,14 +34,14 @@ func TestCopyFollowsABranch(t *testing.T) {
 	repo := clonetest.New(t)
 	repo.Commit("file", "one")
 	c := newCopy(t, repo.URL, "HEAD")
-	fetch(t, c)
-	if got := content(t, c); got != "one" {
+	mustFetch(t, c)
+	if got := readContent(t, c); got != "one" {
 		t.Errorf("file has %q", got)
 	}
 	repo.Commit("file", "two")
-	fetch(t, c)
-	fetch(t, c)
-	if got := content(t, c); got != "two" {
+	mustFetch(t, c)
+	mustFetch(t, c)
+	if got := readContent(t, c); got != "two" {
 		t.Errorf("file has %q", got)
 	}
 	if kept, _ := os.ReadDir(c.Dir); len(kept) != 2 { // the link, and what it leads to
@@ -57,8 +57,8 @@ func TestARevisionIsATagABranchOrACommit(t *testing.T) {
 	f := func(revision, want string) {
 		t.Helper()
 		c := newCopy(t, repo.URL, revision)
-		fetch(t, c)
-		if got := content(t, c); got != want {
+		mustFetch(t, c)
+		if got := readContent(t, c); got != want {
 			t.Errorf("%s: file has %q; want %q", revision, got, want)
 		}
 	}
@@ -71,7 +71,7 @@ func TestARevisionIsATagABranchOrACommit(t *testing.T) {
 	}
 }
 
-func TestABadVersionOrALostServerLeavesTheLastFiles(t *testing.T) {
+func TestFailedFetchKeepsPreviousVersion(t *testing.T) {
 	repo := clonetest.New(t)
 	repo.Commit("file", "good")
 	c := newCopy(t, repo.URL, "main")
@@ -83,7 +83,7 @@ func TestABadVersionOrALostServerLeavesTheLastFiles(t *testing.T) {
 		}
 		return nil
 	}
-	fetch(t, c)
+	mustFetch(t, c)
 	repo.Commit("file", "bad")
 	for range 2 {
 		if err := c.Fetch(t.Context()); err == nil || !strings.Contains(err.Error(), "it is bad") {
@@ -99,7 +99,7 @@ func TestABadVersionOrALostServerLeavesTheLastFiles(t *testing.T) {
 	if err := c.Fetch(t.Context()); err == nil {
 		t.Error("a repository that is gone is no error")
 	}
-	if got := content(t, c); got != "good" {
+	if got := readContent(t, c); got != "good" {
 		t.Errorf("file has %q", got)
 	}
 }

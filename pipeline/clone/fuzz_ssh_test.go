@@ -135,7 +135,7 @@ func FuzzSSHResponse(f *testing.F) {
 		output[part%sshParts] = input
 		fuzztest.CheckAllocation(t, len(input), func() {
 			c, err := fetchOverSSH(t.Context(), t, func(c *net.TCPConn) { serveSSH(c, output) })
-			if bytes.Equal(input, valid[part%sshParts]) && (err != nil || content(t, c) != longBlob.content) {
+			if bytes.Equal(input, valid[part%sshParts]) && (err != nil || readContent(t, c) != longBlob.content) {
 				t.Errorf("the valid output does not give the file: %v", err)
 			}
 		})

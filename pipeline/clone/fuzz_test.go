@@ -136,7 +136,7 @@ func FuzzGitResponse(f *testing.F) {
 			s = gitServer{newGitServer(commit.hash(), nil).references, serveObjects(slices.Insert(objects, 0, commit)...).pack}
 		}
 		fuzztest.CheckAllocation(t, len(input), func() {
-			if c, err := fetchFrom(t, gitServers{"": s}); bytes.Equal(input, seeds[part]) && (err != nil || content(t, c) != longBlob.content) {
+			if c, err := fetchFrom(t, gitServers{"": s}); bytes.Equal(input, seeds[part]) && (err != nil || readContent(t, c) != longBlob.content) {
 				t.Errorf("the valid responses do not give the file: %v", err)
 			}
 		})

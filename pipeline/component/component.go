@@ -76,7 +76,7 @@ type (
 	// node sent by Env.SendMessage. ReceiveMessage returns at once; from is that node's name. The
 	// note may be from another version of the program.
 	MessageReceiver interface {
-		ReceiveMessage(from string, note []byte)
+		ReceiveMessage(from string, message []byte)
 	}
 
 	// A BacklogReceiver stores the undelivered data that the instance of the same ID on another
@@ -111,7 +111,7 @@ type Env struct {
 	// SendMessage sends a note to the instance of the same ID on another node: see
 	// MessageReceiver. It returns at once; the note may be lost. Without a cluster it
 	// does nothing.
-	SendMessage func(node string, note []byte)
+	SendMessage func(node string, message []byte)
 
 	// HandOver passes a request to the instance of the same ID on another node, and returns its
 	// error: see BacklogReceiver. It is nil if backlogs stay on their nodes. HandOverTimeout
@@ -156,7 +156,7 @@ type Env struct {
 	Drain    time.Duration       // how long Run may deliver what is left after ctx is cancelled
 
 	// Deprecated: Use SendMessage.
-	Tell func(node string, note []byte)
+	Tell func(node string, message []byte)
 }
 
 // Health is the state of an instance.
@@ -323,12 +323,12 @@ func (r Running) HasStarted() bool {
 
 // ReceiveMessage hands a note from another node to the instance, if it wants any: see
 // MessageReceiver.
-func (r Running) ReceiveMessage(from string, note []byte) {
+func (r Running) ReceiveMessage(from string, message []byte) {
 	switch instance := r.instance.(type) {
 	case Addressee: // first, because it may override a MessageReceiver that it embeds
-		instance.Told(from, note)
+		instance.Told(from, message)
 	case MessageReceiver:
-		instance.ReceiveMessage(from, note)
+		instance.ReceiveMessage(from, message)
 	}
 }
 

@@ -12,12 +12,12 @@ type arguments struct{ N int }
 
 type exports struct{ Text string }
 
-// plain has no optional powers; able has all of them.
-type plain struct{ got arguments }
+// plainInstance has no optional powers; able has all of them.
+type plainInstance struct{ got arguments }
 
-func (*plain) Run(ctx context.Context) error { return ctx.Err() }
+func (*plainInstance) Run(ctx context.Context) error { return ctx.Err() }
 
-func (p *plain) Update(a arguments) error {
+func (p *plainInstance) Update(a arguments) error {
 	if a.N < 0 {
 		return errors.New("negative")
 	}
@@ -25,22 +25,22 @@ func (p *plain) Update(a arguments) error {
 	return nil
 }
 
-type able struct {
-	plain
-	told []string
+type fullInstance struct {
+	plainInstance
+	received []string
 }
 
-func (*able) Health() Health        { return Health{State: Unhealthy, Message: "m"} }
-func (*able) DebugInfo() any        { return "inner" }
-func (*able) Handler() http.Handler { return http.NotFoundHandler() }
+func (*fullInstance) Health() Health        { return Health{State: Unhealthy, Message: "m"} }
+func (*fullInstance) DebugInfo() any        { return "inner" }
+func (*fullInstance) Handler() http.Handler { return http.NotFoundHandler() }
 
-func (a *able) ReceiveMessage(from string, note []byte) {
-	a.told = append(a.told, from+": "+string(note))
+func (a *fullInstance) ReceiveMessage(from string, message []byte) {
+	a.received = append(a.received, from+": "+string(message))
 }
 
 // A kind builds what it was made of, with the types it was made of.
 func TestKindBuildsItsInstance(t *testing.T) {
-	p := &plain{}
+	p := &plainInstance{}
 	k := Of[arguments, exports]("test.plain", func(env Env, a arguments) (Instance[arguments], error) {
 		env.Export(exports{"built"})
 		return p, p.Update(a)
@@ -73,8 +73,8 @@ func TestKindBuildsItsInstance(t *testing.T) {
 }
 
 // The optional powers of an instance are found.
-func TestRunningHasThePowersOfItsInstance(t *testing.T) {
-	a := &able{}
+func TestRunningExposesOptionalInterfaces(t *testing.T) {
+	a := &fullInstance{}
 	k := Of[arguments, None]("test.able", func(Env, arguments) (Instance[arguments], error) { return a, nil })
 	if k.Exports != nil {
 		t.Errorf("None is %v", k.Exports)
@@ -87,7 +87,7 @@ func TestRunningHasThePowersOfItsInstance(t *testing.T) {
 		t.Errorf("health %v, %v", h, ok)
 	}
 	r.ReceiveMessage("node", []byte("text"))
-	if r.DebugInfo() != "inner" || r.Handler() == nil || len(a.told) != 1 || a.told[0] != "node: text" {
+	if r.DebugInfo() != "inner" || r.Handler() == nil || len(a.received) != 1 || a.received[0] != "node: text" {
 		t.Error("a power is missing")
 	}
 }
@@ -96,7 +96,7 @@ func TestRunningHasThePowersOfItsInstance(t *testing.T) {
 func TestTranslateReplacesExports(t *testing.T) {
 	k := Of[arguments, exports]("test.one", func(env Env, _ arguments) (Instance[arguments], error) {
 		env.Export(exports{"x"})
-		return &plain{}, nil
+		return &plainInstance{}, nil
 	}).At(Experimental)
 	other := k.Translate("test.two", func(x any) any { return x.(exports).Text + "!" })
 	var got any

@@ -16,9 +16,9 @@ type Condition struct {
 func (c *Condition) Set(s HealthState, message string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	news := s != c.state.State || message != c.state.Message
+	changed := s != c.state.State || message != c.state.Message
 	c.state = Health{State: s, Message: message, Since: time.Now()}
-	return news
+	return changed
 }
 
 // Fail makes the component unhealthy, and reports whether that is news.

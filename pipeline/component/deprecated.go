@@ -3,7 +3,7 @@ package component
 // Told is the former name of ReceiveMessage.
 //
 // Deprecated: Use [Running.ReceiveMessage].
-func (r Running) Told(from string, note []byte) { r.ReceiveMessage(from, note) }
+func (r Running) Told(from string, message []byte) { r.ReceiveMessage(from, message) }
 
 // An Addressee is a MessageReceiver with the former name of the method.
 //

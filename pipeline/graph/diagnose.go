@@ -15,38 +15,38 @@ import (
 	"github.com/grafana/alloy/syntax/token"
 )
 
-// problems collects diagnostics.
-type problems struct{ list diag.Diagnostics }
+// reporter collects diagnostics.
+type reporter struct{ list diag.Diagnostics }
 
-// at reports a mistake in the text from start to end.
-func (p *problems) at(start, end token.Pos, format string, args ...any) {
+// errorAt reports a mistake in the text from start to end.
+func (p *reporter) errorAt(start, end token.Pos, format string, args ...any) {
 	p.list.Add(diag.Diagnostic{
 		Severity: diag.SeverityLevelError,
-		StartPos: position(start),
-		EndPos:   position(end),
+		StartPos: resolvePosition(start),
+		EndPos:   resolvePosition(end),
 		Message:  fmt.Sprintf(format, args...),
 	})
 }
 
-// node reports a mistake in all of n.
-func (p *problems) node(n ast.Node, format string, args ...any) {
-	p.at(ast.StartPos(n), ast.EndPos(n), format, args...)
+// errorAtNode reports a mistake in all of n.
+func (p *reporter) errorAtNode(n ast.Node, format string, args ...any) {
+	p.errorAt(ast.StartPos(n), ast.EndPos(n), format, args...)
 }
 
-// header reports a mistake in the name and label of a block.
-func (p *problems) header(b *ast.BlockStmt, format string, args ...any) {
-	p.at(b.NamePos, headerEnd(b), format, args...)
+// errorAtHeader reports a mistake in the name and label of a block.
+func (p *reporter) errorAtHeader(b *ast.BlockStmt, format string, args ...any) {
+	p.errorAt(b.NamePos, headerEnd(b), format, args...)
 }
 
 // At returns a diagnostic about the name and label of block b.
 func At(b *ast.BlockStmt, format string, args ...any) diag.Diagnostics {
-	var p problems
-	p.header(b, format, args...)
+	var p reporter
+	p.errorAtHeader(b, format, args...)
 	return p.list
 }
 
-// position is pos.Position, also for a position that is not known.
-func position(pos token.Pos) token.Position {
+// resolvePosition is pos.Position, also for a position that is not known.
+func resolvePosition(pos token.Pos) token.Position {
 	if !pos.Valid() {
 		return token.Position{}
 	}
@@ -61,13 +61,13 @@ func headerEnd(b *ast.BlockStmt) token.Pos {
 	return b.NamePos.Add(len(b.GetBlockName()) - 1)
 }
 
-// clarify turns an error of the language library about the text from start to
+// toDiagnostics turns an error of the language library about the text from start to
 // end into diagnostics with a position and a remedy.
-func clarify(err error, start, end token.Pos) diag.Diagnostics {
+func toDiagnostics(err error, start, end token.Pos) diag.Diagnostics {
 	var ds diag.Diagnostics
 	if !errors.As(err, &ds) {
-		var p problems
-		p.at(start, end, "%s", remedy(err.Error()))
+		var p reporter
+		p.errorAt(start, end, "%s", rewriteMessage(err.Error()))
 		return p.list
 	}
 	var out diag.Diagnostics
@@ -76,18 +76,18 @@ func clarify(err error, start, end token.Pos) diag.Diagnostics {
 			continue // the character is reported by itself
 		}
 		if !d.StartPos.Valid() {
-			d.StartPos, d.EndPos = position(start), position(end)
+			d.StartPos, d.EndPos = resolvePosition(start), resolvePosition(end)
 		}
-		d.Message, d.Value = remedy(strings.TrimSpace(d.Message)), ""
+		d.Message, d.Value = rewriteMessage(strings.TrimSpace(d.Message)), ""
 		out = append(out, d)
 	}
 	return out
 }
 
-// remedies says what is wrong and what to do, where a message of the library
+// messageRewrites says what is wrong and what to do, where a message of the library
 // has a text of its own or of package time in it. What stands before the text
 // is kept; %s is what stands after it.
-var remedies = []struct{ text, message string }{
+var messageRewrites = []struct{ text, message string }{
 	{"expected block label to be a valid identifier, but got ",
 		"label %s is not valid; use letters, digits and underscores, and do not start with a digit"},
 	{"illegal character U+0023 '#'", "# does not start a comment; write // or /* … */"},
@@ -103,19 +103,19 @@ var remedies = []struct{ text, message string }{
 		"is a secret, but a plain string is needed here; if it may be shown, write convert.nonsensitive(…)"},
 }
 
-// remedy returns message in our words where they say more.
-func remedy(message string) string {
-	for _, r := range remedies {
+// rewriteMessage returns message in our words where they say more.
+func rewriteMessage(message string) string {
+	for _, r := range messageRewrites {
 		if before, after, found := strings.Cut(message, r.text); found {
 			return before + strings.Replace(r.message, "%s", after, 1)
 		}
 	}
-	return unquoted(message)
+	return trimRepeatedLiteral(message)
 }
 
-// unquoted returns message without the literal that the library puts in front
+// trimRepeatedLiteral returns message without the literal that the library puts in front
 // of it, if what follows quotes that as well.
-func unquoted(message string) string {
+func trimRepeatedLiteral(message string) string {
 	if !strings.HasPrefix(message, `"`) {
 		return message
 	}
@@ -140,56 +140,56 @@ var typeNames = strings.NewReplacer(
 	", got function", ", got a function", ", got capsule", ", got an export of a component",
 )
 
-// due says, in a message about a capsule, what may stand where a value of type
+// describeCapsules says, in a message about a capsule, what may stand where a value of type
 // t is due, since "capsule" is a word of the library.
-func due(message string, t reflect.Type) string {
-	for t = element(t); t.Kind() == reflect.Slice || t.Kind() == reflect.Map; {
-		t = element(t.Elem())
+func describeCapsules(message string, t reflect.Type) string {
+	for t = derefType(t); t.Kind() == reflect.Slice || t.Kind() == reflect.Map; {
+		t = derefType(t.Elem())
 	}
-	what := "an export of another component"
+	expected := "an export of another component"
 	switch t {
 	case reflect.TypeFor[alloytypes.Secret](), reflect.TypeFor[alloytypes.OptionalSecret]():
-		what = "a string or a secret"
+		expected = "a string or a secret"
 	}
 	switch strings.ToLower(t.Name()) {
 	case "receiver":
 		if single, found := strings.CutSuffix(message, " should be array, got capsule"); found {
 			return single + " should be in a list; write [" + single + "]"
 		}
-		what = map[string]string{
+		expected = map[string]string{
 			"pyroscope": "a receiver of profiles, such as pyroscope.write.default.receiver",
 			"loki":      "a receiver of logs, such as loki.write.default.receiver",
 		}[path.Base(t.PkgPath())]
-		what = cmp.Or(what, "a receiver, such as prometheus.remote_write.default.receiver")
+		expected = cmp.Or(expected, "a receiver, such as prometheus.remote_write.default.receiver")
 	case "consumer":
-		what = "an input, such as otelcol.exporter.otlp.default.input"
+		expected = "an input, such as otelcol.exporter.otlp.default.input"
 	case "handler":
-		what = "a handler, such as otelcol.auth.basic.default.handler or otelcol.storage.file.default.handler"
+		expected = "a handler, such as otelcol.auth.basic.default.handler or otelcol.storage.file.default.handler"
 	case "target":
-		what = `a target, such as {"__address__" = "localhost:9090"}`
+		expected = `a target, such as {"__address__" = "localhost:9090"}`
 	}
 	if export := map[string]string{"Receiver": ".receiver", "Consumer": ".input"}[t.Name()]; export != "" && strings.HasSuffix(message, "got object") {
 		message += "; if it is a component, add " + export
 	}
-	message = strings.Replace(message, "should be capsule", "should be "+what, 1)
+	message = strings.Replace(message, "should be capsule", "should be "+expected, 1)
 	if before, after, found := strings.Cut(message, "expected capsule("); found {
 		_, got, _ := strings.Cut(after, "), got ")
 		got = strings.TrimSuffix(strings.TrimPrefix(got, `capsule("`), `")`)
-		bridge := bridges[[2]string{t.String(), got}]
+		converter := converterComponents[[2]string{t.String(), got}]
 		got = got[strings.LastIndexByte(got, '.')+1:]
 		if got == t.Name() {
 			got = "a receiver of other data"
 		}
-		message = before + "should be " + what + ", got " + got
-		if bridge != "" {
-			message += "; connect them with " + bridge
+		message = before + "should be " + expected + ", got " + got
+		if converter != "" {
+			message += "; connect them with " + converter
 		}
 	}
 	return message
 }
 
-// bridges names the component that converts data, by the expected and the given type.
-var bridges = map[[2]string]string{
+// converterComponents names the component that converts data, by the expected and the given type.
+var converterComponents = map[[2]string]string{
 	{"otelcol.Consumer", "loki.Receiver"}: "otelcol.exporter.loki",
 	{"otelcol.Consumer", "args.Receiver"}: "otelcol.exporter.prometheus",
 	{"loki.Receiver", "otelcol.Consumer"}: "otelcol.receiver.loki",

@@ -51,7 +51,7 @@ func equalPointers(a, b reflect.Value) bool {
 	if a.UnsafePointer() == b.UnsafePointer() {
 		return true
 	}
-	if a.IsNil() || b.IsNil() || !passive(a.Type().Elem()) {
+	if a.IsNil() || b.IsNil() || !isPlainData(a.Type().Elem()) {
 		return false
 	}
 	return equal(a.Elem(), b.Elem())
@@ -79,23 +79,23 @@ func equalMaps(a, b reflect.Value) bool {
 	return true
 }
 
-// passiveTypes remembers passive's answers; they depend on the type alone.
-var passiveTypes sync.Map // reflect.Type -> bool
+// plainDataTypes remembers passive's answers; they depend on the type alone.
+var plainDataTypes sync.Map // reflect.Type -> bool
 
-// passive reports whether values of type t are configuration, so that comparing
+// isPlainData reports whether values of type t are configuration, so that comparing
 // what is behind a pointer to them is safe and makes sense: a struct with alloy
 // tags, or a type without locks, channels, functions and interfaces, such as
 // url.URL.
-func passive(t reflect.Type) bool {
-	if known, ok := passiveTypes.Load(t); ok {
+func isPlainData(t reflect.Type) bool {
+	if known, ok := plainDataTypes.Load(t); ok {
 		return known.(bool)
 	}
-	p := decidePassive(t, map[reflect.Type]bool{})
-	passiveTypes.Store(t, p)
+	p := isPlainType(t, map[reflect.Type]bool{})
+	plainDataTypes.Store(t, p)
 	return p
 }
 
-func decidePassive(t reflect.Type, seen map[reflect.Type]bool) bool {
+func isPlainType(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return true
 	}
@@ -104,17 +104,17 @@ func decidePassive(t reflect.Type, seen map[reflect.Type]bool) bool {
 	case reflect.Chan, reflect.Func, reflect.Interface, reflect.UnsafePointer, reflect.Uintptr:
 		return false
 	case reflect.Pointer, reflect.Slice, reflect.Array:
-		return decidePassive(t.Elem(), seen)
+		return isPlainType(t.Elem(), seen)
 	case reflect.Map:
-		return decidePassive(t.Key(), seen) && decidePassive(t.Elem(), seen)
+		return isPlainType(t.Key(), seen) && isPlainType(t.Elem(), seen)
 	case reflect.Struct:
-		return passiveStruct(t, seen)
+		return isPlainStruct(t, seen)
 	default:
 		return true
 	}
 }
 
-func passiveStruct(t reflect.Type, seen map[reflect.Type]bool) bool {
+func isPlainStruct(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if t.PkgPath() == "sync" || t.PkgPath() == "sync/atomic" {
 		return false
 	}
@@ -124,7 +124,7 @@ func passiveStruct(t reflect.Type, seen map[reflect.Type]bool) bool {
 		}
 	}
 	for f := range t.Fields() {
-		if !decidePassive(f.Type, seen) {
+		if !isPlainType(f.Type, seen) {
 			return false
 		}
 	}

@@ -23,8 +23,8 @@ type Vars map[string]any
 // The library stops at the first mistake, and does not know the place of what
 // a Validate method returns. So if it fails, the body is examined part by part.
 func Decode(b *ast.BlockStmt, t reflect.Type, vars Vars) (any, diag.Diagnostics) {
-	v := reflect.New(element(t))
-	err := run(b.Body, v.Interface(), vars)
+	v := reflect.New(derefType(t))
+	err := evaluateInto(b.Body, v.Interface(), vars)
 	if err == nil {
 		if t.Kind() == reflect.Pointer {
 			return v.Interface(), nil
@@ -34,7 +34,7 @@ func Decode(b *ast.BlockStmt, t reflect.Type, vars Vars) (any, diag.Diagnostics)
 	if ds := Examine(b, t, vars, nil); len(ds) > 0 {
 		return nil, ds
 	}
-	return nil, clarify(err, b.NamePos, headerEnd(b))
+	return nil, toDiagnostics(err, b.NamePos, headerEnd(b))
 }
 
 // Arguments evaluates the body of n's block to the arguments of its kind, as Decode does,
@@ -44,13 +44,13 @@ func (n *Node) Arguments(vars Vars) (any, diag.Diagnostics) {
 	if len(ds) > 0 {
 		return args, ds
 	}
-	var p problems
+	var p reporter
 	if p.checkRanges(n.Block, n.Kind.Arguments(), vars); len(p.list) > 0 || n.Kind.Check == nil {
 		return args, p.list
 	}
-	for _, err := range flatten(n.Kind.Check(args)) {
-		start, end := placeOf(n.Block, err)
-		ds.Merge(clarify(err, start, end))
+	for _, err := range flattenErrors(n.Kind.Check(args)) {
+		start, end := locateError(n.Block, err)
+		ds.Merge(toDiagnostics(err, start, end))
 	}
 	return args, ds
 }
@@ -59,15 +59,15 @@ func (n *Node) Arguments(vars Vars) (any, diag.Diagnostics) {
 // map[string]any, and capsules as they are.
 func Value(expr ast.Expr, vars Vars) (any, diag.Diagnostics) {
 	var v any
-	if err := run(expr, &v, vars); err != nil {
-		return nil, clarify(err, ast.StartPos(expr), ast.EndPos(expr))
+	if err := evaluateInto(expr, &v, vars); err != nil {
+		return nil, toDiagnostics(err, ast.StartPos(expr), ast.EndPos(expr))
 	}
 	return v, nil
 }
 
-// run evaluates n to v. What makes the library panic is an error: the text is
+// evaluateInto evaluates n to v. What makes the library panic is an error: the text is
 // anybody's, and must not end the collector.
-func run(n ast.Node, v any, vars Vars) (err error) {
+func evaluateInto(n ast.Node, v any, vars Vars) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("cannot be evaluated: %v", r)
@@ -76,36 +76,36 @@ func run(n ast.Node, v any, vars Vars) (err error) {
 	return vm.New(n).Evaluate(vm.NewScope(vars), v)
 }
 
-// attempt evaluates expr to a value of type t that nobody needs.
-func attempt(expr ast.Expr, t reflect.Type, vars Vars) diag.Diagnostics {
-	err := run(expr, reflect.New(t).Interface(), vars)
+// checkExpression evaluates expr to a value of type t that nobody needs.
+func checkExpression(expr ast.Expr, t reflect.Type, vars Vars) diag.Diagnostics {
+	err := evaluateInto(expr, reflect.New(t).Interface(), vars)
 	if err == nil {
-		err = misfit(expr, t, vars)
+		err = checkInteger(expr, t, vars)
 	}
 	if err == nil {
 		return nil
 	}
-	ds := clarify(err, ast.StartPos(expr), ast.EndPos(expr))
+	ds := toDiagnostics(err, ast.StartPos(expr), ast.EndPos(expr))
 	for i := range ds {
-		ds[i].Message = typeNames.Replace(due(ds[i].Message, t))
-		if secret(t) {
-			ds[i].Message = unspoken(ds[i].Message, expr)
+		ds[i].Message = typeNames.Replace(describeCapsules(ds[i].Message, t))
+		if isSecretType(t) {
+			ds[i].Message = redactLiterals(ds[i].Message, expr)
 		}
 	}
 	return ds
 }
 
-// misfit reports a number that the library would bend to fit into the integer
+// checkInteger reports a number that the library would bend to fit into the integer
 // type t: a fraction that it would cut off, and a value below zero that would
 // become a very large one.
-func misfit(expr ast.Expr, t reflect.Type, vars Vars) error {
-	t = element(t)
+func checkInteger(expr ast.Expr, t reflect.Type, vars Vars) error {
+	t = derefType(t)
 	if lit, ok := expr.(*ast.LiteralExpr); ok && lit.Kind == token.STRING && t == reflect.TypeFor[time.Duration]() {
 		return nil // the text has a unit, and the library's error about that is expensive
 	}
-	whole, unsigned := reflect.Zero(t).CanInt(), reflect.Zero(t).CanUint()
+	signed, unsigned := reflect.Zero(t).CanInt(), reflect.Zero(t).CanUint()
 	var number float64
-	if !whole && !unsigned || run(expr, &number, vars) != nil {
+	if !signed && !unsigned || evaluateInto(expr, &number, vars) != nil {
 		return nil
 	}
 	switch {
@@ -117,18 +117,18 @@ func misfit(expr ast.Expr, t reflect.Type, vars Vars) error {
 	return nil
 }
 
-// secret reports whether values of type t are secrets, or lists or maps of them.
-func secret(t reflect.Type) bool {
-	for t = element(t); t.Kind() == reflect.Slice || t.Kind() == reflect.Map; {
-		t = element(t.Elem())
+// isSecretType reports whether values of type t are secrets, or lists or maps of them.
+func isSecretType(t reflect.Type) bool {
+	for t = derefType(t); t.Kind() == reflect.Slice || t.Kind() == reflect.Map; {
+		t = derefType(t.Elem())
 	}
 	return t == reflect.TypeFor[alloytypes.Secret]() || t == reflect.TypeFor[alloytypes.OptionalSecret]()
 }
 
-// unspoken returns message without the string literals of expr: messages are
+// redactLiterals returns message without the string literals of expr: messages are
 // logged, and shown to whoever asks for a reload.
-func unspoken(message string, expr ast.Expr) string {
-	for _, lit := range literals(expr) {
+func redactLiterals(message string, expr ast.Expr) string {
+	for _, lit := range findStringLiterals(expr) {
 		message = strings.ReplaceAll(message, lit.Value, "(secret)")
 	}
 	return message
@@ -146,7 +146,7 @@ func Attempt(b *ast.BlockStmt, t reflect.Type, vars Vars) diag.Diagnostics {
 		switch stmt := stmt.(type) {
 		case *ast.AttributeStmt:
 			if e, ok := s.attrs[stmt.Name.Name]; ok {
-				ds.Merge(attempt(stmt.Value, e.typ, vars))
+				ds.Merge(checkExpression(stmt.Value, e.typ, vars))
 			}
 		case *ast.BlockStmt:
 			if e, ok := s.blocks[stmt.GetBlockName()]; ok {

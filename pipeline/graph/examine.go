@@ -25,7 +25,7 @@ import (
 // With t nil, b takes any arguments, and each is a plain value.
 func Examine(b *ast.BlockStmt, t reflect.Type, vars Vars, known Places) diag.Diagnostics {
 	x := examiner{vars: vars, known: known}
-	x.body(b, t)
+	x.examineBody(b, t)
 	return x.found
 }
 
@@ -44,8 +44,8 @@ func (n *Node) Depends(d diag.Diagnostic) bool {
 	if len(n.Refs) == 0 {
 		return false
 	}
-	inner := innermost(n.Block, d)
-	return slices.ContainsFunc(chains(inner), func(c chain) bool {
+	inner := findInnermost(n.Block, d)
+	return slices.ContainsFunc(findSelectors(inner), func(c selector) bool {
 		return slices.ContainsFunc(n.Refs, func(r Ref) bool {
 			return c.String() == strings.Join(append([]string{r.To.ID()}, r.Path...), ".")
 		})
@@ -54,7 +54,7 @@ func (n *Node) Depends(d diag.Diagnostic) bool {
 
 // Unset reports whether n's block reads a variable of the environment that is
 // not set here.
-func (n *Node) Unset() bool { return len(unset(n.Block)) > 0 }
+func (n *Node) Unset() bool { return len(findUnsetVariables(n.Block)) > 0 }
 
 var addressArgument = regexp.MustCompile(`(^|_)(url|uris?|server|host|address|addr|endpoint|connection_string|data_source_names?)$`)
 
@@ -68,14 +68,14 @@ func hasUnsetAddress(body ast.Body) bool {
 			return hasUnsetAddress(block.Body)
 		}
 		a, ok := stmt.(*ast.AttributeStmt)
-		return ok && addressArgument.MatchString(a.Name.Name) && len(unset(a)) > 0
+		return ok && addressArgument.MatchString(a.Name.Name) && len(findUnsetVariables(a)) > 0
 	})
 }
 
 // Blame names the variables of the environment that are not set here, and that
 // cause d, a mistake in n, as far as one can tell. It reports whether there are any.
 func (n *Node) Blame(d *diag.Diagnostic) bool {
-	names := unset(innermost(n.Block, *d))
+	names := findUnsetVariables(findInnermost(n.Block, *d))
 	switch {
 	case len(names) == 0:
 		return false
@@ -88,16 +88,16 @@ func (n *Node) Blame(d *diag.Diagnostic) bool {
 	return true
 }
 
-// innermost returns the argument or block in b that d is about, or b.
-func innermost(b *ast.BlockStmt, d diag.Diagnostic) ast.Node {
+// findInnermost returns the argument or block in b that d is about, or b.
+func findInnermost(b *ast.BlockStmt, d diag.Diagnostic) ast.Node {
 	i := sort.Search(len(b.Body), func(i int) bool { // the first that does not end before d
-		return position(ast.EndPos(b.Body[i])).Offset >= d.StartPos.Offset
+		return resolvePosition(ast.EndPos(b.Body[i])).Offset >= d.StartPos.Offset
 	})
-	if i == len(b.Body) || !begins(b.Body[i], d.StartPos) {
+	if i == len(b.Body) || !containsPosition(b.Body[i], d.StartPos) {
 		return b.Body
 	}
 	if inner, ok := b.Body[i].(*ast.BlockStmt); ok {
-		return innermost(inner, d)
+		return findInnermost(inner, d)
 	}
 	return b.Body[i]
 }
@@ -109,32 +109,32 @@ type examiner struct {
 	found diag.Diagnostics
 }
 
-// body examines b. Only if every part of it is good, its validation is asked.
-func (x *examiner) body(b *ast.BlockStmt, t reflect.Type) {
+// examineBody examines b. Only if every part of it is good, its validation is asked.
+func (x *examiner) examineBody(b *ast.BlockStmt, t reflect.Type) {
 	before := len(x.found)
 	s, _ := schemaOf(t)
 	for _, stmt := range b.Body {
 		switch stmt := stmt.(type) {
 		case *ast.AttributeStmt:
-			x.attr(s, stmt, t == nil)
+			x.examineAttribute(s, stmt, t == nil)
 		case *ast.BlockStmt:
 			if e, ok := s.blocks[stmt.GetBlockName()]; ok {
-				x.body(stmt, e.typ)
+				x.examineBody(stmt, e.typ)
 			}
 		}
 	}
-	t = element(t)
+	t = derefType(t)
 	if len(x.found) > before || t == nil || t.Kind() != reflect.Struct || x.known.In(b) {
 		return
 	}
-	for _, err := range flatten(run(b.Body, reflect.New(t).Interface(), x.vars)) {
-		start, end := offender(b, err.Error())
-		x.found.Merge(clarify(err, start, end))
+	for _, err := range flattenErrors(evaluateInto(b.Body, reflect.New(t).Interface(), x.vars)) {
+		start, end := guessErrorRange(b, err.Error())
+		x.found.Merge(toDiagnostics(err, start, end))
 	}
 }
 
-// attr examines one argument; of a block with plain values if plain is true.
-func (x *examiner) attr(s schema, a *ast.AttributeStmt, plain bool) {
+// examineAttribute examines one argument; of a block with plain values if plain is true.
+func (x *examiner) examineAttribute(s schema, a *ast.AttributeStmt, plain bool) {
 	e, ok := s.attrs[a.Name.Name]
 	switch {
 	case x.known.In(a):
@@ -142,12 +142,12 @@ func (x *examiner) attr(s schema, a *ast.AttributeStmt, plain bool) {
 		_, ds := Value(a.Value, x.vars)
 		x.found.Merge(ds)
 	case ok:
-		x.found.Merge(attempt(a.Value, e.typ, x.vars))
+		x.found.Merge(checkExpression(a.Value, e.typ, x.vars))
 	}
 }
 
-// flatten returns the errors that err joins, or err itself; none for nil.
-func flatten(err error) []error {
+// flattenErrors returns the errors that err joins, or err itself; none for nil.
+func flattenErrors(err error) []error {
 	joined, ok := err.(interface{ Unwrap() []error })
 	switch {
 	case err == nil:
@@ -157,7 +157,7 @@ func flatten(err error) []error {
 	}
 	var all []error
 	for _, e := range joined.Unwrap() {
-		all = append(all, flatten(e)...)
+		all = append(all, flattenErrors(e)...)
 	}
 	return all
 }
@@ -175,13 +175,13 @@ func (n *Node) Locate(d component.Defect) diag.Diagnostic {
 		}
 		b, d.Path = same[index].(*ast.BlockStmt), d.Path[1:]
 	}
-	start, end := placeOf(b, d.Mistake)
+	start, end := locateError(b, d.Mistake)
 	return diag.Diagnostic{Severity: diag.SeverityLevelError, StartPos: start.Position(), EndPos: end.Position(), Message: d.Text}
 }
 
-// placeOf returns the text in b that err is about: where a component.Mistake says, as far
+// locateError returns the text in b that err is about: where a component.Mistake says, as far
 // as that is written; then what offender finds there.
-func placeOf(b *ast.BlockStmt, err error) (start, end token.Pos) {
+func locateError(b *ast.BlockStmt, err error) (start, end token.Pos) {
 	var m component.Mistake
 	errors.As(err, &m)
 	for _, name := range m.Path {
@@ -198,21 +198,21 @@ func placeOf(b *ast.BlockStmt, err error) (start, end token.Pos) {
 			}
 		}
 	}
-	return offender(b, err.Error())
+	return guessErrorRange(b, err.Error())
 }
 
-// offender returns the text in b that message, of a validation, is about: the
+// guessErrorRange returns the text in b that message, of a validation, is about: the
 // argument, or else the nested block, whose name is in the message; or else a
 // text that is quoted in it; or else the header of b. Of several, it is the one
 // that fits best, then the one that is nested least, then the first.
-func offender(b *ast.BlockStmt, message string) (start, end token.Pos) {
+func guessErrorRange(b *ast.BlockStmt, message string) (start, end token.Pos) {
 	c := candidate{start: b.NamePos, end: headerEnd(b)}
 	words := strings.FieldsFunc(message, func(r rune) bool { return strings.ContainsRune(" \t\n\"'`,:;().=>", r) })
 	for level := []*ast.BlockStmt{b}; len(level) > 0; {
 		var next []*ast.BlockStmt
 		for _, outer := range level {
 			for _, stmt := range outer.Body {
-				c.improve(stmt, words, message)
+				c.considerStatement(stmt, words, message)
 				if inner, ok := stmt.(*ast.BlockStmt); ok {
 					next = append(next, inner)
 				}
@@ -240,41 +240,41 @@ const (
 	namedAndReferring
 )
 
-// improve takes stmt instead, if that fits better.
-func (c *candidate) improve(stmt ast.Stmt, words []string, message string) {
+// considerStatement takes stmt instead, if that fits better.
+func (c *candidate) considerStatement(stmt ast.Stmt, words []string, message string) {
 	switch stmt := stmt.(type) {
 	case *ast.BlockStmt:
 		if slices.Contains(words, stmt.GetBlockName()) {
-			c.take(namedBlock, stmt.NamePos, headerEnd(stmt))
+			c.keepIfBetter(namedBlock, stmt.NamePos, headerEnd(stmt))
 		}
 	case *ast.AttributeStmt:
 		named := slices.Contains(words, stmt.Name.Name)
-		quoted := quotedLiteral(stmt.Value, message)
+		quoted := findQuotedLiteral(stmt.Value, message)
 		start, end := ast.StartPos(stmt.Value), ast.EndPos(stmt.Value)
 		switch {
-		case named && !constant(stmt.Value):
-			c.take(namedAndReferring, start, end)
+		case named && !isConstant(stmt.Value):
+			c.keepIfBetter(namedAndReferring, start, end)
 		case named && quoted != nil:
-			c.take(namedAndQuoted, ast.StartPos(quoted), ast.EndPos(quoted))
+			c.keepIfBetter(namedAndQuoted, ast.StartPos(quoted), ast.EndPos(quoted))
 		case named:
-			c.take(namedArgument, start, end)
+			c.keepIfBetter(namedArgument, start, end)
 		case quoted != nil:
-			c.take(quotedOnly, ast.StartPos(quoted), ast.EndPos(quoted))
+			c.keepIfBetter(quotedOnly, ast.StartPos(quoted), ast.EndPos(quoted))
 		}
 	}
 }
 
-// take makes the text from start to end the candidate if its score is higher.
-func (c *candidate) take(score int, start, end token.Pos) {
+// keepIfBetter makes the text from start to end the candidate if its score is higher.
+func (c *candidate) keepIfBetter(score int, start, end token.Pos) {
 	if score > c.score {
 		c.score, c.start, c.end = score, start, end
 	}
 }
 
-// quotedLiteral returns the first string literal in expr that message quotes,
+// findQuotedLiteral returns the first string literal in expr that message quotes,
 // or nil.
-func quotedLiteral(expr ast.Expr, message string) ast.Node {
-	for _, lit := range literals(expr) {
+func findQuotedLiteral(expr ast.Expr, message string) ast.Node {
+	for _, lit := range findStringLiterals(expr) {
 		if len(lit.Value) <= 2 {
 			continue
 		}

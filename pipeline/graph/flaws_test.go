@@ -7,7 +7,7 @@ import (
 )
 
 // What does not parse is explained with its place and a remedy, each mistake once.
-func TestMistakesOfSyntaxNameTheRemedy(t *testing.T) {
+func TestSyntaxErrorsSuggestFix(t *testing.T) {
 	f := func(body string, want ...string) {
 		t.Helper()
 		_, ds := ParseFile("m", []byte(body))

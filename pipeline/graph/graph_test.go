@@ -13,7 +13,7 @@ import (
 
 // Values are equal as configuration is equal; what is alive is itself only.
 func TestEqual(t *testing.T) {
-	type alive struct {
+	type stateful struct {
 		_ sync.Mutex
 		n int
 	}
@@ -30,7 +30,7 @@ func TestEqual(t *testing.T) {
 			t.Errorf("Equal(%T, %T) = %v the other way round; want %v", b, a, got, want)
 		}
 	}
-	one, other := &alive{n: 1}, &alive{n: 1}
+	one, other := &stateful{n: 1}, &stateful{n: 1}
 	f(true, nil, nil)
 	f(false, nil, 1)
 	f(true, 1, 1)
@@ -103,9 +103,9 @@ func TestOppositesAreNotSuggested(t *testing.T) {
 
 // The distance is that of a table of prefixes, which the dumb twin recurses
 // over.
-func TestDistance(t *testing.T) {
-	var dumb func(a, b string) int
-	dumb = func(a, b string) int {
+func TestEditDistance(t *testing.T) {
+	var reference func(a, b string) int
+	reference = func(a, b string) int {
 		if a == "" || b == "" {
 			return len(a) + len(b)
 		}
@@ -114,16 +114,16 @@ func TestDistance(t *testing.T) {
 		if a[x] == b[y] {
 			cost = 0
 		}
-		d := min(dumb(a[:x], b)+1, dumb(a, b[:y])+1, dumb(a[:x], b[:y])+cost)
+		d := min(reference(a[:x], b)+1, reference(a, b[:y])+1, reference(a[:x], b[:y])+cost)
 		if x > 0 && y > 0 && a[x] == b[y-1] && a[x-1] == b[y] {
-			d = min(d, dumb(a[:x-1], b[:y-1])+1)
+			d = min(d, reference(a[:x-1], b[:y-1])+1)
 		}
 		return d
 	}
 	words := []string{"", "a", "ab", "ba", "abc", "acb", "cab", "bca", "abcd", "badc", "xabcy"}
 	for _, a := range words {
 		for _, b := range words {
-			if got, want := distance(a, b), dumb(a, b); got != want {
+			if got, want := distance(a, b), reference(a, b); got != want {
 				t.Errorf("distance(%q, %q) = %d; want %d", a, b, got, want)
 			}
 		}
@@ -155,7 +155,7 @@ func TestRenderStaysInsideTheText(t *testing.T) {
 }
 
 // Diagnostics come in the order of the text, each once.
-func TestSortDropsRepetitions(t *testing.T) {
+func TestSortRemovesDuplicates(t *testing.T) {
 	d := func(file string, line int, message string) diag.Diagnostic {
 		return diag.Diagnostic{StartPos: token.Position{Filename: file, Line: line}, Message: message}
 	}
@@ -172,7 +172,7 @@ func TestSortDropsRepetitions(t *testing.T) {
 }
 
 // A file that is not UTF-8 text is one mistake, not one for each byte.
-func TestParseTellsForeignText(t *testing.T) {
+func TestParseRejectsInvalidUTF8(t *testing.T) {
 	f := func(source string, line, column int) {
 		t.Helper()
 		_, ds := Parse([]string{"a"}, map[string][]byte{"a": []byte(source)})

@@ -17,10 +17,10 @@ import (
 // is checked, with the kind as its Value, and they are folded into one for each
 // kind at the end. What refers to such a block is a diagnostic too, so that it is
 // not evaluated, but it would only repeat the first; its Value is follows.
-const follows = "follows"
+const secondaryError = "follows"
 
-// families are what the names of Alloy's components begin with.
-var families = []string{
+// alloyNamespaces are what the names of Alloy's components begin with.
+var alloyNamespaces = []string{
 	"beyla", "database_observability", "discovery", "faro", "local", "loki",
 	"mimir", "otelcol", "prometheus", "pyroscope", "remote",
 }
@@ -33,9 +33,9 @@ var alternatives = map[string]string{
 		"and receive its profiles with pyroscope.receive_http",
 }
 
-// lacking reports block b, whose kind divvy does not have.
-func (p *problems) lacking(b *ast.BlockStmt) {
-	p.header(b, "divvy has no component %s yet", b.GetBlockName())
+// reportUnsupported reports block b, whose kind divvy does not have.
+func (p *reporter) reportUnsupported(b *ast.BlockStmt) {
+	p.errorAtHeader(b, "divvy has no component %s yet", b.GetBlockName())
 	p.list[len(p.list)-1].Value = b.GetBlockName()
 }
 
@@ -50,7 +50,7 @@ func Summary(ds diag.Diagnostics) diag.Diagnostics {
 		switch d.Value {
 		case "":
 			rest = append(rest, d)
-		case follows:
+		case secondaryError:
 		default:
 			if count[d.Value]++; count[d.Value] == 1 {
 				first[d.Value] = d
@@ -72,8 +72,8 @@ func Summary(ds diag.Diagnostics) diag.Diagnostics {
 	return append(out, rest...)
 }
 
-// renderRemedy writes what to do about the kinds that the first of ds name.
-func renderRemedy(b *bytes.Buffer, ds diag.Diagnostics) {
+// renderUnsupportedHint writes what to do about the kinds that the first of ds name.
+func renderUnsupportedHint(b *bytes.Buffer, ds diag.Diagnostics) {
 	exporters := false
 	for _, d := range ds {
 		if d.Value == "" {

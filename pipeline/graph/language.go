@@ -74,22 +74,22 @@ var keywords = []string{"declare", "argument", "export", "foreach"}
 // Root plans a whole configuration. The Module is good only if there are no
 // diagnostics of severity error.
 func (l *Language) Root(body ast.Body) (*Module, diag.Diagnostics) {
-	return l.plan(body, rootScope)
+	return l.planBody(body, rootScope)
 }
 
 // Library plans an imported file, which has declare and import blocks only.
 func (l *Language) Library(body ast.Body) (*Module, diag.Diagnostics) {
-	return l.plan(body, libraryScope)
+	return l.planBody(body, libraryScope)
 }
 
-func (l *Language) plan(body ast.Body, s scope) (*Module, diag.Diagnostics) {
-	p := &planner{Language: l, problems: &problems{}}
-	m := p.module(body, nil, s)
+func (l *Language) planBody(body ast.Body, s scope) (*Module, diag.Diagnostics) {
+	p := &planner{Language: l, reporter: &reporter{}}
+	m := p.planModule(body, nil, s)
 	return m, Sort(p.list)
 }
 
-// names returns every name that a block may have, for suggestions.
-func (l *Language) names() []string {
+// listBlockNames returns every name that a block may have, for suggestions.
+func (l *Language) listBlockNames() []string {
 	all := slices.Clone(keywords)
 	for _, m := range []map[string]component.Kind{l.kinds, l.imports, l.blocks} {
 		all = slices.AppendSeq(all, maps.Keys(m))
@@ -97,8 +97,8 @@ func (l *Language) names() []string {
 	return all
 }
 
-// attribute returns the expression of an argument of b, or nil.
-func attribute(b *ast.BlockStmt, name string) ast.Expr {
+// findAttribute returns the expression of an argument of b, or nil.
+func findAttribute(b *ast.BlockStmt, name string) ast.Expr {
 	for _, stmt := range b.Body {
 		if a, ok := stmt.(*ast.AttributeStmt); ok && a.Name.Name == name {
 			return a.Value

@@ -15,8 +15,8 @@ const (
 	maxIllegal   = 1000    // characters that no token begins with, and the like
 )
 
-// findExcess returns the first place at which source exceeds a limit of the parser.
-func findExcess(source []byte) (f flaw, found bool) {
+// findExceededLimit returns the first place at which source exceeds a limit of the parser.
+func findExceededLimit(source []byte) (f syntaxError, found bool) {
 	operators, illegal, total := []int{0}, 0, 0 // operators are by open bracket
 	s := scanner.New(token.NewFile(""), source, func(token.Pos, string) { illegal++ }, 0)
 	for {
@@ -24,7 +24,7 @@ func findExcess(source []byte) (f flaw, found bool) {
 		last := len(operators) - 1
 		switch tok {
 		case token.EOF:
-			return flaw{}, false
+			return syntaxError{}, false
 		case token.COMMA, token.TERMINATOR:
 			total, operators[last] = total-operators[last], 0
 		case token.RCURLY, token.RBRACK, token.RPAREN:

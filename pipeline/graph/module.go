@@ -130,15 +130,15 @@ func ParseFile(name string, source []byte) (file *ast.File, ds diag.Diagnostics)
 			file, ds = nil, diag.Diagnostics{{Severity: diag.SeverityLevelError, Message: name + ": cannot be parsed"}}
 		}
 	}()
-	if at := foreign(source); at >= 0 {
+	if at := findInvalidByte(source); at >= 0 {
 		pos := positionIn(name, source, at)
 		return nil, diag.Diagnostics{{
 			Severity: diag.SeverityLevelError, StartPos: pos, EndPos: pos,
 			Message: "the file is not UTF-8 text; save it as UTF-8",
 		}}
 	}
-	if f, found := findExcess(source); found {
-		if ds := yaml(name, source); len(ds) > 0 {
+	if f, found := findExceededLimit(source); found {
+		if ds := diagnoseYAML(name, source); len(ds) > 0 {
 			return nil, ds
 		}
 		pos := positionIn(name, source, f.from)
@@ -148,13 +148,13 @@ func ParseFile(name string, source []byte) (file *ast.File, ds diag.Diagnostics)
 	if err == nil {
 		return file, nil
 	}
-	if ds := yaml(name, source); len(ds) > 0 {
+	if ds := diagnoseYAML(name, source); len(ds) > 0 {
 		return nil, ds
 	}
-	if ds := flaws(name, source); len(ds) > 0 {
+	if ds := findSyntaxErrors(name, source); len(ds) > 0 {
 		return nil, ds
 	}
-	return nil, clarify(err, ast.StartPos(nil), ast.EndPos(nil))
+	return nil, toDiagnostics(err, ast.StartPos(nil), ast.EndPos(nil))
 }
 
 // positionIn returns the position of the byte at an offset of source.
@@ -164,9 +164,9 @@ func positionIn(name string, source []byte, at int) token.Position {
 	return token.Position{Filename: name, Offset: at, Line: line, Column: column}
 }
 
-// foreign returns where source stops being UTF-8 text, or -1. Nothing that a
+// findInvalidByte returns where source stops being UTF-8 text, or -1. Nothing that a
 // parser said about another encoding, or about a binary, would help anyone.
-func foreign(source []byte) int {
+func findInvalidByte(source []byte) int {
 	for at := 0; at < len(source); {
 		r, size := utf8.DecodeRune(source[at:])
 		if r == 0 || r == utf8.RuneError && size == 1 {
@@ -193,8 +193,8 @@ func (m *Module) DeclareNames(name string) string {
 	return didYouMean(name, names)
 }
 
-// exports returns the names of m's export blocks.
-func (m *Module) exports() []string {
+// listExportNames returns the names of m's export blocks.
+func (m *Module) listExportNames() []string {
 	var names []string
 	for _, n := range m.byID {
 		if n.Role == Export {

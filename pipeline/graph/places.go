@@ -10,10 +10,10 @@ import (
 
 // Places are where mistakes begin, by line, so that asking whether one is known
 // about a block costs the lines of the block and not all mistakes.
-type Places map[place][]int
+type Places map[fileLine][]int
 
-// A place is a line of a file.
-type place struct {
+// A fileLine is a line of a file.
+type fileLine struct {
 	file string
 	line int
 }
@@ -21,7 +21,7 @@ type place struct {
 // Add notes where ds begin.
 func (p Places) Add(ds diag.Diagnostics) {
 	for _, d := range ds {
-		at := place{d.StartPos.Filename, d.StartPos.Line}
+		at := fileLine{d.StartPos.Filename, d.StartPos.Line}
 		p[at] = append(p[at], d.StartPos.Offset)
 	}
 }
@@ -31,9 +31,9 @@ func (p Places) In(n ast.Node) bool {
 	if len(p) == 0 {
 		return false
 	}
-	from, to := position(ast.StartPos(n)), position(ast.EndPos(n))
+	from, to := resolvePosition(ast.StartPos(n)), resolvePosition(ast.EndPos(n))
 	for line := from.Line; line <= to.Line; line++ {
-		if slices.ContainsFunc(p[place{from.Filename, line}], func(offset int) bool {
+		if slices.ContainsFunc(p[fileLine{from.Filename, line}], func(offset int) bool {
 			return offset >= from.Offset && offset <= to.Offset
 		}) {
 			return true
@@ -42,8 +42,8 @@ func (p Places) In(n ast.Node) bool {
 	return false
 }
 
-// begins reports whether at is in n.
-func begins(n ast.Node, at token.Position) bool {
-	from, to := position(ast.StartPos(n)), position(ast.EndPos(n))
+// containsPosition reports whether at is in n.
+func containsPosition(n ast.Node, at token.Position) bool {
+	from, to := resolvePosition(ast.StartPos(n)), resolvePosition(ast.EndPos(n))
 	return at.Filename == from.Filename && at.Offset >= from.Offset && at.Offset <= to.Offset
 }

@@ -13,15 +13,15 @@ import (
 // A planner plans the modules of one text. Every module shares its problems.
 type planner struct {
 	*Language
-	*problems
+	*reporter
 	stack     []*Declare // being planned, the outermost first
 	suggested int        // how many names were compared with all others
 }
 
-// module plans one body, and the declare blocks in it: first the names of
+// planModule plans one body, and the declare blocks in it: first the names of
 // custom components, since blocks may use them before they are defined; then
 // the blocks; then what they refer to; then their order.
-func (p *planner) module(body ast.Body, parent *Module, s scope, vars ...string) *Module {
+func (p *planner) planModule(body ast.Body, parent *Module, s scope, vars ...string) *Module {
 	m := &Module{
 		scope: s, parent: parent, vars: append(vars, "module_path"),
 		byID: map[string]*Node{}, declares: map[string]*Declare{}, imports: map[string]*Node{},
@@ -34,24 +34,24 @@ func (p *planner) module(body ast.Body, parent *Module, s scope, vars ...string)
 	for _, stmt := range body {
 		switch stmt := stmt.(type) {
 		case *ast.AttributeStmt:
-			p.node(stmt.Name, "argument %q is outside of any block; move it into the block that it belongs to", stmt.Name.Name)
+			p.errorAtNode(stmt.Name, "argument %q is outside of any block; move it into the block that it belongs to", stmt.Name.Name)
 		case *ast.BlockStmt:
-			if !p.definition(m, stmt) {
+			if !p.addDefinition(m, stmt) {
 				blocks = append(blocks, stmt)
 			}
 		}
 	}
 	for _, d := range slices.SortedFunc(maps.Values(m.declares), bySource) {
-		p.declare(d)
+		p.planDeclare(d)
 	}
 	for _, b := range blocks {
-		p.block(m, b)
+		p.addNode(m, b)
 	}
 	nodes := slices.SortedFunc(maps.Values(m.byID), func(a, b *Node) int { return compareBlocks(a.Block, b.Block) })
 	for _, n := range nodes {
-		p.references(n)
+		p.resolveReferences(n)
 	}
-	p.order(m, nodes)
+	p.sortNodes(m, nodes)
 	return m
 }
 
@@ -59,34 +59,34 @@ func bySource(a, b *Declare) int { return compareBlocks(a.Block, b.Block) }
 
 // compareBlocks orders blocks as they are written.
 func compareBlocks(a, b *ast.BlockStmt) int {
-	x, y := position(a.NamePos), position(b.NamePos)
+	x, y := resolvePosition(a.NamePos), resolvePosition(b.NamePos)
 	if c := strings.Compare(x.Filename, y.Filename); c != 0 {
 		return c
 	}
 	return x.Offset - y.Offset
 }
 
-// definition adds b to m if it defines names of blocks: declare and import.
-func (p *planner) definition(m *Module, b *ast.BlockStmt) bool {
+// addDefinition adds b to m if it defines names of blocks: declare and import.
+func (p *planner) addDefinition(m *Module, b *ast.BlockStmt) bool {
 	name := b.GetBlockName()
 	kind, isImport := p.imports[name]
 	if name != "declare" && !isImport {
 		return false
 	}
-	c := checker{p.problems}
+	c := checker{p.reporter}
 	switch {
 	case m.scope == templateScope:
-		p.header(b, "%s is not allowed in a template; move it out of foreach", title(b))
-	case !c.validLabel(b):
+		p.errorAtHeader(b, "%s is not allowed in a template; move it out of foreach", formatTitle(b))
+	case !c.validateLabel(b):
 	case slices.Contains(keywords, b.Label) || b.Label == "import":
-		p.header(b, "the name %q is reserved; choose another label", b.Label)
+		p.errorAtHeader(b, "the name %q is reserved; choose another label", b.Label)
 	case m.declares[b.Label] != nil:
-		p.twice(b, m.declares[b.Label].Block)
+		p.reportDuplicate(b, m.declares[b.Label].Block)
 	case m.imports[b.Label] != nil:
-		p.twice(b, m.imports[b.Label].Block)
+		p.reportDuplicate(b, m.imports[b.Label].Block)
 	case isImport:
 		n := &Node{Role: Import, Name: name, Label: b.Label, Block: b, Kind: kind, Module: m}
-		c.body(b, kind.Arguments())
+		c.checkBody(b, kind.Arguments())
 		m.byID[n.ID()], m.imports[b.Label] = n, n
 	default:
 		m.declares[b.Label] = &Declare{Name: b.Label, Block: b, Scope: m}
@@ -94,20 +94,20 @@ func (p *planner) definition(m *Module, b *ast.BlockStmt) bool {
 	return true
 }
 
-// twice reports that b defines again what other defines.
-func (p *planner) twice(b, other *ast.BlockStmt) {
-	p.header(b, "%s is defined twice; the other is at %s", title(b), position(other.NamePos))
+// reportDuplicate reports that b defines again what other defines.
+func (p *planner) reportDuplicate(b, other *ast.BlockStmt) {
+	p.errorAtHeader(b, "%s is defined twice; the other is at %s", formatTitle(b), resolvePosition(other.NamePos))
 }
 
-// declare plans the body of d, once.
-func (p *planner) declare(d *Declare) {
+// planDeclare plans the body of d, once.
+func (p *planner) planDeclare(d *Declare) {
 	if d.Body != nil || d.planning {
 		return
 	}
 	d.planning = true
 	p.stack = append(p.stack, d)
 	before := len(p.list)
-	d.Body = p.module(d.Block.Body, d.Scope, declareScope)
+	d.Body = p.planModule(d.Block.Body, d.Scope, declareScope)
 	if d.Scope.scope == libraryScope {
 		d.Faults = slices.Clone(p.list[before:])
 		p.list = p.list[:before]
@@ -116,77 +116,77 @@ func (p *planner) declare(d *Declare) {
 	d.planning = false
 }
 
-// block adds b to m as a node.
-func (p *planner) block(m *Module, b *ast.BlockStmt) {
-	n := p.classify(m, b)
+// addNode adds b to m as a node.
+func (p *planner) addNode(m *Module, b *ast.BlockStmt) {
+	n := p.classifyBlock(m, b)
 	if n == nil { // and what refers to it would only repeat why
 		m.unknown[strings.Trim(b.GetBlockName()+"."+b.Label, ".")] = true
 		return
 	}
 	if other := m.byID[n.ID()]; other != nil {
-		p.twice(b, other.Block)
+		p.reportDuplicate(b, other.Block)
 		return
 	}
 	if t := typeOf(n); t != nil {
-		checker{p.problems}.body(b, t)
+		checker{p.reporter}.checkBody(b, t)
 	}
 	m.byID[n.ID()] = n
 	switch n.Role {
 	case Custom:
-		p.custom(n)
+		p.planCustom(n)
 	case Foreach:
-		p.foreach(n)
+		p.planForeach(n)
 	}
 }
 
-// classify decides what b is by its name and by where it stands, or reports why
+// classifyBlock decides what b is by its name and by where it stands, or reports why
 // it is nothing. The order of the cases is the order of precedence: a custom
 // component never hides one of the language.
-func (p *planner) classify(m *Module, b *ast.BlockStmt) *Node {
+func (p *planner) classifyBlock(m *Module, b *ast.BlockStmt) *Node {
 	name := b.GetBlockName()
 	n := &Node{Name: name, Label: b.Label, Block: b, Module: m}
 	kind, isKind := p.kinds[name]
 	config, isConfig := p.blocks[name]
 	switch {
 	case m.scope == libraryScope:
-		p.header(b, "%s is not allowed in an imported file; only declare and import blocks are", title(b))
+		p.errorAtHeader(b, "%s is not allowed in an imported file; only declare and import blocks are", formatTitle(b))
 		return nil
 	case name == "argument" || name == "export":
-		return p.boundary(n)
+		return p.classifyArgumentOrExport(n)
 	case isConfig:
-		return p.config(n, config)
+		return p.classifyConfig(n, config)
 	case name == "foreach":
 		n.Role, n.Kind = Foreach, component.Kind{Name: name}
 		isKind, kind = true, n.Kind
 	case p.findCustom(n):
 		n.Role, isKind = Custom, false
 	case !isKind:
-		p.unknown(m, b)
+		p.reportUnknown(m, b)
 		return nil
 	default:
-		if other := m.hides(name); other != nil {
-			p.header(b, "%s is hidden by %s at %s; give that another label", name, title(other), position(other.NamePos))
+		if other := m.findShadowingBlock(name); other != nil {
+			p.errorAtHeader(b, "%s is hidden by %s at %s; give that another label", name, formatTitle(other), resolvePosition(other.NamePos))
 			return nil
 		}
 		n.Role, n.Kind = Component, kind
 	}
 	if isKind && kind.Stability < p.level {
-		p.header(b, "%s is %s; to use it, start with --stability.level=%s", name, kind.Stability, kind.Stability)
+		p.errorAtHeader(b, "%s is %s; to use it, start with --stability.level=%s", name, kind.Stability, kind.Stability)
 		return nil
 	}
-	if !(checker{p.problems}).validLabel(b) {
+	if !(checker{p.reporter}).validateLabel(b) {
 		return nil
 	}
 	return n
 }
 
-// boundary makes n an argument or export of a module.
-func (p *planner) boundary(n *Node) *Node {
+// classifyArgumentOrExport makes n an argument or export of a module.
+func (p *planner) classifyArgumentOrExport(n *Node) *Node {
 	if n.Module.scope != declareScope {
-		p.header(n.Block, "%s is allowed in a declare block only", title(n.Block))
+		p.errorAtHeader(n.Block, "%s is allowed in a declare block only", formatTitle(n.Block))
 		return nil
 	}
-	if !(checker{p.problems}).validLabel(n.Block) {
+	if !(checker{p.reporter}).validateLabel(n.Block) {
 		return nil
 	}
 	n.Role = Argument
@@ -196,26 +196,26 @@ func (p *planner) boundary(n *Node) *Node {
 	return n
 }
 
-// config makes n a block that sets up the collector.
-func (p *planner) config(n *Node, kind component.Kind) *Node {
+// classifyConfig makes n a block that sets up the collector.
+func (p *planner) classifyConfig(n *Node, kind component.Kind) *Node {
 	switch {
 	case n.Module.scope != rootScope:
-		p.header(n.Block, "%s configures the whole collector and is not allowed in a module; move it to the top level", title(n.Block))
+		p.errorAtHeader(n.Block, "%s configures the whole collector and is not allowed in a module; move it to the top level", formatTitle(n.Block))
 		return nil
 	case n.Label != "":
-		p.header(n.Block, "%s takes no label; remove %q", n.Name, n.Label)
+		p.errorAtHeader(n.Block, "%s takes no label; remove %q", n.Name, n.Label)
 		return nil
 	}
 	n.Role, n.Kind = Config, kind
 	return n
 }
 
-// unknown reports a block whose name means nothing in m.
-func (p *planner) unknown(m *Module, b *ast.BlockStmt) {
+// reportUnknown reports a block whose name means nothing in m.
+func (p *planner) reportUnknown(m *Module, b *ast.BlockStmt) {
 	name := b.GetBlockName()
-	family, rest, _ := strings.Cut(name, ".")
-	hint := p.suggest(name, func() []string {
-		names := p.names()
+	namespace, rest, _ := strings.Cut(name, ".")
+	hint := p.suggestName(name, func() []string {
+		names := p.listBlockNames()
 		for s := m; s != nil; s = s.parent {
 			names = slices.AppendSeq(names, maps.Keys(s.declares))
 		}
@@ -223,15 +223,15 @@ func (p *planner) unknown(m *Module, b *ast.BlockStmt) {
 	})
 	switch {
 	case hint != "":
-		p.header(b, "unknown component %q%s", name, hint)
+		p.errorAtHeader(b, "unknown component %q%s", name, hint)
 	case !strings.Contains(name, "."):
-		p.header(b, "unknown block %q; the name of a component has a dot, as in prometheus.scrape", name)
-	case family == "module":
-		p.header(b, "%s was a component of Grafana Agent; write import.%s, and use what the module declares", name, rest)
-	case !slices.Contains(families, family):
-		p.header(b, "unknown component %q; if a module declares it, import that with the label %q", name, family)
+		p.errorAtHeader(b, "unknown block %q; the name of a component has a dot, as in prometheus.scrape", name)
+	case namespace == "module":
+		p.errorAtHeader(b, "%s was a component of Grafana Agent; write import.%s, and use what the module declares", name, rest)
+	case !slices.Contains(alloyNamespaces, namespace):
+		p.errorAtHeader(b, "unknown component %q; if a module declares it, import that with the label %q", name, namespace)
 	default:
-		p.lacking(b)
+		p.reportUnsupported(b)
 	}
 }
 
@@ -239,8 +239,8 @@ func (p *planner) unknown(m *Module, b *ast.BlockStmt) {
 // configuration with more that are unknown has no typing mistakes.
 const maxSuggestions = 100
 
-// suggest is didYouMean, for names of which there may be many.
-func (p *planner) suggest(name string, candidates func() []string) string {
+// suggestName is didYouMean, for names of which there may be many.
+func (p *planner) suggestName(name string, candidates func() []string) string {
 	if p.suggested++; p.suggested > maxSuggestions {
 		return ""
 	}
@@ -260,16 +260,16 @@ func (p *planner) findCustom(n *Node) bool {
 		}
 		if label != "" && s.imports[label] != nil && !strings.Contains(declare, ".") {
 			n.From = s.imports[label]
-			n.after(n.From)
+			n.addDependency(n.From)
 			return true
 		}
 	}
 	return false
 }
 
-// hides returns the declare or import block that hides the components of the
+// findShadowingBlock returns the declare or import block that hides the components of the
 // language whose names begin like name, or nil.
-func (m *Module) hides(name string) *ast.BlockStmt {
+func (m *Module) findShadowingBlock(name string) *ast.BlockStmt {
 	first, _, _ := strings.Cut(name, ".")
 	for s := m; s != nil; s = s.parent {
 		if d := s.declares[first]; d != nil {
@@ -282,62 +282,62 @@ func (m *Module) hides(name string) *ast.BlockStmt {
 	return nil
 }
 
-// custom plans what n instantiates and checks its arguments. What a module
+// planCustom plans what n instantiates and checks its arguments. What a module
 // uses of the modules around it has to be there before n.
-func (p *planner) custom(n *Node) {
+func (p *planner) planCustom(n *Node) {
 	if n.Declare == nil {
 		return
 	}
 	if n.Declare.planning {
 		n.Unsound = true
-		p.recursion(n)
+		p.reportRecursion(n)
 		return
 	}
-	p.declare(n.Declare)
+	p.planDeclare(n.Declare)
 	for _, o := range n.Declare.Body.Outer {
-		n.after(o)
+		n.addDependency(o)
 	}
 	p.list.Merge(CheckCall(n.Block, n.Declare.Body))
 }
 
-// recursion reports that n instantiates a declare block that n is part of.
-func (p *planner) recursion(n *Node) {
+// reportRecursion reports that n instantiates a declare block that n is part of.
+func (p *planner) reportRecursion(n *Node) {
 	var path []string
 	for _, d := range p.stack[slices.Index(p.stack, n.Declare):] {
 		path = append(path, d.Name)
 	}
 	path = append(path, n.Declare.Name)
-	p.header(n.Block, "declare %q contains itself: %s; remove this block", n.Declare.Name, strings.Join(path, " → "))
+	p.errorAtHeader(n.Block, "declare %q contains itself: %s; remove this block", n.Declare.Name, strings.Join(path, " → "))
 }
 
-// foreach plans the template of n.
-func (p *planner) foreach(n *Node) {
+// planForeach plans the template of n.
+func (p *planner) planForeach(n *Node) {
 	var template *ast.BlockStmt
 	for _, stmt := range n.Block.Body {
 		if b, ok := stmt.(*ast.BlockStmt); ok && b.GetBlockName() == "template" {
 			template = b
 		}
 	}
-	expr := attribute(n.Block, "var")
+	expr := findAttribute(n.Block, "var")
 	if template == nil || expr == nil {
 		return // reported by the checker
 	}
 	name, _ := Value(expr, nil)
 	v, ok := name.(string)
-	if !ok || !constant(expr) {
-		p.node(expr, "var is the name by which the template refers to an item; write it as a string")
+	if !ok || !isConstant(expr) {
+		p.errorAtNode(expr, "var is the name by which the template refers to an item; write it as a string")
 		return
 	}
-	n.Template = p.module(template.Body, n.Module, templateScope, v)
+	n.Template = p.planModule(template.Body, n.Module, templateScope, v)
 	for _, o := range n.Template.Outer {
-		n.after(o)
+		n.addDependency(o)
 	}
 }
 
-// after says that n is evaluated after o. Where o belongs to an enclosing
+// addDependency says that n is evaluated after o. Where o belongs to an enclosing
 // module, whatever instantiates n's module comes after o, too: o is noted in
 // the Outer of each module between the two.
-func (n *Node) after(o *Node) {
+func (n *Node) addDependency(o *Node) {
 	for m := n.Module; m != o.Module; m = m.parent {
 		if m == nil {
 			return

@@ -45,7 +45,7 @@ var minBufferBytes = map[string]units.Base2Bytes{
 }
 
 // checkRanges reports the arguments of b, and of the blocks in it, that are out of range.
-func (p *problems) checkRanges(b *ast.BlockStmt, t reflect.Type, vars Vars) {
+func (p *reporter) checkRanges(b *ast.BlockStmt, t reflect.Type, vars Vars) {
 	s, _ := schemaOf(t)
 	for _, stmt := range b.Body {
 		switch stmt := stmt.(type) {
@@ -54,9 +54,9 @@ func (p *problems) checkRanges(b *ast.BlockStmt, t reflect.Type, vars Vars) {
 			if name == "queue_size" && b.GetBlockName() == "sending_queue" {
 				continue // that queue is on disk
 			}
-			evaluate := func(to any) bool { return run(stmt.Value, to, vars) == nil }
-			if want := findRange(name, element(s.attrs[name].typ), evaluate); want != "" {
-				p.node(stmt.Value, "%s must be %s", name, want)
+			evaluate := func(to any) bool { return evaluateInto(stmt.Value, to, vars) == nil }
+			if want := findRange(name, derefType(s.attrs[name].typ), evaluate); want != "" {
+				p.errorAtNode(stmt.Value, "%s must be %s", name, want)
 			}
 		case *ast.BlockStmt:
 			p.checkRanges(stmt, s.blocks[stmt.GetBlockName()].typ, vars)
@@ -82,19 +82,19 @@ func findRange(name string, t reflect.Type, evaluate func(to any) bool) string {
 			return "at most " + maxDecisionWait.String()
 		}
 	}
-	if most, limited := maxCounts[name]; limited && evaluate(&count) && (count < 0 || count > most) {
-		return fmt.Sprintf("between 0 and %.0f", most)
+	if limit, limited := maxCounts[name]; limited && evaluate(&count) && (count < 0 || count > limit) {
+		return fmt.Sprintf("between 0 and %.0f", limit)
 	}
-	if most, limited := maxOptionalCounts[name]; limited && evaluate(&count) && count > most {
-		return fmt.Sprintf("at most %.0f", most)
+	if limit, limited := maxOptionalCounts[name]; limited && evaluate(&count) && count > limit {
+		return fmt.Sprintf("at most %.0f", limit)
 	}
-	if least, limited := minBufferBytes[name]; limited && evaluate(&size) {
+	if minimum, limited := minBufferBytes[name]; limited && evaluate(&size) {
 		n, err := units.ParseBase2Bytes(size)
 		if evaluate(&count) { // a number without a unit
 			n, err = units.Base2Bytes(min(count, 2*float64(maxBufferBytes))), nil
 		}
-		if err == nil && (n < least || n > maxBufferBytes) {
-			return fmt.Sprintf("between %s and %s", least, maxBufferBytes)
+		if err == nil && (n < minimum || n > maxBufferBytes) {
+			return fmt.Sprintf("between %s and %s", minimum, maxBufferBytes)
 		}
 	}
 	return ""

@@ -10,46 +10,46 @@ import (
 	"github.com/grafana/alloy/syntax/vm"
 )
 
-// A chain is a name with the fields that are taken from it: a.b.c.
-type chain struct {
+// A selector is a name with the fields that are taken from it: a.b.c.
+type selector struct {
 	names      []string
 	start, end token.Pos
 }
 
-func (c chain) String() string { return strings.Join(c.names, ".") }
+func (c selector) String() string { return strings.Join(c.names, ".") }
 
 // stdlib knows which names the language itself defines.
 var stdlib = (*vm.Scope)(nil)
 
-// standard reports whether c is a name of the standard library.
-func (c chain) standard() bool { return stdlib.IsStdlibIdentifiers(c.names[0]) }
+// isStdlib reports whether c is a name of the standard library.
+func (c selector) isStdlib() bool { return stdlib.IsStdlibIdentifiers(c.names[0]) }
 
-// chains returns the names that are used in n, in the order of the text. Of
+// findSelectors returns the names that are used in n, in the order of the text. Of
 // a.b[c.d].e it returns a.b and c.d.
-func chains(n ast.Node) []chain {
-	var found chainFinder
+func findSelectors(n ast.Node) []selector {
+	var found selectorFinder
 	ast.Walk(&found, n)
 	return found.list
 }
 
-type chainFinder struct{ list []chain }
+type selectorFinder struct{ list []selector }
 
 // Visit takes a whole chain where there is one, and looks deeper elsewhere.
-func (f *chainFinder) Visit(n ast.Node) ast.Visitor {
+func (f *selectorFinder) Visit(n ast.Node) ast.Visitor {
 	expr, ok := n.(ast.Expr)
 	if !ok {
 		return f
 	}
-	names, ok := chainOf(expr)
+	names, ok := splitSelector(expr)
 	if !ok {
 		return f
 	}
-	f.list = append(f.list, chain{names: names, start: ast.StartPos(expr), end: ast.EndPos(expr)})
+	f.list = append(f.list, selector{names: names, start: ast.StartPos(expr), end: ast.EndPos(expr)})
 	return nil
 }
 
-// chainOf returns the names of an expression a.b.c, or false for any other.
-func chainOf(expr ast.Expr) ([]string, bool) {
+// splitSelector returns the names of an expression a.b.c, or false for any other.
+func splitSelector(expr ast.Expr) ([]string, bool) {
 	var names []string
 	for {
 		switch e := expr.(type) {
@@ -66,18 +66,18 @@ func chainOf(expr ast.Expr) ([]string, bool) {
 	}
 }
 
-// constant reports whether expr uses no names but those of the language.
-func constant(expr ast.Expr) bool {
-	for _, c := range chains(expr) {
-		if !c.standard() {
+// isConstant reports whether expr uses no names but those of the language.
+func isConstant(expr ast.Expr) bool {
+	for _, c := range findSelectors(expr) {
+		if !c.isStdlib() {
 			return false
 		}
 	}
 	return true
 }
 
-// literals returns the string literals in n, in the order of the text.
-func literals(n ast.Node) []*ast.LiteralExpr {
+// findStringLiterals returns the string literals in n, in the order of the text.
+func findStringLiterals(n ast.Node) []*ast.LiteralExpr {
 	var found literalFinder
 	ast.Walk(&found, n)
 	return found.list
@@ -93,10 +93,10 @@ func (f *literalFinder) Visit(n ast.Node) ast.Visitor {
 	return f
 }
 
-// unset returns the variables of the environment that n reads and that are not
+// findUnsetVariables returns the variables of the environment that n reads and that are not
 // set here, each once; "" stands for one whose name is not known before n is
 // evaluated.
-func unset(n ast.Node) []string {
+func findUnsetVariables(n ast.Node) []string {
 	var found unsetFinder
 	ast.Walk(&found, n)
 	return found.names
@@ -110,7 +110,7 @@ func (f *unsetFinder) Visit(n ast.Node) ast.Visitor {
 	if !ok {
 		return f
 	}
-	names, _ := chainOf(call.Value)
+	names, _ := splitSelector(call.Value)
 	if name := strings.Join(names, "."); name != "sys.env" && name != "env" {
 		return f
 	}

@@ -39,7 +39,7 @@ func Render(w io.Writer, sources map[string][]byte, ds diag.Diagnostics) error {
 		if d.Value == "" {
 			renderLine(&b, lines[d.StartPos.Filename], d)
 		} else if i+1 == len(ds) || ds[i+1].Value == "" {
-			renderRemedy(&b, ds)
+			renderUnsupportedHint(&b, ds)
 		}
 	}
 	_, err := w.Write(b.Bytes())
@@ -63,14 +63,14 @@ func renderLine(b *bytes.Buffer, lines []string, d diag.Diagnostic) {
 	to = max(min(to, len(line)), from)
 	number := strconv.Itoa(n)
 	margin := strings.Repeat(" ", len(number))
-	carets := strings.Repeat("^", max(1, len([]rune(untab(line[from:to])))))
-	fmt.Fprintf(b, "%s |\n%s | %s\n%s | %s%s\n", margin, number, untab(line), margin,
-		strings.Repeat(" ", len([]rune(untab(line[:from])))), carets)
+	carets := strings.Repeat("^", max(1, len([]rune(sanitizeLine(line[from:to])))))
+	fmt.Fprintf(b, "%s |\n%s | %s\n%s | %s%s\n", margin, number, sanitizeLine(line), margin,
+		strings.Repeat(" ", len([]rune(sanitizeLine(line[:from])))), carets)
 }
 
-// untab makes the width of a line the same on every terminal, and keeps what
+// sanitizeLine makes the width of a line the same on every terminal, and keeps what
 // is no text off it.
-func untab(s string) string {
+func sanitizeLine(s string) string {
 	s = strings.ReplaceAll(strings.ToValidUTF8(s, "?"), "\t", "  ")
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {

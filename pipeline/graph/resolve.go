@@ -12,19 +12,19 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// references finds what the expressions of n refer to.
-func (p *planner) references(n *Node) {
+// resolveReferences finds what the expressions of n refer to.
+func (p *planner) resolveReferences(n *Node) {
 	b := n.Block
 	if n.Role == Foreach {
 		b = Without(b, "template")
 	}
 	seen := map[string]bool{}
-	for _, c := range chains(b.Body) {
-		ref, ok := p.resolve(n, c)
+	for _, c := range findSelectors(b.Body) {
+		ref, ok := p.resolveSelector(n, c)
 		if !ok || ref.To == nil {
 			continue
 		}
-		n.after(ref.To)
+		n.addDependency(ref.To)
 		if !seen[c.String()] {
 			n.Refs = append(n.Refs, ref)
 		}
@@ -32,10 +32,10 @@ func (p *planner) references(n *Node) {
 	}
 }
 
-// resolve finds the node that c speaks of, in an expression of user. A name of the language or of a
+// resolveSelector finds the node that c speaks of, in an expression of user. A name of the language or of a
 // variable resolves to no node.
-func (p *planner) resolve(user *Node, c chain) (Ref, bool) {
-	m := user.Module
+func (p *planner) resolveSelector(from *Node, c selector) (Ref, bool) {
+	m := from.Module
 	if slices.Contains(m.vars, c.names[0]) {
 		return Ref{}, true
 	}
@@ -43,27 +43,27 @@ func (p *planner) resolve(user *Node, c chain) (Ref, bool) {
 		for i := 1; i <= len(c.names); i++ {
 			if n := s.byID[strings.Join(c.names[:i], ".")]; n != nil {
 				ref := Ref{To: n, Path: c.names[i:]}
-				return ref, p.usable(ref, c)
+				return ref, p.checkExport(ref, c)
 			}
 		}
 		if s.scope != templateScope {
 			break
 		}
 	}
-	if c.standard() {
-		return Ref{}, p.settled(c)
+	if c.isStdlib() {
+		return Ref{}, p.checkStability(c)
 	}
-	if m.follows(c) {
-		p.at(c.start, c.end, "%q does not exist, since the component is unknown", c)
-		p.list[len(p.list)-1].Value = follows
+	if m.refersToUnknownBlock(c) {
+		p.errorAt(c.start, c.end, "%q does not exist, since the component is unknown", c)
+		p.list[len(p.list)-1].Value = secondaryError
 		return Ref{}, false
 	}
-	p.at(c.start, c.end, "%q does not exist%s", c, p.meant(user, c))
+	p.errorAt(c.start, c.end, "%q does not exist%s", c, p.suggestReference(from, c))
 	return Ref{}, false
 }
 
-// follows reports whether c speaks of a block that is unknown, and reported.
-func (m *Module) follows(c chain) bool {
+// refersToUnknownBlock reports whether c speaks of a block that is unknown, and reported.
+func (m *Module) refersToUnknownBlock(c selector) bool {
 	for s := m; s != nil; s = s.parent {
 		for i := range c.names {
 			if s.unknown[strings.Join(c.names[:i+1], ".")] {
@@ -77,64 +77,64 @@ func (m *Module) follows(c chain) bool {
 	return false
 }
 
-// settled reports whether a name of the standard library may be used.
-func (p *planner) settled(c chain) bool {
+// checkStability reports whether a name of the standard library may be used.
+func (p *planner) checkStability(c selector) bool {
 	if !stdlib.IsStdlibExperimental(c.String()) || p.level == component.Experimental {
 		return true
 	}
-	p.at(c.start, c.end, "%s is experimental; to use it, start with --stability.level=experimental", c)
+	p.errorAt(c.start, c.end, "%s is experimental; to use it, start with --stability.level=experimental", c)
 	return false
 }
 
-// meant suggests the node that c, in an expression of user, might have meant:
+// suggestReference suggests the node that c, in an expression of user, might have meant:
 // another one that exports something.
-func (p *planner) meant(user *Node, c chain) string {
+func (p *planner) suggestReference(from *Node, c selector) string {
 	const form = "; name a component as <component>.<label>.<export>"
-	if word, known := constants[strings.ToLower(c.String())]; known {
-		return "; write " + word
+	if literal, known := literalSpellings[strings.ToLower(c.String())]; known {
+		return "; write " + literal
 	}
 	if p.suggested++; p.suggested > maxSuggestions {
 		return ""
 	}
-	ids := user.others()
+	ids := from.listReferableIDs()
 	for i := len(c.names); i > 0; i-- {
 		name := strings.Join(c.names[:i], ".")
 		if hint := didYouMean(name, ids); hint != "" {
 			return hint
 		}
 		if _, isKind := p.kinds[name]; isKind && i < len(c.names) {
-			return p.labels(name, c.names[i], ids)
+			return p.suggestLabels(name, c.names[i], ids)
 		}
 	}
 	return form
 }
 
-// constants are how other languages write true, false and null.
-var constants = map[string]string{
+// literalSpellings are how other languages write true, false and null.
+var literalSpellings = map[string]string{
 	"true": "true", "yes": "true", "on": "true", "false": "false", "no": "false", "off": "false", "nil": "null", "none": "null",
 }
 
-// labels says which components of a kind there are among ids, where none has the
+// suggestLabels says which components of a kind there are among ids, where none has the
 // label that is looked for.
-func (p *planner) labels(kind, label string, ids []string) string {
-	var have []string
+func (p *planner) suggestLabels(kind, label string, ids []string) string {
+	var labels []string
 	for _, id := range ids {
 		if l, ok := strings.CutPrefix(id, kind+"."); ok && !strings.Contains(l, ".") {
-			have = append(have, l)
+			labels = append(labels, l)
 		}
 	}
-	slices.Sort(have)
-	switch most := 5; {
-	case len(have) == 0:
+	slices.Sort(labels)
+	switch maxListed := 5; {
+	case len(labels) == 0:
 		return fmt.Sprintf("; add %s %q { … }", kind, label)
-	case len(have) > most:
-		return fmt.Sprintf("; there are %d others, such as %s.%s", len(have), kind, have[0])
+	case len(labels) > maxListed:
+		return fmt.Sprintf("; there are %d others, such as %s.%s", len(labels), kind, labels[0])
 	}
-	return "; there is " + kind + "." + strings.Join(have, ", "+kind+".")
+	return "; there is " + kind + "." + strings.Join(labels, ", "+kind+".")
 }
 
-// others returns the IDs of the nodes that n could refer to instead.
-func (n *Node) others() (ids []string) {
+// listReferableIDs returns the IDs of the nodes that n could refer to instead.
+func (n *Node) listReferableIDs() (ids []string) {
 	for s := n.Module; s != nil; s = s.parent {
 		for id, o := range s.byID {
 			if exports := o.Role == Custom || o.Role == Argument || o.Role == Component && o.Kind.Exports != nil; exports && o != n {
@@ -148,14 +148,14 @@ func (n *Node) others() (ids []string) {
 	return ids
 }
 
-// usable reports whether ref refers to something that has a value.
-func (p *planner) usable(ref Ref, c chain) bool {
+// checkExport reports whether ref refers to something that has a value.
+func (p *planner) checkExport(ref Ref, c selector) bool {
 	var names []string
 	switch n := ref.To; n.Role {
 	case Component:
 		s, known := schemaOf(n.Kind.Exports)
 		if !known {
-			p.at(c.start, c.end, "%s exports nothing that can be referred to", n.ID())
+			p.errorAt(c.start, c.end, "%s exports nothing that can be referred to", n.ID())
 			return false
 		}
 		names = s.names()
@@ -165,9 +165,9 @@ func (p *planner) usable(ref Ref, c chain) bool {
 		if n.Declare == nil || n.Declare.Body == nil {
 			return true // an import, which is not there yet; or a mistake that is reported
 		}
-		names = n.Declare.Body.exports()
+		names = n.Declare.Body.listExportNames()
 	default:
-		p.at(c.start, c.end, "%s exports nothing that can be referred to", n.ID())
+		p.errorAt(c.start, c.end, "%s exports nothing that can be referred to", n.ID())
 		return false
 	}
 	if len(ref.Path) == 0 || slices.Contains(names, ref.Path[0]) {
@@ -181,41 +181,41 @@ func (p *planner) usable(ref Ref, c chain) bool {
 	if len(names) == 0 {
 		hint = ""
 	}
-	p.at(c.start, c.end, "%s has no export %q%s", ref.To.ID(), ref.Path[0], hint)
+	p.errorAt(c.start, c.end, "%s has no export %q%s", ref.To.ID(), ref.Path[0], hint)
 	return false
 }
 
 // CheckCall compares the body of b, an instance of a declare block, with the
 // arguments that the declare block's body takes.
 func CheckCall(b *ast.BlockStmt, body *Module) diag.Diagnostics {
-	var p problems
-	takes := map[string]bool{} // name -> required
+	var p reporter
+	required := map[string]bool{} // name -> required
 	for _, n := range body.byID {
 		if n.Role == Argument {
-			optional, _ := Value(orFalse(attribute(n.Block, "optional")), nil)
-			takes[n.Label] = optional != true
+			optional, _ := Value(orFalse(findAttribute(n.Block, "optional")), nil)
+			required[n.Label] = optional != true
 		}
 	}
 	seen := map[string]bool{}
 	for _, stmt := range b.Body {
 		switch stmt := stmt.(type) {
 		case *ast.BlockStmt:
-			p.header(stmt, "unknown block %q; a module takes arguments only", stmt.GetBlockName())
+			p.errorAtHeader(stmt, "unknown block %q; a module takes arguments only", stmt.GetBlockName())
 		case *ast.AttributeStmt:
 			name := stmt.Name.Name
-			if _, known := takes[name]; !known {
-				names := slices.Collect(maps.Keys(takes))
-				p.node(stmt.Name, "unknown argument %q%s", name, didYouMean(name, names))
-				seen[nearest(name, names)] = true // not missing, but misspelt
+			if _, known := required[name]; !known {
+				names := slices.Collect(maps.Keys(required))
+				p.errorAtNode(stmt.Name, "unknown argument %q%s", name, didYouMean(name, names))
+				seen[findNearest(name, names)] = true // not missing, but misspelt
 			} else if seen[name] {
-				p.node(stmt.Name, "argument %q is given twice; remove one", name)
+				p.errorAtNode(stmt.Name, "argument %q is given twice; remove one", name)
 			}
 			seen[name] = true
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(takes)) {
-		if takes[name] && !seen[name] {
-			p.header(b, "%s needs the argument %q; add %s = …", title(b), name, name)
+	for _, name := range slices.Sorted(maps.Keys(required)) {
+		if required[name] && !seen[name] {
+			p.errorAtHeader(b, "%s needs the argument %q; add %s = …", formatTitle(b), name, name)
 		}
 	}
 	return p.list

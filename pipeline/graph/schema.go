@@ -22,18 +22,18 @@ import (
 // The library checks bodies by them, too, but stops at the first mistake and
 // cannot tell what was meant.
 type schema struct {
-	attrs  map[string]entry
-	blocks map[string]entry
-	label  bool // the block takes a label
+	attrs    map[string]schemaEntry
+	blocks   map[string]schemaEntry
+	hasLabel bool // the block takes a label
 
 	requiredAttrs, requiredBlocks []string // sorted
 }
 
-// An entry is one argument or block of a schema.
-type entry struct {
-	typ      reflect.Type // without pointers
-	optional bool
-	many     bool // a block that may be given more than once
+// A schemaEntry is one argument or block of a schema.
+type schemaEntry struct {
+	typ        reflect.Type // without pointers
+	optional   bool
+	repeatable bool // a block that may be given more than once
 }
 
 var unmarshaler = reflect.TypeFor[syntax.Unmarshaler]()
@@ -41,7 +41,7 @@ var unmarshaler = reflect.TypeFor[syntax.Unmarshaler]()
 // schemaOf returns the schema of t, or false if t takes any body: maps,
 // interfaces, and types that decode themselves. The schema is shared and immutable.
 func schemaOf(t reflect.Type) (schema, bool) {
-	t = element(t)
+	t = derefType(t)
 	if t == nil || t.Kind() != reflect.Struct {
 		return schema{}, false
 	}
@@ -61,28 +61,28 @@ func buildSchema(t reflect.Type) schema {
 	if reflect.PointerTo(t).Implements(unmarshaler) {
 		return schema{}
 	}
-	s := schema{attrs: map[string]entry{}, blocks: map[string]entry{}}
-	s.add(t)
+	s := schema{attrs: map[string]schemaEntry{}, blocks: map[string]schemaEntry{}}
+	s.addFields(t)
 	s.requiredAttrs, s.requiredBlocks = listRequired(s.attrs), listRequired(s.blocks)
 	return s
 }
 
 // listRequired returns the sorted names of the entries that a body must have.
-func listRequired(entries map[string]entry) []string {
+func listRequired(entries map[string]schemaEntry) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(entries)), func(name string) bool {
-		return entries[name].optional || entries[name].many
+		return entries[name].optional || entries[name].repeatable
 	})
 }
 
-// add adds the fields of struct type t.
-func (s *schema) add(t reflect.Type) {
+// addFields adds the fields of struct type t.
+func (s *schema) addFields(t reflect.Type) {
 	for f := range t.Fields() {
 		tag, tagged := f.Tag.Lookup("alloy")
 		if !tagged {
 			continue
 		}
 		name, flags, _ := strings.Cut(tag, ",")
-		e := entry{typ: element(f.Type), optional: strings.Contains(flags, "optional")}
+		e := schemaEntry{typ: derefType(f.Type), optional: strings.Contains(flags, "optional")}
 		switch kind, _, _ := strings.Cut(flags, ","); kind {
 		case "attr":
 			e.typ = f.Type
@@ -92,25 +92,25 @@ func (s *schema) add(t reflect.Type) {
 		case "enum":
 			s.addEnum(name, e)
 		case "squash":
-			s.add(element(f.Type))
+			s.addFields(derefType(f.Type))
 		case "label":
-			s.label = true
+			s.hasLabel = true
 		}
 	}
 }
 
 // addBlock adds a block; a slice of blocks may be given more than once, and not
 // at all.
-func (s *schema) addBlock(name string, e entry) {
+func (s *schema) addBlock(name string, e schemaEntry) {
 	if e.typ.Kind() == reflect.Slice || e.typ.Kind() == reflect.Array {
-		e.many, e.typ = true, element(e.typ.Elem())
+		e.repeatable, e.typ = true, derefType(e.typ.Elem())
 	}
 	s.blocks[name] = e
 }
 
 // addEnum adds the blocks of an enumeration: a slice of structs of which each
 // holds one of several blocks, named <enum>.<block>.
-func (s *schema) addEnum(name string, e entry) {
+func (s *schema) addEnum(name string, e schemaEntry) {
 	if e.typ.Kind() != reflect.Slice {
 		return
 	}
@@ -119,7 +119,7 @@ func (s *schema) addEnum(name string, e entry) {
 		return
 	}
 	for block, b := range inner.blocks {
-		s.blocks[name+"."+block] = entry{typ: b.typ, optional: true, many: true}
+		s.blocks[name+"."+block] = schemaEntry{typ: b.typ, optional: true, repeatable: true}
 	}
 }
 
@@ -128,8 +128,8 @@ func (s schema) names() []string {
 	return append(slices.Collect(maps.Keys(s.attrs)), slices.Collect(maps.Keys(s.blocks))...)
 }
 
-// element follows pointers.
-func element(t reflect.Type) reflect.Type {
+// derefType follows pointers.
+func derefType(t reflect.Type) reflect.Type {
 	for t != nil && t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}

@@ -9,26 +9,26 @@ import (
 // didYouMean returns "; did you mean "x"?" for the candidate nearest to name,
 // or the empty string if none is near.
 func didYouMean(name string, candidates []string) string {
-	if best := nearest(name, candidates); best != "" {
+	if best := findNearest(name, candidates); best != "" {
 		return fmt.Sprintf("; did you mean %q?", best)
 	}
 	return ""
 }
 
-// instead says what to write for words of Prometheus' configuration that people
+// prometheusHints says what to write for words of Prometheus' configuration that people
 // bring along.
-var instead = map[string]string{
+var prometheusHints = map[string]string{
 	"metric_relabel_configs": "forward to a prometheus.relabel that has the rules",
 	"relabel_configs":        "take the targets from a discovery.relabel that has the rules",
 	"static_configs":         `write targets = [{"__address__" = "host:port"}]`,
 }
 
-// hint returns didYouMean, or else what to write instead.
-func hint(name string, candidates []string) string {
+// suggestArgument returns didYouMean, or else what to write instead.
+func suggestArgument(name string, candidates []string) string {
 	near := didYouMean(name, candidates)
 	for _, word := range []string{name, name + "s"} {
-		if near == "" && instead[word] != "" {
-			near = "; " + instead[word]
+		if near == "" && prometheusHints[word] != "" {
+			near = "; " + prometheusHints[word]
 		}
 	}
 	return near
@@ -37,44 +37,44 @@ func hint(name string, candidates []string) string {
 // DidYouMean is didYouMean for settings in files of other formats.
 func DidYouMean(name string, candidates []string) string { return didYouMean(name, candidates) }
 
-// nearest returns the candidate that differs least from name, of those that it
+// findNearest returns the candidate that differs least from name, of those that it
 // may be a misspelling of, or "". Of several, it is the first by name.
-func nearest(name string, candidates []string) string {
-	best, least := "", 0
+func findNearest(name string, candidates []string) string {
+	best, minDistance := "", 0
 	for _, c := range slices.Sorted(slices.Values(candidates)) {
-		if d := distance(name, c); misspelt(name, c, d) && (best == "" || d < least) {
-			best, least = c, d
+		if d := editDistance(name, c); isMisspelling(name, c, d) && (best == "" || d < minDistance) {
+			best, minDistance = c, d
 		}
 	}
 	return best
 }
 
-// misspelt reports whether name may be a misspelling of c, from which it differs
+// isMisspelling reports whether name may be a misspelling of c, from which it differs
 // in d letters: that is at most a third of it, and no word of the one is another
 // word in the other. Where max_version is unknown, min_version is not meant.
-func misspelt(name, c string, d int) bool {
+func isMisspelling(name, c string, d int) bool {
 	if d > len(name)/3+1 {
 		return false
 	}
-	x, y := words(name), words(c)
+	x, y := splitWords(name), splitWords(c)
 	if len(x) != len(y) {
-		return d <= 3 && !slices.ContainsFunc(x, negates(y)) && !slices.ContainsFunc(y, negates(x))
+		return d <= 3 && !slices.ContainsFunc(x, matchExtraNegation(y)) && !slices.ContainsFunc(y, matchExtraNegation(x))
 	}
 	for i := range x {
-		if !slip(x[i], y[i]) {
+		if !isWordTypo(x[i], y[i]) {
 			return false
 		}
 	}
 	return true
 }
 
-// words returns the parts of a name.
-func words(name string) []string {
+// splitWords returns the parts of a name.
+func splitWords(name string) []string {
 	return strings.FieldsFunc(name, func(r rune) bool { return r == '_' || r == '.' })
 }
 
-// slip reports whether word a may be a misspelling of b.
-func slip(a, b string) bool {
+// isWordTypo reports whether word a may be a misspelling of b.
+func isWordTypo(a, b string) bool {
 	short, long := a, b
 	if len(a) > len(b) {
 		short, long = b, a
@@ -92,7 +92,7 @@ func slip(a, b string) bool {
 			return false
 		}
 	}
-	return distance(a, b) <= (max(len(a), len(b))+2)/3
+	return editDistance(a, b) <= (max(len(a), len(b))+2)/3
 }
 
 const digits = "0123456789"
@@ -107,15 +107,15 @@ var opposites = [][2]string{
 	{"ingress", "egress"}, {"before", "after"},
 }
 
-// negates returns a function that reports whether a word is a negation that
+// matchExtraNegation returns a function that reports whether a word is a negation that
 // others lack.
-func negates(others []string) func(string) bool {
+func matchExtraNegation(others []string) func(string) bool {
 	return func(word string) bool { return slices.Contains(negations, word) && !slices.Contains(others, word) }
 }
 
-// distance is the number of bytes to insert, delete, replace or swap with a
+// editDistance is the number of bytes to insert, delete, replace or swap with a
 // neighbour to turn a into b (optimal string alignment).
-func distance(a, b string) int {
+func editDistance(a, b string) int {
 	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range last {
 		last[j] = j

@@ -18,7 +18,7 @@ type Use struct {
 	// parentheses and concatenation with other lists.
 	IsDirect bool
 
-	text chain
+	text selector
 }
 
 // String returns the reference as it is written.
@@ -26,8 +26,8 @@ func (u Use) String() string { return u.text.String() }
 
 // Errorf returns a diagnostic at the position of the reference.
 func (u Use) Errorf(format string, args ...any) diag.Diagnostic {
-	var p problems
-	p.at(u.text.start, u.text.end, format, args...)
+	var p reporter
+	p.errorAt(u.text.start, u.text.end, format, args...)
 	return p.list[0]
 }
 
@@ -66,12 +66,12 @@ func (f *useFinder) addOperands(statement string, expr ast.Expr) {
 		}
 		return
 	}
-	_, isDirect := chainOf(expr)
+	_, isDirect := splitSelector(expr)
 	f.addAll(statement, expr, isDirect)
 }
 
 func (f *useFinder) addAll(statement string, n ast.Node, isDirect bool) {
-	for _, c := range chains(n) {
+	for _, c := range findSelectors(n) {
 		if ref, ok := f.refs[c.String()]; ok {
 			f.uses = append(f.uses, Use{Ref: ref, Statement: statement, IsDirect: isDirect, text: c})
 		}
@@ -79,7 +79,7 @@ func (f *useFinder) addAll(statement string, n ast.Node, isDirect bool) {
 }
 
 func isConcat(call *ast.CallExpr) bool {
-	names, _ := chainOf(call.Value)
+	names, _ := splitSelector(call.Value)
 	name := strings.Join(names, ".")
 	return name == "array.concat" || name == "concat"
 }
@@ -91,7 +91,7 @@ func (n *Node) HasStatement(name string) bool { return n.findStatement(name) != 
 // environment variable that is not set.
 func (n *Node) HasUnsetVariable(name string) bool {
 	stmt := n.findStatement(name)
-	return stmt != nil && len(unset(stmt)) > 0
+	return stmt != nil && len(findUnsetVariables(stmt)) > 0
 }
 
 func (n *Node) findStatement(name string) ast.Stmt {

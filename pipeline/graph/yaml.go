@@ -8,9 +8,9 @@ import (
 	"github.com/grafana/alloy/syntax/diag"
 )
 
-// formats are configurations that people have when they come, each with a key
+// yamlFormats are configurations that people have when they come, each with a key
 // at the top level that no other has, and its name for alloy convert.
-var formats = []struct{ key, what, name string }{
+var yamlFormats = []struct{ key, what, name string }{
 	{"exporters", "a configuration of the OpenTelemetry Collector", "otelcol"},
 	{"positions", "a configuration of Promtail", "promtail"},
 	{"clients", "a configuration of Promtail", "promtail"},
@@ -23,15 +23,15 @@ var formats = []struct{ key, what, name string }{
 }
 
 var (
-	// yamlFirst is a text that begins like YAML: after comments, a key.
-	yamlFirst = regexp.MustCompile(`\A\x{FEFF}?(?:[ \t]*(?:#[^\n]*)?\r?\n|---[^\n]*\n)*(["']?[A-Za-z_][\w.-]*["']?:(?:[ \t\r][^\n]*)?)(?:\n|\z)`)
+	// yamlStart is a text that begins like YAML: after comments, a key.
+	yamlStart = regexp.MustCompile(`\A\x{FEFF}?(?:[ \t]*(?:#[^\n]*)?\r?\n|---[^\n]*\n)*(["']?[A-Za-z_][\w.-]*["']?:(?:[ \t\r][^\n]*)?)(?:\n|\z)`)
 	yamlKeys  = regexp.MustCompile(`(?m)^(\w+):`)
 )
 
-// yaml returns what is wrong with a file that is YAML, or nil if source is none.
+// diagnoseYAML returns what is wrong with a file that is YAML, or nil if source is none.
 // What the parser would say about it helps nobody.
-func yaml(name string, source []byte) diag.Diagnostics {
-	found := yamlFirst.FindSubmatchIndex(source)
+func diagnoseYAML(name string, source []byte) diag.Diagnostics {
+	found := yamlStart.FindSubmatchIndex(source)
 	if found == nil {
 		return nil
 	}
@@ -40,7 +40,7 @@ func yaml(name string, source []byte) diag.Diagnostics {
 		keys = append(keys, string(key[1]))
 	}
 	message := "this is YAML; divvy reads configurations in the language of Alloy"
-	for _, f := range formats {
+	for _, f := range yamlFormats {
 		if slices.Contains(keys, f.key) {
 			tool := "alloy"
 			if f.name == "prometheus" || f.name == "promtail" {
