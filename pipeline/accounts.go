@@ -56,7 +56,7 @@ func (p *Pipeline) recordReload(t *tree) {
 	}
 }
 
-// ListBalances returns the balances of the components that have counted something.
+// ListBalances returns the balances of the components that have any counts.
 func (p *Pipeline) ListBalances(q accounting.Query) (list []accounting.Balance) {
 	showsContent := p.LiveShown()
 	for id, ledger := range p.listLedgers(q.Component) {

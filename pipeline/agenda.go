@@ -2,13 +2,13 @@ package pipeline
 
 import "container/heap"
 
-// An evalQueue is the nodes that are to be evaluated, each once, in their order.
+// An evalQueue holds the nodes to evaluate, in evaluation order and without duplicates.
 type evalQueue struct {
 	nodes  []*node // a heap
 	queued map[*node]bool
 }
 
-// add adds the nodes that do not wait yet.
+// add adds the nodes that are not queued yet.
 func (a *evalQueue) add(nodes []*node) {
 	for _, n := range nodes {
 		if !a.queued[n] {
@@ -25,7 +25,7 @@ func (a *evalQueue) popFirst() *node {
 	return n
 }
 
-// Len is part of heap.Interface, as all that follow.
+// Len and the following methods implement heap.Interface.
 func (a *evalQueue) Len() int           { return len(a.nodes) }
 func (a *evalQueue) Less(i, j int) bool { return a.nodes[i].order < a.nodes[j].order }
 func (a *evalQueue) Swap(i, j int)      { a.nodes[i], a.nodes[j] = a.nodes[j], a.nodes[i] }

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/redact"
 )
 
-// blocksByError are blocks with a mistake each; %d is a number of their own.
+// blocksByError has a block template for each type of error; %d makes the label unique.
 var blocksByError = map[string]string{
 	"argument":  "test.source \"a%d\" {\n  forward_to = []\n  frobnicate = 1\n}\n",
 	"value":     "test.source \"a%d\" {\n  forward_to = 1\n}\n",
@@ -25,7 +25,7 @@ var blocksByError = map[string]string{
 	"none":      "test.sink \"a%[1]d\" { }\ntest.source \"a%[1]d\" {\n  forward_to = [test.sink.a%[1]d.receiver]\n}\n",
 }
 
-// What validation costs for each mistake does not grow with their number.
+// The cost of validation per error should not grow with the number of errors.
 func BenchmarkValidate(b *testing.B) {
 	for kind, block := range blocksByError {
 		for _, n := range []int{100, 1_000, 10_000} {

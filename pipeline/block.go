@@ -6,8 +6,8 @@ import (
 	"github.com/grafana/alloy/syntax"
 )
 
-// A Block is one that sets up the collector itself, such as logging or http.
-// It is given at most once, at the top level.
+// A Block is a global configuration block, such as logging or http. It may occur at most once, at
+// the top level.
 type Block struct {
 	Name      string
 	Arguments reflect.Type // struct with alloy tags
@@ -15,10 +15,9 @@ type Block struct {
 	apply func(args any) error
 }
 
-// BlockOf describes the block name with arguments A. apply is called by each
-// load that changes the arguments, the first included; where the block is not
-// given, with the defaults. An apply that returns an error has changed
-// nothing, and fails the load.
+// BlockOf describes the block name with arguments A. The first load and each load that changes the
+// arguments call apply, with the defaults if the block is absent. If apply returns an error, it
+// must have no effect, and the load fails.
 func BlockOf[A any](name string, apply func(A) error) Block {
 	return Block{
 		Name:      name,
@@ -27,7 +26,7 @@ func BlockOf[A any](name string, apply func(A) error) Block {
 	}
 }
 
-// defaultArguments returns the arguments of a block that is not given.
+// defaultArguments returns the arguments to use if the block is absent.
 func (b Block) defaultArguments() any {
 	v := reflect.New(b.Arguments)
 	if d, ok := v.Interface().(syntax.Defaulter); ok {

@@ -59,7 +59,7 @@ func (c *componentCollector) listRegistries() []*registry {
 	return c.sorted
 }
 
-// Describe sends nothing, because each registry registers its own descriptors with the parent.
+// Describe is a no-op, because each registry registers its own descriptors with the parent.
 func (*componentCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends the metrics of all components with their labels.

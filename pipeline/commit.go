@@ -7,12 +7,11 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// commit makes what s has staged the configuration that runs. If something
-// refuses, everything is as it was, and s.ds says why. The caller holds turn.
+// commit makes the staged configuration the running one. If a block or component rejects its
+// arguments, commit rolls back and adds the error to s.ds. The caller must hold loadLock.
 //
-// The order keeps what is on its way: first those that live on learn of the
-// new ones, then the new sinks start, then the old ones end, the sources among
-// them first, and at last the new sources start.
+// The order preserves in-flight data: existing components are updated to use the new ones, new
+// sinks start, removed components stop (sources first), and finally new sources start.
 func (p *Pipeline) commit(s *stage) {
 	var undo []func()
 	p.recordReload(s.tree)
@@ -39,11 +38,10 @@ func (p *Pipeline) commit(s *stage) {
 	p.startComponents(false)
 }
 
-// startComponents starts the components that are new: those that others refer to if
-// referred is true, all others if not. What is referred to may be sent to from
-// now on, so it starts before anything is stopped. What nobody refers to
-// starts after that: it might listen where a removed one still does, or fetch
-// what that one still fetches.
+// startComponents starts either the new components that have dependants or the remaining ones. A
+// component with dependants may already receive data, so it starts before removed components stop.
+// The others start afterwards, because they might use the same port or fetch the same data as a
+// removed component.
 func (p *Pipeline) startComponents(withDependants bool) {
 	if p.phase != running {
 		return
@@ -56,13 +54,13 @@ func (p *Pipeline) startComponents(withDependants bool) {
 	}
 }
 
-// A stagedBlock is what a block of the collector is to be set to.
+// A stagedBlock holds the new arguments of a global configuration block.
 type stagedBlock struct {
-	n    *node // nil if the block is not given
+	n    *node // nil if the block is absent
 	args any
 }
 
-// stagedBlocks returns the arguments of every block of the collector.
+// stagedBlocks returns the arguments of every global configuration block.
 func (p *Pipeline) stagedBlocks(s *stage) map[string]stagedBlock {
 	staged := map[string]stagedBlock{}
 	for _, b := range p.cfg.Blocks {
@@ -76,7 +74,7 @@ func (p *Pipeline) stagedBlocks(s *stage) map[string]stagedBlock {
 	return staged
 }
 
-// applyBlocks applies the blocks that differ from what is applied.
+// applyBlocks applies the blocks whose arguments have changed.
 func (p *Pipeline) applyBlocks(s *stage, staged map[string]stagedBlock, undo *[]func()) bool {
 	for _, b := range p.cfg.Blocks {
 		want := staged[b.Name]
@@ -108,14 +106,14 @@ func (p *Pipeline) updateAll(s *stage, undo *[]func()) bool {
 	return true
 }
 
-// logRollbackError logs that what was in force could not be put in force again.
+// logRollbackError logs a failure to restore the previous arguments, unless err is nil.
 func (p *Pipeline) logRollbackError(name string, err error) {
 	if err != nil {
-		p.log.Error("cannot go back to the last configuration", "component", name, "err", err)
+		p.log.Error("cannot roll back to the previous configuration", "component", name, "err", err)
 	}
 }
 
-// reportRejection reports that a component or block has refused its arguments.
+// reportRejection reports that a component or block has rejected its arguments.
 func (s *stage) reportRejection(n *node, name string, err error) {
 	if n == nil {
 		s.ds = append(s.ds, newDiagnostic(name+": "+err.Error()))
@@ -140,7 +138,7 @@ func (s *stage) markHealth() {
 	}
 }
 
-// formatWaitMessage is the health message of a node that waits.
+// formatWaitMessage returns the health message of a pending node.
 func formatWaitMessage(n *node) string {
 	if n.evalError != "" {
 		return "waiting for " + n.pending + ": " + n.evalError
@@ -148,10 +146,9 @@ func formatWaitMessage(n *node) string {
 	return "waiting for " + n.pending
 }
 
-// stopRemoved stops what is in old and not in the tree that runs, and waits for it
-// a little. What takes longer, such as a sink that delivers what it has, ends
-// in the background: it is joined by a later load that needs its name, or by
-// Run before it returns.
+// stopRemoved stops the components of old that are not in the running tree, and waits up to
+// stopGracePeriod. Slower components, such as a draining sink, finish in the background. A later
+// load that reuses the ID waits for them, and so does Run before it returns.
 func (p *Pipeline) stopRemoved(old *tree) {
 	if old == nil {
 		return

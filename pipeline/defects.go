@@ -12,13 +12,13 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// A component with defects is unhealthy, and the others run. It is built if it can be, so that a
-// writer keeps its data on disk. Otherwise it is deferred: components that refer to it see empty
-// exports, and it is built once its defects have passed.
+// A component with defects is unhealthy, while the others run. It is built if possible, so that a
+// writer keeps its data on disk. Otherwise it is deferred: its dependants see empty exports, and it
+// is built once its defects are resolved.
 //
 // Invariant: no change of arguments adds a defect to a component that is built.
 
-// recheckInterval is the time between two checks of the defects that may pass.
+// recheckInterval is the time between checks of transient defects.
 const recheckInterval = 2 * time.Second
 
 // findDefects returns the defects of a component's arguments. An import has none, because the
@@ -125,7 +125,7 @@ func describeDefects(defects []component.Defect) string {
 	return strings.Join(texts, "; ")
 }
 
-// setDefects records the defects of a node in the running tree. The caller holds Pipeline.turn.
+// setDefects records the defects of a node in the running tree. The caller must hold loadLock.
 func (p *Pipeline) setDefects(n *node, defects []component.Defect) {
 	if hasTransientDefect(defects) {
 		p.scheduleRecheck(n)
@@ -143,7 +143,8 @@ func (p *Pipeline) setDefects(n *node, defects []component.Defect) {
 	}
 }
 
-// scheduleRecheck has n evaluated again soon. The caller holds Pipeline.turn.
+// scheduleRecheck schedules an evaluation of n after recheckInterval. The caller must hold
+// loadLock.
 func (p *Pipeline) scheduleRecheck(n *node) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

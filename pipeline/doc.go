@@ -1,39 +1,38 @@
-// Package pipeline turns a configuration into running components, and keeps
-// them in step with it.
+// Package pipeline turns a configuration into running components, and updates them when the
+// configuration or their exports change.
 //
 //	Load: parse ─► plan ─► evaluate and build ─► commit
-//	                                              │ update what changed
-//	                                              │ stop what is gone
-//	                                              └ start what is new
-//	Run:  a component exports ─► evaluate what refers to it ─► Update
+//	                                              │ update changed components
+//	                                              │ stop removed components
+//	                                              └ start new components
+//	Run:  a component exports ─► evaluate its dependants ─► Update
 //
-// A load is made in two steps. The stage evaluates the whole configuration and
-// builds the components that are new, without touching anything that runs; the
-// commit updates, stops and starts. What is wrong with a configuration, the
-// stage finds; and where an Update still refuses, the commit takes back what
-// it has done. So a load that fails leaves everything as it was.
+// A load has two steps. The stage evaluates the whole configuration and builds new components
+// without affecting running ones. The commit then updates, stops and starts components. The stage
+// finds configuration errors, and if an Update still fails, the commit is rolled back. A failed
+// load therefore has no effect.
 //
 // Values flow along references, and through modules like this:
 //
 //	discovery ──► m (arguments) ──► argument.x ──► scrape ──► export.y ──► other
 //	              └──────── inside the module m ────────────────────┘
 //
-// A component whose arguments cannot be evaluated because something that they
-// refer to has exported nothing yet waits for it: it is unhealthy, says for
-// what it waits, and is built once it can be. So does all that refers to it.
-// The rest of the configuration runs. A mistake that no export can mend, such
-// as a wrong type, fails the load all the same.
+// A component waits if its arguments cannot be evaluated because a dependency has not exported yet.
+// It is unhealthy, with a message that names the dependency, and is built as soon as possible. Its
+// dependants wait too, while the rest of the configuration runs. An error that no export can fix,
+// such as a wrong type, still fails the load.
 //
-// A module is a declare block, a template of foreach, or an imported file. Its
-// nodes live in the same tree as all others. A change of structure, that is, of
-// an imported file or of the collection of a foreach, is a load of the same
-// sources: an unchanged component does not notice.
+// A module is a declare block, a foreach template, or an imported file. Its nodes are in the same
+// tree as all others. A structural change, that is, a change to an imported file or a foreach
+// collection, reloads the same sources. Unchanged components are not affected.
 //
-// Invariant: one goroutine at a time evaluates, builds, updates, starts or
-// stops: the one that holds Pipeline.turn.
-// Invariant: a component is stopped only after all that refer to it have been
-// joined, so that what they still have to say is heard.
+// Invariant: only the goroutine that holds Pipeline.loadLock evaluates, builds, updates, starts or
+// stops components.
+//
+// Invariant: a component is stopped only after all its dependants have exited, so that it receives
+// their remaining data.
+//
 // Invariant: an unchanged component is not updated.
 //
-// Package graph is the pure half: it plans, and knows the language.
+// Package graph implements the parts without side effects: the language and planning.
 package pipeline

@@ -16,8 +16,8 @@ type Evaluated struct {
 	Missing     string // the error that such a value causes
 }
 
-// Evaluate is like Validate, and calls export for each component, after those that it refers to.
-// The result stands for the exports of the component; nil stands for empty ones.
+// Evaluate is like Validate, and calls export for each component in dependency order. The result is
+// used as the exports of the component; nil means empty exports.
 func Evaluate(cfg Config, sources map[string][]byte, export func(Evaluated) any) error {
 	_, err := checkSources(cfg, sources, export)
 	return err

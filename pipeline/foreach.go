@@ -40,8 +40,8 @@ func (s *stage) stageForeach(n *node) {
 	}
 }
 
-// itemID names an item of a collection, so that its components are the same
-// ones after a reload: by the field that id names, or by its value.
+// itemID returns a stable ID for an item of a collection, so that its components survive a reload.
+// It uses the field that the id argument names, or else the item's value.
 func itemID(v graph.ForeachArguments, item any) string {
 	key := item
 	if v.ID != "" {
@@ -61,7 +61,7 @@ func itemID(v graph.ForeachArguments, item any) string {
 	return strings.Map(sanitizeIDRune, text)
 }
 
-// lookupField returns the value of a field of an object, or of what can be one.
+// lookupField returns a field of an object, or of a capsule that converts to an object.
 func lookupField(item any, name string) any {
 	switch item := item.(type) {
 	case map[string]any:
@@ -78,7 +78,7 @@ func lookupField(item any, name string) any {
 	return nil
 }
 
-// sanitizeIDRune replaces what cannot be part of an ID.
+// sanitizeIDRune replaces a rune that is invalid in an ID with an underscore.
 func sanitizeIDRune(r rune) rune {
 	switch {
 	case r >= '0' && r <= '9', r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r == '_':

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// generatePairs returns a configuration of n components that pass a text on, n that
-// read it from them and send to one sink, and that sink.
+// generatePairs returns a configuration with n components that export a string, n sources that read
+// it, and one sink for all sources.
 func generatePairs(n int) map[string][]byte {
 	var b strings.Builder
 	for i := range n {
@@ -20,8 +20,8 @@ func generatePairs(n int) map[string][]byte {
 	return mainSource(b.String())
 }
 
-// Eight times the components cost about eight times the work: to load, to load
-// again, to evaluate what has changed, to list and to count.
+// Eight times the components need about eight times the allocations to load, reload, propagate
+// exports, list components and gather metrics.
 func TestAllocationsGrowLinearlyWithComponents(t *testing.T) {
 	work := func(n int) map[string]float64 {
 		cfg, sources := newTestConfig(newRecorder(), nil), generatePairs(n)
@@ -39,7 +39,7 @@ func TestAllocationsGrowLinearlyWithComponents(t *testing.T) {
 		p := New(cfg)
 		load(p)
 		cost["reload"] = testing.AllocsPerRun(1, func() { load(p) })
-		cost["settle"] = testing.AllocsPerRun(1, func() {
+		cost["propagate"] = testing.AllocsPerRun(1, func() {
 			for _, n := range p.tree.listComponents() {
 				if n.Name == "test.pass" {
 					n.inst.export(n.inst.generation, textValue{"y"})

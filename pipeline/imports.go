@@ -17,25 +17,24 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// An import block is a component like any other, so that it has health, can
-// refer to other components and lives on through loads. What it exports is the
-// text of a library; a change of that is a change of structure. Nothing but
-// names of custom components can refer to it.
+// An import block is an ordinary component, so it has a health state, can refer to other components
+// and survives reloads. It exports the source of a library, so a new export is a structural change.
+// Only the names of custom components can refer to it.
 
-// importContent is what an import block exports: the text of a library.
+// importContent is the export of an import block: the source of a library.
 type importContent struct {
-	files map[string][]byte // by name, as diagnostics call them
-	path  string            // module_path in the library; "": as where it is imported
+	files map[string][]byte // by the name used in diagnostics
+	path  string            // module_path in the library; "" inherits it from the importing module
 }
 
-// A fetcher is the arguments of an import block whose content is at hand.
+// fetcher is implemented by the arguments of import blocks whose content is available locally.
 type fetcher interface {
 	fetch() (importContent, error)
 }
 
-// Imports returns the kinds of the import blocks. import.http is remote.http
-// under another name, with the same arguments, so it is there if that is among
-// kinds. Its text comes when it comes: until then, what it declares waits.
+// Imports returns the component types of the import blocks. import.http is remote.http under
+// another name, so it exists only if kinds contains remote.http. Its content arrives
+// asynchronously, and its custom components wait until then.
 func Imports(kinds []component.Kind) []component.Kind {
 	list := []component.Kind{
 		component.Of[stringArguments, importContent]("import.string", newImport),
@@ -50,7 +49,7 @@ func Imports(kinds []component.Kind) []component.Kind {
 	return list
 }
 
-// convertHTTPExports makes a library of the export content of remote.http.
+// convertHTTPExports converts the content export of remote.http to an importContent.
 func convertHTTPExports(exports any) any {
 	v := reflect.ValueOf(exports)
 	for f := range v.Type().Fields() {
@@ -67,7 +66,7 @@ func convertHTTPExports(exports any) any {
 	return importContent{}
 }
 
-// newImportContent is one file with the given content; nothing if there is no content.
+// newImportContent returns a library with one unnamed file, or with no files if content is empty.
 func newImportContent(content string) importContent {
 	if content == "" {
 		return importContent{}
@@ -75,8 +74,7 @@ func newImportContent(content string) importContent {
 	return importContent{files: map[string][]byte{"": []byte(content)}}
 }
 
-// withDefaultName returns i with its file named after the import block id, if it has no
-// name of its own.
+// withDefaultName returns i with its unnamed file, if any, named after the import block id.
 func (i importContent) withDefaultName(id string) importContent {
 	if content, ok := i.files[""]; ok {
 		i.files = map[string][]byte{id: content}
@@ -84,7 +82,7 @@ func (i importContent) withDefaultName(id string) importContent {
 	return i
 }
 
-// stringArguments are those of import.string.
+// stringArguments are the arguments of import.string.
 type stringArguments struct {
 	Content alloytypes.OptionalSecret `alloy:"content,attr"`
 }
@@ -95,19 +93,19 @@ func (a stringArguments) fetch() (importContent, error) {
 
 func (a stringArguments) watch() (string, time.Duration, bool) { return "", 0, false }
 
-// fileArguments are those of import.file.
+// fileArguments are the arguments of import.file.
 type fileArguments struct {
 	Filename      string        `alloy:"filename,attr"` // a file, or a directory of *.alloy files
 	Detector      string        `alloy:"detector,attr,optional"`
 	PollFrequency time.Duration `alloy:"poll_frequency,attr,optional"`
 }
 
-// SetToDefault is part of syntax.Defaulter.
+// SetToDefault implements syntax.Defaulter.
 func (a *fileArguments) SetToDefault() {
 	*a = fileArguments{Detector: "fsnotify", PollFrequency: time.Minute}
 }
 
-// Validate is part of syntax.Validator.
+// Validate implements syntax.Validator.
 func (a *fileArguments) Validate() error {
 	var errs []error
 	if a.Filename == "" {
@@ -151,15 +149,15 @@ func (a fileArguments) watch() (string, time.Duration, bool) {
 	return a.Filename, a.PollFrequency, a.Detector == "fsnotify"
 }
 
-// importSource is the arguments of an import block that fetches by itself: what to
-// fetch, and which file to watch for it: how often, and whether by events.
+// An importSource is a fetcher that can be watched. watch returns the file, the poll interval, and
+// whether to use file system events.
 type importSource interface {
 	fetcher
 	watch() (file string, interval time.Duration, events bool)
 }
 
-// An importer is a running import block. Its content is fetched when it is
-// built, since what the configuration means depends on it.
+// An importer is a running import block. It fetches its content when it is built, because the rest
+// of the configuration depends on it.
 type importer[A importSource] struct {
 	env     component.Env
 	changed chan A // the newest arguments, for Run
@@ -178,7 +176,7 @@ func newImport[A importSource](env component.Env, args A) (component.Instance[A]
 	return i, nil
 }
 
-// Update fetches what the new arguments name.
+// Update fetches the content for the new arguments.
 func (i *importer[A]) Update(args A) error {
 	content, err := args.fetch()
 	if err != nil {
@@ -202,7 +200,7 @@ func (i *importer[A]) Run(ctx context.Context) error {
 	return nil
 }
 
-// watchFile watches the file of args until there are others.
+// watchFile watches the file of args until ctx is done or the arguments change.
 func (i *importer[A]) watchFile(ctx context.Context, args *A) {
 	file, interval, events := (*args).watch()
 	var tick <-chan time.Time
@@ -234,8 +232,7 @@ func (i *importer[A]) watchFile(ctx context.Context, args *A) {
 	}
 }
 
-// addWatches watches file and the directory that it is in, so that a file that is
-// replaced is seen, too.
+// addWatches watches file and its directory, so that a replacement of the file is detected too.
 func (i *importer[A]) addWatches(w *fsnotify.Watcher, file string) {
 	for _, name := range []string{file, filepath.Dir(file)} {
 		if err := w.Add(name); err != nil {

@@ -26,15 +26,15 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// gitArguments are those of import.git.
+// gitArguments are the arguments of import.git.
 type gitArguments struct {
-	Repository string        `alloy:"repository,attr"` // whatever git clone takes
+	Repository string        `alloy:"repository,attr"` // any address that git clone accepts
 	Revision   string        `alloy:"revision,attr,optional"`
 	Path       string        `alloy:"path,attr"`                    // in the repository: a file, or a directory of *.alloy files
 	Every      time.Duration `alloy:"pull_frequency,attr,optional"` // 0: once
 	ProxyURL   string        `alloy:"proxy_url,attr,optional"`
 	NoProxy    string        `alloy:"no_proxy,attr,optional"`
-	ProxyEnv   bool          `alloy:"proxy_from_environment,attr,optional"` // also without it, unless there is a proxy_url
+	ProxyEnv   bool          `alloy:"proxy_from_environment,attr,optional"` // implied unless proxy_url is set
 	BasicAuth  *gitBasicAuth `alloy:"basic_auth,block,optional"`
 	SSHKey     *gitSSHKey    `alloy:"ssh_key,block,optional"`
 	TLS        gitTLS        `alloy:"tls_config,block,optional"`
@@ -45,7 +45,7 @@ type gitBasicAuth struct {
 	Password alloytypes.Secret `alloy:"password,attr,optional"`
 }
 
-// gitSSHKey is a key for a server that $SSH_KNOWN_HOSTS or ~/.ssh/known_hosts has.
+// gitSSHKey is a client key. The server must be listed in $SSH_KNOWN_HOSTS or ~/.ssh/known_hosts.
 type gitSSHKey struct {
 	Username   string            `alloy:"username,attr"`
 	Key        alloytypes.Secret `alloy:"key,attr,optional"`
@@ -63,17 +63,17 @@ type gitTLS struct {
 	Insecure bool              `alloy:"insecure_skip_verify,attr,optional"`
 }
 
-// SetToDefault is part of syntax.Defaulter.
+// SetToDefault implements syntax.Defaulter.
 func (a *gitArguments) SetToDefault() { *a = gitArguments{Revision: "HEAD", Every: time.Minute} }
 
-// Validate is part of syntax.Validator.
+// Validate implements syntax.Validator.
 func (a *gitArguments) Validate() error {
 	var errs []error
 	if _, err := transport.NewEndpoint(a.Repository); err != nil || a.Repository == "" {
-		errs = append(errs, errors.New("repository must be an address that git clone takes"))
+		errs = append(errs, errors.New("repository must be an address that git clone accepts"))
 	}
 	if !filepath.IsLocal(a.Path) {
-		errs = append(errs, fmt.Errorf("path %q must be one inside of the repository", a.Path))
+		errs = append(errs, fmt.Errorf("path %q must be inside the repository", a.Path))
 	}
 	if a.Revision == "" {
 		errs = append(errs, errors.New("revision is empty; leave it out for the default branch"))
@@ -97,7 +97,7 @@ func (a *gitArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// buildSource reads the files that the arguments name.
+// buildSource converts the arguments to a clone.Source, reading key and certificate files.
 func (a gitArguments) buildSource() (clone.Source, error) {
 	s := clone.Source{URL: a.Repository, Revision: a.Revision, Insecure: a.TLS.Insecure}
 	var errs []error
@@ -136,9 +136,9 @@ func (a gitArguments) buildSource() (clone.Source, error) {
 	return s, errors.Join(errs...)
 }
 
-// A gitImport is a running import.git. It begins with the files that it has on disk from
-// an earlier run, so that a server which is away keeps nothing from starting. Without
-// them, what it declares waits for the first answer.
+// A gitImport is a running import.git. It starts with the files from a previous run, so that an
+// unavailable server does not block startup. Without such files, its custom components wait for the
+// first pull.
 type gitImport struct {
 	env      component.Env
 	checkout *cell.Cell[*checkout]
@@ -148,7 +148,7 @@ type gitImport struct {
 	last   importContent
 }
 
-// A checkout is what is fetched for one set of arguments, and where it is kept.
+// A checkout is the local copy of the repository for one set of arguments.
 type checkout struct {
 	args  gitArguments
 	files clone.Copy
@@ -167,8 +167,8 @@ func newGitImport(env component.Env, args gitArguments) (component.Instance[gitA
 	return g, nil
 }
 
-// newCheckout asks nobody. Each repository and revision has a folder, so that the files of
-// one are never taken for those of another.
+// newCheckout does not contact the server. Each repository and revision has its own directory, so
+// that their files are never mixed up.
 func (g *gitImport) newCheckout(args gitArguments) (*checkout, error) {
 	source, err := args.buildSource()
 	if err != nil {
@@ -180,7 +180,7 @@ func (g *gitImport) newCheckout(args gitArguments) (*checkout, error) {
 	}}, nil
 }
 
-// validateLibrary reports whether the files in root are a library.
+// validateLibrary returns an error if the library below root cannot be read or parsed.
 func (a gitArguments) validateLibrary(root string) error {
 	content, err := readLibrary(filepath.Join(root, a.Path))
 	if err != nil {
@@ -196,11 +196,11 @@ func (a gitArguments) validateLibrary(root string) error {
 	return nil
 }
 
-// exportCached exports what is on disk. The error says why that cannot be used.
+// exportCached exports the files on disk, if any, or returns the reason why they are unusable.
 func (g *gitImport) exportCached(c *checkout) error {
 	version := c.files.Version()
 	if version == "" {
-		g.setHealth(component.Unhealthy, "no answer yet")
+		g.setHealth(component.Unhealthy, "waiting for the first pull")
 		return nil
 	}
 	err := c.args.validateLibrary(c.files.Root())
@@ -211,7 +211,7 @@ func (g *gitImport) exportCached(c *checkout) error {
 		g.setHealth(component.Unhealthy, "the files on disk cannot be used: "+err.Error())
 		return err
 	}
-	g.setHealth(component.Healthy, fmt.Sprintf("uses the last good checkout, version %.7s, until the server answers", version))
+	g.setHealth(component.Healthy, fmt.Sprintf("uses the last good checkout, version %.7s, until the server responds", version))
 	return nil
 }
 
@@ -231,7 +231,7 @@ func (g *gitImport) exportIfChanged(c *checkout) error {
 	return nil
 }
 
-// setHealth sets the health, and reports whether it says something new.
+// setHealth sets the health, and reports whether it has changed.
 func (g *gitImport) setHealth(state component.HealthState, message string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -240,20 +240,21 @@ func (g *gitImport) setHealth(state component.HealthState, message string) bool 
 	return changed
 }
 
-// Health tells which version is used, and how the last attempt to get a newer one went.
+// Health reports the version in use and the result of the last pull.
 func (g *gitImport) Health() component.Health {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.health
 }
 
-// Update fetches by the new arguments at once. What was imported stays until then.
+// Update triggers a pull with the new arguments. The previous content stays in use until new
+// content is available.
 func (g *gitImport) Update(args gitArguments) error {
 	c, err := g.newCheckout(args)
 	if err != nil {
 		return err
 	}
-	_ = g.exportCached(c) // the next version may be better: Health says what is wrong until then
+	_ = g.exportCached(c) // Health reports the error, and the next pull may fix it
 	g.checkout.Set(c)
 	return nil
 }
@@ -267,7 +268,7 @@ func (g *gitImport) Run(ctx context.Context) error {
 	return nil
 }
 
-// maxPullBackoff is how soon a pull that has failed is repeated, or sooner.
+// maxPullBackoff is the longest delay before a failed pull is retried.
 const maxPullBackoff = time.Minute
 
 // pullLoop pulls until ctx is done or the arguments have changed.
@@ -291,7 +292,7 @@ func (g *gitImport) pullLoop(ctx context.Context, c *checkout, changed <-chan st
 	}
 }
 
-// pullOnce pulls once.
+// pullOnce fetches and exports the latest version, and updates the health.
 func (g *gitImport) pullOnce(ctx context.Context, c *checkout) error {
 	err := c.files.Fetch(ctx)
 	if err == nil {
@@ -308,7 +309,7 @@ func (g *gitImport) pullOnce(ctx context.Context, c *checkout) error {
 			message = fmt.Sprintf("cannot pull: %v; version %.7s is still used", err, version)
 		}
 		if g.setHealth(component.Unhealthy, message) {
-			g.env.Log.Error("cannot pull the repository; what was imported last is still used", "err", err)
+			g.env.Log.Error("cannot pull the repository; the last imported version is still used", "err", err)
 		}
 	}
 	return err

@@ -9,12 +9,12 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/clone/clonetest"
 )
 
-// formatLibrary is a library whose component "one" exports the text n.
+// formatLibrary returns a library whose component "one" exports the string n.
 func formatLibrary(n string) string {
 	return `declare "one" { export "n" { value = "` + n + `" } }`
 }
 
-// waitUntil waits until right returns true; otherwise it shows what was there instead.
+// waitUntil polls condition, and fails the test with the current state after a timeout.
 func waitUntil(t *testing.T, condition func() bool, describeState func() string) {
 	t.Helper()
 	poll, timeout := time.NewTicker(10*time.Millisecond), time.After(time.Minute)
@@ -23,12 +23,12 @@ func waitUntil(t *testing.T, condition func() bool, describeState func() string)
 		select {
 		case <-poll.C:
 		case <-timeout:
-			t.Fatalf("never happens; instead: %s", describeState())
+			t.Fatalf("timed out; current state: %s", describeState())
 		}
 	}
 }
 
-// awaitEvent waits until the recorder has noted something with this text.
+// awaitEvent waits for an event that contains text.
 func awaitEvent(t *testing.T, rec *recorder, text string) {
 	t.Helper()
 	seen := ""
@@ -66,7 +66,7 @@ func TestImportGitFollowsItsRepositoryAndStartsWithoutIt(t *testing.T) {
 	awaitEvent(t, rec, "{Value:first}")
 	repo.Commit("lib/a.alloy", formatLibrary("second"))
 	awaitEvent(t, rec, "{Value:second}")
-	repo.Commit("lib/a.alloy", "declare {") // which does not replace the good one
+	repo.Commit("lib/a.alloy", "declare {") // an invalid version does not replace the valid one
 	waitUntil(t, func() bool { return strings.Contains(health(), "cannot pull") }, health)
 	if err := stop(); err != nil {
 		t.Fatal(err)

@@ -15,42 +15,42 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// An instance is a component that is or will be built. It lives on through
-// loads for as long as there is a component of its kind with its ID:
+// An instance is a component that is or will be built. It survives reloads as long as the
+// configuration has a component with the same type and ID:
 //
 //	newInstance ─► build ─► start ─► update … ─► stop ─► done
 //	     │           │
-//	     └ waits     └ forgotten, if the load fails: nothing to stop
+//	     └ waits     └ discarded without a stop if the load fails
 //
-// A component that panics is built and started again: see restart. One that returns from Run is
-// not; the next load makes another instance in its place.
+// A component that panics is rebuilt and restarted: see restart. One that returns from Run is not;
+// the next load replaces it with a new instance.
 type instance struct {
 	p      *Pipeline
 	id     string
 	kind   component.Kind
 	memory *memory.Account
-	live   live.Feed  // what it says of the data that pass through it
-	flow   *live.Flow // how many there were
+	live   live.Feed  // data for live debugging
+	flow   *live.Flow // throughput counters
 
 	cancel context.CancelFunc // ends Run; nil before start
 	done   chan struct{}      // closed when Run has returned, and by a stop without a start
 
-	// hasCurrentSecrets is true only if args are the latest arguments that Config.Secrets has got for
-	// this ID. A rejected update leaves others there. Pipeline.turn guards it.
+	// hasCurrentSecrets is true only if args are the latest arguments added to Config.Secrets for
+	// this ID. A rejected update leaves other arguments there. Pipeline.loadLock guards it.
 	hasCurrentSecrets bool
 
 	panicsMu sync.Mutex
 	panics   panicRecord
 
-	// Pipeline.mu guards the following fields. The holder of Pipeline.turn may read generation,
+	// Pipeline.mu guards the following fields. The holder of Pipeline.loadLock may read generation,
 	// built, running and args without it.
 	generation *generation // nil before the first build
 	built      bool
 	running    component.Running
 	args       any
 	exports    any              // nil before the first export
-	evalError  component.Health // of evaluation; Since is zero if there is none
-	defect     component.Health // of the arguments; the same
+	evalError  component.Health // Since is zero if the last evaluation succeeded
+	defect     component.Health // Since is zero if the arguments have no defects
 	health     component.Health // of Run
 }
 
@@ -73,10 +73,10 @@ func moduleID(id string) string {
 	return ""
 }
 
-// componentPath is the label component_path of a component.
+// componentPath returns the value of the component_path label.
 func componentPath(id string) string { return "/" + moduleID(id) }
 
-// findReusableInstance returns the running instance that n goes on with, or nil.
+// findReusableInstance returns the existing instance that n can reuse, or nil.
 func (p *Pipeline) findReusableInstance(n *node) *instance {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,7 +87,7 @@ func (p *Pipeline) findReusableInstance(n *node) *instance {
 	return old.inst
 }
 
-// build makes the component.
+// build creates a new generation of the component.
 func (i *instance) build(args any) error {
 	i.unregisterMetrics()
 	i.hasCurrentSecrets = false // a rejected load may have staged another instance with this ID
@@ -112,7 +112,7 @@ func (i *instance) build(args any) error {
 	return nil
 }
 
-// unregisterMetrics removes the metrics of the component. The caller holds Pipeline.turn.
+// unregisterMetrics removes the metrics of the component. The caller must hold Pipeline.loadLock.
 func (i *instance) unregisterMetrics() {
 	if i.generation != nil {
 		i.generation.registry.clear()
@@ -143,9 +143,8 @@ func (i *instance) newEnv(g *generation) component.Env {
 	return env
 }
 
-// setExports takes new exports and has what refers to them evaluated again. It is
-// called by components, from any goroutine, also while they are built, and does
-// no more than to take a note: see settle.
+// setExports stores new exports and marks the instance dirty, so that propagateExports re-evaluates
+// its dependants. Components call it from any goroutine, including during build.
 func (i *instance) setExports(g *generation, exports any) {
 	p := i.p
 	p.mu.Lock()
@@ -161,11 +160,11 @@ func (i *instance) setExports(g *generation, exports any) {
 	p.wakeUp()
 }
 
-// wakeUp makes Run call settle.
+// wakeUp makes Run call propagateExports.
 func (p *Pipeline) wakeUp() {
 	select {
 	case p.wake <- struct{}{}:
-	default: // there is a token already
+	default: // a wake-up is already pending
 	}
 }
 
@@ -181,8 +180,8 @@ func (i *instance) update(args any) error {
 	return nil
 }
 
-// start runs a component that is built and has not been started. The caller
-// holds Pipeline.turn. Its context does not end with Run's: stopAll says when.
+// start runs a component that is built but not started. Its context is independent of Run's,
+// because stopAll controls the shutdown order. The caller must hold Pipeline.loadLock.
 func (i *instance) start() {
 	if !i.built || i.cancel != nil {
 		return
@@ -196,7 +195,7 @@ func (i *instance) start() {
 	})
 }
 
-// stop asks the component to end. The caller holds Pipeline.turn.
+// stop cancels the component without waiting for it. The caller must hold Pipeline.loadLock.
 func (i *instance) stop() {
 	if i.cancel == nil {
 		i.cancel = func() {}
@@ -207,7 +206,7 @@ func (i *instance) stop() {
 	i.cancel()
 }
 
-// waitForExit waits for the component to have ended, for at most limit.
+// waitForExit reports whether the component exits within the timeout.
 func (i *instance) waitForExit(timeout time.Duration) bool {
 	select {
 	case <-i.done:
@@ -230,7 +229,7 @@ func (i *instance) setHealth(s component.HealthState, message string) {
 	i.health = component.Health{State: s, Message: message, Since: time.Now()}
 }
 
-// setEvalError records what was wrong at an evaluation, and reports whether that is new.
+// setEvalError records an evaluation error, and reports whether it differs from the previous one.
 func (i *instance) setEvalError(message string) (isNew bool) {
 	i.p.mu.Lock()
 	defer i.p.mu.Unlock()
@@ -240,14 +239,13 @@ func (i *instance) setEvalError(message string) (isNew bool) {
 	return isNew
 }
 
-// clearEvalError records that the last evaluation found nothing wrong.
 func (i *instance) clearEvalError() {
 	i.p.mu.Lock()
 	defer i.p.mu.Unlock()
 	i.evalError = component.Health{}
 }
 
-// loadExports returns the value that references to n take fields from.
+// loadExports returns the value that references to n evaluate to.
 func (p *Pipeline) loadExports(n *node) any {
 	switch n.Role {
 	case graph.Argument:
@@ -267,8 +265,7 @@ func (p *Pipeline) loadExports(n *node) any {
 	return zeroExports(n.Kind.Exports)
 }
 
-// zeroExports returns the exports of a component that has exported nothing: the
-// zero value of its type.
+// zeroExports returns the zero value of t, which is used until a component's first export.
 func zeroExports(t reflect.Type) any {
 	if t == nil {
 		return nil
@@ -276,8 +273,8 @@ func zeroExports(t reflect.Type) any {
 	return reflect.Zero(t).Interface()
 }
 
-// sampleExports returns exports to check types with: the zero value of t, with one
-// element in each list, since an empty list goes wherever a list is due.
+// sampleExports returns exports for type checking: the zero value of t with one element in each
+// list, because an empty list converts to any list type.
 func sampleExports(t reflect.Type) any {
 	if t == nil || t.Kind() != reflect.Struct {
 		return zeroExports(t)
@@ -291,15 +288,15 @@ func sampleExports(t reflect.Type) any {
 	return v.Interface()
 }
 
-// loadValue returns n.value.
+// loadValue reads n.value under mu.
 func (p *Pipeline) loadValue(n *node) any {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return n.value
 }
 
-// findMissingExport returns the ID of a component that n reads, through modules, and
-// that has exported nothing yet; "" if all have. In a dry run, none has.
+// findMissingExport returns the ID of a component that n reads, directly or through modules, and
+// that has not exported yet, or "" if there is none. In a dry run, all exports count as missing.
 func (p *Pipeline) findMissingExport(n *node, dryRun bool) string {
 	for _, r := range n.dependencies {
 		switch {

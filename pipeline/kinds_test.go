@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A recorder notes what happens to the components of a test.
+// A recorder records the lifecycle events of test components.
 type recorder struct {
 	mu          sync.Mutex
 	events      []string
@@ -41,12 +41,12 @@ func (r *recorder) drainEvents() string {
 	return out
 }
 
-// textValue is the arguments and exports of the kinds that hand a text on.
+// textValue is the arguments and exports of components that forward a string.
 type textValue struct {
 	Value string `alloy:"value,attr"`
 }
 
-// receiver is what test.sink exports: something alive.
+// receiver is the stateful capsule that test.sink exports.
 type receiver struct{ to *recorder }
 
 func (receiver) AlloyCapsule() {}
@@ -71,7 +71,7 @@ type sourceArguments struct {
 	TLS       *tlsArguments     `alloy:"tls,block,optional"`
 }
 
-// Validate is part of syntax.Validator.
+// Validate implements syntax.Validator.
 func (a *sourceArguments) Validate() error {
 	if a.Every < time.Duration(a.Limit)*time.Second {
 		return fmt.Errorf("every (%s) is below limit (%d)", a.Every, a.Limit)
@@ -79,7 +79,7 @@ func (a *sourceArguments) Validate() error {
 	return nil
 }
 
-// SetToDefault is part of syntax.Defaulter.
+// SetToDefault implements syntax.Defaulter.
 func (a *sourceArguments) SetToDefault() { *a = sourceArguments{Every: time.Minute} }
 
 type tlsArguments struct {
@@ -91,7 +91,7 @@ type rule struct {
 	Action string `alloy:"action,attr,optional"`
 }
 
-// Validate is part of syntax.Validator.
+// Validate implements syntax.Validator.
 func (r *rule) Validate() error {
 	var errs []error
 	if _, err := regexp.Compile(r.Regex); err != nil {
@@ -114,7 +114,7 @@ type fakeInstance[A any] struct {
 	args        A
 	export      func(A) any
 	check       func(A) error
-	hangsOnStop bool // Run does not end when it is told to
+	hangsOnStop bool // Run returns an hour after cancellation
 }
 
 func (f *fakeInstance[A]) Run(ctx context.Context) error {
@@ -137,7 +137,7 @@ func (f *fakeInstance[A]) Update(args A) error {
 	return nil
 }
 
-// formatArguments prints arguments without what is alive in them.
+// formatArguments formats arguments, replacing receivers with their count.
 func formatArguments(args any) string {
 	if a, ok := args.(sourceArguments); ok {
 		return fmt.Sprintf("every=%s receivers=%d rules=%d", a.Every, len(a.ForwardTo), len(a.Rules))
@@ -145,8 +145,8 @@ func formatArguments(args any) string {
 	return fmt.Sprintf("%+v", args)
 }
 
-// newTestKind returns a test kind. export may be nil, and says what to export for
-// arguments; check says which are refused.
+// newTestKind returns a component type for tests. export computes the exports from the arguments,
+// and may be nil. check validates the arguments.
 func newTestKind[A, X any](rec *recorder, name string, export func(A) any, check func(A) error) component.Kind {
 	return component.Of[A, X](name, func(env component.Env, args A) (component.Instance[A], error) {
 		if err := check(args); err != nil {
@@ -163,7 +163,7 @@ func newTestKind[A, X any](rec *recorder, name string, export func(A) any, check
 
 func acceptAll[A any](A) error { return nil }
 
-// testKinds are the components of the tests.
+// testKinds returns the component types for tests.
 func testKinds(rec *recorder) []component.Kind {
 	late := component.Of[textValue, textValue]("test.late", func(env component.Env, args textValue) (component.Instance[textValue], error) {
 		rec.record("build %s: %s", env.ID, formatArguments(args))
@@ -248,10 +248,10 @@ type levelArguments struct {
 	Level string `alloy:"level,attr,optional"`
 }
 
-// SetToDefault is part of syntax.Defaulter.
+// SetToDefault implements syntax.Defaulter.
 func (a *levelArguments) SetToDefault() { a.Level = "info" }
 
-// Validate is part of syntax.Validator.
+// Validate implements syntax.Validator.
 func (a *levelArguments) Validate() error {
 	if a.Level == "loud" {
 		return errors.New(`level "loud" is unknown; use info or debug`)
@@ -259,7 +259,7 @@ func (a *levelArguments) Validate() error {
 	return nil
 }
 
-// testBlocks are the collector's own blocks in the tests.
+// testBlocks returns the global configuration blocks for tests.
 func testBlocks(rec *recorder) []Block {
 	return []Block{BlockOf("logging", func(a levelArguments) error {
 		if a.Level == "broken" {

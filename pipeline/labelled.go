@@ -34,18 +34,18 @@ type placeholder struct {
 	labels prometheus.Labels
 }
 
-// Describe sends the descriptors with the additional labels. Registries tell
-// collectors apart by them.
+// Describe sends the descriptors with the additional labels. Registries identify collectors by
+// their descriptors.
 func (p *placeholder) Describe(ch chan<- *prometheus.Desc) {
 	prometheus.WrapCollectorWith(p.labels, p.inner).Describe(ch)
 }
 
-// Collect sends nothing, because the componentCollector sends the metrics.
+// Collect is a no-op, because the componentCollector sends the metrics.
 func (*placeholder) Collect(chan<- prometheus.Metric) {}
 
-// A labelledMetric is a metric with additional labels. Its descriptor lacks them:
-// of that, registries read only the name and the help when they gather metrics.
-// prometheus.WrapRegistererWith would make a new descriptor for each metric at each scrape.
+// A labelledMetric is a metric with additional labels. Its descriptor lacks them, because Gather
+// reads only the descriptor's name and help. prometheus.WrapRegistererWith would create a new
+// descriptor for each metric at each scrape.
 type labelledMetric struct {
 	prometheus.Metric
 	pairs []*dto.LabelPair
@@ -60,7 +60,7 @@ func (m *labelledMetric) Write(out *dto.Metric) error {
 		out.Label = m.pairs
 		return nil
 	}
-	// The list that the metric wrote may be its own, and is not to be changed.
+	// The metric may own the slice that it wrote, so the slice must not be modified.
 	out.Label = slices.Concat(m.pairs, out.Label)
 	slices.SortFunc(out.Label, byName)
 	return nil

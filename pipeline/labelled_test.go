@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// Metrics of components are the same as with the labels of the library, whoever
-// else adds labels, and are refused and removed in the same cases.
+// A registry labels, rejects and unregisters metrics like prometheus.WrapRegistererWith, even when
+// another layer adds labels.
 func TestRegistryMatchesWrapRegistererWith(t *testing.T) {
 	labels := prometheus.Labels{"component_path": "/", "component_id": "a"}
 	gather := func(r prometheus.Registerer, all prometheus.Gatherer) string {
@@ -33,7 +33,7 @@ func TestRegistryMatchesWrapRegistererWith(t *testing.T) {
 		if !r.Unregister(gone) || r.Unregister(gone) {
 			t.Error("not unregistered once")
 		}
-		all.Gather() // leaves no trace
+		all.Gather() // must not affect the next call
 		list, err := all.Gather()
 		if err != nil {
 			t.Error(err)

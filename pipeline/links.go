@@ -6,16 +6,16 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// links are the references from and to a node within its module, as local IDs
-// in order, each once. They are read by many and never written again.
+// links holds the edges of a node within its module, as sorted, unique local IDs. The slices are
+// shared and immutable.
 type links struct {
-	referencesTo []string // what the node refers to
-	referencedBy []string // what refers to the node
-	dataFlowTo   []string // what the node passes data to
+	referencesTo []string // dependencies
+	referencedBy []string // dependants
+	dataFlowTo   []string // nodes that receive its data
 }
 
-// computeLinks returns the links of every node of t. The structure of a tree does
-// not change, so they are found once, when they are asked for first.
+// computeLinks returns the links of every node of t. The structure of a tree is immutable, so it is
+// called once, on first use.
 func computeLinks(t *tree) map[*node]*links {
 	all := make(map[*node]*links, len(t.nodes))
 	for _, n := range t.nodes {
@@ -32,7 +32,7 @@ func computeLinks(t *tree) map[*node]*links {
 				from.dataFlowTo = append(from.dataFlowTo, ref.To.ID())
 			}
 			if other == nil || to == n {
-				continue // it is in a module further out, or n itself
+				continue // the target is in an enclosing module, or is n itself
 			}
 			other.referencedBy = append(other.referencedBy, id)
 			if !flows {
@@ -49,8 +49,8 @@ func computeLinks(t *tree) map[*node]*links {
 	return all
 }
 
-// listRefs returns what n refers to. A foreach also refers to what its template
-// takes from around it.
+// listRefs returns the references of n. For a foreach, they include the references from its
+// template to enclosing modules.
 func listRefs(n *graph.Node) []graph.Ref {
 	if n.Template == nil {
 		return n.Refs
@@ -66,9 +66,9 @@ func listRefs(n *graph.Node) []graph.Ref {
 	return list
 }
 
-// flowsTo reports whether data flows to what is referred to: who takes a
-// receiver, or the input of a component of otelcol, sends to it, and who takes any other export is sent it. A module may
-// export a receiver under any name.
+// flowsTo reports whether data flows towards the referenced node. That is true for a receiver or an
+// otelcol input; for any other export, data flows the other way. A module may export a receiver
+// under any name.
 func (f *frame) flowsTo(r graph.Ref) bool {
 	if len(r.Path) == 0 {
 		return false

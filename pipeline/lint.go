@@ -50,7 +50,7 @@ func findLostSignals(n *node) (found []component.Mistake) {
 	return found
 }
 
-// readOutputs returns the text of the lists in a component's block output that are not empty.
+// readOutputs returns the text of the non-empty lists in a component's output block.
 func readOutputs(block *ast.BlockStmt) map[string]string {
 	lists := map[string]string{}
 	for _, statement := range block.Body {

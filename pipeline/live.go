@@ -10,28 +10,27 @@ import (
 // ErrLiveOff is returned by Watch while the configuration does not allow it.
 var ErrLiveOff = errors.New(`live debugging is off: add "livedebugging { enabled = true }" to the configuration`)
 
-// ErrNoLive is wrapped by the error of Watch about a component that there is not,
-// or that shows nothing of its data.
+// ErrNoLive is wrapped by the error of Watch if the component does not exist or does not support
+// live debugging.
 var ErrNoLive = errors.New("no live data")
 
-// ShowLive says whether live data may be watched. They may not at first.
+// ShowLive enables or disables live debugging. It is disabled initially.
 func (p *Pipeline) ShowLive(on bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.liveEnabled = on
 }
 
-// LiveShown reports whether live data may be watched.
+// LiveShown reports whether live debugging is enabled.
 func (p *Pipeline) LiveShown() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.liveEnabled
 }
 
-// Watch returns a watcher of what passes through a component, which gets each
-// datum with this probability, from 0 to 1. The caller closes it; it ends by
-// itself neither with the component nor when live data may not be watched any
-// more.
+// Watch returns a watcher that samples the data of a component with the given probability, from 0
+// to 1. The caller must close it: it stays open when the component stops or live debugging is
+// disabled.
 func (p *Pipeline) Watch(id string, probability float64) (*live.Watcher, error) {
 	inst, err := p.findWatchableInstance(id)
 	if err != nil {
@@ -40,7 +39,7 @@ func (p *Pipeline) Watch(id string, probability float64) (*live.Watcher, error) 
 	return inst.live.Watch(probability), nil
 }
 
-// FindFeed returns the feed of a component while it may be watched. Its errors are those of Watch.
+// FindFeed returns the live debugging feed of a component. It returns the same errors as Watch.
 func (p *Pipeline) FindFeed(id string) (*live.Feed, error) {
 	inst, err := p.findWatchableInstance(id)
 	if err != nil {
@@ -49,7 +48,8 @@ func (p *Pipeline) FindFeed(id string) (*live.Feed, error) {
 	return &inst.live, nil
 }
 
-// findWatchableInstance returns the instance whose live data may be watched.
+// findWatchableInstance returns the instance with the given ID if live debugging is available for
+// it.
 func (p *Pipeline) findWatchableInstance(id string) (*instance, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -60,7 +60,7 @@ func (p *Pipeline) findWatchableInstance(id string) (*instance, error) {
 	case n == nil:
 		return nil, fmt.Errorf("%w: there is no component %q", ErrNoLive, id)
 	case n.inst == nil || n.inst.kind.Data == "":
-		return nil, fmt.Errorf("%w of %q: components of its kind show none", ErrNoLive, id)
+		return nil, fmt.Errorf("%w of %q: this component type does not support live debugging", ErrNoLive, id)
 	}
 	return n.inst, nil
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// slowEvaluationThreshold is how long an evaluation takes that is counted as slow.
+// slowEvaluationThreshold is the duration from which an evaluation counts as slow.
 const slowEvaluationThreshold = time.Minute
 
-// metrics are those of the pipeline about itself. Dashboards know their names.
+// metrics holds the pipeline's own metrics. Dashboards depend on their names.
 type metrics struct {
 	registry prometheus.Registerer
 	all      []prometheus.Collector
@@ -29,8 +29,8 @@ type metrics struct {
 	loadFailures prometheus.Counter
 }
 
-// newMetrics registers the metrics of p. A name that is taken already, as by a
-// second pipeline with the same registry, is left to its first owner.
+// newMetrics registers the metrics of p. It skips metrics that are already registered, for example
+// by another pipeline with the same registry.
 func newMetrics(p *Pipeline) *metrics {
 	root := prometheus.Labels{"controller_path": "/", "controller_id": ""}
 	gauge := func(name, help string, l prometheus.Labels) prometheus.Gauge {
@@ -47,7 +47,7 @@ func newMetrics(p *Pipeline) *metrics {
 		evaluating: gauge("divvy_component_controller_evaluating", "Whether components are being evaluated.", root),
 		queue:      gauge("divvy_component_evaluation_queue_size", "Nodes that wait to be evaluated.", root),
 		wait: histogram("divvy_component_dependencies_wait_seconds",
-			"Time from a change of exports to the evaluation of what refers to them."),
+			"Time from a change of exports to the evaluation of dependent components."),
 		evaluation: histogram("divvy_component_evaluation_seconds", "Time that the evaluation of a node took."),
 		slowSeconds: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "divvy_component_evaluation_slow_seconds",
@@ -75,7 +75,6 @@ func (m *metrics) register(cs ...prometheus.Collector) {
 	}
 }
 
-// unregister removes the metrics again.
 func (m *metrics) unregister() {
 	for _, c := range m.all {
 		m.registry.Unregister(c)
@@ -93,15 +92,14 @@ func (m *metrics) recordLoad(err error) {
 	m.lastSuccess.SetToCurrentTime()
 }
 
-// recordConfigHash records which configuration runs.
 func (m *metrics) recordConfigHash(sources map[string][]byte, cluster string) {
 	h := Hash(sources)
 	m.configHash.Reset()
 	m.configHash.WithLabelValues(hex.EncodeToString(h[:]), cluster).Set(1)
 }
 
-// Hash returns the SHA-256 of sources, one after the other by name. Nodes with
-// equal hashes run the same configuration.
+// Hash returns the SHA-256 of the sources, concatenated in name order. Nodes with equal hashes run
+// the same configuration.
 func Hash(sources map[string][]byte) (sum [sha256.Size]byte) {
 	h := sha256.New()
 	for _, name := range sortedNames(sources) {
@@ -111,7 +109,6 @@ func Hash(sources map[string][]byte) (sum [sha256.Size]byte) {
 	return sum
 }
 
-// recordEvaluation records one evaluation.
 func (m *metrics) recordEvaluation(id string, took time.Duration) {
 	m.evaluation.Observe(took.Seconds())
 	if took >= slowEvaluationThreshold {
@@ -119,16 +116,16 @@ func (m *metrics) recordEvaluation(id string, took time.Duration) {
 	}
 }
 
-// healthCollector counts the components by health when it is asked.
+// A healthCollector counts the components by health at collection time.
 type healthCollector struct{ p *Pipeline }
 
 var runningComponents = prometheus.NewDesc("divvy_component_controller_running_components",
 	"Components by their health.", []string{"controller_path", "controller_id", "health_type"}, nil)
 
-// Describe is part of prometheus.Collector.
+// Describe implements prometheus.Collector.
 func (c healthCollector) Describe(ch chan<- *prometheus.Desc) { ch <- runningComponents }
 
-// Collect is part of prometheus.Collector.
+// Collect implements prometheus.Collector.
 func (c healthCollector) Collect(ch chan<- prometheus.Metric) {
 	type key struct{ module, health string }
 	counts := map[key]int{}

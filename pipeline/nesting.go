@@ -24,7 +24,7 @@ type openImport struct {
 	hash [sha256.Size]byte
 }
 
-// stageModule stages f, which n instantiates, unless modules are nested without end.
+// stageModule stages f, which n instantiates, unless the modules recurse infinitely.
 func (s *stage) stageModule(n *node, f *frame) {
 	switch {
 	case s.nesting.endless:

@@ -8,12 +8,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A replyingInstance tells the node that it is configured to, and notes what it is
-// told.
+// A replyingInstance records each message and sends a reply to the configured node.
 type replyingInstance struct{ fakeInstance[textValue] }
 
 func (c *replyingInstance) ReceiveMessage(from string, message []byte) {
-	c.rec.record("%s was told by %s: %s", c.env.ID, from, message)
+	c.rec.record("%s received from %s: %s", c.env.ID, from, message)
 	c.env.SendMessage(c.args.Value, []byte("thanks"))
 }
 
@@ -42,10 +41,12 @@ func TestMessagesReachComponentWithSameID(t *testing.T) {
 	}
 	m "a" { }
 	test.source "s" { forward_to = [] }`
-	const received = "m.a/test.correspondent.in was told by peer: hello\n"
-	f(config, "m.a/test.correspondent.in", received) // and its thanks go nowhere
-	cfg.SendMessage = func(node, component string, message []byte) { rec.record("%s tells %s: %s", component, node, message) }
-	f(config, "m.a/test.correspondent.in", received+"m.a/test.correspondent.in tells node: thanks\n")
+	const received = "m.a/test.correspondent.in received from peer: hello\n"
+	f(config, "m.a/test.correspondent.in", received) // the reply is dropped
+	cfg.SendMessage = func(node, component string, message []byte) {
+		rec.record("%s sends to %s: %s", component, node, message)
+	}
+	f(config, "m.a/test.correspondent.in", received+"m.a/test.correspondent.in sends to node: thanks\n")
 	f(config, "test.source.s", "")
 	f(config, "test.correspondent.in", "")
 }
@@ -57,8 +58,7 @@ type labelArguments struct {
 
 func (s labelArguments) Stamps() map[string]string { return map[string]string{s.Label: "x"} }
 
-// A component learns which labels others add to the data that it is about, in any module,
-// and with their newest arguments.
+// The result covers all modules, is filtered by data type, and reflects the latest arguments.
 func TestAddedLabelsAreListed(t *testing.T) {
 	cfg := newTestConfig(newRecorder(), nil)
 	kind := component.Of[labelArguments, component.None]("test.stamp", func(env component.Env, args labelArguments) (component.Instance[labelArguments], error) {

@@ -29,7 +29,8 @@ func (p *Pipeline) SharesDiscovery() bool {
 	return p.tree != nil && p.tree.discoverySharers > 0
 }
 
-// setSharing needs Pipeline.mu if t is the running tree.
+// setSharing updates n and the count of t. The caller must hold Pipeline.mu if t is the running
+// tree.
 func (t *tree) setSharing(n *node, s sharingState) {
 	if n.sharing.sharesDiscovery {
 		t.discoverySharers--
@@ -41,7 +42,7 @@ func (t *tree) setSharing(n *node, s sharingState) {
 }
 
 // recheckPartialLists traces a node of the running tree, and returns its invalid uses of partial
-// lists. The caller holds Pipeline.turn.
+// lists. The caller must hold loadLock.
 func (p *Pipeline) recheckPartialLists(n *node, args any) (t partialTrace, ds diag.Diagnostics) {
 	t = tracePartialLists(n, args)
 	message := ""
@@ -56,7 +57,7 @@ func (p *Pipeline) recheckPartialLists(n *node, args any) (t partialTrace, ds di
 }
 
 // applyTrace records the trace of a node that has accepted its new arguments, and reports whether
-// its dependants must be checked again. The caller holds Pipeline.turn.
+// its dependants must be checked again. The caller must hold loadLock.
 func (p *Pipeline) applyTrace(n *node, t partialTrace) (changed bool) {
 	changed, n.partial = !maps.Equal(n.partial, t.provided), t.provided
 	if n.inst != nil && n.inst.built {

@@ -52,7 +52,7 @@ func (s *stage) reportMisuse(n *node, m partialMisuse) {
 type visitedSet map[*node]bool
 
 // findAwaitedInput names a missing input of one top-level statement of n, or returns "". Unlike
-// Pipeline.unexported, it follows each argument of a module separately.
+// Pipeline.findMissingExport, it follows each argument of a module separately.
 func (s *stage) findAwaitedInput(n *node, statement string, seen visitedSet) string {
 	if s.dryRun && n.HasUnsetVariable(statement) {
 		return "the environment"

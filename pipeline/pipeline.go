@@ -23,19 +23,19 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// Config is what a Pipeline is made of. The zero value has no components.
+// Config configures a Pipeline. The zero value has no components.
 type Config struct {
 	Kinds  []component.Kind    // components that a configuration may use
-	Blocks []Block             // blocks that set up the collector
-	Level  component.Stability // the least settled kinds that may be used
+	Blocks []Block             // global configuration blocks
+	Level  component.Stability // minimum stability level
 
-	// Env is lent to the components: Log, Registry and Dir are narrowed to
-	// each of them; ID, Export and HTTPPath are filled in. Log may be nil,
-	// Registry too, which keeps no metrics.
+	// Env is the template for each component's environment: Log, Registry and Dir are scoped to the
+	// component, and ID, Export and HTTPPath are filled in. A nil Log discards logs, and a nil
+	// Registry discards metrics.
 	Env component.Env
 
-	// SendMessage sends a note to a component of the same ID on another node, whose
-	// ReceiveMessage gets it, or not. It returns at once. Nil: there are no other nodes.
+	// SendMessage sends a message to ReceiveMessage of the component with the same ID on another
+	// node. It must not block, and may lose the message. It is nil if there are no other nodes.
 	SendMessage func(node, component string, message []byte)
 
 	// HandOver passes a request to ReceiveBacklog on another node, and returns its error.
@@ -49,38 +49,37 @@ type Config struct {
 	// 0: 10 minutes.
 	ShutdownDeadline time.Duration
 
-	Memory  *memory.Budget // each component gets an account of it; nil: there is no limit
-	Secrets *redact.Set    // learns the secrets in all arguments; may be nil
+	Memory  *memory.Budget // each component gets an account; nil means no limit
+	Secrets *redact.Set    // collects the secrets in all arguments; may be nil
 
 	// Deprecated: Use SendMessage.
 	Tell func(node, component string, message []byte)
 }
 
-// A Pipeline runs a configuration. Any number of goroutines may use it at the
-// same time.
+// A Pipeline runs a configuration. It is safe for concurrent use.
 type Pipeline struct {
 	cfg     Config
 	lang    *graph.Language
 	log     *slog.Logger
 	metrics *metrics
-	wake    chan struct{} // holds a token while there is something dirty
+	wake    chan struct{} // signals new entries in dirty or dueRechecks
 
 	collector *componentCollector
 
-	// loadLock is held by whoever changes what runs. It is held across calls into
-	// components, which promise not to block in them.
+	// loadLock serialises all changes to the running components. It is held across calls into
+	// components, which must not block.
 	loadLock chanMutex
 	phase    phase
-	sources  map[string][]byte    // of the configuration that runs
-	applied  map[string]any       // arguments of the collector's own blocks
-	stopping map[string]*instance // removed, and not joined yet
+	sources  map[string][]byte    // of the running configuration
+	applied  map[string]any       // arguments of the global configuration blocks
+	stopping map[string]*instance // removed components that may not have exited yet
 	runs     sync.WaitGroup       // goroutines that run instances
 
-	// mu guards the fields below, and the values in nodes and instances. It
-	// is held for moments, and never across a call into a component.
+	// mu guards the fields below, and the values in nodes and instances. It is held briefly, and
+	// never across a call into a component.
 	mu          sync.Mutex
-	liveEnabled bool  // live data may be watched
-	tree        *tree // what runs; nil before the first load
+	liveEnabled bool  // live debugging is enabled
+	tree        *tree // the running configuration; nil before the first load
 	ready       bool  // a load has succeeded
 
 	startedAt  atomic.Pointer[time.Time] // of the first components; nil before
@@ -88,21 +87,20 @@ type Pipeline struct {
 	dirty      map[*instance]time.Time
 
 	rechecks    map[*node]bool // nodes whose defects will be checked again
-	dueRechecks []*node        // those whose time has come
+	dueRechecks []*node        // nodes whose recheck timer has fired
 }
 
-// A chanMutex is a lock that is held for seconds, while components are waited for.
-// It is a channel, not a mutex, so that waiting for it is waiting like any
-// other.
+// A chanMutex is a lock that may be held for seconds while components stop. Unlike a sync.Mutex, it
+// can be acquired in a select, and testing/synctest treats its waiters as blocked.
 type chanMutex chan struct{}
 
-// Lock waits for the token and takes it.
+// Lock acquires the lock.
 func (t chanMutex) Lock() { t <- struct{}{} }
 
-// Unlock gives the token back.
+// Unlock releases the lock.
 func (t chanMutex) Unlock() { <-t }
 
-// phase says what a Pipeline does.
+// A phase is the lifecycle state of a Pipeline.
 type phase uint8
 
 const (
@@ -111,7 +109,7 @@ const (
 	stopped
 )
 
-// New returns a Pipeline that has loaded nothing.
+// New returns a Pipeline without a configuration.
 func New(cfg Config) *Pipeline {
 	cfg.applyDeprecated()
 	cfg.Env.Log = cmp.Or(cfg.Env.Log, slog.New(slog.DiscardHandler))
@@ -134,7 +132,7 @@ func New(cfg Config) *Pipeline {
 	return p
 }
 
-// newLanguage is the language of the configurations that cfg can run.
+// newLanguage returns the language with the components and blocks of cfg.
 func newLanguage(cfg Config) *graph.Language {
 	blocks := make([]component.Kind, len(cfg.Blocks))
 	for i, b := range cfg.Blocks {
@@ -145,12 +143,12 @@ func newLanguage(cfg Config) *graph.Language {
 	})
 }
 
-// errStopped is returned by Load once Run has been told to stop.
+// errStopped is returned by Load once shutdown has started.
 var errStopped = errors.New("the collector is shutting down")
 
-// Load replaces the configuration by sources, files by name. It may be called
-// before and while Run runs. The error is a *Problems with everything that is
-// wrong; then the configuration that runs is kept as it is.
+// Load replaces the configuration with sources, which holds files by name. It may be called before
+// and during Run. If the configuration is invalid, Load returns a *Problems with all errors and
+// keeps the running configuration.
 func (p *Pipeline) Load(sources map[string][]byte) error {
 	p.loadLock.Lock()
 	defer p.loadLock.Unlock()
@@ -163,7 +161,7 @@ func (p *Pipeline) Load(sources map[string][]byte) error {
 	return nil
 }
 
-// loadLocked needs turn.
+// loadLocked stages and commits sources. The caller must hold loadLock.
 func (p *Pipeline) loadLocked(sources map[string][]byte) error {
 	if p.phase == stopped {
 		return errStopped
@@ -189,15 +187,15 @@ func (p *Pipeline) Ready() bool {
 	return p.ready
 }
 
-// ReceiveMessage hands a note from another node to the component with the given ID. It is
-// lost if there is none, or none that listens.
+// ReceiveMessage passes a message from another node to the component with the given ID. The message
+// is dropped if the component does not exist or does not receive messages.
 func (p *Pipeline) ReceiveMessage(component, from string, message []byte) {
 	if r, s, ok := p.findRunning(component); ok {
 		_ = s.Call(func() error { r.ReceiveMessage(from, message); return nil })
 	}
 }
 
-// ReceiveBacklog passes a request of another node to the component with the given ID.
+// ReceiveBacklog passes a request from another node to the component with the given ID.
 func (p *Pipeline) ReceiveBacklog(ctx context.Context, component string, request []byte) error {
 	r, s, ok := p.findRunning(component)
 	if !ok {
@@ -206,7 +204,7 @@ func (p *Pipeline) ReceiveBacklog(ctx context.Context, component string, request
 	return s.Call(func() error { return r.ReceiveBacklog(ctx, request) })
 }
 
-// Handler returns what the component with the given ID serves, or nil.
+// Handler returns the HTTP handler of the component with the given ID, or nil.
 func (p *Pipeline) Handler(id string) http.Handler {
 	if r, s, ok := p.findRunning(id); ok {
 		if h := r.Handler(); h != nil {

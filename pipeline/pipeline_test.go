@@ -21,8 +21,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// startPipeline returns a pipeline that has loaded config, and runs it. stop ends it and
-// returns what Run returned.
+// startPipeline loads config and runs the pipeline. stop shuts it down and returns the result of
+// Run.
 func startPipeline(t *testing.T, cfg Config, config string) (p *Pipeline, stop func() error) {
 	t.Helper()
 	p = New(cfg)
@@ -39,8 +39,7 @@ func mainSource(config string) map[string][]byte {
 	return map[string][]byte{"main.alloy": []byte(config)}
 }
 
-// A component ends only after everything that refers to it has ended, also
-// where a module stands between them.
+// A component stops only after its dependants have exited, even across modules.
 func TestDependantsStopFirst(t *testing.T) {
 	const config = `
 		test.sink "write" { }
@@ -75,8 +74,7 @@ func TestDependantsStopFirst(t *testing.T) {
 	})
 }
 
-// What has not ended at the deadline is abandoned and named; what it refers to
-// is told to end all the same.
+// A component that has not exited at the deadline is abandoned and named in the error.
 func TestShutdownDeadlineReportsAbandonedComponents(t *testing.T) {
 	const config = `
 		test.sink "wedged" { stubborn = true }
@@ -99,8 +97,8 @@ func TestShutdownDeadlineReportsAbandonedComponents(t *testing.T) {
 	})
 }
 
-// A load waits a little for what it removes, and goes on without it; what has
-// the same name waits for it to be gone.
+// A load waits for a removed component only for the grace period. Its ID cannot be reused until it
+// exits.
 func TestRemovedComponentDoesNotBlockLoads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, stop := startPipeline(t, newTestConfig(newRecorder(), nil), `test.sink "slow" { stubborn = true }`)
@@ -125,8 +123,8 @@ func TestRemovedComponentDoesNotBlockLoads(t *testing.T) {
 	})
 }
 
-// A new component that others refer to runs before the old one is stopped, and
-// one that nobody refers to after that.
+// A new component with dependants starts before the old one stops. One without dependants starts
+// afterwards.
 func TestOnlyReplacementsWithDependantsStartEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newRecorder()
@@ -139,7 +137,7 @@ func TestOnlyReplacementsWithDependantsStartEarly(t *testing.T) {
 			f := func(id string, want component.HealthState) {
 				t.Helper()
 				if s, _ := p.Component(id); s.Health.State != want {
-					t.Errorf("%s is %s while what it replaces is stopping; want %s", id, s.Health.State, want)
+					t.Errorf("%s is %s while its predecessor is stopping; want %s", id, s.Health.State, want)
 				}
 			}
 			f("test.sink.new", component.Healthy)
@@ -158,14 +156,13 @@ func TestOnlyReplacementsWithDependantsStartEarly(t *testing.T) {
 	})
 }
 
-// A pipeline that is stopped loads nothing, and runs once.
 func TestStoppedPipelineRejectsLoadAndRun(t *testing.T) {
 	p, stop := startPipeline(t, newTestConfig(newRecorder(), nil), "")
 	if err := stop(); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.Load(mainSource("")); err == nil {
-		t.Error("loaded")
+		t.Error("Load succeeded after shutdown")
 	}
 	if err := p.Run(t.Context()); err == nil {
 		t.Error("ran twice")
@@ -219,7 +216,7 @@ func TestImportFollowsPolledFile(t *testing.T) {
 	})
 }
 
-// A watched file is followed at once.
+// A change to a watched file is applied without waiting for a poll.
 func TestImportFollowsWatchedFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "lib.alloy")
 	write := func(n string) {
@@ -241,7 +238,7 @@ func TestImportFollowsWatchedFile(t *testing.T) {
 		return s.Exports.(textValue).Value
 	}
 	for n := 0; value() != "last" && t.Context().Err() == nil; n++ {
-		if n%1000 == 0 { // the watch may begin after the first of them
+		if n%1000 == 0 { // the watch may start after the first write
 			write("last")
 		}
 		runtime.Gosched()
@@ -251,8 +248,8 @@ func TestImportFollowsWatchedFile(t *testing.T) {
 	}
 }
 
-// Exports from many goroutines, loads, snapshots and metrics at the same time
-// leave the last exports and the last configuration in force.
+// After concurrent exports, loads, snapshots and metric collection, the latest exports and
+// configuration are in effect.
 func TestConcurrentExportsAndLoads(t *testing.T) {
 	const late = 8
 	config := func(n int) string {
@@ -304,7 +301,6 @@ func TestConcurrentExportsAndLoads(t *testing.T) {
 	}
 }
 
-// A component is lent what is its own.
 func TestEnvIsScopedToComponent(t *testing.T) {
 	var got component.Env
 	k := component.Of[textValue, component.None]("test.env", func(env component.Env, _ textValue) (component.Instance[textValue], error) {
@@ -338,7 +334,7 @@ func TestEnvIsScopedToComponent(t *testing.T) {
 	f(p.Handler("nobody"), nil)
 }
 
-// What a component has unregistered is not held until it ends.
+// The registry releases an unregistered collector without waiting for the component to stop.
 func TestUnregisteredCollectorsAreReleased(t *testing.T) {
 	all := prometheus.NewRegistry()
 	r := newRegistry(newComponentCollector(all), "/", "a", slog.New(slog.DiscardHandler))
@@ -347,7 +343,7 @@ func TestUnregisteredCollectorsAreReleased(t *testing.T) {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: "sent"})
 		endpoint.MustRegister(c)
 		if n > 0 && !endpoint.Unregister(c) {
-			t.Error("it was not there")
+			t.Error("the collector was not registered")
 		}
 	}
 	if len(r.all) != 1 {
@@ -359,8 +355,8 @@ func TestUnregisteredCollectorsAreReleased(t *testing.T) {
 	}
 }
 
-// A collector that panics, as those of libraries do for label values that are
-// not UTF-8, costs its own metrics only.
+// A collector that panics, for example on a label value that is not UTF-8, loses only its own
+// metrics.
 func TestCollectorPanicIsRecovered(t *testing.T) {
 	all := prometheus.NewRegistry()
 	r := newRegistry(newComponentCollector(all), "/", "a", slog.New(slog.DiscardHandler))
@@ -380,7 +376,7 @@ func (invalidCollector) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(invalidDesc, prometheus.GaugeValue, 1, "Z\xfcrich")
 }
 
-// Whatever the text is, loading and validating it ends, and does not panic.
+// Load and Validate terminate without a panic for any input.
 func FuzzLoad(f *testing.F) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	errorFiles, _ := filepath.Glob("testdata/mistakes/*.txt")
@@ -401,14 +397,14 @@ func FuzzLoad(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, config []byte) {
 		if bytes.Contains(config, []byte("import.file")) {
-			return // reads what the text says
+			return // it could read arbitrary files
 		}
 		cfg := newTestConfig(newRecorder(), nil)
 		sources := map[string][]byte{"main.alloy": config}
 		invalid := Validate(cfg, sources)
 		err := New(cfg).Load(sources)
 		if invalid != nil && err == nil {
-			t.Errorf("loaded what is not valid: %v", invalid)
+			t.Errorf("loaded an invalid configuration: %v", invalid)
 		}
 		var b bytes.Buffer
 		if err := Render(&b, err); err != nil {

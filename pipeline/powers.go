@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Powers returns the built components that are a T, such as a
-// component.Scraper, by ID, in the order of evaluation.
+// Powers yields the built components that implement T, such as component.Scraper, with their IDs,
+// in evaluation order.
 func Powers[T any](p *Pipeline) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
 		for _, n := range p.currentTree().listComponents() {
@@ -28,7 +28,7 @@ func Powers[T any](p *Pipeline) iter.Seq2[string, T] {
 	}
 }
 
-// PowerOf returns the component with the given ID as a T, if it is one.
+// PowerOf returns the component with the given ID as a T, if it implements T.
 func PowerOf[T any](p *Pipeline, id string) (T, bool) {
 	r, ok := p.runningOf(id)
 	if !ok {
@@ -38,8 +38,8 @@ func PowerOf[T any](p *Pipeline, id string) (T, bool) {
 	return component.Power[T](r)
 }
 
-// listAddedLabels returns the labels that running components add to all data that they send of this
-// sort, and the ID of the first one that does: see component.Stamper.
+// listAddedLabels maps each label that running components add to all data of the given type to the
+// ID of the first such component: see component.Stamper.
 func (p *Pipeline) listAddedLabels(data string) map[string]string {
 	nodes := p.currentTree().listComponents()
 	p.mu.Lock()
@@ -58,9 +58,8 @@ func (p *Pipeline) listAddedLabels(data string) map[string]string {
 	return added
 }
 
-// Fingerprints returns a hash of the text of each component by ID, as short as
-// it can be told from another one. Layout and comments do not count. The map is
-// shared with others: it is not to be changed.
+// Fingerprints returns a short hash of each component's source text, by ID. Formatting and comments
+// are ignored. The map is shared and must not be modified.
 func (p *Pipeline) Fingerprints() map[string]string {
 	t := p.currentTree()
 	if t == nil {
@@ -69,8 +68,8 @@ func (p *Pipeline) Fingerprints() map[string]string {
 	return t.fingerprints()
 }
 
-// computeFingerprints returns the fingerprints of the components of t. A text does
-// not change while it runs, so this is done once, when they are asked for first.
+// computeFingerprints returns the fingerprints of the components of t. The source of a tree is
+// immutable, so it is called once, on first use.
 func computeFingerprints(t *tree) map[string]string {
 	hashes := map[string]string{}
 	for _, n := range t.listComponents() {

@@ -2,19 +2,18 @@ package pipeline
 
 import "slices"
 
-// Primed reports whether there is a component with that ID, and it can do its
-// share of a cluster's work. A built component with partial targets always can,
-// because this node's part may be empty.
+// Primed reports whether the component with that ID exists and is ready for its share of the
+// cluster's work. A built component with partial targets is always ready, because this node's part
+// may be empty.
 func (p *Pipeline) Primed(id string) bool {
 	r, built := p.runningOf(id)
 	return built && (r.Primed() || p.HasPartialTargets(id))
 }
 
-// Unprimed returns the IDs of the components that cannot do their share of a
-// cluster's work yet: those that are not built, because they wait for what
-// they refer to, and those that say so (component.Primer). Before the first
-// load there are none. A component that its defects prevent from being built
-// does not count, because it must not delay the others.
+// Unprimed returns the IDs of the components that are not ready for their share of the cluster's
+// work: components that wait for a dependency, and each component.Primer that returns false. The
+// list is empty before the first load. It omits components that cannot be built because of defects,
+// which must not delay the others.
 func (p *Pipeline) Unprimed() []string {
 	var ids []string
 	for _, n := range p.currentTree().listComponents() {

@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A fakePrimer is a component that can do its share from some time on.
+// A fakePrimer is a component.Primer that the test controls.
 type fakePrimer struct {
 	fakeInstance[textValue]
 	primed *atomic.Bool
@@ -18,8 +18,7 @@ type fakePrimer struct {
 
 func (p *fakePrimer) Primed() bool { return p.primed.Load() }
 
-// A node can do its share once every component is built and says so, wherever
-// it stands.
+// A node is ready once all components, including components in modules, are built and primed.
 func TestUnprimedListsPendingComponents(t *testing.T) {
 	const config = `
 		declare "inner" { test.primer "in" { value = "x" } }

@@ -14,7 +14,7 @@ import (
 // Problems is the error of a configuration that cannot be loaded.
 type Problems struct {
 	Diagnostics diag.Diagnostics
-	Sources     map[string][]byte // text of the files that the diagnostics speak of
+	Sources     map[string][]byte // contents of the files that the diagnostics refer to
 }
 
 // Error returns one line for each problem.
@@ -29,8 +29,8 @@ func (p *Problems) Error() string {
 // Unwrap returns the diagnostics.
 func (p *Problems) Unwrap() error { return p.Diagnostics }
 
-// Render writes err for people. Problems are shown with the lines that they
-// are about, and carets below the offending text.
+// Render writes err in human-readable form. Problems are shown with their source lines, and carets
+// below the offending text.
 func Render(w io.Writer, err error) error {
 	var p *Problems
 	if errors.As(err, &p) {

@@ -13,12 +13,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// A registry is what one component registers its metrics with. Each metric
-// gets the labels component_path, the module, and component_id, the name within
-// it, which is unique; so components of one kind do not collide.
+// A registry is the prometheus.Registerer of one component. It adds the labels component_path (the
+// module) and component_id (unique within the module), so that components of the same type do not
+// collide.
 //
-// Components may forget to unregister, and those that were built in vain have
-// no chance to: the registry does it for them, once they have ended.
+// The registry unregisters all metrics when its component stops. Components may omit that step, and
+// components discarded by a failed load never run.
 //
 // The registry of the process gets only the descriptors, so that it rejects conflicts. The metrics
 // reach it through the componentCollector.
@@ -65,7 +65,7 @@ func (r *registry) Register(c prometheus.Collector) error {
 	return nil
 }
 
-// Unregister unregisters the collector that has the descriptors of c, and forgets it.
+// Unregister removes the collector that has the same descriptors as c.
 func (r *registry) Unregister(c prometheus.Collector) bool {
 	key := descriptorKey(c)
 	r.mu.Lock()
@@ -78,8 +78,8 @@ func (r *registry) Unregister(c prometheus.Collector) bool {
 	return r.collector.parent.Unregister(&placeholder{c, r.labels})
 }
 
-// descriptorKey returns the set of descriptors of c. They identify it, since each layer that adds labels
-// wraps it anew.
+// descriptorKey returns the set of descriptors of c as a string. Collectors cannot be compared
+// directly, because each layer that adds labels creates a new wrapper.
 func descriptorKey(c prometheus.Collector) string {
 	var descriptors []string
 	for d := range supervise.Iterate(c.Describe) {
@@ -89,7 +89,7 @@ func descriptorKey(c prometheus.Collector) string {
 	return strings.Join(slices.Compact(descriptors), "")
 }
 
-// MustRegister registers all of cs and panics if one is refused.
+// MustRegister registers all of cs and panics on error.
 func (r *registry) MustRegister(cs ...prometheus.Collector) {
 	for _, c := range cs {
 		if err := r.Register(c); err != nil {

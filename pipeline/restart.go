@@ -23,8 +23,8 @@ const (
 	reportPanicFor = 2 * time.Minute
 )
 
-// A generation is the life of an instance from one build to the next. A component that has
-// panicked is built again, because its state may be inconsistent and its locks held.
+// A generation is the state of an instance from one build to the next. A component that has
+// panicked is rebuilt, because its state may be inconsistent and its locks held.
 type generation struct {
 	registry   *registry
 	supervisor *supervise.Supervisor
@@ -152,7 +152,7 @@ func (i *instance) rebuild(ctx context.Context, discard bool) bool {
 	select {
 	case i.p.loadLock <- struct{}{}:
 		defer i.p.loadLock.Unlock()
-	case <-ctx.Done(): // the holder of the turn may wait for this instance
+	case <-ctx.Done(): // the holder of loadLock may be waiting for this instance
 		return false
 	}
 	if ctx.Err() != nil || i.built && !discard {

@@ -14,10 +14,9 @@ import (
 // errAlreadyRun is returned by a second Run.
 var errAlreadyRun = errors.New("the pipeline has been run already")
 
-// Run runs the components of the configuration, and of those loaded later,
-// until ctx is cancelled. Then it stops them, each after those that refer to
-// it, and returns. An error names the components that did not end within
-// Config.ShutdownDeadline; they are abandoned. Run is called once.
+// Run runs the components of the current and later configurations until ctx is cancelled. It then
+// stops each component after its dependants, and returns. Components that do not exit within
+// Config.ShutdownDeadline are abandoned and listed in the error. Run may be called only once.
 func (p *Pipeline) Run(ctx context.Context) error {
 	if err := p.startRunning(); err != nil {
 		return err
@@ -34,7 +33,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	}
 }
 
-// startRunning starts what is loaded.
+// startRunning enters the running phase and starts the loaded components.
 func (p *Pipeline) startRunning() error {
 	p.loadLock.Lock()
 	defer p.loadLock.Unlock()
@@ -49,7 +48,7 @@ func (p *Pipeline) startRunning() error {
 	return nil
 }
 
-// shutdown stops everything.
+// shutdown stops all components and waits for them.
 func (p *Pipeline) shutdown() error {
 	p.loadLock.Lock()
 	defer p.loadLock.Unlock()
@@ -73,14 +72,13 @@ func (p *Pipeline) shutdown() error {
 	return nil
 }
 
-// stopAll stops the nodes of t that which chooses, each after those that read
-// from it, and waits for them until the deadline. Then all others are told to
-// stop as well, and the IDs of those that have not ended are returned.
+// stopAll stops the nodes of t that shouldStop selects, each after its dependants, and waits for
+// them. At the deadline it cancels the rest without waiting, and returns the IDs of the nodes that
+// have not exited.
 //
-// There is a goroutine for each node, chosen or not: it waits for the nodes
-// that read from it, so that the order holds through modules as well, and what
-// does not depend on each other ends at the same time. All of them have ended
-// when stopAll returns.
+// Every node, selected or not, gets a goroutine that waits for the node's dependants. This
+// preserves the order across modules, and lets independent components stop concurrently. All these
+// goroutines exit before stopAll returns.
 func (p *Pipeline) stopAll(t *tree, shouldStop func(*node) bool, deadline <-chan time.Time) []string {
 	expired := make(chan struct{})
 	ended := make([]chan struct{}, len(t.nodes))
@@ -120,7 +118,7 @@ func (p *Pipeline) stopAll(t *tree, shouldStop func(*node) bool, deadline <-chan
 	return remaining
 }
 
-// newDiagnostic returns a problem that has no place in a file.
+// newDiagnostic returns an error without a position.
 func newDiagnostic(message string) diag.Diagnostic {
 	return diag.Diagnostic{Severity: diag.SeverityLevelError, Message: message}
 }

@@ -20,22 +20,21 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// Everything that happens to a configuration, told in texts.
+// The scripts cover the lifecycle of a configuration.
 func TestScripts(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
 		return newScriptRunner(t).execute
 	})
 }
 
-// Each mistake has a message with a position and a remedy, from Validate and
-// from Load alike.
+// Validate and Load both report each error with a position and a suggested fix.
 func TestConfigurationErrors(t *testing.T) {
 	script.Run(t, "testdata/mistakes/*.txt", func(t *testing.T) func(script.Command) string {
 		return newScriptRunner(t).execute
 	})
 }
 
-// A scriptRunner is one pipeline that a script tells of.
+// A scriptRunner executes the commands of one script against a pipeline.
 type scriptRunner struct {
 	t       *testing.T
 	dir     string // for files that the configuration reads; $DIR in scripts
@@ -74,9 +73,8 @@ func (s *scriptRunner) execute(c script.Command) string {
 	return strings.ReplaceAll(out+sortStopEvents(s.rec.drainEvents()), s.dir, "$DIR")
 }
 
-// sortStopEvents sorts each run of lines that begin with "stopped": those that do
-// not refer to each other end in any order. TestDependantsStopFirst has the
-// order of those that do.
+// sortStopEvents sorts each run of lines that start with "stopped", because independent components
+// stop in any order. TestDependantsStopFirst checks the order of dependent ones.
 func sortStopEvents(events string) string {
 	lines := strings.SplitAfter(events, "\n")
 	for i := 0; i < len(lines); i++ {
@@ -113,7 +111,7 @@ func (s *scriptRunner) runCommand(c script.Command) string {
 			return renderResult("", warnings)
 		}
 		return renderResult("valid", err)
-	case "mistake": // found by validate and by load alike, with the same words
+	case "mistake": // Validate and Load should report the same errors
 		return s.validateAndLoad(input)
 	case "run":
 		s.run()
@@ -139,7 +137,7 @@ func (s *scriptRunner) runCommand(c script.Command) string {
 	return ""
 }
 
-// validationConfig returns a configuration with the stability level of the story's pipeline.
+// validationConfig returns a configuration with the stability level of the script's pipeline.
 func (s *scriptRunner) validationConfig() Config {
 	cfg := newTestConfig(s.rec, nil)
 	cfg.Level = s.p.cfg.Level
@@ -191,7 +189,7 @@ func (s *scriptRunner) stop() string {
 	return ""
 }
 
-// waitUntilIdle waits until nothing is left to evaluate.
+// waitUntilIdle waits until all exports have been propagated.
 func (s *scriptRunner) waitUntilIdle() {
 	for s.cancel != nil {
 		s.p.loadLock.Lock()

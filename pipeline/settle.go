@@ -11,13 +11,12 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// propagateExports evaluates what refers to changed exports, in order. The caller holds
-// turn.
+// propagateExports re-evaluates the dependants of changed exports, in order. The caller must hold
+// loadLock.
 //
-// Changes that arrive while it works leave another token in wake, for another
-// settle: so a component that exports ten times in a moment has its dependants
-// evaluated once, and one that never stops exporting does not keep a load from
-// its turn. The structure is changed at the end.
+// Changes that arrive meanwhile signal wake and are left for the next call. A burst of exports
+// therefore causes one evaluation, and a component that exports continuously cannot starve a load.
+// Structural changes are applied last.
 func (p *Pipeline) propagateExports() {
 	p.metrics.evaluating.Set(1)
 	defer p.metrics.evaluating.Set(0)
@@ -36,8 +35,8 @@ func (p *Pipeline) propagateExports() {
 	}
 }
 
-// drainDirty returns the nodes that refer to what has exported since the last
-// call, and those whose defects are due for a check. An import that has exported changes the structure.
+// drainDirty returns the dependants of the components that have exported since the last call, and
+// the nodes whose defects are due for a check. It sets needsReload if an import has exported.
 func (p *Pipeline) drainDirty(needsReload *bool) *evalQueue {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,17 +56,16 @@ func (p *Pipeline) drainDirty(needsReload *bool) *evalQueue {
 	return work
 }
 
-// reevaluateTimed is reevaluate with its metrics.
+// reevaluateTimed calls reevaluate and records its duration.
 func (p *Pipeline) reevaluateTimed(n *node, needsReload *bool) (changed bool) {
 	start := time.Now()
 	defer func() { p.metrics.recordEvaluation(n.id, time.Since(start)) }()
 	return p.reevaluate(n, needsReload)
 }
 
-// reevaluate evaluates n again and reports whether its value has changed, so
-// that what reads it is to be evaluated, too. A component's value are its
-// exports: it reports a change of those itself, through Env.Export. A foreach
-// has no value; its collection is structure.
+// reevaluate evaluates n again and reports whether its dependants must be evaluated too. A
+// component reports changes to its exports separately, through Env.Export. A foreach has no
+// exports; a change to its collection sets needsReload.
 func (p *Pipeline) reevaluate(n *node, needsReload *bool) (changed bool) {
 	if id := p.findUnbuiltDependency(n); id != "" {
 		if n.inst != nil {
@@ -105,7 +103,7 @@ func (p *Pipeline) reevaluate(n *node, needsReload *bool) (changed bool) {
 	return true
 }
 
-// setNodeError records what was wrong with a node that is no component.
+// setNodeError records or clears the evaluation error of a node without an instance.
 func (p *Pipeline) setNodeError(n *node, ds diag.Diagnostics) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -114,7 +112,7 @@ func (p *Pipeline) setNodeError(n *node, ds diag.Diagnostics) {
 	}
 }
 
-// reapplyBlock applies a block of the collector that refers to a component.
+// reapplyBlock applies a global configuration block that refers to a component.
 func (p *Pipeline) reapplyBlock(n *node, args any) {
 	i := slices.IndexFunc(p.cfg.Blocks, func(b Block) bool { return b.Name == n.Name })
 	if err := p.cfg.Blocks[i].apply(args); err != nil {
@@ -145,7 +143,7 @@ func (p *Pipeline) reevaluateComponent(n *node) (changed bool) {
 		changed, err = p.buildAndStart(n, args)
 	}
 	if err != nil && n.inst.setEvalError(err.Error()) {
-		p.log.Warn("component cannot take its arguments", "component", n.id, "err", err)
+		p.log.Warn("cannot apply the component's arguments", "component", n.id, "err", err)
 	}
 	if err == nil && len(ds) == 0 && p.applyTrace(n, trace) {
 		return true
@@ -195,8 +193,8 @@ func (p *Pipeline) buildAndStart(n *node, args any) (built bool, err error) {
 	return true, nil
 }
 
-// findUnbuiltDependency returns the ID of a component that n reads, through modules, and
-// that is not built; "" if all are.
+// findUnbuiltDependency returns the ID of a component that n reads, directly or through modules,
+// and that is neither built nor deferred, or "" if there is none.
 func (p *Pipeline) findUnbuiltDependency(n *node) string {
 	for _, r := range n.dependencies {
 		if r.inst != nil {
@@ -210,15 +208,14 @@ func (p *Pipeline) findUnbuiltDependency(n *node) string {
 	return ""
 }
 
-// reloadModules loads the sources again, since their structure depends on values
-// that have changed. If that fails, what runs goes on, and the blocks that make
-// the structure say why they are not healthy.
+// reloadModules reloads the current sources after a structural change. If that fails, the running
+// components continue, and the import and foreach blocks become unhealthy with the error.
 func (p *Pipeline) reloadModules() {
 	err := p.loadLocked(p.sources)
 	if err == nil {
 		return
 	}
-	p.log.Error("cannot follow a change of the modules", "err", err)
+	p.log.Error("cannot reload the changed modules", "err", err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, n := range p.tree.nodes {

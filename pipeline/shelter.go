@@ -7,10 +7,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// A safeCollector keeps a collector that panics from ending the process. Collectors
-// of libraries do that for label values that are not UTF-8, in goroutines of
-// the registry, where nobody else can recover. The metrics that it has not
-// sent by then are missing, and the log says so once.
+// A safeCollector recovers from panics in a collector. Library collectors panic on label values
+// that are not UTF-8, in goroutines of the registry, where the panic would crash the process. The
+// collector's remaining metrics are omitted, and the first panic is logged.
 type safeCollector struct {
 	prometheus.Collector
 	log  *slog.Logger

@@ -17,38 +17,35 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// A stage evaluates a configuration and builds what is new in it, without
-// touching what runs. It makes a tree and a list of updates, which the commit
-// puts into force, or diagnostics.
+// A stage evaluates a configuration and builds its new components without affecting running ones.
+// It produces either diagnostics, or a tree and a list of updates for the commit.
 //
-// It goes through the modules depth first, in the order of evaluation: where it
-// comes to an import block, it reads the file; where it comes to an instance of
-// a declare block, it stages the inside before it goes on. So by the time that
-// a node is evaluated, everything that it reads has a value.
+// It visits modules depth first, in evaluation order. It reads the file of an import block, and
+// stages the body of a custom component, before it continues. All dependencies of a node therefore
+// have values when the node is evaluated.
 //
-// New components are built as they are reached, since what refers to them is
-// evaluated with what they export when they are built. That is harmless:
-// building starts nothing. Those that live on are evaluated with what they
-// export now; if their update makes them export something else, settle follows.
+// New components are built immediately, because their dependants need their initial exports. This
+// is safe because building does not start a component. Existing components provide their current
+// exports; if an update changes them, propagateExports runs afterwards.
 type stage struct {
 	p          *Pipeline
-	dryRun     bool // build nothing: for Validate
+	dryRun     bool // validate without building components
 	tree       *tree
-	allSources map[string][]byte // text of every file, imported ones included
+	allSources map[string][]byte // all files, including imported ones
 	ds         diag.Diagnostics
-	reported   graph.Places // where ds begin
+	reported   graph.Places // start positions of ds
 
-	warnings diag.Diagnostics    // in a dry run: what cannot be checked here
-	export   func(Evaluated) any // the same: see Evaluate
+	warnings diag.Diagnostics    // dry run only
+	export   func(Evaluated) any // dry run only: see Evaluate
 
 	rootSources map[string][]byte // the files of the configuration itself
-	failed      map[*node]bool    // in error: what reads them waits, as if for an export
+	failed      map[*node]bool    // nodes with errors; their dependants wait as if for an export
 	nesting     nesting
-	built       []*instance // to be forgotten if the load fails
+	built       []*instance // discarded if the load fails
 	updates     []stagedUpdate
 }
 
-// A stagedUpdate is to be made by the commit.
+// A stagedUpdate holds new arguments for the commit to apply.
 type stagedUpdate struct {
 	n    *node
 	args any
@@ -61,15 +58,14 @@ func (p *Pipeline) newStage(sources map[string][]byte) *stage {
 	}
 }
 
-// reportErrors adds mistakes to those that are known.
+// reportErrors adds errors that fail the load.
 func (s *stage) reportErrors(ds diag.Diagnostics) {
 	s.ds.Merge(ds)
 	s.reported.Add(ds)
 }
 
-// stageRoot stages the whole configuration. A text that does not parse says nothing
-// about the rest. A plan with mistakes is evaluated all the same, so that the
-// mistakes in arguments are reported in one go with those in structure.
+// stageRoot stages the whole configuration. It stops after syntax errors. A plan with errors is
+// still evaluated, so that invalid arguments are reported together with structural errors.
 func (s *stage) stageRoot() {
 	body, ds := graph.Parse(sortedNames(s.rootSources), s.rootSources)
 	if s.reportErrors(ds); len(s.ds) > 0 {
@@ -80,7 +76,7 @@ func (s *stage) stageRoot() {
 	s.stageNodes(&frame{plan: plan, path: s.p.modulePath(s.rootSources)})
 }
 
-// modulePath is the directory of the configuration.
+// modulePath returns the directory of the configuration.
 func (p *Pipeline) modulePath(sources map[string][]byte) string {
 	if p.cfg.Path != "" || len(sources) == 0 {
 		return p.cfg.Path
@@ -88,9 +84,9 @@ func (p *Pipeline) modulePath(sources map[string][]byte) string {
 	return filepath.Dir(sortedNames(sources)[0])
 }
 
-// stageNodes evaluates the nodes of f in order. What reads a node that is in error
-// is treated as if that had exported nothing yet: only what is wrong whatever
-// the export will be is reported, since the rest would repeat the first error.
+// stageNodes evaluates the nodes of f in order. A failed node is treated as if it had not exported
+// yet: its dependants report only errors that no export can fix, because others would repeat the
+// first error.
 func (s *stage) stageNodes(f *frame) {
 	f.nodes, f.exports = map[*graph.Node]*node{}, map[string]*node{}
 	for _, plan := range f.plan.Nodes {
@@ -106,12 +102,12 @@ func (s *stage) stageNodes(f *frame) {
 		n.dependencies = listDependencies(n)
 		s.tree.add(n)
 		if n.pending = s.findBlockingDependency(n); n.pending == "" && s.dryRun && n.Unset() {
-			n.pending = n.id // the environment may be another one where this runs
+			n.pending = n.id // the variable may be set at run time
 		}
 		before, start := len(s.ds), time.Now()
 		s.stageNode(n)
 		s.recordSharing(n)
-		if len(n.children) == 0 { // or it would count those inside again
+		if len(n.children) == 0 { // nested nodes must not be counted twice
 			s.p.metrics.recordEvaluation(n.id, time.Since(start))
 		}
 		if len(s.ds) > before {
@@ -120,12 +116,11 @@ func (s *stage) stageNodes(f *frame) {
 	}
 }
 
-// markFailed notes that n is in error.
+// markFailed records that n has an error, so that its dependants wait.
 func (s *stage) markFailed(n *node) { s.failed[n], n.pending = true, n.id }
 
-// listDependencies returns the nodes whose values n uses. What n takes from a module is
-// read from the module's export blocks; what a module takes, its argument
-// blocks read from the node that instantiates it.
+// listDependencies returns the nodes whose values n uses. A reference to a module depends on the
+// module's export blocks. An argument block depends on the node that instantiates its module.
 func listDependencies(n *node) []*node {
 	var out []*node
 	seen := map[*node]bool{nil: true}
@@ -157,8 +152,7 @@ func listDependencies(n *node) []*node {
 	return out
 }
 
-// findBlockingDependency returns the ID of a node that has to be there before n can be, or
-// "" if all of them are.
+// findBlockingDependency returns the ID of a dependency that n must wait for, or "".
 func (s *stage) findBlockingDependency(n *node) string {
 	for _, r := range n.dependencies {
 		if s.failed[r] || r.pending != "" && (r.inst == nil || !r.inst.built) {
@@ -168,7 +162,7 @@ func (s *stage) findBlockingDependency(n *node) string {
 	return ""
 }
 
-// warnIfFileMissing notes, in a dry run, that a file which n reads is not here.
+// warnIfFileMissing warns, in a dry run, if a file that n reads does not exist on this machine.
 func (s *stage) warnIfFileMissing(n *node, args any) {
 	if reader, ok := args.(interface{ File() string }); ok {
 		if _, err := os.Stat(reader.File()); err != nil {
@@ -177,8 +171,8 @@ func (s *stage) warnIfFileMissing(n *node, args any) {
 	}
 }
 
-// stageNode evaluates n, whose reads are evaluated. Of a node whose structure is
-// wrong, what is left is examined.
+// stageNode evaluates n, whose dependencies have been evaluated. If n has a structural error,
+// stageNode only checks it for further errors.
 func (s *stage) stageNode(n *node) {
 	if s.reported.In(n.Block) {
 		ds := n.Examine(s.p.buildScope(n), s.reported)
@@ -204,8 +198,8 @@ func (s *stage) stageNode(n *node) {
 	}
 }
 
-// reportOrWait reports ds, unless they may come from exports that are not there
-// yet: then n waits for them, and only what they do not mend is reported.
+// reportOrWait reports ds, unless missing exports may be the cause. In that case n waits for them,
+// and only the errors that they cannot fix are reported.
 func (s *stage) reportOrWait(n *node, ds diag.Diagnostics) {
 	if len(ds) == 0 {
 		return
@@ -227,8 +221,8 @@ func (s *stage) reportOrWait(n *node, ds diag.Diagnostics) {
 	}
 }
 
-// refersOnlyToHandles reports whether n is of a derived kind, and refers only to inputs and handlers of
-// others. The check of such a kind does not look into them, so its verdict stands.
+// refersOnlyToHandles reports whether n has a derived component type and refers only to inputs and
+// handlers. Kind.Check does not inspect these, so its errors do not depend on exports.
 func refersOnlyToHandles(n *node) bool {
 	for _, ref := range n.Refs {
 		to := n.frame.findNode(ref.To)
@@ -244,25 +238,25 @@ func refersOnlyToHandles(n *node) bool {
 	return n.Kind.Check != nil
 }
 
-// isHandle reports whether values of t lead into a running component, as a receiver does.
+// isHandle reports whether values of t refer to a running component, as a receiver does.
 func isHandle(t reflect.Type) bool {
 	return t.Implements(reflect.TypeFor[syntax.Capsule]()) && !t.Implements(reflect.TypeFor[syntax.ConvertibleIntoCapsule]())
 }
 
-// addWarning notes what can only be judged where the configuration runs.
+// addWarning records a diagnostic that does not fail validation.
 func (s *stage) addWarning(d diag.Diagnostic) {
 	d.Severity = diag.SeverityLevelWarn
 	s.warnings.Add(d)
 }
 
-// rejectsAnyString reports whether d is about a text where none can stand, whatever it
-// is: of a number or a boolean it may turn out to be one.
+// rejectsAnyString reports whether d is a type error that no string value can fix. A string may
+// still convert to a number or a boolean.
 func rejectsAnyString(d diag.Diagnostic) bool {
 	_, expected, _ := strings.Cut(d.Message, "should be ")
 	return expected != "" && !strings.HasPrefix(expected, "a number") && !strings.HasPrefix(expected, "true or false")
 }
 
-// isTypeError reports whether d is about types, which values to come do not mend.
+// isTypeError reports whether d is a type error, which later exports cannot fix.
 func isTypeError(d diag.Diagnostic) bool {
 	return strings.Contains(d.Message, "should be ") || strings.Contains(d.Message, "is a secret")
 }
@@ -305,8 +299,8 @@ func (s *stage) stageComponent(n *node) {
 }
 
 // evaluateArguments evaluates the arguments of a component, and reports whether it is built with
-// equal ones. It learns their secrets before anything can log them. That search costs more than the
-// evaluation, so it is not repeated for the same arguments.
+// equal ones. It registers their secrets before they can be logged. The search for secrets costs
+// more than the evaluation, so it is skipped for unchanged arguments.
 func (p *Pipeline) evaluateArguments(n *node) (args any, unchanged bool, ds diag.Diagnostics) {
 	if args, ds = n.Arguments(p.buildScope(n)); len(ds) > 0 {
 		return args, false, ds
@@ -320,8 +314,7 @@ func (p *Pipeline) evaluateArguments(n *node) (args any, unchanged bool, ds diag
 	return args, unchanged, ds
 }
 
-// checkExportTypes checks the arguments of n against the types of exports that are not
-// there yet.
+// checkExportTypes checks the arguments of n against the types of exports that are still missing.
 func (s *stage) checkExportTypes(n *node) diag.Diagnostics {
 	if n.Kind.Arguments == nil || s.p.findMissingExport(n, s.dryRun) == "" {
 		return nil
@@ -336,7 +329,8 @@ func (s *stage) checkExportTypes(n *node) diag.Diagnostics {
 	return slices.DeleteFunc(ds, func(d diag.Diagnostic) bool { return !isTypeError(d) })
 }
 
-// buildComponent builds a component that is new. It waits for a removed one of the same name to drain.
+// buildComponent builds a new component. It first waits for a removed component with the same ID to
+// drain.
 func (s *stage) buildComponent(n *node, args any) {
 	if removed := s.p.stopping[n.id]; removed != nil && !removed.waitForExit(s.p.cfg.Env.Drain+stopGracePeriod) {
 		s.reportErrors(graph.At(n.Block, "%s: the component that had this name is still stopping; try again", n.id))
@@ -354,8 +348,8 @@ func (s *stage) buildComponent(n *node, args any) {
 	}
 }
 
-// stopGracePeriod is how long a load waits for a removed component to end, before
-// it starts new ones.
+// stopGracePeriod is how long a load waits for removed components to exit before it starts new
+// ones.
 const stopGracePeriod = 5 * time.Second
 
 // stageCustom evaluates the arguments of a custom component and stages its module.
@@ -372,9 +366,8 @@ func (s *stage) stageCustom(n *node) {
 	s.stageModule(n, &frame{plan: body, id: n.id, path: path, outer: outer, caller: n})
 }
 
-// findDefinition finds the module that n instantiates, where it is written, and its
-// module_path. It is not ok if n waits for an import, or is a mistake; then
-// that has been reported.
+// findDefinition returns the module that n instantiates, its enclosing frame and its module_path.
+// ok is false if n waits for an import, or if an error has been reported.
 func (s *stage) findDefinition(n *node) (body *graph.Module, outer *frame, path string, ok bool) {
 	if n.Declare != nil {
 		s.reportDeclareErrors(n.Declare)
@@ -401,16 +394,16 @@ func (s *stage) findDefinition(n *node) (body *graph.Module, outer *frame, path 
 	return d.Body, lib, lib.path, true
 }
 
-// reportDeclareErrors reports the mistakes in d, once.
+// reportDeclareErrors reports the errors in d, once.
 func (s *stage) reportDeclareErrors(d *graph.Declare) {
 	if len(d.Faults) > 0 && !s.reported.In(d.Block) {
 		s.reportErrors(d.Faults)
 	}
 }
 
-// evaluateValue evaluates a node that is no component: for a block of the collector,
-// its arguments; for an argument or export block, the value that it passes on;
-// for a custom component, its arguments by name.
+// evaluateValue evaluates a node without an instance. It returns the arguments of a global
+// configuration block, the value of an argument or export block, or the arguments of a custom
+// component by name.
 func (p *Pipeline) evaluateValue(n *node) (any, diag.Diagnostics) {
 	switch n.Role {
 	case graph.Config:
@@ -435,7 +428,7 @@ func (p *Pipeline) evaluateValue(n *node) (any, diag.Diagnostics) {
 	return args, all
 }
 
-// evaluateArgumentBlock returns what was passed for the argument block n, or its default.
+// evaluateArgumentBlock returns the value passed for the argument block n, or its default.
 func (p *Pipeline) evaluateArgumentBlock(n *node) (any, diag.Diagnostics) {
 	passed, _ := p.loadValue(n.frame.caller).(map[string]any)
 	if v, ok := passed[n.Label]; ok {
@@ -450,7 +443,7 @@ func (p *Pipeline) evaluateArgumentBlock(n *node) (any, diag.Diagnostics) {
 
 var argumentArguments = reflect.TypeFor[graph.ArgumentArguments]()
 
-// buildScope returns what the expressions of n may use.
+// buildScope returns the variables and exports that the expressions of n may use.
 func (p *Pipeline) buildScope(n *node) graph.Vars {
 	vars := n.frame.collectVariables()
 	for _, ref := range n.Refs {
@@ -459,14 +452,14 @@ func (p *Pipeline) buildScope(n *node) graph.Vars {
 	return vars
 }
 
-// discard takes back what the stage has built.
+// discard unregisters the metrics of the components that the stage has built.
 func (s *stage) discard() {
 	for _, inst := range s.built {
 		inst.unregisterMetrics()
 	}
 }
 
-// stageImport evaluates an imported file.
+// stageImport parses, plans and stages the library that n imports.
 func (s *stage) stageImport(n *node, args any) {
 	content, ok := s.loadImport(n, args)
 	if !ok {
@@ -486,14 +479,14 @@ func (s *stage) stageImport(n *node, args any) {
 	s.stageLibrary(n, &frame{plan: plan, id: n.id, path: path}, content)
 }
 
-// loadImport returns what n imports; false if nothing is there yet. What can be
-// read at once is read anew by each load, so that a load follows a file that
-// has changed; what comes over the network is what the import block has.
+// loadImport returns the content that n imports, or false if it is not available. Each load reads
+// local content again, to pick up changed files. Remote content comes from the import block's
+// latest export.
 func (s *stage) loadImport(n *node, args any) (importContent, bool) {
 	if f, ok := args.(fetcher); ok {
 		content, err := f.fetch()
 		switch {
-		case err != nil && s.dryRun: // it may be there where this runs
+		case err != nil && s.dryRun: // the file may exist at run time
 			s.addWarning(graph.At(n.Block, "cannot check what %s declares: %v", n.ID(), err)[0])
 			return importContent{}, s.requireContent(n, importContent{})
 		case err != nil:
@@ -506,7 +499,7 @@ func (s *stage) loadImport(n *node, args any) (importContent, bool) {
 	return content.withDefaultName(n.id), s.requireContent(n, content)
 }
 
-// requireContent reports whether n has imported something; if not, n waits for it.
+// requireContent reports whether content has any files, and marks n as pending if not.
 func (s *stage) requireContent(n *node, content importContent) bool {
 	if len(content.files) > 0 {
 		return true

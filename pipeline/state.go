@@ -7,9 +7,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A ComponentState is what there is to see of one component. Secrets in
-// Arguments, Exports and DebugInfo are of secret types: encode them through
-// syntax or alloyjson, never with %v.
+// A ComponentState is a snapshot of one component. Secrets in Arguments, Exports and DebugInfo have
+// secret types: encode them through syntax or alloyjson, never with %v.
 type ComponentState struct {
 	ID       string // unique: <module>/<local ID>
 	Name     string // prometheus.scrape
@@ -17,22 +16,22 @@ type ComponentState struct {
 	LocalID  string // unique in the module
 	ModuleID string // "" for the root
 
-	// The lists are shared with others: they are not to be changed.
+	// The slices are shared and must not be modified.
 	ReferencesTo  []string // local IDs that the arguments refer to
 	ReferencedBy  []string // local IDs that refer to this one
-	DataFlowTo    []string // local IDs to which this one passes what it has
-	ModuleIDs     []string // modules that this component has made
+	DataFlowTo    []string // local IDs that this component sends data to
+	ModuleIDs     []string // modules that this component instantiates
 	Health        component.Health
 	Arguments     any // struct with alloy tags, or map[string]any of a module's arguments; nil before evaluation
 	Exports       any // likewise
 	HasHandler    bool
-	Data          string // what passes through it, as the HTTP API calls it; "" if it does not say
-	Passed        int64  // how much did, since it was built
+	Data          string // its data type as named in the HTTP API; "" if unspecified
+	Passed        int64  // items processed since it was built
 	debug         component.Running
 	instanceBuilt bool
 }
 
-// DebugInfo returns the component's inner state, or nil. It may take a while.
+// DebugInfo returns the component's internal state, or nil. It may be slow.
 func (s ComponentState) DebugInfo() any {
 	if !s.instanceBuilt {
 		return nil
@@ -40,8 +39,7 @@ func (s ComponentState) DebugInfo() any {
 	return s.debug.DebugInfo()
 }
 
-// Components returns the components of all modules, in the order of
-// evaluation. It costs as much as there are components.
+// Components returns the components of all modules, in evaluation order. It takes linear time.
 func (p *Pipeline) Components() []ComponentState {
 	t := p.currentTree()
 	nodes := t.listComponents()
@@ -61,7 +59,7 @@ func (p *Pipeline) Component(id string) (ComponentState, bool) {
 	return ComponentState{}, false
 }
 
-// currentTree returns the tree that runs, or nil.
+// currentTree returns the running tree, or nil.
 func (p *Pipeline) currentTree() *tree {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +96,7 @@ func (p *Pipeline) snapshotNode(t *tree, n *node) ComponentState {
 	return s
 }
 
-// fillInstanceState fills in what the instance of n knows.
+// fillInstanceState copies the state of n's instance to s.
 func (p *Pipeline) fillInstanceState(n *node, s *ComponentState) {
 	p.mu.Lock()
 	i := n.inst

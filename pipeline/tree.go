@@ -9,46 +9,44 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// A tree is one loaded configuration: every node of every module, with its
-// value. Its structure is immutable: a load makes another tree, into which the
-// instances that live on are carried over.
+// A tree is one loaded configuration: every node of every module, with its value. Its structure is
+// immutable: a load creates a new tree and carries over the surviving instances.
 //
-// Invariant: a node's order is greater than that of every node it reads, so
-// that evaluating what is dirty by order evaluates each node once.
+// Invariant: a node's order is greater than that of its dependencies, so evaluating dirty nodes in
+// order evaluates each once.
 type tree struct {
 	createdAt  time.Time
 	nodes      []*node           // in the order of evaluation
 	ids        map[string]*node  // by full ID
-	dependants map[*node][]*node // reads, the other way round
+	dependants map[*node][]*node // inverse of node.dependencies
 
 	discoverySharers int // running components that share discovery; Pipeline.mu guards it
 
-	// What follows is worked out at the first call, which comes once the tree
-	// is whole.
+	// The following results are computed on first use, after the tree is complete.
 	links        func() map[*node]*links  // see computeLinks
 	fingerprints func() map[string]string // see computeFingerprints
 }
 
-// A node is a block with its value. Of a declare block that is instantiated
-// twice, each block is two nodes with one *graph.Node.
+// A node is a block with its value. If a declare block is instantiated twice, each block in it has
+// two nodes that share one *graph.Node.
 //
-// What is said to belong to Pipeline.mu is written by the holder of both locks,
-// and read by a holder of either.
+// Writing a field that Pipeline.mu guards also requires Pipeline.loadLock. Either lock is enough
+// for reading.
 type node struct {
 	*graph.Node
 	id           string // unique in the tree: <module>/<local ID>
 	order        int    // index in tree.nodes
 	frame        *frame
-	dependencies []*node   // whose values its expressions use, through modules
+	dependencies []*node   // nodes whose values it uses, across modules
 	inst         *instance // of a Component or an Import, built or not; nil for others
 	children     []*frame  // modules that it instantiates: Custom, Foreach, Import
 
-	partial partialLists // Pipeline.turn guards it
+	partial partialLists // Pipeline.loadLock guards it
 
-	// What follows belongs to Pipeline.mu.
+	// Pipeline.mu guards the following fields.
 	pending   string             // ID of the node that it waits for; "" if it does not wait
 	value     any                // Custom: arguments by name; Argument, Export, Config, Foreach: the value
-	evalError string             // what was wrong at the last evaluation; "" if nothing was
+	evalError string             // "" if the last evaluation succeeded
 	defects   []component.Defect // of a Component
 	sharing   sharingState       // of a Component that is built
 	misuse    string             // the invalid use of a partial list since the load; "" if there is none
@@ -56,17 +54,15 @@ type node struct {
 
 // A frame is a module that has been instantiated: the nodes of one body.
 //
-// What an expression in it may name, apart from the nodes of the frame itself,
-// is in frames further out. Those follow where the text is written, not where
-// it is instantiated: a declare block sees the import blocks around it, and
-// knows nothing of who calls it but the arguments.
+// Names that a frame does not define are resolved in outer frames. Scoping is lexical: a declare
+// block sees the enclosing import blocks, and receives only arguments from its caller.
 type frame struct {
 	plan   *graph.Module
-	id     string // full ID of the component that made it; "" for the root
+	id     string // full ID of the component that created it; "" for the root
 	path   string // module_path
 	vars   map[string]any
-	outer  *frame // instance of the module in which this one is written
-	caller *node  // what instantiated it; nil for the root
+	outer  *frame // instance of the lexically enclosing module
+	caller *node  // the node that instantiated it; nil for the root
 	nodes  map[*graph.Node]*node
 
 	exports map[string]*node // the export blocks among nodes, by name
@@ -87,7 +83,7 @@ func (t *tree) byID(id string) *node {
 	return t.ids[id]
 }
 
-// listComponents returns the nodes that users know as components, in order.
+// listComponents returns the nodes that are shown as components, in order.
 func (t *tree) listComponents() []*node {
 	if t == nil {
 		return nil
@@ -101,7 +97,7 @@ func (t *tree) listComponents() []*node {
 	return out
 }
 
-// isComponent reports whether users know n as a component.
+// isComponent reports whether n is shown to users as a component.
 func (n *node) isComponent() bool {
 	switch n.Role {
 	case graph.Component, graph.Import, graph.Custom, graph.Foreach:
@@ -110,7 +106,7 @@ func (n *node) isComponent() bool {
 	return false
 }
 
-// add adds n as the last one evaluated so far.
+// add appends n to the evaluation order.
 func (t *tree) add(n *node) {
 	n.order = len(t.nodes)
 	t.nodes = append(t.nodes, n)
@@ -120,7 +116,7 @@ func (t *tree) add(n *node) {
 	}
 }
 
-// joinID returns the full ID of what is called local in the module id.
+// joinID returns the full ID for a local ID in the module id.
 func joinID(id, local string) string {
 	if id == "" {
 		return local
@@ -128,8 +124,7 @@ func joinID(id, local string) string {
 	return id + "/" + local
 }
 
-// findNode returns the instance of plan node n that f sees: its own, or that of an
-// enclosing module.
+// findNode returns the node for plan node n in f or an enclosing frame, or nil.
 func (f *frame) findNode(n *graph.Node) *node {
 	for ; f != nil; f = f.outer {
 		if found := f.nodes[n]; found != nil {
@@ -139,7 +134,7 @@ func (f *frame) findNode(n *graph.Node) *node {
 	return nil
 }
 
-// findFrame returns the instance of plan that f sees, or nil.
+// findFrame returns f or the enclosing frame that instantiates plan, or nil.
 func (f *frame) findFrame(plan *graph.Module) *frame {
 	for ; f != nil; f = f.outer {
 		if f.plan == plan {
@@ -149,7 +144,7 @@ func (f *frame) findFrame(plan *graph.Module) *frame {
 	return nil
 }
 
-// collectVariables returns the variables that f sees, those of foreach among them.
+// collectVariables returns the variables in scope in f, including foreach variables.
 func (f *frame) collectVariables() graph.Vars {
 	vars := graph.Vars{"module_path": f.path}
 	for ; f != nil; f = f.outer {
@@ -177,8 +172,8 @@ func setVariable(vars graph.Vars, name string, value any) {
 	at[parts[len(parts)-1]] = value
 }
 
-// exportNodes returns the export blocks of a Custom, by name; nil while it
-// waits for its module. It is not to be changed.
+// exportNodes returns the export blocks of a Custom by name, or nil while it waits for its module.
+// The caller must not modify the map.
 func (n *node) exportNodes() map[string]*node {
 	if n.Role != graph.Custom || len(n.children) == 0 {
 		return nil

@@ -2,20 +2,18 @@ package pipeline
 
 import "github.com/divvy-collector/divvy/pipeline/graph"
 
-// Validate checks a configuration without building or running anything, and
-// without the network. Of cfg it uses Kinds, Blocks, Level and Path. The error
-// is a *Problems.
+// Validate checks a configuration without building components or using the network. It uses
+// cfg.Kinds, Blocks, Level and Path. The error is a *Problems.
 //
-// What depends on exports is checked as far as their types go. What depends on
-// variables of the environment, files and modules that are not here may be right
-// where the configuration runs: see Check.
+// Expressions that depend on exports are only type-checked. Missing environment variables, files
+// and modules are not errors, because they may exist at run time: see Check.
 func Validate(cfg Config, sources map[string][]byte) error {
 	_, err := Check(cfg, sources)
 	return err
 }
 
-// Check is Validate that also returns what cannot be checked here, as warnings.
-// They are nil if everything can.
+// Check is like Validate, and also returns warnings, for example for parts that cannot be checked
+// on this machine. warnings is nil if there are none.
 func Check(cfg Config, sources map[string][]byte) (warnings *Problems, err error) {
 	return checkSources(cfg, sources, nil)
 }
@@ -34,8 +32,8 @@ func checkSources(cfg Config, sources map[string][]byte, export func(Evaluated) 
 	return &Problems{Diagnostics: graph.Sort(s.warnings), Sources: s.allSources}, nil
 }
 
-// warnOfMissingImports warns of imports whose text is not here, unless another warning
-// is about them.
+// warnOfMissingImports warns of imports whose content is unavailable, unless they already have a
+// warning.
 func (s *stage) warnOfMissingImports() {
 	known := graph.Places{}
 	known.Add(s.warnings)

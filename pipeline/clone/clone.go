@@ -3,11 +3,11 @@
 //	Dir/current ──► Dir/VERSION/   the newest good version
 //	Dir/new/                       a version that is being fetched
 //
-// Only one commit is fetched, and what Git needs beside the files is not kept. Each
-// Fetch asks the server for the names of its versions first, which is a small answer.
+// Only one commit is fetched, and Git's metadata is not kept. Each Fetch first lists the server's
+// references, which is a cheap request.
 //
-// Invariant: current leads to complete files that passed Check, also when the process
-// is killed or the server is away.
+// Invariant: current points to a complete version that passed Check, even if the process is killed
+// or the server is unavailable.
 package clone
 
 import (
@@ -26,48 +26,49 @@ import (
 	"github.com/go-git/go-git/v5/storage/memory"
 )
 
-// A Source says which files are wanted, and how the server is asked.
+// A Source specifies a repository, a revision and the connection settings.
 type Source struct {
-	URL      string // whatever git clone takes
-	Revision string // a tag, else a branch, else a commit; HEAD: what the server has by default
+	URL      string // any address that git clone accepts
+	Revision string // a tag, branch or commit, tried in that order; HEAD is the default branch
 
 	Auth     transport.AuthMethod // nil: none
-	ProxyURL string               // "": as the environment says
+	ProxyURL string               // "" uses the proxy from the environment
 
-	// For HTTPS, as PEM.
+	// TLS settings for HTTPS. Certificates and keys are PEM-encoded.
 	Insecure            bool // accepts every certificate
 	CA, ClientCert, Key []byte
 }
 
-// A Copy is the files of a Source on disk. One goroutine at a time may use it.
+// A Copy is a checkout of a Source on disk. It is not safe for concurrent use.
 type Copy struct {
-	Dir    string // its own
+	Dir    string // used only by this Copy
 	Source Source
-	Check  func(root string) error // whether a version may become current
+	Check  func(root string) error // validates a version before it becomes current
 
-	rejected    string // a version that did not pass
+	rejected    string // the last version that failed Check
 	rejectedErr error
 }
 
-// Root returns the folder of the current files. It stays the same when they change.
+// Root returns the directory of the current files. The path is the same for all versions.
 func (c *Copy) Root() string { return filepath.Join(c.Dir, "current") }
 
-// Version returns the hash of what is current; "" if nothing is.
+// Version returns the hash of the current version, or "" if there is none.
 func (c *Copy) Version() string {
 	version, _ := os.Readlink(c.Root())
 	return version
 }
 
-// Forget makes nothing current, so that the next Fetch brings even the same version.
+// Forget unsets the current version, so that the next Fetch downloads the files even if they are
+// unchanged.
 func (c *Copy) Forget() error { return os.Remove(c.Root()) }
 
-// Limits on a server that does not answer.
+// Timeouts for an unresponsive server.
 const (
 	listTimeout  = 30 * time.Second
 	cloneTimeout = 10 * time.Minute
 )
 
-// Fetch makes the newest version current. If it fails, the last one stays.
+// Fetch makes the latest version current. On error, the previous version stays current.
 func (c *Copy) Fetch(ctx context.Context) error {
 	if isCommit(c.Source.Revision) && c.Version() == c.Source.Revision {
 		return nil // a commit does not change
@@ -99,7 +100,7 @@ func (c *Copy) Fetch(ctx context.Context) error {
 	return c.activateVersion(fresh, version)
 }
 
-// activateVersion makes the files in fresh current, in one step for whoever reads.
+// activateVersion atomically makes the files in fresh current.
 func (c *Copy) activateVersion(fresh, version string) error {
 	old, files, link := c.Version(), filepath.Join(c.Dir, version), filepath.Join(c.Dir, "next")
 	if err := errors.Join(os.RemoveAll(files), os.RemoveAll(link)); err != nil {
@@ -120,14 +121,14 @@ func (c *Copy) activateVersion(fresh, version string) error {
 	return nil
 }
 
-// isCommit reports whether a revision is a whole hash.
+// isCommit reports whether a revision is a full hash.
 func isCommit(revision string) bool { return plumbing.IsHash(revision) }
 
-// hashPrefixPattern is what may name a commit.
+// hashPrefixPattern matches a full or abbreviated commit hash.
 var hashPrefixPattern = regexp.MustCompile(`^[0-9a-f]{7,40}$`)
 
-// resolveRevision asks the server what the revision is now: a reference and its hash. For a
-// commit, which no reference has to lead to, the reference is empty.
+// resolveRevision queries the server for the reference and hash of the revision. The reference is
+// empty for a commit, which may have none.
 func (s Source) resolveRevision(ctx context.Context) (plumbing.ReferenceName, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -137,7 +138,7 @@ func (s Source) resolveRevision(ctx context.Context) (plumbing.ReferenceName, st
 		ProxyOptions: s.buildProxyOptions(ctx),
 	})
 	if err != nil {
-		return "", "", fmt.Errorf("ask for revisions: %w", err)
+		return "", "", fmt.Errorf("list revisions: %w", err)
 	}
 	refs := map[plumbing.ReferenceName]*plumbing.Reference{}
 	for _, ref := range list {
@@ -158,7 +159,7 @@ func (s Source) resolveRevision(ctx context.Context) (plumbing.ReferenceName, st
 	return "", "", fmt.Errorf("the repository has no tag, branch or commit %q", s.Revision)
 }
 
-// clone brings the files of ref to dir; without ref, those of the commit Revision.
+// clone checks out ref into dir, or the commit s.Revision if ref is empty.
 func (s Source) clone(ctx context.Context, ref plumbing.ReferenceName, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, cloneTimeout)
 	defer cancel()

@@ -44,7 +44,7 @@ func TestCopyFollowsABranch(t *testing.T) {
 	if got := readContent(t, c); got != "two" {
 		t.Errorf("file has %q", got)
 	}
-	if kept, _ := os.ReadDir(c.Dir); len(kept) != 2 { // the link, and what it leads to
+	if kept, _ := os.ReadDir(c.Dir); len(kept) != 2 { // the symlink and its target
 		t.Errorf("kept %v", kept)
 	}
 }
@@ -67,7 +67,7 @@ func TestARevisionIsATagABranchOrACommit(t *testing.T) {
 	f(first, "one")
 	f(first[:8], "one")
 	if err := newCopy(t, repo.URL, "none").Fetch(t.Context()); err == nil || !strings.Contains(err.Error(), `no tag, branch or commit "none"`) {
-		t.Errorf("a revision that is not there: %v", err)
+		t.Errorf("unknown revision: %v", err)
 	}
 }
 
@@ -97,7 +97,7 @@ func TestFailedFetchKeepsPreviousVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.Fetch(t.Context()); err == nil {
-		t.Error("a repository that is gone is no error")
+		t.Error("Fetch succeeded for a missing repository")
 	}
 	if got := readContent(t, c); got != "good" {
 		t.Errorf("file has %q", got)

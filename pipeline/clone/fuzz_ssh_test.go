@@ -22,7 +22,7 @@ import (
 
 // The parts of an SSH server's output. An input selects one by its index.
 const (
-	sshHandshake      = iota // the unencrypted start; if it is not empty, nothing follows
+	sshHandshake      = iota // the unencrypted start; if it is not empty, the other parts are not sent
 	sshGlobalRequest         // name, space, payload
 	sshChannelRequest        // likewise
 	sshStderr

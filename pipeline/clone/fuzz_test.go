@@ -111,8 +111,9 @@ var (
 	validObjects = []packObject{blob, newDelta(blob, 7, "\x90\x03\x04 two"), newTree("100644", "file", longBlob)}
 )
 
-// The first argument selects what the input replaces: one of the two responses, or the content of
-// an object. The test compresses that content and adds the checksum, which mutations cannot do.
+// The first argument selects the part that the input replaces: one of the two responses, or the
+// content of an object. The test compresses that content and adds the checksum, which mutations
+// cannot do.
 func FuzzGitResponse(f *testing.F) {
 	valid := serveObjects(validObjects...)
 	f.Add(uint8(0), valid.references)

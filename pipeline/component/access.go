@@ -2,8 +2,8 @@ package component
 
 import "context"
 
-// alloyMemoryAddr is the address by which components of Alloy reach their own collector.
-// Configurations name it, so it leads to this one.
+// alloyMemoryAddr is Alloy's in-memory address of its own HTTP server. Existing configurations use
+// it, so it connects to this collector too.
 const alloyMemoryAddr = "alloy.internal:12345"
 
 // IsMemoryAddr reports whether Dial connects to the collector itself for addr.
@@ -11,8 +11,8 @@ func (e Env) IsMemoryAddr(addr string) bool { return addr == e.MemoryAddr || add
 
 type untrustedKey struct{}
 
-// WithUntrustedClient marks a request to a Server as one of an anonymous client on the network.
-// Such a client must not choose where the instance sends its credentials.
+// WithUntrustedClient marks a request to a Server as coming from an anonymous client on the
+// network. Such a client must not choose where the instance sends its credentials.
 func WithUntrustedClient(ctx context.Context) context.Context {
 	return context.WithValue(ctx, untrustedKey{}, true)
 }

@@ -1,20 +1,19 @@
-// Package component says what a component is and what the collector lends it.
+// Package component defines components and the environment that the collector provides to them.
 //
-// A Kind describes one sort of component, such as prometheus.scrape: its name,
-// its arguments, its exports and how to build one. components.All lists every
-// Kind. The pipeline evaluates a block of configuration to the Kind's
-// arguments, builds an instance, runs it, updates it when its arguments
-// change, and stops it.
+// A Kind describes a component type, such as prometheus.scrape: its name, arguments, exports and
+// constructor. components.All lists every Kind. The pipeline evaluates a configuration block to the
+// Kind's arguments, builds an instance, runs it, updates it when its arguments change, and stops
+// it.
 //
-// The life of an instance:
+// The lifecycle of an instance:
 //
 //	build(Env, args) ─► Run(ctx) … Update(args) … ctx is cancelled ─► Run returns
 //
-// Invariant: build and Update do not block on the network and start no
-// goroutine; Run starts them with package supervise, and has joined them when it returns.
-// Invariant: Update is never called at the same time as another Update, but it
-// may be called before and while Run runs. An Update that returns an error has
-// changed nothing.
+// Invariant: build and Update do not block on the network and start no goroutines. Run starts them
+// with package supervise, and waits for them before it returns.
+//
+// Invariant: calls to Update are never concurrent, but may happen before and during Run. An Update
+// that returns an error has no effect.
 package component
 
 import (
@@ -39,30 +38,29 @@ import (
 
 // An Instance is a running component with arguments of type A.
 type Instance[A any] interface {
-	// Run does the work until ctx is cancelled, then finishes what is in
-	// flight and returns nil. An error before that makes the component
-	// unhealthy ("exited").
+	// Run runs the component until ctx is cancelled, then finishes in-flight work and returns nil.
+	// An error before that makes the component unhealthy ("exited").
 	Run(ctx context.Context) error
 
 	// Update replaces the arguments.
 	Update(args A) error
 }
 
-// Optional powers of an Instance.
+// Optional interfaces of an Instance.
 type (
-	// A Healther knows more about its health than that it runs.
+	// A Healther reports its own health while it runs.
 	Healther interface{ Health() Health }
 
-	// A Debugger shows its inner state on the component page. The value is a
-	// struct with alloy tags, as arguments have; secrets are of a secret type.
+	// A Debugger shows its internal state on the component page. The value is a struct with alloy
+	// tags, like arguments; secrets must have a secret type.
 	Debugger interface{ DebugInfo() any }
 
-	// A Server answers under /api/v0/component/<ID>/. The prefix is stripped.
+	// A Server serves HTTP requests under /api/v0/component/<ID>/. The prefix is stripped.
 	Server interface{ Handler() http.Handler }
 
-	// A Primer needs something before it can do its share of a cluster's work:
-	// its first targets, or an open log. A node takes no part before Primed has
-	// returned true; what it returns after that does not matter.
+	// A Primer has a prerequisite for its share of the cluster's work, such as its first targets or
+	// an open queue. A node does not participate until Primed has returned true; later results are
+	// ignored.
 	Primer interface{ Primed() bool }
 
 	// A SharedDiscoverer may watch only the pods that this node needs. Otherwise its status is zero.
@@ -72,9 +70,9 @@ type (
 	// it does after the first attempt to open each port, even a failed one.
 	Listener interface{ HasStarted() bool }
 
-	// A MessageReceiver gets the notes that the instance of the same ID on another
-	// node sent by Env.SendMessage. ReceiveMessage returns at once; from is that node's name. The
-	// note may be from another version of the program.
+	// A MessageReceiver receives the messages that the instance with the same ID on another node
+	// sends with Env.SendMessage. ReceiveMessage must not block; from is the sender's node name.
+	// The sender may run a different version of divvy.
 	MessageReceiver interface {
 		ReceiveMessage(from string, message []byte)
 	}
@@ -86,31 +84,33 @@ type (
 	}
 )
 
-// A Stamper is the arguments of a component that adds labels to all that it sends.
+// Stamper is implemented by the arguments of a component that adds labels to all data that it
+// sends, such as external labels.
 type Stamper interface{ Stamps() map[string]string }
 
-// Env is what the collector lends an instance. Each field is a plain value:
-// there is nothing to look up by name and nothing to assert.
+// Env holds the dependencies that the collector provides to an instance. Each is a plain field that
+// needs no lookup by name or type assertion.
 type Env struct {
 	ID       string // e.g. prometheus.scrape.default; unique in the process
 	Log      *slog.Logger
-	Dir      string                // private to the instance; made on first use
-	Registry prometheus.Registerer // adds component_id and component_path; emptied when the instance ends
+	Dir      string                // private to the instance; created on first use
+	Registry prometheus.Registerer // adds component_id and component_path; cleared when the instance stops
 
-	// Export replaces the instance's exports and re-evaluates what refers to
-	// them. It may be called from build on, by any goroutine, and returns at once.
+	// Export replaces the instance's exports and schedules the re-evaluation of its dependants. Any
+	// goroutine may call it, during or after build. It does not block.
 	Export func(exports any)
 
 	Self  string                 // this node's name in View
-	View  *cell.Cell[owner.View] // who is in the cluster
-	Lease *schedule.Lease        // how long View may be acted upon; nil: always
+	View  *cell.Cell[owner.View] // cluster membership
+	Lease *schedule.Lease        // how long View is valid; nil means indefinitely
 
-	// Sharing tells shared discovery which pods this node needs. Nil: there is no cluster.
+	// Sharing provides shared discovery with the pods that this node needs. It is nil without a
+	// cluster.
 	Sharing *hostshare.Node
 
-	// SendMessage sends a note to the instance of the same ID on another node: see
-	// MessageReceiver. It returns at once; the note may be lost. Without a cluster it
-	// does nothing.
+	// SendMessage sends a message to the instance with the same ID on another node: see
+	// MessageReceiver. It does not block, and the message may be lost. Without a cluster it is a
+	// no-op.
 	SendMessage func(node string, message []byte)
 
 	// HandOver passes a request to the instance of the same ID on another node, and returns its
@@ -119,41 +119,40 @@ type Env struct {
 	HandOver        func(ctx context.Context, node string, request []byte) error
 	HandOverTimeout time.Duration
 
-	// MinInterval returns the shortest interval of all shared targets as of some seconds ago, or 0 if
-	// that is not known. It returns at once, and may be nil.
+	// MinInterval returns the shortest interval of all shared targets, or 0 if it is unknown. The
+	// value may be a few seconds old. MinInterval does not block, and may be nil.
 	MinInterval func() time.Duration
 
-	// Reaches reports whether notes to that node may arrive. Nil: none may.
+	// Reaches reports whether messages can reach the node. If it is nil, no node is reachable.
 	Reaches func(node string) bool
 
-	// Host returns the address of a node, this one or another, without a port; "" if it is
-	// not known or the node is gone. Nil: there is no cluster.
+	// Host returns the address of any node, including this one, without a port, or "" if the
+	// address is unknown or the node has left. It is nil without a cluster.
 	Host func(node string) string
 
 	// Dial connects like net.Dialer.DialContext, and to the collector itself
 	// for MemoryAddr.
 	Dial       func(ctx context.Context, network, addr string) (net.Conn, error)
 	MemoryAddr string // in-memory host:port of our HTTP server: divvy.internal:12345
-	HTTPPath   string // where Server answers: /api/v0/component/<ID>/
+	HTTPPath   string // path prefix of a Server: /api/v0/component/<ID>/
 
-	// Stamps returns the labels that components add to all that they send, and the ID of
-	// one that does. data is what they send: a constant of package live.
+	// Stamps maps each label that a Stamper adds to the ID of one component that adds it. data
+	// selects the data type, and is a constant of package live.
 	Stamps func(data string) map[string]string
 
-	// Live is told what passes through the instance, for people who watch, and
-	// Flow how much of it: see Kind.Shows. Both may be nil, which is no reason
-	// not to use them.
+	// Live publishes the instance's data for live debugging, and Flow counts it: see Kind.Shows.
+	// Both are safe to use when nil.
 	Live *live.Feed
 	Flow *live.Flow
 
-	// Memory admits what the instance allocates by the size of outside data. Nil admits everything.
+	// Memory admits allocations whose size depends on external input. A nil account has no limit.
 	Memory *memory.Account
 
 	// Supervisor receives the panics of the instance. The context of Run carries it too. It may be nil.
 	Supervisor *supervise.Supervisor
 
 	Gatherer prometheus.Gatherer // the collector's own metrics
-	Drain    time.Duration       // how long Run may deliver what is left after ctx is cancelled
+	Drain    time.Duration       // how long Run may deliver pending data after ctx is cancelled
 
 	// Deprecated: Use SendMessage.
 	Tell func(node string, message []byte)
@@ -173,52 +172,52 @@ type HealthState uint8
 const (
 	Unknown   HealthState = iota // not evaluated yet
 	Healthy                      // built and running
-	Unhealthy                    // does not do its work; Message says why
+	Unhealthy                    // not working; Message has the reason
 	Exited                       // Run has returned
 )
 
-// String returns the state as the HTTP API spells it.
+// String returns the name of the state in the HTTP API.
 func (s HealthState) String() string {
 	return [...]string{"unknown", "healthy", "unhealthy", "exited"}[s]
 }
 
-// Stability is how settled a kind is. --stability.level admits those at or
-// above a level.
+// Stability is the maturity of a component type. --stability.level sets the minimum.
 type Stability uint8
 
-// Levels of stability, the least settled first.
+// Stability levels, from least to most stable.
 const (
 	Experimental Stability = iota
 	PublicPreview
 	GenerallyAvailable
 )
 
-// String returns the level as the command line spells it.
+// String returns the name of the level on the command line.
 func (s Stability) String() string {
 	return [...]string{"experimental", "public-preview", "generally-available"}[s]
 }
 
-// A Kind is one sort of component.
+// A Kind is a component type.
 type Kind struct {
 	Name      string
 	Stability Stability
-	Arguments func() reflect.Type // struct with alloy tags; made when it is first asked for
+	Arguments func() reflect.Type // struct with alloy tags; created on first use
 	Exports   reflect.Type        // struct with alloy tags; nil if there are none
-	Data      string              // what instances say in Env.Live: one of the constants of package live; "": nothing
+	Data      string              // data type published to Env.Live: a constant of package live, or "" for none
 
 	IsMissing bool // this build lacks it, so its errors do not depend on the machine
 
-	Check func(args any) error // see Derived; nil: the methods of Arguments check
+	Check func(args any) error // see Derived; nil if the arguments validate themselves
 
 	// Lint finds valid arguments that are probably not intended. It may be nil.
 	Lint func(args any) []Mistake
 
-	// Signals are those that an input of OpenTelemetry accepts, as the block output names them. Nil: all.
+	// Signals lists the signals that an OpenTelemetry input accepts, by their names in the output
+	// block. Nil means all signals.
 	Signals []string
 
 	build       func(env Env, args any) (any, error)
 	update      func(instance, args any) error
-	findDefects func(args any) []Defect // nil: there are only those that FindDefects knows
+	findDefects func(args any) []Defect // additional checks for FindDefects; may be nil
 }
 
 // None is the type of a Kind's exports when it has none.
@@ -241,21 +240,20 @@ func Of[A, X any](name string, build func(Env, A) (Instance[A], error)) Kind {
 	return k
 }
 
-// At returns k at another level of stability.
+// At returns a copy of k with stability level s.
 func (k Kind) At(s Stability) Kind {
 	k.Stability = s
 	return k
 }
 
-// Shows returns k whose instances say in Env.Live which data pass through them,
-// and count them in Env.Flow.
+// Shows returns a copy of k whose instances publish data of the given type to Env.Live and count it
+// in Env.Flow.
 func (k Kind) Shows(data string) Kind {
 	k.Data = data
 	return k
 }
 
-// Translate returns k under another name, with each of its exports replaced by
-// what f makes of it.
+// Translate returns a copy of k with a different name, whose exports are transformed by f.
 func (k Kind) Translate(name string, f func(exports any) any) Kind {
 	build := k.build
 	k.Name = name
@@ -267,19 +265,19 @@ func (k Kind) Translate(name string, f func(exports any) any) Kind {
 	return k
 }
 
-// Manual returns the address of the page about a kind in the repository. The binary has the same
-// page: see package docs.
+// Manual returns the URL of a component type's reference page. The binary embeds the same page: see
+// package docs.
 func Manual(kind string) string {
 	return "https://github.com/divvy-collector/divvy/blob/main/docs/reference/" + kind + ".md"
 }
 
-// A Running is an instance without its type.
+// A Running is a type-erased Instance.
 type Running struct {
 	kind     Kind
 	instance any
 }
 
-// Build makes an instance; args is a value of type k.Arguments().
+// Build creates an instance; args is a value of type k.Arguments().
 func (k Kind) Build(env Env, args any) (Running, error) {
 	env.applyDeprecated()
 	instance, err := k.build(env, args)
@@ -301,7 +299,7 @@ func (r Running) Run(ctx context.Context) error {
 // Update replaces the arguments: see Instance.
 func (r Running) Update(args any) error { return r.kind.update(r.instance, args) }
 
-// Health returns what the instance says of itself, or false if it says nothing.
+// Health returns the health that the instance reports, or false if it is not a Healther.
 func (r Running) Health() (Health, bool) {
 	if h, ok := r.instance.(Healther); ok {
 		return h.Health(), true
@@ -309,7 +307,7 @@ func (r Running) Health() (Health, bool) {
 	return Health{}, false
 }
 
-// Primed reports whether the instance can do its share: see Primer.
+// Primed reports whether the instance is ready for its share of the work: see Primer.
 func (r Running) Primed() bool {
 	p, ok := r.instance.(Primer)
 	return !ok || p.Primed()
@@ -321,8 +319,7 @@ func (r Running) HasStarted() bool {
 	return !ok || l.HasStarted()
 }
 
-// ReceiveMessage hands a note from another node to the instance, if it wants any: see
-// MessageReceiver.
+// ReceiveMessage passes a message from another node to the instance if it is a MessageReceiver.
 func (r Running) ReceiveMessage(from string, message []byte) {
 	switch instance := r.instance.(type) {
 	case Addressee: // first, because it may override a MessageReceiver that it embeds
@@ -332,15 +329,15 @@ func (r Running) ReceiveMessage(from string, message []byte) {
 	}
 }
 
-// ReceiveBacklog passes a request of another node to the instance: see BacklogReceiver.
+// ReceiveBacklog passes a request from another node to the instance: see BacklogReceiver.
 func (r Running) ReceiveBacklog(ctx context.Context, request []byte) error {
 	if b, ok := r.instance.(BacklogReceiver); ok {
 		return b.ReceiveBacklog(ctx, request)
 	}
-	return fmt.Errorf("%s takes no backlog", r.kind.Name)
+	return fmt.Errorf("%s does not accept a backlog", r.kind.Name)
 }
 
-// DebugInfo returns the inner state of the instance, or nil.
+// DebugInfo returns the internal state of the instance, or nil.
 func (r Running) DebugInfo() any {
 	if d, ok := r.instance.(Debugger); ok {
 		return d.DebugInfo()
@@ -348,7 +345,7 @@ func (r Running) DebugInfo() any {
 	return nil
 }
 
-// Handler returns what the instance serves, or nil.
+// Handler returns the HTTP handler of the instance, or nil.
 func (r Running) Handler() http.Handler {
 	if s, ok := r.instance.(Server); ok {
 		return s.Handler()

@@ -12,7 +12,7 @@ type arguments struct{ N int }
 
 type exports struct{ Text string }
 
-// plainInstance has no optional powers; able has all of them.
+// A plainInstance implements no optional interfaces, unlike a fullInstance.
 type plainInstance struct{ got arguments }
 
 func (*plainInstance) Run(ctx context.Context) error { return ctx.Err() }
@@ -38,7 +38,7 @@ func (a *fullInstance) ReceiveMessage(from string, message []byte) {
 	a.received = append(a.received, from+": "+string(message))
 }
 
-// A kind builds what it was made of, with the types it was made of.
+// A Kind uses the constructor and the types that were passed to Of.
 func TestKindBuildsItsInstance(t *testing.T) {
 	p := &plainInstance{}
 	k := Of[arguments, exports]("test.plain", func(env Env, a arguments) (Instance[arguments], error) {
@@ -51,7 +51,7 @@ func TestKindBuildsItsInstance(t *testing.T) {
 	var got []any
 	env := Env{Export: func(x any) { got = append(got, x) }}
 	if _, err := k.Build(env, arguments{-1}); err == nil {
-		t.Error("built with arguments that are refused")
+		t.Error("Build accepted invalid arguments")
 	}
 	r, err := k.Build(env, arguments{1})
 	if err != nil {
@@ -65,14 +65,13 @@ func TestKindBuildsItsInstance(t *testing.T) {
 	}
 	r.ReceiveMessage("a", nil)
 	if _, ok := r.Health(); ok || r.DebugInfo() != nil || r.Handler() != nil {
-		t.Error("powers that the instance has not")
+		t.Error("got results from interfaces that the instance does not implement")
 	}
 	if want := []any{exports{"built"}, exports{"built"}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("exported %v; want %v", got, want)
 	}
 }
 
-// The optional powers of an instance are found.
 func TestRunningExposesOptionalInterfaces(t *testing.T) {
 	a := &fullInstance{}
 	k := Of[arguments, None]("test.able", func(Env, arguments) (Instance[arguments], error) { return a, nil })
@@ -88,11 +87,11 @@ func TestRunningExposesOptionalInterfaces(t *testing.T) {
 	}
 	r.ReceiveMessage("node", []byte("text"))
 	if r.DebugInfo() != "inner" || r.Handler() == nil || len(a.received) != 1 || a.received[0] != "node: text" {
-		t.Error("a power is missing")
+		t.Error("an optional interface was not called")
 	}
 }
 
-// A translated kind is the same under another name, with other exports.
+// A translated Kind differs only in its name and exports.
 func TestTranslateReplacesExports(t *testing.T) {
 	k := Of[arguments, exports]("test.one", func(env Env, _ arguments) (Instance[arguments], error) {
 		env.Export(exports{"x"})

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// A Condition is how the last attempt at something went, for instances that are a
-// Healther. Any number of goroutines may use it.
+// A Condition stores the result of the latest operation and implements Healther. It is safe for
+// concurrent use.
 type Condition struct {
 	mu    sync.Mutex
 	state Health
 }
 
-// Set makes the state current, and reports whether it differs from the last.
+// Set stores the state and message, and reports whether either has changed.
 func (c *Condition) Set(s HealthState, message string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -21,10 +21,10 @@ func (c *Condition) Set(s HealthState, message string) bool {
 	return changed
 }
 
-// Fail makes the component unhealthy, and reports whether that is news.
+// Fail marks the component unhealthy, and reports whether its health has changed.
 func (c *Condition) Fail(err error) bool { return c.Set(Unhealthy, err.Error()) }
 
-// Health tells how the last attempt went.
+// Health returns the result of the latest operation.
 func (c *Condition) Health() Health {
 	c.mu.Lock()
 	defer c.mu.Unlock()

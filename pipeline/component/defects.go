@@ -19,10 +19,10 @@ import (
 type Defect struct {
 	Mistake
 	Blocks  []int // for the first names of Path, the index among the blocks with that name
-	MayPass bool  // it may end without a change of the arguments
+	MayPass bool  // it may be resolved without a change of the arguments
 }
 
-// A DefectFinder is a block that knows more defects than its tags express. The method has a value
+// A DefectFinder is a block with checks that its tags cannot express. The method must have a value
 // receiver.
 type DefectFinder interface{ FindDefects() []Defect }
 

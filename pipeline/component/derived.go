@@ -2,15 +2,15 @@ package component
 
 import "reflect"
 
-// Derived describes a kind whose types are made while the program runs, of what a
-// library has. They have no methods, so what their values may be is for Check to say.
+// Derived describes a component type whose Go types are generated at run time from a library's
+// types. Generated types have no methods, so Check validates their values.
 type Derived struct {
 	Name      string
 	Arguments func() reflect.Type // struct with alloy tags
-	Exports   reflect.Type        // the same; nil if there are none
+	Exports   reflect.Type        // struct with alloy tags; nil if there are no exports
 
-	// Check reports what is wrong with args beyond their types: Mistakes, joined. It
-	// starts nothing.
+	// Check validates args beyond their types, and returns joined Mistake errors. It does not start
+	// the component.
 	Check func(args any) error
 	Build func(env Env, args any) (Instance[any], error)
 
@@ -18,7 +18,7 @@ type Derived struct {
 	FindDefects func(args any) []Defect
 }
 
-// Kind returns what is described.
+// Kind returns the component type that d describes.
 func (d Derived) Kind() Kind {
 	return Kind{
 		Name: d.Name, Stability: GenerallyAvailable, Arguments: d.Arguments, Exports: d.Exports, Check: d.Check,
@@ -28,9 +28,9 @@ func (d Derived) Kind() Kind {
 	}
 }
 
-// A Mistake is what is wrong with arguments, and where.
+// A Mistake is a validation error with the path of the invalid argument.
 type Mistake struct {
-	Path []string // names of the blocks around it, the outermost first, and of the argument
+	Path []string // names of the enclosing blocks, outermost first, and of the argument
 	Text string
 }
 

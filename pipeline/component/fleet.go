@@ -9,33 +9,31 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Powers of an Instance by which the fleet is understood. All of them answer
-// from memory.
+// Optional interfaces of an Instance that provide cluster status. All of them use only in-memory
+// state.
 type (
-	// A Scraper has targets. With clustering it lists those of the other nodes,
-	// too.
+	// A Scraper has targets. With clustering it also lists the targets of other nodes.
 	Scraper interface {
 		Targets() []status.Target
 
-		// Census returns which ones they are, in short. It is asked for every
-		// few seconds.
+		// Census returns a summary of the target set. It is called every few seconds.
 		Census() status.Census
 
-		// Scrapes returns the recent scrapes of a target by this node, the
-		// oldest first; none if the key is not known. Of those that failed the
-		// last one has its error; the others have one that says just that.
+		// Scrapes returns this node's recent scrapes of a target, oldest first, or none for an
+		// unknown key. Only the latest failure has its original error; earlier failures have a
+		// generic one.
 		Scrapes(key owner.Key) []status.Scrape
 
-		// Discovered returns the labels that a target came with, those that
-		// begin with __ included, or false if the key is not known.
+		// Discovered returns the discovered labels of a target, including labels that start with
+		// __, or false for an unknown key.
 		Discovered(key owner.Key) (telemetry.Labels, bool)
 
-		// Origins returns the same of all targets that are wanted, by key.
+		// Origins returns the discovered labels of all targets for which wanted returns true.
 		Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels
 	}
 
-	// A Summarizer is a Scraper that can yield its targets without the job, the URL and the labels
-	// of those that this node does not scrape. No key comes twice.
+	// A Summarizer is a Scraper that can iterate over its targets while omitting the job, URL and
+	// labels of targets that this node does not scrape. Keys are unique.
 	Summarizer interface {
 		Summaries(yield func(status.Target) bool)
 	}
@@ -49,51 +47,51 @@ type (
 		NewProbe(key owner.Key) *probe.Target
 	}
 
-	// A Weigher knows what its targets or logs cost this node. It lists those that this
-	// node has scraped, also if they are another one's by now.
+	// A Weigher reports the load that its targets or logs put on this node. It lists the targets
+	// that this node has scraped, even if another node now owns them.
 	Weigher interface{ Costs() []status.Cost }
 
-	// A Namer shares logs, and knows what each is called; "" if it has none of that key.
+	// A Namer returns the name of a log source that the cluster shares, or "" for an unknown key.
 	Namer interface{ NameOf(key owner.Key) string }
 
-	// A Renewer keeps connections to names. Renew has them resolved again: people
-	// reload when something has moved, whether or not the configuration changed.
+	// A Renewer keeps connections to host names. Renew resolves the names again, because users
+	// reload after a server has moved, even if the configuration is unchanged.
 	Renewer interface{ Renew() }
 
-	// A Relabeller passes targets on through rules. Explain returns the way of
-	// each target that wanted returns true for, among them those that it drops:
-	// they have no labels after. wanted sees labels as they are shown, without
-	// passwords; nothing but the rules themselves is worked out for the others.
+	// A Relabeller applies relabelling rules to targets. Explain returns the relabelling steps of
+	// each target for which wanted returns true, including dropped targets, for which after is
+	// empty. wanted receives labels with passwords redacted. Other targets cost only the evaluation
+	// of the rules.
 	Relabeller interface {
 		Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling
 	}
 
-	// A Reader reads lines of logs.
+	// A Reader reads log lines.
 	Reader interface{ Sources() []status.Source }
 
-	// A Loser does not pass on all lines of logs that it reads or gets.
+	// A Loser reports the log lines that it has read or received but not forwarded.
 	Loser interface{ Losses() []status.Loss }
 
 	// An Accountant has counts that are not in the ledger of Env.Flow: see Ledger.SetCopies.
 	Accountant interface{ ListCounts() []accounting.Entry }
 
-	// A VolumeSource knows the series or the traffic that it sends.
+	// A VolumeSource reports the series or the traffic that it sends.
 	VolumeSource interface{ AddVolume(*volume.Builder) }
 
-	// A SeriesSource knows the active series that it sends.
+	// A SeriesSource reports the active series that it sends.
 	SeriesSource interface{ TakeSnapshots() []volume.Snapshot }
 
-	// A Deliverer sends what it gets to endpoints.
+	// A Deliverer sends data to endpoints.
 	Deliverer interface {
 		Endpoints() []status.Endpoint
 
-		// History returns the last hour of an endpoint, the oldest point
-		// first; none if there is no endpoint of that name.
+		// History returns the last hour of an endpoint's statistics, oldest first, or none for an
+		// unknown endpoint.
 		History(endpoint string) []status.Point
 	}
 )
 
-// Power returns the instance as a T, such as a Scraper, if it is one.
+// Power returns the instance as a T, such as a Scraper, if it implements T.
 func Power[T any](r Running) (T, bool) {
 	t, ok := r.instance.(T)
 	return t, ok

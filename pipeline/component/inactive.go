@@ -4,7 +4,7 @@ import (
 	"context"
 )
 
-// Inactive is an Instance that does nothing on this platform. Its value is its health message.
+// Inactive is a no-op Instance for an unsupported platform. Its value is its health message.
 type Inactive[A any] string
 
 // Run waits for ctx.

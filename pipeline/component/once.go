@@ -6,8 +6,9 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Once returns among whom an instance shares what must be done once: the nodes of the
-// cluster, or nobody. The instance hands what it is ReceiveMessage to its once.Tasks.
+// Once returns the configuration for tasks that must run on only one node. If clustered is false,
+// this node runs all of them. The instance must forward the messages from ReceiveMessage to its
+// once.Tasks.
 func (e Env) Once(clustered bool) once.Config {
 	e.applyDeprecated()
 	c := once.Config{Self: e.Self, View: e.View, Lease: e.Lease, SendMessage: e.SendMessage, Reaches: e.Reaches, Log: e.Log}

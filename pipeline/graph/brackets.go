@@ -11,8 +11,8 @@ import (
 
 var closingBrackets = map[token.Token]token.Token{token.LCURLY: token.RCURLY, token.LBRACK: token.RBRACK, token.LPAREN: token.RPAREN}
 
-// findUnmatchedBracket finds the first bracket that is not closed. Where several may be meant, layout
-// decides: people indent what a block has.
+// findUnmatchedBracket returns an error for the first unmatched bracket. If several brackets could
+// be unclosed, the indentation decides.
 func (t tokenizedSource) findUnmatchedBracket() (syntaxError, bool) {
 	var open []lexeme
 	var guess syntaxError
@@ -35,7 +35,7 @@ func (t tokenizedSource) findUnmatchedBracket() (syntaxError, bool) {
 			case slices.ContainsFunc(open, matches):
 				return t.describeUnclosed(open[last], w), true
 			default:
-				return syntaxError{from: w.offset, to: w.offset + 1, message: fmt.Sprintf("this %s closes nothing; remove it, or write the bracket that belongs to it", w.tok)}, true
+				return syntaxError{from: w.offset, to: w.offset + 1, message: fmt.Sprintf("this %s is unmatched; remove it, or add the opening bracket", w.tok)}, true
 			}
 		}
 	}
@@ -48,14 +48,14 @@ func (t tokenizedSource) findUnmatchedBracket() (syntaxError, bool) {
 	return t.describeUnclosed(open[len(open)-1], t.tokens[len(t.tokens)-1]), true
 }
 
-// startsLine reports whether w is the first word of its line.
+// startsLine reports whether w is the first token on its line.
 func (t tokenizedSource) startsLine(w lexeme) bool {
 	from, _ := t.lineRange(w.offset)
 	return w.tok != token.TERMINATOR && w.tok != token.EOF && len(bytes.TrimSpace(t.source[from:w.offset])) == 0
 }
 
-// isOutsideBracket reports whether the i-th word, the first one of its line, cannot be inside of the
-// bracket o, nor its end.
+// isOutsideBracket reports whether token i, which starts a line, can neither be inside the bracket
+// o nor close it.
 func (t tokenizedSource) isOutsideBracket(i int, o lexeme) bool {
 	w := t.tokens[i]
 	if o.tok != token.LCURLY && w.tok == token.IDENT && t.tokens[i+1].tok == token.ASSIGN {
@@ -70,10 +70,10 @@ func (t tokenizedSource) isOutsideBracket(i int, o lexeme) bool {
 	return w.offset-here <= indent && blockHeaderPattern.Match(t.source[w.offset:])
 }
 
-// blockTitlePattern finds the name and the label of a block, before its bracket.
+// blockTitlePattern matches the name and label before a block's opening bracket.
 var blockTitlePattern = regexp.MustCompile(`([A-Za-z_][\w.]*(?:[ \t]*"[^"\n]*")?)[ \t]*$`)
 
-// describeUnclosed says that the bracket o has no end, which is missing before w at the latest.
+// describeUnclosed returns the error for the bracket o, which must be closed before w.
 func (t tokenizedSource) describeUnclosed(o, w lexeme) syntaxError {
 	s := syntaxError{from: o.offset, to: o.offset + 1, skipBlock: true}
 	line, _ := t.lineRange(o.offset)

@@ -7,14 +7,12 @@ import (
 	"github.com/grafana/alloy/syntax/scanner"
 )
 
-// A checker compares bodies with the types that they will be decoded to, as
-// far as that is possible before anything is evaluated: names, what is missing,
-// what is given twice, and the values of arguments that refer to nothing. These
-// are evaluated on the spot, one by one, so that each gets its own message.
+// A checker statically checks bodies against the types that they will be decoded to. It reports
+// unknown, missing and duplicate names, and invalid constant arguments. Constants are evaluated one
+// by one, so that each gets its own diagnostic.
 type checker struct{ *reporter }
 
-// checkBody reports what block b has and a value of type t does not take, what is
-// missing, and arguments with a constant value of the wrong type.
+// checkBody checks the arguments and nested blocks of b against type t.
 func (c checker) checkBody(b *ast.BlockStmt, t reflect.Type) {
 	s, known := schemaOf(t)
 	if !known {
@@ -32,7 +30,6 @@ func (c checker) checkBody(b *ast.BlockStmt, t reflect.Type) {
 	c.reportMissing(b, s, seen)
 }
 
-// checkAttribute checks one argument.
 func (c checker) checkAttribute(s schema, a *ast.AttributeStmt, seen map[string]bool) {
 	name := a.Name.Name
 	e, known := s.attrs[name]
@@ -71,7 +68,7 @@ func (c checker) checkBlock(s schema, b *ast.BlockStmt, seen map[string]bool) {
 	seen[name] = true
 }
 
-// checkNestedLabel checks the label of a nested block.
+// checkNestedLabel reports a missing or unexpected label on a nested block.
 func (c checker) checkNestedLabel(b *ast.BlockStmt, e schemaEntry) {
 	s, known := schemaOf(e.typ)
 	switch {
@@ -97,7 +94,7 @@ func (c checker) reportMissing(b *ast.BlockStmt, s schema, seen map[string]bool)
 	}
 }
 
-// formatTitle is how messages call a block: its name and its label as it is written.
+// formatTitle returns the name and quoted label of a block, for use in messages.
 func formatTitle(b *ast.BlockStmt) string {
 	if b.Label == "" {
 		return b.GetBlockName()
@@ -105,7 +102,7 @@ func formatTitle(b *ast.BlockStmt) string {
 	return b.GetBlockName() + " " + `"` + b.Label + `"`
 }
 
-// validateLabel reports a label that cannot be part of a name, and a missing one.
+// validateLabel reports whether the label of b is a valid identifier, and adds a diagnostic if not.
 func (c checker) validateLabel(b *ast.BlockStmt) bool {
 	name := b.GetBlockName()
 	switch {

@@ -15,10 +15,10 @@ import (
 	"github.com/grafana/alloy/syntax/token"
 )
 
-// reporter collects diagnostics.
+// A reporter collects diagnostics.
 type reporter struct{ list diag.Diagnostics }
 
-// errorAt reports a mistake in the text from start to end.
+// errorAt reports an error in the text from start to end.
 func (p *reporter) errorAt(start, end token.Pos, format string, args ...any) {
 	p.list.Add(diag.Diagnostic{
 		Severity: diag.SeverityLevelError,
@@ -28,12 +28,12 @@ func (p *reporter) errorAt(start, end token.Pos, format string, args ...any) {
 	})
 }
 
-// errorAtNode reports a mistake in all of n.
+// errorAtNode reports an error that spans n.
 func (p *reporter) errorAtNode(n ast.Node, format string, args ...any) {
 	p.errorAt(ast.StartPos(n), ast.EndPos(n), format, args...)
 }
 
-// errorAtHeader reports a mistake in the name and label of a block.
+// errorAtHeader reports an error that spans the name and label of a block.
 func (p *reporter) errorAtHeader(b *ast.BlockStmt, format string, args ...any) {
 	p.errorAt(b.NamePos, headerEnd(b), format, args...)
 }
@@ -45,7 +45,7 @@ func At(b *ast.BlockStmt, format string, args ...any) diag.Diagnostics {
 	return p.list
 }
 
-// resolvePosition is pos.Position, also for a position that is not known.
+// resolvePosition is like pos.Position, but returns the zero value for an invalid position.
 func resolvePosition(pos token.Pos) token.Position {
 	if !pos.Valid() {
 		return token.Position{}
@@ -53,7 +53,7 @@ func resolvePosition(pos token.Pos) token.Position {
 	return pos.Position()
 }
 
-// headerEnd is the position of the last character of a block's name and label.
+// headerEnd returns the position of the last character of a block's name and label.
 func headerEnd(b *ast.BlockStmt) token.Pos {
 	if b.Label != "" && b.LabelPos.Valid() {
 		return b.LabelPos.Add(len(b.Label) + 1)
@@ -61,8 +61,8 @@ func headerEnd(b *ast.BlockStmt) token.Pos {
 	return b.NamePos.Add(len(b.GetBlockName()) - 1)
 }
 
-// toDiagnostics turns an error of the language library about the text from start to
-// end into diagnostics with a position and a remedy.
+// toDiagnostics converts an error of the syntax library to diagnostics with suggested fixes. Errors
+// without a position span start to end.
 func toDiagnostics(err error, start, end token.Pos) diag.Diagnostics {
 	var ds diag.Diagnostics
 	if !errors.As(err, &ds) {
@@ -73,7 +73,7 @@ func toDiagnostics(err error, start, end token.Pos) diag.Diagnostics {
 	var out diag.Diagnostics
 	for _, d := range ds {
 		if strings.HasSuffix(d.Message, ", got ILLEGAL") && len(ds) > 1 {
-			continue // the character is reported by itself
+			continue // the character has its own diagnostic
 		}
 		if !d.StartPos.Valid() {
 			d.StartPos, d.EndPos = resolvePosition(start), resolvePosition(end)
@@ -84,9 +84,8 @@ func toDiagnostics(err error, start, end token.Pos) diag.Diagnostics {
 	return out
 }
 
-// messageRewrites says what is wrong and what to do, where a message of the library
-// has a text of its own or of package time in it. What stands before the text
-// is kept; %s is what stands after it.
+// messageRewrites replaces fragments of errors from the syntax library and package time with
+// messages that suggest a fix. Text before the fragment is kept; %s is the text after it.
 var messageRewrites = []struct{ text, message string }{
 	{"expected block label to be a valid identifier, but got ",
 		"label %s is not valid; use letters, digits and underscores, and do not start with a digit"},
@@ -103,7 +102,7 @@ var messageRewrites = []struct{ text, message string }{
 		"is a secret, but a plain string is needed here; if it may be shown, write convert.nonsensitive(…)"},
 }
 
-// rewriteMessage returns message in our words where they say more.
+// rewriteMessage returns a clearer version of a library error, if there is one.
 func rewriteMessage(message string) string {
 	for _, r := range messageRewrites {
 		if before, after, found := strings.Cut(message, r.text); found {
@@ -113,8 +112,8 @@ func rewriteMessage(message string) string {
 	return trimRepeatedLiteral(message)
 }
 
-// trimRepeatedLiteral returns message without the literal that the library puts in front
-// of it, if what follows quotes that as well.
+// trimRepeatedLiteral removes the literal that the library prepends to a message, if the rest of
+// the message also quotes it.
 func trimRepeatedLiteral(message string) string {
 	if !strings.HasPrefix(message, `"`) {
 		return message
@@ -130,7 +129,7 @@ func trimRepeatedLiteral(message string) string {
 	return message
 }
 
-// typeNames makes words of the names of types in messages of the library.
+// typeNames replaces the library's type names with plain descriptions.
 var typeNames = strings.NewReplacer(
 	"should be number", "should be a number", ", got number", ", got a number",
 	"should be string", "should be a string", ", got string", ", got a string",
@@ -140,8 +139,8 @@ var typeNames = strings.NewReplacer(
 	", got function", ", got a function", ", got capsule", ", got an export of a component",
 )
 
-// describeCapsules says, in a message about a capsule, what may stand where a value of type
-// t is due, since "capsule" is a word of the library.
+// describeCapsules replaces the library's term "capsule" in a message with a description of the
+// expected type t.
 func describeCapsules(message string, t reflect.Type) string {
 	for t = derefType(t); t.Kind() == reflect.Slice || t.Kind() == reflect.Map; {
 		t = derefType(t.Elem())

@@ -5,10 +5,9 @@ import (
 	"sync"
 )
 
-// Equal reports whether two evaluated values are the same for a component:
-// equal in depth where they are configuration, and the same thing where they
-// are alive. A sink that looks like another one is another one; and nothing
-// alive is ever looked into, since it changes while we look.
+// Equal reports whether two evaluated values are equivalent for a component. Configuration data is
+// compared deeply. Stateful objects, such as sinks, are compared by identity and never
+// dereferenced, because they may change concurrently.
 func Equal(a, b any) bool { return equal(reflect.ValueOf(a), reflect.ValueOf(b)) }
 
 func equal(a, b reflect.Value) bool {
@@ -46,7 +45,7 @@ func equal(a, b reflect.Value) bool {
 	}
 }
 
-// equalPointers looks behind pointers to configuration only.
+// equalPointers dereferences only pointers to plain data.
 func equalPointers(a, b reflect.Value) bool {
 	if a.UnsafePointer() == b.UnsafePointer() {
 		return true
@@ -79,13 +78,12 @@ func equalMaps(a, b reflect.Value) bool {
 	return true
 }
 
-// plainDataTypes remembers passive's answers; they depend on the type alone.
+// plainDataTypes caches the results of isPlainData, which depend only on the type.
 var plainDataTypes sync.Map // reflect.Type -> bool
 
-// isPlainData reports whether values of type t are configuration, so that comparing
-// what is behind a pointer to them is safe and makes sense: a struct with alloy
-// tags, or a type without locks, channels, functions and interfaces, such as
-// url.URL.
+// isPlainData reports whether values of type t are configuration data, which is safe to compare
+// deeply: a struct with alloy tags, or a type without locks, channels, functions and interfaces,
+// such as url.URL.
 func isPlainData(t reflect.Type) bool {
 	if known, ok := plainDataTypes.Load(t); ok {
 		return known.(bool)

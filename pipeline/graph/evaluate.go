@@ -14,14 +14,14 @@ import (
 	"github.com/grafana/alloy/syntax/vm"
 )
 
-// Vars are the names that expressions may use besides those of the language.
+// Vars holds the names that expressions may use in addition to the standard library.
 type Vars map[string]any
 
-// Decode evaluates the body of b to a new value of struct type t, with its
-// defaults and its validation. All mistakes are reported, each where it is.
+// Decode evaluates the body of b to a new value of struct type t, applying its defaults and
+// validation. It reports all errors with their positions.
 //
-// The library stops at the first mistake, and does not know the place of what
-// a Validate method returns. So if it fails, the body is examined part by part.
+// The library stops at the first error, and has no position for errors from Validate methods. After
+// a failure, Decode therefore examines each statement separately.
 func Decode(b *ast.BlockStmt, t reflect.Type, vars Vars) (any, diag.Diagnostics) {
 	v := reflect.New(derefType(t))
 	err := evaluateInto(b.Body, v.Interface(), vars)
@@ -37,8 +37,7 @@ func Decode(b *ast.BlockStmt, t reflect.Type, vars Vars) (any, diag.Diagnostics)
 	return nil, toDiagnostics(err, b.NamePos, headerEnd(b))
 }
 
-// Arguments evaluates the body of n's block to the arguments of its kind, as Decode does,
-// checks their ranges, and has the kind check them.
+// Arguments decodes the arguments of n like Decode, checks their ranges, and calls Kind.Check.
 func (n *Node) Arguments(vars Vars) (any, diag.Diagnostics) {
 	args, ds := Decode(n.Block, n.Kind.Arguments(), vars)
 	if len(ds) > 0 {
@@ -65,8 +64,8 @@ func Value(expr ast.Expr, vars Vars) (any, diag.Diagnostics) {
 	return v, nil
 }
 
-// evaluateInto evaluates n to v. What makes the library panic is an error: the text is
-// anybody's, and must not end the collector.
+// evaluateInto evaluates n and stores the result in v. It converts a panic in the library to an
+// error, because a configuration must not crash the collector.
 func evaluateInto(n ast.Node, v any, vars Vars) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -76,7 +75,7 @@ func evaluateInto(n ast.Node, v any, vars Vars) (err error) {
 	return vm.New(n).Evaluate(vm.NewScope(vars), v)
 }
 
-// checkExpression evaluates expr to a value of type t that nobody needs.
+// checkExpression evaluates expr as type t, discards the value and returns the errors.
 func checkExpression(expr ast.Expr, t reflect.Type, vars Vars) diag.Diagnostics {
 	err := evaluateInto(expr, reflect.New(t).Interface(), vars)
 	if err == nil {
@@ -95,9 +94,8 @@ func checkExpression(expr ast.Expr, t reflect.Type, vars Vars) diag.Diagnostics 
 	return ds
 }
 
-// checkInteger reports a number that the library would bend to fit into the integer
-// type t: a fraction that it would cut off, and a value below zero that would
-// become a very large one.
+// checkInteger rejects a number that the library would silently change to fit the integer type t: a
+// fraction would be truncated, and a negative value would wrap around.
 func checkInteger(expr ast.Expr, t reflect.Type, vars Vars) error {
 	t = derefType(t)
 	if lit, ok := expr.(*ast.LiteralExpr); ok && lit.Kind == token.STRING && t == reflect.TypeFor[time.Duration]() {
@@ -125,8 +123,8 @@ func isSecretType(t reflect.Type) bool {
 	return t == reflect.TypeFor[alloytypes.Secret]() || t == reflect.TypeFor[alloytypes.OptionalSecret]()
 }
 
-// redactLiterals returns message without the string literals of expr: messages are
-// logged, and shown to whoever asks for a reload.
+// redactLiterals hides the string literals of expr in message, because messages are logged and
+// returned to the client that requests a reload.
 func redactLiterals(message string, expr ast.Expr) string {
 	for _, lit := range findStringLiterals(expr) {
 		message = strings.ReplaceAll(message, lit.Value, "(secret)")
@@ -134,8 +132,8 @@ func redactLiterals(message string, expr ast.Expr) string {
 	return message
 }
 
-// Attempt evaluates each argument of b, and of the blocks in it, by itself,
-// without validation, and returns what is wrong with them.
+// Attempt evaluates each argument of b and its nested blocks separately, without validation, and
+// returns the errors.
 func Attempt(b *ast.BlockStmt, t reflect.Type, vars Vars) diag.Diagnostics {
 	var ds diag.Diagnostics
 	s, known := schemaOf(t)

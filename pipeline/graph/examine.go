@@ -16,21 +16,20 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Examine evaluates the body of b part by part, as a value of struct type t, and
-// returns everything that is wrong with it: first each argument by itself, then
-// each nested block as a whole, then b. A part in which something is wrong is
-// not judged as a whole, since that would only repeat it. What known is about
-// counts as wrong, and is not evaluated again.
+// Examine evaluates the body of b as struct type t and returns all errors. It checks each argument,
+// then each nested block, then b. A block that contains an error is not validated as a whole,
+// because that would repeat the error. Statements with a position in known count as invalid and are
+// not evaluated again.
 //
-// With t nil, b takes any arguments, and each is a plain value.
+// If t is nil, b accepts any arguments, and each is a plain value.
 func Examine(b *ast.BlockStmt, t reflect.Type, vars Vars, known Places) diag.Diagnostics {
 	x := examiner{vars: vars, known: known}
 	x.examineBody(b, t)
 	return x.found
 }
 
-// Examine returns what is wrong with n's block beyond what known says. Of a
-// foreach, the template is not looked at.
+// Examine returns the errors in n's block that are not in known. It skips the template of a
+// foreach.
 func (n *Node) Examine(vars Vars, known Places) diag.Diagnostics {
 	if n.Role == Foreach {
 		return Examine(Without(n.Block, "template"), reflect.TypeFor[ForeachArguments](), vars, known)
@@ -38,8 +37,8 @@ func (n *Node) Examine(vars Vars, known Places) diag.Diagnostics {
 	return Examine(n.Block, typeOf(n), vars, known)
 }
 
-// Depends reports whether what d is about, an argument or a nested block of n,
-// refers to another node: then a value that is still to come may mend it.
+// Depends reports whether the argument or nested block of n at d refers to another node. If so, a
+// later export may fix the error.
 func (n *Node) Depends(d diag.Diagnostic) bool {
 	if len(n.Refs) == 0 {
 		return false
@@ -52,14 +51,13 @@ func (n *Node) Depends(d diag.Diagnostic) bool {
 	})
 }
 
-// Unset reports whether n's block reads a variable of the environment that is
-// not set here.
+// Unset reports whether n's block reads an environment variable that is not set.
 func (n *Node) Unset() bool { return len(findUnsetVariables(n.Block)) > 0 }
 
 var addressArgument = regexp.MustCompile(`(^|_)(url|uris?|server|host|address|addr|endpoint|connection_string|data_source_names?)$`)
 
-// HasUnsetAddress reports whether an argument with the address of a server reads a variable of
-// the environment that is not set here.
+// HasUnsetAddress reports whether a server address argument reads an environment variable that is
+// not set.
 func (n *Node) HasUnsetAddress() bool { return hasUnsetAddress(n.Block.Body) }
 
 func hasUnsetAddress(body ast.Body) bool {
@@ -72,14 +70,14 @@ func hasUnsetAddress(body ast.Body) bool {
 	})
 }
 
-// Blame names the variables of the environment that are not set here, and that
-// cause d, a mistake in n, as far as one can tell. It reports whether there are any.
+// Blame adds to d, an error in n, the names of the unset environment variables that probably cause
+// it. It reports whether there are any.
 func (n *Node) Blame(d *diag.Diagnostic) bool {
 	names := findUnsetVariables(findInnermost(n.Block, *d))
 	switch {
 	case len(names) == 0:
 		return false
-	case names[0] == "": // whatever its name will be
+	case names[0] == "": // the name is not a constant
 	case len(names) == 1:
 		d.Message = fmt.Sprintf("environment variable %s is not set: %s", names[0], d.Message)
 	default:
@@ -88,7 +86,7 @@ func (n *Node) Blame(d *diag.Diagnostic) bool {
 	return true
 }
 
-// findInnermost returns the argument or block in b that d is about, or b.
+// findInnermost returns the innermost argument or block body in b that contains d.
 func findInnermost(b *ast.BlockStmt, d diag.Diagnostic) ast.Node {
 	i := sort.Search(len(b.Body), func(i int) bool { // the first that does not end before d
 		return resolvePosition(ast.EndPos(b.Body[i])).Offset >= d.StartPos.Offset
@@ -102,14 +100,14 @@ func findInnermost(b *ast.BlockStmt, d diag.Diagnostic) ast.Node {
 	return b.Body[i]
 }
 
-// An examiner collects what is wrong with one block.
+// An examiner collects the errors of one block.
 type examiner struct {
 	vars  Vars
 	known Places
 	found diag.Diagnostics
 }
 
-// examineBody examines b. Only if every part of it is good, its validation is asked.
+// examineBody examines the statements of b, and validates b as a whole only if they are all valid.
 func (x *examiner) examineBody(b *ast.BlockStmt, t reflect.Type) {
 	before := len(x.found)
 	s, _ := schemaOf(t)
@@ -133,7 +131,7 @@ func (x *examiner) examineBody(b *ast.BlockStmt, t reflect.Type) {
 	}
 }
 
-// examineAttribute examines one argument; of a block with plain values if plain is true.
+// examineAttribute evaluates one argument, as an untyped value if plain is true.
 func (x *examiner) examineAttribute(s schema, a *ast.AttributeStmt, plain bool) {
 	e, ok := s.attrs[a.Name.Name]
 	switch {
@@ -146,7 +144,7 @@ func (x *examiner) examineAttribute(s schema, a *ast.AttributeStmt, plain bool) 
 	}
 }
 
-// flattenErrors returns the errors that err joins, or err itself; none for nil.
+// flattenErrors recursively splits a joined error. It returns nil for nil.
 func flattenErrors(err error) []error {
 	joined, ok := err.(interface{ Unwrap() []error })
 	switch {
@@ -162,7 +160,7 @@ func flattenErrors(err error) []error {
 	return all
 }
 
-// Locate returns a defect in the arguments of n with its place.
+// Locate converts a defect in the arguments of n to a diagnostic with a position.
 func (n *Node) Locate(d component.Defect) diag.Diagnostic {
 	b := n.Block
 	for _, index := range d.Blocks {
@@ -179,8 +177,8 @@ func (n *Node) Locate(d component.Defect) diag.Diagnostic {
 	return diag.Diagnostic{Severity: diag.SeverityLevelError, StartPos: start.Position(), EndPos: end.Position(), Message: d.Text}
 }
 
-// locateError returns the text in b that err is about: where a component.Mistake says, as far
-// as that is written; then what offender finds there.
+// locateError returns the range in b that err refers to. It follows the path of a component.Mistake
+// as far as b contains it, and then falls back to guessErrorRange.
 func locateError(b *ast.BlockStmt, err error) (start, end token.Pos) {
 	var m component.Mistake
 	errors.As(err, &m)
@@ -201,10 +199,9 @@ func locateError(b *ast.BlockStmt, err error) (start, end token.Pos) {
 	return guessErrorRange(b, err.Error())
 }
 
-// guessErrorRange returns the text in b that message, of a validation, is about: the
-// argument, or else the nested block, whose name is in the message; or else a
-// text that is quoted in it; or else the header of b. Of several, it is the one
-// that fits best, then the one that is nested least, then the first.
+// guessErrorRange returns the range in b that a validation message refers to. In order of
+// preference, this is an argument that the message names, a nested block that it names, a literal
+// that it quotes, or the header of b. Among equal matches, the least nested wins, then the first.
 func guessErrorRange(b *ast.BlockStmt, message string) (start, end token.Pos) {
 	c := candidate{start: b.NamePos, end: headerEnd(b)}
 	words := strings.FieldsFunc(message, func(r rune) bool { return strings.ContainsRune(" \t\n\"'`,:;().=>", r) })
@@ -223,15 +220,14 @@ func guessErrorRange(b *ast.BlockStmt, message string) (start, end token.Pos) {
 	return c.start, c.end
 }
 
-// A candidate is the text that fits a message best of those seen so far.
+// A candidate is the range that best matches a message so far.
 type candidate struct {
 	start, end token.Pos
 	score      int
 }
 
-// How well a text fits a message. An argument that refers to something comes
-// first of those that are named: if a message speaks of two, the constant one
-// is not what is to blame for a value that is still to come.
+// Match scores, from worst to best. A named argument with a reference ranks highest: if a message
+// names two arguments, the constant one must not be blamed for a pending export.
 const (
 	quotedOnly = iota + 1
 	namedBlock
@@ -240,7 +236,7 @@ const (
 	namedAndReferring
 )
 
-// considerStatement takes stmt instead, if that fits better.
+// considerStatement makes stmt the candidate if it matches the message better.
 func (c *candidate) considerStatement(stmt ast.Stmt, words []string, message string) {
 	switch stmt := stmt.(type) {
 	case *ast.BlockStmt:

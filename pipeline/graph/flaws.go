@@ -16,14 +16,14 @@ import (
 	"github.com/grafana/alloy/syntax/token"
 )
 
-// maxSyntaxErrors is how many mistakes of syntax one file is searched for.
+// maxSyntaxErrors limits the number of syntax errors reported for one file.
 const maxSyntaxErrors = 20
 
-// findSyntaxErrors returns what is wrong with a text that does not parse, each with a remedy.
+// findSyntaxErrors returns the errors of a file that does not parse, each with a suggested fix.
 //
-// After a mistake the parser looks for a place to go on, and what it says next is often about
-// that place. So only its first words are taken. The line that they are about is then made
-// blank, or the whole block if its brackets do not match, and the rest is parsed anew.
+// The parser's error recovery often causes spurious errors, so only its first error is used. The
+// line of that error is then blanked out, or the whole block if its brackets do not match, and the
+// file is parsed again.
 func findSyntaxErrors(name string, source []byte) diag.Diagnostics {
 	var found diag.Diagnostics
 	source = bytes.Clone(source)
@@ -44,22 +44,22 @@ func findSyntaxErrors(name string, source []byte) diag.Diagnostics {
 	return found
 }
 
-// A syntaxError is a mistake of syntax in the text from one offset to another.
+// A syntaxError is an error in a byte range of the source.
 type syntaxError struct {
 	from, to  int
 	message   string
-	skipBlock bool // nothing in this block can be trusted
-	skipRest  bool // nor in what follows it
+	skipBlock bool // the enclosing top-level block cannot be parsed reliably
+	skipRest  bool // neither can the rest of the file
 }
 
-// A lexeme is a word of a text, and the offset at which it begins.
+// A lexeme is a token with its text and start offset.
 type lexeme struct {
 	tok    token.Token
 	lit    string
 	offset int
 }
 
-// A tokenizedSource is a source with its words. The last one is the end.
+// A tokenizedSource is a source with its tokens. The last token is EOF.
 type tokenizedSource struct {
 	source []byte
 	tokens []lexeme
@@ -77,16 +77,16 @@ func lex(source []byte) tokenizedSource {
 	}
 }
 
-// findFirstError returns the first mistake. ds are the parser's words about it, and about others.
+// findFirstError returns the first syntax error, given all diagnostics of the parser.
 func (t tokenizedSource) findFirstError(ds diag.Diagnostics) syntaxError {
 	d := slices.MinFunc(ds, func(a, b diag.Diagnostic) int { return cmp.Compare(a.StartPos.Offset, b.StartPos.Offset) })
 	for _, open := range ds {
 		at := min(open.StartPos.Offset, len(t.source)-1)
 		switch {
 		case open.Message == "block comment not terminated":
-			return syntaxError{from: at, to: at + 2, message: "the comment has no end; write */ after it", skipRest: true}
+			return syntaxError{from: at, to: at + 2, message: "the comment is not terminated; write */ after it", skipRest: true}
 		case open.Message == "string literal not terminated" && t.source[at] == '`':
-			return syntaxError{from: at, to: at + 1, message: "the text that begins here has no end; write a backtick after it", skipRest: true}
+			return syntaxError{from: at, to: at + 1, message: "the string is not terminated; write a backtick after it", skipRest: true}
 		}
 	}
 	if s, found := t.findUnmatchedBracket(); found && (s.from <= d.StartPos.Offset || strings.HasSuffix(d.Message, "got EOF")) {
@@ -95,7 +95,7 @@ func (t tokenizedSource) findFirstError(ds diag.Diagnostics) syntaxError {
 	return t.explainError(d)
 }
 
-// explainError says what to do about d.
+// explainError converts a diagnostic of the parser to an error with a suggested fix.
 func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 	at := min(d.StartPos.Offset, len(t.source))
 	i := slices.IndexFunc(t.tokens, func(w lexeme) bool { return w.offset+max(len(w.lit), 1) > at || w.tok == token.EOF })
@@ -105,11 +105,11 @@ func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 	case strings.HasPrefix(d.Message, "unknown escape sequence"):
 		return t.explainEscape(at, current)
 	case d.Message == "string literal not terminated":
-		s.message = `the text that begins here has no end in this line; write " after it`
+		s.message = `the string is not terminated on this line; write " after it`
 	case strings.HasPrefix(d.Message, "illegal character"):
 		r, size := utf8.DecodeRune(t.source[at:])
 		if s.to = at + size; strings.ContainsRune("“”„‟«»‘’‚", r) {
-			s.message = fmt.Sprintf(`%c is no quote here; write straight quotes: "…"`, r)
+			s.message = fmt.Sprintf(`%c is not a valid quote; write straight quotes: "…"`, r)
 		} else if r == ';' {
 			s.message = "remove the semicolon; an argument ends with its line"
 		}
@@ -118,7 +118,7 @@ func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 		s.from = at - strings.Index(number, string(t.source[at]))
 		s.to, s.message = s.from+len(number), fmt.Sprintf("%s must be in quotes; write %q", number, number)
 	case expectation == "expected TERMINATOR" && current.tok == token.COMMA:
-		s.message = "remove this comma; in a block, arguments stand on lines of their own without one"
+		s.message = "remove this comma; arguments in a block are separated by line breaks"
 	case expectation == "expected expression" && before.tok != token.COMMA:
 		s.from, s.to = before.offset, before.offset+max(1, len(before.lit))
 		s.message = fmt.Sprintf("a value is missing after %s", t.source[s.from:s.to])
@@ -131,14 +131,14 @@ func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 	case expectation == "expected =" && current.tok == token.SUB:
 		s.message = `a name with a dash must be in quotes; write for example "my-name" = …`
 	case d.Message == "expected identifier, got }":
-		s.message = "this } closes nothing; remove it, or write the { that belongs to it"
+		s.message = "this } is unmatched; remove it, or add the opening {"
 	case d.Message == "expected identifier, got STRING":
-		s.to, s.message = at+len(current.lit), "the name of an argument or block has no quotes here"
+		s.to, s.message = at+len(current.lit), "the name of an argument or block must not be in quotes"
 	}
 	return s
 }
 
-// previousToken returns the last word before the i-th one, over ends of lines.
+// previousToken returns the token before token i, skipping line terminators.
 func (t tokenizedSource) previousToken(i int) lexeme {
 	for i--; i > 0 && t.tokens[i].tok == token.TERMINATOR; {
 		i--
@@ -146,13 +146,14 @@ func (t tokenizedSource) previousToken(i int) lexeme {
 	return t.tokens[max(i, 0)]
 }
 
-// explainEscape says how to write a backslash, which regular expressions and paths of Windows have.
+// explainEscape returns the error for an unescaped backslash, which is common in regular
+// expressions and Windows paths.
 func (t tokenizedSource) explainEscape(at int, current lexeme) syntaxError {
 	from := bytes.LastIndexByte(t.source[:at+1], '\\')
 	_, size := utf8.DecodeRune(t.source[at:])
 	s := syntaxError{from: from, to: at + size}
 	sequence := t.source[s.from:s.to]
-	s.message = fmt.Sprintf(`%s means nothing in quotes; write \%s`, sequence, sequence)
+	s.message = fmt.Sprintf(`%s is not a valid escape sequence; write \%s`, sequence, sequence)
 	if inner := strings.Trim(current.lit, `"`); current.tok == token.STRING && !strings.ContainsAny(inner, "`\"") && !strings.Contains(inner, `\\`) {
 		s.message += ", or put the whole text between backticks: `" + inner + "`"
 	}
@@ -161,8 +162,8 @@ func (t tokenizedSource) explainEscape(at int, current lexeme) syntaxError {
 
 var quantityPattern = regexp.MustCompile(`^\d[\d.]*[A-Za-zµ%][\w.µ%]*`)
 
-// findQuantity returns the number with a unit, such as 15s or 10MB, that the unit at an offset
-// belongs to, if it is not in quotes; "": there is none.
+// findQuantity returns the unquoted quantity, such as 15s or 10MB, whose unit starts at the given
+// offset, or "" if there is none.
 func (t tokenizedSource) findQuantity(at int) string {
 	from := at
 	for from > 0 && (t.source[from-1] == '.' || '0' <= t.source[from-1] && t.source[from-1] <= '9') {
@@ -174,7 +175,7 @@ func (t tokenizedSource) findQuantity(at int) string {
 	return string(quantityPattern.Find(t.source[from:]))
 }
 
-// blankOut overwrites what s is about, so that the rest can be parsed by itself.
+// blankOut overwrites the line or block of s with spaces, so that the rest can be parsed.
 func (t tokenizedSource) blankOut(s syntaxError) {
 	from, to := t.lineRange(s.from)
 	line := lex(t.source[from:to])
@@ -192,7 +193,7 @@ func (t tokenizedSource) blankOut(s syntaxError) {
 	}
 }
 
-// lineRange returns where the line with an offset begins and ends.
+// lineRange returns the start and end of the line that contains an offset.
 func (t tokenizedSource) lineRange(at int) (from, to int) {
 	at = min(at, len(t.source))
 	from = bytes.LastIndexByte(t.source[:at], '\n') + 1
@@ -202,11 +203,11 @@ func (t tokenizedSource) lineRange(at int) (from, to int) {
 	return from, at + to
 }
 
-// blockHeaderPattern is the first line of a block that stands at the margin.
+// blockHeaderPattern matches the first line of an unindented block.
 var blockHeaderPattern = regexp.MustCompile(`(?m)^[A-Za-z_][\w.]*(?:[ \t]*"[^"\n]*")?[ \t]*\{`)
 
-// blockRange returns where the block at the margin that has an offset begins, and where the next one
-// does.
+// blockRange returns the start of the unindented block that contains an offset, and the start of
+// the next one.
 func (t tokenizedSource) blockRange(at int) (from, to int) {
 	to = len(t.source)
 	for _, h := range blockHeaderPattern.FindAllIndex(t.source, -1) {

@@ -11,7 +11,7 @@ import (
 	"github.com/grafana/alloy/syntax/token"
 )
 
-// Values are equal as configuration is equal; what is alive is itself only.
+// Configuration data is compared deeply, and stateful objects by identity.
 func TestEqual(t *testing.T) {
 	type stateful struct {
 		_ sync.Mutex
@@ -58,12 +58,12 @@ func TestEqual(t *testing.T) {
 	f(true, (func())(nil), (func())(nil))
 }
 
-// A suggestion is near, and there is none where nothing is.
+// Only similar names are suggested.
 func TestDidYouMean(t *testing.T) {
 	f := func(name, want string, candidates ...string) {
 		t.Helper()
 		if got := nearest(name, candidates); got != want {
-			t.Errorf("nearest(%q) = %q; want %q", name, got, want)
+			t.Errorf("findNearest(%q) = %q; want %q", name, got, want)
 		}
 	}
 	f("forwrd_to", "forward_to", "forward_to", "targets")
@@ -78,7 +78,7 @@ func TestDidYouMean(t *testing.T) {
 	f("prometheus.remotewrite", "prometheus.remote_write", "prometheus.remote_write")
 }
 
-// What means the opposite, or another thing, is not suggested.
+// Names with an opposite or different meaning are not suggested.
 func TestOppositesAreNotSuggested(t *testing.T) {
 	f := func(name, candidate string) {
 		t.Helper()
@@ -101,8 +101,7 @@ func TestOppositesAreNotSuggested(t *testing.T) {
 	f("local.file_match", "local.file")
 }
 
-// The distance is that of a table of prefixes, which the dumb twin recurses
-// over.
+// editDistance agrees with a naive recursive implementation.
 func TestEditDistance(t *testing.T) {
 	var reference func(a, b string) int
 	reference = func(a, b string) int {
@@ -124,13 +123,13 @@ func TestEditDistance(t *testing.T) {
 	for _, a := range words {
 		for _, b := range words {
 			if got, want := distance(a, b), reference(a, b); got != want {
-				t.Errorf("distance(%q, %q) = %d; want %d", a, b, got, want)
+				t.Errorf("editDistance(%q, %q) = %d; want %d", a, b, got, want)
 			}
 		}
 	}
 }
 
-// A diagnostic is shown with its line wherever it points, and never beyond.
+// Carets stay within the source line, even if a position is out of range.
 func TestRenderStaysInsideTheText(t *testing.T) {
 	sources := map[string][]byte{"a": []byte("one\n\ttwo = \x1b[31m\"ü\"\r\nthree")}
 	f := func(from, to token.Position, want string) {
@@ -154,7 +153,7 @@ func TestRenderStaysInsideTheText(t *testing.T) {
 	f(token.Position{}, token.Position{}, "Error: a: m\n")
 }
 
-// Diagnostics come in the order of the text, each once.
+// Diagnostics are sorted by position.
 func TestSortRemovesDuplicates(t *testing.T) {
 	d := func(file string, line int, message string) diag.Diagnostic {
 		return diag.Diagnostic{StartPos: token.Position{Filename: file, Line: line}, Message: message}
@@ -171,13 +170,13 @@ func TestSortRemovesDuplicates(t *testing.T) {
 	}
 }
 
-// A file that is not UTF-8 text is one mistake, not one for each byte.
+// A file that is not UTF-8 text causes one error, not one for each byte.
 func TestParseRejectsInvalidUTF8(t *testing.T) {
 	f := func(source string, line, column int) {
 		t.Helper()
 		_, ds := Parse([]string{"a"}, map[string][]byte{"a": []byte(source)})
 		if len(ds) != 1 || ds[0].StartPos.Line != line || ds[0].StartPos.Column != column {
-			t.Errorf("%q: %v; want one mistake at %d:%d", source, ds, line, column)
+			t.Errorf("%q: %v; want one error at %d:%d", source, ds, line, column)
 		}
 	}
 	f("\xff\xfea\x00", 1, 1)

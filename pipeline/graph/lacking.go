@@ -12,14 +12,14 @@ import (
 	"github.com/grafana/alloy/syntax/diag"
 )
 
-// A configuration of another collector may have hundreds of blocks whose kind
-// divvy does not have. Each is a diagnostic of its own while the configuration
-// is checked, with the kind as its Value, and they are folded into one for each
-// kind at the end. What refers to such a block is a diagnostic too, so that it is
-// not evaluated, but it would only repeat the first; its Value is follows.
+// secondaryError is the Value of a diagnostic for a reference to an unknown component. Such a
+// diagnostic prevents evaluation, but Summary omits it because it repeats the original error.
+//
+// A configuration for another collector may have hundreds of unsupported components. Each gets a
+// diagnostic with the component type as its Value, and Summary merges them by type.
 const secondaryError = "follows"
 
-// alloyNamespaces are what the names of Alloy's components begin with.
+// alloyNamespaces lists the prefixes of Alloy's component names.
 var alloyNamespaces = []string{
 	"beyla", "database_observability", "discovery", "faro", "local", "loki",
 	"mimir", "otelcol", "prometheus", "pyroscope", "remote",
@@ -33,15 +33,15 @@ var alternatives = map[string]string{
 		"and receive its profiles with pyroscope.receive_http",
 }
 
-// reportUnsupported reports block b, whose kind divvy does not have.
+// reportUnsupported reports that divvy does not have the component type of b.
 func (p *reporter) reportUnsupported(b *ast.BlockStmt) {
 	p.errorAtHeader(b, "divvy has no component %s yet", b.GetBlockName())
 	p.list[len(p.list)-1].Value = b.GetBlockName()
 }
 
-// Summary returns all ds of a configuration as people are to read them: one
-// diagnostic for each kind that divvy lacks, the most frequent first, and then
-// the others in the order of Sort, without those that follow from another one.
+// Summary prepares the diagnostics of a configuration for display. It returns one diagnostic for
+// each unsupported component type, most frequent first, and then the others in the order of Sort,
+// without secondary errors.
 func Summary(ds diag.Diagnostics) diag.Diagnostics {
 	ds = Sort(ds)
 	first, count := map[string]diag.Diagnostic{}, map[string]int{}
@@ -72,7 +72,8 @@ func Summary(ds diag.Diagnostics) diag.Diagnostics {
 	return append(out, rest...)
 }
 
-// renderUnsupportedHint writes what to do about the kinds that the first of ds name.
+// renderUnsupportedHint writes the suggested fix for the unsupported component types at the start
+// of ds.
 func renderUnsupportedHint(b *bytes.Buffer, ds diag.Diagnostics) {
 	exporters := false
 	for _, d := range ds {
@@ -81,9 +82,9 @@ func renderUnsupportedHint(b *bytes.Buffer, ds diag.Diagnostics) {
 		}
 		exporters = exporters || strings.HasPrefix(d.Value, "prometheus.exporter.")
 	}
-	b.WriteString("Remove these blocks, and what refers to them.")
+	b.WriteString("Remove these blocks and the references to them.")
 	if exporters {
-		b.WriteString(" Run exporters as programs of their own, and scrape them with prometheus.scrape.")
+		b.WriteString(" Run exporters as separate programs, and scrape them with prometheus.scrape.")
 	}
 	b.WriteByte('\n')
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A Language says what the names of blocks mean. It is immutable and may be
-// used by any number of goroutines.
+// A Language defines the available block types. It is immutable and safe for concurrent use.
 type Language struct {
 	kinds   map[string]component.Kind
 	imports map[string]component.Kind
@@ -20,15 +19,15 @@ type Language struct {
 	level   component.Stability
 }
 
-// Words are the names that a Language is made of.
+// Words lists the block types of a Language.
 type Words struct {
 	Kinds   []component.Kind    // components
 	Imports []component.Kind    // import blocks; named import.…
-	Blocks  []component.Kind    // blocks that set up the collector; Name and Arguments count
-	Level   component.Stability // the least settled kinds that may be used
+	Blocks  []component.Kind    // global configuration blocks; only Name and Arguments are used
+	Level   component.Stability // minimum stability level
 }
 
-// NewLanguage returns the language of the given words.
+// NewLanguage returns a Language with the block types in w.
 func NewLanguage(w Words) *Language {
 	index := func(kinds []component.Kind) map[string]component.Kind {
 		byName := make(map[string]component.Kind, len(kinds))
@@ -42,7 +41,7 @@ func NewLanguage(w Words) *Language {
 
 // Arguments of the blocks that the language itself defines.
 type (
-	// ForeachArguments are those of foreach, without the template.
+	// ForeachArguments are the arguments of a foreach block, without the template.
 	ForeachArguments struct {
 		Collection    []any  `alloy:"collection,attr"`
 		Var           string `alloy:"var,attr"`
@@ -51,7 +50,7 @@ type (
 		EnableMetrics bool   `alloy:"enable_metrics,attr,optional"`
 	}
 
-	// ArgumentArguments are those of argument.
+	// ArgumentArguments are the arguments of an argument block.
 	ArgumentArguments struct {
 		Optional bool   `alloy:"optional,attr,optional"`
 		Default  any    `alloy:"default,attr,optional"`
@@ -71,8 +70,7 @@ type (
 // keywords are the blocks that the language itself defines.
 var keywords = []string{"declare", "argument", "export", "foreach"}
 
-// Root plans a whole configuration. The Module is good only if there are no
-// diagnostics of severity error.
+// Root plans a whole configuration. The Module is valid only if no diagnostic is an error.
 func (l *Language) Root(body ast.Body) (*Module, diag.Diagnostics) {
 	return l.planBody(body, rootScope)
 }
@@ -118,7 +116,7 @@ func Without(b *ast.BlockStmt, name string) *ast.BlockStmt {
 	return &out
 }
 
-// typeOf is the type that a node's block is checked against; nil for none.
+// typeOf returns the type that a node's block is checked against, or nil.
 func typeOf(n *Node) reflect.Type {
 	switch n.Role {
 	case Component, Config, Import:

@@ -7,17 +7,17 @@ import (
 	"github.com/grafana/alloy/syntax/token"
 )
 
-// The parser and the evaluator recurse for each bracket and operator, and the parser keeps a
-// message for each mistake.
+// The parser and the evaluator recurse for each bracket and operator, and the parser stores a
+// message for each error.
 const (
-	maxBrackets  = 1000    // open ones
-	maxOperators = 100_000 // in one statement and those around it
-	maxIllegal   = 1000    // characters that no token begins with, and the like
+	maxBrackets  = 1000    // open at the same time
+	maxOperators = 100_000 // in one statement and its enclosing statements
+	maxIllegal   = 1000    // scanner errors, such as illegal characters
 )
 
-// findExceededLimit returns the first place at which source exceeds a limit of the parser.
+// findExceededLimit returns an error for the first position at which source exceeds a limit.
 func findExceededLimit(source []byte) (f syntaxError, found bool) {
-	operators, illegal, total := []int{0}, 0, 0 // operators are by open bracket
+	operators, illegal, total := []int{0}, 0, 0 // operators has a count for each open bracket
 	s := scanner.New(token.NewFile(""), source, func(token.Pos, string) { illegal++ }, 0)
 	for {
 		pos, tok, _ := s.Scan()

@@ -13,39 +13,38 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A Role is what kind of thing a Node is.
+// A Role classifies a Node.
 type Role uint8
 
 // Roles of nodes.
 const (
 	Component Role = iota // an instance of a component.Kind
-	Config                // a block that sets up the collector: logging, http
-	Import                // import.file and the like: where a Library comes from
+	Config                // a global configuration block: logging, http
+	Import                // the source of a library, such as import.file
 	Custom                // an instance of a declare block
-	Argument              // an argument block: what a module takes
-	Export                // an export block: what a module gives
+	Argument              // an argument block: an input of a module
+	Export                // an export block: an output of a module
 	Foreach               // a template and the collection that it is repeated for
 )
 
-// A Node is one block that is evaluated. Blocks that only define a name,
-// declare, are no nodes.
+// A Node is a block that is evaluated. A declare block only defines a name, and is not a Node.
 type Node struct {
 	Role   Role
 	Name   string // prometheus.scrape, argument, math.add
 	Label  string // "" for blocks without one
 	Block  *ast.BlockStmt
 	Kind   component.Kind // of a Component, Config or Import
-	Module *Module        // the module whose body has the block
+	Module *Module        // the module that contains the block
 
-	Refs  []Ref   // what the expressions refer to, each text once
+	Refs  []Ref   // references in the expressions, without duplicates
 	After []*Node // nodes that are evaluated before this one
 
-	Declare  *Declare // what a Custom instantiates, unless From is set
+	Declare  *Declare // definition of a Custom, unless From is set
 	From     *Node    // the Import that has the declare block of a Custom
-	Template *Module  // what a Foreach repeats
+	Template *Module  // template of a Foreach
 
-	// Unsound says that a mistake has been reported because of which the node
-	// cannot be evaluated at all, not even to find others.
+	// Unsound is true if a reported error prevents any evaluation of the node, even to find further
+	// errors.
 	Unsound bool
 }
 
@@ -61,55 +60,54 @@ func (n *Node) ID() string {
 // discovery.file.a.targets refers to discovery.file.a with the path targets.
 type Ref struct {
 	To   *Node
-	Path []string // fields taken from the exports; empty for all of them
+	Path []string // fields selected from the exports; empty for all exports
 }
 
-// A Module is one body of blocks, planned. Names in it are looked up in its own
-// nodes; in a template also in the modules around it. The names of custom
-// components and imports are looked up in all modules around it.
+// A Module is the plan of one body of blocks. References resolve to its own nodes, and in a
+// template also to nodes of the enclosing modules. Custom components and imports are looked up in
+// all enclosing modules.
 type Module struct {
-	Nodes []*Node // each after those that it refers to
+	Nodes []*Node // in dependency order
 
-	// Outer are the nodes of enclosing modules that this one uses. Whatever
-	// instantiates the module comes after them.
+	// Outer lists the nodes of enclosing modules that this one uses. A node that instantiates the
+	// module is evaluated after them.
 	Outer []*Node
 
 	scope    scope
-	parent   *Module // where the module is written; nil for the root and libraries
+	parent   *Module // lexically enclosing module; nil for the root and libraries
 	byID     map[string]*Node
 	declares map[string]*Declare
 	imports  map[string]*Node // by label
 	vars     []string         // names that expressions may use
-	unknown  map[string]bool  // IDs of blocks that mean nothing, and are reported
+	unknown  map[string]bool  // IDs of invalid blocks that have been reported
 }
 
-// scope says which blocks a module may have.
+// A scope determines which blocks a module may contain.
 type scope uint8
 
 const (
-	rootScope     scope = iota // a configuration: everything but argument and export
-	declareScope               // inside declare: everything but blocks that set up the collector
+	rootScope     scope = iota // a configuration: all blocks except argument and export
+	declareScope               // inside declare: all except global configuration blocks
 	templateScope              // inside the template of a foreach block: components
 	libraryScope               // an imported file: declare and import
 )
 
-// A Declare is a declare block: a custom component. Its body is planned once,
-// also if nobody uses it, so that its mistakes are found.
+// A Declare is a declare block, which defines a custom component. Its body is planned once, even if
+// it is unused, so that its errors are found.
 type Declare struct {
 	Name  string
 	Block *ast.BlockStmt
-	Scope *Module // where it is written
-	Body  *Module // what it consists of
+	Scope *Module // the module that contains the block
+	Body  *Module // the plan of its body
 
-	// Faults are the mistakes in a custom component of a library. They count
-	// once it is used: a library may have others that need what is not there.
+	// Faults holds the errors in a custom component of a library. They are reported only if it is
+	// used, because a library may also declare components that need unsupported features.
 	Faults diag.Diagnostics
 
 	planning bool
 }
 
-// Parse reads sources, by name, into one body, the files in the order of their
-// names. All mistakes in all files are reported.
+// Parse parses the named sources, in order, into one body. It reports the errors of all files.
 func Parse(names []string, sources map[string][]byte) (ast.Body, diag.Diagnostics) {
 	var body ast.Body
 	var ds diag.Diagnostics
@@ -123,7 +121,7 @@ func Parse(names []string, sources map[string][]byte) (ast.Body, diag.Diagnostic
 	return body, ds
 }
 
-// ParseFile parses one file. What makes the parser panic is a diagnostic.
+// ParseFile parses one file. A panic in the parser becomes a diagnostic.
 func ParseFile(name string, source []byte) (file *ast.File, ds diag.Diagnostics) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -164,8 +162,8 @@ func positionIn(name string, source []byte, at int) token.Position {
 	return token.Position{Filename: name, Offset: at, Line: line, Column: column}
 }
 
-// findInvalidByte returns where source stops being UTF-8 text, or -1. Nothing that a
-// parser said about another encoding, or about a binary, would help anyone.
+// findInvalidByte returns the offset of the first NUL or invalid UTF-8 byte, or -1. The parser's
+// errors for binary files and other encodings are not useful.
 func findInvalidByte(source []byte) int {
 	for at := 0; at < len(source); {
 		r, size := utf8.DecodeRune(source[at:])
@@ -183,8 +181,7 @@ func (m *Module) Declare(name string) *Declare { return m.declares[name] }
 // Node returns the node with the given ID in m, or nil.
 func (m *Module) Node(id string) *Node { return m.byID[id] }
 
-// DeclareNames returns "; did you mean" for a declare block of m that is called
-// almost as name is.
+// DeclareNames returns a "; did you mean" suggestion if m has a declare block with a similar name.
 func (m *Module) DeclareNames(name string) string {
 	var names []string
 	for n := range m.declares {

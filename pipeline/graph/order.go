@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// sortNodes sets m.Nodes to nodes with each after those that it refers to, and as
-// they are written otherwise. Cycles are reported with their whole path.
+// sortNodes sets m.Nodes to nodes in topological order, and otherwise in source order. Cycles are
+// reported with their full path.
 func (p *planner) sortNodes(m *Module, nodes []*Node) {
 	w := dependencyWalk{planner: p, module: m, state: map[*Node]visitState{}}
 	for _, n := range nodes {
@@ -15,7 +15,7 @@ func (p *planner) sortNodes(m *Module, nodes []*Node) {
 	m.Nodes = w.done
 }
 
-// visitState is how far a walk has come with a node.
+// A visitState is the state of a node in a dependencyWalk.
 type visitState uint8
 
 const (
@@ -24,8 +24,8 @@ const (
 	done
 )
 
-// dependencyWalk is a depth-first walk along After. A node is done once all that it comes
-// after is; a node that is met again while it is on the path closes a cycle.
+// A dependencyWalk is a depth-first search along Node.After. A node is done once all its
+// dependencies are. Reaching a node that is on the current path indicates a cycle.
 type dependencyWalk struct {
 	*planner
 	module *Module
@@ -54,8 +54,7 @@ func (w *dependencyWalk) visit(n *Node) {
 	w.done = append(w.done, n)
 }
 
-// reportCycle reports a path that ends where it began, at the reference that leads
-// from its first node to the second.
+// reportCycle reports a cycle at the reference from its first node to the second.
 func (w *dependencyWalk) reportCycle(path []*Node) {
 	var ids []string
 	for _, n := range append(slices.Clone(path), path[0]) {

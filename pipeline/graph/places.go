@@ -8,17 +8,16 @@ import (
 	"github.com/grafana/alloy/syntax/token"
 )
 
-// Places are where mistakes begin, by line, so that asking whether one is known
-// about a block costs the lines of the block and not all mistakes.
+// Places indexes the start offsets of diagnostics by line, so that the cost of a lookup depends on
+// the length of a block and not on the number of diagnostics.
 type Places map[fileLine][]int
 
-// A fileLine is a line of a file.
 type fileLine struct {
 	file string
 	line int
 }
 
-// Add notes where ds begin.
+// Add records the start positions of ds.
 func (p Places) Add(ds diag.Diagnostics) {
 	for _, d := range ds {
 		at := fileLine{d.StartPos.Filename, d.StartPos.Line}
@@ -26,7 +25,7 @@ func (p Places) Add(ds diag.Diagnostics) {
 	}
 }
 
-// In reports whether a mistake begins in n.
+// In reports whether a diagnostic starts in n.
 func (p Places) In(n ast.Node) bool {
 	if len(p) == 0 {
 		return false
@@ -42,7 +41,6 @@ func (p Places) In(n ast.Node) bool {
 	return false
 }
 
-// containsPosition reports whether at is in n.
 func containsPosition(n ast.Node, at token.Position) bool {
 	from, to := resolvePosition(ast.StartPos(n)), resolvePosition(ast.EndPos(n))
 	return at.Filename == from.Filename && at.Offset >= from.Offset && at.Offset <= to.Offset

@@ -10,17 +10,17 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A planner plans the modules of one text. Every module shares its problems.
+// A planner plans the modules of one configuration or library. They share one reporter.
 type planner struct {
 	*Language
 	*reporter
 	stack     []*Declare // being planned, the outermost first
-	suggested int        // how many names were compared with all others
+	suggested int        // number of searches for a suggestion
 }
 
-// planModule plans one body, and the declare blocks in it: first the names of
-// custom components, since blocks may use them before they are defined; then
-// the blocks; then what they refer to; then their order.
+// planModule plans a body and its declare blocks. It collects definitions first, because a block
+// may use a custom component before its definition. It then adds the other blocks, resolves their
+// references and sorts them.
 func (p *planner) planModule(body ast.Body, parent *Module, s scope, vars ...string) *Module {
 	m := &Module{
 		scope: s, parent: parent, vars: append(vars, "module_path"),
@@ -57,7 +57,7 @@ func (p *planner) planModule(body ast.Body, parent *Module, s scope, vars ...str
 
 func bySource(a, b *Declare) int { return compareBlocks(a.Block, b.Block) }
 
-// compareBlocks orders blocks as they are written.
+// compareBlocks orders blocks by source position.
 func compareBlocks(a, b *ast.BlockStmt) int {
 	x, y := resolvePosition(a.NamePos), resolvePosition(b.NamePos)
 	if c := strings.Compare(x.Filename, y.Filename); c != 0 {
@@ -66,7 +66,7 @@ func compareBlocks(a, b *ast.BlockStmt) int {
 	return x.Offset - y.Offset
 }
 
-// addDefinition adds b to m if it defines names of blocks: declare and import.
+// addDefinition reports whether b is a declare or import block, and adds it to m if it is valid.
 func (p *planner) addDefinition(m *Module, b *ast.BlockStmt) bool {
 	name := b.GetBlockName()
 	kind, isImport := p.imports[name]
@@ -94,7 +94,7 @@ func (p *planner) addDefinition(m *Module, b *ast.BlockStmt) bool {
 	return true
 }
 
-// reportDuplicate reports that b defines again what other defines.
+// reportDuplicate reports that b has the same name as other.
 func (p *planner) reportDuplicate(b, other *ast.BlockStmt) {
 	p.errorAtHeader(b, "%s is defined twice; the other is at %s", formatTitle(b), resolvePosition(other.NamePos))
 }
@@ -119,7 +119,7 @@ func (p *planner) planDeclare(d *Declare) {
 // addNode adds b to m as a node.
 func (p *planner) addNode(m *Module, b *ast.BlockStmt) {
 	n := p.classifyBlock(m, b)
-	if n == nil { // and what refers to it would only repeat why
+	if n == nil { // references to it are secondary errors
 		m.unknown[strings.Trim(b.GetBlockName()+"."+b.Label, ".")] = true
 		return
 	}
@@ -139,9 +139,9 @@ func (p *planner) addNode(m *Module, b *ast.BlockStmt) {
 	}
 }
 
-// classifyBlock decides what b is by its name and by where it stands, or reports why
-// it is nothing. The order of the cases is the order of precedence: a custom
-// component never hides one of the language.
+// classifyBlock returns a node whose role follows from the name and scope of b, or reports an error
+// and returns nil. The cases are in order of precedence: a custom component never shadows a keyword
+// or a global configuration block.
 func (p *planner) classifyBlock(m *Module, b *ast.BlockStmt) *Node {
 	name := b.GetBlockName()
 	n := &Node{Name: name, Label: b.Label, Block: b, Module: m}
@@ -180,7 +180,7 @@ func (p *planner) classifyBlock(m *Module, b *ast.BlockStmt) *Node {
 	return n
 }
 
-// classifyArgumentOrExport makes n an argument or export of a module.
+// classifyArgumentOrExport sets the role of an argument or export block. It returns nil on error.
 func (p *planner) classifyArgumentOrExport(n *Node) *Node {
 	if n.Module.scope != declareScope {
 		p.errorAtHeader(n.Block, "%s is allowed in a declare block only", formatTitle(n.Block))
@@ -196,7 +196,7 @@ func (p *planner) classifyArgumentOrExport(n *Node) *Node {
 	return n
 }
 
-// classifyConfig makes n a block that sets up the collector.
+// classifyConfig sets the role of a global configuration block. It returns nil on error.
 func (p *planner) classifyConfig(n *Node, kind component.Kind) *Node {
 	switch {
 	case n.Module.scope != rootScope:
@@ -210,7 +210,7 @@ func (p *planner) classifyConfig(n *Node, kind component.Kind) *Node {
 	return n
 }
 
-// reportUnknown reports a block whose name means nothing in m.
+// reportUnknown reports a block whose name is not defined in m.
 func (p *planner) reportUnknown(m *Module, b *ast.BlockStmt) {
 	name := b.GetBlockName()
 	namespace, rest, _ := strings.Cut(name, ".")
@@ -227,7 +227,7 @@ func (p *planner) reportUnknown(m *Module, b *ast.BlockStmt) {
 	case !strings.Contains(name, "."):
 		p.errorAtHeader(b, "unknown block %q; the name of a component has a dot, as in prometheus.scrape", name)
 	case namespace == "module":
-		p.errorAtHeader(b, "%s was a component of Grafana Agent; write import.%s, and use what the module declares", name, rest)
+		p.errorAtHeader(b, "%s was a component of Grafana Agent; write import.%s, and use the components that the module declares", name, rest)
 	case !slices.Contains(alloyNamespaces, namespace):
 		p.errorAtHeader(b, "unknown component %q; if a module declares it, import that with the label %q", name, namespace)
 	default:
@@ -235,11 +235,11 @@ func (p *planner) reportUnknown(m *Module, b *ast.BlockStmt) {
 	}
 }
 
-// maxSuggestions bounds how many names are compared with all others. A
-// configuration with more that are unknown has no typing mistakes.
+// maxSuggestions limits the searches for a suggestion, each of which compares a name with all
+// others. More unknown names than this are not typos.
 const maxSuggestions = 100
 
-// suggestName is didYouMean, for names of which there may be many.
+// suggestName is like didYouMean, but limited by maxSuggestions.
 func (p *planner) suggestName(name string, candidates func() []string) string {
 	if p.suggested++; p.suggested > maxSuggestions {
 		return ""
@@ -247,10 +247,9 @@ func (p *planner) suggestName(name string, candidates func() []string) string {
 	return didYouMean(name, candidates())
 }
 
-// findCustom finds the declare or import block that n's name speaks of: "add"
-// is a declare block of this or an enclosing module, "math.add" one of the file
-// that the import block with the label "math" has imported. That is not known
-// yet, so whether there is one is checked when it is.
+// findCustom finds the declare or import block for n's name. "add" is a declare block of this or an
+// enclosing module. "math.add" is one in the library imported with the label "math"; its existence
+// is checked once the library is loaded.
 func (p *planner) findCustom(n *Node) bool {
 	label, declare := Split(n.Name)
 	for s := n.Module; s != nil; s = s.parent {
@@ -267,8 +266,8 @@ func (p *planner) findCustom(n *Node) bool {
 	return false
 }
 
-// findShadowingBlock returns the declare or import block that hides the components of the
-// language whose names begin like name, or nil.
+// findShadowingBlock returns the declare or import block whose label shadows the namespace of the
+// built-in component name, or nil.
 func (m *Module) findShadowingBlock(name string) *ast.BlockStmt {
 	first, _, _ := strings.Cut(name, ".")
 	for s := m; s != nil; s = s.parent {
@@ -282,8 +281,8 @@ func (m *Module) findShadowingBlock(name string) *ast.BlockStmt {
 	return nil
 }
 
-// planCustom plans what n instantiates and checks its arguments. What a module
-// uses of the modules around it has to be there before n.
+// planCustom plans the definition of n and checks n's arguments. n depends on the outer nodes that
+// the definition uses.
 func (p *planner) planCustom(n *Node) {
 	if n.Declare == nil {
 		return
@@ -334,9 +333,8 @@ func (p *planner) planForeach(n *Node) {
 	}
 }
 
-// addDependency says that n is evaluated after o. Where o belongs to an enclosing
-// module, whatever instantiates n's module comes after o, too: o is noted in
-// the Outer of each module between the two.
+// addDependency records that n is evaluated after o. If o belongs to an enclosing module, the node
+// that instantiates n's module depends on o too, so o is added to Outer of each module in between.
 func (n *Node) addDependency(o *Node) {
 	for m := n.Module; m != o.Module; m = m.parent {
 		if m == nil {

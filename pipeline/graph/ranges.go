@@ -13,7 +13,7 @@ import (
 // Arguments have the same names in all components, so their ranges are stated once, by name. The
 // ranges exclude values with which a component would spin, panic or exhaust the memory.
 
-// minDuration is the least duration other than 0.
+// minDuration is the shortest non-zero duration.
 const minDuration = time.Millisecond
 
 // maxDecisionWait is the limit of decision_wait, for each second of which a batch is allocated.

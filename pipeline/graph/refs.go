@@ -10,7 +10,7 @@ import (
 	"github.com/grafana/alloy/syntax/vm"
 )
 
-// A selector is a name with the fields that are taken from it: a.b.c.
+// A selector is an identifier followed by field accesses: a.b.c.
 type selector struct {
 	names      []string
 	start, end token.Pos
@@ -18,14 +18,13 @@ type selector struct {
 
 func (c selector) String() string { return strings.Join(c.names, ".") }
 
-// stdlib knows which names the language itself defines.
+// stdlib is the scope that contains only the standard library.
 var stdlib = (*vm.Scope)(nil)
 
 // isStdlib reports whether c is a name of the standard library.
 func (c selector) isStdlib() bool { return stdlib.IsStdlibIdentifiers(c.names[0]) }
 
-// findSelectors returns the names that are used in n, in the order of the text. Of
-// a.b[c.d].e it returns a.b and c.d.
+// findSelectors returns the selectors in n, in source order. For a.b[c.d].e it returns a.b and c.d.
 func findSelectors(n ast.Node) []selector {
 	var found selectorFinder
 	ast.Walk(&found, n)
@@ -34,7 +33,7 @@ func findSelectors(n ast.Node) []selector {
 
 type selectorFinder struct{ list []selector }
 
-// Visit takes a whole chain where there is one, and looks deeper elsewhere.
+// Visit records n if it is a selector, and otherwise descends into it.
 func (f *selectorFinder) Visit(n ast.Node) ast.Visitor {
 	expr, ok := n.(ast.Expr)
 	if !ok {
@@ -66,7 +65,7 @@ func splitSelector(expr ast.Expr) ([]string, bool) {
 	}
 }
 
-// isConstant reports whether expr uses no names but those of the language.
+// isConstant reports whether expr refers only to the standard library.
 func isConstant(expr ast.Expr) bool {
 	for _, c := range findSelectors(expr) {
 		if !c.isStdlib() {
@@ -76,7 +75,7 @@ func isConstant(expr ast.Expr) bool {
 	return true
 }
 
-// findStringLiterals returns the string literals in n, in the order of the text.
+// findStringLiterals returns the string literals in n, in source order.
 func findStringLiterals(n ast.Node) []*ast.LiteralExpr {
 	var found literalFinder
 	ast.Walk(&found, n)
@@ -85,7 +84,7 @@ func findStringLiterals(n ast.Node) []*ast.LiteralExpr {
 
 type literalFinder struct{ list []*ast.LiteralExpr }
 
-// Visit notes each string literal.
+// Visit records each string literal.
 func (f *literalFinder) Visit(n ast.Node) ast.Visitor {
 	if lit, ok := n.(*ast.LiteralExpr); ok && lit.Kind == token.STRING {
 		f.list = append(f.list, lit)
@@ -93,9 +92,8 @@ func (f *literalFinder) Visit(n ast.Node) ast.Visitor {
 	return f
 }
 
-// findUnsetVariables returns the variables of the environment that n reads and that are not
-// set here, each once; "" stands for one whose name is not known before n is
-// evaluated.
+// findUnsetVariables returns the unset environment variables that n reads, without duplicates. ""
+// represents a variable whose name is not a constant.
 func findUnsetVariables(n ast.Node) []string {
 	var found unsetFinder
 	ast.Walk(&found, n)
@@ -104,7 +102,7 @@ func findUnsetVariables(n ast.Node) []string {
 
 type unsetFinder struct{ names []string }
 
-// Visit looks at calls of sys.env.
+// Visit checks calls of sys.env.
 func (f *unsetFinder) Visit(n ast.Node) ast.Visitor {
 	call, ok := n.(*ast.CallExpr)
 	if !ok {

@@ -12,10 +12,9 @@ import (
 	"github.com/grafana/alloy/syntax/diag"
 )
 
-// Render writes ds for people: each with the line of source that it is about
-// and carets below the offending text. sources are the files by name, as given
-// to Parse; a file that is not among them is named without its line. Kinds that
-// divvy lacks come as a list, without lines.
+// Render writes each diagnostic with its source line and carets below the offending text. sources
+// holds the files by name, as for Parse; the line is omitted for other files. Unsupported component
+// types are listed without source lines.
 //
 //	Error: main.alloy:3:2: unknown argument "forwrd_to"; did you mean "forward_to"?
 //	  |
@@ -68,8 +67,8 @@ func renderLine(b *bytes.Buffer, lines []string, d diag.Diagnostic) {
 		strings.Repeat(" ", len([]rune(sanitizeLine(line[:from])))), carets)
 }
 
-// sanitizeLine makes the width of a line the same on every terminal, and keeps what
-// is no text off it.
+// sanitizeLine expands tabs, so that a line has the same width on every terminal, and replaces
+// control characters and invalid UTF-8.
 func sanitizeLine(s string) string {
 	s = strings.ReplaceAll(strings.ToValidUTF8(s, "?"), "\t", "  ")
 	return strings.Map(func(r rune) rune {
@@ -80,7 +79,7 @@ func sanitizeLine(s string) string {
 	}, s)
 }
 
-// Sort orders ds by file, line and column, and drops repetitions.
+// Sort orders ds by file, line and column, and removes duplicates.
 func Sort(ds diag.Diagnostics) diag.Diagnostics {
 	slices.SortStableFunc(ds, func(a, b diag.Diagnostic) int {
 		return cmp.Or(

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// resolveReferences finds what the expressions of n refer to.
+// resolveReferences sets n.Refs and adds the dependencies of n.
 func (p *planner) resolveReferences(n *Node) {
 	b := n.Block
 	if n.Role == Foreach {
@@ -32,8 +32,8 @@ func (p *planner) resolveReferences(n *Node) {
 	}
 }
 
-// resolveSelector finds the node that c speaks of, in an expression of user. A name of the language or of a
-// variable resolves to no node.
+// resolveSelector finds the node that c refers to in an expression of from. Variables and standard
+// library names resolve to a Ref without a node.
 func (p *planner) resolveSelector(from *Node, c selector) (Ref, bool) {
 	m := from.Module
 	if slices.Contains(m.vars, c.names[0]) {
@@ -62,7 +62,7 @@ func (p *planner) resolveSelector(from *Node, c selector) (Ref, bool) {
 	return Ref{}, false
 }
 
-// refersToUnknownBlock reports whether c speaks of a block that is unknown, and reported.
+// refersToUnknownBlock reports whether c refers to an invalid block that has been reported.
 func (m *Module) refersToUnknownBlock(c selector) bool {
 	for s := m; s != nil; s = s.parent {
 		for i := range c.names {
@@ -77,7 +77,8 @@ func (m *Module) refersToUnknownBlock(c selector) bool {
 	return false
 }
 
-// checkStability reports whether a name of the standard library may be used.
+// checkStability reports whether the stability level permits the standard library name c, and adds
+// a diagnostic if not.
 func (p *planner) checkStability(c selector) bool {
 	if !stdlib.IsStdlibExperimental(c.String()) || p.level == component.Experimental {
 		return true
@@ -86,8 +87,7 @@ func (p *planner) checkStability(c selector) bool {
 	return false
 }
 
-// suggestReference suggests the node that c, in an expression of user, might have meant:
-// another one that exports something.
+// suggestReference returns a hint for the unresolved selector c in an expression of from.
 func (p *planner) suggestReference(from *Node, c selector) string {
 	const form = "; name a component as <component>.<label>.<export>"
 	if literal, known := literalSpellings[strings.ToLower(c.String())]; known {
@@ -109,13 +109,12 @@ func (p *planner) suggestReference(from *Node, c selector) string {
 	return form
 }
 
-// literalSpellings are how other languages write true, false and null.
+// literalSpellings maps the spellings of other languages to true, false and null.
 var literalSpellings = map[string]string{
 	"true": "true", "yes": "true", "on": "true", "false": "false", "no": "false", "off": "false", "nil": "null", "none": "null",
 }
 
-// suggestLabels says which components of a kind there are among ids, where none has the
-// label that is looked for.
+// suggestLabels returns a hint for an unknown label that lists the components of that type in ids.
 func (p *planner) suggestLabels(kind, label string, ids []string) string {
 	var labels []string
 	for _, id := range ids {
@@ -148,7 +147,7 @@ func (n *Node) listReferableIDs() (ids []string) {
 	return ids
 }
 
-// checkExport reports whether ref refers to something that has a value.
+// checkExport reports whether ref refers to an existing export, and adds a diagnostic if not.
 func (p *planner) checkExport(ref Ref, c selector) bool {
 	var names []string
 	switch n := ref.To; n.Role {
@@ -163,7 +162,7 @@ func (p *planner) checkExport(ref Ref, c selector) bool {
 		names = []string{"value"}
 	case Custom:
 		if n.Declare == nil || n.Declare.Body == nil {
-			return true // an import, which is not there yet; or a mistake that is reported
+			return true // the import is not loaded yet, or an error has been reported
 		}
 		names = n.Declare.Body.listExportNames()
 	default:
@@ -185,11 +184,10 @@ func (p *planner) checkExport(ref Ref, c selector) bool {
 	return false
 }
 
-// CheckCall compares the body of b, an instance of a declare block, with the
-// arguments that the declare block's body takes.
+// CheckCall checks b, an instance of a custom component, against the argument blocks in body.
 func CheckCall(b *ast.BlockStmt, body *Module) diag.Diagnostics {
 	var p reporter
-	required := map[string]bool{} // name -> required
+	required := map[string]bool{} // has a key for every argument
 	for _, n := range body.byID {
 		if n.Role == Argument {
 			optional, _ := Value(orFalse(findAttribute(n.Block, "optional")), nil)
@@ -221,7 +219,7 @@ func CheckCall(b *ast.BlockStmt, body *Module) diag.Diagnostics {
 	return p.list
 }
 
-// orFalse returns expr, or an empty list where there is none.
+// orFalse returns expr, or an empty list if expr is nil.
 func orFalse(expr ast.Expr) ast.Expr {
 	if expr == nil {
 		return &ast.ArrayExpr{}

@@ -10,8 +10,8 @@ import (
 	"github.com/grafana/alloy/syntax"
 )
 
-// A schema is what a struct type with alloy tags says about a body: which
-// arguments and blocks it takes, by name. The tags are the language library's:
+// A schema lists the arguments and blocks that a struct type accepts. It is derived from the tags
+// of the syntax library:
 //
 //	`alloy:"name,attr"`            an argument; ",optional" if it may be left out
 //	`alloy:"name,block"`           a block; a slice may be given several times
@@ -19,17 +19,17 @@ import (
 //	`alloy:",squash"`              the fields of another struct
 //	`alloy:",label"`               the label of the block
 //
-// The library checks bodies by them, too, but stops at the first mistake and
-// cannot tell what was meant.
+// The library also checks bodies against these tags, but stops at the first error and makes no
+// suggestions.
 type schema struct {
 	attrs    map[string]schemaEntry
 	blocks   map[string]schemaEntry
-	hasLabel bool // the block takes a label
+	hasLabel bool // the block requires a label
 
 	requiredAttrs, requiredBlocks []string // sorted
 }
 
-// A schemaEntry is one argument or block of a schema.
+// A schemaEntry describes one argument or block.
 type schemaEntry struct {
 	typ        reflect.Type // without pointers
 	optional   bool
@@ -38,8 +38,8 @@ type schemaEntry struct {
 
 var unmarshaler = reflect.TypeFor[syntax.Unmarshaler]()
 
-// schemaOf returns the schema of t, or false if t takes any body: maps,
-// interfaces, and types that decode themselves. The schema is shared and immutable.
+// schemaOf returns the schema of t, or false if t accepts any body, as maps, interfaces and types
+// that decode themselves do. The schema is shared and immutable.
 func schemaOf(t reflect.Type) (schema, bool) {
 	t = derefType(t)
 	if t == nil || t.Kind() != reflect.Struct {
@@ -99,8 +99,7 @@ func (s *schema) addFields(t reflect.Type) {
 	}
 }
 
-// addBlock adds a block; a slice of blocks may be given more than once, and not
-// at all.
+// addBlock adds a block. A slice of blocks may occur any number of times, including zero.
 func (s *schema) addBlock(name string, e schemaEntry) {
 	if e.typ.Kind() == reflect.Slice || e.typ.Kind() == reflect.Array {
 		e.repeatable, e.typ = true, derefType(e.typ.Elem())
@@ -128,7 +127,7 @@ func (s schema) names() []string {
 	return append(slices.Collect(maps.Keys(s.attrs)), slices.Collect(maps.Keys(s.blocks))...)
 }
 
-// derefType follows pointers.
+// derefType removes all pointer indirections from t.
 func derefType(t reflect.Type) reflect.Type {
 	for t != nil && t.Kind() == reflect.Pointer {
 		t = t.Elem()

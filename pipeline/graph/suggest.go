@@ -15,15 +15,14 @@ func didYouMean(name string, candidates []string) string {
 	return ""
 }
 
-// prometheusHints says what to write for words of Prometheus' configuration that people
-// bring along.
+// prometheusHints describes the replacements for common Prometheus settings.
 var prometheusHints = map[string]string{
 	"metric_relabel_configs": "forward to a prometheus.relabel that has the rules",
 	"relabel_configs":        "take the targets from a discovery.relabel that has the rules",
 	"static_configs":         `write targets = [{"__address__" = "host:port"}]`,
 }
 
-// suggestArgument returns didYouMean, or else what to write instead.
+// suggestArgument returns the result of didYouMean, or else a hint from prometheusHints.
 func suggestArgument(name string, candidates []string) string {
 	near := didYouMean(name, candidates)
 	for _, word := range []string{name, name + "s"} {
@@ -37,8 +36,8 @@ func suggestArgument(name string, candidates []string) string {
 // DidYouMean is didYouMean for settings in files of other formats.
 func DidYouMean(name string, candidates []string) string { return didYouMean(name, candidates) }
 
-// findNearest returns the candidate that differs least from name, of those that it
-// may be a misspelling of, or "". Of several, it is the first by name.
+// findNearest returns the closest candidate that name may be a misspelling of, or "". Ties are
+// broken alphabetically.
 func findNearest(name string, candidates []string) string {
 	best, minDistance := "", 0
 	for _, c := range slices.Sorted(slices.Values(candidates)) {
@@ -49,9 +48,9 @@ func findNearest(name string, candidates []string) string {
 	return best
 }
 
-// isMisspelling reports whether name may be a misspelling of c, from which it differs
-// in d letters: that is at most a third of it, and no word of the one is another
-// word in the other. Where max_version is unknown, min_version is not meant.
+// isMisspelling reports whether name may be a misspelling of c, given their edit distance d. At
+// most about a third of name may differ, and no word may become a different word: min_version is
+// not a suggestion for max_version.
 func isMisspelling(name, c string, d int) bool {
 	if d > len(name)/3+1 {
 		return false
@@ -68,7 +67,7 @@ func isMisspelling(name, c string, d int) bool {
 	return true
 }
 
-// splitWords returns the parts of a name.
+// splitWords splits a name at underscores and dots.
 func splitWords(name string) []string {
 	return strings.FieldsFunc(name, func(r rune) bool { return r == '_' || r == '.' })
 }
@@ -97,7 +96,7 @@ func isWordTypo(a, b string) bool {
 
 const digits = "0123456789"
 
-// negations turn a word into its opposite, in front of it.
+// negations lists prefixes that invert the meaning of a word.
 var negations = []string{"no", "non", "not", "un", "in", "dis", "without", "disable", "disabled"}
 
 // opposites are pairs of words that look alike.
@@ -113,8 +112,8 @@ func matchExtraNegation(others []string) func(string) bool {
 	return func(word string) bool { return slices.Contains(negations, word) && !slices.Contains(others, word) }
 }
 
-// editDistance is the number of bytes to insert, delete, replace or swap with a
-// neighbour to turn a into b (optimal string alignment).
+// editDistance returns the number of byte insertions, deletions, substitutions and adjacent
+// transpositions that turn a into b (optimal string alignment).
 func editDistance(a, b string) int {
 	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range last {

@@ -8,8 +8,8 @@ import (
 	"github.com/grafana/alloy/syntax/diag"
 )
 
-// yamlFormats are configurations that people have when they come, each with a key
-// at the top level that no other has, and its name for alloy convert.
+// yamlFormats lists the formats that users migrate from, each with a distinguishing top-level key
+// and its name for --source-format.
 var yamlFormats = []struct{ key, what, name string }{
 	{"exporters", "a configuration of the OpenTelemetry Collector", "otelcol"},
 	{"positions", "a configuration of Promtail", "promtail"},
@@ -23,13 +23,13 @@ var yamlFormats = []struct{ key, what, name string }{
 }
 
 var (
-	// yamlStart is a text that begins like YAML: after comments, a key.
+	// yamlStart matches text that starts like YAML: optional comments, then a key.
 	yamlStart = regexp.MustCompile(`\A\x{FEFF}?(?:[ \t]*(?:#[^\n]*)?\r?\n|---[^\n]*\n)*(["']?[A-Za-z_][\w.-]*["']?:(?:[ \t\r][^\n]*)?)(?:\n|\z)`)
 	yamlKeys  = regexp.MustCompile(`(?m)^(\w+):`)
 )
 
-// diagnoseYAML returns what is wrong with a file that is YAML, or nil if source is none.
-// What the parser would say about it helps nobody.
+// diagnoseYAML returns an error if source is YAML, and nil otherwise. The parser's own errors for
+// YAML are not useful.
 func diagnoseYAML(name string, source []byte) diag.Diagnostics {
 	found := yamlStart.FindSubmatchIndex(source)
 	if found == nil {

@@ -1,4 +1,4 @@
-// Package clonetest makes Git repositories for tests.
+// Package clonetest creates Git repositories for tests.
 package clonetest
 
 import (
@@ -18,14 +18,14 @@ import (
 
 // A Repo is a bare repository on disk with the branch main.
 type Repo struct {
-	URL string // its folder
+	URL string // its directory
 
 	t    *testing.T
 	repo *git.Repository
 	tree *git.Worktree
 }
 
-// New returns an empty repository. Reading it needs the program git.
+// New returns an empty repository. Cloning it requires the git executable.
 func New(t *testing.T) *Repo {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "repo.git")
@@ -41,7 +41,7 @@ func New(t *testing.T) *Repo {
 	return &Repo{URL: dir, t: t, repo: repo, tree: tree}
 }
 
-// Commit puts a file with that text on the branch, and returns the commit's hash.
+// Commit commits a file with the given text, and returns the commit's hash.
 func (r *Repo) Commit(name, text string) string {
 	r.t.Helper()
 	if err := util.WriteFile(r.tree.Filesystem, name, []byte(text), 0o600); err != nil {
@@ -57,7 +57,7 @@ func (r *Repo) Commit(name, text string) string {
 	return hash.String()
 }
 
-// Tag names the last commit.
+// Tag tags the latest commit.
 func (r *Repo) Tag(name string) {
 	r.t.Helper()
 	head, err := r.repo.Head()
