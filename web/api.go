@@ -51,9 +51,9 @@ type healthJSON struct {
 	UpdatedTime time.Time `json:"updatedTime"`
 }
 
-// summary returns s without its arguments and what it has made of them: a list
+// componentSummary returns s without its arguments and what it has made of them: a list
 // of a thousand components is asked for often.
-func summary(s pipeline.ComponentState) componentJSON {
+func componentSummary(s pipeline.ComponentState) componentJSON {
 	list := func(ids []string) []string { return append([]string{}, ids...) }
 	return componentJSON{
 		Name:             s.Name,
@@ -71,13 +71,13 @@ func summary(s pipeline.ComponentState) componentJSON {
 	}
 }
 
-// keptItems is how many items of a list are shown unless more are asked for.
-const keptItems = 200
+// defaultListLimit is how many items of a list are shown unless more are asked for.
+const defaultListLimit = 200
 
-// detail returns everything about s, of lists up to most items. Secrets are
+// componentDetail returns everything about s, of lists up to most items. Secrets are
 // hidden by their types, and fields of objects by their names.
-func detail(s pipeline.ComponentState, most int) (componentJSON, error) {
-	out := summary(s)
+func componentDetail(s pipeline.ComponentState, limit int) (componentJSON, error) {
+	out := componentSummary(s)
 	for _, part := range []struct {
 		name  string
 		value any
@@ -86,12 +86,12 @@ func detail(s pipeline.ComponentState, most int) (componentJSON, error) {
 		if part.value == nil {
 			continue
 		}
-		short, whole := excerpt.Of(part.value, most)
-		if len(whole) > 0 {
+		short, lengths := excerpt.Of(part.value, limit)
+		if len(lengths) > 0 {
 			if out.Shortened == nil {
 				out.Shortened = map[string]map[string]int{}
 			}
-			out.Shortened[part.name] = whole
+			out.Shortened[part.name] = lengths
 		}
 		text, err := alloyjson.MarshalBody(short)
 		if err != nil {
@@ -108,19 +108,19 @@ func detail(s pipeline.ComponentState, most int) (componentJSON, error) {
 	return out, nil
 }
 
-// sorted returns the components of p by ID.
-func sorted(p *pipeline.Pipeline) []pipeline.ComponentState {
+// sortedComponents returns the components of p by ID.
+func sortedComponents(p *pipeline.Pipeline) []pipeline.ComponentState {
 	return slices.SortedFunc(slices.Values(p.Components()), func(a, b pipeline.ComponentState) int {
 		return cmp.Compare(a.ID, b.ID)
 	})
 }
 
-// inModule returns the summaries of the components of one module; "" is the root.
-func inModule(p *pipeline.Pipeline, moduleID string) []componentJSON {
+// moduleSummaries returns the summaries of the components of one module; "" is the root.
+func moduleSummaries(p *pipeline.Pipeline, moduleID string) []componentJSON {
 	out := []componentJSON{}
-	for _, s := range sorted(p) {
+	for _, s := range sortedComponents(p) {
 		if s.ModuleID == moduleID {
-			out = append(out, summary(s))
+			out = append(out, componentSummary(s))
 		}
 	}
 	return out
@@ -128,7 +128,7 @@ func inModule(p *pipeline.Pipeline, moduleID string) []componentJSON {
 
 // listComponents answers with the components of the root.
 func (s *Server) listComponents(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, inModule(s.cfg.Pipeline, ""))
+	writeJSON(w, moduleSummaries(s.cfg.Pipeline, ""))
 }
 
 // listModule answers /modules/<ID>/components, where the ID may hold slashes.
@@ -142,15 +142,15 @@ func (s *Server) listModule(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("there is no module %q", id), http.StatusNotFound)
 		return
 	}
-	writeJSON(w, inModule(s.cfg.Pipeline, id))
+	writeJSON(w, moduleSummaries(s.cfg.Pipeline, id))
 }
 
 // showComponent answers with everything about one component. Of a list it shows
-// the first keptItems, or the number that limit gives; 0 shows all. The targets
+// the first defaultListLimit, or the number that limit gives; 0 shows all. The targets
 // of components that scrape are better asked for at /api/v0/fleet/targets, page
 // by page.
 func (s *Server) showComponent(w http.ResponseWriter, r *http.Request) {
-	most, err := limitOf(r.FormValue("limit"))
+	limit, err := parseLimit(r.FormValue("limit"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -161,7 +161,7 @@ func (s *Server) showComponent(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("there is no component %q", id), http.StatusNotFound)
 		return
 	}
-	out, err := detail(state, most)
+	out, err := componentDetail(state, limit)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -169,19 +169,19 @@ func (s *Server) showComponent(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, out)
 }
 
-// limitOf reads how many items of a list are asked for.
-func limitOf(text string) (most int, err error) {
+// parseLimit reads how many items of a list are asked for.
+func parseLimit(text string) (limit int, err error) {
 	if text == "" {
-		return keptItems, nil
+		return defaultListLimit, nil
 	}
-	most, err = strconv.Atoi(text)
+	limit, err = strconv.Atoi(text)
 	switch {
-	case err != nil || most < 0:
+	case err != nil || limit < 0:
 		return 0, fmt.Errorf("limit %q is not a number of items: use 0 for all, or more", text)
-	case most == 0:
+	case limit == 0:
 		return math.MaxInt, nil
 	}
-	return most, nil
+	return limit, nil
 }
 
 // writeJSON answers with v, without the passwords of URLs: no type marks them.
@@ -196,18 +196,18 @@ func writeJSON(w http.ResponseWriter, v any) {
 	_, _ = w.Write(HidePasswords(text))
 }
 
-// healthy answers whether the components of the root do their work: 200, or 500
+// serveHealthy answers whether the components of the root do their work: 200, or 500
 // with the IDs of those that do not. Components inside modules do not count, nor
 // do those that have ended: probes of other collectors see it the same way.
-func (s *Server) healthy(w http.ResponseWriter, _ *http.Request) {
-	var sick []string
-	for _, c := range sorted(s.cfg.Pipeline) {
+func (s *Server) serveHealthy(w http.ResponseWriter, _ *http.Request) {
+	var unhealthy []string
+	for _, c := range sortedComponents(s.cfg.Pipeline) {
 		if c.ModuleID == "" && c.Health.State == component.Unhealthy {
-			sick = append(sick, c.LocalID)
+			unhealthy = append(unhealthy, c.LocalID)
 		}
 	}
-	if len(sick) > 0 {
-		http.Error(w, "unhealthy components: "+strings.Join(sick, ", "), http.StatusInternalServerError)
+	if len(unhealthy) > 0 {
+		http.Error(w, "unhealthy components: "+strings.Join(unhealthy, ", "), http.StatusInternalServerError)
 		return
 	}
 	fmt.Fprintln(w, "All divvy components are healthy.")
@@ -216,10 +216,10 @@ func (s *Server) healthy(w http.ResponseWriter, _ *http.Request) {
 // componentPrefix is followed by the ID of a component and the path within it.
 const componentPrefix = "/api/v0/component/"
 
-// component passes a request on to the component that its path names. IDs may
+// forwardToComponent passes a request on to the component that its path names. IDs may
 // hold slashes, so the shortest one that serves anything counts.
-func (s *Server) component(w http.ResponseWriter, r *http.Request) {
-	if !s.cfg.AnyProbeTarget && !s.cfg.Listener.identifies(r) {
+func (s *Server) forwardToComponent(w http.ResponseWriter, r *http.Request) {
+	if !s.cfg.AnyProbeTarget && !s.cfg.Listener.isTrustedClient(r) {
 		r = r.WithContext(component.WithUntrustedClient(r.Context()))
 	}
 	rest := strings.TrimPrefix(r.URL.Path, componentPrefix)
@@ -240,15 +240,15 @@ func (s *Server) component(w http.ResponseWriter, r *http.Request) {
 // hidden: the arguments of modules, and contents.
 func componentsJSON(p *pipeline.Pipeline) ([]byte, error) {
 	var out []componentJSON
-	for _, s := range sorted(p) {
+	for _, s := range sortedComponents(p) {
 		if strings.HasPrefix(s.Name, "import.") {
 			s.Arguments = nil
 		}
 		if holdsSecret(reflect.TypeOf(s.Exports), nil) {
 			s.Exports = nil
 		}
-		s.Arguments, s.Exports = withoutStrings(s.Arguments), withoutStrings(s.Exports)
-		c, err := detail(s, keptItems)
+		s.Arguments, s.Exports = redactUntyped(s.Arguments), redactUntyped(s.Exports)
+		c, err := componentDetail(s, defaultListLimit)
 		if err != nil {
 			return nil, err
 		}
@@ -262,9 +262,9 @@ func componentsJSON(p *pipeline.Pipeline) ([]byte, error) {
 	return json.MarshalIndent(out, "", "  ")
 }
 
-// withoutStrings returns v; of the arguments of a module, which have no type of
+// redactUntyped returns v; of the arguments of a module, which have no type of
 // their own, only the names.
-func withoutStrings(v any) any {
+func redactUntyped(v any) any {
 	untyped, ok := v.(map[string]any)
 	if !ok {
 		return v

@@ -42,8 +42,8 @@ type partItem struct {
 	Number int `alloy:"number,attr"`
 }
 
-// A part exports its arguments, says how it was told to be, and serves its ID.
-type part struct {
+// A fakePart exports its arguments, says how it was told to be, and serves its ID.
+type fakePart struct {
 	env     component.Env
 	args    partArguments
 	started *sync.WaitGroup
@@ -54,30 +54,30 @@ func newPart(started *sync.WaitGroup) func(component.Env, partArguments) (compon
 	return func(env component.Env, args partArguments) (component.Instance[partArguments], error) {
 		started.Add(1)
 		env.Export(partExports{args.Text, args.Secret})
-		return &part{env, args, started}, nil
+		return &fakePart{env, args, started}, nil
 	}
 }
 
-func (p *part) Run(ctx context.Context) error {
+func (p *fakePart) Run(ctx context.Context) error {
 	p.started.Done()
 	<-ctx.Done()
 	return nil
 }
 
-func (p *part) Update(args partArguments) error {
+func (p *fakePart) Update(args partArguments) error {
 	p.args = args
 	p.env.Export(partExports{args.Text, args.Secret})
 	return nil
 }
 
-func (p *part) Health() component.Health {
+func (p *fakePart) Health() component.Health {
 	if p.args.Sick {
 		return component.Health{State: component.Unhealthy, Message: "as told"}
 	}
 	return component.Health{State: component.Healthy, Message: "fine"}
 }
 
-func (p *part) DebugInfo() any {
+func (p *fakePart) DebugInfo() any {
 	if p.args.Items == 0 {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (p *part) DebugInfo() any {
 	return d
 }
 
-func (p *part) Handler() http.Handler {
+func (p *fakePart) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte(p.env.ID + " serves " + r.URL.Path + "\n"))
 	})
@@ -112,7 +112,7 @@ func TestAPI(t *testing.T) {
 				started.Wait()
 				return ""
 			}
-			return ask(s, c.Words[1])
+			return getPath(s, c.Words[1])
 		}
 	})
 }
@@ -142,11 +142,11 @@ func TestLongListsAreShortened(t *testing.T) {
 			t.Errorf("%s: %d items, shortened from %v; want %d from %d", query, len(list), c.Shortened, items, shortened)
 		}
 	}
-	f("", keptItems, 10000)
+	f("", defaultListLimit, 10000)
 	f("?limit=3", 3, 10000)
 	f("?limit=20000", 10000, 0)
 	f("?limit=0", 10000, 0)
-	if got := ask(s, "/api/v0/web/components/test.part.a?limit=-1"); !strings.HasPrefix(got, "Bad Request") {
+	if got := getPath(s, "/api/v0/web/components/test.part.a?limit=-1"); !strings.HasPrefix(got, "Bad Request") {
 		t.Errorf("a negative limit: %s", got)
 	}
 }
@@ -185,8 +185,8 @@ func testServer(t testing.TB, started *sync.WaitGroup) *Server {
 // volatile is what differs from run to run.
 var volatile = regexp.MustCompile(`"updatedTime": "[^"]*"|127\.0\.0\.1:\d+`)
 
-// ask returns status and body of a request for path.
-func ask(s *Server, path string) string {
+// getPath returns status and body of a request for path.
+func getPath(s *Server, path string) string {
 	w := httptest.NewRecorder()
 	s.http.Handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 	body := w.Body.String()

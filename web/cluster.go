@@ -17,11 +17,11 @@ import (
 // those among nodes that are divvy.
 var clusterRoutes = [...]string{"/api/v1/ckit/transport/", "/api/v1/divvy/"}
 
-// entrance sends peers to the cluster and everybody else to the routes, past
+// rootHandler sends peers to the cluster and everybody else to the routes, past
 // the authentication of the http block. Peers have no password: they show a
 // certificate or know a secret, where the cluster asks for one.
-func (s *Server) entrance() http.Handler {
-	users := s.cfg.Listener.authenticate(s.routes())
+func (s *Server) rootHandler() http.Handler {
+	users := s.cfg.Listener.authenticate(s.newRouter())
 	if s.cfg.Node == nil {
 		return users
 	}
@@ -41,58 +41,58 @@ func (s *Server) entrance() http.Handler {
 // that authorities (PEM; nil asks for none) have signed, whatever the http block
 // says of clients. Whether a peer must show one is for the cluster to say. It is
 // called before Apply.
-func (l *Listener) AdmitPeers(authorities []byte) { l.peers = authorities }
+func (l *Listener) AdmitPeers(authorities []byte) { l.peerCAs = authorities }
 
 // admitPeers adds what AdmitPeers promises to what the http block says. Users
 // are held to the block alone: see knows.
-func (a *access) admitPeers(authorities []byte) error {
+func (a *accessConfig) admitPeers(authorities []byte) error {
 	if a.tls == nil {
 		return errors.New("--cluster.enable-tls needs a tls block here: peers connect over TLS")
 	}
-	known := a.tls.ClientCAs
+	roots := a.tls.ClientCAs
 	switch a.tls.ClientAuth {
 	case tls.NoClientCert:
 		a.tls.ClientAuth = tls.RequestClientCert
 	case tls.VerifyClientCertIfGiven, tls.RequireAndVerifyClientCert:
-		if known == nil { // what TLS takes nil for
+		if roots == nil { // what TLS takes nil for
 			var err error
-			if known, err = x509.SystemCertPool(); err != nil {
+			if roots, err = x509.SystemCertPool(); err != nil {
 				return fmt.Errorf("read the system's authorities: %w", err)
 			}
 		}
-		a.users = known
+		a.userCAs = roots
 	}
-	if known == nil {
-		known = x509.NewCertPool()
+	if roots == nil {
+		roots = x509.NewCertPool()
 	}
 	// The names of the authorities are sent along, also where nothing is verified
 	// yet, so that browsers do not offer certificates that are for others.
-	a.tls.ClientCAs = known.Clone()
+	a.tls.ClientCAs = roots.Clone()
 	if !a.tls.ClientCAs.AppendCertsFromPEM(authorities) {
 		return errors.New("--cluster.tls-ca-path holds no certificate")
 	}
 	return nil
 }
 
-// knows reports whether the certificate that came with r, if there is one, is
+// acceptsClientCert reports whether the certificate that came with r, if there is one, is
 // good for users: TLS has let in those of peers as well.
-func (a *access) knows(r *http.Request) bool {
-	if a.users == nil || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
+func (a *accessConfig) acceptsClientCert(r *http.Request) bool {
+	if a.userCAs == nil || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return true
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, cert := range r.TLS.PeerCertificates[1:] {
-		between.AddCert(cert)
+		intermediates.AddCert(cert)
 	}
 	_, err := r.TLS.PeerCertificates[0].Verify(x509.VerifyOptions{
-		Roots: a.users, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Roots: a.userCAs, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	return err == nil
 }
 
-// A peer is a node of the cluster as the API shows it, and what else the status
+// A peerInfo is a node of the cluster as the API shows it, and what else the status
 // page knows.
-type peer struct {
+type peerInfo struct {
 	Name   string `json:"name"`
 	Addr   string `json:"addr"`
 	IsSelf bool   `json:"isSelf"`
@@ -103,27 +103,27 @@ type peer struct {
 	Zone    string    `json:"-"`
 }
 
-// peers returns the nodes by name. Without clustering that is this one.
-func peers(cfg Config) []peer {
+// clusterPeers returns the nodes by name. Without clustering that is this one.
+func clusterPeers(cfg Config) []peerInfo {
 	if cfg.Node == nil {
-		return []peer{{Name: cfg.Self, Addr: cfg.Listener.Addr(), IsSelf: true, State: "participant"}}
+		return []peerInfo{{Name: cfg.Self, Addr: cfg.Listener.Addr(), IsSelf: true, State: "participant"}}
 	}
-	list := []peer{}
+	list := []peerInfo{}
 	for _, p := range cfg.Node.Peers() {
 		if !p.Entry.Until.IsZero() {
 			p.State = "terminating" // it still serves, but people want to know that it goes
 		}
-		list = append(list, peer{
+		list = append(list, peerInfo{
 			Name: p.Name, Addr: p.Addr, IsSelf: p.Self, State: p.State,
-			Since: since(p), Version: p.Entry.Version, Zone: p.Entry.Zone,
+			Since: stateSince(p), Version: p.Entry.Version, Zone: p.Entry.Zone,
 		})
 	}
 	return list
 }
 
-// since returns when a node entered its state, or the zero time: of nodes of
+// stateSince returns when a node entered its state, or the zero time: of nodes of
 // other software, and of those that leave, that is not known.
-func since(p member.Peer) time.Time {
+func stateSince(p member.Peer) time.Time {
 	switch p.State {
 	case "participant":
 		return p.Entry.From
@@ -135,8 +135,8 @@ func since(p member.Peer) time.Time {
 	return time.Time{}
 }
 
-// notices returns what is wrong with this node's part in the cluster.
-func notices(cfg Config) []string {
+// clusterNotices returns what is wrong with this node's part in the cluster.
+func clusterNotices(cfg Config) []string {
 	if cfg.Node == nil {
 		return nil
 	}
@@ -156,7 +156,7 @@ func notices(cfg Config) []string {
 }
 
 // peersJSON returns the nodes as the API shows them.
-func peersJSON(cfg Config) ([]byte, error) { return json.Marshal(peers(cfg)) }
+func peersJSON(cfg Config) ([]byte, error) { return json.Marshal(clusterPeers(cfg)) }
 
 // listPeers answers with the nodes of the cluster.
-func (s *Server) listPeers(w http.ResponseWriter, _ *http.Request) { writeJSON(w, peers(s.cfg)) }
+func (s *Server) listPeers(w http.ResponseWriter, _ *http.Request) { writeJSON(w, clusterPeers(s.cfg)) }

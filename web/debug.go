@@ -19,7 +19,7 @@ import (
 //	403  live debugging is off
 //	404  there is no such component, or it has no live data
 func (s *Server) showLive(w http.ResponseWriter, r *http.Request) {
-	probability, err := probabilityOf(r.FormValue("sampleProb"))
+	probability, err := parseProbability(r.FormValue("sampleProb"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -35,21 +35,21 @@ func (s *Server) showLive(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer watcher.Close()
-	s.every(time.Second, w, r, func(out *stream) bool {
+	s.streamEvery(time.Second, w, r, func(out *itemStream) bool {
 		lines, lost := watcher.Take()
 		for _, line := range lines {
-			out.item(status.HidePasswords(line))
+			out.writeItem(status.HidePasswords(line))
 		}
 		if lost > 0 {
-			out.item(fmt.Sprintf("(%d more came faster than they can be shown; ask for a share of them)", lost))
+			out.writeItem(fmt.Sprintf("(%d more came faster than they can be shown; ask for a share of them)", lost))
 		}
-		_, there := s.cfg.Pipeline.Component(id)
-		return there && s.cfg.Pipeline.LiveShown()
+		_, exists := s.cfg.Pipeline.Component(id)
+		return exists && s.cfg.Pipeline.LiveShown()
 	})
 }
 
-// probabilityOf reads a probability; "" is 1.
-func probabilityOf(text string) (float64, error) {
+// parseProbability reads a probability; "" is 1.
+func parseProbability(text string) (float64, error) {
 	if text == "" {
 		return 1, nil
 	}

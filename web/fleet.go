@@ -32,9 +32,9 @@ type Fleet interface {
 	Node() report.Node
 }
 
-// fleet adds the API of the fleet to mux, at the root, where commands and scripts
+// registerFleetAPI adds the API of the fleet to mux, at the root, where commands and scripts
 // find it, and below prefix, where the pages do.
-func (s *Server) fleet(mux *http.ServeMux, prefix string) {
+func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 	if s.cfg.Fleet == nil {
 		return
 	}
@@ -43,8 +43,8 @@ func (s *Server) fleet(mux *http.ServeMux, prefix string) {
 		roots = append(roots, prefix)
 	}
 	for _, root := range roots {
-		get := func(name string, answer func(r *http.Request) (any, error)) {
-			mux.Handle("GET "+root+fleetAPI+name, gzhttp.GzipHandler(s.mask(answering(answer))))
+		get := func(name string, query func(r *http.Request) (any, error)) {
+			mux.Handle("GET "+root+fleetAPI+name, gzhttp.GzipHandler(s.maskSecrets(jsonHandler(query))))
 		}
 		get("status", func(r *http.Request) (any, error) { return s.cfg.Fleet.Fleet(r.Context()), nil })
 		get("node", func(*http.Request) (any, error) { return s.cfg.Fleet.Node(), nil })
@@ -52,7 +52,7 @@ func (s *Server) fleet(mux *http.ServeMux, prefix string) {
 		get("events", func(r *http.Request) (any, error) { return s.cfg.Fleet.Events(r.Context()), nil })
 		get("targets", s.fleetTargets)
 		get("owner", s.fleetOwner)
-		get("target", answerForTarget(s.cfg.Fleet.Detail))
+		get("target", withTargetParams(s.cfg.Fleet.Detail))
 		get("logs", s.fleetLogs)
 		if accounts, ok := s.cfg.Fleet.(ui.Accounts); ok {
 			get("balance", func(r *http.Request) (any, error) { return s.fleetBalances(r, accounts) })
@@ -63,22 +63,22 @@ func (s *Server) fleet(mux *http.ServeMux, prefix string) {
 			http.Redirect(w, r, target.String(), http.StatusTemporaryRedirect)
 		})
 		if t, ok := s.cfg.Fleet.(tapper); ok && root == prefix {
-			mux.HandleFunc("GET "+root+tapPath+"{id...}", s.mask(func(w http.ResponseWriter, r *http.Request) { s.serveTap(w, r, t) }))
+			mux.HandleFunc("GET "+root+tapPath+"{id...}", s.maskSecrets(func(w http.ResponseWriter, r *http.Request) { s.serveTap(w, r, t) }))
 		}
 		if s.cfg.PlanState != nil {
 			get("plan-state", func(r *http.Request) (any, error) { return s.cfg.PlanState(r.Context()), nil })
 		}
 		if trier, ok := s.cfg.Fleet.(ui.Trier); ok {
-			get("try", answerForTarget(trier.Try))
+			get("try", withTargetParams(trier.Try))
 		}
 	}
 }
 
-// answering answers with what answer returns, or with why the request cannot be
+// jsonHandler answers with what answer returns, or with why the request cannot be
 // answered: 400, or 404 for what is not there.
-func answering(answer func(r *http.Request) (any, error)) http.HandlerFunc {
+func jsonHandler(query func(r *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		v, err := answer(r)
+		v, err := query(r)
 		var missing *report.UnknownTarget
 		switch {
 		case err == nil:
@@ -94,7 +94,7 @@ func answering(answer func(r *http.Request) (any, error)) http.HandlerFunc {
 
 // fleetTargets answers with a page of the fleet's targets.
 func (s *Server) fleetTargets(r *http.Request) (any, error) {
-	q, err := fleetQuery(r.URL.Query())
+	q, err := parseTargetQuery(r.URL.Query())
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (s *Server) fleetTargets(r *http.Request) (any, error) {
 
 // fleetOwner answers with the targets at a URL or with labels.
 func (s *Server) fleetOwner(r *http.Request) (any, error) {
-	q, err := fleetQuery(r.URL.Query())
+	q, err := parseTargetQuery(r.URL.Query())
 	if err != nil {
 		return nil, err
 	}
@@ -113,14 +113,14 @@ func (s *Server) fleetOwner(r *http.Request) (any, error) {
 	return s.cfg.Fleet.Targets(r.Context(), q)
 }
 
-// answerForTarget passes the parameters component and key to answer.
-func answerForTarget[T any](answer func(context.Context, string, owner.Key) (T, error)) func(*http.Request) (any, error) {
+// withTargetParams passes the parameters component and key to answer.
+func withTargetParams[T any](query func(context.Context, string, owner.Key) (T, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		key, err := strconv.ParseUint(r.FormValue("key"), 10, 64)
 		if err != nil {
 			return nil, fmt.Errorf("key %q is not a number", r.FormValue("key"))
 		}
-		return answer(r.Context(), r.FormValue("component"), owner.Key(key))
+		return query(r.Context(), r.FormValue("component"), owner.Key(key))
 	}
 }
 
@@ -128,7 +128,7 @@ func answerForTarget[T any](answer func(context.Context, string, owner.Key) (T, 
 func (s *Server) fleetLogs(r *http.Request) (any, error) {
 	v := r.URL.Query()
 	q := report.LogQuery{Text: v.Get("q"), Component: v.Get("component"), Node: v.Get("node"), State: v.Get("state")}
-	if err := numbers(v, map[string]*int{"offset": &q.Offset, "limit": &q.Limit}); err != nil {
+	if err := parseIntParams(v, map[string]*int{"offset": &q.Offset, "limit": &q.Limit}); err != nil {
 		return nil, err
 	}
 	return s.cfg.Fleet.Logs(r.Context(), q)
@@ -156,23 +156,23 @@ func (s *Server) fleetBalances(r *http.Request, accounts ui.Accounts) (any, erro
 
 func (s *Server) fleetVolume(r *http.Request, accounts ui.Accounts) (any, error) {
 	q := volume.Query{By: r.FormValue("by"), Selector: r.FormValue("l"), Component: r.FormValue("component")}
-	if err := cmp.Or(numbers(r.Form, map[string]*int{"limit": &q.Limit}), s.checkComponent(q.Component)); err != nil {
+	if err := cmp.Or(parseIntParams(r.Form, map[string]*int{"limit": &q.Limit}), s.checkComponent(q.Component)); err != nil {
 		return nil, err
 	}
 	return accounts.Volume(r.Context(), q)
 }
 
-// fleetQuery reads the parameters of a list of targets.
-func fleetQuery(v url.Values) (q report.Query, err error) {
+// parseTargetQuery reads the parameters of a list of targets.
+func parseTargetQuery(v url.Values) (q report.Query, err error) {
 	q = report.Query{
 		Text: v.Get("q"), Matchers: v.Get("l"), Component: v.Get("component"),
 		Owner: v.Get("owner"), Health: v.Get("health"), Sort: v.Get("sort"),
 	}
-	return q, numbers(v, map[string]*int{"offset": &q.Offset, "limit": &q.Limit})
+	return q, parseIntParams(v, map[string]*int{"offset": &q.Offset, "limit": &q.Limit})
 }
 
-// numbers reads the parameters that are numbers.
-func numbers(v url.Values, to map[string]*int) (err error) {
+// parseIntParams reads the parameters that are numbers.
+func parseIntParams(v url.Values, to map[string]*int) (err error) {
 	for name, n := range to {
 		if text := v.Get(name); text != "" {
 			if *n, err = strconv.Atoi(text); err != nil {

@@ -17,7 +17,7 @@ import (
 )
 
 // What pages link to is below the prefix, and guarded there as at the root.
-func TestMetricsAreBelowThePrefixAndGuarded(t *testing.T) {
+func TestPrefixedMetricsRequireAuth(t *testing.T) {
 	var started sync.WaitGroup
 	cfg := testServer(t, &started).cfg
 	cfg.PathPrefix = "/ui/"
@@ -44,7 +44,7 @@ func TestMetricsAreBelowThePrefixAndGuarded(t *testing.T) {
 
 // The API of the fleet is at the root and below the prefix, and says what is
 // wrong with a request.
-func TestFleetAnswersAtTheRootAndBelowThePrefix(t *testing.T) {
+func TestFleetAPIIsServedAtRootAndPrefix(t *testing.T) {
 	var started sync.WaitGroup
 	cfg := testServer(t, &started).cfg
 	cfg.PathPrefix = "/ui/"

@@ -33,7 +33,7 @@ const (
 //	400  the window is not a number of seconds from 1 to 60
 //	404  there is no such module
 func (s *Server) showRates(w http.ResponseWriter, r *http.Request) {
-	window, err := windowOf(r.FormValue("window"))
+	window, err := parseWindow(r.FormValue("window"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -43,19 +43,19 @@ func (s *Server) showRates(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("there is no module %q", module), http.StatusNotFound)
 		return
 	}
-	rates := newRates(s.cfg.Pipeline, module)
-	s.every(window, w, r, func(out *stream) bool {
-		text, err := json.Marshal(rates.next())
+	rates := newRateTracker(s.cfg.Pipeline, module)
+	s.streamEvery(window, w, r, func(out *itemStream) bool {
+		text, err := json.Marshal(rates.nextRates())
 		if err != nil {
 			panic("BUG: encode rates: " + err.Error())
 		}
-		out.item(string(text))
+		out.writeItem(string(text))
 		return true
 	})
 }
 
-// windowOf reads a window; "" is the default.
-func windowOf(text string) (time.Duration, error) {
+// parseWindow reads a window; "" is the default.
+func parseWindow(text string) (time.Duration, error) {
 	if text == "" {
 		return defaultWindow * time.Second, nil
 	}
@@ -73,26 +73,26 @@ func (s *Server) moduleExists(id string) bool {
 	})
 }
 
-// rates turns what components have counted into rates.
-type rates struct {
+// rateTracker turns what components have counted into rates.
+type rateTracker struct {
 	pipeline *pipeline.Pipeline
 	module   string
 	last     map[string]int64 // counts by ID
 	at       time.Time
 }
 
-// newRates returns the rates of a module, from now on.
-func newRates(p *pipeline.Pipeline, module string) *rates {
-	r := &rates{pipeline: p, module: module}
-	r.next()
+// newRateTracker returns the rates of a module, from now on.
+func newRateTracker(p *pipeline.Pipeline, module string) *rateTracker {
+	r := &rateTracker{pipeline: p, module: module}
+	r.nextRates()
 	return r
 }
 
-// next returns the rates since the last call.
-func (r *rates) next() []edgeJSON {
+// nextRates returns the rates since the last call.
+func (r *rateTracker) nextRates() []edgeJSON {
 	now, counts := time.Now(), map[string]int64{}
 	edges := []edgeJSON{}
-	for _, c := range sorted(r.pipeline) {
+	for _, c := range sortedComponents(r.pipeline) {
 		if c.ModuleID != r.module || c.Data == "" {
 			continue
 		}

@@ -26,28 +26,28 @@ import (
 // request needs a password when it is made. So turning TLS on does not close the
 // port, and a new password counts at once, on old connections too.
 type Listener struct {
-	public net.Listener
-	memory *memoryListener
-	addr   string // that Dial takes for the memory listener
-	peers  []byte // authorities that sign the certificates of peers, PEM; nil: peers show none
-	access atomic.Pointer[access]
+	public  net.Listener
+	memory  *memoryListener
+	addr    string // that Dial takes for the memory listener
+	peerCAs []byte // authorities that sign the certificates of peers, PEM; nil: peers show none
+	access  atomic.Pointer[accessConfig]
 }
 
-// access is what the http block says, ready to use. It is replaced, never
+// accessConfig is what the http block says, ready to use. It is replaced, never
 // changed.
-type access struct {
-	opts   Options        // as applied, for Refresh
-	tls    *tls.Config    // nil: plain HTTP
-	users  *x509.CertPool // who signs the certificates of users; nil: TLS has seen to it
-	basic  *BasicOptions
-	filter *FilterOptions // nil: everything needs authentication
+type accessConfig struct {
+	opts    Options        // as applied, for Refresh
+	tls     *tls.Config    // nil: plain HTTP
+	userCAs *x509.CertPool // who signs the certificates of users; nil: TLS has seen to it
+	basic   *BasicOptions
+	filter  *FilterOptions // nil: everything needs authentication
 }
 
 // Listen binds addr (host:port, port 0 for a free one) and takes memoryAddr as
 // the address that Dial connects to this listener without a network.
 func Listen(addr, memoryAddr string) (*Listener, error) {
 	l := &Listener{memory: newMemoryListener(memoryAddr), addr: memoryAddr}
-	l.access.Store(&access{})
+	l.access.Store(&accessConfig{})
 	// The connections are not charged to the memory budget, because peers must always get through.
 	public, err := new(listener.Sockets).Listen(context.Background(), listener.Config{
 		Address: listener.Address{Network: "tcp", Address: addr}, TLS: func() *tls.Config { return l.access.Load().tls },
@@ -85,16 +85,16 @@ func (l *Listener) Dial(ctx context.Context, network, addr string) (net.Conn, er
 // Apply makes opts, which are valid, the settings for connections and requests
 // from now on. If a file cannot be used it returns an error and changes nothing.
 func (l *Listener) Apply(opts Options) error {
-	next := &access{opts: opts}
+	next := &accessConfig{opts: opts}
 	if opts.TLS != nil {
-		cfg, err := opts.TLS.config()
+		cfg, err := opts.TLS.loadConfig()
 		if err != nil {
 			return err
 		}
 		next.tls = cfg
 	}
-	if l.peers != nil {
-		if err := next.admitPeers(l.peers); err != nil {
+	if l.peerCAs != nil {
+		if err := next.admitPeers(l.peerCAs); err != nil {
 			return err
 		}
 	}
@@ -119,11 +119,11 @@ func (l *Listener) authenticate(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		if !a.knows(r) {
+		if !a.acceptsClientCert(r) {
 			http.Error(w, "the http block does not accept this client certificate", http.StatusForbidden)
 			return
 		}
-		if a.admits(r) {
+		if a.isAuthorised(r) {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -139,36 +139,36 @@ func isOwnScrape(r *http.Request) bool {
 	return inMemory && r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") != "" && strings.HasPrefix(path.Clean(r.URL.Path), componentPrefix)
 }
 
-// identifies reports whether the client of r is this process, or has the password.
-func (l *Listener) identifies(r *http.Request) bool {
+// isTrustedClient reports whether the client of r is this process, or has the password.
+func (l *Listener) isTrustedClient(r *http.Request) bool {
 	a := l.access.Load()
 	return isOwnScrape(r) || a.basic != nil && a.hasPassword(r)
 }
 
-// admits reports whether r may pass.
-func (a *access) admits(r *http.Request) bool {
-	return a.basic == nil || !a.filter.guards(r.URL.Path) || a.hasPassword(r)
+// isAuthorised reports whether r may pass.
+func (a *accessConfig) isAuthorised(r *http.Request) bool {
+	return a.basic == nil || !a.filter.requiresAuth(r.URL.Path) || a.hasPassword(r)
 }
 
-func (a *access) hasPassword(r *http.Request) bool {
+func (a *accessConfig) hasPassword(r *http.Request) bool {
 	name, password, ok := r.BasicAuth()
 	// Both are compared, whatever the first says: time tells nothing.
-	sameName := sameText(name, a.basic.Username)
-	samePassword := sameText(password, string(a.basic.Password))
+	sameName := constantTimeEqual(name, a.basic.Username)
+	samePassword := constantTimeEqual(password, string(a.basic.Password))
 	return ok && sameName && samePassword
 }
 
-// sameText compares in a time that does not depend on the texts.
-func sameText(a, b string) bool {
+// constantTimeEqual compares in a time that does not depend on the texts.
+func constantTimeEqual(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
 
-// guards reports whether urlPath needs authentication. The path is cleaned
+// requiresAuth reports whether urlPath needs authentication. The path is cleaned
 // first, because the routes see it that way: /x/../metrics is /metrics. Where a
 // path and its parent differ, as with the prefix "/-/" and the path "/-", it is
 // taken to be inside.
-func (f *FilterOptions) guards(urlPath string) bool {
+func (f *FilterOptions) requiresAuth(urlPath string) bool {
 	if f == nil {
 		return true
 	}
@@ -214,10 +214,10 @@ func newMemoryListener(addr string) *memoryListener {
 
 // dial returns once the connection was accepted.
 func (m *memoryListener) dial(ctx context.Context) (net.Conn, error) {
-	near, far := net.Pipe()
+	client, server := net.Pipe()
 	select {
-	case m.conns <- memoryConn{far, m.addr}:
-		return near, nil
+	case m.conns <- memoryConn{server, m.addr}:
+		return client, nil
 	case <-m.done:
 		return nil, fmt.Errorf("dial %s: %w", m.addr, net.ErrClosed)
 	case <-ctx.Done():

@@ -8,9 +8,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/redact"
 )
 
-// mask returns h, with the secrets of the configuration masked in its text. A compressing handler
+// maskSecrets returns h, with the secrets of the configuration masked in its text. A compressing handler
 // has to be outside.
-func (s *Server) mask(h http.HandlerFunc) http.HandlerFunc {
+func (s *Server) maskSecrets(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		m := &maskingWriter{ResponseWriter: w, secrets: s.cfg.Secrets}
 		h(m, r)

@@ -111,34 +111,34 @@ func (b *BasicOptions) Validate() error {
 // found also where another one is.
 func (t *TLSOptions) Validate() error {
 	var errs []error
-	refuse := func(wrong bool, reason string) {
-		if wrong {
+	rejectIf := func(invalid bool, reason string) {
+		if invalid {
 			errs = append(errs, errors.New("tls: "+reason))
 		}
 	}
-	refuse(t.CertPEM != "" && t.CertFile != "", "cert_pem and cert_file exclude each other")
-	refuse(t.CertPEM == "" && t.CertFile == "", "one of cert_pem and cert_file is needed")
-	refuse(t.KeyPEM != "" && t.KeyFile != "", "key_pem and key_file exclude each other")
-	refuse(t.KeyPEM == "" && t.KeyFile == "", "one of key_pem and key_file is needed")
-	refuse(t.ClientCAPEM != "" && t.ClientCAFile != "", "client_ca_pem and client_ca_file exclude each other")
-	refuse(t.WindowsFilter != nil, "windows_certificate_filter cannot work: divvy reads no Windows certificate store")
-	_, err := t.policy()
+	rejectIf(t.CertPEM != "" && t.CertFile != "", "cert_pem and cert_file exclude each other")
+	rejectIf(t.CertPEM == "" && t.CertFile == "", "one of cert_pem and cert_file is needed")
+	rejectIf(t.KeyPEM != "" && t.KeyFile != "", "key_pem and key_file exclude each other")
+	rejectIf(t.KeyPEM == "" && t.KeyFile == "", "one of key_pem and key_file is needed")
+	rejectIf(t.ClientCAPEM != "" && t.ClientCAFile != "", "client_ca_pem and client_ca_file exclude each other")
+	rejectIf(t.WindowsFilter != nil, "windows_certificate_filter cannot work: divvy reads no Windows certificate store")
+	_, err := t.baseConfig()
 	return errors.Join(append(errs, err)...)
 }
 
-// policy returns everything of the TLS configuration that needs no file, and all
+// baseConfig returns everything of the TLS configuration that needs no file, and all
 // that is wrong with it. Validate and config both call it, so that they agree.
-func (t *TLSOptions) policy() (*tls.Config, error) {
+func (t *TLSOptions) baseConfig() (*tls.Config, error) {
 	var errs []error
 	cfg := &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
-	cfg.MinVersion = pick("min_version", t.MinVersion, tlsVersions(), tls.VersionTLS12, &errs)
-	cfg.MaxVersion = pick("max_version", t.MaxVersion, tlsVersions(), 0, &errs)
-	cfg.ClientAuth = pick("client_auth_type", t.ClientAuthType, clientAuthTypes(), tls.NoClientCert, &errs)
+	cfg.MinVersion = lookupEnum("min_version", t.MinVersion, tlsVersions(), tls.VersionTLS12, &errs)
+	cfg.MaxVersion = lookupEnum("max_version", t.MaxVersion, tlsVersions(), 0, &errs)
+	cfg.ClientAuth = lookupEnum("client_auth_type", t.ClientAuthType, clientAuthTypes(), tls.NoClientCert, &errs)
 	for _, name := range t.CipherSuites {
-		cfg.CipherSuites = append(cfg.CipherSuites, pick("cipher_suites", name, cipherSuites(), 0, &errs))
+		cfg.CipherSuites = append(cfg.CipherSuites, lookupEnum("cipher_suites", name, cipherSuites(), 0, &errs))
 	}
 	for _, name := range t.CurvePreferences {
-		cfg.CurvePreferences = append(cfg.CurvePreferences, pick("curve_preferences", name, curves(), 0, &errs))
+		cfg.CurvePreferences = append(cfg.CurvePreferences, lookupEnum("curve_preferences", name, curveIDs(), 0, &errs))
 	}
 	if cfg.MaxVersion != 0 && cfg.MaxVersion < cfg.MinVersion {
 		errs = append(errs, errors.New("tls: max_version is below min_version"))
@@ -149,9 +149,9 @@ func (t *TLSOptions) policy() (*tls.Config, error) {
 	return cfg, errors.Join(errs...)
 }
 
-// config returns the TLS configuration; it reads the files that t names.
-func (t *TLSOptions) config() (*tls.Config, error) {
-	cfg, err := t.policy()
+// loadConfig returns the TLS configuration; it reads the files that t names.
+func (t *TLSOptions) loadConfig() (*tls.Config, error) {
+	cfg, err := t.baseConfig()
 	if err != nil {
 		return nil, err
 	}
@@ -183,9 +183,9 @@ func textOrFile(text, file string) ([]byte, error) {
 	return []byte(text), nil
 }
 
-// pick returns what name means, fallback for no name; an unknown name adds to
+// lookupEnum returns what name means, fallback for no name; an unknown name adds to
 // errs and lists the known ones.
-func pick[T any](argument, name string, known map[string]T, fallback T, errs *[]error) T {
+func lookupEnum[T any](argument, name string, known map[string]T, fallback T, errs *[]error) T {
 	if name == "" {
 		return fallback
 	}
@@ -230,7 +230,7 @@ func cipherSuites() map[string]uint16 {
 	return known
 }
 
-func curves() map[string]tls.CurveID {
+func curveIDs() map[string]tls.CurveID {
 	return map[string]tls.CurveID{
 		"CurveP256":      tls.CurveP256,
 		"CurveP384":      tls.CurveP384,

@@ -8,7 +8,7 @@ import (
 )
 
 // Each mistake in an http block is named; all are reported at once.
-func TestOptionsNameEveryMistake(t *testing.T) {
+func TestOptionsReportAllErrors(t *testing.T) {
 	f := func(config string, want ...string) {
 		t.Helper()
 		var opts Options

@@ -19,14 +19,14 @@ import (
 // redacted stands for text that was taken out.
 const redacted = "(redacted)"
 
-// A redaction takes secrets out of text that leaves the process. It knows which
+// A sourceRedactor takes secrets out of text that leaves the process. It knows which
 // arguments are secret by the types of the components that take them; where it
 // does not know the type it takes out every string.
 //
 // What it cannot know: a secret that is written where no secret is due, as the
 // label of a target, say. URLs with a password are the exception: those lose it
 // anywhere.
-type redaction struct {
+type sourceRedactor struct {
 	types map[string]reflect.Type // arguments of components and blocks, by name
 }
 
@@ -35,23 +35,23 @@ type redaction struct {
 // in http://host/?token=….
 func HidePasswords(text []byte) []byte { return []byte(status.HidePasswords(string(text))) }
 
-// source returns a configuration file without its secrets. A file that does not
+// redactFile returns a configuration file without its secrets. A file that does not
 // parse says nothing about which of its text is secret, so nothing is left of it.
-func (r redaction) source(name string, text []byte) []byte {
-	spans, ok := r.secrets(name, text)
+func (r sourceRedactor) redactFile(name string, text []byte) []byte {
+	spans, ok := r.findSecrets(name, text)
 	if !ok {
 		return []byte("// left out: the file does not parse, so its secrets cannot be told from the rest\n")
 	}
-	return HidePasswords(cut(text, spans))
+	return HidePasswords(redactSpans(text, spans))
 }
 
 // Veil returns configuration files in which every secret is written as stars,
 // for messages that quote their lines: each character stays where it is. Files
 // that do not parse are left out. types are as in BundleConfig.
 func Veil(types map[string]reflect.Type, sources map[string][]byte) map[string][]byte {
-	veiled := map[string][]byte{}
+	masked := map[string][]byte{}
 	for name, text := range sources {
-		spans, ok := redaction{types}.secrets(name, text)
+		spans, ok := sourceRedactor{types}.findSecrets(name, text)
 		if !ok {
 			continue
 		}
@@ -66,23 +66,23 @@ func Veil(types map[string]reflect.Type, sources map[string][]byte) map[string][
 				}
 			}
 		}
-		veiled[name] = text
+		masked[name] = text
 	}
-	return veiled
+	return masked
 }
 
-// secrets returns where the secrets of a configuration file are, each with the
+// findSecrets returns where the secrets of a configuration file are, each with the
 // quotes around it; false if the file does not parse.
-func (r redaction) secrets(name string, text []byte) (spans []span, ok bool) {
+func (r sourceRedactor) findSecrets(name string, text []byte) (spans []span, ok bool) {
 	file, err := parser.ParseFile(name, text)
 	if err != nil {
 		return nil, false
 	}
-	r.topLevel(file.Body, &spans)
+	r.maskTopLevel(file.Body, &spans)
 	for _, group := range file.Comments {
 		for _, c := range group {
 			start := c.StartPos.Offset()
-			spans = append(spans, quotedIn(text, start, min(start+len(c.Text), len(text)))...)
+			spans = append(spans, findQuoted(text, start, min(start+len(c.Text), len(text)))...)
 		}
 	}
 	return spans, true
@@ -91,9 +91,9 @@ func (r redaction) secrets(name string, text []byte) (spans []span, ok bool) {
 // A span is a range of bytes to take out.
 type span struct{ from, to int }
 
-// cut returns text with every span replaced. Spans may touch and repeat each
+// redactSpans returns text with every span replaced. Spans may touch and repeat each
 // other; one that begins inside another is part of it.
-func cut(text []byte, spans []span) []byte {
+func redactSpans(text []byte, spans []span) []byte {
 	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
 	var out []byte
 	at := 0
@@ -108,10 +108,10 @@ func cut(text []byte, spans []span) []byte {
 	return append(out, text[at:]...)
 }
 
-// quotedIn returns the quoted strings of text[from:to], a comment: often it is
+// findQuoted returns the quoted strings of text[from:to], a comment: often it is
 // configuration that somebody has turned off. A quote that is not closed runs to
 // the end, so an apostrophe costs nothing but a double quote costs the rest.
-func quotedIn(text []byte, from, to int) []span {
+func findQuoted(text []byte, from, to int) []span {
 	var spans []span
 	for from < to {
 		open := bytes.IndexAny(text[from:to], "\"`")
@@ -129,9 +129,9 @@ func quotedIn(text []byte, from, to int) []span {
 	return spans
 }
 
-// topLevel masks a body that holds components: a file, or the inside of declare
+// maskTopLevel masks a body that holds components: a file, or the inside of declare
 // and foreach blocks.
-func (r redaction) topLevel(body ast.Body, spans *[]span) {
+func (r sourceRedactor) maskTopLevel(body ast.Body, spans *[]span) {
 	for _, stmt := range body {
 		block, ok := stmt.(*ast.BlockStmt)
 		if !ok {
@@ -141,7 +141,7 @@ func (r redaction) topLevel(body ast.Body, spans *[]span) {
 		name := block.GetBlockName()
 		switch {
 		case name == "declare", name == "foreach", name == "template":
-			r.topLevel(block.Body, spans)
+			r.maskTopLevel(block.Body, spans)
 		default:
 			maskBody(block.Body, r.types[name], spans)
 		}
@@ -257,7 +257,7 @@ func readsEnvironment(call *ast.CallExpr) bool {
 // fieldNamed returns the type of the argument or block called name in the struct
 // t, without pointers and lists, or nil if there is none.
 func fieldNamed(t reflect.Type, name string) reflect.Type {
-	t = bare(t)
+	t = elemType(t)
 	if t == nil || t.Kind() != reflect.Struct {
 		return nil
 	}
@@ -278,8 +278,8 @@ func fieldNamed(t reflect.Type, name string) reflect.Type {
 	return nil
 }
 
-// bare returns t without pointers and lists around it.
-func bare(t reflect.Type) reflect.Type {
+// elemType returns t without pointers and lists around it.
+func elemType(t reflect.Type) reflect.Type {
 	for t != nil && (t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Array) {
 		t = t.Elem()
 	}
@@ -289,7 +289,7 @@ func bare(t reflect.Type) reflect.Type {
 // holdsSecret reports whether a value of type t has a place for a secret. Types
 // in seen are being looked at already.
 func holdsSecret(t reflect.Type, seen []reflect.Type) bool {
-	t = bare(t)
+	t = elemType(t)
 	switch {
 	case t == nil || slices.Contains(seen, t):
 		return false
@@ -309,9 +309,9 @@ func holdsSecret(t reflect.Type, seen []reflect.Type) bool {
 	return false
 }
 
-// environment returns the variables as NAME=value lines; only the values of
+// redactEnvironment returns the variables as NAME=value lines; only the values of
 // variables that are known to hold no secret are kept.
-func environment(environ []string) []byte {
+func redactEnvironment(environ []string) []byte {
 	harmless := []string{
 		"GOMAXPROCS", "GOMEMLIMIT", "GOGC", "GODEBUG", "AUTOMEMLIMIT", "HOSTNAME", "LANG", "TZ", "TERM", "PATH",
 		"KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "CONTAINER",
@@ -332,8 +332,8 @@ func environment(environ []string) []byte {
 // says that the value is secret.
 var pairSecret = regexp.MustCompile(`(?i)(\b[\w-]*(?:passw|secret|token|credential|key)[\w-]*=)("[^"]*"|\S+)`)
 
-// flags returns the runtime flags, one per line, without secrets.
-func flags(lines []string) []byte {
+// redactFlags returns the runtime flags, one per line, without secrets.
+func redactFlags(lines []string) []byte {
 	text := []byte(strings.Join(lines, "\n") + "\n")
 	return HidePasswords(pairSecret.ReplaceAll(text, []byte("${1}"+redacted)))
 }

@@ -35,11 +35,11 @@ type testSquashed struct {
 
 // What is secret by its type, its name or its place is gone; the rest is as it
 // was.
-func TestSourceKeepsNothingSecret(t *testing.T) {
-	r := redaction{types: map[string]reflect.Type{"test.kind": reflect.TypeFor[testArguments]()}}
+func TestRedactFileRemovesSecrets(t *testing.T) {
+	r := sourceRedactor{types: map[string]reflect.Type{"test.kind": reflect.TypeFor[testArguments]()}}
 	f := func(in, want string) {
 		t.Helper()
-		if got := string(r.source("a.alloy", []byte(in))); got != want {
+		if got := string(r.redactFile("a.alloy", []byte(in))); got != want {
 			t.Errorf("%s\n got %s\nwant %s", in, got, want)
 		}
 	}
@@ -71,7 +71,7 @@ func TestSourceKeepsNothingSecret(t *testing.T) {
 
 // Of a file that does not parse, nothing is kept.
 func TestSourceThatDoesNotParseIsLeftOut(t *testing.T) {
-	got := string(redaction{}.source("a.alloy", []byte("secret = \"hunter2\n")))
+	got := string(sourceRedactor{}.redactFile("a.alloy", []byte("secret = \"hunter2\n")))
 	if strings.Contains(got, "hunter2") || !strings.Contains(got, "left out") {
 		t.Errorf("got %s", got)
 	}
@@ -82,8 +82,8 @@ func FuzzSource(f *testing.F) {
 	f.Add("test.kind \"a\" {\n secret = \"x\"\n}")
 	f.Add("// \"open\r\n/* ` */ a.b {\r\n}")
 	f.Fuzz(func(t *testing.T, text string) {
-		r := redaction{types: map[string]reflect.Type{"test.kind": reflect.TypeFor[testArguments]()}}
-		r.source("a.alloy", []byte(text))
+		r := sourceRedactor{types: map[string]reflect.Type{"test.kind": reflect.TypeFor[testArguments]()}}
+		r.redactFile("a.alloy", []byte(text))
 	})
 }
 
@@ -95,10 +95,10 @@ func TestFlagsAndEnvironmentAreMasked(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
-	f(flags([]string{"a=1", "b=http://u:hunter2@h/"}), "a=1\nb=http://u:(redacted)@h/\n")
-	f(flags([]string{"cluster.discover-peers=provider=aws access_key_id=abc secret_access_key=hunter2 region=x"}),
+	f(redactFlags([]string{"a=1", "b=http://u:hunter2@h/"}), "a=1\nb=http://u:(redacted)@h/\n")
+	f(redactFlags([]string{"cluster.discover-peers=provider=aws access_key_id=abc secret_access_key=hunter2 region=x"}),
 		"cluster.discover-peers=provider=aws access_key_id=(redacted) secret_access_key=(redacted) region=x\n")
-	f(environment([]string{"TZ=UTC", "API=hunter2", "EMPTY="}), "API=(redacted)\nEMPTY=(redacted)\nTZ=UTC\n")
+	f(redactEnvironment([]string{"TZ=UTC", "API=hunter2", "EMPTY="}), "API=(redacted)\nEMPTY=(redacted)\nTZ=UTC\n")
 }
 
 // A URL loses its secret parameters in JSON too, where & is escaped.

@@ -13,7 +13,7 @@ func Resources() prometheus.Collector {
 	describe := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("divvy_resources_"+name, help, nil, nil)
 	}
-	return resources{
+	return resourceCollector{
 		start: describe("process_start_time_seconds", "When this process started, in seconds since 1970."),
 		cpu:   describe("process_cpu_seconds_total", "CPU time that this process has used."),
 		rss:   describe("process_resident_memory_bytes", "Memory of this process that is resident."),
@@ -23,20 +23,20 @@ func Resources() prometheus.Collector {
 	}
 }
 
-// resources describes the metrics of Resources.
-type resources struct {
+// resourceCollector describes the metrics of Resources.
+type resourceCollector struct {
 	start, cpu, rss, vsize, rx, tx *prometheus.Desc
 }
 
 // Describe sends the descriptions.
-func (r resources) Describe(ch chan<- *prometheus.Desc) {
+func (r resourceCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{r.start, r.cpu, r.rss, r.vsize, r.rx, r.tx} {
 		ch <- d
 	}
 }
 
 // Collect reads the values from the kernel.
-func (r resources) Collect(ch chan<- prometheus.Metric) {
+func (r resourceCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64) { ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v) }
 	counter := func(d *prometheus.Desc, v float64) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v)

@@ -66,28 +66,28 @@ const shutdownGrace = 5 * time.Second
 // A Server answers everything that comes through its Listener: HTTP/1.1, and
 // HTTP/2 with and without TLS.
 type Server struct {
-	cfg    Config
-	bundle *bundle
-	http   *http.Server
-	ui     *ui.UI
-	ending chan struct{} // closed when streams have to end
+	cfg      Config
+	bundle   *bundleHandler
+	http     *http.Server
+	ui       *ui.UI
+	shutdown chan struct{} // closed when streams have to end
 }
 
 // New returns a Server that shows what cfg says.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, bundle: newBundle(cfg), ending: make(chan struct{})}
+	s := &Server{cfg: cfg, bundle: newBundleHandler(cfg), shutdown: make(chan struct{})}
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	s.http = &http.Server{
-		Handler:           panics.Log(s.entrance(), cfg.Log),
+		Handler:           panics.Log(s.rootHandler(), cfg.Log),
 		Protocols:         protocols,
 		ReadHeaderTimeout: 30 * time.Second,
 		IdleTimeout:       3 * time.Minute,
 		ErrorLog:          slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
-	s.http.RegisterOnShutdown(sync.OnceFunc(func() { close(s.ending) }))
+	s.http.RegisterOnShutdown(sync.OnceFunc(func() { close(s.shutdown) }))
 	return s
 }
 
@@ -101,9 +101,9 @@ func (s *Server) Run(ctx context.Context) error {
 	var serving sync.WaitGroup
 	serving.Go(func() { ended <- s.http.Serve(s.cfg.Listener.public) })
 	serving.Go(func() { ended <- s.http.Serve(s.cfg.Listener.memory) })
-	watched, stop := context.WithCancel(ctx)
+	watchCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	serving.Go(func() { s.ui.Watch(watched) })
+	serving.Go(func() { s.ui.Watch(watchCtx) })
 	var failed error
 	select {
 	case err := <-ended:
@@ -121,21 +121,21 @@ func (s *Server) Run(ctx context.Context) error {
 	return failed
 }
 
-// routes returns the mux of every path. Probes and the component API stay where
+// newRouter returns the mux of every path. Probes and the component API stay where
 // they are whatever the path prefix is; only what people open in a browser, and
 // the API behind it, moves.
-func (s *Server) routes() http.Handler {
+func (s *Server) newRouter() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(s.cfg.Gatherer, promhttp.HandlerOpts{
 		ErrorLog:          slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelError),
 		ErrorHandling:     promhttp.ContinueOnError,
 		EnableOpenMetrics: true,
 	}))
-	mux.HandleFunc("/-/ready", s.ready)
-	mux.HandleFunc("/-/healthy", s.healthy)
-	mux.HandleFunc("/-/reload", s.mask(s.reload))
+	mux.HandleFunc("/-/ready", s.serveReady)
+	mux.HandleFunc("/-/healthy", s.serveHealthy)
+	mux.HandleFunc("/-/reload", s.maskSecrets(s.serveReload))
 	mux.HandleFunc("GET /-/support", s.bundle.serve)
-	mux.HandleFunc("/api/v0/component/", s.component)
+	mux.HandleFunc("/api/v0/component/", s.forwardToComponent)
 	for _, prefix := range clusterRoutes {
 		mux.HandleFunc(prefix, func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "clustering is disabled", http.StatusNotFound)
@@ -148,25 +148,25 @@ func (s *Server) routes() http.Handler {
 		mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	}
-	s.pages(mux)
+	s.registerUI(mux)
 	return mux
 }
 
-// pages adds what is served under the path prefix.
-func (s *Server) pages(mux *http.ServeMux) {
+// registerUI adds what is served under the path prefix.
+func (s *Server) registerUI(mux *http.ServeMux) {
 	prefix := strings.TrimSuffix(s.cfg.PathPrefix, "/")
 	get := func(path string, h http.HandlerFunc) {
-		mux.Handle("GET "+prefix+path, gzhttp.GzipHandler(s.mask(h)))
+		mux.Handle("GET "+prefix+path, gzhttp.GzipHandler(s.maskSecrets(h)))
 	}
 	api := "/api/v0/web"
 	get(api+"/components", s.listComponents)
 	get(api+"/components/{id...}", s.showComponent)
 	get(api+"/modules/{id...}", s.listModule)
 	get(api+"/peers", s.listPeers)
-	mux.HandleFunc("GET "+prefix+api+"/debug/{id...}", s.mask(s.showLive))
+	mux.HandleFunc("GET "+prefix+api+"/debug/{id...}", s.maskSecrets(s.showLive))
 	mux.HandleFunc("GET "+prefix+api+"/graph", s.showRates)
 	mux.HandleFunc("GET "+prefix+api+"/graph/{id...}", s.showRates)
-	s.fleet(mux, prefix)
+	s.registerFleetAPI(mux, prefix)
 	s.ui = ui.New(ui.Config{
 		Pipeline: s.cfg.Pipeline,
 		Fleet:    s.cfg.Fleet,
@@ -174,11 +174,11 @@ func (s *Server) pages(mux *http.ServeMux) {
 		Self:     s.cfg.Self,
 		Version:  s.cfg.Bundle.Build["version"],
 		Prefix:   prefix,
-		Notices:  func() []string { return notices(s.cfg) },
+		Notices:  func() []string { return clusterNotices(s.cfg) },
 
 		TrySnippet: s.cfg.TrySnippet,
 	})
-	mux.Handle(prefix+"/", gzhttp.GzipHandler(s.mask(s.ui.ServeHTTP)))
+	mux.Handle(prefix+"/", gzhttp.GzipHandler(s.maskSecrets(s.ui.ServeHTTP)))
 	if prefix != "" {
 		// Pages link to these. A proxy may pass on only what is below the prefix.
 		// The path without it decides who may ask, too.
@@ -190,11 +190,11 @@ func (s *Server) pages(mux *http.ServeMux) {
 	}
 }
 
-// ready answers whether a configuration was loaded, its components listen, and this
+// serveReady answers whether a configuration was loaded, its components listen, and this
 // node serves its share of the cluster's work or stands aside: 200, or 503. A failed reload does not make a
 // collector unready, for the configuration before it still runs; neither do too
 // few nodes, or nodes that are started one after the other would never be enough.
-func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) serveReady(w http.ResponseWriter, _ *http.Request) {
 	node := s.cfg.Node
 	switch {
 	case !s.cfg.Pipeline.Ready() || !s.cfg.Pipeline.HasStarted():
@@ -206,10 +206,10 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// reload reads the configuration again and says how that went: 200, or 400 with
+// serveReload reads the configuration again and says how that went: 200, or 400 with
 // what is wrong. HEAD, which the routes would count as GET, changes nothing: it
 // is what probes and link checkers send.
-func (s *Server) reload(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveReload(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodPost {
 		w.Header().Set("Allow", "GET, POST")
 		http.Error(w, "use GET or POST to reload", http.StatusMethodNotAllowed)

@@ -18,23 +18,23 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A talker says ten lines a second and counts a hundred samples with each.
-type talker struct{ env component.Env }
+// An emitter says ten lines a second and counts a hundred samples with each.
+type emitter struct{ env component.Env }
 
-type talkerArguments struct {
+type emitterArguments struct {
 	To string `alloy:"to,attr,optional"`
 }
 
-type talkerExports struct {
+type emitterExports struct {
 	Receiver string `alloy:"receiver,attr"`
 }
 
-func newTalker(env component.Env, _ talkerArguments) (component.Instance[talkerArguments], error) {
-	env.Export(talkerExports{"r"})
-	return &talker{env}, nil
+func newEmitter(env component.Env, _ emitterArguments) (component.Instance[emitterArguments], error) {
+	env.Export(emitterExports{"r"})
+	return &emitter{env}, nil
 }
 
-func (t *talker) Run(ctx context.Context) error {
+func (t *emitter) Run(ctx context.Context) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for n := 0; ; n++ {
@@ -48,32 +48,32 @@ func (t *talker) Run(ctx context.Context) error {
 	}
 }
 
-func (*talker) Update(talkerArguments) error { return nil }
+func (*emitter) Update(emitterArguments) error { return nil }
 
-// A liveRig is a Server over a pipeline of talkers in virtual time.
-type liveRig struct {
+// A liveFixture is a Server over a pipeline of talkers in virtual time.
+type liveFixture struct {
 	t *testing.T
 	p *pipeline.Pipeline
 	s *Server
 }
 
-// streaming plays f in a bubble.
-func streaming(t *testing.T, f func(*liveRig)) {
+// withLiveFixture plays f in a bubble.
+func withLiveFixture(t *testing.T, f func(*liveFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		p := pipeline.New(pipeline.Config{Kinds: []component.Kind{
-			component.Of[talkerArguments, talkerExports]("test.talker", newTalker).Shows(live.Metrics),
-			component.Of[talkerArguments, talkerExports]("test.mute", newTalker),
+			component.Of[emitterArguments, emitterExports]("test.talker", newEmitter).Shows(live.Metrics),
+			component.Of[emitterArguments, emitterExports]("test.mute", newEmitter),
 		}})
-		g := &liveRig{t: t, p: p, s: &Server{cfg: Config{Pipeline: p}, ending: make(chan struct{})}}
-		g.load(`
+		fx := &liveFixture{t: t, p: p, s: &Server{cfg: Config{Pipeline: p}, shutdown: make(chan struct{})}}
+		fx.load(`
 			test.talker "a" { to = test.talker.b.receiver }
 			test.talker "b" { }
 			test.mute   "c" { }`)
 		ctx, cancel := context.WithCancel(context.Background())
 		ended := make(chan error)
 		go func() { ended <- p.Run(ctx) }()
-		f(g)
+		f(fx)
 		cancel()
 		if err := <-ended; err != nil {
 			t.Error(err)
@@ -81,20 +81,20 @@ func streaming(t *testing.T, f func(*liveRig)) {
 	})
 }
 
-func (g *liveRig) load(text string) {
-	g.t.Helper()
-	if err := g.p.Load(map[string][]byte{"a.alloy": []byte(text)}); err != nil {
-		g.t.Error(err)
+func (fx *liveFixture) load(text string) {
+	fx.t.Helper()
+	if err := fx.p.Load(map[string][]byte{"a.alloy": []byte(text)}); err != nil {
+		fx.t.Error(err)
 	}
 }
 
 // get asks for a path and does meanwhile. It returns the status and the items,
 // or the error's text, of a client that has gone then.
-func (g *liveRig) get(path string, meanwhile func()) (status int, items []string) {
+func (fx *liveFixture) get(path string, meanwhile func()) (status int, items []string) {
 	mux := http.NewServeMux()
-	mux.HandleFunc("/debug/{id...}", g.s.showLive)
-	mux.HandleFunc("/graph", g.s.showRates)
-	mux.HandleFunc("/graph/{id...}", g.s.showRates)
+	mux.HandleFunc("/debug/{id...}", fx.s.showLive)
+	mux.HandleFunc("/graph", fx.s.showRates)
+	mux.HandleFunc("/graph/{id...}", fx.s.showRates)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	w := httptest.NewRecorder()
@@ -113,22 +113,22 @@ func (g *liveRig) get(path string, meanwhile func()) (status int, items []string
 	return w.Code, strings.Split(strings.TrimSuffix(text, delimiter), delimiter)
 }
 
-// seconds waits, to the middle between two of everybody's moments.
-func seconds(n int) func() {
+// sleepSeconds waits, to the middle between two of everybody's moments.
+func sleepSeconds(n int) func() {
 	return func() { time.Sleep(time.Duration(n)*time.Second + 50*time.Millisecond) }
 }
 
 // Who asks for live data gets what is said from then on, each second, without
 // passwords.
-func TestLiveDataComeEachSecond(t *testing.T) {
-	streaming(t, func(g *liveRig) {
-		g.p.ShowLive(true)
-		seconds(2)()
-		status, items := g.get("/debug/test.talker.a", seconds(3))
+func TestLiveDataIsSentEverySecond(t *testing.T) {
+	withLiveFixture(t, func(fx *liveFixture) {
+		fx.p.ShowLive(true)
+		sleepSeconds(2)()
+		status, items := fx.get("/debug/test.talker.a", sleepSeconds(3))
 		if status != http.StatusOK || len(items) != 30 || items[0] != `line 20\nhttp://me:(redacted)@host/` {
 			t.Errorf("%d: %d items, the first %q", status, len(items), items[0])
 		}
-		if _, items := g.get("/debug/test.talker.a?sampleProb=0", seconds(3)); items[0] != "" {
+		if _, items := fx.get("/debug/test.talker.a?sampleProb=0", sleepSeconds(3)); items[0] != "" {
 			t.Errorf("who wants nothing gets %q", items)
 		}
 	})
@@ -136,15 +136,15 @@ func TestLiveDataComeEachSecond(t *testing.T) {
 
 // Text that has the delimiter in it, or the beginning of one at its end, is one
 // item all the same; between quotes it means the same characters.
-func TestTextEndsNoItem(t *testing.T) {
+func TestDelimiterInItemIsEscaped(t *testing.T) {
 	f := func(texts ...string) {
 		t.Helper()
 		w := httptest.NewRecorder()
 		out := newStream(w)
 		for _, text := range texts {
 			quoted, _ := json.Marshal(text)
-			out.item(string(quoted))
-			out.item(text)
+			out.writeItem(string(quoted))
+			out.writeItem(text)
 		}
 		items := strings.Split(w.Body.String(), delimiter)
 		if len(items) != 2*len(texts)+1 {
@@ -161,17 +161,17 @@ func TestTextEndsNoItem(t *testing.T) {
 }
 
 // What cannot be is refused with a reason.
-func TestLiveDataAreRefused(t *testing.T) {
-	streaming(t, func(g *liveRig) {
+func TestInvalidStreamRequestsAreRejected(t *testing.T) {
+	withLiveFixture(t, func(fx *liveFixture) {
 		f := func(path string, want int, reason string) {
 			t.Helper()
-			status, items := g.get(path, func() {})
+			status, items := fx.get(path, func() {})
 			if status != want || !strings.Contains(items[0], reason) {
 				t.Errorf("%s: %d %q", path, status, items)
 			}
 		}
 		f("/debug/test.talker.a", http.StatusForbidden, "livedebugging { enabled = true }")
-		g.p.ShowLive(true)
+		fx.p.ShowLive(true)
 		f("/debug/test.talker.x", http.StatusNotFound, `no component "test.talker.x"`)
 		f("/debug/test.mute.c", http.StatusNotFound, "components of its kind show none")
 		f("/debug/test.talker.a?sampleProb=1.1", http.StatusBadRequest, "from 0 to 1")
@@ -186,27 +186,27 @@ func TestLiveDataAreRefused(t *testing.T) {
 
 // A stream ends with what it is about, and with the server.
 func TestStreamsEnd(t *testing.T) {
-	streaming(t, func(g *liveRig) {
+	withLiveFixture(t, func(fx *liveFixture) {
 		f := func(end func()) {
 			t.Helper()
-			g.p.ShowLive(true)
-			_, items := g.get("/debug/test.talker.a", func() { seconds(1)(); end(); seconds(10)() })
+			fx.p.ShowLive(true)
+			_, items := fx.get("/debug/test.talker.a", func() { sleepSeconds(1)(); end(); sleepSeconds(10)() })
 			if len(items) > 20 {
 				t.Errorf("%d items came", len(items))
 			}
 		}
-		f(func() { g.p.ShowLive(false) })
-		f(func() { g.load(`test.talker "b" { }`) })
-		g.load(`test.talker "a" { }`)
-		f(func() { close(g.s.ending) })
+		f(func() { fx.p.ShowLive(false) })
+		f(func() { fx.load(`test.talker "b" { }`) })
+		fx.load(`test.talker "a" { }`)
+		f(func() { close(fx.s.shutdown) })
 	})
 }
 
 // Each window has the rates of the components that count, live debugging or not.
-func TestRatesAreToldForEachWindow(t *testing.T) {
-	streaming(t, func(g *liveRig) {
-		seconds(1)()
-		_, items := g.get("/graph?window=2", seconds(4))
+func TestRatesAreSentForEachWindow(t *testing.T) {
+	withLiveFixture(t, func(fx *liveFixture) {
+		sleepSeconds(1)()
+		_, items := fx.get("/graph?window=2", sleepSeconds(4))
 		want := []edgeJSON{
 			{ComponentID: "test.talker.a", TargetComponentIDs: []string{"test.talker.b"}, Type: "prometheus_metric", Rate: 1000},
 			{ComponentID: "test.talker.b", TargetComponentIDs: []string{}, Type: "prometheus_metric", Rate: 1000},
@@ -220,7 +220,7 @@ func TestRatesAreToldForEachWindow(t *testing.T) {
 				t.Error(diff)
 			}
 		}
-		if _, items := g.get("/graph", seconds(11)); len(items) != 2 {
+		if _, items := fx.get("/graph", sleepSeconds(11)); len(items) != 2 {
 			t.Errorf("%d items in eleven seconds", len(items))
 		}
 	})

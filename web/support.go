@@ -40,7 +40,7 @@ type BundleConfig struct {
 
 const maxBundleDuration = 30 * time.Second
 
-// A bundle makes support bundles, one at a time: zip files with what someone
+// A bundleHandler makes support bundles, one at a time: zip files with what someone
 // who is asked for help wants to see.
 //
 //	divvy-support-bundle/
@@ -55,7 +55,7 @@ const maxBundleDuration = 30 * time.Second
 //	  sources/…                              the configuration
 //
 // Invariant: each file has passed through the redaction, or is a profile.
-type bundle struct {
+type bundleHandler struct {
 	BundleConfig
 	metrics    prometheus.Gatherer
 	components func() ([]byte, error)
@@ -64,8 +64,8 @@ type bundle struct {
 	busy       sync.Mutex
 }
 
-func newBundle(cfg Config) *bundle {
-	return &bundle{
+func newBundleHandler(cfg Config) *bundleHandler {
+	return &bundleHandler{
 		BundleConfig: cfg.Bundle,
 		metrics:      cfg.Gatherer,
 		secrets:      cfg.Secrets,
@@ -75,7 +75,7 @@ func newBundle(cfg Config) *bundle {
 }
 
 // serve answers /-/support?duration=N with a zip file after N seconds.
-func (b *bundle) serve(w http.ResponseWriter, r *http.Request) {
+func (b *bundleHandler) serve(w http.ResponseWriter, r *http.Request) {
 	if b.Refused {
 		http.Error(w, "support bundles are disabled by --server.http.disable-support-bundle", http.StatusForbidden)
 		return
@@ -99,7 +99,7 @@ func (b *bundle) serve(w http.ResponseWriter, r *http.Request) {
 	defer b.busy.Unlock()
 	// Everything is in memory before the first byte is sent, so that a slow
 	// client does not stretch what is measured.
-	files := b.collect(r.Context(), d)
+	files := b.collectFiles(r.Context(), d)
 	for i, f := range files {
 		if !strings.HasSuffix(f.name, ".pprof") {
 			files[i].text = b.secrets.Mask(f.text)
@@ -117,14 +117,14 @@ type bundleFile struct {
 	text []byte
 }
 
-// collect watches for d and returns the files of the bundle. A part that cannot
+// collectFiles watches for d and returns the files of the bundle. A part that cannot
 // be had says so in its own file: half a bundle helps too.
-func (b *bundle) collect(ctx context.Context, d time.Duration) []bundleFile {
+func (b *bundleHandler) collectFiles(ctx context.Context, d time.Duration) []bundleFile {
 	var logs, cpu lockedBuffer
 	stopTee := b.TeeLog(&logs)
 	start := b.metricsText()
 	cpuErr := pprof.StartCPUProfile(&cpu)
-	wait(ctx, d)
+	sleep(ctx, d)
 	if cpuErr == nil {
 		pprof.StopCPUProfile()
 	} else {
@@ -132,35 +132,35 @@ func (b *bundle) collect(ctx context.Context, d time.Duration) []bundleFile {
 	}
 	stopTee()
 	files := []bundleFile{
-		{"divvy-metadata.yaml", b.metadata(d)},
-		{"divvy-components.json", textOf(b.components)},
-		{"divvy-peers.json", textOf(b.peers)},
+		{"divvy-metadata.yaml", b.metadataText(d)},
+		{"divvy-components.json", textOrError(b.components)},
+		{"divvy-peers.json", textOrError(b.peers)},
 		{"divvy-metrics-sample-start.txt", start},
 		{"divvy-metrics-sample-end.txt", b.metricsText()},
-		{"divvy-runtime-flags.txt", flags(b.Flags)},
-		{"divvy-environment.txt", environment(os.Environ())},
+		{"divvy-runtime-flags.txt", redactFlags(b.Flags)},
+		{"divvy-environment.txt", redactEnvironment(os.Environ())},
 		{"divvy-logs.txt", HidePasswords(logs.Bytes())},
 		{"pprof/cpu.pprof", cpu.Bytes()},
 	}
 	for _, profile := range []string{"heap", "goroutine", "mutex", "block"} {
 		files = append(files, bundleFile{"pprof/" + profile + ".pprof", profileText(profile)})
 	}
-	return append(files, b.sources()...)
+	return append(files, b.sourceFiles()...)
 }
 
-// sources returns the configuration files, without secrets.
-func (b *bundle) sources() []bundleFile {
+// sourceFiles returns the configuration files, without secrets.
+func (b *bundleHandler) sourceFiles() []bundleFile {
 	var files []bundleFile
-	secrets := redaction{types: b.Types()}
+	redactor := sourceRedactor{types: b.Types()}
 	for name, text := range b.Sources() {
-		files = append(files, bundleFile{"sources/" + filepath.Base(name), secrets.source(name, text)})
+		files = append(files, bundleFile{"sources/" + filepath.Base(name), redactor.redactFile(name, text)})
 	}
 	slices.SortFunc(files, func(x, y bundleFile) int { return bytes.Compare([]byte(x.name), []byte(y.name)) })
 	return files
 }
 
-// metadata says what was built when.
-func (b *bundle) metadata(d time.Duration) []byte {
+// metadataText says what was built when.
+func (b *bundleHandler) metadataText(d time.Duration) []byte {
 	var out bytes.Buffer
 	for _, key := range slices.Sorted(maps.Keys(b.Build)) {
 		fmt.Fprintf(&out, "%s: %q\n", key, b.Build[key])
@@ -171,7 +171,7 @@ func (b *bundle) metadata(d time.Duration) []byte {
 }
 
 // metricsText returns the collector's own metrics as text.
-func (b *bundle) metricsText() []byte {
+func (b *bundleHandler) metricsText() []byte {
 	families, err := b.metrics.Gather()
 	var out bytes.Buffer
 	if err != nil {
@@ -186,8 +186,8 @@ func (b *bundle) metricsText() []byte {
 	return HidePasswords(out.Bytes())
 }
 
-// textOf returns what produce returns, or its error, without passwords of URLs.
-func textOf(produce func() ([]byte, error)) []byte {
+// textOrError returns what produce returns, or its error, without passwords of URLs.
+func textOrError(produce func() ([]byte, error)) []byte {
 	text, err := produce()
 	if err != nil {
 		return []byte(err.Error() + "\n")
@@ -219,8 +219,8 @@ func writeZip(w io.Writer, files []bundleFile) error {
 	return z.Close()
 }
 
-// wait returns after d or when ctx ends.
-func wait(ctx context.Context, d time.Duration) {
+// sleep returns after d or when ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

@@ -24,7 +24,7 @@ type tapper interface {
 
 // serveTap streams a line of JSON for each item that passes a component on any node.
 func (s *Server) serveTap(w http.ResponseWriter, r *http.Request, fleet tapper) {
-	sample, err := probabilityOf(r.FormValue("sampleProb"))
+	sample, err := parseProbability(r.FormValue("sampleProb"))
 	req := tap.Request{ID: rand.Text(), Component: r.PathValue("id"), Selector: r.FormValue("l"), Sample: sample}
 	var first []tap.Item
 	if err == nil {
@@ -38,7 +38,7 @@ func (s *Server) serveTap(w http.ResponseWriter, r *http.Request, fleet tapper) 
 		return
 	}
 	reported := map[string]bool{} // the nodes that were silent at the last poll
-	s.every(tap.PollEvery, w, r, func(out *stream) bool {
+	s.streamEvery(tap.PollEvery, w, r, func(out *itemStream) bool {
 		items, silent, err := fleet.PollTap(r.Context(), req)
 		if items, first = append(first, items...), nil; err != nil {
 			items = append(items, tap.Item{Node: s.cfg.Self, Outcome: tap.Notice, Text: err.Error()})

@@ -12,14 +12,14 @@ type args struct {
 	Plain []int  // is not encoded
 }
 
-func TestOnlyLongListsAreCut(t *testing.T) {
-	f := func(v, want any, whole map[string]int) {
+func TestOnlyLongListsAreTruncated(t *testing.T) {
+	f := func(v, want any, lengths map[string]int) {
 		t.Helper()
 		short, got := Of(v, 2)
 		if diff := cmp.Diff(want, short); diff != "" {
 			t.Errorf("%v: %s", v, diff)
 		}
-		if diff := cmp.Diff(whole, got); diff != "" {
+		if diff := cmp.Diff(lengths, got); diff != "" {
 			t.Errorf("%v: %s", v, diff)
 		}
 	}
@@ -32,7 +32,7 @@ func TestOnlyLongListsAreCut(t *testing.T) {
 	f(map[string]any{"a": []int{1, 2, 3}, "b": 1}, map[string]any{"a": []int{1, 2}, "b": 1}, map[string]int{"a": 3})
 }
 
-func TestWhatIsCutStaysAsItIs(t *testing.T) {
+func TestInputIsNotModified(t *testing.T) {
 	v := args{Items: []int{1, 2, 3}}
 	short, _ := Of(v, 1)
 	_ = append(short.(args).Items, 9)

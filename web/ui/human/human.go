@@ -34,14 +34,14 @@ func Ago(now, t time.Time) string {
 	case d.Abs() < 500*time.Millisecond:
 		return "now"
 	case d < 0:
-		return "in " + coarse(-d)
+		return "in " + coarseSpan(-d)
 	default:
-		return coarse(d) + " ago"
+		return coarseSpan(d) + " ago"
 	}
 }
 
-// coarse is Span for distances in time: never finer than a second.
-func coarse(d time.Duration) string {
+// coarseSpan is Span for distances in time: never finer than a second.
+func coarseSpan(d time.Duration) string {
 	if d < time.Minute {
 		return fmt.Sprintf("%d s", int(d.Seconds()+0.5))
 	}
@@ -67,14 +67,14 @@ func Span(d time.Duration) string {
 	case d < time.Hour:
 		return fmt.Sprintf("%d min", int(d.Minutes()))
 	case d < day:
-		return two(int(d.Hours()), "h", int(d.Minutes())%60, "min")
+		return joinUnits(int(d.Hours()), "h", int(d.Minutes())%60, "min")
 	default:
-		return two(int(d/day), "d", int(d.Hours())%24, "h")
+		return joinUnits(int(d/day), "d", int(d.Hours())%24, "h")
 	}
 }
 
-// two joins a number of large units with one of small ones, if there are any.
-func two(large int, unit string, small int, smallUnit string) string {
+// joinUnits joins a number of large units with one of small ones, if there are any.
+func joinUnits(large int, unit string, small int, smallUnit string) string {
 	if small == 0 {
 		return fmt.Sprintf("%d %s", large, unit)
 	}
@@ -102,7 +102,7 @@ func Short(f float64) string {
 	if f < 0 {
 		return "−" + Short(-f)
 	}
-	n, unit := scale(f, 1000, []string{"", "k", "M", "G", "T", "P"})
+	n, unit := scaleToUnit(f, 1000, []string{"", "k", "M", "G", "T", "P"})
 	return n + unit
 }
 
@@ -111,13 +111,13 @@ func Rate(perSecond float64) string { return Short(perSecond) + "/s" }
 
 // Bytes returns n in binary units.
 func Bytes(n int64) string {
-	number, unit := scale(float64(n), 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"})
+	number, unit := scaleToUnit(float64(n), 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"})
 	return number + " " + unit
 }
 
-// scale divides f by step until it has at most three digits before the point,
+// scaleToUnit divides f by step until it has at most three digits before the point,
 // or units end. One digit follows the point where only one is before it.
-func scale(f, step float64, units []string) (number, unit string) {
+func scaleToUnit(f, step float64, units []string) (number, unit string) {
 	i := 0
 	for i+1 < len(units) && math.Round(f) >= min(step, 1000) {
 		f /= step

@@ -7,7 +7,7 @@ import (
 
 var noon = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 
-func TestAgoCountsBothWays(t *testing.T) {
+func TestAgoFormatsPastAndFuture(t *testing.T) {
 	f := func(before time.Duration, want string) {
 		t.Helper()
 		if got := Ago(noon, noon.Add(-before)); got != want {
@@ -25,7 +25,7 @@ func TestAgoCountsBothWays(t *testing.T) {
 	}
 }
 
-func TestSpanNamesTheUnitThatFits(t *testing.T) {
+func TestSpanChoosesUnit(t *testing.T) {
 	f := func(d time.Duration, want string) {
 		t.Helper()
 		if got := Span(d); got != want {
@@ -74,7 +74,7 @@ func TestNumbersKeepThreeDigits(t *testing.T) {
 	f(Percent(0.001), "±0\u00a0%")
 }
 
-func TestClockLeavesOutWhatIsClear(t *testing.T) {
+func TestClockOmitsCurrentDate(t *testing.T) {
 	f := func(at time.Time, want string) {
 		t.Helper()
 		if got := Clock(noon, at); got != want {

@@ -40,8 +40,8 @@ type Layout struct {
 	Edges [][]Point // by the index in Graph.Edges; two points or more, nil if it was left out
 }
 
-// A knot is a node, or a point of an edge that passes through a layer.
-type knot struct {
+// A vertex is a node, or a point of an edge that passes through a layer.
+type vertex struct {
 	layer  int
 	height float64
 	y      float64 // of its centre
@@ -50,29 +50,29 @@ type knot struct {
 	right  []int
 }
 
-// sweeps bounds the work for order and for heights.
-const sweeps = 12
+// maxSweeps bounds the work for order and for heights.
+const maxSweeps = 12
 
 // Lay returns the layout of g.
 func Lay(g Graph) Layout {
 	if g.Gap == (Size{}) {
 		g.Gap = Size{90, 18}
 	}
-	edges := acyclic(len(g.Sizes), g.Edges)
-	layer := layers(len(g.Sizes), edges)
-	knots := make([]knot, len(g.Sizes))
+	edges := breakCycles(len(g.Sizes), g.Edges)
+	layer := assignLayers(len(g.Sizes), edges)
+	vertices := make([]vertex, len(g.Sizes))
 	for i, s := range g.Sizes {
-		knots[i] = knot{layer: layer[i], height: s.H, weight: 1}
+		vertices[i] = vertex{layer: layer[i], height: s.H, weight: 1}
 	}
-	knots, chains := chain(knots, edges)
-	rows := order(knots)
-	heights(knots, rows, g.Gap.H)
-	return place(g, knots, rows, chains)
+	vertices, chains := splitLongEdges(vertices, edges)
+	rows := orderLayers(vertices)
+	assignY(vertices, rows, g.Gap.H)
+	return buildLayout(g, vertices, rows, chains)
 }
 
-// acyclic returns the edges without those of a node to itself, which become
+// breakCycles returns the edges without those of a node to itself, which become
 // {-1, -1}, and with those that close a cycle turned round.
-func acyclic(n int, edges [][2]int) [][2]int {
+func breakCycles(n int, edges [][2]int) [][2]int {
 	out := make([][2]int, len(edges))
 	next := make([][]int, n)
 	for i, e := range edges {
@@ -105,9 +105,9 @@ func acyclic(n int, edges [][2]int) [][2]int {
 	return out
 }
 
-// layers returns the layer of each node: one right of the last that leads to it.
+// assignLayers returns the layer of each node: one right of the last that leads to it.
 // What nothing leads to stands just left of what it leads to.
-func layers(n int, edges [][2]int) []int {
+func assignLayers(n int, edges [][2]int) []int {
 	layer := make([]int, n)
 	for range n { // the longest path has fewer than n edges
 		moved := false
@@ -121,28 +121,28 @@ func layers(n int, edges [][2]int) []int {
 			break
 		}
 	}
-	led := make([]bool, n)
+	hasPredecessor := make([]bool, n)
 	nearest := make([]int, n)
 	for _, e := range edges {
 		if e[0] < 0 {
 			continue
 		}
-		led[e[1]] = true
+		hasPredecessor[e[1]] = true
 		if nearest[e[0]] == 0 || layer[e[1]] < nearest[e[0]] {
 			nearest[e[0]] = layer[e[1]]
 		}
 	}
 	for v := range n {
-		if !led[v] && nearest[v] > 0 {
+		if !hasPredecessor[v] && nearest[v] > 0 {
 			layer[v] = nearest[v] - 1
 		}
 	}
 	return layer
 }
 
-// chain adds a knot for each layer that an edge passes through, and connects
+// splitLongEdges adds a knot for each layer that an edge passes through, and connects
 // neighbours. It returns the knots of each edge.
-func chain(knots []knot, edges [][2]int) ([]knot, [][]int) {
+func splitLongEdges(vertices []vertex, edges [][2]int) ([]vertex, [][]int) {
 	chains := make([][]int, len(edges))
 	for i, e := range edges {
 		if e[0] < 0 {
@@ -150,37 +150,37 @@ func chain(knots []knot, edges [][2]int) ([]knot, [][]int) {
 		}
 		from, to := e[0], e[1]
 		chains[i] = []int{from}
-		for l := knots[from].layer + 1; l < knots[to].layer; l++ {
-			knots = append(knots, knot{layer: l, height: 4, weight: 4})
-			chains[i] = append(chains[i], len(knots)-1)
+		for l := vertices[from].layer + 1; l < vertices[to].layer; l++ {
+			vertices = append(vertices, vertex{layer: l, height: 4, weight: 4})
+			chains[i] = append(chains[i], len(vertices)-1)
 		}
 		chains[i] = append(chains[i], to)
 		for j := range len(chains[i]) - 1 {
 			a, b := chains[i][j], chains[i][j+1]
-			knots[a].right = append(knots[a].right, b)
-			knots[b].left = append(knots[b].left, a)
+			vertices[a].right = append(vertices[a].right, b)
+			vertices[b].left = append(vertices[b].left, a)
 		}
 	}
-	return knots, chains
+	return vertices, chains
 }
 
-// order returns the knots of each layer from top to bottom.
-func order(knots []knot) [][]int {
-	rows := startingOrder(knots)
-	best, fewest := copyRows(rows), crossings(knots, rows)
-	for sweep := 0; sweep < sweeps && fewest > 0; sweep++ {
-		at := positions(knots, rows)
+// orderLayers returns the knots of each layer from top to bottom.
+func orderLayers(vertices []vertex) [][]int {
+	rows := startingOrder(vertices)
+	best, fewest := copyRows(rows), countCrossings(vertices, rows)
+	for sweep := 0; sweep < maxSweeps && fewest > 0; sweep++ {
+		at := indicesInLayer(vertices, rows)
 		for i := range rows {
 			l := i
 			if sweep%2 == 1 {
 				l = len(rows) - 1 - i
 			}
-			sortRow(knots, rows[l], at, sweep%2 == 0)
+			sortRow(vertices, rows[l], at, sweep%2 == 0)
 			for j, k := range rows[l] {
 				at[k] = float64(j)
 			}
 		}
-		if c := crossings(knots, rows); c < fewest {
+		if c := countCrossings(vertices, rows); c < fewest {
 			best, fewest = copyRows(rows), c
 		}
 	}
@@ -188,27 +188,27 @@ func order(knots []knot) [][]int {
 }
 
 // startingOrder puts each knot beside those that are reached from the same one.
-func startingOrder(knots []knot) [][]int {
+func startingOrder(vertices []vertex) [][]int {
 	var rows [][]int
-	seen := make([]bool, len(knots))
+	seen := make([]bool, len(vertices))
 	var visit func(int)
 	visit = func(k int) {
 		if seen[k] {
 			return
 		}
 		seen[k] = true
-		for len(rows) <= knots[k].layer {
+		for len(rows) <= vertices[k].layer {
 			rows = append(rows, nil)
 		}
-		rows[knots[k].layer] = append(rows[knots[k].layer], k)
-		for _, next := range knots[k].right {
+		rows[vertices[k].layer] = append(rows[vertices[k].layer], k)
+		for _, next := range vertices[k].right {
 			visit(next)
 		}
-		for _, next := range knots[k].left {
+		for _, next := range vertices[k].left {
 			visit(next)
 		}
 	}
-	for k := range knots {
+	for k := range vertices {
 		visit(k)
 	}
 	return rows
@@ -216,12 +216,12 @@ func startingOrder(knots []knot) [][]int {
 
 // sortRow sorts a layer by the mean place of the neighbours on one side. Who has
 // none there keeps its place.
-func sortRow(knots []knot, row []int, at []float64, byLeft bool) {
+func sortRow(vertices []vertex, row []int, at []float64, byLeft bool) {
 	want := make(map[int]float64, len(row))
 	for _, k := range row {
-		neighbours := knots[k].right
+		neighbours := vertices[k].right
 		if byLeft {
-			neighbours = knots[k].left
+			neighbours = vertices[k].left
 		}
 		want[k] = at[k]
 		if len(neighbours) > 0 {
@@ -240,9 +240,9 @@ func mean(indices []int, at []float64) float64 {
 	return sum / float64(len(indices))
 }
 
-// positions returns the place of each knot in its layer.
-func positions(knots []knot, rows [][]int) []float64 {
-	at := make([]float64, len(knots))
+// indicesInLayer returns the place of each knot in its layer.
+func indicesInLayer(vertices []vertex, rows [][]int) []float64 {
+	at := make([]float64, len(vertices))
 	for _, row := range rows {
 		for j, k := range row {
 			at[k] = float64(j)
@@ -260,43 +260,43 @@ func copyRows(rows [][]int) [][]int {
 	return out
 }
 
-// crossings returns how many pairs of edges between neighbouring layers cross.
-func crossings(knots []knot, rows [][]int) int {
-	at := positions(knots, rows)
+// countCrossings returns how many pairs of edges between neighbouring layers cross.
+func countCrossings(vertices []vertex, rows [][]int) int {
+	at := indicesInLayer(vertices, rows)
 	n := 0
 	for i, row := range rows {
 		if i+1 == len(rows) {
 			break
 		}
-		ends := make(tally, len(rows[i+1])+1) // of the edges that begin further up
+		ends := make(fenwickTree, len(rows[i+1])+1) // of the edges that begin further up
 		before := 0
 		for _, k := range row {
-			for _, to := range knots[k].right {
-				n += before - ends.upTo(int(at[to]))
+			for _, to := range vertices[k].right {
+				n += before - ends.prefixSum(int(at[to]))
 			}
-			for _, to := range knots[k].right {
+			for _, to := range vertices[k].right {
 				ends.add(int(at[to]))
 			}
-			before += len(knots[k].right)
+			before += len(vertices[k].right)
 		}
 	}
 	return n
 }
 
-// A tally counts things by their place, and answers how many there are up to one.
+// A fenwickTree counts things by their place, and answers how many there are up to one.
 // It is a Fenwick tree, so both take the logarithm of the number of places.
-type tally []int
+type fenwickTree []int
 
 // add counts one at a place from 0.
-func (t tally) add(place int) {
-	for i := place + 1; i < len(t); i += i & -i {
+func (t fenwickTree) add(index int) {
+	for i := index + 1; i < len(t); i += i & -i {
 		t[i]++
 	}
 }
 
-// upTo returns how many were counted at a place and before it.
-func (t tally) upTo(place int) (n int) {
-	for i := place + 1; i > 0; i -= i & -i {
+// prefixSum returns how many were counted at a place and before it.
+func (t fenwickTree) prefixSum(index int) (n int) {
+	for i := index + 1; i > 0; i -= i & -i {
 		n += t[i]
 	}
 	return n

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// random returns a graph of n nodes, with cycles and edges of nodes to themselves.
-func random(seed uint64, n, edges int) Graph {
+// randomGraph returns a graph of n nodes, with cycles and edges of nodes to themselves.
+func randomGraph(seed uint64, n, edges int) Graph {
 	r := rand.New(rand.NewPCG(seed, 1))
 	var g Graph
 	for range n {
@@ -30,7 +30,7 @@ func overlap(a, b Point, sizeA, sizeB Size) bool {
 func TestBoxesDoNotOverlapAndStayInside(t *testing.T) {
 	for seed := range uint64(200) {
 		n := int(seed%40) + 1
-		g := random(seed, n, n+int(seed%17))
+		g := randomGraph(seed, n, n+int(seed%17))
 		l := Lay(g)
 		for i, a := range l.Nodes {
 			if a.X < 0 || a.Y < -1e-6 || a.X+g.Sizes[i].W > l.Size.W+1e-6 || a.Y+g.Sizes[i].H > l.Size.H+1e-6 {
@@ -47,7 +47,7 @@ func TestBoxesDoNotOverlapAndStayInside(t *testing.T) {
 
 func TestEdgesWithoutCyclesLeadToTheRight(t *testing.T) {
 	for seed := range uint64(100) {
-		g := random(seed, 30, 50)
+		g := randomGraph(seed, 30, 50)
 		for i, e := range g.Edges {
 			g.Edges[i] = [2]int{min(e[0], e[1]), max(e[0], e[1])}
 		}
@@ -65,7 +65,7 @@ func TestEdgesWithoutCyclesLeadToTheRight(t *testing.T) {
 }
 
 func TestEdgesTouchTheirBoxes(t *testing.T) {
-	g := random(3, 12, 20)
+	g := randomGraph(3, 12, 20)
 	l := Lay(g)
 	for i, points := range l.Edges {
 		if points == nil {
@@ -88,14 +88,14 @@ func TestEdgesTouchTheirBoxes(t *testing.T) {
 }
 
 func TestSameGraphSameLayout(t *testing.T) {
-	g := random(7, 40, 60)
+	g := randomGraph(7, 40, 60)
 	if a, b := Lay(g), Lay(g); !reflect.DeepEqual(a, b) {
 		t.Error("two layouts of one graph differ")
 	}
 }
 
 // What can be drawn without crossings is drawn so, and a pipeline is a line.
-func TestPlainGraphsArePlain(t *testing.T) {
+func TestSimpleGraphsHaveNoCrossings(t *testing.T) {
 	box := Size{100, 40}
 	line := Lay(Graph{Sizes: []Size{box, box, box}, Edges: [][2]int{{0, 1}, {1, 2}}})
 	for i, want := range []Point{{0, 0}, {190, 0}, {380, 0}} {
@@ -104,12 +104,12 @@ func TestPlainGraphsArePlain(t *testing.T) {
 		}
 	}
 	twisted := Graph{Sizes: make([]Size, 6), Edges: [][2]int{{0, 5}, {1, 4}, {2, 3}}}
-	knots := make([]knot, 6)
-	for i, layer := range layers(6, twisted.Edges) {
-		knots[i].layer = layer
+	vertices := make([]vertex, 6)
+	for i, layer := range assignLayers(6, twisted.Edges) {
+		vertices[i].layer = layer
 	}
-	knots, _ = chain(knots, twisted.Edges)
-	if n := crossings(knots, order(knots)); n != 0 {
+	vertices, _ = splitLongEdges(vertices, twisted.Edges)
+	if n := countCrossings(vertices, orderLayers(vertices)); n != 0 {
 		t.Errorf("three edges that need not cross have %d crossings", n)
 	}
 	if empty := Lay(Graph{}); len(empty.Nodes) != 0 {
@@ -118,22 +118,22 @@ func TestPlainGraphsArePlain(t *testing.T) {
 }
 
 // Crossings are counted as by looking at each pair of edges.
-func TestCrossingsAreCountedRight(t *testing.T) {
+func TestCrossingCountMatchesBruteForce(t *testing.T) {
 	for seed := range uint64(100) {
-		g := random(seed, 20, 40)
-		edges := acyclic(len(g.Sizes), g.Edges)
-		knots := make([]knot, len(g.Sizes))
-		for i, layer := range layers(len(g.Sizes), edges) {
-			knots[i].layer = layer
+		g := randomGraph(seed, 20, 40)
+		edges := breakCycles(len(g.Sizes), g.Edges)
+		vertices := make([]vertex, len(g.Sizes))
+		for i, layer := range assignLayers(len(g.Sizes), edges) {
+			vertices[i].layer = layer
 		}
-		knots, _ = chain(knots, edges)
-		rows := startingOrder(knots)
-		at, want := positions(knots, rows), 0
+		vertices, _ = splitLongEdges(vertices, edges)
+		rows := startingOrder(vertices)
+		at, want := indicesInLayer(vertices, rows), 0
 		for _, row := range rows {
 			for i, a := range row {
 				for _, b := range row[i+1:] {
-					for _, endA := range knots[a].right {
-						for _, endB := range knots[b].right {
+					for _, endA := range vertices[a].right {
+						for _, endB := range vertices[b].right {
 							if at[endA] > at[endB] {
 								want++
 							}
@@ -142,7 +142,7 @@ func TestCrossingsAreCountedRight(t *testing.T) {
 				}
 			}
 		}
-		if got := crossings(knots, rows); got != want {
+		if got := countCrossings(vertices, rows); got != want {
 			t.Errorf("seed %d: %d crossings; want %d", seed, got, want)
 		}
 	}
@@ -150,7 +150,7 @@ func TestCrossingsAreCountedRight(t *testing.T) {
 
 func BenchmarkLay(b *testing.B) {
 	for _, n := range []int{50, 500, 5000} {
-		g := random(1, n, n)
+		g := randomGraph(1, n, n)
 		for i, e := range g.Edges { // as in a configuration: many into few
 			g.Edges[i] = [2]int{max(e[0], n/10), e[1] % (n / 10)}
 		}

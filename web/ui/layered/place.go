@@ -2,42 +2,42 @@ package layered
 
 import "slices"
 
-// heights sets the y of each knot: in sweeps, each layer moves as near to its
+// assignY sets the y of each knot: in sweeps, each layer moves as near to its
 // neighbours as the order and the gap let it.
-func heights(knots []knot, rows [][]int, gap float64) {
+func assignY(vertices []vertex, rows [][]int, gap float64) {
 	for _, row := range rows {
 		y := 0.0
 		for _, k := range row {
-			knots[k].y = y + knots[k].height/2
-			y += knots[k].height + gap
+			vertices[k].y = y + vertices[k].height/2
+			y += vertices[k].height + gap
 		}
 	}
-	for sweep := range sweeps {
+	for sweep := range maxSweeps {
 		for i := range rows {
 			l := i
 			if sweep%2 == 1 {
 				l = len(rows) - 1 - i
 			}
-			level(knots, rows[l], gap)
+			alignLayer(vertices, rows[l], gap)
 		}
 	}
 }
 
-// level moves the knots of a layer to the places that are nearest, by least
+// alignLayer moves the knots of a layer to the places that are nearest, by least
 // squares, to the middles of their neighbours, and keep order and gap.
 //
 // With the room that the knots before it need taken off, knot i wants w[i], and
 // the places must not fall. That is isotonic regression: pools of neighbours that
 // want to pass each other share their mean.
-func level(knots []knot, row []int, gap float64) {
+func alignLayer(vertices []vertex, row []int, gap float64) {
 	type pool struct{ sum, weight, count float64 }
 	var pools []pool
-	room := make([]float64, len(row))
+	offset := make([]float64, len(row))
 	for i, k := range row {
 		if i > 0 {
-			room[i] = room[i-1] + (knots[row[i-1]].height+knots[k].height)/2 + gap
+			offset[i] = offset[i-1] + (vertices[row[i-1]].height+vertices[k].height)/2 + gap
 		}
-		pools = append(pools, pool{(wish(knots, k) - room[i]) * knots[k].weight, knots[k].weight, 1})
+		pools = append(pools, pool{(idealY(vertices, k) - offset[i]) * vertices[k].weight, vertices[k].weight, 1})
 		for n := len(pools) - 1; n > 0 && pools[n-1].sum*pools[n].weight > pools[n].sum*pools[n-1].weight; n-- {
 			pools[n-1].sum += pools[n].sum
 			pools[n-1].weight += pools[n].weight
@@ -48,39 +48,39 @@ func level(knots []knot, row []int, gap float64) {
 	i := 0
 	for _, p := range pools {
 		for range int(p.count) {
-			knots[row[i]].y = p.sum/p.weight + room[i]
+			vertices[row[i]].y = p.sum/p.weight + offset[i]
 			i++
 		}
 	}
 }
 
-// wish returns where a knot would stand if it were alone in its layer: level with
+// idealY returns where a knot would stand if it were alone in its layer: level with
 // the middle of its neighbours, or where it is.
-func wish(knots []knot, k int) float64 {
+func idealY(vertices []vertex, k int) float64 {
 	sum, n := 0.0, 0
-	for _, neighbours := range [][]int{knots[k].left, knots[k].right} {
+	for _, neighbours := range [][]int{vertices[k].left, vertices[k].right} {
 		for _, other := range neighbours {
-			sum += knots[other].y
+			sum += vertices[other].y
 			n++
 		}
 	}
 	if n == 0 {
-		return knots[k].y
+		return vertices[k].y
 	}
 	return sum / float64(n)
 }
 
-// place returns the layout: columns as wide as their widest box, and everything
+// buildLayout returns the layout: columns as wide as their widest box, and everything
 // moved to begin at zero.
-func place(g Graph, knots []knot, rows [][]int, chains [][]int) Layout {
-	left, widths := columns(g, rows)
+func buildLayout(g Graph, vertices []vertex, rows [][]int, chains [][]int) Layout {
+	left, widths := columnBounds(g, rows)
 	last := len(rows) - 1
 	width := 0.0
 	if last >= 0 {
 		width = left[last] + widths[last]
 	}
 	top, bottom := 0.0, 0.0
-	for i, k := range knots {
+	for i, k := range vertices {
 		if i == 0 || k.y-k.height/2 < top {
 			top = k.y - k.height/2
 		}
@@ -90,13 +90,13 @@ func place(g Graph, knots []knot, rows [][]int, chains [][]int) Layout {
 	}
 	out := Layout{Size: Size{W: width, H: bottom - top}}
 	for i, s := range g.Sizes {
-		k := knots[i]
+		k := vertices[i]
 		out.Nodes = append(out.Nodes, Point{left[k.layer], k.y - s.H/2 - top})
 	}
 	for i, c := range chains {
 		var points []Point
 		for j, at := range c {
-			k := knots[at]
+			k := vertices[at]
 			if j > 0 {
 				points = append(points, Point{left[k.layer], k.y - top})
 			}
@@ -116,8 +116,8 @@ func place(g Graph, knots []knot, rows [][]int, chains [][]int) Layout {
 	return out
 }
 
-// columns returns where each layer begins, and how wide it is.
-func columns(g Graph, rows [][]int) (left, widths []float64) {
+// columnBounds returns where each layer begins, and how wide it is.
+func columnBounds(g Graph, rows [][]int) (left, widths []float64) {
 	at := 0.0
 	for _, row := range rows {
 		width := columnWidth(g, row)

@@ -25,8 +25,8 @@ type Value struct {
 	JSON json.RawMessage `json:"value"`
 }
 
-// A member is a name of an object with its value.
-type member struct {
+// An objectField is a name of an object with its value.
+type objectField struct {
 	Key   string `json:"key"`
 	Value Value  `json:"value"`
 }
@@ -34,10 +34,10 @@ type member struct {
 // Text returns the value on as many lines as it reads best on. A string alone is
 // without quotes, unless it is empty. The text ends soon after most bytes; 0 means
 // that there is no limit.
-func (v Value) Text(most int) string { return v.print(printer{most: most}) }
+func (v Value) Text(limit int) string { return v.format(printer{limit: limit}) }
 
 // Line returns the value as Text does, on one line.
-func (v Value) Line(most int) string { return v.print(printer{most: most, flat: true}) }
+func (v Value) Line(limit int) string { return v.format(printer{limit: limit, flat: true}) }
 
 // Summary returns how many items a list or an object has, or how long another
 // value is.
@@ -50,11 +50,11 @@ func (v Value) Summary() string {
 		}
 		return human.Count(int64(len(items))) + " " + noun
 	}
-	return human.Bytes(int64(len(v.plain()))) + " of text"
+	return human.Bytes(int64(len(v.rawText()))) + " of text"
 }
 
-// plain returns the text of a value that is a JSON string, and the JSON of others.
-func (v Value) plain() string {
+// rawText returns the text of a value that is a JSON string, and the JSON of others.
+func (v Value) rawText() string {
 	var s string
 	if json.Unmarshal(v.JSON, &s) != nil {
 		return string(v.JSON)
@@ -65,9 +65,9 @@ func (v Value) plain() string {
 // zeroTime is how the encoder writes a time that is not set.
 const zeroTime = "0001-01-01T00:00:00Z"
 
-// capsule returns what a value is that only the program can read, from what the
+// describeCapsule returns what a value is that only the program can read, from what the
 // encoder writes: capsule("args.RuleSet") is (rule set).
-func capsule(text string) string {
+func describeCapsule(text string) string {
 	name, ok := strings.CutPrefix(text, `capsule("`)
 	if !ok {
 		return text
@@ -84,10 +84,10 @@ func capsule(text string) string {
 	return "(" + b.String() + ")"
 }
 
-// print returns what p makes of v.
-func (v Value) print(p printer) string {
+// format returns what p makes of v.
+func (v Value) format(p printer) string {
 	if v.Type == "string" {
-		switch s := v.plain(); s {
+		switch s := v.rawText(); s {
 		case "":
 		case zeroTime:
 			return "never"
@@ -95,51 +95,51 @@ func (v Value) print(p printer) string {
 			return s
 		}
 	}
-	p.value(v, "")
+	p.writeValue(v, "")
 	return p.out.String()
 }
 
 // A printer writes values into out.
 type printer struct {
-	out  strings.Builder
-	most int  // bytes after which nothing more is begun; 0: no limit
-	flat bool // on one line
+	out   strings.Builder
+	limit int  // bytes after which nothing more is begun; 0: no limit
+	flat  bool // on one line
 }
 
-// full reports whether the limit is reached.
-func (p *printer) full() bool { return p.most > 0 && p.out.Len() > p.most }
+// isFull reports whether the limit is reached.
+func (p *printer) isFull() bool { return p.limit > 0 && p.out.Len() > p.limit }
 
-// value writes v; lines after the first begin with indent.
-func (p *printer) value(v Value, indent string) {
+// writeValue writes v; lines after the first begin with indent.
+func (p *printer) writeValue(v Value, indent string) {
 	switch v.Type {
 	case "array":
 		var items []Value
 		_ = json.Unmarshal(v.JSON, &items) // what is no list has no items
-		p.list("[]", indent, len(items), func(i int, indent string) { p.value(items[i], indent) })
+		p.writeList("[]", indent, len(items), func(i int, indent string) { p.writeValue(items[i], indent) })
 	case "object":
-		var members []member
+		var members []objectField
 		_ = json.Unmarshal(v.JSON, &members)
-		p.list("{}", indent, len(members), func(i int, indent string) {
-			p.out.WriteString(key(members[i].Key) + " = ")
-			p.value(members[i].Value, indent)
+		p.writeList("{}", indent, len(members), func(i int, indent string) {
+			p.out.WriteString(formatKey(members[i].Key) + " = ")
+			p.writeValue(members[i].Value, indent)
 		})
 	case "null":
 		p.out.WriteString("null")
 	case "string":
-		p.out.WriteString(strconv.Quote(v.plain()))
+		p.out.WriteString(strconv.Quote(v.rawText()))
 	case "capsule":
-		p.out.WriteString(capsule(v.plain()))
+		p.out.WriteString(describeCapsule(v.rawText()))
 	default:
-		p.out.WriteString(v.plain())
+		p.out.WriteString(v.rawText())
 	}
 }
 
-// list writes n items between brackets: each on a line of its own, or all on one
+// writeList writes n items between brackets: each on a line of its own, or all on one
 // where that is asked for or there is but one.
-func (p *printer) list(brackets, indent string, n int, item func(i int, indent string)) {
+func (p *printer) writeList(brackets, indent string, n int, item func(i int, indent string)) {
 	p.out.WriteString(brackets[:1])
 	lines := !p.flat && n > 1
-	for i := 0; i < n && !p.full(); i++ {
+	for i := 0; i < n && !p.isFull(); i++ {
 		switch {
 		case lines:
 			p.out.WriteString("\n" + indent + "  ")
@@ -158,8 +158,8 @@ func (p *printer) list(brackets, indent string, n int, item func(i int, indent s
 	p.out.WriteString(brackets[1:])
 }
 
-// key returns the name of a member: quoted where it is no identifier.
-func key(name string) string {
+// formatKey returns the name of a member: quoted where it is no identifier.
+func formatKey(name string) string {
 	for i, r := range name {
 		letter := r == '_' || 'a' <= r|0x20 && r|0x20 <= 'z'
 		if !letter && (i == 0 || r < '0' || r > '9') {

@@ -11,8 +11,8 @@ import (
 	"github.com/grafana/alloy/syntax/encoding/alloyjson"
 )
 
-// encoded returns a value as the encoder of the language has it.
-func encoded(t testing.TB, v any) (out Value) {
+// encodeValue returns a value as the encoder of the language has it.
+func encodeValue(t testing.TB, v any) (out Value) {
 	t.Helper()
 	text, err := alloyjson.MarshalValue(v)
 	if err != nil {
@@ -29,10 +29,10 @@ type ruleSet struct{}
 
 func (ruleSet) AlloyCapsule() {}
 
-func TestValuesReadLikeAConfiguration(t *testing.T) {
+func TestValuesUseConfigurationSyntax(t *testing.T) {
 	f := func(v any, wantLine, wantText string) {
 		t.Helper()
-		got := encoded(t, v)
+		got := encodeValue(t, v)
 		if line := got.Line(0); line != wantLine {
 			t.Errorf("line %s; want %s", line, wantLine)
 		}
@@ -58,19 +58,19 @@ func TestValuesReadLikeAConfiguration(t *testing.T) {
 }
 
 // What is printed can be read by the language: it is the same value.
-func TestPrintedValuesCanBeRead(t *testing.T) {
+func TestPrintedValuesRoundTrip(t *testing.T) {
 	for _, v := range []any{
 		map[string]any{"a": []any{1, "x\n", true}, "b-c": map[string]any{"d": "{}"}},
 		[]any{[]any{}, map[string]any{}, []any{"one"}},
 	} {
-		value := encoded(t, v)
+		value := encodeValue(t, v)
 		for _, text := range []string{value.Text(0), value.Line(0)} {
 			var back struct {
 				V any `alloy:"v,attr"`
 			}
 			if err := syntax.Unmarshal([]byte("v = "+text+"\n"), &back); err != nil {
 				t.Errorf("%s: %s", text, err)
-			} else if got := encoded(t, back.V).Line(0); got != value.Line(0) {
+			} else if got := encodeValue(t, back.V).Line(0); got != value.Line(0) {
 				t.Errorf("%s is read as %s", text, got)
 			}
 		}
@@ -82,7 +82,7 @@ func TestLongValuesEndSoonAfterTheLimit(t *testing.T) {
 	for i := range 10000 {
 		words = append(words, fmt.Sprint("word", i))
 	}
-	v := encoded(t, words)
+	v := encodeValue(t, words)
 	if n := len(v.Text(500)); n < 500 || n > 530 {
 		t.Errorf("a text of at most 500 bytes has %d", n)
 	}
@@ -91,7 +91,7 @@ func TestLongValuesEndSoonAfterTheLimit(t *testing.T) {
 	}
 	f := func(v any, want string) {
 		t.Helper()
-		if got := encoded(t, v).Summary(); got != want {
+		if got := encodeValue(t, v).Summary(); got != want {
 			t.Errorf("summary %q; want %q", got, want)
 		}
 	}

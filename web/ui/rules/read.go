@@ -21,12 +21,12 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// maxText is how much text is read, in bytes. The parsers call themselves for
+// maxTextSize is how much text is read, in bytes. The parsers call themselves for
 // each brace, so their memory grows with it.
-const maxText = 64 << 10
+const maxTextSize = 64 << 10
 
-// errLong is returned for more than that.
-var errLong = fmt.Errorf("the text is longer than %d KiB", maxText>>10)
+// errTooLong is returned for more than that.
+var errTooLong = fmt.Errorf("the text is longer than %d KiB", maxTextSize>>10)
 
 // yamlLine begins a text that is YAML: an item of a list, or a name with a colon.
 var yamlLine = regexp.MustCompile(`(?m)\A(\s|#.*$)*(- |-$|[\w"]+:)`)
@@ -35,8 +35,8 @@ var yamlLine = regexp.MustCompile(`(?m)\A(\s|#.*$)*(- |-$|[\w"]+:)`)
 // around them or without, or a list of Prometheus, with the job around it or
 // without. Text without any has none.
 func Parse(text string) ([]*Rule, error) {
-	if len(text) > maxText {
-		return nil, errLong
+	if len(text) > maxTextSize {
+		return nil, errTooLong
 	}
 	read := parseBlocks
 	if yamlLine.MatchString(text) {
@@ -54,8 +54,8 @@ func Parse(text string) ([]*Rule, error) {
 	return list, nil
 }
 
-// blocks are what is read of a text in the configuration language.
-type blocks struct {
+// ruleBlocks are what is read of a text in the configuration language.
+type ruleBlocks struct {
 	Rules []*Rule `alloy:"rule,block,optional"`
 	Write []*Rule `alloy:"write_relabel_config,block,optional"`
 }
@@ -68,70 +68,70 @@ func parseBlocks(text string) ([]*Rule, error) {
 	if err != nil {
 		return nil, err
 	}
-	only := bytes.Repeat([]byte{' '}, len(text)+1)
-	only[len(text)] = '\n'
+	blanked := bytes.Repeat([]byte{' '}, len(text)+1)
+	blanked[len(text)] = '\n'
 	for i := range len(text) {
 		if text[i] == '\n' {
-			only[i] = '\n'
+			blanked[i] = '\n'
 		}
 	}
-	found, err := keepRules(file.Body, text, only)
+	found, err := copyRuleBlocks(file.Body, text, blanked)
 	if err != nil {
 		return nil, err
 	}
 	if found == 0 && len(file.Body) > 0 {
 		return nil, errors.New("there is no rule: write the arguments into a block, rule { … }")
 	}
-	var b blocks
-	if err := syntax.Unmarshal(only, &b); err != nil {
+	var b ruleBlocks
+	if err := syntax.Unmarshal(blanked, &b); err != nil {
 		return nil, err
 	}
 	return append(b.Rules, b.Write...), nil
 }
 
-// keepRules copies the blocks with rules from text to the same place in only, and
+// copyRuleBlocks copies the blocks with rules from text to the same place in only, and
 // returns how many there are. They may hold plain values alone: whoever opens a page
 // must not be able to read this machine's environment with sys.env.
-func keepRules(body ast.Body, text string, only []byte) (found int, err error) {
+func copyRuleBlocks(body ast.Body, text string, blanked []byte) (found int, err error) {
 	for _, statement := range body {
 		block, ok := statement.(*ast.BlockStmt)
 		if !ok {
 			continue
 		}
 		if name := block.GetBlockName(); name != "rule" && name != "write_relabel_config" {
-			inner, err := keepRules(block.Body, text, only)
+			inner, err := copyRuleBlocks(block.Body, text, blanked)
 			if err != nil {
 				return 0, err
 			}
 			found += inner
 			continue
 		}
-		var names finder
+		var names identFinder
 		ast.Walk(&names, block)
 		if len(names) > 0 {
 			return 0, fmt.Errorf("line %d: %s is not a plain value: write what it stands for",
 				ast.StartPos(names[0]).Position().Line, names[0].Name)
 		}
 		from, to := ast.StartPos(block).Offset(), ast.EndPos(block).Offset()+1
-		copy(only[from:to], text[from:to])
+		copy(blanked[from:to], text[from:to])
 		found++
 	}
 	return found, nil
 }
 
-// A finder collects the names to which expressions refer, functions among them.
-type finder []*ast.Ident
+// An identFinder collects the names to which expressions refer, functions among them.
+type identFinder []*ast.Ident
 
 // Visit looks at one node.
-func (f *finder) Visit(node ast.Node) ast.Visitor {
+func (f *identFinder) Visit(node ast.Node) ast.Visitor {
 	if name, ok := node.(*ast.IdentifierExpr); ok {
 		*f = append(*f, name.Ident)
 	}
 	return f
 }
 
-// lists are the names under which Prometheus' configuration has rules.
-var lists = []string{"relabel_configs", "metric_relabel_configs", "write_relabel_configs"}
+// relabelKeys are the names under which Prometheus' configuration has rules.
+var relabelKeys = []string{"relabel_configs", "metric_relabel_configs", "write_relabel_configs"}
 
 // parseYAML reads the rules of Prometheus, wherever they are in the text.
 func parseYAML(text string) (list []*Rule, err error) {
@@ -139,7 +139,7 @@ func parseYAML(text string) (list []*Rule, err error) {
 	if err := yaml.Unmarshal([]byte(text), &tree); err != nil {
 		return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
 	}
-	items := rulesIn(tree)
+	items := findYAMLRules(tree)
 	if whole, ok := tree.([]any); ok && len(items) == 0 {
 		items = whole
 	} else if len(items) == 0 {
@@ -155,15 +155,15 @@ func parseYAML(text string) (list []*Rule, err error) {
 	return list, nil
 }
 
-// rulesIn returns the items of all lists of rules in v.
-func rulesIn(v any) (items []any) {
+// findYAMLRules returns the items of all lists of rules in v.
+func findYAMLRules(v any) (items []any) {
 	switch v := v.(type) {
 	case []any:
 		for _, item := range v {
-			items = append(items, rulesIn(item)...)
+			items = append(items, findYAMLRules(item)...)
 		}
 	case map[any]any:
-		for _, name := range lists {
+		for _, name := range relabelKeys {
 			list, _ := v[name].([]any)
 			items = append(items, list...)
 		}
@@ -172,8 +172,8 @@ func rulesIn(v any) (items []any) {
 			inner[fmt.Sprint(key)] = value
 		}
 		for _, key := range slices.Sorted(maps.Keys(inner)) {
-			if !slices.Contains(lists, key) {
-				items = append(items, rulesIn(inner[key])...)
+			if !slices.Contains(relabelKeys, key) {
+				items = append(items, findYAMLRules(inner[key])...)
 			}
 		}
 	}
@@ -191,8 +191,8 @@ func fromYAML(item any) (*Rule, error) {
 	}
 	var c relabel.Config
 	if err := yaml.UnmarshalStrict(text, &c); err != nil {
-		said := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n  ")
-		return nil, errors.New(inner.ReplaceAllString(said, ""))
+		message := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n  ")
+		return nil, errors.New(yamlErrorNoise.ReplaceAllString(message, ""))
 	}
 	r := &Rule{
 		Separator: c.Separator, Regex: c.Regex.String(), Modulus: c.Modulus,
@@ -204,16 +204,16 @@ func fromYAML(item any) (*Rule, error) {
 	return r, nil
 }
 
-// inner is what the library says of itself in its errors: lines of an item, and
+// yamlErrorNoise is what the library says of itself in its errors: lines of an item, and
 // its types.
-var inner = regexp.MustCompile(`line \d+: | (in type|into) [\w.]+`)
+var yamlErrorNoise = regexp.MustCompile(`line \d+: | (in type|into) [\w.]+`)
 
 // Labels reads labels as people copy them: up{job="api"}, {job="api"} or
 // job=api env=prod. Behind a series its value may follow, as on a page of metrics.
 func Labels(text string) (telemetry.Labels, error) {
 	none := labels.EmptyLabels()
-	if len(text) > maxText {
-		return none, errLong
+	if len(text) > maxTextSize {
+		return none, errTooLong
 	}
 	b := labels.NewBuilder(none)
 	text = strings.TrimSpace(text)

@@ -57,7 +57,7 @@ func (r *Rule) Compile() (*relabel.Config, error) {
 		Replacement: r.Replacement, Action: relabel.Action(strings.ToLower(r.Action)), NameValidationScheme: model.UTF8Validation,
 	}
 	if !slices.Contains(actions, c.Action) {
-		return nil, fmt.Errorf("unknown action %q: use one of %s", r.Action, joined(actions))
+		return nil, fmt.Errorf("unknown action %q: use one of %s", r.Action, joinActions(actions))
 	}
 	if r.Modulus > math.MaxInt64 { // the language lets a negative number wrap around
 		return nil, errors.New("modulus must not be negative")
@@ -74,8 +74,8 @@ func (r *Rule) Compile() (*relabel.Config, error) {
 	return c, c.Validate(model.UTF8Validation)
 }
 
-// joined lists actions.
-func joined(list []relabel.Action) string {
+// joinActions lists actions.
+func joinActions(list []relabel.Action) string {
 	text := make([]string, len(list))
 	for i, a := range list {
 		text[i] = string(a)
@@ -83,11 +83,11 @@ func joined(list []relabel.Action) string {
 	return strings.Join(text, ", ")
 }
 
-// arguments returns the names and values of r that are not the defaults.
-func (r *Rule) arguments() (list [][2]string) {
-	var usual Rule
-	usual.SetToDefault()
-	v, d := reflect.ValueOf(r).Elem(), reflect.ValueOf(usual)
+// nonDefaultArguments returns the names and values of r that are not the defaults.
+func (r *Rule) nonDefaultArguments() (list [][2]string) {
+	var defaults Rule
+	defaults.SetToDefault()
+	v, d := reflect.ValueOf(r).Elem(), reflect.ValueOf(defaults)
 	for i := range v.NumField() {
 		if reflect.DeepEqual(v.Field(i).Interface(), d.Field(i).Interface()) || v.Field(i).IsZero() && v.Field(i).Kind() == reflect.Slice {
 			continue
@@ -117,7 +117,7 @@ func (r *Rule) arguments() (list [][2]string) {
 // Line returns the rule on one line, without what it need not say.
 func (r *Rule) Line() string {
 	text := strings.ToLower(r.Action)
-	for _, a := range r.arguments() {
+	for _, a := range r.nonDefaultArguments() {
 		if a[0] != "action" {
 			text += " " + a[0] + "=" + a[1]
 		}
@@ -130,7 +130,7 @@ func Text(list []*Rule) string {
 	var b strings.Builder
 	for _, r := range list {
 		b.WriteString("rule {\n")
-		for _, a := range r.arguments() {
+		for _, a := range r.nonDefaultArguments() {
 			fmt.Fprintf(&b, "  %-13s = %s\n", a[0], a[1])
 		}
 		b.WriteString("}\n")

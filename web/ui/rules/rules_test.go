@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 )
 
-// after returns what rules make of labels, or where they are dropped.
-func after(t *testing.T, text, rules string) string {
+// applyText returns what rules make of labels, or where they are dropped.
+func applyText(t *testing.T, text, rules string) string {
 	t.Helper()
 	ls, err := Labels(text)
 	if err != nil {
@@ -32,10 +32,10 @@ func after(t *testing.T, text, rules string) string {
 	return out.String()
 }
 
-func TestRulesAreTried(t *testing.T) {
+func TestRulesAreApplied(t *testing.T) {
 	f := func(labels, rules, want string) {
 		t.Helper()
-		if got := after(t, labels, rules); got != want {
+		if got := applyText(t, labels, rules); got != want {
 			t.Errorf("%s and\n%s\ngive %s; want %s", labels, rules, got, want)
 		}
 	}
@@ -53,10 +53,10 @@ regex = "up|down" }`, `dropped by drop source_labels=["__name__"] regex="up|down
 }
 
 // People paste what they have: a whole component, or a whole job of Prometheus.
-func TestRulesAreFoundInWhatIsPasted(t *testing.T) {
+func TestRulesAreFoundInComponentsAndJobs(t *testing.T) {
 	f := func(rules, want string) {
 		t.Helper()
-		if got := after(t, "job=api", rules); got != want {
+		if got := applyText(t, "job=api", rules); got != want {
 			t.Errorf("%s\ngives %s; want %s", rules, got, want)
 		}
 	}
@@ -87,7 +87,7 @@ discovery.relabel "shops" {
 }
 
 // The rules of components are read by other code; what they do is the same.
-func TestRulesDoWhatTheyDoInComponents(t *testing.T) {
+func TestRulesBehaveAsInComponents(t *testing.T) {
 	type theirs struct {
 		Rules []*args.Rule `alloy:"rule,block,optional"`
 	}
@@ -112,10 +112,10 @@ func TestRulesDoWhatTheyDoInComponents(t *testing.T) {
 		}
 		text.WriteString("}\n")
 		var other theirs
-		wrong := syntax.Unmarshal([]byte(text.String()), &other)
+		wantErr := syntax.Unmarshal([]byte(text.String()), &other)
 		list, err := Parse(text.String())
-		if (err == nil) != (wrong == nil) {
-			t.Fatalf("%s: %v; in a component: %v", &text, err, wrong)
+		if (err == nil) != (wantErr == nil) {
+			t.Fatalf("%s: %v; in a component: %v", &text, err, wantErr)
 		}
 		if err != nil {
 			continue
@@ -133,7 +133,7 @@ func TestRulesDoWhatTheyDoInComponents(t *testing.T) {
 	}
 }
 
-func TestWrongRulesAreExplained(t *testing.T) {
+func TestInvalidRulesAreExplained(t *testing.T) {
 	f := func(rules, want string) {
 		t.Helper()
 		if _, err := Parse(rules); err == nil || !strings.Contains(err.Error(), want) {
@@ -158,7 +158,7 @@ func TestWrongRulesAreExplained(t *testing.T) {
 	f("- "+strings.Repeat("[", maxText-10), "")
 }
 
-func TestWrongLabelsAreExplained(t *testing.T) {
+func TestInvalidLabelsAreRejected(t *testing.T) {
 	for _, text := range []string{`job=~"a"`, `{job="a"`, `job: a`, `up{job="a"`, `up job`, strings.Repeat("a", maxText+1)} {
 		if ls, err := Labels(text); err == nil {
 			t.Errorf("%s is taken for %s", text, ls)
@@ -168,7 +168,7 @@ func TestWrongLabelsAreExplained(t *testing.T) {
 
 // Rules of a component are printed as a configuration has them, without secrets,
 // and can be read again.
-func TestRulesOfAComponentCanBeRead(t *testing.T) {
+func TestComponentRulesRoundTrip(t *testing.T) {
 	type word string
 	type theirs struct {
 		Sources []string `alloy:"source_labels,attr,optional"`
@@ -217,7 +217,7 @@ func TestRulesThatMultiplyALabelEndTheTrial(t *testing.T) {
 		`source_labels = ["a", "a"]`,
 		`source_labels = [` + strings.Repeat(`"a",`, 100) + "]\nreplacement = \"" + strings.Repeat("$1", 100) + `"`,
 	} {
-		if got := after(t, `{a="xx"}`, strings.Repeat("rule {\ntarget_label = \"a\"\n"+rule+"\n}\n", 30)); !strings.HasSuffix(got, "too large to show") {
+		if got := applyText(t, `{a="xx"}`, strings.Repeat("rule {\ntarget_label = \"a\"\n"+rule+"\n}\n", 30)); !strings.HasSuffix(got, "too large to show") {
 			t.Errorf("got %.200s", got)
 		}
 	}
