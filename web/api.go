@@ -39,8 +39,8 @@ type componentJSON struct {
 	CreatedModuleIDs     []string        `json:"createdModuleIDs,omitempty"`
 	LiveDebuggingEnabled bool            `json:"liveDebuggingEnabled"`
 
-	// Shortened says how long lists are of which only the beginning is there, by
-	// part and name, as in {"debugInfo": {"target": 10000}}.
+	// Shortened holds the full lengths of truncated lists, by section and name, as in {"debugInfo":
+	// {"target": 10000}}.
 	Shortened map[string]map[string]int `json:"shortened,omitempty"`
 }
 
@@ -51,8 +51,8 @@ type healthJSON struct {
 	UpdatedTime time.Time `json:"updatedTime"`
 }
 
-// componentSummary returns s without its arguments and what it has made of them: a list
-// of a thousand components is asked for often.
+// componentSummary returns s without arguments, exports and debug information. It must be cheap,
+// because lists of a thousand components are requested often.
 func componentSummary(s pipeline.ComponentState) componentJSON {
 	list := func(ids []string) []string { return append([]string{}, ids...) }
 	return componentJSON{
@@ -71,11 +71,11 @@ func componentSummary(s pipeline.ComponentState) componentJSON {
 	}
 }
 
-// defaultListLimit is how many items of a list are shown unless more are asked for.
+// defaultListLimit is the number of list items returned if the request sets no limit.
 const defaultListLimit = 200
 
-// componentDetail returns everything about s, of lists up to most items. Secrets are
-// hidden by their types, and fields of objects by their names.
+// componentDetail returns the full state of s, with lists truncated to limit items. Secrets are
+// hidden by type, and fields of objects by name.
 func componentDetail(s pipeline.ComponentState, limit int) (componentJSON, error) {
 	out := componentSummary(s)
 	for _, part := range []struct {
@@ -108,7 +108,7 @@ func componentDetail(s pipeline.ComponentState, limit int) (componentJSON, error
 	return out, nil
 }
 
-// sortedComponents returns the components of p by ID.
+// sortedComponents returns the components of p, sorted by ID.
 func sortedComponents(p *pipeline.Pipeline) []pipeline.ComponentState {
 	return slices.SortedFunc(slices.Values(p.Components()), func(a, b pipeline.ComponentState) int {
 		return cmp.Compare(a.ID, b.ID)
@@ -126,12 +126,12 @@ func moduleSummaries(p *pipeline.Pipeline, moduleID string) []componentJSON {
 	return out
 }
 
-// listComponents answers with the components of the root.
+// listComponents serves the components of the root module.
 func (s *Server) listComponents(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, moduleSummaries(s.cfg.Pipeline, ""))
 }
 
-// listModule answers /modules/<ID>/components, where the ID may hold slashes.
+// listModule serves /modules/<ID>/components. The ID may contain slashes.
 func (s *Server) listModule(w http.ResponseWriter, r *http.Request) {
 	id, ok := strings.CutSuffix(r.PathValue("id"), "/components")
 	if !ok {
@@ -145,10 +145,9 @@ func (s *Server) listModule(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, moduleSummaries(s.cfg.Pipeline, id))
 }
 
-// showComponent answers with everything about one component. Of a list it shows
-// the first defaultListLimit, or the number that limit gives; 0 shows all. The targets
-// of components that scrape are better asked for at /api/v0/fleet/targets, page
-// by page.
+// showComponent serves the full state of one component. Lists are truncated to the limit parameter,
+// or to defaultListLimit; 0 disables truncation. For scrape targets, clients should prefer the
+// paginated /api/v0/fleet/targets.
 func (s *Server) showComponent(w http.ResponseWriter, r *http.Request) {
 	limit, err := parseLimit(r.FormValue("limit"))
 	if err != nil {
@@ -169,7 +168,7 @@ func (s *Server) showComponent(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, out)
 }
 
-// parseLimit reads how many items of a list are asked for.
+// parseLimit parses the maximum number of list items. 0 means no limit.
 func parseLimit(text string) (limit int, err error) {
 	if text == "" {
 		return defaultListLimit, nil
@@ -177,14 +176,14 @@ func parseLimit(text string) (limit int, err error) {
 	limit, err = strconv.Atoi(text)
 	switch {
 	case err != nil || limit < 0:
-		return 0, fmt.Errorf("limit %q is not a number of items: use 0 for all, or more", text)
+		return 0, fmt.Errorf("limit %q is not a number of items: use a positive number, or 0 for all", text)
 	case limit == 0:
 		return math.MaxInt, nil
 	}
 	return limit, nil
 }
 
-// writeJSON answers with v, without the passwords of URLs: no type marks them.
+// writeJSON responds with v. It hides passwords in URLs, which no type marks as secret.
 func writeJSON(w http.ResponseWriter, v any) {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -192,13 +191,12 @@ func writeJSON(w http.ResponseWriter, v any) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	// A client that has left does not hear of it.
+	// A write error means that the client has disconnected.
 	_, _ = w.Write(HidePasswords(text))
 }
 
-// serveHealthy answers whether the components of the root do their work: 200, or 500
-// with the IDs of those that do not. Components inside modules do not count, nor
-// do those that have ended: probes of other collectors see it the same way.
+// serveHealthy responds with 200, or with 500 and the IDs of the unhealthy components of the root
+// module. As in other collectors, components inside modules and exited components are ignored.
 func (s *Server) serveHealthy(w http.ResponseWriter, _ *http.Request) {
 	var unhealthy []string
 	for _, c := range sortedComponents(s.cfg.Pipeline) {
@@ -216,8 +214,8 @@ func (s *Server) serveHealthy(w http.ResponseWriter, _ *http.Request) {
 // componentPrefix is followed by the ID of a component and the path within it.
 const componentPrefix = "/api/v0/component/"
 
-// forwardToComponent passes a request on to the component that its path names. IDs may
-// hold slashes, so the shortest one that serves anything counts.
+// forwardToComponent forwards a request to the component named in its path. IDs may contain
+// slashes, so the shortest ID that has a handler is used.
 func (s *Server) forwardToComponent(w http.ResponseWriter, r *http.Request) {
 	if !s.cfg.AnyProbeTarget && !s.cfg.Listener.isTrustedClient(r) {
 		r = r.WithContext(component.WithUntrustedClient(r.Context()))
@@ -235,9 +233,9 @@ func (s *Server) forwardToComponent(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, fmt.Sprintf("no component serves %q", rest), http.StatusNotFound)
 }
 
-// componentsJSON returns all components of all modules for a support bundle.
-// Whoever reads that is not the user, so also what only might be secret is
-// hidden: the arguments of modules, and contents.
+// componentsJSON encodes the components of all modules for a support bundle. Bundles are shared
+// with third parties, so it also hides values that might be secret: module arguments and file
+// contents.
 func componentsJSON(p *pipeline.Pipeline) ([]byte, error) {
 	var out []componentJSON
 	for _, s := range sortedComponents(p) {
@@ -262,8 +260,8 @@ func componentsJSON(p *pipeline.Pipeline) ([]byte, error) {
 	return json.MarshalIndent(out, "", "  ")
 }
 
-// redactUntyped returns v; of the arguments of a module, which have no type of
-// their own, only the names.
+// redactUntyped redacts the values of a module's arguments or exports, which have no type that
+// could mark secrets. It returns any other v unchanged.
 func redactUntyped(v any) any {
 	untyped, ok := v.(map[string]any)
 	if !ok {

@@ -42,14 +42,14 @@ type partItem struct {
 	Number int `alloy:"number,attr"`
 }
 
-// A fakePart exports its arguments, says how it was told to be, and serves its ID.
+// A fakePart exports its arguments, reports the configured health, and serves its ID.
 type fakePart struct {
 	env     component.Env
 	args    partArguments
 	started *sync.WaitGroup
 }
 
-// newPart returns what builds a part. started waits for all that were built.
+// newPart returns a constructor for fakePart. started waits until all instances run.
 func newPart(started *sync.WaitGroup) func(component.Env, partArguments) (component.Instance[partArguments], error) {
 	return func(env component.Env, args partArguments) (component.Instance[partArguments], error) {
 		started.Add(1)
@@ -96,7 +96,7 @@ func (p *fakePart) Handler() http.Handler {
 	})
 }
 
-// Each file in testdata is a session of someone who asks the API:
+// Each file in testdata is a script of API requests:
 //
 //	load          loads the configuration below
 //	get PATH      shows status and body, JSON indented and times left out
@@ -117,8 +117,7 @@ func TestAPI(t *testing.T) {
 	})
 }
 
-// Of long lists the beginning is shown, and how long they are; all is shown to
-// who asks for it.
+// Long lists are truncated and their lengths reported, unless the request raises the limit.
 func TestLongListsAreShortened(t *testing.T) {
 	var started sync.WaitGroup
 	s := testServer(t, &started)
@@ -182,7 +181,7 @@ func testServer(t testing.TB, started *sync.WaitGroup) *Server {
 	})
 }
 
-// volatile is what differs from run to run.
+// volatile matches the output that differs between runs.
 var volatile = regexp.MustCompile(`"updatedTime": "[^"]*"|127\.0\.0\.1:\d+`)
 
 // getPath returns status and body of a request for path.

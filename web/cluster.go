@@ -13,13 +13,12 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 )
 
-// clusterRoutes are what the paths of peers begin with: those of the gossip, and
-// those among nodes that are divvy.
+// clusterRoutes are the path prefixes of requests from peers: gossip, and divvy's own protocols.
 var clusterRoutes = [...]string{"/api/v1/ckit/transport/", "/api/v1/divvy/"}
 
-// rootHandler sends peers to the cluster and everybody else to the routes, past
-// the authentication of the http block. Peers have no password: they show a
-// certificate or know a secret, where the cluster asks for one.
+// rootHandler passes requests from peers to the cluster. All other requests go through the
+// authentication of the http block. Peers have no password: they present a certificate or a shared
+// secret if the cluster requires one.
 func (s *Server) rootHandler() http.Handler {
 	users := s.cfg.Listener.authenticate(s.newRouter())
 	if s.cfg.Node == nil {
@@ -37,14 +36,13 @@ func (s *Server) rootHandler() http.Handler {
 	})
 }
 
-// AdmitPeers makes the listener ask clients for certificates, and take those
-// that authorities (PEM; nil asks for none) have signed, whatever the http block
-// says of clients. Whether a peer must show one is for the cluster to say. It is
-// called before Apply.
+// AdmitPeers makes the listener request client certificates and accept any that are signed by
+// authorities (PEM; nil requests none), regardless of the http block's client settings. The cluster
+// decides whether a peer must present one. AdmitPeers must be called before Apply.
 func (l *Listener) AdmitPeers(authorities []byte) { l.peerCAs = authorities }
 
-// admitPeers adds what AdmitPeers promises to what the http block says. Users
-// are held to the block alone: see knows.
+// admitPeers adds the peers' CAs to the TLS configuration of the http block. Users are still
+// verified against the block's CAs only: see acceptsClientCert.
 func (a *accessConfig) admitPeers(authorities []byte) error {
 	if a.tls == nil {
 		return errors.New("--cluster.enable-tls needs a tls block here: peers connect over TLS")
@@ -54,10 +52,10 @@ func (a *accessConfig) admitPeers(authorities []byte) error {
 	case tls.NoClientCert:
 		a.tls.ClientAuth = tls.RequestClientCert
 	case tls.VerifyClientCertIfGiven, tls.RequireAndVerifyClientCert:
-		if roots == nil { // what TLS takes nil for
+		if roots == nil { // crypto/tls treats nil as the system pool
 			var err error
 			if roots, err = x509.SystemCertPool(); err != nil {
-				return fmt.Errorf("read the system's authorities: %w", err)
+				return fmt.Errorf("read the system's CA certificates: %w", err)
 			}
 		}
 		a.userCAs = roots
@@ -65,8 +63,8 @@ func (a *accessConfig) admitPeers(authorities []byte) error {
 	if roots == nil {
 		roots = x509.NewCertPool()
 	}
-	// The names of the authorities are sent along, also where nothing is verified
-	// yet, so that browsers do not offer certificates that are for others.
+	// Advertise the CA names even if the handshake does not verify certificates, so that browsers
+	// do not offer unrelated ones.
 	a.tls.ClientCAs = roots.Clone()
 	if !a.tls.ClientCAs.AppendCertsFromPEM(authorities) {
 		return errors.New("--cluster.tls-ca-path holds no certificate")
@@ -74,8 +72,8 @@ func (a *accessConfig) admitPeers(authorities []byte) error {
 	return nil
 }
 
-// acceptsClientCert reports whether the certificate that came with r, if there is one, is
-// good for users: TLS has let in those of peers as well.
+// acceptsClientCert reports whether the client certificate of r, if any, is valid for a user. The
+// TLS handshake also accepts the certificates of peers.
 func (a *accessConfig) acceptsClientCert(r *http.Request) bool {
 	if a.userCAs == nil || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return true
@@ -90,20 +88,19 @@ func (a *accessConfig) acceptsClientCert(r *http.Request) bool {
 	return err == nil
 }
 
-// A peerInfo is a node of the cluster as the API shows it, and what else the status
-// page knows.
+// A peerInfo is a cluster node as the API shows it, plus details that are not encoded.
 type peerInfo struct {
 	Name   string `json:"name"`
 	Addr   string `json:"addr"`
 	IsSelf bool   `json:"isSelf"`
 	State  string `json:"state"` // viewer, participant or terminating
 
-	Since   time.Time `json:"-"` // of State; zero: not known
+	Since   time.Time `json:"-"` // when State was entered; zero if unknown
 	Version string    `json:"-"`
 	Zone    string    `json:"-"`
 }
 
-// clusterPeers returns the nodes by name. Without clustering that is this one.
+// clusterPeers returns the nodes, sorted by name. Without clustering, it returns only this node.
 func clusterPeers(cfg Config) []peerInfo {
 	if cfg.Node == nil {
 		return []peerInfo{{Name: cfg.Self, Addr: cfg.Listener.Addr(), IsSelf: true, State: "participant"}}
@@ -111,7 +108,7 @@ func clusterPeers(cfg Config) []peerInfo {
 	list := []peerInfo{}
 	for _, p := range cfg.Node.Peers() {
 		if !p.Entry.Until.IsZero() {
-			p.State = "terminating" // it still serves, but people want to know that it goes
+			p.State = "terminating" // it still serves, but has announced that it is leaving
 		}
 		list = append(list, peerInfo{
 			Name: p.Name, Addr: p.Addr, IsSelf: p.Self, State: p.State,
@@ -121,8 +118,8 @@ func clusterPeers(cfg Config) []peerInfo {
 	return list
 }
 
-// stateSince returns when a node entered its state, or the zero time: of nodes of
-// other software, and of those that leave, that is not known.
+// stateSince returns when a node entered its state. It returns the zero time for nodes that run
+// other software and for leaving nodes.
 func stateSince(p member.Peer) time.Time {
 	switch p.State {
 	case "participant":
@@ -135,7 +132,7 @@ func stateSince(p member.Peer) time.Time {
 	return time.Time{}
 }
 
-// clusterNotices returns what is wrong with this node's part in the cluster.
+// clusterNotices returns the problems with this node's cluster membership.
 func clusterNotices(cfg Config) []string {
 	if cfg.Node == nil {
 		return nil
@@ -158,5 +155,5 @@ func clusterNotices(cfg Config) []string {
 // peersJSON returns the nodes as the API shows them.
 func peersJSON(cfg Config) ([]byte, error) { return json.Marshal(clusterPeers(cfg)) }
 
-// listPeers answers with the nodes of the cluster.
+// listPeers serves the nodes of the cluster.
 func (s *Server) listPeers(w http.ResponseWriter, _ *http.Request) { writeJSON(w, clusterPeers(s.cfg)) }

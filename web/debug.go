@@ -11,9 +11,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// showLive answers with what passes through a component from now on, a line for
-// each datum, each line with the probability sampleProb (1 if it is not given).
-// The stream ends when live debugging is turned off, and with the component.
+// showLive streams the data that passes through a component, one line per item, sampled with the
+// probability sampleProb (default 1). The stream ends when live debugging is disabled or the
+// component is removed.
 //
 //	400  the probability is not between 0 and 1
 //	403  live debugging is off
@@ -41,14 +41,14 @@ func (s *Server) showLive(w http.ResponseWriter, r *http.Request) {
 			out.writeItem(status.HidePasswords(line))
 		}
 		if lost > 0 {
-			out.writeItem(fmt.Sprintf("(%d more came faster than they can be shown; ask for a share of them)", lost))
+			out.writeItem(fmt.Sprintf("(%d more came faster than they can be shown; lower the sample rate)", lost))
 		}
 		_, exists := s.cfg.Pipeline.Component(id)
 		return exists && s.cfg.Pipeline.LiveShown()
 	})
 }
 
-// parseProbability reads a probability; "" is 1.
+// parseProbability parses a probability; "" is 1.
 func parseProbability(text string) (float64, error) {
 	if text == "" {
 		return 1, nil

@@ -21,19 +21,20 @@ import (
 	"github.com/divvy-collector/divvy/web/ui"
 )
 
-// fleetAPI is where any node answers for the whole fleet: see docs/fleet-api.md.
+// fleetAPI is the prefix under which every node serves the state of the whole fleet: see
+// docs/fleet-api.md.
 const fleetAPI = "/api/v0/fleet/"
 
-// A Fleet answers for all nodes: a *report.Reporter.
+// A Fleet provides the state of all nodes. It is implemented by *report.Reporter.
 type Fleet interface {
 	ui.Fleet
 
-	// Node returns what this node says of itself.
+	// Node returns this node's own report.
 	Node() report.Node
 }
 
-// registerFleetAPI adds the API of the fleet to mux, at the root, where commands and scripts
-// find it, and below prefix, where the pages do.
+// registerFleetAPI adds the fleet API to mux: at the root for commands and scripts, and below
+// prefix for the UI.
 func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 	if s.cfg.Fleet == nil {
 		return
@@ -74,8 +75,8 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 	}
 }
 
-// jsonHandler answers with what answer returns, or with why the request cannot be
-// answered: 400, or 404 for what is not there.
+// jsonHandler serves the result of query as JSON. An unknown target results in 404, and any other
+// error in 400.
 func jsonHandler(query func(r *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := query(r)
@@ -92,7 +93,7 @@ func jsonHandler(query func(r *http.Request) (any, error)) http.HandlerFunc {
 	}
 }
 
-// fleetTargets answers with a page of the fleet's targets.
+// fleetTargets returns a page of the fleet's targets.
 func (s *Server) fleetTargets(r *http.Request) (any, error) {
 	q, err := parseTargetQuery(r.URL.Query())
 	if err != nil {
@@ -101,7 +102,7 @@ func (s *Server) fleetTargets(r *http.Request) (any, error) {
 	return s.cfg.Fleet.Targets(r.Context(), q)
 }
 
-// fleetOwner answers with the targets at a URL or with labels.
+// fleetOwner returns the targets that match a URL or label matchers.
 func (s *Server) fleetOwner(r *http.Request) (any, error) {
 	q, err := parseTargetQuery(r.URL.Query())
 	if err != nil {
@@ -113,7 +114,7 @@ func (s *Server) fleetOwner(r *http.Request) (any, error) {
 	return s.cfg.Fleet.Targets(r.Context(), q)
 }
 
-// withTargetParams passes the parameters component and key to answer.
+// withTargetParams passes the parameters component and key to query.
 func withTargetParams[T any](query func(context.Context, string, owner.Key) (T, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		key, err := strconv.ParseUint(r.FormValue("key"), 10, 64)
@@ -124,7 +125,7 @@ func withTargetParams[T any](query func(context.Context, string, owner.Key) (T, 
 	}
 }
 
-// fleetLogs answers with a page of what the fleet reads of logs.
+// fleetLogs returns a page of the fleet's log sources.
 func (s *Server) fleetLogs(r *http.Request) (any, error) {
 	v := r.URL.Query()
 	q := report.LogQuery{Text: v.Get("q"), Component: v.Get("component"), Node: v.Get("node"), State: v.Get("state")}
@@ -162,7 +163,7 @@ func (s *Server) fleetVolume(r *http.Request, accounts ui.Accounts) (any, error)
 	return accounts.Volume(r.Context(), q)
 }
 
-// parseTargetQuery reads the parameters of a list of targets.
+// parseTargetQuery parses the filter, order and page of a target list.
 func parseTargetQuery(v url.Values) (q report.Query, err error) {
 	q = report.Query{
 		Text: v.Get("q"), Matchers: v.Get("l"), Component: v.Get("component"),
@@ -171,7 +172,7 @@ func parseTargetQuery(v url.Values) (q report.Query, err error) {
 	return q, parseIntParams(v, map[string]*int{"offset": &q.Offset, "limit": &q.Limit})
 }
 
-// parseIntParams reads the parameters that are numbers.
+// parseIntParams parses the named integer parameters. Missing ones are left unchanged.
 func parseIntParams(v url.Values, to map[string]*int) (err error) {
 	for name, n := range to {
 		if text := v.Get(name); text != "" {

@@ -16,7 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// What pages link to is below the prefix, and guarded there as at the root.
+// The paths that pages link to are served below the prefix, with the same authentication as at the
+// root.
 func TestPrefixedMetricsRequireAuth(t *testing.T) {
 	var started sync.WaitGroup
 	cfg := testServer(t, &started).cfg
@@ -42,8 +43,7 @@ func TestPrefixedMetricsRequireAuth(t *testing.T) {
 	f("/ui/", http.StatusOK)
 }
 
-// The API of the fleet is at the root and below the prefix, and says what is
-// wrong with a request.
+// The fleet API also explains why a request is invalid.
 func TestFleetAPIIsServedAtRootAndPrefix(t *testing.T) {
 	var started sync.WaitGroup
 	cfg := testServer(t, &started).cfg

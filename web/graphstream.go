@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
-// edgeJSON is what has passed from a component to those that it passes data to.
-// The IDs are local ones, as in dataFlowEdgesTo.
+// edgeJSON is the data rate from a component to its downstream components. The IDs are local, as in
+// dataFlowEdgesTo.
 type edgeJSON struct {
 	ComponentID        string   `json:"componentID"`
 	TargetComponentIDs []string `json:"targetComponentIDs"`
@@ -26,9 +26,9 @@ const (
 	maxWindow     = 60
 )
 
-// showRates answers with a list of edgeJSON for each window: the components of
-// the root or of a module, and how much each has passed on, on average. It needs
-// no live debugging: components count in any case.
+// showRates streams one list of edgeJSON per window, with the average output rate of each component
+// in the root or in a module. It does not require live debugging, because the counters are always
+// on.
 //
 //	400  the window is not a number of seconds from 1 to 60
 //	404  there is no such module
@@ -54,7 +54,7 @@ func (s *Server) showRates(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// parseWindow reads a window; "" is the default.
+// parseWindow parses a window in seconds; "" is the default.
 func parseWindow(text string) (time.Duration, error) {
 	if text == "" {
 		return defaultWindow * time.Second, nil
@@ -66,14 +66,14 @@ func parseWindow(text string) (time.Duration, error) {
 	return time.Duration(n) * time.Second, nil
 }
 
-// moduleExists reports whether a component has made the module; "" is the root.
+// moduleExists reports whether a component has created the module; "" is the root.
 func (s *Server) moduleExists(id string) bool {
 	return id == "" || slices.ContainsFunc(s.cfg.Pipeline.Components(), func(c pipeline.ComponentState) bool {
 		return slices.Contains(c.ModuleIDs, id)
 	})
 }
 
-// rateTracker turns what components have counted into rates.
+// A rateTracker computes rates from the components' counters.
 type rateTracker struct {
 	pipeline *pipeline.Pipeline
 	module   string
@@ -81,7 +81,7 @@ type rateTracker struct {
 	at       time.Time
 }
 
-// newRateTracker returns the rates of a module, from now on.
+// newRateTracker starts measuring the rates of a module.
 func newRateTracker(p *pipeline.Pipeline, module string) *rateTracker {
 	r := &rateTracker{pipeline: p, module: module}
 	r.nextRates()
@@ -98,7 +98,7 @@ func (r *rateTracker) nextRates() []edgeJSON {
 		}
 		counts[c.ID] = c.Passed
 		passed := c.Passed - r.last[c.ID]
-		if passed < 0 { // it is another instance
+		if passed < 0 { // the component was recreated
 			passed = c.Passed
 		}
 		edges = append(edges, edgeJSON{

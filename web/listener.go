@@ -19,32 +19,31 @@ import (
 	"github.com/divvy-collector/divvy/internal/listener"
 )
 
-// A Listener accepts connections from the network and from this process, under
-// settings that Apply replaces. Any number of goroutines may use it.
+// A Listener accepts connections from the network and from this process, with settings that Apply
+// replaces. It is safe for concurrent use.
 //
-// Whether a connection speaks TLS is decided when it is accepted, whether a
-// request needs a password when it is made. So turning TLS on does not close the
-// port, and a new password counts at once, on old connections too.
+// TLS settings apply when a connection is accepted, and authentication settings to each request.
+// Enabling TLS therefore does not close the port, and a new password takes effect immediately, also
+// on open connections.
 type Listener struct {
 	public  net.Listener
 	memory  *memoryListener
-	addr    string // that Dial takes for the memory listener
-	peerCAs []byte // authorities that sign the certificates of peers, PEM; nil: peers show none
+	addr    string // the address that Dial maps to the memory listener
+	peerCAs []byte // PEM; nil if peers present no certificates
 	access  atomic.Pointer[accessConfig]
 }
 
-// accessConfig is what the http block says, ready to use. It is replaced, never
-// changed.
+// An accessConfig is the loaded form of the http block. It is immutable.
 type accessConfig struct {
 	opts    Options        // as applied, for Refresh
 	tls     *tls.Config    // nil: plain HTTP
-	userCAs *x509.CertPool // who signs the certificates of users; nil: TLS has seen to it
+	userCAs *x509.CertPool // nil: the TLS handshake alone verifies users' certificates
 	basic   *BasicOptions
-	filter  *FilterOptions // nil: everything needs authentication
+	filter  *FilterOptions // nil: all paths require authentication
 }
 
-// Listen binds addr (host:port, port 0 for a free one) and takes memoryAddr as
-// the address that Dial connects to this listener without a network.
+// Listen binds addr (host:port, port 0 for a free one). Dial connects to this listener in memory
+// when it is called with memoryAddr.
 func Listen(addr, memoryAddr string) (*Listener, error) {
 	l := &Listener{memory: newMemoryListener(memoryAddr), addr: memoryAddr}
 	l.access.Store(&accessConfig{})
@@ -63,7 +62,7 @@ func Listen(addr, memoryAddr string) (*Listener, error) {
 	return l, nil
 }
 
-// Addr returns the address that the network reaches.
+// Addr returns the network address of the listener.
 func (l *Listener) Addr() string { return l.public.Addr().String() }
 
 // Close stops accepting. Connections that are open stay open. It may be called
@@ -82,8 +81,8 @@ func (l *Listener) Dial(ctx context.Context, network, addr string) (net.Conn, er
 	return d.DialContext(ctx, network, addr)
 }
 
-// Apply makes opts, which are valid, the settings for connections and requests
-// from now on. If a file cannot be used it returns an error and changes nothing.
+// Apply uses opts, which must be valid, for future connections and requests. If a file cannot be
+// loaded, it returns an error and keeps the previous settings.
 func (l *Listener) Apply(opts Options) error {
 	next := &accessConfig{opts: opts}
 	if opts.TLS != nil {
@@ -105,13 +104,12 @@ func (l *Listener) Apply(opts Options) error {
 	return nil
 }
 
-// Refresh reads the files of the settings again: a certificate may have been
-// renewed under the same name. If one cannot be used it returns an error and
-// changes nothing.
+// Refresh rereads the TLS files, since a certificate may have been renewed in place. If a file
+// cannot be loaded, it returns an error and keeps the previous settings.
 func (l *Listener) Refresh() error { return l.Apply(l.access.Load().opts) }
 
-// authenticate lets requests through to next that need no authentication or
-// have it, and divvy's own scrapes of its components.
+// authenticate passes a request to next if it is authenticated, needs no authentication, or is
+// divvy's own scrape of a component.
 func (l *Listener) authenticate(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a := l.access.Load()
@@ -133,7 +131,7 @@ func (l *Listener) authenticate(next http.Handler) http.Handler {
 }
 
 // isOwnScrape reports whether r is a scrape of a component by this process. Other clients in the
-// process send no timeout, and may follow a redirect of a stranger.
+// process send no timeout header, and may be following a redirect from an untrusted server.
 func isOwnScrape(r *http.Request) bool {
 	_, inMemory := r.Context().Value(http.LocalAddrContextKey).(memoryAddr)
 	return inMemory && r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") != "" && strings.HasPrefix(path.Clean(r.URL.Path), componentPrefix)
@@ -145,29 +143,28 @@ func (l *Listener) isTrustedClient(r *http.Request) bool {
 	return isOwnScrape(r) || a.basic != nil && a.hasPassword(r)
 }
 
-// isAuthorised reports whether r may pass.
+// isAuthorised reports whether r has the password or does not need it.
 func (a *accessConfig) isAuthorised(r *http.Request) bool {
 	return a.basic == nil || !a.filter.requiresAuth(r.URL.Path) || a.hasPassword(r)
 }
 
 func (a *accessConfig) hasPassword(r *http.Request) bool {
 	name, password, ok := r.BasicAuth()
-	// Both are compared, whatever the first says: time tells nothing.
+	// Always compare both, so that timing does not reveal which one is wrong.
 	sameName := constantTimeEqual(name, a.basic.Username)
 	samePassword := constantTimeEqual(password, string(a.basic.Password))
 	return ok && sameName && samePassword
 }
 
-// constantTimeEqual compares in a time that does not depend on the texts.
+// constantTimeEqual compares two strings without leaking their content through timing.
 func constantTimeEqual(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
 
-// requiresAuth reports whether urlPath needs authentication. The path is cleaned
-// first, because the routes see it that way: /x/../metrics is /metrics. Where a
-// path and its parent differ, as with the prefix "/-/" and the path "/-", it is
-// taken to be inside.
+// requiresAuth reports whether urlPath needs authentication. The path is cleaned first, as the
+// router does: /x/../metrics is /metrics. A path also matches a prefix that only adds a trailing
+// slash, so "/-" matches "/-/".
 func (f *FilterOptions) requiresAuth(urlPath string) bool {
 	if f == nil {
 		return true
@@ -181,8 +178,8 @@ func (f *FilterOptions) requiresAuth(urlPath string) bool {
 	return !f.AuthenticateMatching
 }
 
-// A memoryListener hands the far end of every dialled pipe to Accept. It has no
-// backlog: a dial waits for Accept, and a write for a read.
+// A memoryListener passes the server's end of every dialled pipe to Accept. It has no backlog: a
+// dial waits for Accept, and a write for a read.
 type memoryListener struct {
 	addr  memoryAddr
 	conns chan net.Conn
@@ -193,7 +190,7 @@ type memoryListener struct {
 // A memoryAddr is an address inside the process.
 type memoryAddr string
 
-// Network names the kind of address.
+// Network implements net.Addr.
 func (memoryAddr) Network() string { return "memory" }
 
 // String returns host:port.
@@ -205,7 +202,7 @@ type memoryConn struct {
 	addr memoryAddr
 }
 
-// LocalAddr tells requests on this connection from those of the network.
+// LocalAddr returns a memoryAddr, which distinguishes in-process requests from network requests.
 func (c memoryConn) LocalAddr() net.Addr { return c.addr }
 
 func newMemoryListener(addr string) *memoryListener {
@@ -235,7 +232,7 @@ func (m *memoryListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept and dial.
+// Close unblocks Accept and dial.
 func (m *memoryListener) Close() error {
 	m.once.Do(func() { close(m.done) })
 	return nil

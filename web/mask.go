@@ -8,13 +8,13 @@ import (
 	"github.com/divvy-collector/divvy/internal/redact"
 )
 
-// maskSecrets returns h, with the secrets of the configuration masked in its text. A compressing handler
-// has to be outside.
+// maskSecrets wraps h to mask the secrets of the configuration in text responses. Compression must
+// be applied outside it.
 func (s *Server) maskSecrets(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		m := &maskingWriter{ResponseWriter: w, secrets: s.cfg.Secrets}
 		h(m, r)
-		_ = m.writePending() // a client that has left does not hear of it
+		_ = m.writePending() // an error means that the client has disconnected
 	}
 }
 

@@ -12,8 +12,7 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 )
 
-// Options are the arguments of the http block. The zero value is plain HTTP for
-// everybody.
+// Options are the arguments of the http block. The zero value is plain HTTP without authentication.
 //
 //	http {
 //	  tls { cert_file = "…"  key_file = "…" }
@@ -27,33 +26,31 @@ type Options struct {
 	TLS  *TLSOptions  `alloy:"tls,block,optional"`
 }
 
-// AuthOptions say who may ask for what.
+// AuthOptions configure authentication.
 type AuthOptions struct {
 	Basic  *BasicOptions  `alloy:"basic,block,optional"`
 	Filter *FilterOptions `alloy:"filter,block,optional"`
 }
 
-// BasicOptions are the one name and password that are let in.
+// BasicOptions are the credentials for basic authentication.
 type BasicOptions struct {
 	Username string            `alloy:"username,attr"`
 	Password alloytypes.Secret `alloy:"password,attr"`
 }
 
-// FilterOptions divide paths into those that need authentication and those
-// that do not.
+// FilterOptions select the paths that require authentication.
 type FilterOptions struct {
 	Paths                []string `alloy:"paths,attr,optional"`                       // prefixes
-	AuthenticateMatching bool     `alloy:"authenticate_matching_paths,attr,optional"` // Paths need it; false: all others do
+	AuthenticateMatching bool     `alloy:"authenticate_matching_paths,attr,optional"` // true: Paths require it; false: all other paths do
 }
 
-// SetToDefault resets f to what an empty block means.
+// SetToDefault sets the defaults of an empty block.
 func (f *FilterOptions) SetToDefault() { *f = FilterOptions{AuthenticateMatching: true} }
 
-// TLSOptions are the certificate of this server and what it asks of clients.
-// Files are read when the options are applied, again at every reload. Certificate
-// and key are given as text or as a file, one of the two; so are the authorities
-// that clients' certificates must come from. Without min_version it is TLS12;
-// lists that are empty leave the choice to the TLS library.
+// TLSOptions configure the server certificate and client authentication. Files are read when the
+// options are applied, and again at every reload. The certificate, the key and the client CAs are
+// each given either inline or as a file. min_version defaults to TLS12; empty lists select the
+// defaults of crypto/tls.
 type TLSOptions struct {
 	CertPEM          string             `alloy:"cert_pem,attr,optional"`
 	CertFile         string             `alloy:"cert_file,attr,optional"`
@@ -69,8 +66,7 @@ type TLSOptions struct {
 	WindowsFilter    *WindowsCertFilter `alloy:"windows_certificate_filter,block,optional"`
 }
 
-// WindowsCertFilter is refused: it selects certificates from a store that only
-// Windows has.
+// WindowsCertFilter is always rejected: it selects certificates from the Windows certificate store.
 type WindowsCertFilter struct {
 	Server *struct {
 		Store             string        `alloy:"store,attr,optional"`
@@ -86,8 +82,7 @@ type WindowsCertFilter struct {
 	} `alloy:"client,block,optional"`
 }
 
-// Validate returns everything that can be known to be wrong with o without
-// reading a file, or nil.
+// Validate returns all errors in o that can be detected without reading a file.
 func (o *Options) Validate() error {
 	var errs []error
 	if o.Auth != nil && o.Auth.Basic != nil {
@@ -99,7 +94,7 @@ func (o *Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Validate refuses a name or password that is empty: it would keep nobody out.
+// Validate rejects an empty username or password, which would give no protection.
 func (b *BasicOptions) Validate() error {
 	if b.Username == "" || b.Password == "" {
 		return errors.New("auth.basic needs a username and a password that are not empty")
@@ -107,8 +102,8 @@ func (b *BasicOptions) Validate() error {
 	return nil
 }
 
-// Validate is Options.Validate for this block, so that what is wrong in it is
-// found also where another one is.
+// Validate checks the tls block. It is separate from Options.Validate so that its errors are
+// reported even if another block is invalid.
 func (t *TLSOptions) Validate() error {
 	var errs []error
 	rejectIf := func(invalid bool, reason string) {
@@ -126,8 +121,8 @@ func (t *TLSOptions) Validate() error {
 	return errors.Join(append(errs, err)...)
 }
 
-// baseConfig returns everything of the TLS configuration that needs no file, and all
-// that is wrong with it. Validate and config both call it, so that they agree.
+// baseConfig returns the part of the TLS configuration that needs no file, and all its errors.
+// Validate and loadConfig both call it, so that they agree.
 func (t *TLSOptions) baseConfig() (*tls.Config, error) {
 	var errs []error
 	cfg := &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
@@ -144,7 +139,7 @@ func (t *TLSOptions) baseConfig() (*tls.Config, error) {
 		errs = append(errs, errors.New("tls: max_version is below min_version"))
 	}
 	if cas := t.ClientCAPEM != "" || t.ClientCAFile != ""; cas && cfg.ClientAuth == tls.NoClientCert {
-		errs = append(errs, errors.New("tls: client certificates are given an authority, but client_auth_type asks for none"))
+		errs = append(errs, errors.New("tls: a client CA is set, but client_auth_type requests no client certificate"))
 	}
 	return cfg, errors.Join(errs...)
 }
@@ -169,7 +164,7 @@ func (t *TLSOptions) loadConfig() (*tls.Config, error) {
 	if len(caPEM) > 0 {
 		cfg.ClientCAs = x509.NewCertPool()
 		if !cfg.ClientCAs.AppendCertsFromPEM(caPEM) {
-			return nil, errors.New("load client authorities: no certificate in client_ca_pem or client_ca_file")
+			return nil, errors.New("load client CAs: no certificate in client_ca_pem or client_ca_file")
 		}
 	}
 	return cfg, nil
@@ -183,8 +178,8 @@ func textOrFile(text, file string) ([]byte, error) {
 	return []byte(text), nil
 }
 
-// lookupEnum returns what name means, fallback for no name; an unknown name adds to
-// errs and lists the known ones.
+// lookupEnum returns the value for name, or fallback if name is empty. For an unknown name, it
+// appends an error that lists the valid ones to errs.
 func lookupEnum[T any](argument, name string, known map[string]T, fallback T, errs *[]error) T {
 	if name == "" {
 		return fallback
@@ -220,8 +215,8 @@ func clientAuthTypes() map[string]tls.ClientAuthType {
 	}
 }
 
-// cipherSuites are those that the TLS library holds to be secure. Which of them
-// is used with TLS13 cannot be configured.
+// cipherSuites returns the suites that crypto/tls considers secure. The suites for TLS13 cannot be
+// configured.
 func cipherSuites() map[string]uint16 {
 	known := map[string]uint16{}
 	for _, suite := range tls.CipherSuites() {

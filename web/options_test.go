@@ -7,7 +7,6 @@ import (
 	"github.com/grafana/alloy/syntax"
 )
 
-// Each mistake in an http block is named; all are reported at once.
 func TestOptionsReportAllErrors(t *testing.T) {
 	f := func(config string, want ...string) {
 		t.Helper()
@@ -37,7 +36,7 @@ func TestOptionsReportAllErrors(t *testing.T) {
 	f(tls(pair+"min_version = \"TLS9\""), `min_version "TLS9" is none of [TLS10 TLS11 TLS12 TLS13]`)
 	f(tls(pair+"min_version = \"TLS13\"\nmax_version = \"TLS12\""), "max_version is below min_version")
 	f(tls(pair+"client_auth_type = \"Maybe\""), "client_auth_type \"Maybe\"", "RequireAndVerifyClientCert")
-	f(tls(pair+"client_ca_pem = \"x\""), "asks for none")
+	f(tls(pair+"client_ca_pem = \"x\""), "requests no client certificate")
 	f(tls(pair+"cipher_suites = [\"ROT13\"]\ncurve_preferences = [\"P1\"]"), "cipher_suites \"ROT13\"", "curve_preferences \"P1\"")
 	f(tls(pair+"windows_certificate_filter {\n}"), "windows_certificate_filter cannot work")
 }

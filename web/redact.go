@@ -16,16 +16,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// redacted stands for text that was taken out.
+// redacted replaces a secret.
 const redacted = "(redacted)"
 
-// A sourceRedactor takes secrets out of text that leaves the process. It knows which
-// arguments are secret by the types of the components that take them; where it
-// does not know the type it takes out every string.
+// A sourceRedactor removes secrets from configuration files that leave the process. It finds secret
+// arguments through the argument types of the components. If a type is unknown, it removes every
+// string.
 //
-// What it cannot know: a secret that is written where no secret is due, as the
-// label of a target, say. URLs with a password are the exception: those lose it
-// anywhere.
+// It cannot detect a secret in a place that is not meant for one, such as a target label. Passwords
+// in URLs are the exception: they are removed everywhere.
 type sourceRedactor struct {
 	types map[string]reflect.Type // arguments of components and blocks, by name
 }
@@ -35,19 +34,19 @@ type sourceRedactor struct {
 // in http://host/?token=….
 func HidePasswords(text []byte) []byte { return []byte(status.HidePasswords(string(text))) }
 
-// redactFile returns a configuration file without its secrets. A file that does not
-// parse says nothing about which of its text is secret, so nothing is left of it.
+// redactFile returns a configuration file without its secrets. A file that does not parse is
+// omitted entirely, because its secrets cannot be located.
 func (r sourceRedactor) redactFile(name string, text []byte) []byte {
 	spans, ok := r.findSecrets(name, text)
 	if !ok {
-		return []byte("// left out: the file does not parse, so its secrets cannot be told from the rest\n")
+		return []byte("// left out: the file does not parse, so its secrets cannot be located\n")
 	}
 	return HidePasswords(redactSpans(text, spans))
 }
 
-// Veil returns configuration files in which every secret is written as stars,
-// for messages that quote their lines: each character stays where it is. Files
-// that do not parse are left out. types are as in BundleConfig.
+// Veil returns configuration files with every secret replaced by asterisks, for messages that quote
+// source lines. All positions are preserved. Files that do not parse are omitted. types is as in
+// BundleConfig.
 func Veil(types map[string]reflect.Type, sources map[string][]byte) map[string][]byte {
 	masked := map[string][]byte{}
 	for name, text := range sources {
@@ -71,8 +70,8 @@ func Veil(types map[string]reflect.Type, sources map[string][]byte) map[string][
 	return masked
 }
 
-// findSecrets returns where the secrets of a configuration file are, each with the
-// quotes around it; false if the file does not parse.
+// findSecrets returns the spans of the secrets in a configuration file, including their quotes. ok
+// is false if the file does not parse.
 func (r sourceRedactor) findSecrets(name string, text []byte) (spans []span, ok bool) {
 	file, err := parser.ParseFile(name, text)
 	if err != nil {
@@ -88,11 +87,11 @@ func (r sourceRedactor) findSecrets(name string, text []byte) (spans []span, ok 
 	return spans, true
 }
 
-// A span is a range of bytes to take out.
+// A span is a range of bytes to redact.
 type span struct{ from, to int }
 
-// redactSpans returns text with every span replaced. Spans may touch and repeat each
-// other; one that begins inside another is part of it.
+// redactSpans returns text with every span replaced. Spans may be adjacent or duplicated; one that
+// starts inside another is treated as part of it.
 func redactSpans(text []byte, spans []span) []byte {
 	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
 	var out []byte
@@ -108,9 +107,8 @@ func redactSpans(text []byte, spans []span) []byte {
 	return append(out, text[at:]...)
 }
 
-// findQuoted returns the quoted strings of text[from:to], a comment: often it is
-// configuration that somebody has turned off. A quote that is not closed runs to
-// the end, so an apostrophe costs nothing but a double quote costs the rest.
+// findQuoted returns the quoted strings in the comment text[from:to], which is often commented-out
+// configuration. Apostrophes are ignored. An unterminated string extends to the end of the comment.
 func findQuoted(text []byte, from, to int) []span {
 	var spans []span
 	for from < to {
@@ -148,8 +146,8 @@ func (r sourceRedactor) maskTopLevel(body ast.Body, spans *[]span) {
 	}
 }
 
-// maskBody masks the body of a block with arguments of type t; nil is unknown,
-// and so is everything inside it.
+// maskBody masks the body of a block with arguments of type t. If t is nil, the type is unknown and
+// all strings are masked.
 func maskBody(body ast.Body, t reflect.Type, spans *[]span) {
 	for _, stmt := range body {
 		switch stmt := stmt.(type) {
@@ -166,8 +164,8 @@ func maskBody(body ast.Body, t reflect.Type, spans *[]span) {
 	}
 }
 
-// maskStrings masks every string literal below node, but not the name of an
-// environment variable, which tells more than it gives away.
+// maskStrings masks every string literal below node, except names of environment variables, which
+// help with debugging and reveal little.
 func maskStrings(node ast.Node, spans *[]span) {
 	ast.Walk(stringMasker{spans}, node)
 }
@@ -175,7 +173,7 @@ func maskStrings(node ast.Node, spans *[]span) {
 // A stringMasker collects string literals as it walks.
 type stringMasker struct{ spans *[]span }
 
-// Visit takes one node of the walk.
+// Visit implements ast.Visitor.
 func (m stringMasker) Visit(node ast.Node) ast.Visitor {
 	switch node := node.(type) {
 	case *ast.LiteralExpr:
@@ -191,11 +189,11 @@ func (m stringMasker) Visit(node ast.Node) ast.Visitor {
 	return m
 }
 
-// A fieldMasker masks the fields of objects whose names say that they are secret,
-// such as the header Authorization, where the type says nothing.
+// A fieldMasker masks object fields that are secret by name rather than by type, such as the
+// Authorization header.
 type fieldMasker struct{ spans *[]span }
 
-// Visit takes one node of the walk.
+// Visit implements ast.Visitor.
 func (m fieldMasker) Visit(node ast.Node) ast.Visitor {
 	if object, ok := node.(*ast.ObjectExpr); ok {
 		for _, f := range object.Fields {
@@ -207,9 +205,8 @@ func (m fieldMasker) Visit(node ast.Node) ast.Visitor {
 	return m
 }
 
-// hideNamed is fieldMasker for values that are encoded already: it returns text,
-// a body as the API shows it, without the strings of arguments and fields that
-// are secret by name.
+// hideNamed is the equivalent of fieldMasker for a body that is already encoded as JSON. It redacts
+// the strings of arguments and fields that are secret by name.
 func hideNamed(text json.RawMessage) (json.RawMessage, error) {
 	if len(text) == 0 {
 		return text, nil
@@ -222,7 +219,7 @@ func hideNamed(text json.RawMessage) (json.RawMessage, error) {
 	return json.Marshal(body)
 }
 
-// hideStrings hides strings in v: all of them, or those below a secret name.
+// hideStrings redacts the strings below secret names in v, or every string if all is set.
 func hideStrings(v any, all bool) {
 	switch v := v.(type) {
 	case []any:
@@ -286,8 +283,8 @@ func elemType(t reflect.Type) reflect.Type {
 	return t
 }
 
-// holdsSecret reports whether a value of type t has a place for a secret. Types
-// in seen are being looked at already.
+// holdsSecret reports whether a value of type t can contain a secret. seen holds the enclosing
+// types, to stop at recursive ones.
 func holdsSecret(t reflect.Type, seen []reflect.Type) bool {
 	t = elemType(t)
 	switch {
@@ -328,8 +325,7 @@ func redactEnvironment(environ []string) []byte {
 	return HidePasswords(out.Bytes())
 }
 
-// pairSecret matches key=value pairs, as in --cluster.discover-peers, whose key
-// says that the value is secret.
+// pairSecret matches key=value pairs, as in --cluster.discover-peers, whose key suggests a secret.
 var pairSecret = regexp.MustCompile(`(?i)(\b[\w-]*(?:passw|secret|token|credential|key)[\w-]*=)("[^"]*"|\S+)`)
 
 // redactFlags returns the runtime flags, one per line, without secrets.

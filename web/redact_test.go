@@ -33,8 +33,7 @@ type testSquashed struct {
 	Password alloytypes.Secret `alloy:"password,attr,optional"`
 }
 
-// What is secret by its type, its name or its place is gone; the rest is as it
-// was.
+// Values that are secret by type, name or position are redacted; other text is unchanged.
 func TestRedactFileRemovesSecrets(t *testing.T) {
 	r := sourceRedactor{types: map[string]reflect.Type{"test.kind": reflect.TypeFor[testArguments]()}}
 	f := func(in, want string) {
@@ -69,7 +68,6 @@ func TestRedactFileRemovesSecrets(t *testing.T) {
 	f("argument \"a\" {\n  default = \"x\"\n}\n", "argument \"a\" {\n  default = \"(redacted)\"\n}\n")
 }
 
-// Of a file that does not parse, nothing is kept.
 func TestSourceThatDoesNotParseIsLeftOut(t *testing.T) {
 	got := string(sourceRedactor{}.redactFile("a.alloy", []byte("secret = \"hunter2\n")))
 	if strings.Contains(got, "hunter2") || !strings.Contains(got, "left out") {
@@ -77,7 +75,7 @@ func TestSourceThatDoesNotParseIsLeftOut(t *testing.T) {
 	}
 }
 
-// Whatever bytes a file has, its redaction does not panic.
+// Redaction does not panic on any input.
 func FuzzSource(f *testing.F) {
 	f.Add("test.kind \"a\" {\n secret = \"x\"\n}")
 	f.Add("// \"open\r\n/* ` */ a.b {\r\n}")
@@ -87,7 +85,6 @@ func FuzzSource(f *testing.F) {
 	})
 }
 
-// Flags and environment lose what looks secret.
 func TestFlagsAndEnvironmentAreMasked(t *testing.T) {
 	f := func(got []byte, want string) {
 		t.Helper()
@@ -101,7 +98,7 @@ func TestFlagsAndEnvironmentAreMasked(t *testing.T) {
 	f(redactEnvironment([]string{"TZ=UTC", "API=hunter2", "EMPTY="}), "API=(redacted)\nEMPTY=(redacted)\nTZ=UTC\n")
 }
 
-// A URL loses its secret parameters in JSON too, where & is escaped.
+// Secret URL parameters are also hidden in JSON, where & is escaped.
 func TestURLParametersAreHidden(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()
@@ -115,7 +112,7 @@ func TestURLParametersAreHidden(t *testing.T) {
 	f("http://h/?monkey=x&keys=y", "http://h/?monkey=x&keys=y")
 }
 
-// What has been encoded loses what is secret by name.
+// Values with secret names are hidden in encoded JSON.
 func TestNamedValuesAreHidden(t *testing.T) {
 	f := func(value any, want string) {
 		t.Helper()

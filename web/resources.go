@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// Resources returns a collector of what this process and its machine use, under
-// the names that dashboards of collectors know. What cannot be read is left out.
+// Resources returns a collector for the resource usage of this process and its machine, under the
+// names that existing dashboards use. Values that cannot be read are omitted.
 func Resources() prometheus.Collector {
 	describe := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("divvy_resources_"+name, help, nil, nil)
@@ -23,12 +23,11 @@ func Resources() prometheus.Collector {
 	}
 }
 
-// resourceCollector describes the metrics of Resources.
 type resourceCollector struct {
 	start, cpu, rss, vsize, rx, tx *prometheus.Desc
 }
 
-// Describe sends the descriptions.
+// Describe implements prometheus.Collector.
 func (r resourceCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{r.start, r.cpu, r.rss, r.vsize, r.rx, r.tx} {
 		ch <- d

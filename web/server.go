@@ -25,32 +25,32 @@ import (
 	"github.com/divvy-collector/divvy/web/ui"
 )
 
-// Config says what a Server shows.
+// Config configures a Server.
 type Config struct {
 	Listener *Listener
 	Pipeline *pipeline.Pipeline
-	Gatherer prometheus.Gatherer // of /metrics
+	Gatherer prometheus.Gatherer // served at /metrics
 	Log      *slog.Logger
 
 	// Reload reads the configuration again. Its error is shown to the client.
 	Reload func() error
 
-	PathPrefix string // of the UI and of /api/v0/web; begins with /
+	PathPrefix string // for the UI and /api/v0/web; starts with /
 	Pprof      bool   // serve /debug/pprof
 
 	Self string                 // this node's name in View
-	View *cell.Cell[owner.View] // who is in the cluster
+	View *cell.Cell[owner.View] // cluster membership
 	Node *member.Node           // this node in the cluster; nil: clustering is disabled
 
-	Fleet Fleet // what the pages and the API of the fleet show; nil: nothing
+	Fleet Fleet // data source of the fleet pages and API; may be nil
 
-	Secrets *redact.Set // are masked in the pages, the API and the support bundle; may be nil
+	Secrets *redact.Set // masked in the pages, the API and the support bundle; may be nil
 
 	// AnyProbeTarget makes components trust every client: see component.WithUntrustedClient.
 	AnyProbeTarget bool
 
-	// TrySnippet returns what stages or OTTL statements do to an input. If it is nil, Try rules
-	// accepts only relabeling rules.
+	// TrySnippet applies stages or OTTL statements to an input and describes the result. If it is
+	// nil, Try rules accepts only relabelling rules.
 	TrySnippet func(context.Context, snippet.Request) (string, error)
 
 	// PlanState returns the response for divvy fleet plan. It may be nil.
@@ -59,21 +59,19 @@ type Config struct {
 	Bundle BundleConfig
 }
 
-// shutdownGrace bounds how long requests in flight may keep a Server from
-// ending.
+// shutdownGrace limits how long requests in flight may delay the shutdown.
 const shutdownGrace = 5 * time.Second
 
-// A Server answers everything that comes through its Listener: HTTP/1.1, and
-// HTTP/2 with and without TLS.
+// A Server serves the connections of its Listener: HTTP/1.1, and HTTP/2 with and without TLS.
 type Server struct {
 	cfg      Config
 	bundle   *bundleHandler
 	http     *http.Server
 	ui       *ui.UI
-	shutdown chan struct{} // closed when streams have to end
+	shutdown chan struct{} // closed to end the streams
 }
 
-// New returns a Server that shows what cfg says.
+// New returns a Server for cfg.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, bundle: newBundleHandler(cfg), shutdown: make(chan struct{})}
 	protocols := new(http.Protocols)
@@ -91,9 +89,8 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// Run answers requests until ctx is cancelled; then it closes the Listener, lets
-// requests in flight end for a few seconds, and returns. An error says why
-// requests could not be answered any more before that.
+// Run serves requests until ctx is cancelled. It then closes the Listener and gives requests in
+// flight a few seconds to finish. It returns an error if serving fails earlier.
 func (s *Server) Run(ctx context.Context) error {
 	// Both listeners share one http.Server, so authentication and routes are the
 	// same for the network and for components.
@@ -113,7 +110,7 @@ func (s *Server) Run(ctx context.Context) error {
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
 	defer cancel()
 	if err := s.http.Shutdown(grace); err != nil {
-		// Streams that do not end by themselves are cut.
+		// Close the streams that are still open.
 		failed = errors.Join(failed, s.http.Close())
 	}
 	stop()
@@ -121,9 +118,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return failed
 }
 
-// newRouter returns the mux of every path. Probes and the component API stay where
-// they are whatever the path prefix is; only what people open in a browser, and
-// the API behind it, moves.
+// newRouter returns the handler for all paths. The path prefix applies only to the UI and its API,
+// not to probes or the component API.
 func (s *Server) newRouter() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(s.cfg.Gatherer, promhttp.HandlerOpts{
@@ -152,7 +148,7 @@ func (s *Server) newRouter() http.Handler {
 	return mux
 }
 
-// registerUI adds what is served under the path prefix.
+// registerUI adds the routes below the path prefix.
 func (s *Server) registerUI(mux *http.ServeMux) {
 	prefix := strings.TrimSuffix(s.cfg.PathPrefix, "/")
 	get := func(path string, h http.HandlerFunc) {
@@ -180,8 +176,8 @@ func (s *Server) registerUI(mux *http.ServeMux) {
 	})
 	mux.Handle(prefix+"/", gzhttp.GzipHandler(s.maskSecrets(s.ui.ServeHTTP)))
 	if prefix != "" {
-		// Pages link to these. A proxy may pass on only what is below the prefix.
-		// The path without it decides who may ask, too.
+		// Pages link to these paths, and a proxy may forward only paths below the prefix. The
+		// authentication filter also applies to the path without the prefix.
 		for _, path := range []string{"/metrics", "/-/support", "/api/v0/component/"} {
 			mux.Handle("GET "+prefix+path, http.StripPrefix(prefix, s.cfg.Listener.authenticate(mux)))
 		}
@@ -190,10 +186,11 @@ func (s *Server) registerUI(mux *http.ServeMux) {
 	}
 }
 
-// serveReady answers whether a configuration was loaded, its components listen, and this
-// node serves its share of the cluster's work or stands aside: 200, or 503. A failed reload does not make a
-// collector unready, for the configuration before it still runs; neither do too
-// few nodes, or nodes that are started one after the other would never be enough.
+// serveReady responds with 200 if a configuration is loaded, its components are listening, and this
+// node either serves its share of the cluster's work or is on standby. Otherwise it responds with
+// 503. A failed reload does not affect readiness, because the previous configuration keeps running.
+// Neither does a cluster with too few nodes, because nodes that start one at a time would never
+// reach the minimum.
 func (s *Server) serveReady(w http.ResponseWriter, _ *http.Request) {
 	node := s.cfg.Node
 	switch {
@@ -206,9 +203,8 @@ func (s *Server) serveReady(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// serveReload reads the configuration again and says how that went: 200, or 400 with
-// what is wrong. HEAD, which the routes would count as GET, changes nothing: it
-// is what probes and link checkers send.
+// serveReload reloads the configuration and responds with 200, or with 400 and the error. It
+// rejects HEAD, which the router treats as GET, because probes and link checkers send it.
 func (s *Server) serveReload(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodPost {
 		w.Header().Set("Allow", "GET, POST")

@@ -10,46 +10,43 @@ import (
 // delimiter ends each item of a stream.
 const delimiter = "|;|"
 
-// escapeDelimiter returns text without anything that would end the item early. Label
-// values and JSON are quoted, and between quotes the escape means the same
-// character. It also stands for a "|;" that would end with the delimiter behind it.
+// escapeDelimiter escapes any text that would end an item early. Label values and JSON are quoted,
+// and within quotes the escape denotes the same character. It matches "|;", which at the end of an
+// item would combine with the following delimiter.
 func escapeDelimiter(text string) string { return strings.ReplaceAll(text, "|;", `\u007c;`) }
 
-// An itemStream is an answer that goes on until the client has had enough, or the
-// server ends.
+// An itemStream is a response that continues until the client disconnects or the server stops.
 type itemStream struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
-	err     error // of the first write that failed
+	err     error // the first write error
 }
 
-// newStream begins an answer: its head is sent at once.
+// newStream starts a response and sends its header immediately.
 func newStream(w http.ResponseWriter) *itemStream {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.Header().Set("X-Accel-Buffering", "no") // proxies are to pass it on as it comes
+	w.Header().Set("X-Accel-Buffering", "no") // disables buffering in proxies
 	s := &itemStream{w: w, control: http.NewResponseController(w)}
 	s.flush()
 	return s
 }
 
-// writeItem writes one item.
 func (s *itemStream) writeItem(text string) {
 	if s.err == nil {
 		_, s.err = io.WriteString(s.w, escapeDelimiter(text)+delimiter)
 	}
 }
 
-// flush sends what was written.
 func (s *itemStream) flush() {
 	if s.err == nil {
 		s.err = s.control.Flush()
 	}
 }
 
-// streamEvery calls f at each interval, sending what it has written, until the client
-// goes, the server ends or f returns false.
+// streamEvery calls f at each interval and flushes its output, until the client disconnects, the
+// server stops or f returns false.
 func (s *Server) streamEvery(interval time.Duration, w http.ResponseWriter, r *http.Request, f func(*itemStream) bool) {
 	out := newStream(w)
 	tick := time.NewTicker(interval)

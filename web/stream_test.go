@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// An emitter says ten lines a second and counts a hundred samples with each.
+// An emitter publishes ten live debugging lines per second, and counts a hundred samples for each.
 type emitter struct{ env component.Env }
 
 type emitterArguments struct {
@@ -50,14 +50,14 @@ func (t *emitter) Run(ctx context.Context) error {
 
 func (*emitter) Update(emitterArguments) error { return nil }
 
-// A liveFixture is a Server over a pipeline of talkers in virtual time.
+// A liveFixture is a Server for a pipeline of emitters, in virtual time.
 type liveFixture struct {
 	t *testing.T
 	p *pipeline.Pipeline
 	s *Server
 }
 
-// withLiveFixture plays f in a bubble.
+// withLiveFixture runs f in a synctest bubble.
 func withLiveFixture(t *testing.T, f func(*liveFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -88,8 +88,8 @@ func (fx *liveFixture) load(text string) {
 	}
 }
 
-// get asks for a path and does meanwhile. It returns the status and the items,
-// or the error's text, of a client that has gone then.
+// get requests a path, calls meanwhile, and then disconnects. It returns the status and the items
+// or the error text.
 func (fx *liveFixture) get(path string, meanwhile func()) (status int, items []string) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/{id...}", fx.s.showLive)
@@ -113,13 +113,13 @@ func (fx *liveFixture) get(path string, meanwhile func()) (status int, items []s
 	return w.Code, strings.Split(strings.TrimSuffix(text, delimiter), delimiter)
 }
 
-// sleepSeconds waits, to the middle between two of everybody's moments.
+// sleepSeconds returns a function that sleeps for n seconds and half a tick of the emitters, so
+// that it does not race with them.
 func sleepSeconds(n int) func() {
 	return func() { time.Sleep(time.Duration(n)*time.Second + 50*time.Millisecond) }
 }
 
-// Who asks for live data gets what is said from then on, each second, without
-// passwords.
+// A client receives the lines published after its request, without passwords.
 func TestLiveDataIsSentEverySecond(t *testing.T) {
 	withLiveFixture(t, func(fx *liveFixture) {
 		fx.p.ShowLive(true)
@@ -129,13 +129,13 @@ func TestLiveDataIsSentEverySecond(t *testing.T) {
 			t.Errorf("%d: %d items, the first %q", status, len(items), items[0])
 		}
 		if _, items := fx.get("/debug/test.talker.a?sampleProb=0", sleepSeconds(3)); items[0] != "" {
-			t.Errorf("who wants nothing gets %q", items)
+			t.Errorf("got %q with sampleProb=0, want no items", items)
 		}
 	})
 }
 
-// Text that has the delimiter in it, or the beginning of one at its end, is one
-// item all the same; between quotes it means the same characters.
+// Text that contains the delimiter, or ends with a prefix of it, remains one item. Quoted text
+// decodes to the same characters.
 func TestDelimiterInItemIsEscaped(t *testing.T) {
 	f := func(texts ...string) {
 		t.Helper()
@@ -160,7 +160,6 @@ func TestDelimiterInItemIsEscaped(t *testing.T) {
 	f("x|;|y", "|;|", "|;|;|;|", "a|;", "a|", ";|", "|;", "plain")
 }
 
-// What cannot be is refused with a reason.
 func TestInvalidStreamRequestsAreRejected(t *testing.T) {
 	withLiveFixture(t, func(fx *liveFixture) {
 		f := func(path string, want int, reason string) {
@@ -184,7 +183,7 @@ func TestInvalidStreamRequestsAreRejected(t *testing.T) {
 	})
 }
 
-// A stream ends with what it is about, and with the server.
+// A stream ends when live debugging is disabled, the component is removed, or the server stops.
 func TestStreamsEnd(t *testing.T) {
 	withLiveFixture(t, func(fx *liveFixture) {
 		f := func(end func()) {
@@ -202,7 +201,7 @@ func TestStreamsEnd(t *testing.T) {
 	})
 }
 
-// Each window has the rates of the components that count, live debugging or not.
+// Each window has the rates of the components with counters, even without live debugging.
 func TestRatesAreSentForEachWindow(t *testing.T) {
 	withLiveFixture(t, func(fx *liveFixture) {
 		sleepSeconds(1)()

@@ -26,35 +26,35 @@ import (
 	"github.com/divvy-collector/divvy/internal/redact"
 )
 
-// BundleConfig says what goes into a support bundle. Everything is given as it
-// is; the bundle takes the secrets out.
+// BundleConfig provides the content of a support bundle. Values are passed unredacted; secrets are
+// removed when a bundle is created.
 type BundleConfig struct {
-	Refused  bool                           // /-/support answers 403
-	Build    map[string]string              // what the binary was made from
+	Refused  bool                           // /-/support responds with 403
+	Build    map[string]string              // build information
 	Flags    []string                       // name=value of every flag
-	Types    func() map[string]reflect.Type // arguments of components and blocks by name; tells what is secret
-	Sources  func() map[string][]byte       // configuration files as loaded last
+	Types    func() map[string]reflect.Type // argument types of components and blocks by name, for finding secrets
+	Sources  func() map[string][]byte       // the most recently loaded configuration files
 	TeeLog   func(io.Writer) (stop func())
-	Duration time.Duration // how long to watch if the request does not say; 0: 30 s
+	Duration time.Duration // recording time if the request sets none; 0: 30 s
 }
 
 const maxBundleDuration = 30 * time.Second
 
-// A bundleHandler makes support bundles, one at a time: zip files with what someone
-// who is asked for help wants to see.
+// A bundleHandler creates support bundles, one at a time. A bundle is a zip file with data for
+// troubleshooting:
 //
 //	divvy-support-bundle/
-//	  divvy-metadata.yaml                    what was built, when, from what
+//	  divvy-metadata.yaml                    build information, creation time
 //	  divvy-components.json                  every component, its arguments and health
 //	  divvy-peers.json                       the nodes of the cluster
-//	  divvy-metrics-sample-{start,end}.txt   so that rates can be told
+//	  divvy-metrics-sample-{start,end}.txt   for computing rates
 //	  divvy-runtime-flags.txt
-//	  divvy-environment.txt                  names; values only of a few
-//	  divvy-logs.txt                         of the time in between, debug too
-//	  pprof/…                                CPU of that time; the rest at its end
+//	  divvy-environment.txt                  all names, but only harmless values
+//	  divvy-logs.txt                         logs of the recording, including debug
+//	  pprof/…                                CPU during the recording; others at its end
 //	  sources/…                              the configuration
 //
-// Invariant: each file has passed through the redaction, or is a profile.
+// Invariant: every file except the profiles is redacted.
 type bundleHandler struct {
 	BundleConfig
 	metrics    prometheus.Gatherer
@@ -74,7 +74,7 @@ func newBundleHandler(cfg Config) *bundleHandler {
 	}
 }
 
-// serve answers /-/support?duration=N with a zip file after N seconds.
+// serve responds to /-/support?duration=N with a zip file after N seconds.
 func (b *bundleHandler) serve(w http.ResponseWriter, r *http.Request) {
 	if b.Refused {
 		http.Error(w, "support bundles are disabled by --server.http.disable-support-bundle", http.StatusForbidden)
@@ -97,8 +97,8 @@ func (b *bundleHandler) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer b.busy.Unlock()
-	// Everything is in memory before the first byte is sent, so that a slow
-	// client does not stretch what is measured.
+	// Collect all files before sending the first byte, so that a slow client does not prolong the
+	// recording.
 	files := b.collectFiles(r.Context(), d)
 	for i, f := range files {
 		if !strings.HasSuffix(f.name, ".pprof") {
@@ -107,7 +107,7 @@ func (b *bundleHandler) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/zip")
 	w.Header().Set("Content-Disposition", `attachment; filename="divvy-support-bundle.zip"`)
-	// The client sees a broken zip if it leaves early; nobody else cares.
+	// A write error means that the client has disconnected.
 	_ = writeZip(w, files)
 }
 
@@ -117,8 +117,8 @@ type bundleFile struct {
 	text []byte
 }
 
-// collectFiles watches for d and returns the files of the bundle. A part that cannot
-// be had says so in its own file: half a bundle helps too.
+// collectFiles records for d and returns the files of the bundle. If a part fails, its file
+// contains the error, because a partial bundle is still useful.
 func (b *bundleHandler) collectFiles(ctx context.Context, d time.Duration) []bundleFile {
 	var logs, cpu lockedBuffer
 	stopTee := b.TeeLog(&logs)
@@ -159,7 +159,7 @@ func (b *bundleHandler) sourceFiles() []bundleFile {
 	return files
 }
 
-// metadataText says what was built when.
+// metadataText returns the build information and the details of the recording as YAML.
 func (b *bundleHandler) metadataText(d time.Duration) []byte {
 	var out bytes.Buffer
 	for _, key := range slices.Sorted(maps.Keys(b.Build)) {
@@ -186,7 +186,7 @@ func (b *bundleHandler) metricsText() []byte {
 	return HidePasswords(out.Bytes())
 }
 
-// textOrError returns what produce returns, or its error, without passwords of URLs.
+// textOrError returns the output of produce with URL passwords hidden, or its error.
 func textOrError(produce func() ([]byte, error)) []byte {
 	text, err := produce()
 	if err != nil {
@@ -229,7 +229,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// A lockedBuffer is a buffer for several writers.
+// A lockedBuffer is a buffer that is safe for concurrent use.
 type lockedBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -242,7 +242,7 @@ func (b *lockedBuffer) Write(p []byte) (int, error) {
 	return b.buf.Write(p)
 }
 
-// Bytes returns a copy of what was written.
+// Bytes returns a copy of the contents.
 func (b *lockedBuffer) Bytes() []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()

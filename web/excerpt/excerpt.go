@@ -1,8 +1,8 @@
-// Package excerpt cuts long lists in the arguments, exports and debug
-// information of components before they are encoded: encoding ten thousand
-// targets takes a second and gives megabytes, which nobody reads.
+// Package excerpt truncates long lists in the arguments, exports and debug information of
+// components before they are encoded. Encoding ten thousand targets takes a second and produces
+// megabytes, too much to read.
 //
-// Invariant: what is cut stays as it is; the excerpt is a copy.
+// Invariant: the input is not modified; the excerpt is a copy.
 package excerpt
 
 import (
@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// Of returns v, a struct with alloy tags or a map, with the lists directly in it
-// cut to most items, and how long those were by name. Anything else is returned
-// as it is.
+// Of returns a copy of v, a struct with alloy tags or a map, with its top-level lists truncated to
+// limit items. lengths holds the original lengths of the truncated lists by name. Other values are
+// returned unchanged.
 func Of(v any, limit int) (short any, lengths map[string]int) {
 	lengths = map[string]int{}
 	value := reflect.ValueOf(v)
@@ -31,7 +31,7 @@ func Of(v any, limit int) (short any, lengths map[string]int) {
 	return v, lengths
 }
 
-// truncateStruct returns a copy of a struct with its lists cut.
+// truncateStruct returns a copy of a struct with its lists truncated.
 func truncateStruct(v reflect.Value, limit int, lengths map[string]int) reflect.Value {
 	out := reflect.New(v.Type()).Elem()
 	out.Set(v)
@@ -46,7 +46,7 @@ func truncateStruct(v reflect.Value, limit int, lengths map[string]int) reflect.
 	return out
 }
 
-// truncateMap returns a copy of a map with its lists cut.
+// truncateMap returns a copy of a map with its lists truncated.
 func truncateMap(v reflect.Value, limit int, lengths map[string]int) reflect.Value {
 	out := reflect.MakeMapWithSize(v.Type(), v.Len())
 	for key, value := range v.Seq2() {

@@ -1,5 +1,5 @@
-// Package human writes times, spans and numbers the way an operator reads them
-// fastest: short, three digits where three are enough, a unit on each.
+// Package human formats times, durations and numbers for quick reading: short, usually with at most
+// three digits, and with a unit.
 //
 //	Ago(now, t)      3 s ago, in 12 s, never
 //	Span(d)          850 µs, 12 ms, 3.2 s, 5 min, 2 h 5 min, 3 d 4 h
@@ -11,11 +11,10 @@
 //	Clock(now, t)    14:02:10, Nov 21 14:02, 2025-11-21 14:02
 //	Stamp(t)         2026-11-22 14:02:10.123 UTC
 //
-// What is left out for the sake of brevity belongs beside it, in a title: Stamp
-// and the plain number are the full values.
+// Callers should show the full value in a tooltip, using Stamp or the plain number.
 //
-// All functions are pure; the time of the reader is an argument. Times are in
-// UTC, as in logs, because nodes and readers of one fleet are in many zones.
+// All functions are pure; the current time is an argument. Times are in UTC, as in logs, because
+// the nodes and users of one fleet are in many time zones.
 package human
 
 import (
@@ -40,7 +39,7 @@ func Ago(now, t time.Time) string {
 	}
 }
 
-// coarseSpan is Span for distances in time: never finer than a second.
+// coarseSpan is like Span, with a resolution of one second.
 func coarseSpan(d time.Duration) string {
 	if d < time.Minute {
 		return fmt.Sprintf("%d s", int(d.Seconds()+0.5))
@@ -48,7 +47,7 @@ func coarseSpan(d time.Duration) string {
 	return Span(d)
 }
 
-// Span returns d in the unit, or the two units, in which it is read best.
+// Span formats d in the one or two most suitable units.
 func Span(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
@@ -73,7 +72,7 @@ func Span(d time.Duration) string {
 	}
 }
 
-// joinUnits joins a number of large units with one of small ones, if there are any.
+// joinUnits formats a value such as "2 h 5 min", omitting the small unit if it is zero.
 func joinUnits(large int, unit string, small int, smallUnit string) string {
 	if small == 0 {
 		return fmt.Sprintf("%d %s", large, unit)
@@ -97,7 +96,7 @@ func Count(n int64) string {
 	return b.String()
 }
 
-// Short returns f with at most three digits and the letter of its thousands.
+// Short formats f with at most three digits and an SI prefix.
 func Short(f float64) string {
 	if f < 0 {
 		return "−" + Short(-f)
@@ -106,7 +105,7 @@ func Short(f float64) string {
 	return n + unit
 }
 
-// Rate returns perSecond as a number a second.
+// Rate is like Short, with the suffix "/s".
 func Rate(perSecond float64) string { return Short(perSecond) + "/s" }
 
 // Bytes returns n in binary units.
@@ -115,8 +114,8 @@ func Bytes(n int64) string {
 	return number + " " + unit
 }
 
-// scaleToUnit divides f by step until it has at most three digits before the point,
-// or units end. One digit follows the point where only one is before it.
+// scaleToUnit divides f by step until it has at most three integer digits or the last unit is
+// reached. Values below 10 keep one decimal.
 func scaleToUnit(f, step float64, units []string) (number, unit string) {
 	i := 0
 	for i+1 < len(units) && math.Round(f) >= min(step, 1000) {
@@ -129,7 +128,7 @@ func scaleToUnit(f, step float64, units []string) (number, unit string) {
 	return strconv.FormatFloat(f, 'f', 0, 64), units[i]
 }
 
-// Percent returns the share that is more, or less, than the whole: +12 %.
+// Percent formats a fraction as a signed percentage, such as +12 %.
 func Percent(fraction float64) string {
 	n := math.Round(fraction * 100)
 	switch {
@@ -142,8 +141,8 @@ func Percent(fraction float64) string {
 	}
 }
 
-// Clock returns t as short as it is clear beside now, in the zone of now; "" for
-// the zero time.
+// Clock formats t in the time zone of now, omitting the date or year if it is the current one. It
+// returns "" for the zero time.
 func Clock(now, t time.Time) string {
 	t = t.In(now.Location())
 	switch {

@@ -21,7 +21,7 @@ func TestAgoFormatsPastAndFuture(t *testing.T) {
 	f(90*time.Second, "1 min ago")
 	f(125*time.Minute, "2 h 5 min ago")
 	if got := Ago(noon, time.Time{}); got != "never" {
-		t.Errorf("Ago of no time = %q", got)
+		t.Errorf("Ago of the zero time = %q", got)
 	}
 }
 

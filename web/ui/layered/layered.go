@@ -1,14 +1,13 @@
-// Package layered lays out a directed graph for people who read it along its
-// edges, from left to right.
+// Package layered lays out a directed graph so that its edges run from left to right.
 //
 // It is Sugiyama's method in five steps, each a function:
 //
-//	acyclic    edges that close a cycle are turned round
-//	layers     each node is right of all that lead to it, and as near as it can be
-//	chains     an edge over several layers becomes a chain of points, one in each
-//	order      sweeps sort each layer by the barycentres of its neighbours; the
-//	           order with the fewest crossings stays
-//	heights    nodes move towards their neighbours as far as their order lets them
+//	breakCycles     reverses the edges that close a cycle
+//	assignLayers    puts each node right of its predecessors, as close as possible
+//	splitLongEdges  adds a dummy vertex in each layer that an edge crosses
+//	orderLayers     sorts each layer by the barycentres of its neighbours, in sweeps,
+//	                and keeps the order with the fewest crossings
+//	assignY         moves nodes towards their neighbours, preserving their order
 //
 // Invariant: boxes do not overlap.
 // Invariant: an edge that closes no cycle leads from left to right.
@@ -20,37 +19,37 @@ import (
 	"slices"
 )
 
-// A Graph is what is laid out. Distances are in pixels.
+// A Graph is the input of Lay. Distances are in pixels.
 type Graph struct {
 	Sizes []Size   // of the nodes
-	Edges [][2]int // from, to: indices of Sizes; edges of a node to itself are left out
-	Gap   Size     // between columns and between boxes of one; zero: 90 and 18
+	Edges [][2]int // from, to: indices of Sizes; self-loops are omitted
+	Gap   Size     // between columns, and between boxes in a column; zero: 90 and 18
 }
 
-// A Size is how large a box is.
+// A Size is a width and a height.
 type Size struct{ W, H float64 }
 
-// A Point is a place; y grows downwards.
+// A Point is a position; y grows downwards.
 type Point struct{ X, Y float64 }
 
-// A Layout is where everything is.
+// A Layout holds the positions of nodes and edges.
 type Layout struct {
 	Size  Size
 	Nodes []Point   // top left corners
 	Edges [][]Point // by the index in Graph.Edges; two points or more, nil if it was left out
 }
 
-// A vertex is a node, or a point of an edge that passes through a layer.
+// A vertex is a node, or a dummy point where an edge crosses a layer.
 type vertex struct {
 	layer  int
 	height float64
 	y      float64 // of its centre
-	weight float64 // how much it wants to be level with its neighbours
-	left   []int   // neighbours in the layer before
+	weight float64 // how strongly it is aligned with its neighbours
+	left   []int   // neighbours in the previous layer
 	right  []int
 }
 
-// maxSweeps bounds the work for order and for heights.
+// maxSweeps bounds the iterations of orderLayers and assignY.
 const maxSweeps = 12
 
 // Lay returns the layout of g.
@@ -70,8 +69,8 @@ func Lay(g Graph) Layout {
 	return buildLayout(g, vertices, rows, chains)
 }
 
-// breakCycles returns the edges without those of a node to itself, which become
-// {-1, -1}, and with those that close a cycle turned round.
+// breakCycles returns a copy of edges in which each edge that closes a cycle is reversed.
+// Self-loops become {-1, -1}.
 func breakCycles(n int, edges [][2]int) [][2]int {
 	out := make([][2]int, len(edges))
 	next := make([][]int, n)
@@ -105,8 +104,8 @@ func breakCycles(n int, edges [][2]int) [][2]int {
 	return out
 }
 
-// assignLayers returns the layer of each node: one right of the last that leads to it.
-// What nothing leads to stands just left of what it leads to.
+// assignLayers returns the layer of each node: one to the right of its rightmost predecessor. A
+// node without predecessors is placed just left of its nearest successor.
 func assignLayers(n int, edges [][2]int) []int {
 	layer := make([]int, n)
 	for range n { // the longest path has fewer than n edges
@@ -140,8 +139,8 @@ func assignLayers(n int, edges [][2]int) []int {
 	return layer
 }
 
-// splitLongEdges adds a knot for each layer that an edge passes through, and connects
-// neighbours. It returns the knots of each edge.
+// splitLongEdges adds a dummy vertex for each layer that an edge crosses, and connects neighbours.
+// It also returns the vertices of each edge.
 func splitLongEdges(vertices []vertex, edges [][2]int) ([]vertex, [][]int) {
 	chains := make([][]int, len(edges))
 	for i, e := range edges {
@@ -164,7 +163,7 @@ func splitLongEdges(vertices []vertex, edges [][2]int) ([]vertex, [][]int) {
 	return vertices, chains
 }
 
-// orderLayers returns the knots of each layer from top to bottom.
+// orderLayers returns the vertices of each layer from top to bottom.
 func orderLayers(vertices []vertex) [][]int {
 	rows := startingOrder(vertices)
 	best, fewest := copyRows(rows), countCrossings(vertices, rows)
@@ -187,7 +186,7 @@ func orderLayers(vertices []vertex) [][]int {
 	return best
 }
 
-// startingOrder puts each knot beside those that are reached from the same one.
+// startingOrder orders the vertices depth-first, so that connected ones are close together.
 func startingOrder(vertices []vertex) [][]int {
 	var rows [][]int
 	seen := make([]bool, len(vertices))
@@ -214,8 +213,8 @@ func startingOrder(vertices []vertex) [][]int {
 	return rows
 }
 
-// sortRow sorts a layer by the mean place of the neighbours on one side. Who has
-// none there keeps its place.
+// sortRow sorts a layer by the mean position of each vertex's neighbours on one side. A vertex
+// without such neighbours keeps its position.
 func sortRow(vertices []vertex, row []int, at []float64, byLeft bool) {
 	want := make(map[int]float64, len(row))
 	for _, k := range row {
@@ -240,7 +239,7 @@ func mean(indices []int, at []float64) float64 {
 	return sum / float64(len(indices))
 }
 
-// indicesInLayer returns the place of each knot in its layer.
+// indicesInLayer returns the index of each vertex in its layer.
 func indicesInLayer(vertices []vertex, rows [][]int) []float64 {
 	at := make([]float64, len(vertices))
 	for _, row := range rows {
@@ -251,7 +250,7 @@ func indicesInLayer(vertices []vertex, rows [][]int) []float64 {
 	return at
 }
 
-// copyRows returns rows that do not change with the given ones.
+// copyRows returns a deep copy of rows.
 func copyRows(rows [][]int) [][]int {
 	out := make([][]int, len(rows))
 	for i, row := range rows {
@@ -268,7 +267,7 @@ func countCrossings(vertices []vertex, rows [][]int) int {
 		if i+1 == len(rows) {
 			break
 		}
-		ends := make(fenwickTree, len(rows[i+1])+1) // of the edges that begin further up
+		ends := make(fenwickTree, len(rows[i+1])+1) // end points of the edges that start further up
 		before := 0
 		for _, k := range row {
 			for _, to := range vertices[k].right {
@@ -283,18 +282,17 @@ func countCrossings(vertices []vertex, rows [][]int) int {
 	return n
 }
 
-// A fenwickTree counts things by their place, and answers how many there are up to one.
-// It is a Fenwick tree, so both take the logarithm of the number of places.
+// A fenwickTree holds a count for each index. Updates and prefix sums take logarithmic time.
 type fenwickTree []int
 
-// add counts one at a place from 0.
+// add increments the count at a zero-based index.
 func (t fenwickTree) add(index int) {
 	for i := index + 1; i < len(t); i += i & -i {
 		t[i]++
 	}
 }
 
-// prefixSum returns how many were counted at a place and before it.
+// prefixSum returns the sum of the counts up to and including index.
 func (t fenwickTree) prefixSum(index int) (n int) {
 	for i := index + 1; i > 0; i -= i & -i {
 		n += t[i]

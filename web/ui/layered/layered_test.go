@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// randomGraph returns a graph of n nodes, with cycles and edges of nodes to themselves.
+// randomGraph returns a graph of n nodes, with cycles and self-loops.
 func randomGraph(seed uint64, n, edges int) Graph {
 	r := rand.New(rand.NewPCG(seed, 1))
 	var g Graph
@@ -20,7 +20,7 @@ func randomGraph(seed uint64, n, edges int) Graph {
 	return g
 }
 
-// overlap reports whether boxes a and b share some place.
+// overlap reports whether boxes a and b intersect.
 func overlap(a, b Point, sizeA, sizeB Size) bool {
 	const rounding = 1e-6
 	return a.X+sizeA.W > b.X+rounding && b.X+sizeB.W > a.X+rounding &&
@@ -94,7 +94,7 @@ func TestSameGraphSameLayout(t *testing.T) {
 	}
 }
 
-// What can be drawn without crossings is drawn so, and a pipeline is a line.
+// Avoidable crossings are removed, and a linear pipeline is a straight line.
 func TestSimpleGraphsHaveNoCrossings(t *testing.T) {
 	box := Size{100, 40}
 	line := Lay(Graph{Sizes: []Size{box, box, box}, Edges: [][2]int{{0, 1}, {1, 2}}})
@@ -117,7 +117,6 @@ func TestSimpleGraphsHaveNoCrossings(t *testing.T) {
 	}
 }
 
-// Crossings are counted as by looking at each pair of edges.
 func TestCrossingCountMatchesBruteForce(t *testing.T) {
 	for seed := range uint64(100) {
 		g := randomGraph(seed, 20, 40)

@@ -2,8 +2,8 @@ package layered
 
 import "slices"
 
-// assignY sets the y of each knot: in sweeps, each layer moves as near to its
-// neighbours as the order and the gap let it.
+// assignY sets the y of each vertex. In each sweep, every layer moves as close to its neighbours as
+// the order and the gap allow.
 func assignY(vertices []vertex, rows [][]int, gap float64) {
 	for _, row := range rows {
 		y := 0.0
@@ -23,12 +23,12 @@ func assignY(vertices []vertex, rows [][]int, gap float64) {
 	}
 }
 
-// alignLayer moves the knots of a layer to the places that are nearest, by least
-// squares, to the middles of their neighbours, and keep order and gap.
+// alignLayer moves the vertices of a layer as close to their idealY as possible, by least squares,
+// while preserving order and gap.
 //
-// With the room that the knots before it need taken off, knot i wants w[i], and
-// the places must not fall. That is isotonic regression: pools of neighbours that
-// want to pass each other share their mean.
+// After subtracting the space that the preceding vertices need, the positions must be
+// non-decreasing. This is isotonic regression: adjacent vertices that violate the order are pooled
+// and share their mean.
 func alignLayer(vertices []vertex, row []int, gap float64) {
 	type pool struct{ sum, weight, count float64 }
 	var pools []pool
@@ -54,8 +54,7 @@ func alignLayer(vertices []vertex, row []int, gap float64) {
 	}
 }
 
-// idealY returns where a knot would stand if it were alone in its layer: level with
-// the middle of its neighbours, or where it is.
+// idealY returns the mean y of a vertex's neighbours, or its current y if it has none.
 func idealY(vertices []vertex, k int) float64 {
 	sum, n := 0.0, 0
 	for _, neighbours := range [][]int{vertices[k].left, vertices[k].right} {
@@ -70,8 +69,8 @@ func idealY(vertices []vertex, k int) float64 {
 	return sum / float64(n)
 }
 
-// buildLayout returns the layout: columns as wide as their widest box, and everything
-// moved to begin at zero.
+// buildLayout computes the final coordinates, starting at zero. Each column is as wide as its
+// widest box.
 func buildLayout(g Graph, vertices []vertex, rows [][]int, chains [][]int) Layout {
 	left, widths := columnBounds(g, rows)
 	last := len(rows) - 1
@@ -101,7 +100,7 @@ func buildLayout(g Graph, vertices []vertex, rows [][]int, chains [][]int) Layou
 				points = append(points, Point{left[k.layer], k.y - top})
 			}
 			if j < len(c)-1 {
-				right := left[k.layer] + widths[k.layer] // a point of an edge passes its whole column
+				right := left[k.layer] + widths[k.layer] // a dummy vertex spans its whole column
 				if at < len(g.Sizes) {
 					right = left[k.layer] + g.Sizes[at].W
 				}
@@ -109,14 +108,14 @@ func buildLayout(g Graph, vertices []vertex, rows [][]int, chains [][]int) Layou
 			}
 		}
 		if len(points) > 0 && g.Edges[i][0] != c[0] {
-			slices.Reverse(points) // it was turned round
+			slices.Reverse(points) // breakCycles reversed the edge
 		}
 		out.Edges = append(out.Edges, points)
 	}
 	return out
 }
 
-// columnBounds returns where each layer begins, and how wide it is.
+// columnBounds returns the left edge and the width of each layer.
 func columnBounds(g Graph, rows [][]int) (left, widths []float64) {
 	at := 0.0
 	for _, row := range rows {

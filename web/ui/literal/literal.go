@@ -1,13 +1,11 @@
-// Package literal prints values of the configuration language as people would
-// write them: numbers, strings, lists and objects, from the JSON that the
-// language's encoder makes of them.
+// Package literal formats values in the syntax of the configuration language: numbers, strings,
+// lists and objects. Its input is the JSON of the language's encoder.
 //
-//	Text     on several lines where that reads better
-//	Line     on one
-//	Summary  what a value is that is too long for either
+//	Text     multi-line form
+//	Line     single-line form
+//	Summary  the size of a value that is too long for either
 //
-// Invariant: what the encoder hides stays hidden; a secret is printed as it has
-// written it.
+// Invariant: secrets that the encoder hides stay hidden; its placeholder is printed unchanged.
 package literal
 
 import (
@@ -19,21 +17,20 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// A Value is one of the configuration language, as its encoder has it.
+// A Value is an encoded value of the configuration language.
 type Value struct {
 	Type string          `json:"type"` // null, number, string, bool, array, object, function or capsule
 	JSON json.RawMessage `json:"value"`
 }
 
-// An objectField is a name of an object with its value.
+// An objectField is a key and its value.
 type objectField struct {
 	Key   string `json:"key"`
 	Value Value  `json:"value"`
 }
 
-// Text returns the value on as many lines as it reads best on. A string alone is
-// without quotes, unless it is empty. The text ends soon after most bytes; 0 means
-// that there is no limit.
+// Text formats the value with one list item per line. A top-level string is not quoted unless it is
+// empty. The output stops soon after limit bytes; 0 means no limit.
 func (v Value) Text(limit int) string { return v.format(printer{limit: limit}) }
 
 // Line returns the value as Text does, on one line.
@@ -53,7 +50,7 @@ func (v Value) Summary() string {
 	return human.Bytes(int64(len(v.rawText()))) + " of text"
 }
 
-// rawText returns the text of a value that is a JSON string, and the JSON of others.
+// rawText returns the content of a JSON string, or the JSON of any other value.
 func (v Value) rawText() string {
 	var s string
 	if json.Unmarshal(v.JSON, &s) != nil {
@@ -65,8 +62,8 @@ func (v Value) rawText() string {
 // zeroTime is how the encoder writes a time that is not set.
 const zeroTime = "0001-01-01T00:00:00Z"
 
-// describeCapsule returns what a value is that only the program can read, from what the
-// encoder writes: capsule("args.RuleSet") is (rule set).
+// describeCapsule turns the encoder's text for an opaque value into a readable name:
+// capsule("args.RuleSet") becomes (rule set).
 func describeCapsule(text string) string {
 	name, ok := strings.CutPrefix(text, `capsule("`)
 	if !ok {
@@ -84,7 +81,7 @@ func describeCapsule(text string) string {
 	return "(" + b.String() + ")"
 }
 
-// format returns what p makes of v.
+// format prints v with p, handling top-level strings specially.
 func (v Value) format(p printer) string {
 	if v.Type == "string" {
 		switch s := v.rawText(); s {
@@ -102,7 +99,7 @@ func (v Value) format(p printer) string {
 // A printer writes values into out.
 type printer struct {
 	out   strings.Builder
-	limit int  // bytes after which nothing more is begun; 0: no limit
+	limit int  // no item is started after this many bytes; 0: no limit
 	flat  bool // on one line
 }
 
@@ -114,7 +111,7 @@ func (p *printer) writeValue(v Value, indent string) {
 	switch v.Type {
 	case "array":
 		var items []Value
-		_ = json.Unmarshal(v.JSON, &items) // what is no list has no items
+		_ = json.Unmarshal(v.JSON, &items) // invalid JSON yields no items
 		p.writeList("[]", indent, len(items), func(i int, indent string) { p.writeValue(items[i], indent) })
 	case "object":
 		var members []objectField
@@ -134,8 +131,8 @@ func (p *printer) writeValue(v Value, indent string) {
 	}
 }
 
-// writeList writes n items between brackets: each on a line of its own, or all on one
-// where that is asked for or there is but one.
+// writeList writes n items between brackets, one per line unless p.flat is set or there is only
+// one.
 func (p *printer) writeList(brackets, indent string, n int, item func(i int, indent string)) {
 	p.out.WriteString(brackets[:1])
 	lines := !p.flat && n > 1
@@ -158,7 +155,7 @@ func (p *printer) writeList(brackets, indent string, n int, item func(i int, ind
 	p.out.WriteString(brackets[1:])
 }
 
-// formatKey returns the name of a member: quoted where it is no identifier.
+// formatKey quotes name unless it is an identifier.
 func formatKey(name string) string {
 	for i, r := range name {
 		letter := r == '_' || 'a' <= r|0x20 && r|0x20 <= 'z'

@@ -11,7 +11,7 @@ import (
 	"github.com/grafana/alloy/syntax/encoding/alloyjson"
 )
 
-// encodeValue returns a value as the encoder of the language has it.
+// encodeValue encodes v with the encoder of the configuration language.
 func encodeValue(t testing.TB, v any) (out Value) {
 	t.Helper()
 	text, err := alloyjson.MarshalValue(v)
@@ -24,7 +24,7 @@ func encodeValue(t testing.TB, v any) (out Value) {
 	return out
 }
 
-// A ruleSet is a value that only the program can read.
+// A ruleSet is a capsule value.
 type ruleSet struct{}
 
 func (ruleSet) AlloyCapsule() {}
@@ -57,7 +57,6 @@ func TestValuesUseConfigurationSyntax(t *testing.T) {
 	f(map[string][]int{"a": {1, 2}, "b": nil}, "{a = [1, 2], b = []}", "{\n  a = [\n    1,\n    2,\n  ],\n  b = [],\n}")
 }
 
-// What is printed can be read by the language: it is the same value.
 func TestPrintedValuesRoundTrip(t *testing.T) {
 	for _, v := range []any{
 		map[string]any{"a": []any{1, "x\n", true}, "b-c": map[string]any{"d": "{}"}},
@@ -87,7 +86,7 @@ func TestLongValuesEndSoonAfterTheLimit(t *testing.T) {
 		t.Errorf("a text of at most 500 bytes has %d", n)
 	}
 	if !strings.Contains(v.Line(0), `"word9999"]`) {
-		t.Error("a value without a limit is not whole")
+		t.Error("a value without a limit was truncated")
 	}
 	f := func(v any, want string) {
 		t.Helper()

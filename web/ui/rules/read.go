@@ -21,19 +21,17 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// maxTextSize is how much text is read, in bytes. The parsers call themselves for
-// each brace, so their memory grows with it.
+// maxTextSize limits the input, in bytes. The parsers recurse for each brace, so their memory use
+// grows with the input.
 const maxTextSize = 64 << 10
 
-// errTooLong is returned for more than that.
 var errTooLong = fmt.Errorf("the text is longer than %d KiB", maxTextSize>>10)
 
-// yamlLine begins a text that is YAML: an item of a list, or a name with a colon.
+// yamlLine matches the start of a YAML text: a list item, or a key with a colon.
 var yamlLine = regexp.MustCompile(`(?m)\A(\s|#.*$)*(- |-$|[\w"]+:)`)
 
-// Parse reads rules: blocks of the configuration language, with the component
-// around them or without, or a list of Prometheus, with the job around it or
-// without. Text without any has none.
+// Parse parses rules, given as blocks of the configuration language or as a Prometheus YAML list.
+// The text may include the enclosing component or job. An empty text has no rules.
 func Parse(text string) ([]*Rule, error) {
 	if len(text) > maxTextSize {
 		return nil, errTooLong
@@ -54,15 +52,14 @@ func Parse(text string) ([]*Rule, error) {
 	return list, nil
 }
 
-// ruleBlocks are what is read of a text in the configuration language.
+// ruleBlocks are the blocks that Parse decodes from the configuration language.
 type ruleBlocks struct {
 	Rules []*Rule `alloy:"rule,block,optional"`
 	Write []*Rule `alloy:"write_relabel_config,block,optional"`
 }
 
-// parseBlocks reads the blocks with rules, wherever they are in the text: people
-// paste a whole component. What is around them is blanked, so that errors name the
-// lines of the text.
+// parseBlocks parses the rule blocks at any depth, because users paste whole components. The
+// surrounding text is blanked, so that errors keep their line numbers.
 func parseBlocks(text string) ([]*Rule, error) {
 	file, err := parser.ParseFile("", []byte(text+"\n"))
 	if err != nil {
@@ -89,9 +86,9 @@ func parseBlocks(text string) ([]*Rule, error) {
 	return append(b.Rules, b.Write...), nil
 }
 
-// copyRuleBlocks copies the blocks with rules from text to the same place in only, and
-// returns how many there are. They may hold plain values alone: whoever opens a page
-// must not be able to read this machine's environment with sys.env.
+// copyRuleBlocks copies the rule blocks from text to the same offsets in blanked, and returns their
+// number. They may contain only literals: a visitor of the page must not be able to read this
+// machine's environment with sys.env.
 func copyRuleBlocks(body ast.Body, text string, blanked []byte) (found int, err error) {
 	for _, statement := range body {
 		block, ok := statement.(*ast.BlockStmt)
@@ -109,7 +106,7 @@ func copyRuleBlocks(body ast.Body, text string, blanked []byte) (found int, err 
 		var names identFinder
 		ast.Walk(&names, block)
 		if len(names) > 0 {
-			return 0, fmt.Errorf("line %d: %s is not a plain value: write what it stands for",
+			return 0, fmt.Errorf("line %d: %s is not a plain value: replace it with a literal",
 				ast.StartPos(names[0]).Position().Line, names[0].Name)
 		}
 		from, to := ast.StartPos(block).Offset(), ast.EndPos(block).Offset()+1
@@ -119,10 +116,10 @@ func copyRuleBlocks(body ast.Body, text string, blanked []byte) (found int, err 
 	return found, nil
 }
 
-// An identFinder collects the names to which expressions refer, functions among them.
+// An identFinder collects the identifiers in expressions, including function names.
 type identFinder []*ast.Ident
 
-// Visit looks at one node.
+// Visit implements ast.Visitor.
 func (f *identFinder) Visit(node ast.Node) ast.Visitor {
 	if name, ok := node.(*ast.IdentifierExpr); ok {
 		*f = append(*f, name.Ident)
@@ -130,10 +127,10 @@ func (f *identFinder) Visit(node ast.Node) ast.Visitor {
 	return f
 }
 
-// relabelKeys are the names under which Prometheus' configuration has rules.
+// relabelKeys are the keys that hold rules in a Prometheus configuration.
 var relabelKeys = []string{"relabel_configs", "metric_relabel_configs", "write_relabel_configs"}
 
-// parseYAML reads the rules of Prometheus, wherever they are in the text.
+// parseYAML parses Prometheus rules at any depth of the text.
 func parseYAML(text string) (list []*Rule, err error) {
 	var tree any
 	if err := yaml.Unmarshal([]byte(text), &tree); err != nil {
@@ -180,7 +177,7 @@ func findYAMLRules(v any) (items []any) {
 	return items
 }
 
-// fromYAML returns the rule that one item of a list is.
+// fromYAML converts one list item to a rule.
 func fromYAML(item any) (*Rule, error) {
 	if item == nil {
 		return nil, errors.New("it is empty")
@@ -204,12 +201,12 @@ func fromYAML(item any) (*Rule, error) {
 	return r, nil
 }
 
-// yamlErrorNoise is what the library says of itself in its errors: lines of an item, and
-// its types.
+// yamlErrorNoise matches the parts of YAML errors that would confuse users: line numbers within an
+// item, and Go types.
 var yamlErrorNoise = regexp.MustCompile(`line \d+: | (in type|into) [\w.]+`)
 
-// Labels reads labels as people copy them: up{job="api"}, {job="api"} or
-// job=api env=prod. Behind a series its value may follow, as on a page of metrics.
+// Labels parses labels in the forms up{job="api"}, {job="api"} and job=api env=prod. A series may
+// be followed by its value, as in the exposition format.
 func Labels(text string) (telemetry.Labels, error) {
 	none := labels.EmptyLabels()
 	if len(text) > maxTextSize {

@@ -1,13 +1,12 @@
-// Package rules tries relabelling rules on labels, one after the other, as people
-// type them: in blocks of the configuration language or as a YAML list of
-// Prometheus.
+// Package rules applies relabelling rules to labels step by step. Users enter the rules as blocks
+// of the configuration language or as a Prometheus YAML list.
 //
 //	Parse   text -> rules           Of     arguments of a component -> rules
-//	Labels  text -> labels          Apply  labels, rules -> what each rule did
+//	Labels  text -> labels          Apply  labels, rules -> labels after each rule
 //
-// Everything here is pure. Rules do here what they do in components.
+// All functions are pure. Rules behave as they do in components.
 //
-// Invariant: text of people is never evaluated: it holds plain values.
+// Invariant: user input is never evaluated: it may contain only literals.
 package rules
 
 import (
@@ -38,19 +37,19 @@ type Rule struct {
 	Action       string   `alloy:"action,attr,optional"`
 }
 
-// SetToDefault makes r the rule that copies the source labels.
+// SetToDefault sets the defaults, which copy the source labels.
 func (r *Rule) SetToDefault() {
 	*r = Rule{Separator: ";", Regex: "(.*)", Replacement: "$1", Action: string(relabel.Replace)}
 }
 
-// actions are what a rule can do.
+// actions lists the valid relabelling actions.
 var actions = []relabel.Action{
 	relabel.Replace, relabel.Keep, relabel.Drop, relabel.KeepEqual, relabel.DropEqual,
 	relabel.HashMod, relabel.LabelMap, relabel.LabelDrop, relabel.LabelKeep,
 	relabel.Lowercase, relabel.Uppercase,
 }
 
-// Compile returns r for the library that applies it, or what is wrong with it.
+// Compile validates r and converts it to a Prometheus relabel.Config.
 func (r *Rule) Compile() (*relabel.Config, error) {
 	c := &relabel.Config{
 		Separator: r.Separator, Regex: relabel.DefaultRelabelConfig.Regex, Modulus: r.Modulus, TargetLabel: r.TargetLabel,
@@ -62,7 +61,7 @@ func (r *Rule) Compile() (*relabel.Config, error) {
 	if r.Modulus > math.MaxInt64 { // the language lets a negative number wrap around
 		return nil, errors.New("modulus must not be negative")
 	}
-	if r.Regex != c.Regex.String() { // the library knows the default by its address
+	if r.Regex != c.Regex.String() { // package relabel recognises the default regex by its pointer
 		var err error
 		if c.Regex, err = relabel.NewRegexp(r.Regex); err != nil {
 			return nil, fmt.Errorf("compile regex: %w", err)
@@ -74,7 +73,6 @@ func (r *Rule) Compile() (*relabel.Config, error) {
 	return c, c.Validate(model.UTF8Validation)
 }
 
-// joinActions lists actions.
 func joinActions(list []relabel.Action) string {
 	text := make([]string, len(list))
 	for i, a := range list {
@@ -114,7 +112,7 @@ func (r *Rule) nonDefaultArguments() (list [][2]string) {
 	return list
 }
 
-// Line returns the rule on one line, without what it need not say.
+// Line returns the rule on one line, omitting default values.
 func (r *Rule) Line() string {
 	text := strings.ToLower(r.Action)
 	for _, a := range r.nonDefaultArguments() {
@@ -138,8 +136,7 @@ func Text(list []*Rule) string {
 	return b.String()
 }
 
-// Of returns the rules in the blocks with a name among arguments, a struct with
-// alloy tags.
+// Of returns the rules in the blocks called name in arguments, a struct with alloy tags.
 func Of(arguments any, name string) (list []*Rule) {
 	field := Field(arguments, name)
 	if field.Kind() != reflect.Slice {
@@ -187,9 +184,9 @@ func (r *Rule) isTooLarge(size, total int) bool {
 	return total > maxTrialBytes || source*(1+strings.Count(r.Replacement+r.TargetLabel, "$")) > maxRuleBytes
 }
 
-// Apply returns what each rule makes of labels. names says which names replace may
-// give to labels: others are skipped, as rules for series do with names that are not
-// legacy ones. After a rule that drops there is none.
+// Apply returns the labels after each rule, stopping at a rule that drops them. A replace rule is
+// skipped if its target label is not valid in the scheme names, as happens with non-legacy names in
+// rules for series.
 func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) (steps []status.Rule, after telemetry.Labels) {
 	b, size, total := labels.NewBuilder(before), int(before.ByteSize()), 0
 	for _, r := range list {

@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 )
 
-// applyText returns what rules make of labels, or where they are dropped.
+// applyText returns the labels after relabelling, or the rule that dropped them.
 func applyText(t *testing.T, text, rules string) string {
 	t.Helper()
 	ls, err := Labels(text)
@@ -52,7 +52,7 @@ regex = "up|down" }`, `dropped by drop source_labels=["__name__"] regex="up|down
 	f(`up{a="b"} 1 # {trace_id="x"} 0.5`, ``, `{__name__="up", a="b"}`)
 }
 
-// People paste what they have: a whole component, or a whole job of Prometheus.
+// Users paste a whole component or a whole Prometheus job.
 func TestRulesAreFoundInComponentsAndJobs(t *testing.T) {
 	f := func(rules, want string) {
 		t.Helper()
@@ -86,7 +86,7 @@ discovery.relabel "shops" {
 	f("# a comment\n  - target_label: a\n    replacement: b", `{a="b", job="api"}`)
 }
 
-// The rules of components are read by other code; what they do is the same.
+// Components parse their rules with other code, which must give the same results.
 func TestRulesBehaveAsInComponents(t *testing.T) {
 	type theirs struct {
 		Rules []*args.Rule `alloy:"rule,block,optional"`
@@ -161,13 +161,13 @@ func TestInvalidRulesAreExplained(t *testing.T) {
 func TestInvalidLabelsAreRejected(t *testing.T) {
 	for _, text := range []string{`job=~"a"`, `{job="a"`, `job: a`, `up{job="a"`, `up job`, strings.Repeat("a", maxText+1)} {
 		if ls, err := Labels(text); err == nil {
-			t.Errorf("%s is taken for %s", text, ls)
+			t.Errorf("%s was parsed as %s, want an error", text, ls)
 		}
 	}
 }
 
-// Rules of a component are printed as a configuration has them, without secrets,
-// and can be read again.
+// A component's rules are printed in configuration syntax, without secrets, and can be parsed
+// again.
 func TestComponentRulesRoundTrip(t *testing.T) {
 	type word string
 	type theirs struct {
@@ -194,7 +194,7 @@ func TestComponentRulesRoundTrip(t *testing.T) {
 		t.Errorf("read as %v, %v", again, err)
 	}
 	if Of(struct{}{}, "rule") != nil || Of(nil, "rule") != nil {
-		t.Error("there are rules where there are none")
+		t.Error("got rules for arguments without a rule block")
 	}
 }
 
