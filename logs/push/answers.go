@@ -13,9 +13,9 @@ import (
 // like success, so that senders do not try again.
 const statusBlocked = 260
 
-// phrases are in answers with 400 that are about lines: the others of the request are
+// lineErrorPhrases are in answers with 400 that are about lines: the others of the request are
 // stored. The first that a text has says why they were dropped.
-var phrases = []struct{ text, reason string }{
+var lineErrorPhrases = []struct{ text, reason string }{
 	{"entry too far behind", "too_far_behind"},
 	{"too old", "too_old"},
 	{"too new", "too_new"},
@@ -31,9 +31,9 @@ var phrases = []struct{ text, reason string }{
 	{"entry with timestamp", "http_400"},
 }
 
-// senderWords are in answers with 400 that are about who is sending: a name of a tenant that
+// tenantErrorPhrases are in answers with 400 that are about who is sending: a name of a tenant that
 // the receiver cannot read. What was sent may be right.
-var senderWords = []string{"cannot parse accountid", "cannot parse projectid", "cannot parse common params", "tenant id"}
+var tenantErrorPhrases = []string{"cannot parse accountid", "cannot parse projectid", "cannot parse common params", "tenant id"}
 
 // Reasons that Alloy has, too.
 const (
@@ -41,10 +41,10 @@ const (
 	streamLimited = "stream_limited" // the receiver has no room for another stream
 )
 
-// crowded is in an answer with 429 where a tenant has too many streams. Loki stores the lines of
+// streamLimitPhrase is in an answer with 429 where a tenant has too many streams. Loki stores the lines of
 // those that it has. It loses those of others, and says so only if one of them came last; so to
 // send them again would be to hold up what it takes, for what it may never have room for.
-const crowded = "active stream limit exceeded"
+const streamLimitPhrase = "active stream limit exceeded"
 
 // A verdict is what an answer means.
 type verdict struct {
@@ -54,16 +54,16 @@ type verdict struct {
 	lost   int    // how many
 }
 
-// classify says what an answer to a request of some lines means. The status decides; only
+// classifyResponse says what an answer to a request of some lines means. The status decides; only
 // where it leaves open what is refused the text is asked. It is the whole policy.
-func classify(r deliver.Reply, lines int, retry429 bool) verdict {
+func classifyResponse(r deliver.Reply, lines int, retry429 bool) verdict {
 	v := verdict{Outcome: r.Outcome()}
 	text := strings.ToLower(r.Text)
 	switch {
 	case r.Err != nil:
 	case r.Status == statusBlocked, v.Outcome == deliver.Taken && strings.Contains(text, "ingestion blocked"):
 		v.Outcome = deliver.Rejected
-	case r.Status == http.StatusTooManyRequests && strings.Contains(text, crowded):
+	case r.Status == http.StatusTooManyRequests && strings.Contains(text, streamLimitPhrase):
 		return verdict{Outcome: deliver.Stored, reason: streamLimited, lost: 1}
 	case r.Status == http.StatusTooManyRequests && !retry429:
 		v.Outcome = deliver.Rejected
@@ -71,23 +71,23 @@ func classify(r deliver.Reply, lines int, retry429 bool) verdict {
 	case strings.Contains(text, "couldn't parse labels"):
 		v.Blame = deliver.OfSeries
 	default:
-		for _, p := range phrases {
+		for _, p := range lineErrorPhrases {
 			if n := strings.Count(text, p.text); n > 0 {
-				return verdict{Outcome: deliver.Stored, reason: p.reason, lost: min(lines, ignored(text, n))}
+				return verdict{Outcome: deliver.Stored, reason: p.reason, lost: min(lines, parseIgnoredCount(text, n))}
 			}
 		}
-		if slices.ContainsFunc(senderWords, func(w string) bool { return strings.Contains(text, w) }) {
+		if slices.ContainsFunc(tenantErrorPhrases, func(w string) bool { return strings.Contains(text, w) }) {
 			v.Outcome = deliver.Barred
 		}
 	}
 	return v
 }
 
-// ignored returns how many lines a text says were not stored; else n.
-func ignored(text string, n int) int {
-	const words = "total ignored: "
-	if i := strings.LastIndex(text, words); i >= 0 {
-		_, _ = fmt.Sscanf(text[i+len(words):], "%d", &n) // n stays where there is no number
+// parseIgnoredCount returns how many lines a text says were not stored; else n.
+func parseIgnoredCount(text string, n int) int {
+	const prefix = "total ignored: "
+	if i := strings.LastIndex(text, prefix); i >= 0 {
+		_, _ = fmt.Sscanf(text[i+len(prefix):], "%d", &n) // n stays where there is no number
 	}
 	return n
 }

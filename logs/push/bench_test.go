@@ -56,7 +56,7 @@ func BenchmarkAppend(b *testing.B) {
 
 // BenchmarkEncode measures the same without the disk.
 func BenchmarkEncode(b *testing.B) {
-	batch, c, known := accessLog(640, 1), &encoder{}, newStreams()
+	batch, c, known := accessLog(640, 1), &encoder{}, newStreamCache()
 	b.ReportAllocs()
 	lines, start := 0, cpuTime()
 	for b.Loop() {
@@ -77,9 +77,9 @@ func cpuTime() time.Duration {
 
 // accessLog returns lines of 200 bytes, which differ as those of a server do.
 func accessLog(n, streams int) (list []logs.Entry) {
-	of := make([]*logs.Stream, streams)
-	for i := range of {
-		of[i] = &logs.Stream{Labels: labels.FromStrings("job", "nginx", "namespace", "shop", "pod", fmt.Sprint("web-", i), "filename", "/var/log/nginx/access.log")}
+	pool := make([]*logs.Stream, streams)
+	for i := range pool {
+		pool[i] = &logs.Stream{Labels: labels.FromStrings("job", "nginx", "namespace", "shop", "pod", fmt.Sprint("web-", i), "filename", "/var/log/nginx/access.log")}
 	}
 	paths := []string{"/", "/cart", "/api/v1/items", "/static/app.js", "/search"}
 	x := uint32(1)
@@ -94,7 +94,7 @@ func accessLog(n, streams int) (list []logs.Entry) {
 		for len(text) < 200 {
 			text += "-"
 		}
-		list = append(list, logs.Entry{Stream: of[next(streams)], Time: 1.8e18 + int64(i)*1e6, Line: []byte(text[:200]), Origin: origin, At: 201 * int64(i)})
+		list = append(list, logs.Entry{Stream: pool[next(streams)], Time: 1.8e18 + int64(i)*1e6, Line: []byte(text[:200]), Origin: origin, At: 201 * int64(i)})
 	}
 	return list
 }

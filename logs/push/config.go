@@ -37,10 +37,10 @@ type Config struct {
 	// Peers and Tell order the backlogs of several Writers without a Cluster. Peers returns the
 	// other nodes. Tell sends a message to ReceiveMessage of one of them; it may be lost.
 	Peers       func() []string
-	SendMessage func(node string, note []byte)
+	SendMessage func(node string, message []byte)
 
 	// Deprecated: Use SendMessage.
-	Tell func(node string, note []byte)
+	Tell func(node string, message []byte)
 }
 
 // An Endpoint is one receiver.
@@ -82,8 +82,8 @@ func (e Endpoint) withDefaults() Endpoint {
 	return e
 }
 
-// place is where the endpoint is.
-func (e Endpoint) place() deliver.Place {
+// toPlace is where the endpoint is.
+func (e Endpoint) toPlace() deliver.Place {
 	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes, AllowDefects: e.AllowDefects}
 }
 
@@ -91,12 +91,12 @@ func (e Endpoint) place() deliver.Place {
 func (c Config) Validate() error {
 	var places []deliver.Place
 	for _, e := range c.Endpoints {
-		places = append(places, e.place())
+		places = append(places, e.toPlace())
 	}
 	errs := deliver.CheckPlaces(places)
 	for _, e := range c.Endpoints {
 		for _, err := range e.validate() {
-			errs = append(errs, fmt.Errorf("endpoint %q: %w", e.place().Title(), err))
+			errs = append(errs, fmt.Errorf("endpoint %q: %w", e.toPlace().Title(), err))
 		}
 	}
 	for name, value := range c.ExternalLabels {

@@ -15,13 +15,13 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A cutOff lets a disk take some number of changes, part of one more, and then nothing.
-type cutOff struct {
+// A crashPoint lets a disk take some number of changes, part of one more, and then nothing.
+type crashPoint struct {
 	left atomic.Int64
 	torn int // bytes of the last write that are still written
 }
 
-func (c *cutOff) see(op vfs.Op) error {
+func (c *crashPoint) intercept(op vfs.Op) error {
 	if !op.Changes() {
 		return nil
 	}
@@ -38,72 +38,72 @@ var errDead = errors.New("the process is dead")
 
 // A process that dies at any write, or in the middle of one, loses nothing that it has taken,
 // and after the next start everything arrives in order: also where a tenant waits apart.
-func TestCrashLosesNothing(t *testing.T) {
+func TestAcceptedLinesSurviveCrash(t *testing.T) {
 	seeds := uint64(200)
 	if testing.Short() {
 		seeds = 30
 	}
-	taken := 0
+	accepted := 0
 	for seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {
 			if crashOnce(t, seed) > 0 {
-				taken++
+				accepted++
 			}
 		})
 	}
-	if taken < int(seeds)/2 {
-		t.Errorf("only %d of %d crashes came after something was taken", taken, seeds)
+	if accepted < int(seeds)/2 {
+		t.Errorf("only %d of %d crashes came after something was taken", accepted, seeds)
 	}
 }
 
 // crashOnce lets a process die at a random write and starts the next one on what it left. It
 // returns how many lines of each stream were taken.
-func crashOnce(t *testing.T, seed uint64) (taken int) {
+func crashOnce(t *testing.T, seed uint64) (accepted int) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	disk := vfs.NewMem()
-	g := newRig(t, func(c *Config) { c.FS, c.Drain, c.Endpoints[0].BatchBytes = disk, 0, 1000 })
+	fx := newFixture(t, func(c *Config) { c.FS, c.Drain, c.Endpoints[0].BatchBytes = disk, 0, 1000 })
 	synctest.Wait() // the log is open
-	end := &cutOff{torn: r.IntN(400)}
-	end.left.Store(1 + r.Int64N(80))
-	disk.Intercept(end.see)
-	answers := []int{0, 500, 429}
-	answer := answers[r.IntN(3)]
-	g.Fault(func(r *http.Request) int {
+	crash := &crashPoint{torn: r.IntN(400)}
+	crash.left.Store(1 + r.Int64N(80))
+	disk.Intercept(crash.intercept)
+	statuses := []int{0, 500, 429}
+	status := statuses[r.IntN(3)]
+	fx.Fault(func(r *http.Request) int {
 		if r.Header.Get("X-Scope-OrgID") == "a" {
-			return answer
+			return status
 		}
 		return 0
 	})
-	for n := 0; end.left.Load() > 0 && n < 1000; n++ {
+	for n := 0; crash.left.Load() > 0 && n < 1000; n++ {
 		var list []logs.Entry
 		for s := range 6 {
-			list = append(list, g.entry(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s), "__tenant_id__", []string{"a", "b"}[s%2]))
+			list = append(list, fx.newEntry(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s), "__tenant_id__", []string{"a", "b"}[s%2]))
 		}
-		if err := g.Append(t.Context(), list); err == nil && end.left.Load() > 0 {
-			taken = n + 1
+		if err := fx.Append(t.Context(), list); err == nil && crash.left.Load() > 0 {
+			accepted = n + 1
 		}
 		time.Sleep(time.Duration(r.IntN(600)) * time.Millisecond)
 	}
 	// What the first process would send from now on never was: it is dead.
-	after, before := disk.Crash(), g.texts()
-	g.end()
+	after, before := disk.Crash(), fx.receivedLines()
+	fx.close()
 
-	next := newRig(t, func(c *Config) { c.FS = after })
+	next := newFixture(t, func(c *Config) { c.FS = after })
 	time.Sleep(10 * time.Second)
-	next.end()
-	came := map[string]int{}
-	for _, text := range append(before, next.texts()...) {
+	next.close()
+	received := map[string]int{}
+	for _, text := range append(before, next.receivedLines()...) {
 		stream, number, _ := strings.Cut(text, " ")
 		n := 0
-		if _, err := fmt.Sscan(number, &n); err != nil || n > came[stream] {
-			t.Fatalf("seed %d: stream %s: %s came where %d was to", seed, stream, number, came[stream])
+		if _, err := fmt.Sscan(number, &n); err != nil || n > received[stream] {
+			t.Fatalf("seed %d: stream %s: %s came where %d was to", seed, stream, number, received[stream])
 		}
-		came[stream] = max(came[stream], n+1)
+		received[stream] = max(received[stream], n+1)
 	}
 	for s := range 6 {
-		if n := came[fmt.Sprint(s)]; n < taken {
-			t.Fatalf("seed %d: %d lines of stream %d came; %d were taken", seed, n, s, taken)
+		if n := received[fmt.Sprint(s)]; n < accepted {
+			t.Fatalf("seed %d: %d lines of stream %d came; %d were taken", seed, n, s, accepted)
 		}
 	}
-	return taken
+	return accepted
 }

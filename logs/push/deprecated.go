@@ -3,7 +3,7 @@ package push
 // Told is the former name of ReceiveMessage.
 //
 // Deprecated: Use [Writer.ReceiveMessage].
-func (w *Writer) Told(node string, note []byte) { w.ReceiveMessage(node, note) }
+func (w *Writer) Told(node string, message []byte) { w.ReceiveMessage(node, message) }
 
 // applyDeprecated copies deprecated fields to their replacements.
 func (c *Config) applyDeprecated() {

@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// noise returns text that does not compress well.
-func noise(n int) string {
+// randomText returns text that does not compress well.
+func randomText(n int) string {
 	r, b := rand.New(rand.NewPCG(1, 2)), make([]byte, n)
 	for i := range b {
 		b[i] = byte(' ' + r.IntN(95))
@@ -27,24 +27,24 @@ func noise(n int) string {
 	return string(b)
 }
 
-// newStreams returns a table that is ready.
-func newStreams() *streams {
-	s := &streams{crowd: &crowd{}, log: slog.New(slog.DiscardHandler)}
-	s.configure(nil)
+// newStreamCache returns a table that is ready.
+func newStreamCache() *streamCache {
+	s := &streamCache{tenants: &tenantSet{}, log: slog.New(slog.DiscardHandler)}
+	s.setExternalLabels(nil)
 	return s
 }
 
-// read returns the lines of records as "tenant labels time text meta", by the library of
+// decodeRecords returns the lines of records as "tenant labels time text meta", by the library of
 // Loki, those of a tenant in one request.
-func read(t testing.TB, recs []queue.Record) map[string][]string {
+func decodeRecords(t testing.TB, recs []queue.Record) map[string][]string {
 	t.Helper()
 	out := map[string][]string{}
 	for begin := 0; begin < len(recs); {
 		end := begin + 1
-		for end < len(recs) && tenant(t, recs[end]) == tenant(t, recs[begin]) {
+		for end < len(recs) && recordTenant(t, recs[end]) == recordTenant(t, recs[begin]) {
 			end++
 		}
-		r, err := merge(recs[begin:end], nil)
+		r, err := mergeRecords(recs[begin:end], nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func read(t testing.TB, recs []queue.Record) map[string][]string {
 	return out
 }
 
-func tenant(t testing.TB, rec queue.Record) string {
+func recordTenant(t testing.TB, rec queue.Record) string {
 	t.Helper()
 	b, err := readBlock(rec)
 	if err != nil {
@@ -81,11 +81,11 @@ func tenant(t testing.TB, rec queue.Record) string {
 	return b.tenant
 }
 
-// expected returns what read is to return for list.
-func expected(list []logs.Entry) map[string][]string {
+// expectedLines returns what read is to return for list.
+func expectedLines(list []logs.Entry) map[string][]string {
 	out := map[string][]string{}
 	for _, e := range list {
-		lset, _ := finish(e.Stream.Labels, nil)
+		lset, _ := buildLabels(e.Stream.Labels, nil)
 		key := e.Stream.Labels.Get(logs.LabelTenant) + lset.String()
 		var meta lokipush.LabelsAdapter
 		e.Meta.Range(func(l labels.Label) { meta = append(meta, lokipush.LabelAdapter{Name: l.Name, Value: l.Value}) })
@@ -100,12 +100,12 @@ func TestVector(t *testing.T) {
 		Stream: &logs.Stream{Labels: labels.FromStrings("a", "b")}, Time: 1e9 + 2,
 		Line: []byte("x"), Meta: labels.FromStrings("k", "v"),
 	}}
-	rec := (&encoder{}).encode(list, newStreams(), maxRecord, 0)[0]
-	pieces, err := cut(rec)
+	rec := (&encoder{}).encode(list, newStreamCache(), maxRecord, 0)[0]
+	pieces, err := cutRecord(rec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := merge([]queue.Record{join(pieces)}, nil)
+	r, err := mergeRecords([]queue.Record{joinPieces(pieces)}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,18 +117,18 @@ func TestVector(t *testing.T) {
 	}
 }
 
-// list makes lines of a seed: n of some streams, mixed, with lengths up to long.
-func list(r *rand.Rand, n, streams, long int) (list []logs.Entry) {
-	text, of := noise(long+100), make([]*logs.Stream, streams)
-	for i := range of {
+// randomEntries makes lines of a seed: n of some streams, mixed, with lengths up to long.
+func randomEntries(r *rand.Rand, n, streams, maxLen int) (list []logs.Entry) {
+	text, pool := randomText(maxLen+100), make([]*logs.Stream, streams)
+	for i := range pool {
 		b := labels.NewBuilder(labels.FromStrings("pod", fmt.Sprint(i)))
 		if r.IntN(3) == 0 {
 			b.Set(logs.LabelTenant, fmt.Sprint(r.IntN(100)))
 		}
-		of[i] = &logs.Stream{Labels: b.Labels()}
+		pool[i] = &logs.Stream{Labels: b.Labels()}
 	}
 	for range n {
-		e := logs.Entry{Stream: of[r.IntN(streams)], Time: r.Int64N(4e18) - 1e18, Line: []byte(text[:r.IntN(long+1)])}
+		e := logs.Entry{Stream: pool[r.IntN(streams)], Time: r.Int64N(4e18) - 1e18, Line: []byte(text[:r.IntN(maxLen+1)])}
 		if r.IntN(4) == 0 {
 			e.Time = e.Time / 1e9 * 1e9
 		}
@@ -141,42 +141,42 @@ func list(r *rand.Rand, n, streams, long int) (list []logs.Entry) {
 }
 
 // Whatever is encoded, joined, taken apart and joined again is what was given, in order.
-func TestEncoderIsReadByOthers(t *testing.T) {
-	c, known := &encoder{}, newStreams()
+func TestLokiDecodesEncodedRecords(t *testing.T) {
+	c, known := &encoder{}, newStreamCache()
 	for seed := range uint64(50) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		given := list(r, 1+r.IntN(2000), 1+r.IntN(50), 1+r.IntN(500))
+		given := randomEntries(r, 1+r.IntN(2000), 1+r.IntN(50), 1+r.IntN(500))
 		recs := c.encode(given, known, 1000+r.IntN(maxRecord), 7)
-		want := expected(given)
-		if diff := cmp.Diff(want, read(t, recs)); diff != "" {
+		want := expectedLines(given)
+		if diff := cmp.Diff(want, decodeRecords(t, recs)); diff != "" {
 			t.Fatalf("seed %d: %s", seed, diff)
 		}
 		for i, rec := range recs {
-			pieces, err := cut(rec)
+			pieces, err := cutRecord(rec)
 			if err != nil || len(pieces) != int(rec.Items) {
 				t.Fatalf("seed %d: %d pieces of %d lines, %v", seed, len(pieces), rec.Items, err)
 			}
-			again := join(pieces)
-			if again.MinTime != rec.MinTime || again.MaxTime != rec.MaxTime {
-				t.Fatalf("seed %d: from %d to %d; want %d to %d", seed, again.MinTime, again.MaxTime, rec.MinTime, rec.MaxTime)
+			rejoined := joinPieces(pieces)
+			if rejoined.MinTime != rec.MinTime || rejoined.MaxTime != rec.MaxTime {
+				t.Fatalf("seed %d: from %d to %d; want %d to %d", seed, rejoined.MinTime, rejoined.MaxTime, rec.MinTime, rec.MaxTime)
 			}
-			again.Lane, recs[i] = rec.Lane, again
+			rejoined.Lane, recs[i] = rec.Lane, rejoined
 		}
-		if diff := cmp.Diff(want, read(t, recs)); diff != "" {
+		if diff := cmp.Diff(want, decodeRecords(t, recs)); diff != "" {
 			t.Fatalf("seed %d, taken apart: %s", seed, diff)
 		}
 	}
 }
 
 // A line that no record has room for is left out and counted; the others are there.
-func TestGiantIsLeftOut(t *testing.T) {
+func TestOversizedLineIsDropped(t *testing.T) {
 	s := &logs.Stream{Labels: labels.FromStrings("a", "b")}
 	c := &encoder{}
-	recs := c.encode([]logs.Entry{{Stream: s, Line: []byte("x")}, {Stream: s, Line: make([]byte, maxEntry)}, {Stream: s, Line: []byte("y")}}, newStreams(), maxRecord, 0)
-	if got := read(t, recs)[`{a="b"}`]; len(got) != 2 || c.giants != 1 {
-		t.Errorf("%d lines, %d left out", len(got), c.giants)
+	recs := c.encode([]logs.Entry{{Stream: s, Line: []byte("x")}, {Stream: s, Line: make([]byte, maxEntry)}, {Stream: s, Line: []byte("y")}}, newStreamCache(), maxRecord, 0)
+	if got := decodeRecords(t, recs)[`{a="b"}`]; len(got) != 2 || c.oversized != 1 {
+		t.Errorf("%d lines, %d left out", len(got), c.oversized)
 	}
-	if recs := c.encode([]logs.Entry{{Stream: s, Line: make([]byte, maxEntry)}}, newStreams(), maxRecord, 0); len(recs) != 0 {
+	if recs := c.encode([]logs.Entry{{Stream: s, Line: make([]byte, maxEntry)}}, newStreamCache(), maxRecord, 0); len(recs) != 0 {
 		t.Errorf("%d records of nothing", len(recs))
 	}
 }
@@ -184,17 +184,17 @@ func TestGiantIsLeftOut(t *testing.T) {
 func FuzzEncode(f *testing.F) {
 	f.Add([]byte("\x01a line\n\x02another\n"), int64(1), uint16(100))
 	f.Add([]byte("\x00\n\n\n\xff"), int64(-1), uint16(0))
-	f.Fuzz(func(t *testing.T, text []byte, at int64, most uint16) {
-		of := [4]*logs.Stream{}
-		for i := range of {
-			of[i] = &logs.Stream{Labels: labels.FromStrings("a", fmt.Sprint(i), logs.LabelTenant, strings.Repeat("t", i%2))}
+	f.Fuzz(func(t *testing.T, text []byte, at int64, maxBytes uint16) {
+		pool := [4]*logs.Stream{}
+		for i := range pool {
+			pool[i] = &logs.Stream{Labels: labels.FromStrings("a", fmt.Sprint(i), logs.LabelTenant, strings.Repeat("t", i%2))}
 		}
 		var given []logs.Entry
 		for l := range strings.Lines(string(text)) {
 			at = at%4e18 + int64(len(l))
-			given = append(given, logs.Entry{Stream: of[l[0]%4], Time: at, Line: []byte(l[1:])})
+			given = append(given, logs.Entry{Stream: pool[l[0]%4], Time: at, Line: []byte(l[1:])})
 		}
-		if diff := cmp.Diff(expected(given), read(t, (&encoder{}).encode(given, newStreams(), int(most), 0))); diff != "" {
+		if diff := cmp.Diff(expectedLines(given), decodeRecords(t, (&encoder{}).encode(given, newStreamCache(), int(maxBytes), 0))); diff != "" {
 			t.Error(diff)
 		}
 	})
@@ -203,13 +203,13 @@ func FuzzEncode(f *testing.F) {
 // A record of the log is read or refused, whatever is in it.
 func FuzzCut(f *testing.F) {
 	s := &logs.Stream{Labels: labels.FromStrings("a", "b")}
-	f.Add((&encoder{}).encode([]logs.Entry{{Stream: s, Line: []byte("x")}}, newStreams(), maxRecord, 0)[0].Payload)
+	f.Add((&encoder{}).encode([]logs.Entry{{Stream: s, Line: []byte("x")}}, newStreamCache(), maxRecord, 0)[0].Payload)
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		if len(payload) > 4 {
-			putRaw(payload, int(binary.LittleEndian.Uint32(payload)%(1<<20)))
+			putRawSize(payload, int(binary.LittleEndian.Uint32(payload)%(1<<20)))
 		}
-		if pieces, err := cut(queue.Record{Kind: kindPush, Payload: payload}); err == nil && len(pieces) > 0 {
-			join(pieces)
+		if pieces, err := cutRecord(queue.Record{Kind: kindPush, Payload: payload}); err == nil && len(pieces) > 0 {
+			joinPieces(pieces)
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 const (
 	maxFlight = 16 << 20 // bytes of records that wait in the lanes of one queue
-	depth     = 4        // requests that wait in one lane
+	laneDepth = 4        // requests that wait in one lane
 
 	// lineBytes converts batch_size, which is in bytes, to the items that package deliver counts.
 	lineBytes = 200
@@ -31,10 +31,10 @@ type endpoint struct {
 	*writer.Endpoint
 	config  atomic.Pointer[Endpoint]
 	counter writer.Counter
-	crowd   *crowd
+	tenants *tenantSet
 	metrics *metrics
-	pace    pace
-	past    atomic.Pointer[past]
+	pacer   lanePacer
+	dedup   atomic.Pointer[dedupIndex]
 
 	awaited  atomic.Int32           // appends that wait for delivery because the disk takes nothing
 	moves    atomic.Bool            // lines of a source that moves between nodes have arrived
@@ -46,8 +46,8 @@ type endpoint struct {
 func buildSettings(c Endpoint) writer.Settings {
 	items := toItems(c.BatchBytes)
 	return writer.Settings{
-		Place:       c.place(),
-		Delivery:    deliver.Settings{Capacity: depth * items, MaxItems: items, MinBackoff: c.MinBackoff, MaxBackoff: c.MaxBackoff},
+		Place:       c.toPlace(),
+		Delivery:    deliver.Settings{Capacity: laneDepth * items, MaxItems: items, MinBackoff: c.MinBackoff, MaxBackoff: c.MaxBackoff},
 		HTTP:        &httpsend.Config{Name: "loki_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
 		Order:       order.Policy{Window: c.Window, PeerTimeout: max(minPeerTimeout, 2*c.MaxBackoff)},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
@@ -58,8 +58,8 @@ func buildSettings(c Endpoint) writer.Settings {
 func toItems(bytes int) int { return max(1, (bytes+lineBytes-1)/lineBytes) }
 
 func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
-	e := &endpoint{Endpoint: shared, crowd: &w.crowd, metrics: w.metrics}
-	e.pace.ending = make(chan struct{})
+	e := &endpoint{Endpoint: shared, tenants: &w.tenants, metrics: w.metrics}
+	e.pacer.draining = make(chan struct{})
 	e.Configure(c)
 	return e
 }
@@ -69,7 +69,7 @@ func (e *endpoint) Protocol() writer.Protocol {
 	return writer.Protocol{
 		Signal: e, Queue: deliver.Config{Merges: kindPush, MaxFlight: maxFlight, Came: readArrival}, Isolates: true,
 		Probe: e.probe, Totals: e.counter.Totals, Tenant: readTenant, IsShared: e.moves.Load,
-		Load: func(log *queue.Log) { e.past.Store(recall(log)) }, Run: e.run,
+		Load: func(log *queue.Log) { e.dedup.Store(loadDedupIndex(log)) }, Run: e.run,
 	}
 }
 
@@ -79,7 +79,7 @@ func (e *endpoint) Configure(c Endpoint) { e.config.Store(&c) }
 // readArrival returns when the lines of a record arrived, in Unix ms, or 0.
 func readArrival(rec queue.Record) int64 {
 	b, _ := readBlock(rec) // an unreadable record is dropped
-	return b.came
+	return b.arrival
 }
 
 // readTenant returns the tenant of a record, or false if it has several.
@@ -90,46 +90,46 @@ func readTenant(rec queue.Record) (string, bool) {
 
 // run forgets the lines of the previous process after a while, and ends the pacing with ctx.
 func (e *endpoint) run(ctx context.Context) {
-	defer close(e.pace.ending)
+	defer close(e.pacer.draining)
 	select {
-	case <-time.After(longPast):
-		e.past.Store(nil)
+	case <-time.After(dedupLifetime):
+		e.dedup.Store(nil)
 		<-ctx.Done()
 	case <-ctx.Done():
 	}
 }
 
-// labelOf returns the label in metrics of a tenant as records name it.
-func (e *endpoint) labelOf(tenant string) string {
+// tenantLabel returns the label in metrics of a tenant as records name it.
+func (e *endpoint) tenantLabel(tenant string) string {
 	switch {
 	case tenant == "":
 		return e.config.Load().Tenant
-	case e.crowd.meet(tenant):
+	case e.tenants.add(tenant):
 		return tenant
 	}
 	return otherTenants
 }
 
-// A pace keeps each lane from sending many small requests.
-type pace struct {
-	sent   [lanes]atomic.Int64 // last request of each lane, Unix ns
-	ending chan struct{}       // closed when the drain begins
+// A lanePacer keeps each lane from sending many small requests.
+type lanePacer struct {
+	sent     [lanes]atomic.Int64 // last request of each lane, Unix ns
+	draining chan struct{}       // closed when the drain begins
 }
 
 // wait returns half of longest after the lane's last request. Lines that arrive meanwhile wait as
 // long again at most.
-func (p *pace) wait(ctx context.Context, lane uint16, longest time.Duration) {
+func (p *lanePacer) wait(ctx context.Context, lane uint16, batchWait time.Duration) {
 	sent := &p.sent[lane%lanes]
 	defer func() { sent.Store(time.Now().UnixNano()) }()
-	left := time.Until(time.Unix(0, sent.Load()).Add(longest / 2))
+	left := time.Until(time.Unix(0, sent.Load()).Add(batchWait / 2))
 	if left <= 0 {
 		return
 	}
-	turn := time.NewTimer(left)
-	defer turn.Stop()
+	timer := time.NewTimer(left)
+	defer timer.Stop()
 	select {
-	case <-turn.C:
-	case <-p.ending:
+	case <-timer.C:
+	case <-p.draining:
 	case <-ctx.Done():
 	}
 }

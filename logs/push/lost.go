@@ -15,35 +15,35 @@ import (
 // An answer names a few of the lines that were refused, and of a long one only its ends are
 // kept. Where it says what the limit is, the lines beyond it are counted in what was sent.
 
-// countLost returns how many lines of recs an answer means; told is how many it names.
-func (e *endpoint) countLost(recs []queue.Record, reason, text string, told int) int {
-	refused := beyond(reason, text)
-	if refused == nil {
-		return told
+// countRejected returns how many lines of recs an answer means; told is how many it names.
+func (e *endpoint) countRejected(recs []queue.Record, reason, text string, reported int) int {
+	isRejected := parseRejectionRule(reason, text)
+	if isRejected == nil {
+		return reported
 	}
 	pieces, err := e.Cut(recs)
 	if err != nil {
-		return told
+		return reported
 	}
 	n := 0
 	for _, p := range pieces {
-		if refused(p) {
+		if isRejected(p) {
 			n++
 		}
 	}
-	return max(n, told)
+	return max(n, reported)
 }
 
-// moments are times as Loki writes them.
-var moments = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?`)
+// timestampPattern are times as Loki writes them.
+var timestampPattern = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?`)
 
-// beyond returns whether a line is beyond the limit that a text names; nil: it names none.
-func beyond(reason, text string) func(deliver.Piece) bool {
+// parseRejectionRule returns whether a line is beyond the limit that a text names; nil: it names none.
+func parseRejectionRule(reason, text string) func(deliver.Piece) bool {
 	switch reason {
 	case "too_old", "too_new":
 		var limit int64
-		for _, word := range moments.FindAllString(text, -1) {
-			at, err := time.Parse(time.RFC3339, word)
+		for _, match := range timestampPattern.FindAllString(text, -1) {
+			at, err := time.Parse(time.RFC3339, match)
 			if ms := at.UnixMilli(); err == nil && (limit == 0 || (ms > limit) == (reason == "too_old")) {
 				limit = ms
 			}
@@ -56,24 +56,24 @@ func beyond(reason, text string) func(deliver.Piece) bool {
 		}
 		return func(p deliver.Piece) bool { return p.Time >= limit }
 	case lineTooLong:
-		const words = "max entry size '"
+		const prefix = "max entry size '"
 		limit := 0
-		if _, after, ok := strings.Cut(strings.ToLower(text), words); ok {
+		if _, after, ok := strings.Cut(strings.ToLower(text), prefix); ok {
 			_, _ = fmt.Sscanf(after, "%d", &limit) // 0 where there is no number
 		}
 		if limit == 0 {
 			return nil
 		}
-		return func(p deliver.Piece) bool { return textLength(p.Of.(line).entry) > limit }
+		return func(p deliver.Piece) bool { return textLength(p.Of.(decodedLine).entry) > limit }
 	case streamLimited:
-		return func(p deliver.Piece) bool { return strings.Contains(text, p.Of.(line).labels) }
+		return func(p deliver.Piece) bool { return strings.Contains(text, p.Of.(decodedLine).labels) }
 	}
 	return nil
 }
 
 // textLength returns how long the line of a message Entry is.
 func textLength(entry []byte) (n int) {
-	_ = fields(entry, func(field protowire.Number, b []byte) error {
+	_ = forEachField(entry, func(field protowire.Number, b []byte) error {
 		if field == fieldLine {
 			n = len(b)
 		}

@@ -15,10 +15,10 @@ import (
 // such. Counters are read from the endpoints when they are scraped; endpoints of one host
 // are counted together, but in our own.
 type metrics struct {
-	writer  *Writer
-	size    *prometheus.HistogramVec
-	took    *prometheus.HistogramVec
-	latency *prometheus.HistogramVec
+	writer   *Writer
+	size     *prometheus.HistogramVec
+	duration *prometheus.HistogramVec
+	latency  *prometheus.HistogramVec
 }
 
 func newMetrics(w *Writer) *metrics {
@@ -26,9 +26,9 @@ func newMetrics(w *Writer) *metrics {
 		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, append([]string{"host", "tenant"}, labels...))
 	}
 	return &metrics{
-		writer: w,
-		size:   histogram("loki_write_request_size_bytes", "Bytes of requests, compressed.", prometheus.ExponentialBuckets(256, 4, 8)),
-		took:   histogram("loki_write_request_duration_seconds", "Seconds until a request was answered. Without an answer the status is -1.", prometheus.DefBuckets, "status_code"),
+		writer:   w,
+		size:     histogram("loki_write_request_size_bytes", "Bytes of requests, compressed.", prometheus.ExponentialBuckets(256, 4, 8)),
+		duration: histogram("loki_write_request_duration_seconds", "Seconds until a request was answered. Without an answer the status is -1.", prometheus.DefBuckets, "status_code"),
 		latency: histogram("loki_write_entry_propagation_latency_seconds", "Seconds from when lines came until the receiver had them; one observation for all that came together.",
 			prometheus.ExponentialBuckets(0.1, 3, 10)),
 	}
@@ -39,7 +39,7 @@ func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
-	for _, c := range []prometheus.Collector{m, m.size, m.took, m.latency} {
+	for _, c := range []prometheus.Collector{m, m.size, m.duration, m.latency} {
 		// Where another instance has put its own there, those stay.
 		_ = registry.Register(c)
 	}
@@ -53,47 +53,47 @@ func hostOf(address string) string {
 	return u.Host
 }
 
-// observe notes one request and its answer.
-func (m *metrics) observe(url, tenant string, r request, reply deliver.Reply, took time.Duration) {
+// observeRequest notes one request and its answer.
+func (m *metrics) observeRequest(url, tenant string, r request, reply deliver.Reply, duration time.Duration) {
 	host, code := hostOf(url), "-1"
 	if reply.Err == nil {
 		code = strconv.Itoa(reply.Status)
 	}
 	m.size.WithLabelValues(host, tenant).Observe(float64(len(r.body)))
-	m.took.WithLabelValues(host, tenant, code).Observe(took.Seconds())
+	m.duration.WithLabelValues(host, tenant, code).Observe(duration.Seconds())
 }
 
-// arrived notes that the receiver has the lines of r.
-func (m *metrics) arrived(url, tenant string, r request) {
+// observeLatency notes that the receiver has the lines of r.
+func (m *metrics) observeLatency(url, tenant string, r request) {
 	latency, now := m.latency.WithLabelValues(hostOf(url), tenant), time.Now()
 	for _, b := range r.blocks {
-		if b.came != 0 {
-			latency.Observe(now.Sub(time.UnixMilli(b.came)).Seconds())
+		if b.arrival != 0 {
+			latency.Observe(now.Sub(time.UnixMilli(b.arrival)).Seconds())
 		}
 	}
 }
 
 // What Collect tells of each host and tenant, and of each endpoint.
 var (
-	sentLines = describe("loki_write_sent_entries_total", "Lines that the receiver took.", "host", "tenant")
-	sentBytes = describe("loki_write_sent_bytes_total", "Bytes of them, as they were sent.", "host", "tenant")
-	lostLines = describe("loki_write_dropped_entries_total", "Lines that were given up.", "host", "tenant", "reason")
-	lostBytes = describe("loki_write_dropped_bytes_total", "Bytes of them, as they were sent; those lost to the cap of the log aside.", "host", "tenant", "reason")
-	retries   = describe("loki_write_batch_retries_total", "Requests that failed and were to be made again.", "host", "tenant")
+	sentLines    = newDesc("loki_write_sent_entries_total", "Lines that the receiver took.", "host", "tenant")
+	sentBytes    = newDesc("loki_write_sent_bytes_total", "Bytes of them, as they were sent.", "host", "tenant")
+	droppedLines = newDesc("loki_write_dropped_entries_total", "Lines that were given up.", "host", "tenant", "reason")
+	droppedBytes = newDesc("loki_write_dropped_bytes_total", "Bytes of them, as they were sent; those lost to the cap of the log aside.", "host", "tenant", "reason")
+	retries      = newDesc("loki_write_batch_retries_total", "Requests that failed and were to be made again.", "host", "tenant")
 
 	backlog = writer.NewBacklogMetrics("divvy_loki_write_", "lines")
 )
 
-func describe(name, help string, labels ...string) *prometheus.Desc {
+func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, labels, nil)
 }
 
-// knownReasons are those that dashboards know. Each is there from the start, so that the
+// alloyReasons are those that dashboards know. Each is there from the start, so that the
 // first line that is lost is an increase.
-var knownReasons = []string{"ingester_error", "rate_limited", "stream_limited", lineTooLong, "queue_is_full", "batch_too_large"}
+var alloyReasons = []string{"ingester_error", "rate_limited", "stream_limited", lineTooLong, "queue_is_full", "batch_too_large"}
 
-// knownReason returns the one of them that stands for ours.
-func knownReason(reason string) string {
+// toAlloyReason returns the one of them that stands for ours.
+func toAlloyReason(reason string) string {
 	switch reason {
 	case lineTooLong:
 		return reason
@@ -109,7 +109,7 @@ func knownReason(reason string) string {
 
 // Describe sends nothing but what there always is.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{sentLines, sentBytes, lostLines, lostBytes, retries} {
+	for _, d := range []*prometheus.Desc{sentLines, sentBytes, droppedLines, droppedBytes, retries} {
 		ch <- d
 	}
 	backlog.Describe(ch)
@@ -126,7 +126,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 			byHost[host] = &writer.Counter{}
 		}
 		byHost[host].AddAll(&e.counter)
-		byHost[host].AddDropped(e.labelOf(""), deliver.FullReason, int(s.Dropped[deliver.FullReason]), 0)
+		byHost[host].AddDropped(e.tenantLabel(""), deliver.FullReason, int(s.Dropped[deliver.FullReason]), 0)
 	}
 	for host, counter := range byHost {
 		for tenant, counts := range counter.ByTenant() {
@@ -144,14 +144,14 @@ func collectTenant(ch chan<- prometheus.Metric, c writer.Counts, host, tenant st
 	counter(sentBytes, c.Sent.Bytes)
 	counter(retries, c.Retries)
 	dropped := map[string]writer.Amount{}
-	for _, reason := range knownReasons {
+	for _, reason := range alloyReasons {
 		dropped[reason] = writer.Amount{}
 	}
 	for reason, amount := range c.Dropped {
-		dropped[knownReason(reason)] = dropped[knownReason(reason)].Plus(amount)
+		dropped[toAlloyReason(reason)] = dropped[toAlloyReason(reason)].Plus(amount)
 	}
 	for reason, amount := range dropped {
-		counter(lostLines, amount.Items, reason)
-		counter(lostBytes, amount.Bytes, reason)
+		counter(droppedLines, amount.Items, reason)
+		counter(droppedBytes, amount.Bytes, reason)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // with the position of the first line as the first step, and those between two lines as
 // the others. length is that of the last line: it may be a block that will have grown.
 // Labels are not noted: they may have changed when the line comes again.
-type notes struct {
+type lineRefs struct {
 	buf    []byte
 	origin *logs.Origin // of the run that was begun; nil: none was
 	at     int64
@@ -23,15 +23,15 @@ type notes struct {
 }
 
 // reset forgets the last record.
-func (n *notes) reset() { *n = notes{buf: n.buf[:0]} }
+func (n *lineRefs) reset() { *n = lineRefs{buf: n.buf[:0]} }
 
 // add notes a line that can be read again.
-func (n *notes) add(e *logs.Entry) {
+func (n *lineRefs) add(e *logs.Entry) {
 	if e.Origin == nil || e.Origin.ID == 0 {
 		return
 	}
 	if e.Origin != n.origin || e.At < n.at {
-		n.end()
+		n.endRun()
 		n.buf = binary.LittleEndian.AppendUint64(n.buf, e.Origin.ID)
 		n.origin, n.at = e.Origin, 0
 	}
@@ -39,8 +39,8 @@ func (n *notes) add(e *logs.Entry) {
 	n.at, n.length = e.At, len(e.Line)
 }
 
-// end ends the run.
-func (n *notes) end() {
+// endRun ends the run.
+func (n *lineRefs) endRun() {
 	if n.origin != nil {
 		n.buf = binary.AppendUvarint(append(n.buf, 0), uint64(n.length))
 		n.origin = nil
@@ -50,29 +50,29 @@ func (n *notes) end() {
 // anyLength is that of a line of which it is not noted.
 const anyLength = -1
 
-// readNotes calls f with each line that b notes.
-func readNotes(b []byte, f func(origin uint64, at int64, length int)) error {
-	number := func() (n uint64, err error) {
+// readLineRefs calls f with each line that b notes.
+func readLineRefs(b []byte, f func(origin uint64, at int64, length int)) error {
+	readUvarint := func() (n uint64, err error) {
 		n, size := binary.Uvarint(b)
 		if size <= 0 {
-			return 0, fmt.Errorf("read the notes of a record: %w", errCut)
+			return 0, fmt.Errorf("read the notes of a record: %w", errTruncated)
 		}
 		b = b[size:]
 		return n, nil
 	}
 	for len(b) > 0 {
 		if len(b) < 8 {
-			return fmt.Errorf("read the notes of a record: %w", errCut)
+			return fmt.Errorf("read the notes of a record: %w", errTruncated)
 		}
 		origin, at := binary.LittleEndian.Uint64(b), int64(0)
 		b = b[8:]
 		for begun := false; ; begun = true {
-			step, err := number()
+			step, err := readUvarint()
 			if err != nil {
 				return err
 			}
 			if step == 0 {
-				length, err := number()
+				length, err := readUvarint()
 				if err != nil {
 					return err
 				}

@@ -16,143 +16,143 @@ import (
 
 // Somebody makes a label of trace IDs, and the receiver takes no more streams. Those that it
 // knows go on without delay.
-func TestNewStreamsBeyondTheLimitCostOnlyThemselves(t *testing.T) {
+func TestStreamLimitDoesNotDelayExistingStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
-		g.Limit(loki.Config{Streams: 500})
+		fx := newFixture(t, nil)
+		fx.Limit(loki.Config{Streams: 500})
 		const n = 100
 		for i := range n {
-			list := []logs.Entry{g.entry(fmt.Sprint("0 ", i), "app", "shop")}
+			list := []logs.Entry{fx.newEntry(fmt.Sprint("0 ", i), "app", "shop")}
 			for k := range 100 {
-				list = append(list, g.entry("x", "trace", fmt.Sprint(i, k)))
+				list = append(list, fx.newEntry("x", "trace", fmt.Sprint(i, k)))
 			}
-			if err := g.Append(t.Context(), list); err != nil {
+			if err := fx.Append(t.Context(), list); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(5 * time.Second)
 		}
 		time.Sleep(time.Minute)
-		came, late := 0, time.Duration(0)
-		for _, l := range g.Lines() {
+		received, late := 0, time.Duration(0)
+		for _, l := range fx.Lines() {
 			if strings.HasPrefix(l.Text, "0 ") {
-				came++
+				received++
 				late = max(late, l.Came.Sub(l.Time))
 			}
 		}
-		if came != n || late > time.Minute {
-			t.Errorf("%d of %d lines came, the last after %s; status %+v", came, n, late, g.Status()[0])
+		if received != n || late > time.Minute {
+			t.Errorf("%d of %d lines came, the last after %s; status %+v", received, n, late, fx.Status()[0])
 		}
-		if s := g.Status()[0]; s.Dropped[streamLimited] == 0 || g.Requests() > 4*n {
-			t.Errorf("%d requests; status %+v", g.Requests(), s)
+		if s := fx.Status()[0]; s.Dropped[streamLimited] == 0 || fx.Requests() > 4*n {
+			t.Errorf("%d requests; status %+v", fx.Requests(), s)
 		}
-		g.end()
+		fx.close()
 	})
 }
 
 // Labels count: thousands of streams make no request that is larger than one of few.
 func TestRequestsAreBoundedWithTheirLabels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
-		g.Limit(loki.Config{Streams: 10_000, Burst: 2 << 20, Rate: 100 << 20})
+		fx := newFixture(t, nil)
+		fx.Limit(loki.Config{Streams: 10_000, Burst: 2 << 20, Rate: 100 << 20})
 		var list []logs.Entry
 		for s := range 5000 {
-			list = append(list, g.entry("x", "pod", fmt.Sprint(s), "long", strings.Repeat("l", 2000)))
+			list = append(list, fx.newEntry("x", "pod", fmt.Sprint(s), "long", strings.Repeat("l", 2000)))
 		}
-		if err := g.Append(t.Context(), list); err != nil {
+		if err := fx.Append(t.Context(), list); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if len(g.Lines()) != len(list) || g.Answers(429) != 0 {
-			t.Errorf("%d lines came; %d requests were too large", len(g.Lines()), g.Answers(429))
+		if len(fx.Lines()) != len(list) || fx.Answers(429) != 0 {
+			t.Errorf("%d lines came; %d requests were too large", len(fx.Lines()), fx.Answers(429))
 		}
-		g.end()
+		fx.close()
 	})
 }
 
-// An echo is a log that is collected and sent where it came from.
-type echo struct {
-	mu   sync.Mutex
-	said []string
+// A logRecorder is a log that is collected and sent where it came from.
+type logRecorder struct {
+	mu       sync.Mutex
+	messages []string
 }
 
-func (e *echo) Write(text []byte) (int, error) {
+func (e *logRecorder) Write(text []byte) (int, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.said = append(e.said, string(text))
+	e.messages = append(e.messages, string(text))
 	return len(text), nil
 }
 
 // Whoever collects divvy's own log and sends it to a receiver that refuses it gets a message a
 // minute, not one for each message.
-func TestRefusedOwnLogIsNotALoop(t *testing.T) {
+func TestRejectedOwnLogDoesNotLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		own := &echo{}
-		g := newRig(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(own, nil)) })
-		g.Limit(loki.Config{MaxLine: 10})
-		g.append("much too long", "a", "b")
+		own := &logRecorder{}
+		fx := newFixture(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(own, nil)) })
+		fx.Limit(loki.Config{MaxLine: 10})
+		fx.appendLine("much too long", "a", "b")
 		sent := 0
 		for range 600 {
 			time.Sleep(time.Second)
 			own.mu.Lock()
-			fresh := own.said[sent:]
-			sent = len(own.said)
+			fresh := own.messages[sent:]
+			sent = len(own.messages)
 			own.mu.Unlock()
 			for _, text := range fresh {
-				g.append(text, "a", "b")
+				fx.appendLine(text, "a", "b")
 			}
 		}
 		if sent == 0 || sent > 11 {
-			t.Errorf("%d messages in ten minutes:\n%s", sent, strings.Join(own.said, ""))
+			t.Errorf("%d messages in ten minutes:\n%s", sent, strings.Join(own.messages, ""))
 		}
-		g.end()
+		fx.close()
 	})
 }
 
 // The first start finds weeks of old files: what the receiver does not take is counted by its
 // reason, and said once a minute at most; fresh lines arrive.
-func TestOldLinesAreCountedAndSaidOnce(t *testing.T) {
+func TestOldLinesAreCountedAndLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(60 * 24 * time.Hour) // since the clock of the test began
-		own := &echo{}
-		g := newRig(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(own, nil)) })
+		own := &logRecorder{}
+		fx := newFixture(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(own, nil)) })
 		for range 50 {
 			var list []logs.Entry
 			for range 1000 {
-				e := g.entry("old", "a", "b")
+				e := fx.newEntry("old", "a", "b")
 				e.Time -= int64(21 * 24 * time.Hour)
 				list = append(list, e)
 			}
-			if err := g.Append(t.Context(), list); err != nil {
+			if err := fx.Append(t.Context(), list); err != nil {
 				t.Fatal(err)
 			}
 		}
-		g.append("fresh", "a", "b")
+		fx.appendLine("fresh", "a", "b")
 		time.Sleep(time.Minute)
-		s := g.Status()[0]
-		if got := g.texts(); len(got) != 1 || got[0] != "fresh" {
+		s := fx.Status()[0]
+		if got := fx.receivedLines(); len(got) != 1 || got[0] != "fresh" {
 			t.Errorf("%d lines came", len(got))
 		}
 		dropped := 0.0
 		for _, n := range s.Dropped {
 			dropped += float64(n)
 		}
-		if dropped != 50_000 || len(s.Dropped) != 1 || len(own.said) > 2 {
-			t.Errorf("dropped %v; said %s", s.Dropped, strings.Join(own.said, ""))
+		if dropped != 50_000 || len(s.Dropped) != 1 || len(own.messages) > 2 {
+			t.Errorf("dropped %v; said %s", s.Dropped, strings.Join(own.messages, ""))
 		}
-		g.end()
+		fx.close()
 	})
 }
 
 // One endpoint hangs: the other gets its lines within a second, as ever.
 func TestEndpointThatHangsDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) {
+		fx := newFixture(t, func(c *Config) {
 			slow := c.Endpoints[0]
 			slow.Headers = map[string]string{"X-Slow": "yes"}
 			slow.Name = "slow"
 			c.Endpoints, c.Drain = append(c.Endpoints, slow), time.Second
 		})
-		g.Fault(func(r *http.Request) int {
+		fx.Fault(func(r *http.Request) int {
 			if r.Header.Get("X-Slow") == "" {
 				return 0
 			}
@@ -161,17 +161,17 @@ func TestEndpointThatHangsDelaysNoOther(t *testing.T) {
 		})
 		const n = 600
 		for i := range n {
-			g.append(fmt.Sprint("0 ", i), "pod", "a")
+			fx.appendLine(fmt.Sprint("0 ", i), "pod", "a")
 			time.Sleep(time.Second)
 		}
 		time.Sleep(time.Second)
-		g.inOrder(1, n)
-		for _, l := range g.Lines() {
+		fx.checkOrder(1, n)
+		for _, l := range fx.Lines() {
 			if late := l.Came.Sub(l.Time); late > time.Second {
 				t.Fatalf("%s came after %s", l.Text, late)
 			}
 		}
-		g.end()
+		fx.close()
 		time.Sleep(time.Minute) // the last answers
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A past is what a log knows of the lines that it was given last by a process before.
+// A dedupIndex is what a log knows of the lines that it was given last by a process before.
 //
 // Who reads lines saves its position after they are in the log. If the process is killed
 // between the two, or in the middle of a write, or while a stage holds a line before them,
@@ -21,113 +21,113 @@ import (
 // are deleted, while a stage may still hold a line before them when the process ends again.
 //
 // Any number of goroutines may use it; nil knows nothing.
-type past struct {
-	mu    sync.Mutex
-	of    map[uint64][]known // by Origin.ID, in the order of their positions
-	notes notes              // of lines that were left out and are in no record since
+type dedupIndex struct {
+	mu       sync.Mutex
+	byOrigin map[uint64][]queuedLine // by Origin.ID, in the order of their positions
+	refs     lineRefs                // of lines that were left out and are in no record since
 }
 
-// A known line is in the log.
-type known struct {
-	at     int64
-	length int
-	came   bool // again; it is left out once for each time that it is there
+// A queuedLine line is in the log.
+type queuedLine struct {
+	at      int64
+	length  int
+	matched bool // again; it is left out once for each time that it is there
 }
 
 const (
-	maxPast  = 16 << 20         // bytes of records that are remembered: the last ones of each source are among them
-	longPast = 10 * time.Minute // after that nothing comes again
+	maxDedupBytes = 16 << 20         // bytes of records that are remembered: the last ones of each source are among them
+	dedupLifetime = 10 * time.Minute // after that nothing comes again
 )
 
-// recall returns what a log was given last. What cannot be read is not known.
-func recall(log *queue.Log) *past {
-	p := &past{of: map[uint64][]known{}}
-	log.Last(maxPast, func(rec queue.Record) {
+// loadDedupIndex returns what a log was given last. What cannot be read is not known.
+func loadDedupIndex(log *queue.Log) *dedupIndex {
+	d := &dedupIndex{byOrigin: map[uint64][]queuedLine{}}
+	log.Last(maxDedupBytes, func(rec queue.Record) {
 		if b, err := readBlock(rec); err == nil {
-			_ = readNotes(b.notes, func(origin uint64, at int64, length int) {
-				p.of[origin] = append(p.of[origin], known{at: at, length: length})
+			_ = readLineRefs(b.refs, func(origin uint64, at int64, length int) {
+				d.byOrigin[origin] = append(d.byOrigin[origin], queuedLine{at: at, length: length})
 			})
 		}
 	})
-	for _, list := range p.of {
-		slices.SortStableFunc(list, func(a, b known) int { return cmp.Compare(a.at, b.at) })
+	for _, list := range d.byOrigin {
+		slices.SortStableFunc(list, func(a, b queuedLine) int { return cmp.Compare(a.at, b.at) })
 	}
-	if len(p.of) == 0 {
+	if len(d.byOrigin) == 0 {
 		return nil
 	}
-	return p
+	return d
 }
 
-// A sifting is what a past has made of some lines.
-type sifting struct {
-	fresh []logs.Entry // that are not in the log
-	again []*known     // the others
-	notes []byte       // to go with the next record
+// A dedupResult is what a past has made of some lines.
+type dedupResult struct {
+	fresh      []logs.Entry  // that are not in the log
+	duplicates []*queuedLine // the others
+	refs       []byte        // to go with the next record
 }
 
-// changed reports whether the lines go to the log in another way than those that sift was given.
-func (s sifting) changed() bool { return len(s.again)+len(s.notes) > 0 }
+// needsReencoding reports whether the lines go to the log in another way than those that sift was given.
+func (res dedupResult) needsReencoding() bool { return len(res.duplicates)+len(res.refs) > 0 }
 
-// sift finds out which lines of list are new. If they do not get into the log, forgive must be
+// filterDuplicates finds out which lines of list are new. If they do not get into the log, forgive must be
 // told.
-func (p *past) sift(list []logs.Entry) sifting {
-	if p == nil {
-		return sifting{fresh: list}
+func (d *dedupIndex) filterDuplicates(list []logs.Entry) dedupResult {
+	if d == nil {
+		return dedupResult{fresh: list}
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := sifting{fresh: list}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	res := dedupResult{fresh: list}
 	var last *logs.Origin
-	var candidates []known
+	var candidates []queuedLine
 	for i, e := range list {
 		if e.Origin != last {
 			candidates, last = nil, e.Origin
 			if last != nil && last.ID != 0 {
-				candidates = p.of[last.ID]
+				candidates = d.byOrigin[last.ID]
 			}
 		}
-		k := find(candidates, e.At, len(e.Line))
+		k := findUnmatched(candidates, e.At, len(e.Line))
 		switch {
-		case k == nil && s.again != nil:
-			s.fresh = append(s.fresh, e)
+		case k == nil && res.duplicates != nil:
+			res.fresh = append(res.fresh, e)
 		case k != nil:
-			if s.again == nil {
-				s.fresh = slices.Clone(list[:i])
+			if res.duplicates == nil {
+				res.fresh = slices.Clone(list[:i])
 			}
-			k.came = true
-			s.again = append(s.again, k)
-			p.notes.add(&e)
+			k.matched = true
+			res.duplicates = append(res.duplicates, k)
+			d.refs.add(&e)
 		}
 	}
-	if p.notes.end(); len(s.fresh) > 0 {
-		s.notes, p.notes.buf = p.notes.buf, nil
+	if d.refs.endRun(); len(res.fresh) > 0 {
+		res.refs, d.refs.buf = d.refs.buf, nil
 	}
-	return s
+	return res
 }
 
-// find returns the line at a position that has not come again yet, or nil.
-func find(list []known, at int64, length int) *known {
+// findUnmatched returns the line at a position that has not come again yet, or nil.
+func findUnmatched(list []queuedLine, at int64, length int) *queuedLine {
 	if n := len(list); n == 0 || list[n-1].at < at {
 		return nil
 	}
-	i, _ := slices.BinarySearchFunc(list, at, func(k known, at int64) int { return cmp.Compare(k.at, at) })
+	i, _ := slices.BinarySearchFunc(list, at, func(k queuedLine, at int64) int { return cmp.Compare(k.at, at) })
 	for ; i < len(list) && list[i].at == at; i++ {
-		if k := &list[i]; !k.came && (k.length == length || k.length == anyLength) {
+		if k := &list[i]; !k.matched && (k.length == length || k.length == anyLength) {
 			return k
 		}
 	}
 	return nil
 }
 
-// forgive notes that what sift was given will come once more.
-func (p *past) forgive(s sifting) {
-	if p == nil {
+// undoFilter notes that what sift was given will come once more.
+func (d *dedupIndex) undoFilter(res dedupResult) {
+	if d == nil {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, k := range s.again {
-		k.came = false
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, k := range res.duplicates {
+		k.matched = false
 	}
-	p.notes.buf = append(p.notes.buf, s.notes...)
+	d.refs.buf = append(d.refs.buf, res.refs...)
 }

@@ -46,17 +46,17 @@ func (r *reader) read(n int) (list []logs.Entry) {
 
 // A process that dies at any write, or in the middle of one, delivers no line twice, though
 // its reader begins again before what it knows to be in the log, and labels have changed.
-func TestKillRepeatsNothing(t *testing.T) {
+func TestKillCausesNoDuplicates(t *testing.T) {
 	seeds := uint64(200)
 	if testing.Short() {
 		seeds = 30
 	}
-	again := 0
+	reread := 0
 	for seed := range seeds {
-		synctest.Test(t, func(t *testing.T) { again += killOnce(t, seed) })
+		synctest.Test(t, func(t *testing.T) { reread += killOnce(t, seed) })
 	}
-	if again < int(seeds) {
-		t.Errorf("only %d lines were read again in %d kills", again, seeds)
+	if reread < int(seeds) {
+		t.Errorf("only %d lines were read again in %d kills", reread, seeds)
 	}
 }
 
@@ -64,77 +64,77 @@ func TestKillRepeatsNothing(t *testing.T) {
 func killOnce(t *testing.T, seed uint64) int {
 	r := rand.New(rand.NewPCG(seed, 1))
 	disk := vfs.NewMem()
-	away := func(*http.Request) int { return http.StatusServiceUnavailable }
-	g := newRig(t, func(c *Config) { c.FS, c.Drain, c.Endpoints[0].BatchBytes = disk, 0, 2000 })
-	g.Fault(away)
+	unavailable := func(*http.Request) int { return http.StatusServiceUnavailable }
+	fx := newFixture(t, func(c *Config) { c.FS, c.Drain, c.Endpoints[0].BatchBytes = disk, 0, 2000 })
+	fx.Fault(unavailable)
 	synctest.Wait() // the log is open
-	end := &cutOff{torn: r.IntN(3000)}
-	end.left.Store(1 + r.Int64N(30))
-	disk.Intercept(end.see)
+	crash := &crashPoint{torn: r.IntN(3000)}
+	crash.left.Store(1 + r.Int64N(30))
+	disk.Intercept(crash.intercept)
 	file, saved := newReader(0), int64(0)
-	for end.left.Load() > 0 {
+	for crash.left.Load() > 0 {
 		if saved = file.at; r.IntN(5) == 0 {
 			saved = max(0, saved-10*r.Int64N(20)) // a stage holds a line
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		if err := g.Append(ctx, file.read(1+r.IntN(100))); err != nil && end.left.Load() > 0 {
+		if err := fx.Append(ctx, file.read(1+r.IntN(100))); err != nil && crash.left.Load() > 0 {
 			t.Fatal(err)
 		}
 		cancel()
 		time.Sleep(time.Duration(r.IntN(600)) * time.Millisecond)
 	}
 	after := disk.Crash()
-	g.end()
+	fx.close()
 
-	next := newRig(t, func(c *Config) { c.FS = after })
+	next := newFixture(t, func(c *Config) { c.FS = after })
 	file = newReader(saved, "since", "today")
 	for range 20 {
 		if err := next.Append(t.Context(), file.read(1+r.IntN(100))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	again := 0
-	if p := next.set.Handlers()[0].past.Load(); p != nil {
-		for _, list := range p.of {
+	reread := 0
+	if p := next.set.Handlers()[0].dedup.Load(); p != nil {
+		for _, list := range p.byOrigin {
 			for _, k := range list {
-				if k.came {
-					again++
+				if k.matched {
+					reread++
 				}
 			}
 		}
 	}
 	time.Sleep(10 * time.Second)
-	next.end()
-	came := map[string]int{}
-	for _, text := range next.texts() {
-		came[text]++
+	next.close()
+	received := map[string]int{}
+	for _, text := range next.receivedLines() {
+		received[text]++
 	}
 	for at := int64(0); at < file.at; at += 10 {
-		if n := came[fmt.Sprint("line ", at)]; n != 1 {
+		if n := received[fmt.Sprint("line ", at)]; n != 1 {
 			t.Fatalf("seed %d: line %d of %d came %d times; it was read again from %d on", seed, at, file.at, n, saved)
 		}
 	}
-	return again
+	return reread
 }
 
 // As long as a stage holds a line, all lines since are read again after each restart, though
 // the records that had them first are gone.
-func TestLinesAreKnownAfterManyRestarts(t *testing.T) {
+func TestDeduplicationSurvivesManyRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
+		fx := newFixture(t, nil)
 		for n := range 6 {
 			file := newReader(0)
 			for range 1 + n {
-				if err := g.Append(t.Context(), file.read(100)); err != nil {
+				if err := fx.Append(t.Context(), file.read(100)); err != nil {
 					t.Fatal(err)
 				}
 			}
 			time.Sleep(time.Minute)
-			g.stop()
-			g.start()
+			fx.stop()
+			fx.start()
 		}
-		g.end()
-		if n := len(g.Lines()); n != 600 {
+		fx.close()
+		if n := len(fx.Lines()); n != 600 {
 			t.Errorf("%d lines came; want 600", n)
 		}
 	})
@@ -142,11 +142,11 @@ func TestLinesAreKnownAfterManyRestarts(t *testing.T) {
 
 // While the disk takes nothing, lines of files go on as fast as they are delivered, and wait in
 // their files while the receiver is away. Who kills the process then loses none.
-func TestFullDiskLosesNothing(t *testing.T) {
-	for _, away := range []bool{false, true} {
+func TestFullDiskLosesNoLines(t *testing.T) {
+	for _, unavailable := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			disk := vfs.NewMem()
-			g := newRig(t, func(c *Config) { c.FS, c.Drain = disk, 0 })
+			fx := newFixture(t, func(c *Config) { c.FS, c.Drain = disk, 0 })
 			synctest.Wait()
 			full := func(op vfs.Op) error {
 				if op.Kind == vfs.Write && strings.HasSuffix(op.Name, ".log") {
@@ -155,33 +155,33 @@ func TestFullDiskLosesNothing(t *testing.T) {
 				return nil
 			}
 			disk.Intercept(full)
-			if away {
-				g.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+			if unavailable {
+				fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
 			}
 			file, saved := newReader(0), int64(0)
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
-			for g.Append(ctx, file.read(100)) == nil {
+			for fx.Append(ctx, file.read(100)) == nil {
 				saved = file.at
 			}
-			if is := saved < 10*1000; is != away {
-				t.Errorf("%d lines were taken in 5 s without a disk, receiver away: %v", saved/10, away)
+			if blocked := saved < 10*1000; blocked != unavailable {
+				t.Errorf("%d lines were taken in 5 s without a disk, receiver away: %v", saved/10, unavailable)
 			}
-			after, before := disk.Crash(), g.texts()
-			g.end()
+			after, before := disk.Crash(), fx.receivedLines()
+			fx.close()
 
-			next := newRig(t, func(c *Config) { c.FS = after })
+			next := newFixture(t, func(c *Config) { c.FS = after })
 			file = newReader(saved)
 			if err := next.Append(t.Context(), file.read(100)); err != nil {
 				t.Fatal(err)
 			}
-			next.end()
-			came := map[string]bool{}
-			for _, text := range append(before, next.texts()...) {
-				came[text] = true
+			next.close()
+			received := map[string]bool{}
+			for _, text := range append(before, next.receivedLines()...) {
+				received[text] = true
 			}
-			if int64(len(came)) != file.at/10 {
-				t.Errorf("%d of %d lines came", len(came), file.at/10)
+			if int64(len(received)) != file.at/10 {
+				t.Errorf("%d of %d lines came", len(received), file.at/10)
 			}
 		})
 	}
@@ -190,23 +190,23 @@ func TestFullDiskLosesNothing(t *testing.T) {
 // A block that had been sent unfinished comes again if it has grown.
 func TestGrownBlockIsNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
+		fx := newFixture(t, nil)
 		one := newReader(100).read(1)
 		append1 := func(text string) {
 			t.Helper()
 			one[0].Line = []byte(text)
 			one[0].Time = time.Now().UnixNano()
-			if err := g.Append(t.Context(), one); err != nil {
+			if err := fx.Append(t.Context(), one); err != nil {
 				t.Fatal(err)
 			}
 		}
 		append1("S1\nc")
-		g.stop()
-		g.start()
+		fx.stop()
+		fx.start()
 		append1("S1\nc")
 		append1("S1\nc\nd")
-		g.end()
-		if got := strings.Join(g.texts(), " · "); got != "S1\nc · S1\nc\nd" {
+		fx.close()
+		if got := strings.Join(fx.receivedLines(), " · "); got != "S1\nc · S1\nc\nd" {
 			t.Errorf("got %q", got)
 		}
 	})
@@ -214,20 +214,20 @@ func TestGrownBlockIsNotLost(t *testing.T) {
 
 // Lines of a log that was written before there were notes are delivered, and so are those of
 // sources that cannot read again.
-func TestLinesWithoutNotes(t *testing.T) {
+func TestLinesWithoutOriginHaveNoRefs(t *testing.T) {
 	list := newReader(0).read(3)
 	list[1].Origin = nil
-	recs := (&encoder{}).encode(list[1:2], newStreams(), maxRecord, 0)
-	if b, err := readBlock(recs[0]); err != nil || b.notes != nil {
-		t.Errorf("notes %x of a line that cannot be read again, %v", b.notes, err)
+	recs := (&encoder{}).encode(list[1:2], newStreamCache(), maxRecord, 0)
+	if b, err := readBlock(recs[0]); err != nil || b.refs != nil {
+		t.Errorf("notes %x of a line that cannot be read again, %v", b.refs, err)
 	}
 	var got []string
-	for _, rec := range (&encoder{}).encode(list, newStreams(), maxRecord, 0) {
+	for _, rec := range (&encoder{}).encode(list, newStreamCache(), maxRecord, 0) {
 		b, err := readBlock(rec)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := readNotes(b.notes, func(_ uint64, at int64, length int) { got = append(got, fmt.Sprint(at, length)) }); err != nil {
+		if err := readLineRefs(b.refs, func(_ uint64, at int64, length int) { got = append(got, fmt.Sprint(at, length)) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -237,13 +237,13 @@ func TestLinesWithoutNotes(t *testing.T) {
 }
 
 func FuzzReadNotes(f *testing.F) {
-	var n notes
+	var n lineRefs
 	for _, e := range newReader(0).read(9) {
 		n.add(&e)
 	}
-	n.end()
+	n.endRun()
 	f.Add(n.buf)
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		_ = readNotes(b, func(uint64, int64, int) {})
+		_ = readLineRefs(b, func(uint64, int64, int) {})
 	})
 }

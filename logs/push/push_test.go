@@ -24,26 +24,26 @@ import (
 )
 
 // A receiver reads what was appended.
-func TestReceiverReadsWhatWasAppended(t *testing.T) {
+func TestAppendedLinesAreDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var told bytes.Buffer
-		g := newRig(t, func(c *Config) {
+		var logged bytes.Buffer
+		fx := newFixture(t, func(c *Config) {
 			c.ExternalLabels = map[string]string{"cluster": "eu", "app": "outside", "__secret": "x", "host.name": "n"}
 			c.Endpoints[0].Tenant = "home"
-			c.Log = slog.New(slog.NewTextHandler(&told, nil))
+			c.Log = slog.New(slog.NewTextHandler(&logged, nil))
 		})
 		lset := []string{"app", `sh"op`, "k8s.pod", "p1", "__path__", "/x", "empty", ""}
 		for n := range 3 {
-			g.append(fmt.Sprint(n), lset...)
+			fx.appendLine(fmt.Sprint(n), lset...)
 		}
-		one := g.entry("guest", append(lset, "__tenant_id__", "away")...)
+		one := fx.newEntry("guest", append(lset, "__tenant_id__", "away")...)
 		one.Meta = labels.FromStrings("trace", "1", "span.id", "2")
-		if err := g.Append(t.Context(), []logs.Entry{one}); err != nil {
+		if err := fx.Append(t.Context(), []logs.Entry{one}); err != nil {
 			t.Fatal(err)
 		}
-		g.end()
+		fx.close()
 		const want = `{app="sh\"op", cluster="eu", host_name="n", k8s_pod="p1"}`
-		got := g.Lines()
+		got := fx.Lines()
 		if len(got) != 4 {
 			t.Fatalf("%d lines came", len(got))
 		}
@@ -59,37 +59,37 @@ func TestReceiverReadsWhatWasAppended(t *testing.T) {
 				t.Errorf("%q is of %s, tenant %q", l.Text, l.Labels, l.Tenant)
 			}
 		}
-		if n := strings.Count(told.String(), "label=k8s.pod"); n != 1 {
-			t.Errorf("the log tells %d times of the label:\n%s", n, told.String())
+		if n := strings.Count(logged.String(), "label=k8s.pod"); n != 1 {
+			t.Errorf("the log tells %d times of the label:\n%s", n, logged.String())
 		}
 	})
 }
 
 // An hour without a receiver, in any way, costs nothing, and each stream stays in order:
 // a Loki refuses nothing for being late.
-func TestOutageLosesNothing(t *testing.T) {
-	f := func(name string, answer func(*http.Request) int) {
+func TestOutageLosesNoLines(t *testing.T) {
+	f := func(name string, respond func(*http.Request) int) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := newRig(t, nil)
+				fx := newFixture(t, nil)
 				n := 0
 				step := func(d time.Duration) {
 					for end := time.Now().Add(d); time.Now().Before(end); n++ {
 						for s := range 5 {
-							g.append(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s))
+							fx.appendLine(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s))
 						}
 						time.Sleep(30 * time.Second)
 					}
 				}
 				step(time.Minute)
-				g.Fault(answer)
+				fx.Fault(respond)
 				step(3 * time.Hour)
-				g.Fault(nil)
+				fx.Fault(nil)
 				step(10 * time.Minute)
-				g.end()
-				g.inOrder(5, n)
-				if g.Doubles() != 0 || g.Answers(400) != 0 {
-					t.Errorf("%d lines came twice, %d answers with 400", g.Doubles(), g.Answers(400))
+				fx.close()
+				fx.checkOrder(5, n)
+				if fx.Doubles() != 0 || fx.Answers(400) != 0 {
+					t.Errorf("%d lines came twice, %d answers with 400", fx.Doubles(), fx.Answers(400))
 				}
 			})
 		})
@@ -103,52 +103,52 @@ func TestOutageLosesNothing(t *testing.T) {
 }
 
 // A process that ends while the receiver is away leaves its lines to the next.
-func TestNextProcessSendsWhatIsLeft(t *testing.T) {
+func TestBacklogIsSentAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) { c.Drain = 0 })
-		g.Fault(func(*http.Request) int { return http.StatusBadGateway })
+		fx := newFixture(t, func(c *Config) { c.Drain = 0 })
+		fx.Fault(func(*http.Request) int { return http.StatusBadGateway })
 		for n := range 20 {
 			for s := range 4 {
-				g.append(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s))
+				fx.appendLine(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s))
 			}
 		}
 		synctest.Wait()
-		g.stop()
-		g.Fault(nil)
-		g.start()
+		fx.stop()
+		fx.Fault(nil)
+		fx.start()
 		time.Sleep(2 * time.Second)
-		g.end()
-		g.inOrder(4, 20)
+		fx.close()
+		fx.checkOrder(4, 20)
 	})
 }
 
 // One line that is too long costs itself, whichever status says so.
-func TestBadLineCostsItself(t *testing.T) {
-	f := func(name string, length int, answer func(*http.Request) int, reason string) {
+func TestOnlyTooLongLineIsDropped(t *testing.T) {
+	f := func(name string, length int, respond func(*http.Request) int, reason string) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				registry := prometheus.NewRegistry()
-				g := newRig(t, func(c *Config) { c.Registry = registry })
-				g.Fault(answer)
+				fx := newFixture(t, func(c *Config) { c.Registry = registry })
+				fx.Fault(respond)
 				var list []logs.Entry
 				for n := range 1000 {
 					text := fmt.Sprint("0 ", n)
 					if n == 500 {
 						text = strings.Repeat("x", length)
 					}
-					list = append(list, g.entry(text, "app", "shop"))
+					list = append(list, fx.newEntry(text, "app", "shop"))
 				}
-				if err := g.Append(t.Context(), list); err != nil {
+				if err := fx.Append(t.Context(), list); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(10 * time.Minute)
-				if s := g.Status()[0]; len(g.Lines()) != 999 || s.Sent != 999 || s.Dropped[reason] != 1 || s.Backlog+s.Apart != 0 {
-					t.Errorf("%d lines came; status %+v", len(g.Lines()), s)
+				if s := fx.Status()[0]; len(fx.Lines()) != 999 || s.Sent != 999 || s.Dropped[reason] != 1 || s.Backlog+s.Apart != 0 {
+					t.Errorf("%d lines came; status %+v", len(fx.Lines()), s)
 				}
-				if n := value(t, registry, "loki_write_dropped_entries_total"); n != 1 {
+				if n := sumMetric(t, registry, "loki_write_dropped_entries_total"); n != 1 {
 					t.Errorf("the metric says %v", n)
 				}
-				g.end()
+				fx.close()
 			})
 		})
 	}
@@ -161,8 +161,8 @@ func TestBadLineCostsItself(t *testing.T) {
 	}, "http_413")
 }
 
-// value sums up a metric.
-func value(t *testing.T, registry *prometheus.Registry, name string) (sum float64) {
+// sumMetric sums up a metric.
+func sumMetric(t *testing.T, registry *prometheus.Registry, name string) (sum float64) {
 	t.Helper()
 	families, err := registry.Gather()
 	if err != nil {
@@ -182,121 +182,121 @@ func value(t *testing.T, registry *prometheus.Registry, name string) (sum float6
 // behind more text than is kept.
 func TestLateLinesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
-		list := []logs.Entry{g.entry("new", "a", "b")}
+		fx := newFixture(t, nil)
+		list := []logs.Entry{fx.newEntry("new", "a", "b")}
 		for n := range 50 {
-			late := g.entry(fmt.Sprint("late ", n), "a", "b")
+			late := fx.newEntry(fmt.Sprint("late ", n), "a", "b")
 			late.Time -= int64(2 * time.Hour)
 			list = append(list, late)
 		}
-		if err := g.Append(t.Context(), append(list, g.entry("newest", "a", "b"))); err != nil {
+		if err := fx.Append(t.Context(), append(list, fx.newEntry("newest", "a", "b"))); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if s := g.Status()[0]; s.Sent != 2 || s.Dropped["too_far_behind"] != 50 || g.Requests() != 1 {
-			t.Errorf("%d requests; status %+v", g.Requests(), s)
+		if s := fx.Status()[0]; s.Sent != 2 || s.Dropped["too_far_behind"] != 50 || fx.Requests() != 1 {
+			t.Errorf("%d requests; status %+v", fx.Requests(), s)
 		}
-		g.end()
+		fx.close()
 	})
 }
 
 // What an operator has blocked looks like success, and is not.
-func TestBlockedIsNotSent(t *testing.T) {
+func TestBlockedLinesCountAsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
-		g.Block("", true)
-		g.append("x", "a", "b")
+		fx := newFixture(t, nil)
+		fx.Block("", true)
+		fx.appendLine("x", "a", "b")
 		time.Sleep(2 * time.Second)
-		if s := g.Status()[0]; s.Sent != 0 || s.Dropped["http_260"] != 1 || !s.Refused {
+		if s := fx.Status()[0]; s.Sent != 0 || s.Dropped["http_260"] != 1 || !s.Refused {
 			t.Errorf("status %+v", s)
 		}
-		g.Block("", false)
-		g.append("y", "a", "b")
+		fx.Block("", false)
+		fx.appendLine("y", "a", "b")
 		time.Sleep(2 * time.Second)
-		if diff := cmp.Diff([]string{"y"}, g.texts()); diff != "" {
+		if diff := cmp.Diff([]string{"y"}, fx.receivedLines()); diff != "" {
 			t.Error(diff)
 		}
-		g.end()
+		fx.close()
 	})
 }
 
 // Streams whose labels cannot be read cost themselves, though Loki refuses all that is sent
 // with them.
-func TestUnreadableLabelsCostThemselves(t *testing.T) {
+func TestInvalidLabelsDoNotAffectOtherStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
+		fx := newFixture(t, nil)
 		for n := range 200 {
 			list := []logs.Entry{}
 			for s := range 40 {
-				list = append(list, g.entry(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s)))
+				list = append(list, fx.newEntry(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s)))
 			}
-			odd := g.entry("odd", "pod", "odd")
-			g.Writer.streams.find(odd.Stream).head = []byte("\x0a\x06{a.b=}")
-			if err := g.Append(t.Context(), append(list, odd)); err != nil {
+			odd := fx.newEntry("odd", "pod", "odd")
+			fx.Writer.streams.get(odd.Stream).head = []byte("\x0a\x06{a.b=}")
+			if err := fx.Append(t.Context(), append(list, odd)); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
 		time.Sleep(10 * time.Minute)
-		g.end()
-		g.inOrder(40, 200)
+		fx.close()
+		fx.checkOrder(40, 200)
 	})
 }
 
 // Streams that make the receiver fail, of several tenants, arrive in order when it is well again,
 // and so do those that waited with them.
-func TestStreamsThatMakeItFailArriveLater(t *testing.T) {
+func TestPoisonStreamsArriveAfterRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, n := newRig(t, nil), 0
+		fx, n := newFixture(t, nil), 0
 		step := func(d time.Duration) {
 			for end := time.Now().Add(d); time.Now().Before(end); n++ {
 				for s := range 30 {
-					g.append(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s), "__tenant_id__", fmt.Sprint(s%3))
+					fx.appendLine(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s), "__tenant_id__", fmt.Sprint(s%3))
 				}
 				time.Sleep(5 * time.Second)
 			}
 		}
-		g.Crash(func(_, labels string) bool {
+		fx.Crash(func(_, labels string) bool {
 			return strings.Contains(labels, `pod="1`) && len(labels) == len(`{pod="1x"}`)
 		})
 		step(20 * time.Minute)
-		g.Crash(nil)
+		fx.Crash(nil)
 		step(10 * time.Minute)
-		g.end()
-		g.inOrder(30, n)
+		fx.close()
+		fx.checkOrder(30, n)
 	})
 }
 
 // What waits is joined into requests of batch_size, and a request that is more than a tenant may
 // send at once is made smaller.
-func TestBacklogGoesInFewRequests(t *testing.T) {
-	f := func(name string, limits loki.Config, most int) {
+func TestBacklogIsMergedIntoFewRequests(t *testing.T) {
+	f := func(name string, limits loki.Config, maxRequests int) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := newRig(t, nil)
-				g.Limit(limits)
-				g.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+				fx := newFixture(t, nil)
+				fx.Limit(limits)
+				fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
 				const n = 20_000
 				for i := range n / 200 {
 					var list []logs.Entry
 					for k := range 200 {
-						list = append(list, g.entry(fmt.Sprintf("0 %d %0200d", 200*i+k, 0), "pod", "a"))
+						list = append(list, fx.newEntry(fmt.Sprintf("0 %d %0200d", 200*i+k, 0), "pod", "a"))
 					}
-					if err := g.Append(t.Context(), list); err != nil {
+					if err := fx.Append(t.Context(), list); err != nil {
 						t.Fatal(err)
 					}
 				}
 				time.Sleep(time.Minute)
-				g.Fault(nil)
-				before := g.Requests()
+				fx.Fault(nil)
+				before := fx.Requests()
 				time.Sleep(30 * time.Minute)
-				if s := g.Status()[0]; len(g.Lines()) != n || s.Backlog != 0 || len(s.Dropped) != 0 {
-					t.Errorf("%d lines came; status %+v", len(g.Lines()), s)
+				if s := fx.Status()[0]; len(fx.Lines()) != n || s.Backlog != 0 || len(s.Dropped) != 0 {
+					t.Errorf("%d lines came; status %+v", len(fx.Lines()), s)
 				}
-				if got := g.Requests() - before; got > most {
-					t.Errorf("%d requests for 4 MB; want %d at most", got, most)
+				if got := fx.Requests() - before; got > maxRequests {
+					t.Errorf("%d requests for 4 MB; want %d at most", got, maxRequests)
 				}
-				g.end()
+				fx.close()
 			})
 		})
 	}
@@ -305,27 +305,27 @@ func TestBacklogGoesInFewRequests(t *testing.T) {
 }
 
 // Labels count in the size of a request: thousands of streams with long ones go in several.
-func TestLongLabelsMakeNoLongRequests(t *testing.T) {
+func TestLongLabelsCountTowardsBatchSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
-		longest, text := atomic.Int64{}, noise(5000)
-		g.Fault(func(r *http.Request) int {
+		fx := newFixture(t, nil)
+		longest, text := atomic.Int64{}, randomText(5000)
+		fx.Fault(func(r *http.Request) int {
 			longest.Store(max(longest.Load(), r.ContentLength))
 			return 0
 		})
 		const n = 3000
 		var list []logs.Entry
 		for i := range n {
-			list = append(list, g.entry("x", "pod", fmt.Sprint(i), "note", text[i:i+2000]))
+			list = append(list, fx.newEntry("x", "pod", fmt.Sprint(i), "note", text[i:i+2000]))
 		}
-		if err := g.Append(t.Context(), list); err != nil {
+		if err := fx.Append(t.Context(), list); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if got := longest.Load(); len(g.Lines()) != n || got > 1<<20 {
-			t.Errorf("%d lines came; the longest request has %d bytes", len(g.Lines()), got)
+		if got := longest.Load(); len(fx.Lines()) != n || got > 1<<20 {
+			t.Errorf("%d lines came; the longest request has %d bytes", len(fx.Lines()), got)
 		}
-		g.end()
+		fx.close()
 	})
 }
 
@@ -333,8 +333,8 @@ func TestLongLabelsMakeNoLongRequests(t *testing.T) {
 func TestAppendIsOneWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		g := newRig(t, func(c *Config) { c.FS = disk })
-		g.append("the segment is begun", "pod", "a")
+		fx := newFixture(t, func(c *Config) { c.FS = disk })
+		fx.appendLine("the segment is begun", "pod", "a")
 		time.Sleep(time.Minute)
 		writes := 0
 		disk.Intercept(func(op vfs.Op) error {
@@ -345,147 +345,147 @@ func TestAppendIsOneWrite(t *testing.T) {
 		})
 		var list []logs.Entry
 		for n := range 1000 {
-			list = append(list, g.entry(strings.Repeat("x", 1000), "pod", fmt.Sprint(n%100), "__tenant_id__", fmt.Sprint(n%7)))
+			list = append(list, fx.newEntry(strings.Repeat("x", 1000), "pod", fmt.Sprint(n%100), "__tenant_id__", fmt.Sprint(n%7)))
 		}
-		if err := g.Append(t.Context(), list); err != nil || writes != 1 {
+		if err := fx.Append(t.Context(), list); err != nil || writes != 1 {
 			t.Errorf("%d writes, %v", writes, err)
 		}
 		disk.Intercept(nil)
-		g.end()
+		fx.close()
 	})
 }
 
 // Few lines make few requests, and none waits longer than batch_wait.
-func TestLinesWaitForOthers(t *testing.T) {
+func TestLinesAreBatchedWithinBatchWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
+		fx := newFixture(t, nil)
 		for n := range 6000 {
-			g.append(fmt.Sprint("0 ", n), "pod", "a")
+			fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
 			time.Sleep(10 * time.Millisecond)
 		}
-		g.end()
-		g.inOrder(1, 6000)
+		fx.close()
+		fx.checkOrder(1, 6000)
 		late := time.Duration(0)
-		for _, l := range g.Lines() {
+		for _, l := range fx.Lines() {
 			late = max(late, l.Came.Sub(l.Time))
 		}
-		if g.Requests() > 125 || late > time.Second {
-			t.Errorf("%d requests in a minute; lines wait for up to %s", g.Requests(), late)
+		if fx.Requests() > 125 || late > time.Second {
+			t.Errorf("%d requests in a minute; lines wait for up to %s", fx.Requests(), late)
 		}
 	})
 }
 
 // The cap of the log holds: the oldest lines go, and are counted.
-func TestCapDropsTheOldest(t *testing.T) {
+func TestFullQueueDropsOldestLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) { c.Endpoints[0].MaxBytes = 1 << 20 })
-		g.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBytes = 1 << 20 })
+		fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
 		const n = 1000
-		noise := noise(20_000)
+		noise := randomText(20_000)
 		for i := range n {
-			g.append(fmt.Sprintf("%04d", i)+noise, "pod", "a")
+			fx.appendLine(fmt.Sprintf("%04d", i)+noise, "pod", "a")
 		}
 		time.Sleep(time.Minute)
-		g.Fault(nil)
+		fx.Fault(nil)
 		time.Sleep(10 * time.Minute)
-		s, got := g.Status()[0], g.texts()
+		s, got := fx.Status()[0], fx.receivedLines()
 		if int64(len(got))+s.Dropped["log_full"] != n || s.Dropped["log_full"] < n/2 {
 			t.Errorf("%d arrived, %d dropped, of %d", len(got), s.Dropped["log_full"], n)
 		}
 		if last := got[len(got)-1][:4]; last != "0999" {
 			t.Errorf("the last that arrived is %s", last)
 		}
-		g.end()
+		fx.close()
 	})
 }
 
 // Each endpoint has its own pace: one that hangs does not hold up the other.
-func TestEndpointsAreOnTheirOwn(t *testing.T) {
+func TestEndpointsAreIndependent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) {
-			away := c.Endpoints[0]
-			away.URL = "http://10.0.0.9:80"
-			c.Endpoints = append(c.Endpoints, away)
+		fx := newFixture(t, func(c *Config) {
+			unreachable := c.Endpoints[0]
+			unreachable.URL = "http://10.0.0.9:80"
+			c.Endpoints = append(c.Endpoints, unreachable)
 			c.Drain = time.Second
 		})
 		for n := range 10 {
-			g.append(fmt.Sprint("0 ", n), "pod", "a")
+			fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
 		}
 		time.Sleep(2 * time.Minute)
-		if s := g.Status(); s[0].Backlog != 0 || s[1].Backlog != 10 || s[1].Err == "" {
+		if s := fx.Status(); s[0].Backlog != 0 || s[1].Backlog != 10 || s[1].Err == "" {
 			t.Errorf("status %+v", s)
 		}
-		g.inOrder(1, 10)
-		for _, l := range g.Lines() {
+		fx.checkOrder(1, 10)
+		for _, l := range fx.Lines() {
 			if late := l.Came.Sub(l.Time); late > time.Second {
 				t.Errorf("%q came %s late", l.Text, late)
 			}
 		}
-		g.well("has taken no lines since")
-		g.end()
+		fx.checkHealth("has taken no lines since")
+		fx.close()
 	})
 }
 
 // Updates while lines come lose none, and keep the log of an endpoint that only changes how
 // it is sent to.
-func TestUpdateLosesNothing(t *testing.T) {
+func TestUpdateLosesNoLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
+		fx := newFixture(t, nil)
 		for n := range 30 {
-			cfg := g.cfg
+			cfg := fx.cfg
 			cfg.Endpoints = []Endpoint{cfg.Endpoints[0]}
 			cfg.Endpoints[0].Headers = map[string]string{"X-Turn": fmt.Sprint(n)}
 			if n%10 == 9 {
 				cfg.Endpoints[0].MaxBytes = int64(n) << 20 // another endpoint with the same log
 			}
-			if err := g.Update(cfg); err != nil {
+			if err := fx.Update(cfg); err != nil {
 				t.Fatal(err)
 			}
-			g.append(fmt.Sprint("0 ", n), "pod", "a")
+			fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
 			time.Sleep(3 * time.Second)
 		}
-		g.end()
-		g.inOrder(1, 30)
+		fx.close()
+		fx.checkOrder(1, 30)
 	})
 }
 
 // An append that has begun before a reload reaches the queue.
 func TestAppendSpansAReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) {
+		fx := newFixture(t, func(c *Config) {
 			other := c.Endpoints[0]
 			other.Name = "other"
 			c.Endpoints = append(c.Endpoints, other)
 		})
 		synctest.Wait()
-		before, cfg := g.set.Handlers(), g.cfg
+		before, cfg := fx.set.Handlers(), fx.cfg
 		cfg.Endpoints = slices.Clone(cfg.Endpoints)
 		cfg.Endpoints[0].MaxBytes = 1 << 30
-		if err := g.Update(cfg); err != nil {
+		if err := fx.Update(cfg); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		list := []logs.Entry{g.entry("x", "a", "b")}
-		recs := (&encoder{}).encode(list, &g.Writer.streams, maxRecord, 0)
-		if err := g.keep(t.Context(), before, list, recs); err != nil {
+		list := []logs.Entry{fx.newEntry("x", "a", "b")}
+		recs := (&encoder{}).encode(list, &fx.Writer.streams, maxRecord, 0)
+		if err := fx.enqueueAll(t.Context(), before, list, recs); err != nil {
 			t.Error(err)
 		}
-		g.end()
-		if s := g.Status(); s[0].Sent != 1 || s[1].Sent != 1 {
+		fx.close()
+		if s := fx.Status(); s[0].Sent != 1 || s[1].Sent != 1 {
 			t.Errorf("status %+v", s)
 		}
 	})
 }
 
 // Who watches sees the lines.
-func TestLinesAreShown(t *testing.T) {
+func TestLinesReachLiveFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		feed, flow := &live.Feed{}, &live.Flow{}
-		g := newRig(t, func(c *Config) { c.Live, c.Flow = feed, flow })
+		fx := newFixture(t, func(c *Config) { c.Live, c.Flow = feed, flow })
 		w := feed.Watch(1)
-		one := g.entry("hello", "a", "b")
+		one := fx.newEntry("hello", "a", "b")
 		one.Meta = labels.FromStrings("trace", "1")
-		if err := g.Append(t.Context(), []logs.Entry{one}); err != nil {
+		if err := fx.Append(t.Context(), []logs.Entry{one}); err != nil {
 			t.Fatal(err)
 		}
 		want := []string{`line: time=2000-01-01T00:00:00Z, labels={a="b"}, text=hello, metadata={trace="1"}`}
@@ -493,7 +493,7 @@ func TestLinesAreShown(t *testing.T) {
 			t.Errorf("got %q, %d counted; want %q", got, flow.Count(), want)
 		}
 		w.Close()
-		g.end()
+		fx.close()
 	})
 }
 
@@ -501,89 +501,89 @@ func TestLinesAreShown(t *testing.T) {
 // time that it has: what is left is on disk.
 func TestDrainEndsEarlyWhereTheReceiverFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
-		g.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx := newFixture(t, nil)
+		fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
 		for n := range 5 {
-			g.append(fmt.Sprint("0 ", n), "pod", "a")
+			fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
 		}
 		time.Sleep(10 * time.Minute)
 		begin := time.Now()
-		g.stop()
+		fx.stop()
 		if took := time.Since(begin); took > 10*time.Second {
 			t.Errorf("it ended after %s", took)
 		}
-		if err := g.Append(t.Context(), []logs.Entry{g.entry("x", "a", "b")}); err == nil {
+		if err := fx.Append(t.Context(), []logs.Entry{fx.newEntry("x", "a", "b")}); err == nil {
 			t.Error("a Writer that has stopped takes lines")
 		}
-		g.Fault(nil)
-		g.start()
+		fx.Fault(nil)
+		fx.start()
 		time.Sleep(time.Second)
-		g.end()
-		g.inOrder(1, 5)
+		fx.close()
+		fx.checkOrder(1, 5)
 	})
 }
 
 // A disk that refuses costs nothing while memory lasts; then whoever appends is told, and
 // health says so all the time.
-func TestRefusingDiskIsTold(t *testing.T) {
+func TestDiskErrorIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		g := newRig(t, func(c *Config) { c.FS = disk })
+		fx := newFixture(t, func(c *Config) { c.FS = disk })
 		synctest.Wait()
-		g.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
 		disk.Intercept(func(op vfs.Op) error {
 			if op.Kind == vfs.Write {
 				return errors.New("no space left")
 			}
 			return nil
 		})
-		taken, text := 0, noise(200_000)
+		accepted, text := 0, randomText(200_000)
 		for range 1000 {
-			if g.Append(t.Context(), []logs.Entry{g.entry(text, "a", "b")}) != nil {
+			if fx.Append(t.Context(), []logs.Entry{fx.newEntry(text, "a", "b")}) != nil {
 				break
 			}
-			taken++
+			accepted++
 		}
-		g.well("no space left")
-		if taken < 100 || taken > 300 {
-			t.Errorf("%d lines of 200 KB were taken without a disk", taken)
+		fx.checkHealth("no space left")
+		if accepted < 100 || accepted > 300 {
+			t.Errorf("%d lines of 200 KB were taken without a disk", accepted)
 		}
 		disk.Intercept(nil)
-		g.Fault(nil)
+		fx.Fault(nil)
 		time.Sleep(10 * time.Minute)
-		if got := len(g.Lines()); got != taken {
-			t.Errorf("%d of %d arrived", got, taken)
+		if got := len(fx.Lines()); got != accepted {
+			t.Errorf("%d of %d arrived", got, accepted)
 		}
-		g.well("")
-		g.end()
+		fx.checkHealth("")
+		fx.close()
 	})
 }
 
 // A label with another value for each line costs a bounded amount of memory, and is named once.
-func TestStreamsAreForgotten(t *testing.T) {
-	var told bytes.Buffer
-	known := &streams{crowd: &crowd{}, log: slog.New(slog.NewTextHandler(&told, nil))}
-	known.configure(nil)
+func TestStreamCacheIsBounded(t *testing.T) {
+	var logged bytes.Buffer
+	known := &streamCache{tenants: &tenantSet{}, log: slog.New(slog.NewTextHandler(&logged, nil))}
+	known.setExternalLabels(nil)
 	kept := &logs.Stream{Labels: labels.FromStrings("a", "b")}
-	first := known.find(kept)
+	first := known.get(kept)
 	for n := range 5 * maxStreams / 2 {
-		known.find(&logs.Stream{Labels: labels.FromStrings("a", "b", "trace", fmt.Sprint(n))})
-		if known.find(kept) != first {
+		known.get(&logs.Stream{Labels: labels.FromStrings("a", "b", "trace", fmt.Sprint(n))})
+		if known.get(kept) != first {
 			t.Fatal("a stream that is in use was forgotten")
 		}
 	}
 	if n := known.known.Len(); n > maxStreams {
 		t.Errorf("%d streams are remembered", n)
 	}
-	if n := strings.Count(told.String(), "label=trace values=49"); n != 1 || strings.Count(told.String(), "\n") != 1 {
-		t.Errorf("the log says:\n%s", told.String())
+	if n := strings.Count(logged.String(), "label=trace values=49"); n != 1 || strings.Count(logged.String(), "\n") != 1 {
+		t.Errorf("the log says:\n%s", logged.String())
 	}
 }
 
-func TestReadableNames(t *testing.T) {
+func TestLabelNamesAreSanitized(t *testing.T) {
 	f := func(name, want string) {
 		t.Helper()
-		if got := readable(name); got != want {
+		if got := sanitizeName(name); got != want {
 			t.Errorf("%q becomes %q; want %q", name, got, want)
 		}
 	}
@@ -591,7 +591,7 @@ func TestReadableNames(t *testing.T) {
 	f("a.b-c", "a_b_c")
 	f("1a", "_1a")
 	f("über", "_ber")
-	out, renamed := finish(labels.FromStrings("a.b", "renamed", "a_b", "right"), map[string]string{"a-b": "outside"})
+	out, renamed := buildLabels(labels.FromStrings("a.b", "renamed", "a_b", "right"), map[string]string{"a-b": "outside"})
 	if out.String() != `{a_b="right"}` || !slices.Equal(renamed, []string{"a.b", "a-b"}) {
 		t.Errorf("got %s, renamed %q", out, renamed)
 	}

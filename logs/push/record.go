@@ -24,40 +24,40 @@ import (
 //
 // If the highest bit of raw is set, there are notes at the end, with their length behind
 // them as uint32.
-const hasNotes = 1 << 31
+const hasLineRefs = 1 << 31
 
 const (
 	kindPush  = 1
 	kindMixed = 2 // several such records behind each other, of a tenant each: never on disk
 )
 
-// appendHead begins a payload. putRaw fills in the length.
-func appendHead(b []byte, came int64, tenant string) []byte {
+// appendHeader begins a payload. putRawSize fills in the length.
+func appendHeader(b []byte, arrival int64, tenant string) []byte {
 	b = append(b, 0, 0, 0, 0)
-	b = binary.LittleEndian.AppendUint64(b, uint64(came))
+	b = binary.LittleEndian.AppendUint64(b, uint64(arrival))
 	b = binary.AppendUvarint(b, uint64(len(tenant)))
 	return append(b, tenant...)
 }
 
-func putRaw(payload []byte, raw int) { binary.LittleEndian.PutUint32(payload, uint32(raw)) }
+func putRawSize(payload []byte, raw int) { binary.LittleEndian.PutUint32(payload, uint32(raw)) }
 
-// appendNotes adds notes to the payload that begins in b.
-func appendNotes(b []byte, begin int, notes []byte) []byte {
-	b[begin+3] |= hasNotes >> 24
-	b = append(b, notes...)
-	return binary.LittleEndian.AppendUint32(b, uint32(len(notes)))
+// appendLineRefs adds notes to the payload that begins in b.
+func appendLineRefs(b []byte, begin int, refs []byte) []byte {
+	b[begin+3] |= hasLineRefs >> 24
+	b = append(b, refs...)
+	return binary.LittleEndian.AppendUint32(b, uint32(len(refs)))
 }
 
 // A block is a payload that was read.
 type block struct {
-	raw    int
-	came   int64
-	tenant string
-	body   []byte // a part of the payload
-	notes  []byte // another one
+	raw     int
+	arrival int64
+	tenant  string
+	body    []byte // a part of the payload
+	refs    []byte // another one
 }
 
-var errCut = errors.New("it is cut short")
+var errTruncated = errors.New("it is cut short")
 
 // readBlock reads the payload of a record.
 func readBlock(rec queue.Record) (b block, err error) {
@@ -66,25 +66,25 @@ func readBlock(rec queue.Record) (b block, err error) {
 		return b, fmt.Errorf("read a record: its kind is %d", rec.Kind)
 	}
 	if len(p) < 13 {
-		return b, fmt.Errorf("read a record: %w", errCut)
+		return b, fmt.Errorf("read a record: %w", errTruncated)
 	}
-	b.raw, b.came = int(binary.LittleEndian.Uint32(p)), int64(binary.LittleEndian.Uint64(p[4:]))
+	b.raw, b.arrival = int(binary.LittleEndian.Uint32(p)), int64(binary.LittleEndian.Uint64(p[4:]))
 	p = p[12:]
 	n, used := binary.Uvarint(p)
 	if used <= 0 || n > uint64(len(p)-used) {
-		return b, fmt.Errorf("read the tenant of a record: %w", errCut)
+		return b, fmt.Errorf("read the tenant of a record: %w", errTruncated)
 	}
 	b.tenant, b.body = string(p[used:used+int(n)]), p[used+int(n):]
-	if b.raw&hasNotes == 0 {
+	if b.raw&hasLineRefs == 0 {
 		return b, nil
 	}
-	b.raw &^= hasNotes
+	b.raw &^= hasLineRefs
 	end := len(b.body) - 4
 	if end < 0 || int64(binary.LittleEndian.Uint32(b.body[end:])) > int64(end) {
-		return b, fmt.Errorf("read the notes of a record: %w", errCut)
+		return b, fmt.Errorf("read the notes of a record: %w", errTruncated)
 	}
 	begin := end - int(binary.LittleEndian.Uint32(b.body[end:]))
-	b.body, b.notes = b.body[:begin], b.body[begin:end]
+	b.body, b.refs = b.body[:begin], b.body[begin:end]
 	return b, nil
 }
 
@@ -97,13 +97,13 @@ type request struct {
 	blocks []block
 }
 
-// errMixed says that records have several tenants: each needs a request of its own.
-var errMixed = errors.New("there are lines of several tenants")
+// errMixedTenants says that records have several tenants: each needs a request of its own.
+var errMixedTenants = errors.New("there are lines of several tenants")
 
-// merge returns recs as one request, whose body takes the place of room. Nothing is decoded.
-func merge(recs []queue.Record, room []byte) (r request, err error) {
+// mergeRecords returns recs as one request, whose body takes the place of room. Nothing is decoded.
+func mergeRecords(recs []queue.Record, buf []byte) (r request, err error) {
 	if r, err = readRequest(recs); err == nil {
-		r.joinBlocks(room)
+		r.joinBlocks(buf)
 	}
 	return r, err
 }
@@ -113,14 +113,14 @@ func readRequest(recs []queue.Record) (r request, err error) {
 	r.blocks = make([]block, 0, len(recs))
 	for i, rec := range recs {
 		if rec.Kind == kindMixed {
-			return r, errMixed
+			return r, errMixedTenants
 		}
 		b, err := readBlock(rec)
 		if err != nil {
 			return r, err
 		}
 		if i > 0 && b.tenant != r.tenant {
-			return r, errMixed
+			return r, errMixedTenants
 		}
 		r.tenant, r.raw, r.lines = b.tenant, r.raw+b.raw, r.lines+int(rec.Items)
 		r.blocks = append(r.blocks, b)
@@ -129,26 +129,26 @@ func readRequest(recs []queue.Record) (r request, err error) {
 }
 
 // joinBlocks sets the body, in the memory of room.
-func (r *request) joinBlocks(room []byte) {
+func (r *request) joinBlocks(buf []byte) {
 	size := binary.MaxVarintLen64
 	for _, b := range r.blocks {
 		size += len(b.body)
 	}
-	r.body = binary.AppendUvarint(slices.Grow(room[:0], size), uint64(r.raw))
+	r.body = binary.AppendUvarint(slices.Grow(buf[:0], size), uint64(r.raw))
 	for _, b := range r.blocks {
 		r.body = append(r.body, b.body...)
 	}
 }
 
-// A line is one entry of a record that was taken apart.
-type line struct {
+// A decodedLine is one entry of a record that was taken apart.
+type decodedLine struct {
 	tenant, labels string
 	entry          []byte // message Entry
 }
 
-// cut returns the lines of a record, each as a piece.
-func cut(rec queue.Record) (list []deliver.Piece, err error) {
-	r, err := merge([]queue.Record{rec}, nil)
+// cutRecord returns the lines of a record, each as a piece.
+func cutRecord(rec queue.Record) (list []deliver.Piece, err error) {
+	r, err := mergeRecords([]queue.Record{rec}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -156,16 +156,16 @@ func cut(rec queue.Record) (list []deliver.Piece, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("decompress a record: %w", err)
 	}
-	err = fields(raw, func(_ protowire.Number, stream []byte) error {
+	err = forEachField(raw, func(_ protowire.Number, stream []byte) error {
 		labels := ""
-		return fields(stream, func(field protowire.Number, b []byte) error {
+		return forEachField(stream, func(field protowire.Number, b []byte) error {
 			if field == fieldLabels {
 				labels = string(b)
 				return nil
 			}
 			ms, err := timeOf(b)
-			one := line{tenant: r.tenant, labels: labels, entry: b}
-			list = append(list, deliver.Piece{Series: one.key(), Time: ms, Of: one})
+			one := decodedLine{tenant: r.tenant, labels: labels, entry: b}
+			list = append(list, deliver.Piece{Series: one.streamKey(), Time: ms, Of: one})
 			return err
 		})
 	})
@@ -175,19 +175,19 @@ func cut(rec queue.Record) (list []deliver.Piece, err error) {
 	return list, nil
 }
 
-// key names the stream of a line.
-func (l line) key() uint64 { return xxhash.Sum64String(l.tenant + "\xff" + l.labels) }
+// streamKey names the stream of a line.
+func (l decodedLine) streamKey() uint64 { return xxhash.Sum64String(l.tenant + "\xff" + l.labels) }
 
-// fields calls f with each field of a message, all of which have a length.
-func fields(b []byte, f func(protowire.Number, []byte) error) error {
+// forEachField calls f with each field of a message, all of which have a length.
+func forEachField(b []byte, f func(protowire.Number, []byte) error) error {
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)
 		if n < 0 || kind != protowire.BytesType {
-			return errCut
+			return errTruncated
 		}
 		value, m := protowire.ConsumeBytes(b[n:])
 		if m < 0 {
-			return errCut
+			return errTruncated
 		}
 		if err := f(number, value); err != nil {
 			return err
@@ -199,15 +199,15 @@ func fields(b []byte, f func(protowire.Number, []byte) error) error {
 
 // timeOf returns the time of a message Entry, in Unix ms.
 func timeOf(entry []byte) (ms int64, err error) {
-	err = fields(entry, func(field protowire.Number, b []byte) error {
+	err = forEachField(entry, func(field protowire.Number, b []byte) error {
 		for field == fieldTime && len(b) > 0 {
 			number, _, n := protowire.ConsumeTag(b)
 			if n < 0 {
-				return errCut
+				return errTruncated
 			}
 			v, m := protowire.ConsumeVarint(b[n:])
 			if m < 0 {
-				return errCut
+				return errTruncated
 			}
 			if number == fieldSeconds {
 				ms += int64(v) * 1000
@@ -221,11 +221,11 @@ func timeOf(entry []byte) (ms int64, err error) {
 	return ms, err
 }
 
-// join is the inverse of cut.
-func join(pieces []deliver.Piece) queue.Record {
+// joinPieces is the inverse of cut.
+func joinPieces(pieces []deliver.Piece) queue.Record {
 	at, tenants := map[string]int{}, [][]deliver.Piece(nil)
 	for _, p := range pieces {
-		tenant := p.Of.(line).tenant
+		tenant := p.Of.(decodedLine).tenant
 		i, known := at[tenant]
 		if !known {
 			i = len(tenants)
@@ -235,11 +235,11 @@ func join(pieces []deliver.Piece) queue.Record {
 		tenants[i] = append(tenants[i], p)
 	}
 	if len(tenants) == 1 {
-		return joinOne(pieces)
+		return joinSingleTenant(pieces)
 	}
 	mixed := queue.Record{Kind: kindMixed, Lanes: 1, MinTime: pieces[0].Time, MaxTime: pieces[0].Time}
 	for _, list := range tenants {
-		one := joinOne(list)
+		one := joinSingleTenant(list)
 		mixed.Items += one.Items
 		mixed.MinTime, mixed.MaxTime = min(mixed.MinTime, one.MinTime), max(mixed.MaxTime, one.MaxTime)
 		mixed.Payload = binary.AppendUvarint(mixed.Payload, uint64(one.Items))
@@ -248,8 +248,8 @@ func join(pieces []deliver.Piece) queue.Record {
 	return mixed
 }
 
-// split returns the records of which each has one tenant.
-func split(rec queue.Record) (list []queue.Record) {
+// splitByTenant returns the records of which each has one tenant.
+func splitByTenant(rec queue.Record) (list []queue.Record) {
 	if rec.Kind != kindMixed {
 		return []queue.Record{rec}
 	}
@@ -264,10 +264,10 @@ func split(rec queue.Record) (list []queue.Record) {
 	return list
 }
 
-// joinOne returns the record of lines of one tenant.
-func joinOne(pieces []deliver.Piece) queue.Record {
+// joinSingleTenant returns the record of lines of one tenant.
+func joinSingleTenant(pieces []deliver.Piece) queue.Record {
 	rec := queue.Record{Kind: kindPush, Lanes: 1, Items: uint32(len(pieces)), MinTime: pieces[0].Time, MaxTime: pieces[0].Time}
-	at, streams := map[uint64]int{}, [][]line(nil)
+	at, streams := map[uint64]int{}, [][]decodedLine(nil)
 	for _, p := range pieces {
 		rec.MinTime, rec.MaxTime = min(rec.MinTime, p.Time), max(rec.MaxTime, p.Time)
 		i, known := at[p.Series]
@@ -276,18 +276,18 @@ func joinOne(pieces []deliver.Piece) queue.Record {
 			at[p.Series] = i
 			streams = append(streams, nil)
 		}
-		streams[i] = append(streams[i], p.Of.(line))
+		streams[i] = append(streams[i], p.Of.(decodedLine))
 	}
 	raw := encodePlain(streams)
 	block := s2.EncodeSnappy(nil, raw)
 	_, n := binary.Uvarint(block)
-	rec.Payload = append(appendHead(nil, 0, pieces[0].Of.(line).tenant), block[n:]...)
-	putRaw(rec.Payload, len(raw))
+	rec.Payload = append(appendHeader(nil, 0, pieces[0].Of.(decodedLine).tenant), block[n:]...)
+	putRawSize(rec.Payload, len(raw))
 	return rec
 }
 
 // encodePlain returns a PushRequest with the lines of each stream.
-func encodePlain(streams [][]line) (b []byte) {
+func encodePlain(streams [][]decodedLine) (b []byte) {
 	for _, lines := range streams {
 		s := protowire.AppendTag(nil, fieldLabels, protowire.BytesType)
 		s = protowire.AppendString(s, lines[0].labels)

@@ -24,9 +24,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A rig is a Writer that runs, and the receiver that it sends to. It lives in a synctest
+// A fixture is a Writer that runs, and the receiver that it sends to. It lives in a synctest
 // bubble.
-type rig struct {
+type fixture struct {
 	*Writer
 	*loki.Loki
 	t       *testing.T
@@ -42,10 +42,10 @@ type rig struct {
 // An interceptor sees each decompressed request before the receiver, and returns true if it responds.
 type interceptor func(w http.ResponseWriter, body []byte) bool
 
-func (g *rig) setIntercept(f interceptor) { g.intercept.Store(&f) }
+func (fx *fixture) setIntercept(f interceptor) { fx.intercept.Store(&f) }
 
-func (g *rig) serve(w http.ResponseWriter, r *http.Request) {
-	if f := g.intercept.Load(); f != nil && *f != nil {
+func (fx *fixture) serve(w http.ResponseWriter, r *http.Request) {
+	if f := fx.intercept.Load(); f != nil && *f != nil {
 		body, _ := io.ReadAll(r.Body)
 		plain, _ := s2.Decode(nil, body) // the receiver reports an invalid body
 		if (*f)(w, plain) {
@@ -53,105 +53,105 @@ func (g *rig) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
-	g.Loki.ServeHTTP(w, r)
+	fx.Loki.ServeHTTP(w, r)
 }
 
-// newRig runs a Writer with one endpoint, changed by edit.
-func newRig(t *testing.T, edit func(*Config)) *rig {
+// newFixture runs a Writer with one endpoint, changed by edit.
+func newFixture(t *testing.T, edit func(*Config)) *fixture {
 	t.Helper()
 	net := memnet.New()
-	g := &rig{t: t, Loki: loki.New(loki.Config{}), streams: map[string]*logs.Stream{}}
-	g.http = &http.Server{Handler: http.HandlerFunc(g.serve)}
+	fx := &fixture{t: t, Loki: loki.New(loki.Config{}), streams: map[string]*logs.Stream{}}
+	fx.http = &http.Server{Handler: http.HandlerFunc(fx.serve)}
 	listener := net.Listen("10.0.0.1:80")
-	go func() { _ = g.http.Serve(listener) }()
-	g.cfg = Config{
+	go func() { _ = fx.http.Serve(listener) }()
+	fx.cfg = Config{
 		Endpoints: []Endpoint{{URL: "http://10.0.0.1:80/loki/api/v1/push", Retry429: true, BatchWait: time.Second}},
 		Dir:       "log", FS: vfs.NewMem(), Drain: time.Minute, Dial: net.Dialer("10.0.0.2"),
 	}
 	if edit != nil {
-		edit(&g.cfg)
+		edit(&fx.cfg)
 	}
-	g.start()
-	return g
+	fx.start()
+	return fx
 }
 
 // start runs a Writer on the rig's disk.
-func (g *rig) start() {
-	g.t.Helper()
-	w, err := New(g.cfg)
+func (fx *fixture) start() {
+	fx.t.Helper()
+	w, err := New(fx.cfg)
 	if err != nil {
-		g.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
-	g.Writer = w
+	fx.Writer = w
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		_ = w.Run(ctx)
 	}()
-	g.stop = func() {
+	fx.stop = func() {
 		cancel()
 		<-done
 	}
 }
 
-// end stops everything.
-func (g *rig) end() {
-	g.stop()
-	_ = g.http.Close()
+// close stops everything.
+func (fx *fixture) close() {
+	fx.stop()
+	_ = fx.http.Close()
 	synctest.Wait()
 }
 
-// entry returns a line of now of the stream with these labels, a nanosecond behind the last
+// newEntry returns a line of now of the stream with these labels, a nanosecond behind the last
 // one at least.
-func (g *rig) entry(text string, lset ...string) logs.Entry {
+func (fx *fixture) newEntry(text string, lset ...string) logs.Entry {
 	key := fmt.Sprint(lset)
-	if g.streams[key] == nil {
-		g.streams[key] = &logs.Stream{Labels: labels.FromStrings(lset...)}
+	if fx.streams[key] == nil {
+		fx.streams[key] = &logs.Stream{Labels: labels.FromStrings(lset...)}
 	}
-	g.now = max(g.now+1, time.Now().UnixNano())
-	return logs.Entry{Stream: g.streams[key], Time: g.now, Line: []byte(text)}
+	fx.now = max(fx.now+1, time.Now().UnixNano())
+	return logs.Entry{Stream: fx.streams[key], Time: fx.now, Line: []byte(text)}
 }
 
-// append appends one line.
-func (g *rig) append(text string, lset ...string) {
-	g.t.Helper()
-	if err := g.Append(g.t.Context(), []logs.Entry{g.entry(text, lset...)}); err != nil {
-		g.t.Errorf("append: %v", err)
+// appendLine appends one line.
+func (fx *fixture) appendLine(text string, lset ...string) {
+	fx.t.Helper()
+	if err := fx.Append(fx.t.Context(), []logs.Entry{fx.newEntry(text, lset...)}); err != nil {
+		fx.t.Errorf("append: %v", err)
 	}
 }
 
-// well checks what health says; empty: all is well.
-func (g *rig) well(want string) {
-	g.t.Helper()
-	since, err := g.Health()
+// checkHealth checks what health says; empty: all is well.
+func (fx *fixture) checkHealth(want string) {
+	fx.t.Helper()
+	since, err := fx.Health()
 	if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) || since.IsZero() {
-		g.t.Errorf("health %v since %s; want %q", err, since, want)
+		fx.t.Errorf("health %v since %s; want %q", err, since, want)
 	}
 }
 
-// texts returns the lines that the receiver has.
-func (g *rig) texts() (list []string) {
-	for _, l := range g.Lines() {
+// receivedLines returns the lines that the receiver has.
+func (fx *fixture) receivedLines() (list []string) {
+	for _, l := range fx.Lines() {
 		list = append(list, l.Text)
 	}
 	return list
 }
 
-// inOrder checks that lines "stream number" came of each stream, from 0 to n-1.
-func (g *rig) inOrder(streams, n int) {
-	g.t.Helper()
+// checkOrder checks that lines "stream number" came of each stream, from 0 to n-1.
+func (fx *fixture) checkOrder(streams, n int) {
+	fx.t.Helper()
 	next := map[string]int{}
-	for _, text := range g.texts() {
+	for _, text := range fx.receivedLines() {
 		stream, number, _ := strings.Cut(text, " ")
 		if number != fmt.Sprint(next[stream]) {
-			g.t.Fatalf("stream %s: %s came where %d was to", stream, number, next[stream])
+			fx.t.Fatalf("stream %s: %s came where %d was to", stream, number, next[stream])
 		}
 		next[stream]++
 	}
 	for s := range streams {
 		if got := next[fmt.Sprint(s)]; got != n {
-			g.t.Errorf("%d lines of stream %d came; want %d", got, s, n)
+			fx.t.Errorf("%d lines of stream %d came; want %d", got, s, n)
 		}
 	}
 }

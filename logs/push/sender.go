@@ -23,14 +23,14 @@ func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
 	r, err := readRequest(recs)
 	switch {
-	case errors.Is(err, errMixed):
+	case errors.Is(err, errMixedTenants):
 		return e.postEach(ctx, recs, try)
 	case err != nil:
 		return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.UnreadableReason, Text: err.Error()}
 	}
 	c := e.config.Load()
 	if try.Before == 0 && recs[0].Lanes == lanes && 2*r.raw < c.BatchBytes && e.awaited.Load() == 0 {
-		e.pace.wait(ctx, recs[0].Lane, c.BatchWait)
+		e.pacer.wait(ctx, recs[0].Lane, c.BatchWait)
 	}
 	buffer := httpsend.NewBuffer()
 	defer buffer.Release()
@@ -38,10 +38,10 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	buffer.Bytes = r.body
 	begin := time.Now()
 	reply := e.Client().Post(ctx, httpsend.Request{Header: c.buildHeader(r.tenant), Buffer: buffer, Attempt: try.Before})
-	e.metrics.observe(c.URL, e.labelOf(r.tenant), r, reply, time.Since(begin))
-	v := classify(reply, r.lines, c.Retry429)
+	e.metrics.observeRequest(c.URL, e.tenantLabel(r.tenant), r, reply, time.Since(begin))
+	v := classifyResponse(reply, r.lines, c.Retry429)
 	if v.Outcome == deliver.Stored {
-		v.lost = e.countLost(recs, v.reason, reply.Text, v.lost)
+		v.lost = e.countRejected(recs, v.reason, reply.Text, v.lost)
 	}
 	e.countResult(r, reply, v)
 	a := reply.Answer(v.Outcome, v.Blame)
@@ -62,7 +62,7 @@ func (e *Endpoint) buildHeader(tenant string) []httpsend.Field {
 func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 	tenant := e.accepted.Load()
 	if tenant == nil {
-		tenant = new(e.crowd.any())
+		tenant = new(e.tenants.pickAny())
 	}
 	emptySnappyBlock := []byte{0}
 	reply := e.Client().Post(ctx, httpsend.Request{Header: e.config.Load().buildHeader(*tenant), Body: emptySnappyBlock})
@@ -74,7 +74,7 @@ func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 // to do so is safe.
 func (e *endpoint) postEach(ctx context.Context, recs []queue.Record, try deliver.Try) (a deliver.Answer) {
 	for _, mixed := range recs {
-		for _, rec := range split(mixed) {
+		for _, rec := range splitByTenant(mixed) {
 			if a = e.Post(ctx, []queue.Record{rec}, try); a.Outcome != deliver.Taken && a.Outcome != deliver.Stored {
 				return a
 			}
@@ -85,11 +85,11 @@ func (e *endpoint) postEach(ctx context.Context, recs []queue.Record, try delive
 
 // countResult counts the result of a request.
 func (e *endpoint) countResult(r request, reply deliver.Reply, v verdict) {
-	name := e.labelOf(r.tenant)
+	name := e.tenantLabel(r.tenant)
 	switch v.Outcome {
 	case deliver.Taken:
 		e.counter.AddSent(name, r.lines, len(r.body))
-		e.metrics.arrived(e.config.Load().URL, name, r)
+		e.metrics.observeLatency(e.config.Load().URL, name, r)
 		e.accepted.Store(new(r.tenant))
 	case deliver.Stored:
 		lost := len(r.body) * v.lost / max(1, r.lines)
@@ -102,17 +102,17 @@ func (e *endpoint) countResult(r request, reply deliver.Reply, v verdict) {
 }
 
 // logRejection warns of rejected lines once a minute, because the warning may be sent as well.
-func (e *endpoint) logRejection(lines int, why string) {
+func (e *endpoint) logRejection(lines int, reason string) {
 	now, last := time.Now().Unix(), e.logged.Load()
 	if now-last >= 60 && e.logged.CompareAndSwap(last, now) {
-		e.Logger().Warn("the receiver rejects lines; they are discarded, the others are stored", "lines", lines, "reason", why)
+		e.Logger().Warn("the receiver rejects lines; they are discarded, the others are stored", "lines", lines, "reason", reason)
 	}
 }
 
 // Cut takes records apart into lines.
 func (e *endpoint) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
 	for _, rec := range recs {
-		p, err := cut(rec)
+		p, err := cutRecord(rec)
 		if err != nil {
 			return list, err
 		}
@@ -122,11 +122,11 @@ func (e *endpoint) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
 }
 
 // Join is the inverse of Cut.
-func (e *endpoint) Join(pieces []deliver.Piece) queue.Record { return join(pieces) }
+func (e *endpoint) Join(pieces []deliver.Piece) queue.Record { return joinPieces(pieces) }
 
 // Name returns the labels of a stream.
 func (e *endpoint) Name(p deliver.Piece) string {
-	one := p.Of.(line)
+	one := p.Of.(decodedLine)
 	if one.tenant == "" {
 		return one.labels
 	}
@@ -136,9 +136,9 @@ func (e *endpoint) Name(p deliver.Piece) string {
 // Dropped counts lines that are given up.
 func (e *endpoint) Dropped(recs []queue.Record, reason string) {
 	for _, mixed := range recs {
-		for _, rec := range split(mixed) {
+		for _, rec := range splitByTenant(mixed) {
 			b, _ := readBlock(rec) // one that cannot be read has no tenant
-			e.counter.AddDropped(e.labelOf(b.tenant), reason, int(rec.Items), len(rec.Payload))
+			e.counter.AddDropped(e.tenantLabel(b.tenant), reason, int(rec.Items), len(rec.Payload))
 		}
 	}
 }

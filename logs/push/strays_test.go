@@ -16,18 +16,18 @@ import (
 func TestLinesThatWaitedForAWrongURLAreDeliveredByName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		g := newRig(t, func(c *Config) {
+		fx := newFixture(t, func(c *Config) {
 			c.FS, c.Dir, c.Log = vfs.OS(), t.TempDir(), slog.New(slog.NewTextHandler(&log, nil))
 			c.Endpoints[0].URL = "http://10.0.0.1:81/loki/api/v1/push"
 		})
-		g.append("waits", "job", "a")
+		fx.appendLine("waits", "job", "a")
 		time.Sleep(5 * time.Second)
-		corrected := g.cfg
-		corrected.Endpoints = slices.Clone(g.cfg.Endpoints)
+		corrected := fx.cfg
+		corrected.Endpoints = slices.Clone(fx.cfg.Endpoints)
 		corrected.Endpoints[0].URL = "http://10.0.0.1:80/loki/api/v1/push"
 		update := func() {
 			t.Helper()
-			if err := g.Update(corrected); err != nil {
+			if err := fx.Update(corrected); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(2 * time.Minute)
@@ -40,9 +40,9 @@ func TestLinesThatWaitedForAWrongURLAreDeliveredByName(t *testing.T) {
 		}
 		corrected.Endpoints[0].Name = name[1]
 		update()
-		if got := g.texts(); !slices.Equal(got, []string{"waits"}) {
+		if got := fx.receivedLines(); !slices.Equal(got, []string{"waits"}) {
 			t.Errorf("the receiver has %q", got)
 		}
-		g.end()
+		fx.close()
 	})
 }

@@ -20,9 +20,9 @@ import (
 // Lanes are shared out among tenants, so that those of one do not wait for those of
 // another. Where there are more tenants than slots, some share one.
 const (
-	lanesOfTenant = 4 // requests of one tenant at a time
-	tenantSlots   = 64
-	lanes         = lanesOfTenant * tenantSlots
+	lanesPerTenant = 4 // requests of one tenant at a time
+	tenantSlots    = 64
+	lanes          = lanesPerTenant * tenantSlots
 )
 
 // A stream is what is worked out once for a logs.Stream.
@@ -32,19 +32,19 @@ type stream struct {
 	lane   uint16
 }
 
-// streams remembers what was worked out. Any number of goroutines may use it.
+// streamCache remembers what was worked out. Any number of goroutines may use it.
 //
 // Its cache is bounded, because a label may have a value for each line.
-type streams struct {
-	log   *slog.Logger
-	crowd *crowd
+type streamCache struct {
+	log     *slog.Logger
+	tenants *tenantSet
 
-	mu       sync.Mutex
-	external map[string]string
-	known    *cache.Cache[*logs.Stream, *stream]
-	added    int             // streams since the last look for a label with many values
-	renamed  map[string]bool // labels of which the log was told
-	wide     string          // the same, of one that has too many values
+	mu          sync.Mutex
+	external    map[string]string
+	known       *cache.Cache[*logs.Stream, *stream]
+	added       int             // streams since the last look for a label with many values
+	renamed     map[string]bool // labels of which the log was told
+	warnedLabel string          // the same, of one that has too many values
 }
 
 const (
@@ -53,15 +53,15 @@ const (
 	maxRenamed     = 100 // labels
 )
 
-// configure replaces the external labels.
-func (t *streams) configure(external map[string]string) {
+// setExternalLabels replaces the external labels.
+func (t *streamCache) setExternalLabels(external map[string]string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.external, t.known, t.added = maps.Clone(external), cache.New[*logs.Stream, *stream](maxStreams, maxStreamBytes), 0
 }
 
-// find returns what there is to know of s.
-func (t *streams) find(s *logs.Stream) *stream {
+// get returns what there is to know of s.
+func (t *streamCache) get(s *logs.Stream) *stream {
 	t.mu.Lock()
 	known, _ := t.known.Get(s)
 	external := t.external
@@ -69,23 +69,23 @@ func (t *streams) find(s *logs.Stream) *stream {
 	if known != nil {
 		return known
 	}
-	lset, renamed := finish(s.Labels, external)
+	lset, renamed := buildLabels(s.Labels, external)
 	known = newStream(lset, tenantOf(s.Labels, external))
-	t.crowd.meet(known.tenant)
-	t.tell(renamed)
+	t.tenants.add(known.tenant)
+	t.warnRenamed(renamed)
 	t.mu.Lock()
 	t.known.Put(s, known, len(known.head)+int(s.Labels.ByteSize()))
 	t.added++
 	many := t.added%(2*manyStreams) == manyStreams
 	t.mu.Unlock()
 	if many {
-		t.count()
+		t.checkCardinality()
 	}
 	return known
 }
 
-// tell logs which labels were renamed, each once.
-func (t *streams) tell(names []string) {
+// warnRenamed logs which labels were renamed, each once.
+func (t *streamCache) warnRenamed(names []string) {
 	t.mu.Lock()
 	names = slices.DeleteFunc(names, func(name string) bool { return t.renamed[name] || len(t.renamed) >= maxRenamed })
 	for _, name := range names {
@@ -96,7 +96,7 @@ func (t *streams) tell(names []string) {
 	}
 	t.mu.Unlock()
 	for _, name := range names {
-		t.log.Warn("a label is renamed: Loki cannot read its name, and would refuse the whole request", "label", name, "as", readable(name))
+		t.log.Warn("a label is renamed: Loki cannot read its name, and would refuse the whole request", "label", name, "as", sanitizeName(name))
 	}
 }
 
@@ -109,7 +109,7 @@ func newStream(lset telemetry.Labels, tenant string) *stream {
 	if tenant != "" {
 		slot = 1 + xxhash.Sum64String(tenant)%(tenantSlots-1)
 	}
-	s.lane = uint16(slot*lanesOfTenant + xxhash.Sum64String(text)%lanesOfTenant)
+	s.lane = uint16(slot*lanesPerTenant + xxhash.Sum64String(text)%lanesPerTenant)
 	return s
 }
 
@@ -127,44 +127,44 @@ func tenantOf(lset telemetry.Labels, external map[string]string) string {
 	}, tenant)
 }
 
-// finish returns the labels that are sent for lines with lset, and the names that had to
+// buildLabels returns the labels that are sent for lines with lset, and the names that had to
 // be changed. Labels of the line win against external ones, and names that were right
 // against those that were changed.
-func finish(lset telemetry.Labels, external map[string]string) (out telemetry.Labels, renamed []string) {
+func buildLabels(lset telemetry.Labels, external map[string]string) (out telemetry.Labels, renamed []string) {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	add := func(name, value string) {
 		if b.Get(name) == "" {
 			b.Set(name, strings.ToValidUTF8(value, "\uFFFD"))
 		}
 	}
-	var odd []labels.Label
-	see := func(l labels.Label) {
+	var invalid []labels.Label
+	visit := func(l labels.Label) {
 		switch {
 		case strings.HasPrefix(l.Name, model.ReservedLabelPrefix):
-		case readable(l.Name) == l.Name:
+		case sanitizeName(l.Name) == l.Name:
 			add(l.Name, l.Value)
 		default:
-			odd = append(odd, l)
+			invalid = append(invalid, l)
 			renamed = append(renamed, l.Name)
 		}
 	}
-	settle := func() {
-		for _, l := range odd {
-			add(readable(l.Name), l.Value)
+	addInvalid := func() {
+		for _, l := range invalid {
+			add(sanitizeName(l.Name), l.Value)
 		}
-		odd = nil
+		invalid = nil
 	}
-	lset.Range(see)
-	settle()
+	lset.Range(visit)
+	addInvalid()
 	for _, name := range slices.Sorted(maps.Keys(external)) {
-		see(labels.Label{Name: name, Value: external[name]})
+		visit(labels.Label{Name: name, Value: external[name]})
 	}
-	settle()
+	addInvalid()
 	return b.Labels(), renamed
 }
 
-// readable returns name with an underscore in place of what Loki cannot read.
-func readable(name string) string {
+// sanitizeName returns name with an underscore in place of what Loki cannot read.
+func sanitizeName(name string) string {
 	clean := strings.Map(func(r rune) rune {
 		if r == '_' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' {
 			return r
@@ -177,8 +177,8 @@ func readable(name string) string {
 	return clean
 }
 
-// A crowd is the tenants whose lines have come. Any number of goroutines may use it.
-type crowd struct {
+// A tenantSet is the tenants whose lines have come. Any number of goroutines may use it.
+type tenantSet struct {
 	mu      sync.Mutex
 	tenants map[string]bool
 }
@@ -188,9 +188,9 @@ const (
 	otherTenants = "other"
 )
 
-// meet notes a tenant, as records name it. It reports whether there is room to count what
+// add notes a tenant, as records name it. It reports whether there is room to count what
 // becomes of its lines apart from those of others.
-func (c *crowd) meet(tenant string) bool {
+func (c *tenantSet) add(tenant string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.tenants == nil {
@@ -202,8 +202,8 @@ func (c *crowd) meet(tenant string) bool {
 	return c.tenants[tenant]
 }
 
-// any returns one of them.
-func (c *crowd) any() string {
+// pickAny returns one of them.
+func (c *tenantSet) pickAny() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for tenant := range c.tenants {

@@ -14,40 +14,40 @@ import (
 
 // A receiver that limits one tenant, or does not let it in, does not delay another one; the
 // lines of the first arrive in order once it takes them, also by the next process.
-func TestTenantsWaitApart(t *testing.T) {
-	f := func(name string, refused string, status int, restart bool) {
+func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
+	f := func(name string, rejected string, status int, restart bool) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := newRig(t, func(c *Config) { c.Endpoints[0].BatchBytes, c.Drain = 2000, time.Second })
+				fx := newFixture(t, func(c *Config) { c.Endpoints[0].BatchBytes, c.Drain = 2000, time.Second })
 				n, late := 0, time.Duration(0)
 				step := func(d time.Duration) {
 					for end := time.Now().Add(d); time.Now().Before(end); n++ {
 						for s := range 8 {
 							tenant := []string{"a", "b"}[s/4]
-							g.append(fmt.Sprintf("%d %d %s", s, n, strings.Repeat("x", 600)), "pod", fmt.Sprint(s), "__tenant_id__", tenant)
+							fx.appendLine(fmt.Sprintf("%d %d %s", s, n, strings.Repeat("x", 600)), "pod", fmt.Sprint(s), "__tenant_id__", tenant)
 						}
 						time.Sleep(3 * time.Second)
 					}
 				}
 				step(10 * time.Second)
-				g.Fault(func(r *http.Request) int {
-					if strings.Contains(refused, r.Header.Get("X-Scope-OrgID")) {
+				fx.Fault(func(r *http.Request) int {
+					if strings.Contains(rejected, r.Header.Get("X-Scope-OrgID")) {
 						return status
 					}
 					return 0
 				})
 				step(10 * time.Minute)
 				if restart {
-					g.stop()
-					g.start()
+					fx.stop()
+					fx.start()
 					step(2 * time.Minute)
 				}
-				g.well(": the receiver has taken no lines")
-				g.Fault(nil)
+				fx.checkHealth(": the receiver has taken no lines")
+				fx.Fault(nil)
 				step(10 * time.Minute)
-				g.end()
+				fx.close()
 				next := map[string]int{}
-				for _, l := range g.Lines() {
+				for _, l := range fx.Lines() {
 					if l.Tenant == "b" {
 						late = max(late, l.Came.Sub(l.Time))
 					}
@@ -57,8 +57,8 @@ func TestTenantsWaitApart(t *testing.T) {
 					}
 					next[stream]++
 				}
-				if refused == "a" && late > 2*time.Second || len(g.Lines()) != 8*n {
-					t.Errorf("%d of %d lines came, those of b up to %s late", len(g.Lines()), 8*n, late)
+				if rejected == "a" && late > 2*time.Second || len(fx.Lines()) != 8*n {
+					t.Errorf("%d of %d lines came, those of b up to %s late", len(fx.Lines()), 8*n, late)
 				}
 			})
 		})
@@ -70,26 +70,26 @@ func TestTenantsWaitApart(t *testing.T) {
 }
 
 // A single tenant has nobody to wait apart from, whatever its name comes from.
-func TestSingleTenantHasOneLog(t *testing.T) {
+func TestSingleTenantHasOneQueue(t *testing.T) {
 	for _, edit := range []func(*Config){
 		func(c *Config) { c.Endpoints[0].Tenant = "home" },
 		func(c *Config) { c.ExternalLabels = map[string]string{"__tenant_id__": "home"} },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			g := newRig(t, edit)
-			g.Fault(func(*http.Request) int { return http.StatusTooManyRequests })
+			fx := newFixture(t, edit)
+			fx.Fault(func(*http.Request) int { return http.StatusTooManyRequests })
 			for n := range 100 {
-				g.append(fmt.Sprint("0 ", n), "pod", "a")
+				fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
 				time.Sleep(time.Second)
 			}
-			if names, _ := g.cfg.FS.List(g.cfg.Endpoints[0].place().Dir("log") + ".tenants"); len(names) != 0 {
+			if names, _ := fx.cfg.FS.List(fx.cfg.Endpoints[0].place().Dir("log") + ".tenants"); len(names) != 0 {
 				t.Errorf("queues of tenants: %q", names)
 			}
-			g.Fault(nil)
+			fx.Fault(nil)
 			time.Sleep(5 * time.Minute)
-			g.end()
-			g.inOrder(1, 100)
-			if tenant := g.Lines()[0].Tenant; tenant != "home" {
+			fx.close()
+			fx.checkOrder(1, 100)
+			if tenant := fx.Lines()[0].Tenant; tenant != "home" {
 				t.Errorf("they are of tenant %q", tenant)
 			}
 		})
@@ -98,14 +98,14 @@ func TestSingleTenantHasOneLog(t *testing.T) {
 
 // Lines that move to the log of a tenant while the disk is full are not lost when the process
 // is killed.
-func TestFullDiskKeepsWhatMoves(t *testing.T) {
+func TestMoveToTenantQueueSurvivesFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		g := newRig(t, func(c *Config) { c.FS, c.Drain = disk, 0 })
-		g.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx := newFixture(t, func(c *Config) { c.FS, c.Drain = disk, 0 })
+		fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
 		for n := range 20 {
 			for s := range 2 {
-				g.append(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s), "__tenant_id__", fmt.Sprint(s))
+				fx.appendLine(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s), "__tenant_id__", fmt.Sprint(s))
 			}
 		}
 		time.Sleep(time.Minute)
@@ -115,14 +115,14 @@ func TestFullDiskKeepsWhatMoves(t *testing.T) {
 			}
 			return nil
 		})
-		g.Fault(func(*http.Request) int { return http.StatusTooManyRequests })
+		fx.Fault(func(*http.Request) int { return http.StatusTooManyRequests })
 		time.Sleep(10 * time.Minute)
 		after := disk.Crash()
-		g.end()
+		fx.close()
 
-		next := newRig(t, func(c *Config) { c.FS = after })
+		next := newFixture(t, func(c *Config) { c.FS = after })
 		time.Sleep(time.Minute)
-		next.end()
-		next.inOrder(2, 20)
+		next.close()
+		next.checkOrder(2, 20)
 	})
 }

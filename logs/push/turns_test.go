@@ -21,27 +21,27 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A town is nodes that read logs, which move among them, and send them to one receiver.
-type town struct {
+// A testCluster is nodes that read logs, which move among them, and send them to one receiver.
+type testCluster struct {
 	*loki.Loki
-	t     *testing.T
-	rnd   *rand.Rand
-	net   *memnet.Net
-	mu    sync.Mutex           // guards nodes where Writers look at it
-	nodes map[string]*townNode // that run
-	disks map[string]vfs.FS
-	edit  func(*Config)
-	logs  []*townLog
-	still bool // no log moves
+	t           *testing.T
+	rnd         *rand.Rand
+	net         *memnet.Net
+	mu          sync.Mutex           // guards nodes where Writers look at it
+	nodes       map[string]*testNode // that run
+	disks       map[string]vfs.FS
+	edit        func(*Config)
+	logs        []*testLog
+	fixedOwners bool // no log moves
 }
 
-type townNode struct {
+type testNode struct {
 	*Writer
-	end func() // leaves what is not delivered on its disk
+	stop func() // leaves what is not delivered on its disk
 }
 
-// A townLog has a line now and then.
-type townLog struct {
+// A testLog has a line now and then.
+type testLog struct {
 	*logs.Stream
 	*logs.Origin
 	owner string
@@ -50,52 +50,52 @@ type townLog struct {
 	safe  int // of them, those that the receiver had when it was last there
 }
 
-// newTown returns one without nodes.
-func newTown(t *testing.T, seed uint64, edit func(*Config)) *town {
-	w := &town{
+// newTestCluster returns one without nodes.
+func newTestCluster(t *testing.T, seed uint64, edit func(*Config)) *testCluster {
+	tc := &testCluster{
 		Loki: loki.New(loki.Config{}), t: t, rnd: rand.New(rand.NewPCG(seed, 1)), net: memnet.New(),
-		nodes: map[string]*townNode{}, disks: map[string]vfs.FS{}, edit: edit,
+		nodes: map[string]*testNode{}, disks: map[string]vfs.FS{}, edit: edit,
 	}
-	server := &http.Server{Handler: w.Loki}
-	listener := w.net.Listen("10.0.0.1:80")
+	server := &http.Server{Handler: tc.Loki}
+	listener := tc.net.Listen("10.0.0.1:80")
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() { _ = server.Close() })
 	for n := range 12 {
-		w.logs = append(w.logs, &townLog{
+		tc.logs = append(tc.logs, &testLog{
 			Stream: &logs.Stream{Labels: labels.FromStrings("pod", fmt.Sprint(n))}, Origin: &logs.Origin{Moves: true},
 		})
 	}
-	return w
+	return tc
 }
 
 // start runs a node on what its disk has.
-func (w *town) start(name string) {
-	w.t.Helper()
-	if w.disks[name] == nil {
-		w.disks[name] = vfs.NewMem()
+func (tc *testCluster) start(name string) {
+	tc.t.Helper()
+	if tc.disks[name] == nil {
+		tc.disks[name] = vfs.NewMem()
 	}
 	cfg := Config{
 		Endpoints: []Endpoint{{
 			URL: "http://10.0.0.1:80/loki/api/v1/push", Retry429: true, BatchWait: time.Second, Window: time.Hour,
 		}},
-		Dir: "log", FS: w.disks[name], Dial: w.net.Dialer("10.0.0.2"),
+		Dir: "log", FS: tc.disks[name], Dial: tc.net.Dialer("10.0.0.2"),
 		Peers: func() []string {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			return slices.DeleteFunc(slices.Sorted(maps.Keys(w.nodes)), func(s string) bool { return s == name })
+			tc.mu.Lock()
+			defer tc.mu.Unlock()
+			return slices.DeleteFunc(slices.Sorted(maps.Keys(tc.nodes)), func(s string) bool { return s == name })
 		},
-		SendMessage: func(node string, note []byte) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			if to := w.nodes[node]; to != nil {
-				time.AfterFunc(20*time.Millisecond, func() { to.ReceiveMessage(name, note) })
+		SendMessage: func(node string, message []byte) {
+			tc.mu.Lock()
+			defer tc.mu.Unlock()
+			if to := tc.nodes[node]; to != nil {
+				time.AfterFunc(20*time.Millisecond, func() { to.ReceiveMessage(name, message) })
 			}
 		},
 	}
-	w.edit(&cfg)
+	tc.edit(&cfg)
 	writer, err := New(cfg)
 	if err != nil {
-		w.t.Fatal(err)
+		tc.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -103,46 +103,46 @@ func (w *town) start(name string) {
 		defer close(done)
 		_ = writer.Run(ctx)
 	}()
-	w.mu.Lock()
-	w.nodes[name] = &townNode{writer, func() { cancel(); <-done }}
-	w.mu.Unlock()
+	tc.mu.Lock()
+	tc.nodes[name] = &testNode{writer, func() { cancel(); <-done }}
+	tc.mu.Unlock()
 	synctest.Wait()
 }
 
 // stop ends a node. Its logs move.
-func (w *town) stop(name string) {
-	w.nodes[name].end()
-	w.mu.Lock()
-	delete(w.nodes, name)
-	w.mu.Unlock()
-	for _, l := range w.logs {
+func (tc *testCluster) stop(name string) {
+	tc.nodes[name].stop()
+	tc.mu.Lock()
+	delete(tc.nodes, name)
+	tc.mu.Unlock()
+	for _, l := range tc.logs {
 		if l.owner == name {
-			w.move(l)
+			tc.moveLog(l)
 		}
 	}
 }
 
 // kill ends a node whose cursors are lost: the heirs read again what the receiver had not.
-func (w *town) kill(name string) {
-	for _, l := range w.logs {
+func (tc *testCluster) kill(name string) {
+	for _, l := range tc.logs {
 		if l.owner == name {
 			l.read = l.safe
 		}
 	}
-	w.stop(name)
+	tc.stop(name)
 }
 
-// move gives a log to any node.
-func (w *town) move(l *townLog) {
-	names := slices.Sorted(maps.Keys(w.nodes))
-	l.owner = names[w.rnd.IntN(len(names))]
+// moveLog gives a log to any node.
+func (tc *testCluster) moveLog(l *testLog) {
+	names := slices.Sorted(maps.Keys(tc.nodes))
+	l.owner = names[tc.rnd.IntN(len(names))]
 }
 
-// pass lets logs be written and read for a while.
-func (w *town) pass(d time.Duration) {
-	w.t.Helper()
+// runFor lets logs be written and read for a while.
+func (tc *testCluster) runFor(d time.Duration) {
+	tc.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(20 * time.Second) {
-		for i, l := range w.logs {
+		for i, l := range tc.logs {
 			l.lines = append(l.lines, time.Now())
 			var list []logs.Entry
 			for ; l.read < len(l.lines); l.read++ {
@@ -150,23 +150,23 @@ func (w *town) pass(d time.Duration) {
 					Stream: l.Stream, Time: l.lines[l.read].UnixNano(), Line: fmt.Appendf(nil, "%d %d", i, l.read), Origin: l.Origin,
 				})
 			}
-			if err := w.nodes[l.owner].Append(w.t.Context(), list); err != nil {
-				w.t.Fatal(err)
+			if err := tc.nodes[l.owner].Append(tc.t.Context(), list); err != nil {
+				tc.t.Fatal(err)
 			}
 		}
-		if !w.still && w.rnd.IntN(30) == 0 { // every ten minutes
-			w.move(w.logs[w.rnd.IntN(len(w.logs))])
+		if !tc.fixedOwners && tc.rnd.IntN(30) == 0 { // every ten minutes
+			tc.moveLog(tc.logs[tc.rnd.IntN(len(tc.logs))])
 		}
 	}
 }
 
-// missing returns how many lines the receiver does not have.
-func (w *town) missing() int {
+// countMissing returns how many lines the receiver does not have.
+func (tc *testCluster) countMissing() int {
 	got, n := map[string]bool{}, 0
-	for _, l := range w.Lines() {
+	for _, l := range tc.Lines() {
 		got[l.Text] = true
 	}
-	for i, l := range w.logs {
+	for i, l := range tc.logs {
 		for k := range l.lines {
 			if !got[fmt.Sprintf("%d %d", i, k)] {
 				n++
@@ -176,9 +176,9 @@ func (w *town) missing() int {
 	return n
 }
 
-// newest returns the time of the newest line that has arrived.
-func (w *town) newest() (at time.Time) {
-	for _, l := range w.Lines() {
+// newestTimestamp returns the time of the newest line that has arrived.
+func (tc *testCluster) newestTimestamp() (at time.Time) {
+	for _, l := range tc.Lines() {
 		if l.Time.After(at) {
 			at = l.Time
 		}
@@ -186,62 +186,62 @@ func (w *town) newest() (at time.Time) {
 	return at
 }
 
-// outage lets three hours pass without a receiver, while logs move and nodes come and go,
+// simulateOutage lets three hours pass without a receiver, while logs move and nodes come and go,
 // and then the time in which everything has to arrive.
-func (w *town) outage() {
-	w.t.Helper()
+func (tc *testCluster) simulateOutage() {
+	tc.t.Helper()
 	for _, name := range []string{"a", "b", "c"} {
-		w.start(name)
+		tc.start(name)
 	}
-	for _, l := range w.logs {
-		w.move(l)
+	for _, l := range tc.logs {
+		tc.moveLog(l)
 	}
-	w.pass(10 * time.Minute)
-	for _, l := range w.logs {
+	tc.runFor(10 * time.Minute)
+	for _, l := range tc.logs {
 		l.safe = l.read
 	}
-	w.Fault(func(*http.Request) int { return []int{-1, 503, 429}[time.Now().Unix()%3] })
-	w.pass(90 * time.Minute)
-	w.kill("b")
-	w.pass(15 * time.Minute)
-	w.start("b")
-	w.pass(40 * time.Minute)
-	w.stop("c")
-	w.start("c")
-	w.pass(30 * time.Minute)
-	w.start("d") // which has nothing old
+	tc.Fault(func(*http.Request) int { return []int{-1, 503, 429}[time.Now().Unix()%3] })
+	tc.runFor(90 * time.Minute)
+	tc.kill("b")
+	tc.runFor(15 * time.Minute)
+	tc.start("b")
+	tc.runFor(40 * time.Minute)
+	tc.stop("c")
+	tc.start("c")
+	tc.runFor(30 * time.Minute)
+	tc.start("d") // which has nothing old
 	for range 6 {
-		w.logs[w.rnd.IntN(len(w.logs))].owner = "d"
+		tc.logs[tc.rnd.IntN(len(tc.logs))].owner = "d"
 	}
-	w.pass(5 * time.Minute)
+	tc.runFor(5 * time.Minute)
 	back := time.Now()
-	w.Fault(nil)
-	for w.pass(10 * time.Second); w.missing() > 0 && time.Since(back) < 10*time.Minute; {
-		w.pass(10 * time.Second)
+	tc.Fault(nil)
+	for tc.runFor(10 * time.Second); tc.countMissing() > 0 && time.Since(back) < 10*time.Minute; {
+		tc.runFor(10 * time.Second)
 	}
-	w.t.Logf("all has arrived %s after the receiver was back", time.Since(back).Round(time.Second))
+	tc.t.Logf("all has arrived %s after the receiver was back", time.Since(back).Round(time.Second))
 }
 
 // The receiver is away for three hours while logs move, nodes join, start again and are
 // killed. Loki refuses what is an hour behind the newest line of its stream: there is none.
-func TestBacklogOfAllNodesGoesFirst(t *testing.T) {
+func TestBacklogsAreOrderedAcrossNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates six hours")
 	}
 	seeds := long.Pick[uint64](1, 5)
-	f := func(seed uint64, window time.Duration) (refused int) {
+	f := func(seed uint64, window time.Duration) (rejected int) {
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(t, seed, func(c *Config) { c.Endpoints[0].Window = window })
-			w.outage()
-			refused = w.Refused(loki.TooFarBehind)
-			if n := w.missing(); window > 0 && (n > 0 || refused > 0) {
-				t.Errorf("seed %d: %d lines are missing, %d were refused", seed, n, refused)
+			tc := newTestCluster(t, seed, func(c *Config) { c.Endpoints[0].Window = window })
+			tc.simulateOutage()
+			rejected = tc.Refused(loki.TooFarBehind)
+			if n := tc.countMissing(); window > 0 && (n > 0 || rejected > 0) {
+				t.Errorf("seed %d: %d lines are missing, %d were refused", seed, n, rejected)
 			}
-			for _, n := range w.nodes {
-				n.end()
+			for _, n := range tc.nodes {
+				n.stop()
 			}
 		})
-		return refused
+		return rejected
 	}
 	for seed := range seeds {
 		f(seed, time.Hour)
@@ -253,33 +253,33 @@ func TestBacklogOfAllNodesGoesFirst(t *testing.T) {
 
 // The receiver fails at all that one node has to send. The other waits for it for some minutes,
 // and not at all if it reads nothing that moves between nodes.
-func TestNodeThatIsAloneInTroubleHoldsOthersUpForMinutes(t *testing.T) {
+func TestFailingNodeDelaysOthersOnlyUntilPeerTimeout(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates two hours")
 	}
-	f := func(moves bool, least, most time.Duration) {
+	f := func(moves bool, minDelay, maxDelay time.Duration) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(t, 1, func(*Config) {})
-			w.still = true
-			w.start("a")
-			w.start("b")
+			tc := newTestCluster(t, 1, func(*Config) {})
+			tc.fixedOwners = true
+			tc.start("a")
+			tc.start("b")
 			ofA := map[string]bool{}
-			for i, l := range w.logs {
+			for i, l := range tc.logs {
 				l.owner, l.Moves = []string{"a", "b"}[i%2], moves
 				ofA[l.Labels.String()] = i%2 == 0
 			}
-			w.Crash(func(_, labels string) bool { return ofA[labels] })
+			tc.Crash(func(_, labels string) bool { return ofA[labels] })
 			worst := time.Duration(0)
 			for range 60 {
-				w.pass(time.Minute)
-				worst = max(worst, time.Since(w.newest()))
+				tc.runFor(time.Minute)
+				worst = max(worst, time.Since(tc.newestTimestamp()))
 			}
-			if worst < least || worst > most {
-				t.Errorf("where logs move: %v: the other's lines are up to %s late; want %s to %s", moves, worst, least, most)
+			if worst < minDelay || worst > maxDelay {
+				t.Errorf("where logs move: %v: the other's lines are up to %s late; want %s to %s", moves, worst, minDelay, maxDelay)
 			}
-			for _, n := range w.nodes {
-				n.end()
+			for _, n := range tc.nodes {
+				n.stop()
 			}
 		})
 	}

@@ -13,8 +13,8 @@ import (
 // as many of one tenant unless it is told otherwise.
 const manyStreams = 5000
 
-// widest returns the label that has the most values among list, and how many.
-func widest(list iter.Seq[*logs.Stream]) (name string, values int) {
+// findHighestCardinality returns the label that has the most values among list, and how many.
+func findHighestCardinality(list iter.Seq[*logs.Stream]) (name string, values int) {
 	seen := map[string]map[string]bool{}
 	for s := range list {
 		s.Labels.Range(func(l labels.Label) {
@@ -24,23 +24,23 @@ func widest(list iter.Seq[*logs.Stream]) (name string, values int) {
 			seen[l.Name][l.Value] = true
 		})
 	}
-	for one, of := range seen {
-		if len(of) > values || len(of) == values && one < name {
-			name, values = one, len(of)
+	for label, distinct := range seen {
+		if len(distinct) > values || len(distinct) == values && label < name {
+			name, values = label, len(distinct)
 		}
 	}
 	return name, values
 }
 
-// count asks which label makes so many streams, and logs it once.
-func (t *streams) count() {
+// checkCardinality asks which label makes so many streams, and logs it once.
+func (t *streamCache) checkCardinality() {
 	t.mu.Lock()
 	known := t.known.Keys()
 	t.mu.Unlock()
-	name, values := widest(slices.Values(known))
+	name, values := findHighestCardinality(slices.Values(known))
 	t.mu.Lock()
-	isNew := t.wide != name
-	t.wide = name
+	isNew := t.warnedLabel != name
+	t.warnedLabel = name
 	t.mu.Unlock()
 	if isNew {
 		t.log.Warn("a label has thousands of values, and each is a stream: receivers limit those; if it names single lines or requests, send it as structured metadata",

@@ -22,14 +22,14 @@ import (
 // A Writer sends lines to the endpoints of its Config. It is a logs.Sink. Any number of
 // goroutines may use it at the same time, but for Update and Run: see there.
 type Writer struct {
-	traffic  *volume.Traffic
-	cfg      Config
-	metrics  *metrics
-	streams  streams
-	crowd    crowd
-	encoders sync.Pool    // of *encoder
-	most     atomic.Int64 // bytes of lines in a record
-	set      *writer.Set[Endpoint, *endpoint]
+	traffic        *volume.Traffic
+	cfg            Config
+	metrics        *metrics
+	streams        streamCache
+	tenants        tenantSet
+	encoders       sync.Pool    // of *encoder
+	maxRecordBytes atomic.Int64 // bytes of lines in a record
+	set            *writer.Set[Endpoint, *endpoint]
 }
 
 var _ logs.Sink = (*Writer)(nil)
@@ -45,7 +45,7 @@ func New(cfg Config) (*Writer, error) {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	w := &Writer{cfg: cfg, traffic: new(volume.Traffic)}
-	w.streams.log, w.streams.crowd = cfg.Log, &w.crowd
+	w.streams.log, w.streams.tenants = cfg.Log, &w.tenants
 	w.encoders.New = func() any { return &encoder{} }
 	w.metrics = newMetrics(w)
 	if cfg.Cluster == nil && cfg.Peers != nil {
@@ -75,12 +75,12 @@ func (w *Writer) Update(cfg Config) error {
 	if err := w.set.Update(configs); err != nil {
 		return err
 	}
-	most := maxRecord
+	maxBytes := maxRecord
 	for _, c := range configs {
-		most = min(most, c.BatchBytes)
+		maxBytes = min(maxBytes, c.BatchBytes)
 	}
-	w.most.Store(int64(most))
-	w.streams.configure(cfg.ExternalLabels)
+	w.maxRecordBytes.Store(int64(maxBytes))
+	w.streams.setExternalLabels(cfg.ExternalLabels)
 	return nil
 }
 
@@ -107,7 +107,7 @@ func (w *Writer) Opened() bool { return w.set.IsOpen() }
 func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
 
 // ReceiveMessage receives a message from the Writer of another node. It does not block.
-func (w *Writer) ReceiveMessage(node string, note []byte) { w.set.ReceiveMessage(node, note) }
+func (w *Writer) ReceiveMessage(node string, message []byte) { w.set.ReceiveMessage(node, message) }
 
 // ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
 func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
@@ -138,57 +138,57 @@ func (w *Writer) Append(ctx context.Context, list []logs.Entry) error {
 	}
 	c := w.encoders.Get().(*encoder)
 	defer w.encoders.Put(c)
-	recs := c.encode(list, &w.streams, int(w.most.Load()), time.Now().UnixMilli())
+	recs := c.encode(list, &w.streams, int(w.maxRecordBytes.Load()), time.Now().UnixMilli())
 	if len(recs) > 0 {
-		if err := w.keep(ctx, endpoints, list, recs); err != nil {
+		if err := w.enqueueAll(ctx, endpoints, list, recs); err != nil {
 			w.cfg.Flow.Ledger().AddReturned(accounting.Lines, len(list), err)
 			return err
 		}
 	}
-	if c.giants > 0 {
+	if c.oversized > 0 {
 		for _, e := range endpoints {
-			e.counter.AddDropped(e.labelOf(""), lineTooLong, c.giants, 0)
+			e.counter.AddDropped(e.tenantLabel(""), lineTooLong, c.oversized, 0)
 		}
 	}
 	w.cfg.Flow.Add(len(list))
 	w.countTraffic(list)
 	if w.cfg.Live.Watched() {
-		w.show(list)
+		w.publishLive(list)
 	}
 	return nil
 }
 
-// keep writes list, which is encoded as recs, to the log of each endpoint. The error says
+// enqueueAll writes list, which is encoded as recs, to the log of each endpoint. The error says
 // that none has it.
-func (w *Writer) keep(ctx context.Context, endpoints []*endpoint, list []logs.Entry, recs []queue.Record) error {
+func (w *Writer) enqueueAll(ctx context.Context, endpoints []*endpoint, list []logs.Entry, recs []queue.Record) error {
 	var errs []error
-	var took, refused []*endpoint
+	var accepted, failed []*endpoint
 	for _, e := range endpoints {
-		err := w.give(ctx, e, list, recs)
+		err := w.enqueueTo(ctx, e, list, recs)
 		if errors.Is(err, writer.ErrStopped) {
 			err = errStopped
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("append to endpoint %q: %w", e.config.Load().place().Key(), err))
-			refused = append(refused, e)
+			errs = append(errs, fmt.Errorf("append to endpoint %q: %w", e.config.Load().toPlace().Key(), err))
+			failed = append(failed, e)
 			continue
 		}
-		took = append(took, e)
+		accepted = append(accepted, e)
 	}
-	if len(took) == 0 {
+	if len(accepted) == 0 {
 		return errors.Join(errs...)
 	}
-	for _, e := range refused {
+	for _, e := range failed {
 		e.Dropped(recs, "refused")
 	}
 	if list[0].Origin == nil {
 		return nil
 	}
-	return awaitSafety(ctx, took)
+	return awaitDurable(ctx, accepted)
 }
 
-// awaitSafety waits until one of endpoints has what it took on disk, or delivered it.
-func awaitSafety(ctx context.Context, endpoints []*endpoint) error {
+// awaitDurable waits until one of endpoints has what it took on disk, or delivered it.
+func awaitDurable(ctx context.Context, endpoints []*endpoint) error {
 	for _, e := range endpoints {
 		if e.Main().Kept(math.MaxUint64) { // there is nothing but on disk
 			return nil
@@ -200,11 +200,11 @@ func awaitSafety(ctx context.Context, endpoints []*endpoint) error {
 		e.awaited.Add(1)
 		defer e.awaited.Add(-1)
 	}
-	look := time.NewTicker(safetyEvery)
-	defer look.Stop()
+	ticker := time.NewTicker(durablePollInterval)
+	defer ticker.Stop()
 	for {
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return fmt.Errorf("wait until the disk has room, or the lines are delivered: %w", ctx.Err())
 		}
@@ -216,35 +216,35 @@ func awaitSafety(ctx context.Context, endpoints []*endpoint) error {
 	}
 }
 
-// safetyEvery is how often it is looked whether lines are safe.
-const safetyEvery = 20 * time.Millisecond
+// durablePollInterval is how often it is looked whether lines are safe.
+const durablePollInterval = 20 * time.Millisecond
 
-// give writes list, which is encoded as recs, to the log of e, but for lines that are there.
-func (w *Writer) give(ctx context.Context, e *endpoint, list []logs.Entry, recs []queue.Record) error {
+// enqueueTo writes list, which is encoded as recs, to the log of e, but for lines that are there.
+func (w *Writer) enqueueTo(ctx context.Context, e *endpoint, list []logs.Entry, recs []queue.Record) error {
 	if err := e.WaitOpen(ctx); err != nil {
 		return err
 	}
 	if o := list[0].Origin; o != nil && o.Moves && !e.moves.Load() {
 		e.moves.Store(true)
 	}
-	past := e.past.Load()
-	s := past.sift(list)
-	if s.changed() {
+	dedup := e.dedup.Load()
+	s := dedup.filterDuplicates(list)
+	if s.needsReencoding() {
 		c := w.encoders.Get().(*encoder)
 		defer w.encoders.Put(c)
-		c.more = s.notes
-		recs = c.encode(s.fresh, &w.streams, int(w.most.Load()), time.Now().UnixMilli())
-		c.more = nil // there may be no record
+		c.extraRefs = s.refs
+		recs = c.encode(s.fresh, &w.streams, int(w.maxRecordBytes.Load()), time.Now().UnixMilli())
+		c.extraRefs = nil // there may be no record
 	}
 	err := e.Append(ctx, recs...)
 	if err != nil {
-		past.forgive(s)
+		dedup.undoFilter(s)
 	}
 	return err
 }
 
-// show tells those who watch of the lines.
-func (w *Writer) show(list []logs.Entry) {
+// publishLive tells those who watch of the lines.
+func (w *Writer) publishLive(list []logs.Entry) {
 	for _, e := range list {
 		w.cfg.Live.Say(func() string {
 			text := fmt.Sprintf("line: time=%s, labels=%s, text=%s", time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano), e.Stream.Labels, e.Line)
