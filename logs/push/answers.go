@@ -9,12 +9,12 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 )
 
-// statusBlocked is what Loki answers where its operator has blocked a tenant. It looks
-// like success, so that senders do not try again.
+// statusBlocked is Loki's status for a tenant that its operator has blocked. It is a 2xx code so
+// that senders do not retry.
 const statusBlocked = 260
 
-// lineErrorPhrases are in answers with 400 that are about lines: the others of the request are
-// stored. The first that a text has says why they were dropped.
+// lineErrorPhrases identify 400 responses that reject some lines and store the rest. The first
+// matching phrase gives the drop reason.
 var lineErrorPhrases = []struct{ text, reason string }{
 	{"entry too far behind", "too_far_behind"},
 	{"too old", "too_old"},
@@ -31,31 +31,32 @@ var lineErrorPhrases = []struct{ text, reason string }{
 	{"entry with timestamp", "http_400"},
 }
 
-// tenantErrorPhrases are in answers with 400 that are about who is sending: a name of a tenant that
-// the receiver cannot read. What was sent may be right.
+// tenantErrorPhrases identify 400 responses about a tenant name that the receiver cannot parse. The
+// lines themselves may be valid.
 var tenantErrorPhrases = []string{"cannot parse accountid", "cannot parse projectid", "cannot parse common params", "tenant id"}
 
-// Reasons that Alloy has, too.
+// Drop reasons that Alloy also uses.
 const (
-	lineTooLong   = "line_too_long"  // for the receiver
-	streamLimited = "stream_limited" // the receiver has no room for another stream
+	lineTooLong   = "line_too_long"  // exceeds the receiver's limit
+	streamLimited = "stream_limited" // the receiver accepts no more streams
 )
 
-// streamLimitPhrase is in an answer with 429 where a tenant has too many streams. Loki stores the lines of
-// those that it has. It loses those of others, and says so only if one of them came last; so to
-// send them again would be to hold up what it takes, for what it may never have room for.
+// streamLimitPhrase identifies a 429 response for a tenant with too many streams. Loki stores the
+// lines of existing streams. It drops the lines of new streams, and reports this only if a new
+// stream was last in the request. A retry would delay acceptable lines for the sake of streams that
+// may never fit.
 const streamLimitPhrase = "active stream limit exceeded"
 
-// A verdict is what an answer means.
+// A verdict is the classification of a response.
 type verdict struct {
 	deliver.Outcome
 	deliver.Blame
-	reason string // of lines that were refused, where the others are stored
-	lost   int    // how many
+	reason string // why lines were rejected, if the rest were stored
+	lost   int    // number of rejected lines
 }
 
-// classifyResponse says what an answer to a request of some lines means. The status decides; only
-// where it leaves open what is refused the text is asked. It is the whole policy.
+// classifyResponse classifies the response to a request with the given number of lines. The body is
+// examined only if the status is ambiguous. This function holds the entire policy.
 func classifyResponse(r deliver.Reply, lines int, retry429 bool) verdict {
 	v := verdict{Outcome: r.Outcome()}
 	text := strings.ToLower(r.Text)
@@ -83,11 +84,11 @@ func classifyResponse(r deliver.Reply, lines int, retry429 bool) verdict {
 	return v
 }
 
-// parseIgnoredCount returns how many lines a text says were not stored; else n.
+// parseIgnoredCount returns the number of ignored lines that text reports, or n if it reports none.
 func parseIgnoredCount(text string, n int) int {
 	const prefix = "total ignored: "
 	if i := strings.LastIndex(text, prefix); i >= 0 {
-		_, _ = fmt.Sscanf(text[i+len(prefix):], "%d", &n) // n stays where there is no number
+		_, _ = fmt.Sscanf(text[i+len(prefix):], "%d", &n) // n is unchanged if there is no number
 	}
 	return n
 }

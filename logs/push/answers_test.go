@@ -37,12 +37,12 @@ func TestClassify(t *testing.T) {
 	f(500, "", deliver.Failed, "", 0)
 	f(503, "", deliver.Failed, "", 0)
 	if v := classify(deliver.Reply{Err: errors.New("reset")}, 1, true); v.Outcome != deliver.Failed {
-		t.Errorf("no answer is %s", v.Outcome)
+		t.Errorf("a network error is classified as %s", v.Outcome)
 	}
 	if v := classify(deliver.Reply{Status: 429}, 1, false); v.Outcome != deliver.Rejected {
 		t.Errorf("429 is %s without retry_on_http_429", v.Outcome)
 	}
 	if v := classify(deliver.Reply{Status: 400, Text: "couldn't parse labels"}, 1, true); v.Blame != deliver.OfSeries {
-		t.Error("labels are not of a series")
+		t.Error("a label error is not blamed on a series")
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// benchAppend measures what a line of an access log costs, 200 bytes, from Append until it is
-// on disk. A batch is what a reader has of one buffer.
+// benchAppend measures the cost of a 200-byte access log line from Append to disk. A batch
+// corresponds to one read buffer.
 func benchAppend(b *testing.B, streams int) {
 	w, err := New(Config{Endpoints: []Endpoint{{URL: "http://a/", MaxBytes: 256 << 20}}, Dir: b.TempDir()})
 	if err != nil {
@@ -39,7 +39,7 @@ func benchAppend(b *testing.B, streams int) {
 			b.Fatal(err)
 		}
 		lines += len(batch)
-		// Nothing sends: what was written is taken for delivered.
+		// Sending is suspended, so discard the queued records.
 		if err := e.Main().Export(func([]queue.Record) error { return nil }); err != nil {
 			b.Fatal(err)
 		}
@@ -66,7 +66,7 @@ func BenchmarkEncode(b *testing.B) {
 	b.ReportMetric(float64(cpuTime()-start)/float64(lines), "cpu-ns/line")
 }
 
-// cpuTime is what this process has used, so that a busy machine does not spoil the figures.
+// cpuTime returns the CPU time of this process, which other load on the machine does not distort.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -75,7 +75,7 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// accessLog returns lines of 200 bytes, which differ as those of a server do.
+// accessLog returns realistic access log lines of 200 bytes.
 func accessLog(n, streams int) (list []logs.Entry) {
 	pool := make([]*logs.Stream, streams)
 	for i := range pool {

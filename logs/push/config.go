@@ -18,24 +18,24 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Config says what a Writer sends, where to, and where it keeps what is not sent yet.
-// Update ignores the fields after Endpoints.
+// Config configures a Writer. Update ignores the fields after Endpoints.
 type Config struct {
 	ExternalLabels map[string]string // added where a line has no label of that name
 	Endpoints      []Endpoint        // none: every line is dropped
 
-	Dir      string                // each endpoint has its log in a directory of its own below
+	Dir      string                // each endpoint has its queue in a subdirectory
 	FS       vfs.FS                // nil: the disk
-	Log      *slog.Logger          // nil: silence
+	Log      *slog.Logger          // nil: no logging
 	Registry prometheus.Registerer // nil: no metrics
-	Drain    time.Duration         // how long Run delivers what is left after its ctx is done
-	Live     *live.Feed            // told of the lines as they are sent; may be nil
-	Flow     *live.Flow            // how many there are; may be nil
+	Drain    time.Duration         // how long Run keeps delivering after its ctx is done
+	Live     *live.Feed            // receives the appended lines; may be nil
+	Flow     *live.Flow            // counts the lines; may be nil
 	Dial     func(ctx context.Context, network, addr string) (net.Conn, error)
 	Cluster  *writer.Cluster // nil: there are no other nodes
 
-	// Peers and Tell order the backlogs of several Writers without a Cluster. Peers returns the
-	// other nodes. Tell sends a message to ReceiveMessage of one of them; it may be lost.
+	// Peers and SendMessage order the backlogs of several Writers without a Cluster. Peers returns
+	// the other nodes. SendMessage sends a message to ReceiveMessage of one of them; it may be
+	// lost.
 	Peers       func() []string
 	SendMessage func(node string, message []byte)
 
@@ -45,18 +45,18 @@ type Config struct {
 
 // An Endpoint is one receiver.
 type Endpoint struct {
-	Name       string            // of the log's directory; empty: a hash of URL
+	Name       string            // of the queue directory; empty: a hash of URL
 	URL        string            // of the push API, with its path
-	Tenant     string            // of lines that name none; empty: none is sent
-	Headers    map[string]string // added to every request, but for those that the API fixes
+	Tenant     string            // for lines without a tenant; empty: no header is sent
+	Headers    map[string]string // added to every request; cannot override the API's headers
 	Timeout    time.Duration     // of one request; 0: 10 s
-	BatchBytes int               // lines that a request joins, not compressed; 0: 1 MiB
-	BatchWait  time.Duration     // longest that lines wait for others to go with them; 0: they do not
+	BatchBytes int               // uncompressed size of a request; 0: 1 MiB
+	BatchWait  time.Duration     // maximum wait to fill a request; 0: no wait
 	MinBackoff time.Duration     // wait before the first retry, doubled with each; 0: 500 ms
 	MaxBackoff time.Duration     // longest wait; 0: 5 min
-	Retry429   bool              // retry 429; else what was refused so is dropped
-	Window     time.Duration     // how much older than the newest line of its stream the receiver takes one; 0: any
-	MaxBytes   int64             // cap of the log on disk; 0: the default of package queue
+	Retry429   bool              // retry after status 429 instead of dropping the lines
+	Window     time.Duration     // the receiver's out-of-order window per stream; 0: unlimited
+	MaxBytes   int64             // size limit of the queue; 0: the default of package queue
 	HTTP       config.HTTPClientConfig
 
 	// AllowDefects makes data wait on disk if the URL is unusable or a certificate file is
@@ -82,12 +82,12 @@ func (e Endpoint) withDefaults() Endpoint {
 	return e
 }
 
-// toPlace is where the endpoint is.
+// toPlace returns the URL and queue settings of e for package deliver.
 func (e Endpoint) toPlace() deliver.Place {
 	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes, AllowDefects: e.AllowDefects}
 }
 
-// Validate reports everything that is wrong with c, joined.
+// Validate returns all errors in c, joined.
 func (c Config) Validate() error {
 	var places []deliver.Place
 	for _, e := range c.Endpoints {
@@ -107,7 +107,7 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validate reports what is wrong with e in the words of the configuration.
+// validate returns the errors in e, using the attribute names of the configuration file.
 func (e Endpoint) validate() (errs []error) {
 	e = e.withDefaults()
 	if e.Timeout < 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A crashPoint lets a disk take some number of changes, part of one more, and then nothing.
+// A crashPoint allows a number of disk changes and part of one more, and fails all later ones.
 type crashPoint struct {
 	left atomic.Int64
 	torn int // bytes of the last write that are still written
@@ -36,8 +36,8 @@ func (c *crashPoint) intercept(op vfs.Op) error {
 
 var errDead = errors.New("the process is dead")
 
-// A process that dies at any write, or in the middle of one, loses nothing that it has taken,
-// and after the next start everything arrives in order: also where a tenant waits apart.
+// A crash at or during any write loses no accepted line. After the restart all lines arrive in
+// order, even if a tenant has its own queue.
 func TestAcceptedLinesSurviveCrash(t *testing.T) {
 	seeds := uint64(200)
 	if testing.Short() {
@@ -52,17 +52,17 @@ func TestAcceptedLinesSurviveCrash(t *testing.T) {
 		})
 	}
 	if accepted < int(seeds)/2 {
-		t.Errorf("only %d of %d crashes came after something was taken", accepted, seeds)
+		t.Errorf("only %d of %d crashes came after a line was accepted", accepted, seeds)
 	}
 }
 
-// crashOnce lets a process die at a random write and starts the next one on what it left. It
-// returns how many lines of each stream were taken.
+// crashOnce crashes a Writer at a random write and starts another on its disk. It returns the
+// number of accepted lines per stream.
 func crashOnce(t *testing.T, seed uint64) (accepted int) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	disk := vfs.NewMem()
 	fx := newFixture(t, func(c *Config) { c.FS, c.Drain, c.Endpoints[0].BatchBytes = disk, 0, 1000 })
-	synctest.Wait() // the log is open
+	synctest.Wait() // the queue is open
 	crash := &crashPoint{torn: r.IntN(400)}
 	crash.left.Store(1 + r.Int64N(80))
 	disk.Intercept(crash.intercept)
@@ -84,7 +84,7 @@ func crashOnce(t *testing.T, seed uint64) (accepted int) {
 		}
 		time.Sleep(time.Duration(r.IntN(600)) * time.Millisecond)
 	}
-	// What the first process would send from now on never was: it is dead.
+	// The first process has crashed, so its later requests are ignored.
 	after, before := disk.Crash(), fx.receivedLines()
 	fx.close()
 
@@ -96,13 +96,13 @@ func crashOnce(t *testing.T, seed uint64) (accepted int) {
 		stream, number, _ := strings.Cut(text, " ")
 		n := 0
 		if _, err := fmt.Sscan(number, &n); err != nil || n > received[stream] {
-			t.Fatalf("seed %d: stream %s: %s came where %d was to", seed, stream, number, received[stream])
+			t.Fatalf("seed %d: stream %s: got line %s; want %d", seed, stream, number, received[stream])
 		}
 		received[stream] = max(received[stream], n+1)
 	}
 	for s := range 6 {
 		if n := received[fmt.Sprint(s)]; n < accepted {
-			t.Fatalf("seed %d: %d lines of stream %d came; %d were taken", seed, n, s, accepted)
+			t.Fatalf("seed %d: %d lines of stream %d came; %d were accepted", seed, n, s, accepted)
 		}
 	}
 	return accepted

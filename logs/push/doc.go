@@ -1,39 +1,40 @@
-// Package push sends lines to receivers that speak the push API of Loki, and keeps
-// them on disk until the receiver has them.
+// Package push sends lines to receivers that implement Loki's push API, and queues them on disk
+// until they are delivered.
 //
-// The log is the wire. Append encodes lines straight into the requests that will carry
-// them, compressed, and writes those to the log of every endpoint; when it returns the
-// lines survive the process. Senders read the log, join what waits into one request
-// without decoding it, and move the log's cursor when the receiver has answered.
+// The queue stores the wire format. Append encodes lines directly into compressed requests and
+// writes them to the queue of every endpoint; once it returns, the lines survive a crash. Senders
+// read the queue, merge pending records into one request without decoding them, and advance the
+// queue's cursor after the response.
 //
 //	Append ─► streams ─► encoder ─► queue.Log ─► lanes ─► merge ─► HTTP
 //
-// What a stream needs is worked out once: the text of its labels, its tenant, its lane
-// (streams.go). A record has lines of one tenant and one lane (record.go), and a stream
-// stays in its lane, which has one request on its way at a time: so its lines arrive in
-// order, and the rule of Loki that refuses lines an hour behind the newest one does not
-// strike after an outage.
+// The encoded labels, tenant and lane of a stream are computed once (streams.go). A record holds
+// lines of one tenant and one lane (record.go). A stream stays in its lane, which has one request
+// in flight at a time, so its lines arrive in order. This matters after an outage, because Loki
+// rejects lines that are an hour older than the newest line of their stream.
 //
-// What the receiver answers decides what happens (answers.go). Where nobody answers, or
-// the answer speaks of the way or of who is sending, lines wait on disk for as long as
-// it takes. Where it names lines, those are lost and the others stored.
+// The response determines the next step (classify.go). If there is none, or it reports a routing or
+// authentication problem, lines stay queued indefinitely. If it rejects individual lines, these are
+// dropped and the rest count as stored.
 //
 // Package writer owns the queues, rejected tenants, and the order among the nodes of a cluster.
 //
-// Lines are delivered at least once: what was on its way when the process was killed is
-// sent again. It is the same then to the nanosecond, so that Loki stores it once.
+// Delivery is at least once: requests in flight when the process is killed are sent again. Their
+// timestamps are identical to the nanosecond, so Loki stores the lines once.
 //
-// A record also says which lines of which origin it has (notes.go). So a reader that begins
-// again before what it had appended, after a kill or because a stage held a line back, may
-// append the same lines: a log leaves out those that it has (past.go).
+// A record also lists the origin and position of its lines (refs.go). A reader may resume before
+// lines that it has already appended, after a kill or because a stage held a line. Each queue then
+// skips the lines that it already has (dedup.go).
 //
-// Invariant: what Append took is dropped only by the receiver's answer or by the cap of
-// the log, and always counted.
+// Invariant: a line that Append accepted is dropped only because of the receiver's response or the
+// queue's size limit, and is always counted.
+//
 // Invariant: lines of a Stream arrive in the order in which they were appended.
-// Invariant: of what waits for a receiver, no more than maxFlight bytes, or a single
-// record, is in memory for each log.
 //
-// Limitations: external labels are those of the time when a line was appended. Lines are
-// sent as they are, whatever their encoding. A stream that makes the receiver fail may hold up
-// the others of its lane for many minutes, until it is set apart.
+// Invariant: each queue holds at most maxFlight bytes of its backlog, or a single record, in
+// memory.
+//
+// Limitations: external labels are fixed when a line is appended. Lines are sent unchanged,
+// regardless of their encoding. A stream that makes the receiver fail may delay the others in its
+// lane for many minutes, until it is quarantined.
 package push

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Fields of the messages of the push API, as push.proto numbers them.
+// Field numbers of the push API, from push.proto.
 const (
 	fieldStreams = 1 // PushRequest
 	fieldLabels  = 1 // Stream
@@ -30,30 +30,30 @@ const (
 )
 
 const (
-	chunkBytes       = 60 << 10  // compressed at a time, while they are in the processor's cache; below 64 KiB that is cheaper
-	maxRecord        = 256 << 10 // of lines in a record, a few more at most: several fit a request
-	maxEntry         = 32 << 20  // a longer line is dropped: no record has room for it
-	maxRetainedBytes = 4 << 20   // of memory that an encoder keeps
+	chunkBytes       = 60 << 10  // compressed at once, while still in the CPU cache; Snappy is faster below 64 KiB
+	maxRecord        = 256 << 10 // soft limit on the uncompressed size of a record; several fit in a request
+	maxEntry         = 32 << 20  // a longer line fits in no record and is dropped
+	maxRetainedBytes = 4 << 20   // buffer memory that an encoder keeps between batches
 )
 
-// An encoder makes records of lines. One goroutine uses it at a time; it is used again.
+// An encoder encodes lines as queue records. It is reusable, but not safe for concurrent use.
 type encoder struct {
 	runs     []streamRun            // the streams of a batch
-	runIndex map[*logs.Stream]int32 // where they are in runs
+	runIndex map[*logs.Stream]int32 // index into runs
 	next     []int32                // for each line the next one of its stream; -1: none
 
-	timestamp timestampEncoder // has the time of a line
-	raw       []byte           // a piece, not compressed yet
-	out       []byte           // payloads of the records, one behind the other
+	timestamp timestampEncoder // of the current line
+	raw       []byte           // the current chunk, not yet compressed
+	out       []byte           // the concatenated payloads of the records
 	recs      []queue.Record
 	ends      []int // of the payloads in out
 	draft     draftRecord
 	refs      lineRefs
-	extraRefs []byte // notes that go with the first record
+	extraRefs []byte // added to the first record
 	oversized int    // lines that are too long for a record
 }
 
-// A streamRun is the lines of one stream in a batch.
+// A streamRun is the linked list of one stream's lines in a batch.
 type streamRun struct {
 	*stream
 	first, last int32
@@ -61,16 +61,16 @@ type streamRun struct {
 
 // A draftRecord is the record that is being written.
 type draftRecord struct {
-	*stream            // whose tenant and lane it has
-	begin          int // in encoder.out
-	bytes          int // that were compressed
+	*stream            // determines tenant and lane
+	begin          int // offset in encoder.out
+	bytes          int // uncompressed size of the finished chunks
 	lines          uint32
 	oldest, newest int64 // Unix ns
 }
 
-// encode returns list as records, in which lines of one stream are behind each other.
-// They are valid until the encoder is used again. A record is ended when it has most
-// bytes; now is when the lines came, in Unix ms.
+// encode returns list as records, with the lines grouped by stream. The records are valid until the
+// encoder is used again. A record is sealed when it reaches maxBytes. now is the arrival time in
+// Unix ms.
 func (c *encoder) encode(list []logs.Entry, known *streamCache, maxBytes int, now int64) []queue.Record {
 	c.reset()
 	c.groupByStream(list, known)
@@ -90,7 +90,7 @@ func (c *encoder) encode(list []logs.Entry, known *streamCache, maxBytes int, no
 	return c.recs
 }
 
-// reset forgets the last batch.
+// reset discards the last batch.
 func (c *encoder) reset() {
 	if cap(c.out)+cap(c.raw) > maxRetainedBytes {
 		c.out, c.raw = nil, nil
@@ -104,12 +104,12 @@ func (c *encoder) reset() {
 	c.draft, c.oversized = draftRecord{}, 0
 }
 
-// groupByStream finds the runs of list, those of one record behind each other.
+// groupByStream builds the runs of list, and sorts them by lane and tenant.
 func (c *encoder) groupByStream(list []logs.Entry, known *streamCache) {
 	var last *logs.Stream
 	at := int32(0)
 	for i := range list {
-		if s := list[i].Stream; s != last { // mostly it is that of the line before
+		if s := list[i].Stream; s != last { // consecutive lines usually share a stream
 			last, at = s, c.runOf(s, known)
 		}
 		r := &c.runs[at]
@@ -128,7 +128,7 @@ func (c *encoder) groupByStream(list []logs.Entry, known *streamCache) {
 	}
 }
 
-// runOf returns where the run of s is.
+// runOf returns the index of the run of s, adding the run if needed.
 func (c *encoder) runOf(s *logs.Stream, known *streamCache) int32 {
 	at, has := c.runIndex[s]
 	if !has {
@@ -139,10 +139,10 @@ func (c *encoder) runOf(s *logs.Stream, known *streamCache) int32 {
 	return at
 }
 
-// writeRun adds the lines of r. A stream that is longer than a piece is begun again in the
-// next: the same stream may be in a request several times.
+// writeRun encodes the lines of r. A stream that exceeds a chunk continues in a new Stream message;
+// a request may contain the same stream several times.
 func (c *encoder) writeRun(list []logs.Entry, r streamRun, maxBytes int, now int64) {
-	open := -1 // where the stream begins in raw; -1: it does not
+	open := -1 // offset of the open Stream message in raw, or -1
 	for i := r.first; i >= 0; i = c.next[i] {
 		e := &list[i]
 		c.timestamp.set(e.Time)
@@ -173,28 +173,28 @@ func (c *encoder) writeRun(list []logs.Entry, r streamRun, maxBytes int, now int
 	}
 }
 
-// closeStream fills in the length of the stream that is in b, for which there are five
-// bytes behind its tag.
+// closeStream fills in the length of the Stream message in b. Five bytes after the tag are reserved
+// for it.
 func closeStream(b []byte) {
 	n := len(b) - 6
 	b[1], b[2], b[3], b[4], b[5] = byte(n)|0x80, byte(n>>7)|0x80, byte(n>>14)|0x80, byte(n>>21)|0x80, byte(n>>28)
 }
 
-// countLine notes a line of a time.
+// countLine adds a line with the timestamp ns to the count and the time range.
 func (d *draftRecord) countLine(ns int64) {
 	d.lines++
 	d.oldest, d.newest = min(d.oldest, ns), max(d.newest, ns)
 }
 
-// startRecord begins a record for lines of s.
+// startRecord starts a record for the tenant and lane of s.
 func (c *encoder) startRecord(s *stream, now int64) {
 	c.draft = draftRecord{stream: s, begin: len(c.out), oldest: math.MaxInt64, newest: math.MinInt64}
 	c.refs.reset()
 	c.out = appendHeader(c.out, now, s.tenant)
 }
 
-// compressChunk moves the piece from raw to out. Snappy's blocks begin with their length,
-// which is that of the whole request and so comes when that is made.
+// compressChunk compresses raw and appends it to out. It omits Snappy's length prefix, which covers
+// the whole request and is added when the request is built.
 func (c *encoder) compressChunk() {
 	if len(c.raw) == 0 {
 		return
@@ -207,7 +207,7 @@ func (c *encoder) compressChunk() {
 	c.raw = c.raw[:0]
 }
 
-// sealRecord ends the record, if there are lines in it.
+// sealRecord finishes the current record, or discards it if it is empty.
 func (c *encoder) sealRecord() {
 	d := &c.draft
 	if d.lines == 0 {
@@ -237,7 +237,8 @@ func floorDiv(a, b int64) int64 {
 	return a / b
 }
 
-// A timestampEncoder writes times as messages Timestamp. Lines come in seconds, so that part is kept.
+// A timestampEncoder encodes Timestamp messages. It caches the seconds field, which consecutive
+// lines usually share.
 type timestampEncoder struct {
 	sec     int64
 	text    [20]byte
@@ -245,7 +246,7 @@ type timestampEncoder struct {
 	size    int // of the message
 }
 
-// set writes a time, in Unix ns.
+// set encodes a time in Unix ns.
 func (t *timestampEncoder) set(ns int64) {
 	sec := floorDiv(ns, 1e9)
 	if sec != t.sec {
@@ -262,8 +263,8 @@ func (t *timestampEncoder) set(ns int64) {
 	t.size = len(b)
 }
 
-// appendEntry appends the message Entry of e to raw, with its tag, as a field of a stream. The
-// clock has its time, and size is what sizeOf says.
+// appendEntry appends e to raw as an Entry field of a Stream. c.timestamp must be set to its time,
+// and size must be the result of sizeOf.
 func (c *encoder) appendEntry(e *logs.Entry, size int) {
 	var scratch [48]byte
 	head := binary.AppendUvarint(append(scratch[:0], fieldEntries<<3|byte(protowire.BytesType)), uint64(size))
@@ -288,7 +289,7 @@ func appendMeta(b []byte, meta telemetry.Labels) []byte {
 	return b
 }
 
-// sizeOf returns the length of the message Entry of e, whose time the clock has.
+// sizeOf returns the length of the Entry message for e. c.timestamp must be set to its time.
 func (c *encoder) sizeOf(e *logs.Entry) int {
 	n := 2 + c.timestamp.size
 	if len(e.Line) > 0 {

@@ -27,15 +27,15 @@ func randomText(n int) string {
 	return string(b)
 }
 
-// newStreamCache returns a table that is ready.
+// newStreamCache returns a cache without external labels.
 func newStreamCache() *streamCache {
 	s := &streamCache{tenants: &tenantSet{}, log: slog.New(slog.DiscardHandler)}
 	s.setExternalLabels(nil)
 	return s
 }
 
-// decodeRecords returns the lines of records as "tenant labels time text meta", by the library of
-// Loki, those of a tenant in one request.
+// decodeRecords decodes recs with Loki's library, merging adjacent records of a tenant. It returns
+// "time text meta" for each line, by tenant and labels.
 func decodeRecords(t testing.TB, recs []queue.Record) map[string][]string {
 	t.Helper()
 	out := map[string][]string{}
@@ -65,7 +65,7 @@ func decodeRecords(t testing.TB, recs []queue.Record) map[string][]string {
 			}
 		}
 		if lines != r.lines {
-			t.Errorf("a request has %d lines; it says %d", lines, r.lines)
+			t.Errorf("a request has %d lines; its records count %d", lines, r.lines)
 		}
 		begin = end
 	}
@@ -81,7 +81,7 @@ func recordTenant(t testing.TB, rec queue.Record) string {
 	return b.tenant
 }
 
-// expectedLines returns what read is to return for list.
+// expectedLines returns the expected result of decodeRecords for list.
 func expectedLines(list []logs.Entry) map[string][]string {
 	out := map[string][]string{}
 	for _, e := range list {
@@ -117,7 +117,7 @@ func TestVector(t *testing.T) {
 	}
 }
 
-// randomEntries makes lines of a seed: n of some streams, mixed, with lengths up to long.
+// randomEntries returns n lines of interleaved streams, with lengths up to maxLen.
 func randomEntries(r *rand.Rand, n, streams, maxLen int) (list []logs.Entry) {
 	text, pool := randomText(maxLen+100), make([]*logs.Stream, streams)
 	for i := range pool {
@@ -140,7 +140,7 @@ func randomEntries(r *rand.Rand, n, streams, maxLen int) (list []logs.Entry) {
 	return list
 }
 
-// Whatever is encoded, joined, taken apart and joined again is what was given, in order.
+// Encoding, merging, cutting and joining preserve the lines and their order.
 func TestLokiDecodesEncodedRecords(t *testing.T) {
 	c, known := &encoder{}, newStreamCache()
 	for seed := range uint64(50) {
@@ -163,12 +163,12 @@ func TestLokiDecodesEncodedRecords(t *testing.T) {
 			rejoined.Lane, recs[i] = rec.Lane, rejoined
 		}
 		if diff := cmp.Diff(want, decodeRecords(t, recs)); diff != "" {
-			t.Fatalf("seed %d, taken apart: %s", seed, diff)
+			t.Fatalf("seed %d, after cut and join: %s", seed, diff)
 		}
 	}
 }
 
-// A line that no record has room for is left out and counted; the others are there.
+// A line that fits in no record is dropped and counted; the others are encoded.
 func TestOversizedLineIsDropped(t *testing.T) {
 	s := &logs.Stream{Labels: labels.FromStrings("a", "b")}
 	c := &encoder{}
@@ -177,7 +177,7 @@ func TestOversizedLineIsDropped(t *testing.T) {
 		t.Errorf("%d lines, %d left out", len(got), c.oversized)
 	}
 	if recs := c.encode([]logs.Entry{{Stream: s, Line: make([]byte, maxEntry)}}, newStreamCache(), maxRecord, 0); len(recs) != 0 {
-		t.Errorf("%d records of nothing", len(recs))
+		t.Errorf("%d records; want none", len(recs))
 	}
 }
 
@@ -200,7 +200,7 @@ func FuzzEncode(f *testing.F) {
 	})
 }
 
-// A record of the log is read or refused, whatever is in it.
+// An arbitrary payload is either decoded or rejected.
 func FuzzCut(f *testing.F) {
 	s := &logs.Stream{Labels: labels.FromStrings("a", "b")}
 	f.Add((&encoder{}).encode([]logs.Entry{{Stream: s, Line: []byte("x")}}, newStreamCache(), maxRecord, 0)[0].Payload)

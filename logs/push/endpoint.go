@@ -36,7 +36,7 @@ type endpoint struct {
 	pacer   lanePacer
 	dedup   atomic.Pointer[dedupIndex]
 
-	awaited  atomic.Int32           // appends that wait for delivery because the disk takes nothing
+	awaited  atomic.Int32           // appends that wait for delivery because disk writes fail
 	moves    atomic.Bool            // lines of a source that moves between nodes have arrived
 	logged   atomic.Int64           // last warning about rejected lines, Unix s
 	accepted atomic.Pointer[string] // tenant of the latest accepted request
@@ -88,7 +88,7 @@ func readTenant(rec queue.Record) (string, bool) {
 	return b.tenant, err == nil
 }
 
-// run forgets the lines of the previous process after a while, and ends the pacing with ctx.
+// run discards the dedupIndex after dedupLifetime, and stops pacing when ctx is done.
 func (e *endpoint) run(ctx context.Context) {
 	defer close(e.pacer.draining)
 	select {
@@ -99,7 +99,7 @@ func (e *endpoint) run(ctx context.Context) {
 	}
 }
 
-// tenantLabel returns the label in metrics of a tenant as records name it.
+// tenantLabel returns the metric label value for the tenant of a record.
 func (e *endpoint) tenantLabel(tenant string) string {
 	switch {
 	case tenant == "":
@@ -116,8 +116,8 @@ type lanePacer struct {
 	draining chan struct{}       // closed when the drain begins
 }
 
-// wait returns half of longest after the lane's last request. Lines that arrive meanwhile wait as
-// long again at most.
+// wait blocks until batchWait/2 after the lane's last request. Lines that arrive meanwhile wait at
+// most as long again.
 func (p *lanePacer) wait(ctx context.Context, lane uint16, batchWait time.Duration) {
 	sent := &p.sent[lane%lanes]
 	defer func() { sent.Store(time.Now().UnixNano()) }()

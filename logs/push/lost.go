@@ -12,10 +12,11 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// An answer names a few of the lines that were refused, and of a long one only its ends are
-// kept. Where it says what the limit is, the lines beyond it are counted in what was sent.
+// A response names only a few of the rejected lines, and only the start and end of a long response
+// are kept. If it states the limit, the request's lines that exceed the limit are counted instead.
 
-// countRejected returns how many lines of recs an answer means; told is how many it names.
+// countRejected returns how many lines of recs a response rejects. reported is the number that the
+// response names.
 func (e *endpoint) countRejected(recs []queue.Record, reason, text string, reported int) int {
 	isRejected := parseRejectionRule(reason, text)
 	if isRejected == nil {
@@ -34,10 +35,11 @@ func (e *endpoint) countRejected(recs []queue.Record, reason, text string, repor
 	return max(n, reported)
 }
 
-// timestampPattern are times as Loki writes them.
+// timestampPattern matches the timestamps in Loki's responses.
 var timestampPattern = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?`)
 
-// parseRejectionRule returns whether a line is beyond the limit that a text names; nil: it names none.
+// parseRejectionRule returns a predicate for the lines that exceed the limit stated in text, or nil
+// if text states none.
 func parseRejectionRule(reason, text string) func(deliver.Piece) bool {
 	switch reason {
 	case "too_old", "too_new":
@@ -71,7 +73,7 @@ func parseRejectionRule(reason, text string) func(deliver.Piece) bool {
 	return nil
 }
 
-// textLength returns how long the line of a message Entry is.
+// textLength returns the length of the line in an Entry message.
 func textLength(entry []byte) (n int) {
 	_ = forEachField(entry, func(field protowire.Number, b []byte) error {
 		if field == fieldLine {

@@ -11,9 +11,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/writer"
 )
 
-// metrics are those of a Writer, under the names that dashboards know where there are
-// such. Counters are read from the endpoints when they are scraped; endpoints of one host
-// are counted together, but in our own.
+// metrics holds the metrics of a Writer, under Alloy's names where they exist. Counters are read
+// from the endpoints at scrape time. Endpoints on the same host are summed, except in the divvy_
+// metrics.
 type metrics struct {
 	writer   *Writer
 	size     *prometheus.HistogramVec
@@ -28,19 +28,19 @@ func newMetrics(w *Writer) *metrics {
 	return &metrics{
 		writer:   w,
 		size:     histogram("loki_write_request_size_bytes", "Bytes of requests, compressed.", prometheus.ExponentialBuckets(256, 4, 8)),
-		duration: histogram("loki_write_request_duration_seconds", "Seconds until a request was answered. Without an answer the status is -1.", prometheus.DefBuckets, "status_code"),
-		latency: histogram("loki_write_entry_propagation_latency_seconds", "Seconds from when lines came until the receiver had them; one observation for all that came together.",
+		duration: histogram("loki_write_request_duration_seconds", "Duration of requests in seconds. The status is -1 if there was no response.", prometheus.DefBuckets, "status_code"),
+		latency: histogram("loki_write_entry_propagation_latency_seconds", "Seconds from the arrival of lines to their delivery; one observation per queue record.",
 			prometheus.ExponentialBuckets(0.1, 3, 10)),
 	}
 }
 
-// register adds them to a registry; nil is none.
+// register registers the metrics, unless registry is nil.
 func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
 	for _, c := range []prometheus.Collector{m, m.size, m.duration, m.latency} {
-		// Where another instance has put its own there, those stay.
+		// Metrics that another instance has already registered are kept.
 		_ = registry.Register(c)
 	}
 }
@@ -53,7 +53,7 @@ func hostOf(address string) string {
 	return u.Host
 }
 
-// observeRequest notes one request and its answer.
+// observeRequest records the size, duration and status of a request.
 func (m *metrics) observeRequest(url, tenant string, r request, reply deliver.Reply, duration time.Duration) {
 	host, code := hostOf(url), "-1"
 	if reply.Err == nil {
@@ -63,7 +63,7 @@ func (m *metrics) observeRequest(url, tenant string, r request, reply deliver.Re
 	m.duration.WithLabelValues(host, tenant, code).Observe(duration.Seconds())
 }
 
-// observeLatency notes that the receiver has the lines of r.
+// observeLatency records the propagation latency of the delivered request r.
 func (m *metrics) observeLatency(url, tenant string, r request) {
 	latency, now := m.latency.WithLabelValues(hostOf(url), tenant), time.Now()
 	for _, b := range r.blocks {
@@ -73,13 +73,13 @@ func (m *metrics) observeLatency(url, tenant string, r request) {
 	}
 }
 
-// What Collect tells of each host and tenant, and of each endpoint.
+// The metrics that Collect reports per host and tenant, and per endpoint.
 var (
-	sentLines    = newDesc("loki_write_sent_entries_total", "Lines that the receiver took.", "host", "tenant")
-	sentBytes    = newDesc("loki_write_sent_bytes_total", "Bytes of them, as they were sent.", "host", "tenant")
-	droppedLines = newDesc("loki_write_dropped_entries_total", "Lines that were given up.", "host", "tenant", "reason")
-	droppedBytes = newDesc("loki_write_dropped_bytes_total", "Bytes of them, as they were sent; those lost to the cap of the log aside.", "host", "tenant", "reason")
-	retries      = newDesc("loki_write_batch_retries_total", "Requests that failed and were to be made again.", "host", "tenant")
+	sentLines    = newDesc("loki_write_sent_entries_total", "Lines that the receiver accepted.", "host", "tenant")
+	sentBytes    = newDesc("loki_write_sent_bytes_total", "Compressed bytes of accepted lines.", "host", "tenant")
+	droppedLines = newDesc("loki_write_dropped_entries_total", "Lines that were dropped.", "host", "tenant", "reason")
+	droppedBytes = newDesc("loki_write_dropped_bytes_total", "Compressed bytes of dropped lines, excluding lines dropped because the queue was full.", "host", "tenant", "reason")
+	retries      = newDesc("loki_write_batch_retries_total", "Requests that failed and were scheduled for a retry.", "host", "tenant")
 
 	backlog = writer.NewBacklogMetrics("divvy_loki_write_", "lines")
 )
@@ -88,11 +88,11 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, labels, nil)
 }
 
-// alloyReasons are those that dashboards know. Each is there from the start, so that the
-// first line that is lost is an increase.
+// alloyReasons are the drop reasons that existing dashboards use. Each is exported from the start,
+// so that the first dropped line shows as an increase.
 var alloyReasons = []string{"ingester_error", "rate_limited", "stream_limited", lineTooLong, "queue_is_full", "batch_too_large"}
 
-// toAlloyReason returns the one of them that stands for ours.
+// toAlloyReason maps a drop reason to one of alloyReasons.
 func toAlloyReason(reason string) string {
 	switch reason {
 	case lineTooLong:
@@ -107,7 +107,7 @@ func toAlloyReason(reason string) string {
 	return "ingester_error"
 }
 
-// Describe sends nothing but what there always is.
+// Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{sentLines, sentBytes, droppedLines, droppedBytes, retries} {
 		ch <- d

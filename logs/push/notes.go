@@ -7,25 +7,25 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// Notes say which lines a record has, so that a log knows them when they come again: see
-// past. They are runs of lines that come one behind the other in their origin:
+// lineRefs encodes the origins and positions of a record's lines, so that duplicates can be
+// detected: see dedupIndex. It consists of runs of lines with ascending positions in one origin:
 //
 //	| Origin.ID uint64 | step+1 uvarint … | 0 | length uvarint |
 //
-// with the position of the first line as the first step, and those between two lines as
-// the others. length is that of the last line: it may be a block that will have grown.
-// Labels are not noted: they may have changed when the line comes again.
+// The first step is the position of the first line, and each further step is the distance to the
+// next. length is the length of the last line, which may be a multiline block that grows later.
+// Labels are not stored, because they may have changed when a line is read again.
 type lineRefs struct {
 	buf    []byte
-	origin *logs.Origin // of the run that was begun; nil: none was
+	origin *logs.Origin // of the open run; nil if there is none
 	at     int64
 	length int
 }
 
-// reset forgets the last record.
+// reset prepares n for the next record.
 func (n *lineRefs) reset() { *n = lineRefs{buf: n.buf[:0]} }
 
-// add notes a line that can be read again.
+// add records a line, if it has a stable identity.
 func (n *lineRefs) add(e *logs.Entry) {
 	if e.Origin == nil || e.Origin.ID == 0 {
 		return
@@ -39,7 +39,7 @@ func (n *lineRefs) add(e *logs.Entry) {
 	n.at, n.length = e.At, len(e.Line)
 }
 
-// endRun ends the run.
+// endRun terminates the open run.
 func (n *lineRefs) endRun() {
 	if n.origin != nil {
 		n.buf = binary.AppendUvarint(append(n.buf, 0), uint64(n.length))
@@ -47,22 +47,22 @@ func (n *lineRefs) endRun() {
 	}
 }
 
-// anyLength is that of a line of which it is not noted.
+// anyLength stands for a line length that was not recorded.
 const anyLength = -1
 
-// readLineRefs calls f with each line that b notes.
+// readLineRefs calls f for each line in the encoded lineRefs b.
 func readLineRefs(b []byte, f func(origin uint64, at int64, length int)) error {
 	readUvarint := func() (n uint64, err error) {
 		n, size := binary.Uvarint(b)
 		if size <= 0 {
-			return 0, fmt.Errorf("read the notes of a record: %w", errTruncated)
+			return 0, fmt.Errorf("read the line references of a record: %w", errTruncated)
 		}
 		b = b[size:]
 		return n, nil
 	}
 	for len(b) > 0 {
 		if len(b) < 8 {
-			return fmt.Errorf("read the notes of a record: %w", errTruncated)
+			return fmt.Errorf("read the line references of a record: %w", errTruncated)
 		}
 		origin, at := binary.LittleEndian.Uint64(b), int64(0)
 		b = b[8:]

@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// Somebody makes a label of trace IDs, and the receiver takes no more streams. Those that it
-// knows go on without delay.
+// A label with trace IDs exhausts the receiver's stream limit. Existing streams continue without
+// delay.
 func TestStreamLimitDoesNotDelayExistingStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -40,7 +40,7 @@ func TestStreamLimitDoesNotDelayExistingStreams(t *testing.T) {
 			}
 		}
 		if received != n || late > time.Minute {
-			t.Errorf("%d of %d lines came, the last after %s; status %+v", received, n, late, fx.Status()[0])
+			t.Errorf("%d of %d lines arrived, the last after %s; status %+v", received, n, late, fx.Status()[0])
 		}
 		if s := fx.Status()[0]; s.Dropped[streamLimited] == 0 || fx.Requests() > 4*n {
 			t.Errorf("%d requests; status %+v", fx.Requests(), s)
@@ -49,7 +49,7 @@ func TestStreamLimitDoesNotDelayExistingStreams(t *testing.T) {
 	})
 }
 
-// Labels count: thousands of streams make no request that is larger than one of few.
+// Labels count towards the size of a request, so thousands of streams do not enlarge it.
 func TestRequestsAreBoundedWithTheirLabels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -63,13 +63,13 @@ func TestRequestsAreBoundedWithTheirLabels(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if len(fx.Lines()) != len(list) || fx.Answers(429) != 0 {
-			t.Errorf("%d lines came; %d requests were too large", len(fx.Lines()), fx.Answers(429))
+			t.Errorf("%d lines arrived; %d requests were too large", len(fx.Lines()), fx.Answers(429))
 		}
 		fx.close()
 	})
 }
 
-// A logRecorder is a log that is collected and sent where it came from.
+// A logRecorder collects the Writer's own log messages.
 type logRecorder struct {
 	mu       sync.Mutex
 	messages []string
@@ -82,8 +82,8 @@ func (e *logRecorder) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// Whoever collects divvy's own log and sends it to a receiver that refuses it gets a message a
-// minute, not one for each message.
+// If divvy's own log is sent to a receiver that rejects it, there is one warning per minute, not
+// one per message.
 func TestRejectedOwnLogDoesNotLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := &logRecorder{}
@@ -108,11 +108,11 @@ func TestRejectedOwnLogDoesNotLoop(t *testing.T) {
 	})
 }
 
-// The first start finds weeks of old files: what the receiver does not take is counted by its
-// reason, and said once a minute at most; fresh lines arrive.
+// The first start finds weeks of old files. Rejected lines are counted by reason and logged at most
+// once a minute, and recent lines arrive.
 func TestOldLinesAreCountedAndLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(60 * 24 * time.Hour) // since the clock of the test began
+		time.Sleep(60 * 24 * time.Hour) // advance the fake clock
 		own := &logRecorder{}
 		fx := newFixture(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(own, nil)) })
 		for range 50 {
@@ -130,20 +130,20 @@ func TestOldLinesAreCountedAndLoggedOnce(t *testing.T) {
 		time.Sleep(time.Minute)
 		s := fx.Status()[0]
 		if got := fx.receivedLines(); len(got) != 1 || got[0] != "fresh" {
-			t.Errorf("%d lines came", len(got))
+			t.Errorf("%d lines arrived", len(got))
 		}
 		dropped := 0.0
 		for _, n := range s.Dropped {
 			dropped += float64(n)
 		}
 		if dropped != 50_000 || len(s.Dropped) != 1 || len(own.messages) > 2 {
-			t.Errorf("dropped %v; said %s", s.Dropped, strings.Join(own.messages, ""))
+			t.Errorf("dropped %v; logged %s", s.Dropped, strings.Join(own.messages, ""))
 		}
 		fx.close()
 	})
 }
 
-// One endpoint hangs: the other gets its lines within a second, as ever.
+// While one endpoint hangs, the other still gets its lines within a second.
 func TestEndpointThatHangsDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) {
@@ -172,6 +172,6 @@ func TestEndpointThatHangsDelaysNoOther(t *testing.T) {
 			}
 		}
 		fx.close()
-		time.Sleep(time.Minute) // the last answers
+		time.Sleep(time.Minute) // let the last handlers return
 	})
 }

@@ -10,36 +10,36 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A dedupIndex is what a log knows of the lines that it was given last by a process before.
+// A dedupIndex holds the last lines that the previous process wrote to a queue.
 //
-// Who reads lines saves its position after they are in the log. If the process is killed
-// between the two, or in the middle of a write, or while a stage holds a line before them,
-// they are read again. They come with the same position in the same origin, and those that
-// are in the log are left out: each log by itself, since another may not have them.
+// A reader saves its position after its lines are queued. The lines are read again if the process
+// is killed between the two steps, during a write, or while a stage holds an earlier line. They
+// then have the same origin and position, and are skipped if they are already queued. Each queue
+// decides separately, because another may lack them.
 //
-// What was left out is noted once more, in the next record: the files that have the old notes
-// are deleted, while a stage may still hold a line before them when the process ends again.
+// Skipped lines are referenced again in the next record. The segments with the old references get
+// deleted, but a stage may still hold an earlier line when the process next exits.
 //
-// Any number of goroutines may use it; nil knows nothing.
+// A dedupIndex is safe for concurrent use. A nil index is empty.
 type dedupIndex struct {
 	mu       sync.Mutex
-	byOrigin map[uint64][]queuedLine // by Origin.ID, in the order of their positions
-	refs     lineRefs                // of lines that were left out and are in no record since
+	byOrigin map[uint64][]queuedLine // by Origin.ID, sorted by position
+	refs     lineRefs                // skipped lines that no new record references yet
 }
 
-// A queuedLine line is in the log.
+// A queuedLine identifies a line in the queue.
 type queuedLine struct {
 	at      int64
 	length  int
-	matched bool // again; it is left out once for each time that it is there
+	matched bool // each queued line cancels only one duplicate
 }
 
 const (
-	maxDedupBytes = 16 << 20         // bytes of records that are remembered: the last ones of each source are among them
-	dedupLifetime = 10 * time.Minute // after that nothing comes again
+	maxDedupBytes = 16 << 20         // bytes of records to index, enough for the last lines of each source
+	dedupLifetime = 10 * time.Minute // no duplicates are expected after this time
 )
 
-// loadDedupIndex returns what a log was given last. What cannot be read is not known.
+// loadDedupIndex indexes the last records of a queue, skipping unreadable ones.
 func loadDedupIndex(log *queue.Log) *dedupIndex {
 	d := &dedupIndex{byOrigin: map[uint64][]queuedLine{}}
 	log.Last(maxDedupBytes, func(rec queue.Record) {
@@ -58,18 +58,18 @@ func loadDedupIndex(log *queue.Log) *dedupIndex {
 	return d
 }
 
-// A dedupResult is what a past has made of some lines.
+// A dedupResult is the result of filterDuplicates.
 type dedupResult struct {
-	fresh      []logs.Entry  // that are not in the log
-	duplicates []*queuedLine // the others
-	refs       []byte        // to go with the next record
+	fresh      []logs.Entry  // lines that are not yet queued
+	duplicates []*queuedLine // the queued lines that matched
+	refs       []byte        // lineRefs to add to the next record
 }
 
-// needsReencoding reports whether the lines go to the log in another way than those that sift was given.
+// needsReencoding reports whether lines were skipped or references must be added.
 func (res dedupResult) needsReencoding() bool { return len(res.duplicates)+len(res.refs) > 0 }
 
-// filterDuplicates finds out which lines of list are new. If they do not get into the log, forgive must be
-// told.
+// filterDuplicates selects the new lines of list. If queueing them fails, the caller must call
+// undoFilter.
 func (d *dedupIndex) filterDuplicates(list []logs.Entry) dedupResult {
 	if d == nil {
 		return dedupResult{fresh: list}
@@ -105,7 +105,7 @@ func (d *dedupIndex) filterDuplicates(list []logs.Entry) dedupResult {
 	return res
 }
 
-// findUnmatched returns the line at a position that has not come again yet, or nil.
+// findUnmatched returns an unmatched line with the given position and length, or nil.
 func findUnmatched(list []queuedLine, at int64, length int) *queuedLine {
 	if n := len(list); n == 0 || list[n-1].at < at {
 		return nil
@@ -119,7 +119,7 @@ func findUnmatched(list []queuedLine, at int64, length int) *queuedLine {
 	return nil
 }
 
-// undoFilter notes that what sift was given will come once more.
+// undoFilter reverts filterDuplicates, because its lines will be appended again.
 func (d *dedupIndex) undoFilter(res dedupResult) {
 	if d == nil {
 		return

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A reader reads numbered lines of a file, which never end, for some streams in turn.
+// A reader simulates an endless file of numbered lines, assigned to streams in turn.
 type reader struct {
 	origin  *logs.Origin
 	streams []*logs.Stream
@@ -32,7 +32,7 @@ func newReader(at int64, lset ...string) *reader {
 	return r
 }
 
-// read returns the next n lines, with the time of now.
+// read returns the next n lines, with the current time.
 func (r *reader) read(n int) (list []logs.Entry) {
 	now := time.Now().UnixNano()
 	for i := range n {
@@ -44,8 +44,8 @@ func (r *reader) read(n int) (list []logs.Entry) {
 	return list
 }
 
-// A process that dies at any write, or in the middle of one, delivers no line twice, though
-// its reader begins again before what it knows to be in the log, and labels have changed.
+// A crash at or during any write causes no duplicates, even though the reader resumes before lines
+// that are already queued, and with different labels.
 func TestKillCausesNoDuplicates(t *testing.T) {
 	seeds := uint64(200)
 	if testing.Short() {
@@ -60,14 +60,14 @@ func TestKillCausesNoDuplicates(t *testing.T) {
 	}
 }
 
-// killOnce returns how many lines were read again that were in the log.
+// killOnce returns how many queued lines were read again.
 func killOnce(t *testing.T, seed uint64) int {
 	r := rand.New(rand.NewPCG(seed, 1))
 	disk := vfs.NewMem()
 	unavailable := func(*http.Request) int { return http.StatusServiceUnavailable }
 	fx := newFixture(t, func(c *Config) { c.FS, c.Drain, c.Endpoints[0].BatchBytes = disk, 0, 2000 })
 	fx.Fault(unavailable)
-	synctest.Wait() // the log is open
+	synctest.Wait() // the queue is open
 	crash := &crashPoint{torn: r.IntN(3000)}
 	crash.left.Store(1 + r.Int64N(30))
 	disk.Intercept(crash.intercept)
@@ -117,8 +117,8 @@ func killOnce(t *testing.T, seed uint64) int {
 	return reread
 }
 
-// As long as a stage holds a line, all lines since are read again after each restart, though
-// the records that had them first are gone.
+// While a stage holds a line, all later lines are read again after each restart. They are skipped
+// even after their original records are deleted.
 func TestDeduplicationSurvivesManyRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -135,13 +135,13 @@ func TestDeduplicationSurvivesManyRestarts(t *testing.T) {
 		}
 		fx.close()
 		if n := len(fx.Lines()); n != 600 {
-			t.Errorf("%d lines came; want 600", n)
+			t.Errorf("%d lines arrived; want 600", n)
 		}
 	})
 }
 
-// While the disk takes nothing, lines of files go on as fast as they are delivered, and wait in
-// their files while the receiver is away. Who kills the process then loses none.
+// While the disk is full, files are read as fast as their lines are delivered, and not at all while
+// the receiver is down. A kill then loses no lines.
 func TestFullDiskLosesNoLines(t *testing.T) {
 	for _, unavailable := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -165,7 +165,7 @@ func TestFullDiskLosesNoLines(t *testing.T) {
 				saved = file.at
 			}
 			if blocked := saved < 10*1000; blocked != unavailable {
-				t.Errorf("%d lines were taken in 5 s without a disk, receiver away: %v", saved/10, unavailable)
+				t.Errorf("%d lines were accepted in 5 s without a disk, receiver down: %v", saved/10, unavailable)
 			}
 			after, before := disk.Crash(), fx.receivedLines()
 			fx.close()
@@ -181,13 +181,13 @@ func TestFullDiskLosesNoLines(t *testing.T) {
 				received[text] = true
 			}
 			if int64(len(received)) != file.at/10 {
-				t.Errorf("%d of %d lines came", len(received), file.at/10)
+				t.Errorf("%d of %d lines arrived", len(received), file.at/10)
 			}
 		})
 	}
 }
 
-// A block that had been sent unfinished comes again if it has grown.
+// A multiline block that was sent incomplete is sent again if it has grown.
 func TestGrownBlockIsNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -212,14 +212,14 @@ func TestGrownBlockIsNotLost(t *testing.T) {
 	})
 }
 
-// Lines of a log that was written before there were notes are delivered, and so are those of
-// sources that cannot read again.
+// Records without lineRefs are valid. They come from older queues, and from sources that cannot
+// read lines again.
 func TestLinesWithoutOriginHaveNoRefs(t *testing.T) {
 	list := newReader(0).read(3)
 	list[1].Origin = nil
 	recs := (&encoder{}).encode(list[1:2], newStreamCache(), maxRecord, 0)
 	if b, err := readBlock(recs[0]); err != nil || b.refs != nil {
-		t.Errorf("notes %x of a line that cannot be read again, %v", b.refs, err)
+		t.Errorf("references %x for a line that cannot be read again, %v", b.refs, err)
 	}
 	var got []string
 	for _, rec := range (&encoder{}).encode(list, newStreamCache(), maxRecord, 0) {
@@ -232,7 +232,7 @@ func TestLinesWithoutOriginHaveNoRefs(t *testing.T) {
 		}
 	}
 	if len(got) != 2 {
-		t.Errorf("notes of %q", got)
+		t.Errorf("got references %q; want 2", got)
 	}
 }
 

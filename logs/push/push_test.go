@@ -23,7 +23,6 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A receiver reads what was appended.
 func TestAppendedLinesAreDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logged bytes.Buffer
@@ -45,7 +44,7 @@ func TestAppendedLinesAreDelivered(t *testing.T) {
 		const want = `{app="sh\"op", cluster="eu", host_name="n", k8s_pod="p1"}`
 		got := fx.Lines()
 		if len(got) != 4 {
-			t.Fatalf("%d lines came", len(got))
+			t.Fatalf("%d lines arrived", len(got))
 		}
 		for _, l := range got {
 			tenant := "home"
@@ -60,13 +59,13 @@ func TestAppendedLinesAreDelivered(t *testing.T) {
 			}
 		}
 		if n := strings.Count(logged.String(), "label=k8s.pod"); n != 1 {
-			t.Errorf("the log tells %d times of the label:\n%s", n, logged.String())
+			t.Errorf("the label was logged %d times:\n%s", n, logged.String())
 		}
 	})
 }
 
-// An hour without a receiver, in any way, costs nothing, and each stream stays in order:
-// a Loki refuses nothing for being late.
+// A three-hour outage of any kind loses no lines. Each stream stays in order, so Loki rejects none
+// as too late.
 func TestOutageLosesNoLines(t *testing.T) {
 	f := func(name string, respond func(*http.Request) int) {
 		t.Run(name, func(t *testing.T) {
@@ -89,7 +88,7 @@ func TestOutageLosesNoLines(t *testing.T) {
 				fx.close()
 				fx.checkOrder(5, n)
 				if fx.Doubles() != 0 || fx.Answers(400) != 0 {
-					t.Errorf("%d lines came twice, %d answers with 400", fx.Doubles(), fx.Answers(400))
+					t.Errorf("%d lines arrived twice, %d responses with status 400", fx.Doubles(), fx.Answers(400))
 				}
 			})
 		})
@@ -102,7 +101,7 @@ func TestOutageLosesNoLines(t *testing.T) {
 	f("hangs", func(*http.Request) int { time.Sleep(45 * time.Second); return http.StatusServiceUnavailable })
 }
 
-// A process that ends while the receiver is away leaves its lines to the next.
+// A process that exits while the receiver is down leaves its backlog to the next.
 func TestBacklogIsSentAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Drain = 0 })
@@ -122,7 +121,7 @@ func TestBacklogIsSentAfterRestart(t *testing.T) {
 	})
 }
 
-// One line that is too long costs itself, whichever status says so.
+// Only the line that is too long is dropped, whichever status reports it.
 func TestOnlyTooLongLineIsDropped(t *testing.T) {
 	f := func(name string, length int, respond func(*http.Request) int, reason string) {
 		t.Run(name, func(t *testing.T) {
@@ -143,10 +142,10 @@ func TestOnlyTooLongLineIsDropped(t *testing.T) {
 				}
 				time.Sleep(10 * time.Minute)
 				if s := fx.Status()[0]; len(fx.Lines()) != 999 || s.Sent != 999 || s.Dropped[reason] != 1 || s.Backlog+s.Apart != 0 {
-					t.Errorf("%d lines came; status %+v", len(fx.Lines()), s)
+					t.Errorf("%d lines arrived; status %+v", len(fx.Lines()), s)
 				}
 				if n := sumMetric(t, registry, "loki_write_dropped_entries_total"); n != 1 {
-					t.Errorf("the metric says %v", n)
+					t.Errorf("the metric is %v", n)
 				}
 				fx.close()
 			})
@@ -178,8 +177,8 @@ func sumMetric(t *testing.T, registry *prometheus.Registry, name string) (sum fl
 	return sum
 }
 
-// Lines that are refused for being late are counted, though the answer says how many they are
-// behind more text than is kept.
+// Lines rejected as too late are counted, even if the total is at the end of a response that is too
+// long to keep in full.
 func TestLateLinesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -200,7 +199,7 @@ func TestLateLinesAreCounted(t *testing.T) {
 	})
 }
 
-// What an operator has blocked looks like success, and is not.
+// The response for a blocked tenant has a 2xx status, but is not a success.
 func TestBlockedLinesCountAsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -220,8 +219,7 @@ func TestBlockedLinesCountAsDropped(t *testing.T) {
 	})
 }
 
-// Streams whose labels cannot be read cost themselves, though Loki refuses all that is sent
-// with them.
+// A stream with invalid labels does not affect the others, although Loki rejects the whole request.
 func TestInvalidLabelsDoNotAffectOtherStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -243,8 +241,8 @@ func TestInvalidLabelsDoNotAffectOtherStreams(t *testing.T) {
 	})
 }
 
-// Streams that make the receiver fail, of several tenants, arrive in order when it is well again,
-// and so do those that waited with them.
+// Streams of several tenants make the receiver fail. After it recovers, they arrive in order, as do
+// the streams that waited with them.
 func TestPoisonStreamsArriveAfterRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx, n := newFixture(t, nil), 0
@@ -267,8 +265,8 @@ func TestPoisonStreamsArriveAfterRecovery(t *testing.T) {
 	})
 }
 
-// What waits is joined into requests of batch_size, and a request that is more than a tenant may
-// send at once is made smaller.
+// The backlog is merged into requests of batch_size, and a request above the tenant's burst limit
+// is split.
 func TestBacklogIsMergedIntoFewRequests(t *testing.T) {
 	f := func(name string, limits loki.Config, maxRequests int) {
 		t.Run(name, func(t *testing.T) {
@@ -291,7 +289,7 @@ func TestBacklogIsMergedIntoFewRequests(t *testing.T) {
 				before := fx.Requests()
 				time.Sleep(30 * time.Minute)
 				if s := fx.Status()[0]; len(fx.Lines()) != n || s.Backlog != 0 || len(s.Dropped) != 0 {
-					t.Errorf("%d lines came; status %+v", len(fx.Lines()), s)
+					t.Errorf("%d lines arrived; status %+v", len(fx.Lines()), s)
 				}
 				if got := fx.Requests() - before; got > maxRequests {
 					t.Errorf("%d requests for 4 MB; want %d at most", got, maxRequests)
@@ -304,7 +302,7 @@ func TestBacklogIsMergedIntoFewRequests(t *testing.T) {
 	f("over the burst", loki.Config{Burst: 400_000}, 200)
 }
 
-// Labels count in the size of a request: thousands of streams with long ones go in several.
+// Thousands of streams with long labels are sent in several requests.
 func TestLongLabelsCountTowardsBatchSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -323,7 +321,7 @@ func TestLongLabelsCountTowardsBatchSize(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if got := longest.Load(); len(fx.Lines()) != n || got > 1<<20 {
-			t.Errorf("%d lines came; the longest request has %d bytes", len(fx.Lines()), got)
+			t.Errorf("%d lines arrived; the longest request has %d bytes", len(fx.Lines()), got)
 		}
 		fx.close()
 	})
@@ -355,7 +353,7 @@ func TestAppendIsOneWrite(t *testing.T) {
 	})
 }
 
-// Few lines make few requests, and none waits longer than batch_wait.
+// A trickle of lines causes few requests, and no line waits longer than batch_wait.
 func TestLinesAreBatchedWithinBatchWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -375,7 +373,7 @@ func TestLinesAreBatchedWithinBatchWait(t *testing.T) {
 	})
 }
 
-// The cap of the log holds: the oldest lines go, and are counted.
+// At the queue's size limit the oldest lines are dropped and counted.
 func TestFullQueueDropsOldestLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBytes = 1 << 20 })
@@ -399,7 +397,7 @@ func TestFullQueueDropsOldestLines(t *testing.T) {
 	})
 }
 
-// Each endpoint has its own pace: one that hangs does not hold up the other.
+// An unreachable endpoint does not delay the other.
 func TestEndpointsAreIndependent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) {
@@ -421,13 +419,12 @@ func TestEndpointsAreIndependent(t *testing.T) {
 				t.Errorf("%q came %s late", l.Text, late)
 			}
 		}
-		fx.checkHealth("has taken no lines since")
+		fx.checkHealth("has accepted no lines since")
 		fx.close()
 	})
 }
 
-// Updates while lines come lose none, and keep the log of an endpoint that only changes how
-// it is sent to.
+// Updates between appends lose no lines. An endpoint keeps its queue when its settings change.
 func TestUpdateLosesNoLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -436,7 +433,7 @@ func TestUpdateLosesNoLines(t *testing.T) {
 			cfg.Endpoints = []Endpoint{cfg.Endpoints[0]}
 			cfg.Endpoints[0].Headers = map[string]string{"X-Turn": fmt.Sprint(n)}
 			if n%10 == 9 {
-				cfg.Endpoints[0].MaxBytes = int64(n) << 20 // another endpoint with the same log
+				cfg.Endpoints[0].MaxBytes = int64(n) << 20 // a new endpoint with the same queue
 			}
 			if err := fx.Update(cfg); err != nil {
 				t.Fatal(err)
@@ -477,7 +474,6 @@ func TestAppendSpansAReload(t *testing.T) {
 	})
 }
 
-// Who watches sees the lines.
 func TestLinesReachLiveFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		feed, flow := &live.Feed{}, &live.Flow{}
@@ -497,8 +493,8 @@ func TestLinesReachLiveFeed(t *testing.T) {
 	})
 }
 
-// When the process ends while the receiver fails, it does not wait for the whole of the
-// time that it has: what is left is on disk.
+// If the receiver is failing at shutdown, Run does not wait for the full drain timeout; the backlog
+// stays on disk.
 func TestDrainEndsEarlyWhereTheReceiverFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -513,7 +509,7 @@ func TestDrainEndsEarlyWhereTheReceiverFails(t *testing.T) {
 			t.Errorf("it ended after %s", took)
 		}
 		if err := fx.Append(t.Context(), []logs.Entry{fx.newEntry("x", "a", "b")}); err == nil {
-			t.Error("a Writer that has stopped takes lines")
+			t.Error("a Writer that has stopped accepts lines")
 		}
 		fx.Fault(nil)
 		fx.start()
@@ -523,8 +519,8 @@ func TestDrainEndsEarlyWhereTheReceiverFails(t *testing.T) {
 	})
 }
 
-// A disk that refuses costs nothing while memory lasts; then whoever appends is told, and
-// health says so all the time.
+// While disk writes fail, lines are buffered in memory. When that is full, Append fails. Health
+// reports the error throughout.
 func TestDiskErrorIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -546,7 +542,7 @@ func TestDiskErrorIsReported(t *testing.T) {
 		}
 		fx.checkHealth("no space left")
 		if accepted < 100 || accepted > 300 {
-			t.Errorf("%d lines of 200 KB were taken without a disk", accepted)
+			t.Errorf("%d lines of 200 KB were accepted without a disk", accepted)
 		}
 		disk.Intercept(nil)
 		fx.Fault(nil)
@@ -559,7 +555,7 @@ func TestDiskErrorIsReported(t *testing.T) {
 	})
 }
 
-// A label with another value for each line costs a bounded amount of memory, and is named once.
+// A label with a different value for each line uses bounded memory, and is logged once.
 func TestStreamCacheIsBounded(t *testing.T) {
 	var logged bytes.Buffer
 	known := &streamCache{tenants: &tenantSet{}, log: slog.New(slog.NewTextHandler(&logged, nil))}
@@ -569,14 +565,14 @@ func TestStreamCacheIsBounded(t *testing.T) {
 	for n := range 5 * maxStreams / 2 {
 		known.get(&logs.Stream{Labels: labels.FromStrings("a", "b", "trace", fmt.Sprint(n))})
 		if known.get(kept) != first {
-			t.Fatal("a stream that is in use was forgotten")
+			t.Fatal("a stream that is in use was evicted")
 		}
 	}
 	if n := known.known.Len(); n > maxStreams {
-		t.Errorf("%d streams are remembered", n)
+		t.Errorf("%d streams are cached", n)
 	}
 	if n := strings.Count(logged.String(), "label=trace values=49"); n != 1 || strings.Count(logged.String(), "\n") != 1 {
-		t.Errorf("the log says:\n%s", logged.String())
+		t.Errorf("unexpected log:\n%s", logged.String())
 	}
 }
 

@@ -16,22 +16,22 @@ import (
 
 // The payload of a record is a PushRequest of one tenant:
 //
-//	| raw uint32 | came int64 | length uvarint | tenant | Snappy block without its length |
+//	| raw uint32 | arrival int64 | length uvarint | tenant | Snappy block without its length |
 //
-// with raw the length of the request before compression, and came when its lines came, in
-// Unix ms; 0: unknown. Numbers are little-endian. Two such requests behind each other are
-// one, and so are two such blocks behind the sum of their lengths.
+// raw is the uncompressed length of the request, and arrival is when its lines arrived, in Unix ms,
+// or 0 if unknown. Integers are little-endian. Concatenated requests form a valid request, and
+// concatenated blocks form a valid Snappy block when prefixed with the sum of their lengths.
 //
-// If the highest bit of raw is set, there are notes at the end, with their length behind
-// them as uint32.
+// If the highest bit of raw is set, the payload ends with lineRefs, followed by their length as a
+// uint32.
 const hasLineRefs = 1 << 31
 
 const (
 	kindPush  = 1
-	kindMixed = 2 // several such records behind each other, of a tenant each: never on disk
+	kindMixed = 2 // a sequence of such records, one per tenant; never on disk
 )
 
-// appendHeader begins a payload. putRawSize fills in the length.
+// appendHeader starts a payload. putRawSize fills in the length later.
 func appendHeader(b []byte, arrival int64, tenant string) []byte {
 	b = append(b, 0, 0, 0, 0)
 	b = binary.LittleEndian.AppendUint64(b, uint64(arrival))
@@ -41,23 +41,23 @@ func appendHeader(b []byte, arrival int64, tenant string) []byte {
 
 func putRawSize(payload []byte, raw int) { binary.LittleEndian.PutUint32(payload, uint32(raw)) }
 
-// appendLineRefs adds notes to the payload that begins in b.
+// appendLineRefs adds refs to the payload that starts at b[begin].
 func appendLineRefs(b []byte, begin int, refs []byte) []byte {
 	b[begin+3] |= hasLineRefs >> 24
 	b = append(b, refs...)
 	return binary.LittleEndian.AppendUint32(b, uint32(len(refs)))
 }
 
-// A block is a payload that was read.
+// A block is a parsed payload.
 type block struct {
 	raw     int
 	arrival int64
 	tenant  string
-	body    []byte // a part of the payload
-	refs    []byte // another one
+	body    []byte // aliases the payload
+	refs    []byte // encoded lineRefs; aliases the payload
 }
 
-var errTruncated = errors.New("it is cut short")
+var errTruncated = errors.New("the data is truncated")
 
 // readBlock reads the payload of a record.
 func readBlock(rec queue.Record) (b block, err error) {
@@ -81,14 +81,14 @@ func readBlock(rec queue.Record) (b block, err error) {
 	b.raw &^= hasLineRefs
 	end := len(b.body) - 4
 	if end < 0 || int64(binary.LittleEndian.Uint32(b.body[end:])) > int64(end) {
-		return b, fmt.Errorf("read the notes of a record: %w", errTruncated)
+		return b, fmt.Errorf("read the line references of a record: %w", errTruncated)
 	}
 	begin := end - int(binary.LittleEndian.Uint32(b.body[end:]))
 	b.body, b.refs = b.body[:begin], b.body[begin:end]
 	return b, nil
 }
 
-// A request is what several records are sent as.
+// A request is a push request built from one or more records.
 type request struct {
 	tenant string
 	body   []byte
@@ -97,10 +97,10 @@ type request struct {
 	blocks []block
 }
 
-// errMixedTenants says that records have several tenants: each needs a request of its own.
+// errMixedTenants means that records have different tenants, which need separate requests.
 var errMixedTenants = errors.New("there are lines of several tenants")
 
-// mergeRecords returns recs as one request, whose body takes the place of room. Nothing is decoded.
+// mergeRecords combines recs into one request without decompressing them. The body reuses buf.
 func mergeRecords(recs []queue.Record, buf []byte) (r request, err error) {
 	if r, err = readRequest(recs); err == nil {
 		r.joinBlocks(buf)
@@ -108,7 +108,7 @@ func mergeRecords(recs []queue.Record, buf []byte) (r request, err error) {
 	return r, err
 }
 
-// readRequest is the first step of merge, which leaves the body empty.
+// readRequest is like mergeRecords, but leaves the body empty.
 func readRequest(recs []queue.Record) (r request, err error) {
 	r.blocks = make([]block, 0, len(recs))
 	for i, rec := range recs {
@@ -128,7 +128,7 @@ func readRequest(recs []queue.Record) (r request, err error) {
 	return r, nil
 }
 
-// joinBlocks sets the body, in the memory of room.
+// joinBlocks builds the body, reusing buf.
 func (r *request) joinBlocks(buf []byte) {
 	size := binary.MaxVarintLen64
 	for _, b := range r.blocks {
@@ -140,10 +140,10 @@ func (r *request) joinBlocks(buf []byte) {
 	}
 }
 
-// A decodedLine is one entry of a record that was taken apart.
+// A decodedLine is one entry extracted from a record.
 type decodedLine struct {
 	tenant, labels string
-	entry          []byte // message Entry
+	entry          []byte // the Entry message
 }
 
 // cutRecord returns the lines of a record, each as a piece.
@@ -170,15 +170,15 @@ func cutRecord(rec queue.Record) (list []deliver.Piece, err error) {
 		})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("take a record apart: %w", err)
+		return nil, fmt.Errorf("split a record into lines: %w", err)
 	}
 	return list, nil
 }
 
-// streamKey names the stream of a line.
+// streamKey returns a hash of the line's tenant and labels.
 func (l decodedLine) streamKey() uint64 { return xxhash.Sum64String(l.tenant + "\xff" + l.labels) }
 
-// forEachField calls f with each field of a message, all of which have a length.
+// forEachField calls f for each field of a message. All fields must be length-delimited.
 func forEachField(b []byte, f func(protowire.Number, []byte) error) error {
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)
@@ -197,7 +197,7 @@ func forEachField(b []byte, f func(protowire.Number, []byte) error) error {
 	return nil
 }
 
-// timeOf returns the time of a message Entry, in Unix ms.
+// timeOf returns the time of an Entry message, in Unix ms.
 func timeOf(entry []byte) (ms int64, err error) {
 	err = forEachField(entry, func(field protowire.Number, b []byte) error {
 		for field == fieldTime && len(b) > 0 {
@@ -221,7 +221,7 @@ func timeOf(entry []byte) (ms int64, err error) {
 	return ms, err
 }
 
-// joinPieces is the inverse of cut.
+// joinPieces is the inverse of cutRecord.
 func joinPieces(pieces []deliver.Piece) queue.Record {
 	at, tenants := map[string]int{}, [][]deliver.Piece(nil)
 	for _, p := range pieces {
@@ -248,7 +248,7 @@ func joinPieces(pieces []deliver.Piece) queue.Record {
 	return mixed
 }
 
-// splitByTenant returns the records of which each has one tenant.
+// splitByTenant returns one record for each tenant in rec.
 func splitByTenant(rec queue.Record) (list []queue.Record) {
 	if rec.Kind != kindMixed {
 		return []queue.Record{rec}
@@ -286,7 +286,7 @@ func joinSingleTenant(pieces []deliver.Piece) queue.Record {
 	return rec
 }
 
-// encodePlain returns a PushRequest with the lines of each stream.
+// encodePlain returns an uncompressed PushRequest with the lines of each stream.
 func encodePlain(streams [][]decodedLine) (b []byte) {
 	for _, lines := range streams {
 		s := protowire.AppendTag(nil, fieldLabels, protowire.BytesType)

@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// The receiver answers 500 to every request with one line. Nothing else is sent that could show
-// that the receiver is well.
+// The receiver responds with 500 to every request that contains one particular line. No other
+// traffic shows that the receiver is healthy.
 func TestLineThatMakesTheReceiverFailDoesNotStopItsStream(t *testing.T) {
 	for _, quiet := range []time.Duration{0, time.Minute, 30 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {

@@ -24,8 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A fixture is a Writer that runs, and the receiver that it sends to. It lives in a synctest
-// bubble.
+// A fixture is a running Writer and its receiver, in a synctest bubble.
 type fixture struct {
 	*Writer
 	*loki.Loki
@@ -75,7 +74,7 @@ func newFixture(t *testing.T, edit func(*Config)) *fixture {
 	return fx
 }
 
-// start runs a Writer on the rig's disk.
+// start runs a Writer on the fixture's disk.
 func (fx *fixture) start() {
 	fx.t.Helper()
 	w, err := New(fx.cfg)
@@ -95,15 +94,15 @@ func (fx *fixture) start() {
 	}
 }
 
-// close stops everything.
+// close stops the Writer and the receiver.
 func (fx *fixture) close() {
 	fx.stop()
 	_ = fx.http.Close()
 	synctest.Wait()
 }
 
-// newEntry returns a line of now of the stream with these labels, a nanosecond behind the last
-// one at least.
+// newEntry returns a line with these labels and the current time, at least a nanosecond after the
+// previous line.
 func (fx *fixture) newEntry(text string, lset ...string) logs.Entry {
 	key := fmt.Sprint(lset)
 	if fx.streams[key] == nil {
@@ -113,7 +112,6 @@ func (fx *fixture) newEntry(text string, lset ...string) logs.Entry {
 	return logs.Entry{Stream: fx.streams[key], Time: fx.now, Line: []byte(text)}
 }
 
-// appendLine appends one line.
 func (fx *fixture) appendLine(text string, lset ...string) {
 	fx.t.Helper()
 	if err := fx.Append(fx.t.Context(), []logs.Entry{fx.newEntry(text, lset...)}); err != nil {
@@ -121,7 +119,7 @@ func (fx *fixture) appendLine(text string, lset ...string) {
 	}
 }
 
-// checkHealth checks what health says; empty: all is well.
+// checkHealth checks that the health error contains want, or is nil if want is empty.
 func (fx *fixture) checkHealth(want string) {
 	fx.t.Helper()
 	since, err := fx.Health()
@@ -138,14 +136,14 @@ func (fx *fixture) receivedLines() (list []string) {
 	return list
 }
 
-// checkOrder checks that lines "stream number" came of each stream, from 0 to n-1.
+// checkOrder checks that the lines "stream number" arrived for each stream, in order from 0 to n-1.
 func (fx *fixture) checkOrder(streams, n int) {
 	fx.t.Helper()
 	next := map[string]int{}
 	for _, text := range fx.receivedLines() {
 		stream, number, _ := strings.Cut(text, " ")
 		if number != fmt.Sprint(next[stream]) {
-			fx.t.Fatalf("stream %s: %s came where %d was to", stream, number, next[stream])
+			fx.t.Fatalf("stream %s: got line %s; want %d", stream, number, next[stream])
 		}
 		next[stream]++
 	}

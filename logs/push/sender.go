@@ -49,7 +49,7 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	return a
 }
 
-// buildHeader returns the header of a request for a tenant as records name it.
+// buildHeader returns the request header for the tenant of a record.
 func (e *Endpoint) buildHeader(tenant string) []httpsend.Field {
 	header := append(make([]httpsend.Field, 0, 2), httpsend.Field{Name: "Content-Type", Value: "application/x-protobuf"})
 	if tenant = cmp.Or(tenant, e.Tenant); tenant != "" {
@@ -69,9 +69,9 @@ func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 	return reply.Answer(reply.Outcome(), deliver.Unnamed)
 }
 
-// postEach sends recs, which have several tenants, one after the other. That happens where
-// streams are set apart together. If one is not taken, those before it are sent again, too:
-// to do so is safe.
+// postEach sends a separate request for each tenant in recs. Tenants are mixed when streams are
+// quarantined together. If one request fails, the retry also repeats the earlier ones, which is
+// safe.
 func (e *endpoint) postEach(ctx context.Context, recs []queue.Record, try deliver.Try) (a deliver.Answer) {
 	for _, mixed := range recs {
 		for _, rec := range splitByTenant(mixed) {
@@ -109,7 +109,7 @@ func (e *endpoint) logRejection(lines int, reason string) {
 	}
 }
 
-// Cut takes records apart into lines.
+// Cut splits records into lines.
 func (e *endpoint) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
 	for _, rec := range recs {
 		p, err := cutRecord(rec)
@@ -133,11 +133,11 @@ func (e *endpoint) Name(p deliver.Piece) string {
 	return one.labels + " of tenant " + one.tenant
 }
 
-// Dropped counts lines that are given up.
+// Dropped counts dropped lines.
 func (e *endpoint) Dropped(recs []queue.Record, reason string) {
 	for _, mixed := range recs {
 		for _, rec := range splitByTenant(mixed) {
-			b, _ := readBlock(rec) // one that cannot be read has no tenant
+			b, _ := readBlock(rec) // an unreadable record has no tenant
 			e.counter.AddDropped(e.tenantLabel(b.tenant), reason, int(rec.Items), len(rec.Payload))
 		}
 	}

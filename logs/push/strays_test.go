@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Who corrects the URL of an endpoint is told how the lines that waited get there.
+// After an endpoint's URL is corrected, the log explains how to deliver the old queue.
 func TestLinesThatWaitedForAWrongURLAreDeliveredByName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -31,7 +31,7 @@ func TestLinesThatWaitedForAWrongURLAreDeliveredByName(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(2 * time.Minute)
-			synctest.Wait() // nobody writes to the log now
+			synctest.Wait() // no goroutine writes to log now
 		}
 		update()
 		name := regexp.MustCompile(` name=(\S+) .*lines=1`).FindStringSubmatch(log.String())

@@ -17,24 +17,24 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Lanes are shared out among tenants, so that those of one do not wait for those of
-// another. Where there are more tenants than slots, some share one.
+// Lanes are partitioned among tenants, so that one tenant does not delay another. Tenants are
+// hashed to slots, so some may share one.
 const (
-	lanesPerTenant = 4 // requests of one tenant at a time
+	lanesPerTenant = 4 // concurrent requests per tenant
 	tenantSlots    = 64
 	lanes          = lanesPerTenant * tenantSlots
 )
 
-// A stream is what is worked out once for a logs.Stream.
+// A stream holds the precomputed data for a logs.Stream.
 type stream struct {
-	head   []byte // its labels, as the first field of a message Stream
-	tenant string // empty: that of the endpoint
+	head   []byte // the labels, encoded as the first field of a Stream message
+	tenant string // empty: the endpoint's tenant
 	lane   uint16
 }
 
-// streamCache remembers what was worked out. Any number of goroutines may use it.
+// A streamCache maps each logs.Stream to its stream. It is safe for concurrent use.
 //
-// Its cache is bounded, because a label may have a value for each line.
+// Its size is bounded, because a label may have a different value for each line.
 type streamCache struct {
 	log     *slog.Logger
 	tenants *tenantSet
@@ -42,9 +42,9 @@ type streamCache struct {
 	mu          sync.Mutex
 	external    map[string]string
 	known       *cache.Cache[*logs.Stream, *stream]
-	added       int             // streams since the last look for a label with many values
-	renamed     map[string]bool // labels of which the log was told
-	warnedLabel string          // the same, of one that has too many values
+	added       int             // streams added; schedules the cardinality check
+	renamed     map[string]bool // renamed labels that have been logged
+	warnedLabel string          // the high-cardinality label that was logged last
 }
 
 const (
@@ -53,14 +53,14 @@ const (
 	maxRenamed     = 100 // labels
 )
 
-// setExternalLabels replaces the external labels.
+// setExternalLabels replaces the external labels and clears the cache.
 func (t *streamCache) setExternalLabels(external map[string]string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.external, t.known, t.added = maps.Clone(external), cache.New[*logs.Stream, *stream](maxStreams, maxStreamBytes), 0
 }
 
-// get returns what there is to know of s.
+// get returns the stream for s, computing it on a cache miss.
 func (t *streamCache) get(s *logs.Stream) *stream {
 	t.mu.Lock()
 	known, _ := t.known.Get(s)
@@ -96,11 +96,11 @@ func (t *streamCache) warnRenamed(names []string) {
 	}
 	t.mu.Unlock()
 	for _, name := range names {
-		t.log.Warn("a label is renamed: Loki cannot read its name, and would refuse the whole request", "label", name, "as", sanitizeName(name))
+		t.log.Warn("a label is renamed: Loki cannot parse its name, and would reject the whole request", "label", name, "as", sanitizeName(name))
 	}
 }
 
-// newStream encodes the labels of a stream, of which nothing is to be changed any more.
+// newStream encodes the final labels of a stream and assigns its lane.
 func newStream(lset telemetry.Labels, tenant string) *stream {
 	text := lset.String()
 	s := &stream{head: protowire.AppendTag(nil, fieldLabels, protowire.BytesType), tenant: tenant}
@@ -113,7 +113,7 @@ func newStream(lset telemetry.Labels, tenant string) *stream {
 	return s
 }
 
-// tenantOf returns the tenant that lines with lset name, as a header can carry it.
+// tenantOf returns the tenant of lines with lset, sanitised for use in a header.
 func tenantOf(lset telemetry.Labels, external map[string]string) string {
 	tenant := lset.Get(logs.LabelTenant)
 	if tenant == "" {
@@ -127,9 +127,8 @@ func tenantOf(lset telemetry.Labels, external map[string]string) string {
 	}, tenant)
 }
 
-// buildLabels returns the labels that are sent for lines with lset, and the names that had to
-// be changed. Labels of the line win against external ones, and names that were right
-// against those that were changed.
+// buildLabels returns the labels to send for lset, and the names that had to be sanitised. Labels
+// of the line take precedence over external ones, and valid names over sanitised ones.
 func buildLabels(lset telemetry.Labels, external map[string]string) (out telemetry.Labels, renamed []string) {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	add := func(name, value string) {
@@ -163,7 +162,7 @@ func buildLabels(lset telemetry.Labels, external map[string]string) (out telemet
 	return b.Labels(), renamed
 }
 
-// sanitizeName returns name with an underscore in place of what Loki cannot read.
+// sanitizeName returns name with underscores in place of characters that Loki cannot parse.
 func sanitizeName(name string) string {
 	clean := strings.Map(func(r rune) rune {
 		if r == '_' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' {
@@ -177,7 +176,7 @@ func sanitizeName(name string) string {
 	return clean
 }
 
-// A tenantSet is the tenants whose lines have come. Any number of goroutines may use it.
+// A tenantSet holds the tenants seen so far. It is safe for concurrent use.
 type tenantSet struct {
 	mu      sync.Mutex
 	tenants map[string]bool
@@ -188,8 +187,8 @@ const (
 	otherTenants = "other"
 )
 
-// add notes a tenant, as records name it. It reports whether there is room to count what
-// becomes of its lines apart from those of others.
+// add adds the tenant of a record unless the set is full. It reports whether the tenant is in the
+// set, and thus has its own metrics.
 func (c *tenantSet) add(tenant string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,7 +201,7 @@ func (c *tenantSet) add(tenant string) bool {
 	return c.tenants[tenant]
 }
 
-// pickAny returns one of them.
+// pickAny returns an arbitrary tenant, or "" if the set is empty.
 func (c *tenantSet) pickAny() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A receiver that limits one tenant, or does not let it in, does not delay another one; the
-// lines of the first arrive in order once it takes them, also by the next process.
+// A tenant that is rate-limited or forbidden does not delay another. Its lines arrive in order once
+// they are accepted, even after a restart.
 func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
 	f := func(name string, rejected string, status int, restart bool) {
 		t.Run(name, func(t *testing.T) {
@@ -42,7 +42,7 @@ func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
 					fx.start()
 					step(2 * time.Minute)
 				}
-				fx.checkHealth(": the receiver has taken no lines")
+				fx.checkHealth(": the receiver has accepted no lines")
 				fx.Fault(nil)
 				step(10 * time.Minute)
 				fx.close()
@@ -53,23 +53,23 @@ func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
 					}
 					stream, rest, _ := strings.Cut(l.Text, " ")
 					if number, _, _ := strings.Cut(rest, " "); number != fmt.Sprint(next[stream]) {
-						t.Fatalf("stream %s: %s came where %d was to", stream, number, next[stream])
+						t.Fatalf("stream %s: got line %s; want %d", stream, number, next[stream])
 					}
 					next[stream]++
 				}
 				if rejected == "a" && late > 2*time.Second || len(fx.Lines()) != 8*n {
-					t.Errorf("%d of %d lines came, those of b up to %s late", len(fx.Lines()), 8*n, late)
+					t.Errorf("%d of %d lines arrived, those of b up to %s late", len(fx.Lines()), 8*n, late)
 				}
 			})
 		})
 	}
 	f("limited", "a", http.StatusTooManyRequests, false)
-	f("not let in", "a", http.StatusForbidden, false)
+	f("forbidden", "a", http.StatusForbidden, false)
 	f("restart", "a", http.StatusTooManyRequests, true)
 	f("wrong password", "ab", http.StatusUnauthorized, false)
 }
 
-// A single tenant has nobody to wait apart from, whatever its name comes from.
+// A single tenant needs no separate queue, however it is configured.
 func TestSingleTenantHasOneQueue(t *testing.T) {
 	for _, edit := range []func(*Config){
 		func(c *Config) { c.Endpoints[0].Tenant = "home" },
@@ -96,8 +96,7 @@ func TestSingleTenantHasOneQueue(t *testing.T) {
 	}
 }
 
-// Lines that move to the log of a tenant while the disk is full are not lost when the process
-// is killed.
+// Lines that move to a tenant's queue while the disk is full survive a kill.
 func TestMoveToTenantQueueSurvivesFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()

@@ -21,14 +21,14 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A testCluster is nodes that read logs, which move among them, and send them to one receiver.
+// A testCluster is a set of nodes that send logs to one receiver. The logs move between the nodes.
 type testCluster struct {
 	*loki.Loki
 	t           *testing.T
 	rnd         *rand.Rand
 	net         *memnet.Net
-	mu          sync.Mutex           // guards nodes where Writers look at it
-	nodes       map[string]*testNode // that run
+	mu          sync.Mutex           // guards nodes against the Writers' callbacks
+	nodes       map[string]*testNode // the running nodes
 	disks       map[string]vfs.FS
 	edit        func(*Config)
 	logs        []*testLog
@@ -37,20 +37,20 @@ type testCluster struct {
 
 type testNode struct {
 	*Writer
-	stop func() // leaves what is not delivered on its disk
+	stop func() // leaves the backlog on disk
 }
 
-// A testLog has a line now and then.
+// A testLog is a simulated log with its owner and position.
 type testLog struct {
 	*logs.Stream
 	*logs.Origin
 	owner string
 	lines []time.Time
 	read  int // lines that owners have appended
-	safe  int // of them, those that the receiver had when it was last there
+	safe  int // lines that were delivered before the outage
 }
 
-// newTestCluster returns one without nodes.
+// newTestCluster returns a cluster without nodes.
 func newTestCluster(t *testing.T, seed uint64, edit func(*Config)) *testCluster {
 	tc := &testCluster{
 		Loki: loki.New(loki.Config{}), t: t, rnd: rand.New(rand.NewPCG(seed, 1)), net: memnet.New(),
@@ -68,7 +68,7 @@ func newTestCluster(t *testing.T, seed uint64, edit func(*Config)) *testCluster 
 	return tc
 }
 
-// start runs a node on what its disk has.
+// start runs a node, on its previous disk if it has one.
 func (tc *testCluster) start(name string) {
 	tc.t.Helper()
 	if tc.disks[name] == nil {
@@ -109,7 +109,7 @@ func (tc *testCluster) start(name string) {
 	synctest.Wait()
 }
 
-// stop ends a node. Its logs move.
+// stop stops a node and moves its logs.
 func (tc *testCluster) stop(name string) {
 	tc.nodes[name].stop()
 	tc.mu.Lock()
@@ -122,7 +122,7 @@ func (tc *testCluster) stop(name string) {
 	}
 }
 
-// kill ends a node whose cursors are lost: the heirs read again what the receiver had not.
+// kill stops a node and loses its cursors, so that the new owners read the undelivered lines again.
 func (tc *testCluster) kill(name string) {
 	for _, l := range tc.logs {
 		if l.owner == name {
@@ -132,13 +132,13 @@ func (tc *testCluster) kill(name string) {
 	tc.stop(name)
 }
 
-// moveLog gives a log to any node.
+// moveLog assigns a log to a random node.
 func (tc *testCluster) moveLog(l *testLog) {
 	names := slices.Sorted(maps.Keys(tc.nodes))
 	l.owner = names[tc.rnd.IntN(len(names))]
 }
 
-// runFor lets logs be written and read for a while.
+// runFor writes and reads the logs for the duration d.
 func (tc *testCluster) runFor(d time.Duration) {
 	tc.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(20 * time.Second) {
@@ -186,8 +186,8 @@ func (tc *testCluster) newestTimestamp() (at time.Time) {
 	return at
 }
 
-// simulateOutage lets three hours pass without a receiver, while logs move and nodes come and go,
-// and then the time in which everything has to arrive.
+// simulateOutage makes the receiver fail for three hours while logs move and nodes start and stop.
+// It then waits up to ten minutes for all lines.
 func (tc *testCluster) simulateOutage() {
 	tc.t.Helper()
 	for _, name := range []string{"a", "b", "c"} {
@@ -209,7 +209,7 @@ func (tc *testCluster) simulateOutage() {
 	tc.stop("c")
 	tc.start("c")
 	tc.runFor(30 * time.Minute)
-	tc.start("d") // which has nothing old
+	tc.start("d") // has no backlog
 	for range 6 {
 		tc.logs[tc.rnd.IntN(len(tc.logs))].owner = "d"
 	}
@@ -222,8 +222,8 @@ func (tc *testCluster) simulateOutage() {
 	tc.t.Logf("all has arrived %s after the receiver was back", time.Since(back).Round(time.Second))
 }
 
-// The receiver is away for three hours while logs move, nodes join, start again and are
-// killed. Loki refuses what is an hour behind the newest line of its stream: there is none.
+// The receiver is down for three hours while logs move and nodes join, restart and are killed. No
+// line arrives an hour behind the newest of its stream, which Loki would reject.
 func TestBacklogsAreOrderedAcrossNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates six hours")
@@ -235,7 +235,7 @@ func TestBacklogsAreOrderedAcrossNodes(t *testing.T) {
 			tc.simulateOutage()
 			rejected = tc.Refused(loki.TooFarBehind)
 			if n := tc.countMissing(); window > 0 && (n > 0 || rejected > 0) {
-				t.Errorf("seed %d: %d lines are missing, %d were refused", seed, n, rejected)
+				t.Errorf("seed %d: %d lines are missing, %d were rejected", seed, n, rejected)
 			}
 			for _, n := range tc.nodes {
 				n.stop()
@@ -247,12 +247,12 @@ func TestBacklogsAreOrderedAcrossNodes(t *testing.T) {
 		f(seed, time.Hour)
 	}
 	if f(0, 0) == 0 {
-		t.Error("without an order nothing is refused: the test shows nothing")
+		t.Error("no lines are rejected even without ordering, so the test is ineffective")
 	}
 }
 
-// The receiver fails at all that one node has to send. The other waits for it for some minutes,
-// and not at all if it reads nothing that moves between nodes.
+// The receiver fails all requests of one node. The other node waits for it for some minutes, or not
+// at all if its logs cannot move between nodes.
 func TestFailingNodeDelaysOthersOnlyUntilPeerTimeout(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates two hours")

@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// manyStreams is how many new ones make it worth to ask which label they come from. Loki takes
-// as many of one tenant unless it is told otherwise.
+// manyStreams is the number of new streams that triggers a cardinality check. It is Loki's default
+// stream limit per tenant.
 const manyStreams = 5000
 
 // findHighestCardinality returns the label that has the most values among list, and how many.
@@ -32,7 +32,7 @@ func findHighestCardinality(list iter.Seq[*logs.Stream]) (name string, values in
 	return name, values
 }
 
-// checkCardinality asks which label makes so many streams, and logs it once.
+// checkCardinality logs the label with the most values, unless it was logged last time.
 func (t *streamCache) checkCardinality() {
 	t.mu.Lock()
 	known := t.known.Keys()
@@ -43,7 +43,7 @@ func (t *streamCache) checkCardinality() {
 	t.warnedLabel = name
 	t.mu.Unlock()
 	if isNew {
-		t.log.Warn("a label has thousands of values, and each is a stream: receivers limit those; if it names single lines or requests, send it as structured metadata",
+		t.log.Warn("a label has thousands of values, each of which counts towards the receiver's stream limit; if it identifies single lines or requests, send it as structured metadata",
 			"label", name, "values", values)
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A Writer sends lines to the endpoints of its Config. It is a logs.Sink. Any number of
-// goroutines may use it at the same time, but for Update and Run: see there.
+// A Writer sends lines to the endpoints of its Config. It is a logs.Sink. It is safe for concurrent
+// use, except as noted for Update and Run.
 type Writer struct {
 	traffic        *volume.Traffic
 	cfg            Config
@@ -28,7 +28,7 @@ type Writer struct {
 	streams        streamCache
 	tenants        tenantSet
 	encoders       sync.Pool    // of *encoder
-	maxRecordBytes atomic.Int64 // bytes of lines in a record
+	maxRecordBytes atomic.Int64 // before compression
 	set            *writer.Set[Endpoint, *endpoint]
 }
 
@@ -37,8 +37,8 @@ var _ logs.Sink = (*Writer)(nil)
 // errStopped is returned by Append after Run has returned.
 var errStopped = fmt.Errorf("loki.write has stopped: %w", logs.ErrGone)
 
-// New returns a Writer. It reads no more than the certificates that cfg names; logs are
-// opened by Run, and Append waits for that.
+// New returns a Writer. It reads only the certificates that cfg names. Run opens the queues, and
+// Append waits for that.
 func New(cfg Config) (*Writer, error) {
 	cfg.applyDeprecated()
 	if cfg.Log == nil {
@@ -63,7 +63,7 @@ func New(cfg Config) (*Writer, error) {
 
 // Update replaces external labels and endpoints. An endpoint with the same name, or with the same
 // URL and no name, keeps running with its queue. A removed one is drained, and the rest stays on
-// disk. After an error nothing has changed. Update must not be called concurrently with itself.
+// disk. On error the Writer is unchanged. Update must not be called concurrently with itself.
 func (w *Writer) Update(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -127,10 +127,11 @@ func (w *Writer) Delivered(ctx context.Context) error {
 	return nil
 }
 
-// Append returns nil once list is in a log: it survives the process then. It waits for logs
-// that are not open yet. An endpoint whose log refuses the lines while that of another takes
-// them drops them, counted. If the disk takes nothing, lines that cannot be read again wait in
-// memory; of others there is a batch of each source, and Append waits until it is delivered.
+// Append returns nil once list is queued and thus survives a crash. It waits for queues that are
+// not open yet. If only some queues accept the lines, the other endpoints count them as dropped.
+//
+// While disk writes fail, lines that cannot be read again are buffered in memory. For other lines
+// Append blocks until they are delivered, so each source has at most one batch in memory.
 func (w *Writer) Append(ctx context.Context, list []logs.Entry) error {
 	endpoints := w.set.Handlers()
 	if len(list) == 0 || len(endpoints) == 0 {
@@ -158,8 +159,8 @@ func (w *Writer) Append(ctx context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// enqueueAll writes list, which is encoded as recs, to the log of each endpoint. The error says
-// that none has it.
+// enqueueAll writes list, which is encoded as recs, to the queue of each endpoint. It fails if no
+// endpoint has the lines.
 func (w *Writer) enqueueAll(ctx context.Context, endpoints []*endpoint, list []logs.Entry, recs []queue.Record) error {
 	var errs []error
 	var accepted, failed []*endpoint
@@ -187,10 +188,11 @@ func (w *Writer) enqueueAll(ctx context.Context, endpoints []*endpoint, list []l
 	return awaitDurable(ctx, accepted)
 }
 
-// awaitDurable waits until one of endpoints has what it took on disk, or delivered it.
+// awaitDurable waits until one of endpoints has written its accepted lines to disk or delivered
+// them.
 func awaitDurable(ctx context.Context, endpoints []*endpoint) error {
 	for _, e := range endpoints {
-		if e.Main().Kept(math.MaxUint64) { // there is nothing but on disk
+		if e.Main().Kept(math.MaxUint64) { // no record is only in memory
 			return nil
 		}
 	}
@@ -216,10 +218,11 @@ func awaitDurable(ctx context.Context, endpoints []*endpoint) error {
 	}
 }
 
-// durablePollInterval is how often it is looked whether lines are safe.
+// durablePollInterval is how often awaitDurable checks the endpoints.
 const durablePollInterval = 20 * time.Millisecond
 
-// enqueueTo writes list, which is encoded as recs, to the log of e, but for lines that are there.
+// enqueueTo writes list, which is encoded as recs, to the queue of e, skipping lines that are
+// already queued.
 func (w *Writer) enqueueTo(ctx context.Context, e *endpoint, list []logs.Entry, recs []queue.Record) error {
 	if err := e.WaitOpen(ctx); err != nil {
 		return err
@@ -234,7 +237,7 @@ func (w *Writer) enqueueTo(ctx context.Context, e *endpoint, list []logs.Entry, 
 		defer w.encoders.Put(c)
 		c.extraRefs = s.refs
 		recs = c.encode(s.fresh, &w.streams, int(w.maxRecordBytes.Load()), time.Now().UnixMilli())
-		c.extraRefs = nil // there may be no record
+		c.extraRefs = nil // encode may have produced no record
 	}
 	err := e.Append(ctx, recs...)
 	if err != nil {
@@ -243,7 +246,7 @@ func (w *Writer) enqueueTo(ctx context.Context, e *endpoint, list []logs.Entry, 
 	return err
 }
 
-// publishLive tells those who watch of the lines.
+// publishLive sends the lines to the live debugging feed.
 func (w *Writer) publishLive(list []logs.Entry) {
 	for _, e := range list {
 		w.cfg.Live.Say(func() string {
