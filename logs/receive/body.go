@@ -19,36 +19,36 @@ import (
 )
 
 var (
-	errLarge    = errors.New("the body is too large: send less at a time, or raise max_send_message_size")
+	errTooLarge = errors.New("the body is too large: send less at a time, or raise max_send_message_size")
 	errBusy     = errors.New("too many requests at once: send it again")
 	errEncoding = errors.New("unknown Content-Encoding: use gzip, deflate, snappy or none")
 )
 
-// A room is the memory that all bodies share. The zero room is ready.
-type room struct {
+// A bodyPool is the memory that all bodies share. The zero room is ready.
+type bodyPool struct {
 	used atomic.Int64
 	free sync.Pool // of []byte
 }
 
 // What a room holds.
 const (
-	roomBodies = 3        // of the largest size: one in two forms, and place for others
-	firstBytes = 32 << 10 // of a new body
-	keptBytes  = 4 << 20  // of a body whose memory is used again
+	maxPoolBodies    = 3        // of the largest size: one in two forms, and place for others
+	initialBodyBytes = 32 << 10 // of a new body
+	maxReusedBytes   = 4 << 20  // of a body whose memory is used again
 )
 
-// A body is bytes of a request in a room. It must be freed, and is not used after that.
-type body struct {
-	room     *room
+// A bodyBuffer is bytes of a request in a room. It must be freed, and is not used after that.
+type bodyBuffer struct {
+	pool     *bodyPool
 	max      int // bytes that it may have
 	bytes    []byte
 	held     int64               // bytes that are counted in the room
 	reserved *memory.Reservation // of the request
 }
 
-// body returns an empty body that may have max bytes.
-func (r *room) body(max int, reserved *memory.Reservation) *body {
-	b := &body{room: r, max: max, reserved: reserved}
+// newBuffer returns an empty body that may have max bytes.
+func (r *bodyPool) newBuffer(max int, reserved *memory.Reservation) *bodyBuffer {
+	b := &bodyBuffer{pool: r, max: max, reserved: reserved}
 	if old, ok := r.free.Get().(*[]byte); ok {
 		b.bytes = (*old)[:0]
 		b.held = int64(cap(*old))
@@ -59,21 +59,21 @@ func (r *room) body(max int, reserved *memory.Reservation) *body {
 }
 
 // free gives the memory back.
-func (b *body) free() {
-	b.room.used.Add(-b.held)
-	if cap(b.bytes) > 0 && cap(b.bytes) <= keptBytes {
-		b.room.free.Put(&b.bytes)
+func (b *bodyBuffer) free() {
+	b.pool.used.Add(-b.held)
+	if cap(b.bytes) > 0 && cap(b.bytes) <= maxReusedBytes {
+		b.pool.free.Put(&b.bytes)
 	}
 }
 
 // grow makes room for n bytes in all, or refuses that.
-func (b *body) grow(n int) (err error) {
+func (b *bodyBuffer) grow(n int) (err error) {
 	if n <= cap(b.bytes) {
 		return nil
 	}
 	more := int64(n - cap(b.bytes))
-	if b.room.used.Add(more) > roomBodies*int64(max(b.max, keptBytes)) {
-		b.room.used.Add(-more)
+	if b.pool.used.Add(more) > maxPoolBodies*int64(max(b.max, maxReusedBytes)) {
+		b.pool.used.Add(-more)
 		return errBusy
 	}
 	b.held += more
@@ -81,10 +81,10 @@ func (b *body) grow(n int) (err error) {
 	return err
 }
 
-// read fills the body from a request. What has a Content-Encoding but snappy is unpacked.
-func (b *body) read(req *http.Request) error {
+// readRequest fills the body from a request. What has a Content-Encoding but snappy is unpacked.
+func (b *bodyBuffer) readRequest(req *http.Request) error {
 	if req.ContentLength > int64(b.max) {
-		return errLarge
+		return errTooLarge
 	}
 	// One byte more than may be tells a body that is too large.
 	in := io.LimitReader(req.Body, int64(b.max)+1)
@@ -94,7 +94,7 @@ func (b *body) read(req *http.Request) error {
 	case "gzip", "x-gzip":
 		in, err = gzip.NewReader(in)
 	case "deflate":
-		in, err = inflate(in)
+		in, err = newDeflateReader(in)
 	default:
 		err = errEncoding
 	}
@@ -103,7 +103,7 @@ func (b *body) read(req *http.Request) error {
 	}
 	for {
 		if len(b.bytes) == cap(b.bytes) {
-			if err := b.grow(min(max(firstBytes, 2*cap(b.bytes)), max(firstBytes, b.max+1))); err != nil {
+			if err := b.grow(min(max(initialBodyBytes, 2*cap(b.bytes)), max(initialBodyBytes, b.max+1))); err != nil {
 				return err
 			}
 		}
@@ -111,7 +111,7 @@ func (b *body) read(req *http.Request) error {
 		b.bytes = b.bytes[:len(b.bytes)+n]
 		switch {
 		case len(b.bytes) > b.max:
-			return errLarge
+			return errTooLarge
 		case err == io.EOF:
 			return nil
 		case err != nil:
@@ -120,9 +120,9 @@ func (b *body) read(req *http.Request) error {
 	}
 }
 
-// inflate reads deflate, which some senders put into zlib, as the standard says, and
+// newDeflateReader reads deflate, which some senders put into zlib, as the standard says, and
 // others do not.
-func inflate(in io.Reader) (io.Reader, error) {
+func newDeflateReader(in io.Reader) (io.Reader, error) {
 	var head [2]byte
 	n, err := io.ReadFull(in, head[:])
 	if err != nil {
@@ -135,19 +135,19 @@ func inflate(in io.Reader) (io.Reader, error) {
 	return flate.NewReader(whole), nil
 }
 
-// maxSnappy is how much longer than packed a Snappy block can be: a copy of 64 bytes takes
+// maxSnappyRatio is how much longer than packed a Snappy block can be: a copy of 64 bytes takes
 // three.
-const maxSnappy = 22
+const maxSnappyRatio = 22
 
-// unsnappy fills the body with what a Snappy block holds.
-func (b *body) unsnappy(block []byte) error {
+// decodeSnappy fills the body with what a Snappy block holds.
+func (b *bodyBuffer) decodeSnappy(block []byte) error {
 	n, err := snappy.DecodedLen(block)
 	switch {
 	case err != nil:
 		return fmt.Errorf("unpack Snappy: %w", err)
 	case n > b.max:
-		return errLarge
-	case n > maxSnappy*len(block):
+		return errTooLarge
+	case n > maxSnappyRatio*len(block):
 		return fmt.Errorf("unpack Snappy: %d bytes cannot hold %d", len(block), n)
 	}
 	if err := b.grow(n); err != nil {

@@ -12,12 +12,12 @@ import (
 func FuzzRequest(f *testing.F) {
 	text := []byte(`{"streams":[{"stream":{"a":"b"},"values":[["1","x",{"k":"v"}]]}]}`)
 	f.Add(false, "application/json", "", "tenant", text)
-	f.Add(false, "", "gzip", "", packed(f, text, gzipped))
-	f.Add(false, "application/json; charset=utf-8", "deflate", "", packed(f, text, zlibbed))
+	f.Add(false, "", "gzip", "", compress(f, text, gzipped))
+	f.Add(false, "application/json; charset=utf-8", "deflate", "", compress(f, text, zlibbed))
 	f.Add(false, "application/json", "snappy", "", snappy.Encode(nil, text))
-	f.Add(false, "application/x-protobuf", "", "a|b", snappy.Encode(nil, vector(f)))
+	f.Add(false, "application/x-protobuf", "", "a|b", snappy.Encode(nil, testVector(f)))
 	f.Add(true, "text/plain", "", "", []byte("a\r\n\nb"))
-	f.Add(true, "", "deflate", "", packed(f, []byte("a\nb\n"), deflated))
+	f.Add(true, "", "deflate", "", compress(f, []byte("a\nb\n"), deflated))
 	f.Fuzz(func(t *testing.T, isRaw bool, contentType, encoding, tenant string, body []byte) {
 		path := PathPush
 		if isRaw {

@@ -14,84 +14,84 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// pushJSON reads
+// parseJSON reads
 //
 //	{"streams": [{"stream": {"a": "b"}, "values": [["NANOSECONDS", "line", {"meta": "x"}]]}]}
 //
 // or several of them behind each other. Texts are unescaped where they stand, so that lines
 // are parts of b. What is no text where one belongs is taken as it is written.
-func pushJSON(in *request, b []byte) error {
-	c := &cursor{b: b}
-	for first := true; first || c.peek() != end; first = false {
+func parseJSON(in *request, b []byte) error {
+	sc := &jsonScanner{b: b}
+	for first := true; first || sc.peek() != endOfInput; first = false {
 		streams := false
-		err := c.object(func(key []byte) error {
+		err := sc.readObject(func(key []byte) error {
 			if string(key) != "streams" {
-				return c.skip()
+				return sc.skipValue()
 			}
 			streams = true
-			return c.array(func() error { return jsonStream(in, c) })
+			return sc.readArray(func() error { return parseJSONStream(in, sc) })
 		})
 		if err == nil && !streams {
 			err = errors.New(`an object without "streams"`)
 		}
 		if err != nil {
-			return fmt.Errorf("read JSON at byte %d: %w", c.i, err)
+			return fmt.Errorf("read JSON at byte %d: %w", sc.i, err)
 		}
 	}
 	return nil
 }
 
-// jsonStream reads a stream. Its labels may stand behind its lines, which then wait.
-func jsonStream(in *request, c *cursor) error {
-	begun, waiting := false, []int(nil)
-	err := c.object(func(key []byte) error {
+// parseJSONStream reads a stream. Its labels may stand behind its lines, which then wait.
+func parseJSONStream(in *request, sc *jsonScanner) error {
+	hasLabels, deferred := false, []int(nil)
+	err := sc.readObject(func(key []byte) error {
 		switch string(key) {
 		case "stream":
-			c.peek()
-			from := c.i
-			if err := c.skip(); err != nil {
+			sc.peek()
+			from := sc.i
+			if err := sc.skipValue(); err != nil {
 				return err
 			}
-			begun = true
-			in.begin(jsonLabels, c.b[from:c.i], parseJSONLabels)
+			hasLabels = true
+			in.startStream(jsonLabels, sc.b[from:sc.i], parseJSONLabels)
 			return nil
 		case "values":
-			if begun {
-				return jsonValues(in, c)
+			if hasLabels {
+				return parseJSONValues(in, sc)
 			}
-			waiting = append(waiting, c.i)
+			deferred = append(deferred, sc.i)
 		}
-		return c.skip()
+		return sc.skipValue()
 	})
 	if err != nil {
 		return err
 	}
-	if !begun {
-		in.begin(jsonLabels, []byte("{}"), parseJSONLabels)
+	if !hasLabels {
+		in.startStream(jsonLabels, []byte("{}"), parseJSONLabels)
 	}
-	for _, at := range waiting {
-		if err := jsonValues(in, &cursor{b: c.b, i: at}); err != nil {
+	for _, at := range deferred {
+		if err := parseJSONValues(in, &jsonScanner{b: sc.b, i: at}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// jsonValues reads the lines of a stream.
-func jsonValues(in *request, c *cursor) error {
-	return c.array(func() error {
-		e, n := logs.Entry{Time: unsaid}, 0
+// parseJSONValues reads the lines of a stream.
+func parseJSONValues(in *request, sc *jsonScanner) error {
+	return sc.readArray(func() error {
+		e, n := logs.Entry{Time: noTimestamp}, 0
 		var at []byte
-		err := c.array(func() (err error) {
+		err := sc.readArray(func() (err error) {
 			switch n++; n {
 			case 1:
-				at, err = c.value()
+				at, err = sc.readValue()
 			case 2:
-				e.Line, err = c.value()
+				e.Line, err = sc.readValue()
 			case 3:
-				e.Meta, err = jsonMeta(in, c)
+				e.Meta, err = parseJSONMeta(in, sc)
 			default:
-				err = c.skip()
+				err = sc.skipValue()
 			}
 			return err
 		})
@@ -99,45 +99,45 @@ func jsonValues(in *request, c *cursor) error {
 			return err
 		}
 		if n < 2 {
-			in.wrong(errors.New(`a line is not ["NANOSECONDS", "text"]`))
+			in.rejectLine(errors.New(`a line is not ["NANOSECONDS", "text"]`))
 			return nil
 		}
 		if in.state.IncomingTime && len(at) > 0 {
-			if e.Time, err = strconv.ParseInt(view(at), 10, 64); err != nil {
-				in.wrong(fmt.Errorf("the time %q is not in nanoseconds", short(at)))
+			if e.Time, err = strconv.ParseInt(unsafeString(at), 10, 64); err != nil {
+				in.rejectLine(fmt.Errorf("the time %q is not in nanoseconds", truncateText(at)))
 				return nil
 			}
 		}
-		return in.line(e)
+		return in.addLine(e)
 	})
 }
 
-// jsonMeta reads metadata; what is no object has none.
-func jsonMeta(in *request, c *cursor) (telemetry.Labels, error) {
-	if c.peek() != '{' {
-		return labels.EmptyLabels(), c.skip()
+// parseJSONMeta reads metadata; what is no object has none.
+func parseJSONMeta(in *request, sc *jsonScanner) (telemetry.Labels, error) {
+	if sc.peek() != '{' {
+		return labels.EmptyLabels(), sc.skipValue()
 	}
-	err := c.object(func(key []byte) error {
-		value, err := c.value()
-		in.meta(key, value)
+	err := sc.readObject(func(key []byte) error {
+		value, err := sc.readValue()
+		in.addMeta(key, value)
 		return err
 	})
-	return in.metaDone(), err
+	return in.finishMeta(), err
 }
 
 // parseJSONLabels reads {"a": "b"}, without changing text. Of equal names the last counts.
 func parseJSONLabels(text []byte) (telemetry.Labels, error) {
-	c := &cursor{b: bytes.Clone(text)}
+	sc := &jsonScanner{b: bytes.Clone(text)}
 	b := labels.NewBuilder(labels.EmptyLabels())
 	count := 0
-	err := c.object(func(key []byte) error {
+	err := sc.readObject(func(key []byte) error {
 		if count++; count > maxLabels {
 			return errManyLabels
 		}
-		kind := c.peek()
-		value, err := c.value()
+		kind := sc.peek()
+		value, err := sc.readValue()
 		if err == nil && (kind == '{' || kind == '[') {
-			err = fmt.Errorf("the value of %q is no text", short(key))
+			err = fmt.Errorf("the value of %q is no text", truncateText(key))
 		}
 		if kind == 'n' {
 			value = nil // null
@@ -150,138 +150,138 @@ func parseJSONLabels(text []byte) (telemetry.Labels, error) {
 
 // looksLikeJSON reports whether b begins as an object does. A Snappy block cannot.
 func looksLikeJSON(b []byte) bool {
-	c := &cursor{b: b}
-	if c.peek() != '{' {
+	sc := &jsonScanner{b: b}
+	if sc.peek() != '{' {
 		return false
 	}
-	c.i++
-	next := c.peek()
+	sc.i++
+	next := sc.peek()
 	return next == '"' || next == '}'
 }
 
-// A cursor reads JSON. It checks what it needs, not all that the standard forbids.
-type cursor struct {
+// A jsonScanner reads JSON. It checks what it needs, not all that the standard forbids.
+type jsonScanner struct {
 	b []byte
 	i int
 }
 
-// end is what peek returns at the end. No value begins with it.
-const end = 0
+// endOfInput is what peek returns at the end. No value begins with it.
+const endOfInput = 0
 
 var (
-	errShort  = errors.New("the text ends too early")
-	errSyntax = errors.New("this is no JSON")
+	errUnexpectedEnd = errors.New("the text ends too early")
+	errSyntax        = errors.New("this is no JSON")
 )
 
 // peek returns the next byte that is no space, without stepping over it.
-func (c *cursor) peek() byte {
-	for ; c.i < len(c.b); c.i++ {
-		switch ch := c.b[c.i]; ch {
+func (sc *jsonScanner) peek() byte {
+	for ; sc.i < len(sc.b); sc.i++ {
+		switch ch := sc.b[sc.i]; ch {
 		case ' ', '\t', '\n', '\r':
-		case end:
+		case endOfInput:
 			return '?' // what is no end
 		default:
 			return ch
 		}
 	}
-	return end
+	return endOfInput
 }
 
-// take steps over one byte, which must be want.
-func (c *cursor) take(want byte) error {
-	switch c.peek() {
+// expectByte steps over one byte, which must be want.
+func (sc *jsonScanner) expectByte(want byte) error {
+	switch sc.peek() {
 	case want:
-		c.i++
+		sc.i++
 		return nil
-	case end:
-		return errShort
+	case endOfInput:
+		return errUnexpectedEnd
 	}
 	return errSyntax
 }
 
-// object calls f at each value of an object. f steps over it.
-func (c *cursor) object(f func(key []byte) error) error {
-	return c.list('{', '}', func() error {
-		if c.peek() != '"' {
+// readObject calls f at each value of an object. f steps over it.
+func (sc *jsonScanner) readObject(f func(key []byte) error) error {
+	return sc.readList('{', '}', func() error {
+		if sc.peek() != '"' {
 			return errSyntax
 		}
-		key, err := c.text()
+		key, err := sc.readString()
 		if err != nil {
 			return err
 		}
-		if err := c.take(':'); err != nil {
+		if err := sc.expectByte(':'); err != nil {
 			return err
 		}
 		return f(key)
 	})
 }
 
-// array calls f at each element of an array, or not at all if there is null. f steps over
+// readArray calls f at each element of an array, or not at all if there is null. f steps over
 // the element.
-func (c *cursor) array(f func() error) error {
-	if c.peek() == 'n' {
-		return c.skip()
+func (sc *jsonScanner) readArray(f func() error) error {
+	if sc.peek() == 'n' {
+		return sc.skipValue()
 	}
-	return c.list('[', ']', f)
+	return sc.readList('[', ']', f)
 }
 
-// list calls f at each of the things between open and shut, which commas part.
-func (c *cursor) list(open, shut byte, f func() error) error {
-	if err := c.take(open); err != nil {
+// readList calls f at each of the things between open and shut, which commas part.
+func (sc *jsonScanner) readList(opening, closing byte, f func() error) error {
+	if err := sc.expectByte(opening); err != nil {
 		return err
 	}
-	if c.peek() == shut {
-		c.i++
+	if sc.peek() == closing {
+		sc.i++
 		return nil
 	}
 	for {
 		if err := f(); err != nil {
 			return err
 		}
-		if c.peek() == shut {
-			c.i++
+		if sc.peek() == closing {
+			sc.i++
 			return nil
 		}
-		if err := c.take(','); err != nil {
+		if err := sc.expectByte(','); err != nil {
 			return err
 		}
 	}
 }
 
-// value returns a text without its quotes, or anything else as it is written.
-func (c *cursor) value() ([]byte, error) {
-	if c.peek() == '"' {
-		return c.text()
+// readValue returns a text without its quotes, or anything else as it is written.
+func (sc *jsonScanner) readValue() ([]byte, error) {
+	if sc.peek() == '"' {
+		return sc.readString()
 	}
-	from := c.i
-	err := c.skip()
-	return c.b[from:c.i], err
+	from := sc.i
+	err := sc.skipValue()
+	return sc.b[from:sc.i], err
 }
 
-// skip steps over a value.
-func (c *cursor) skip() error {
+// skipValue steps over a value.
+func (sc *jsonScanner) skipValue() error {
 	for depth := 0; ; {
-		switch c.peek() {
-		case end:
-			return errShort
+		switch sc.peek() {
+		case endOfInput:
+			return errUnexpectedEnd
 		case '"':
-			if err := c.skipText(); err != nil {
+			if err := sc.skipString(); err != nil {
 				return err
 			}
 		case '{', '[':
 			depth++
-			c.i++
+			sc.i++
 		case '}', ']':
 			depth--
-			c.i++
+			sc.i++
 		case ',', ':':
 			if depth <= 0 {
 				return errSyntax
 			}
-			c.i++
+			sc.i++
 			continue
 		default:
-			c.skipWord()
+			sc.skipLiteral()
 		}
 		if depth < 0 {
 			return errSyntax
@@ -292,43 +292,43 @@ func (c *cursor) skip() error {
 	}
 }
 
-// skipWord steps over a number, true, false or null.
-func (c *cursor) skipWord() {
-	for ; c.i < len(c.b); c.i++ {
-		switch c.b[c.i] {
+// skipLiteral steps over a number, true, false or null.
+func (sc *jsonScanner) skipLiteral() {
+	for ; sc.i < len(sc.b); sc.i++ {
+		switch sc.b[sc.i] {
 		case ' ', '\t', '\n', '\r', ',', ':', '{', '}', '[', ']', '"':
 			return
 		}
 	}
 }
 
-// skipText steps over a text, which begins here.
-func (c *cursor) skipText() error {
-	for i := c.i + 1; ; i++ {
-		n := bytes.IndexByte(c.b[i:], '"')
+// skipString steps over a text, which begins here.
+func (sc *jsonScanner) skipString() error {
+	for i := sc.i + 1; ; i++ {
+		n := bytes.IndexByte(sc.b[i:], '"')
 		if n < 0 {
-			c.i = len(c.b)
-			return errShort
+			sc.i = len(sc.b)
+			return errUnexpectedEnd
 		}
 		i += n
 		back := i
-		for c.b[back-1] == '\\' {
+		for sc.b[back-1] == '\\' {
 			back--
 		}
 		if (i-back)%2 == 0 {
-			c.i = i + 1
+			sc.i = i + 1
 			return nil
 		}
 	}
 }
 
-// text returns the text that begins here, unescaped where it stands: it never gets longer.
-func (c *cursor) text() ([]byte, error) {
-	from := c.i + 1
-	if err := c.skipText(); err != nil {
+// readString returns the text that begins here, unescaped where it stands: it never gets longer.
+func (sc *jsonScanner) readString() ([]byte, error) {
+	from := sc.i + 1
+	if err := sc.skipString(); err != nil {
 		return nil, err
 	}
-	s := c.b[from : c.i-1]
+	s := sc.b[from : sc.i-1]
 	to := bytes.IndexByte(s, '\\')
 	if to < 0 {
 		return s, nil
@@ -343,7 +343,7 @@ func (c *cursor) text() ([]byte, error) {
 			at += n
 			continue
 		}
-		r, n := escaped(s[at:])
+		r, n := decodeEscape(s[at:])
 		if n == 0 {
 			return nil, errSyntax
 		}
@@ -356,23 +356,23 @@ func (c *cursor) text() ([]byte, error) {
 // escapes are what follows a backslash, but for u.
 var escapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
-// escaped returns the character that s begins with, and its length in s; 0 if it is none.
+// decodeEscape returns the character that s begins with, and its length in s; 0 if it is none.
 // Half a pair of surrogates is U+FFFD.
-func escaped(s []byte) (rune, int) {
+func decodeEscape(s []byte) (rune, int) {
 	if len(s) < 2 {
 		return 0, 0
 	}
 	if ch := escapes[s[1]]; ch != 0 {
 		return rune(ch), 2
 	}
-	r, ok := fourHex(s)
+	r, ok := decodeUnicodeEscape(s)
 	if !ok {
 		return 0, 0
 	}
 	if !utf16.IsSurrogate(r) {
 		return r, 6
 	}
-	if second, ok := fourHex(s[6:]); ok {
+	if second, ok := decodeUnicodeEscape(s[6:]); ok {
 		if both := utf16.DecodeRune(r, second); both != utf8.RuneError {
 			return both, 12
 		}
@@ -380,11 +380,11 @@ func escaped(s []byte) (rune, int) {
 	return utf8.RuneError, 6
 }
 
-// fourHex reads \uXXXX.
-func fourHex(s []byte) (rune, bool) {
+// decodeUnicodeEscape reads \uXXXX.
+func decodeUnicodeEscape(s []byte) (rune, bool) {
 	if len(s) < 6 || s[0] != '\\' || s[1] != 'u' {
 		return 0, false
 	}
-	n, err := strconv.ParseUint(view(s[2:6]), 16, 16)
+	n, err := strconv.ParseUint(unsafeString(s[2:6]), 16, 16)
 	return rune(n), err == nil
 }

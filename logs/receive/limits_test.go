@@ -31,7 +31,7 @@ func TestRequestsBeyondALimitAreRejected(t *testing.T) {
 	f(header("X-Scope-OrgID", strings.Repeat("t", maxTenantBytes+1)), stream(1, "v", "x"), http.StatusBadRequest, "the limit is 512")
 	f(header(), stream(1, "v", strings.Repeat("x", 21<<20)), http.StatusRequestEntityTooLarge, "send smaller requests")
 	heap.SetLive(40 << 20)
-	f(header(), stream(1, "v", strings.Repeat("x", keptBytes)), http.StatusServiceUnavailable, "not enough memory")
+	f(header(), stream(1, "v", strings.Repeat("x", maxReusedBytes)), http.StatusServiceUnavailable, "not enough memory")
 	if heap.SetLive(0); account.Check(26<<20-100) != nil {
 		t.Error("the requests have left a reservation")
 	}

@@ -62,8 +62,8 @@ func (r *Receiver) Losses() map[string]prometheus.Collector {
 	return map[string]prometheus.Collector{"": r.metrics.dropped}
 }
 
-// underWay counts the requests that next is answering.
-func (m *metrics) underWay(route string, next http.Handler) http.Handler {
+// trackInFlight counts the requests that next is answering.
+func (m *metrics) trackInFlight(route string, next http.Handler) http.Handler {
 	n := m.inflight.WithLabelValues(http.MethodPost, route)
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		n.Inc()

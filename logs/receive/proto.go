@@ -13,35 +13,35 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// pushProto reads a message of this form; unknown fields are stepped over.
+// parseProto reads a message of this form; unknown fields are stepped over.
 //
 //	PushRequest  1 streams, repeated
 //	Stream       1 labels, text   2 entries, repeated
 //	Entry        1 time   2 line   3 metadata: pairs, repeated
 //	time         1 seconds   2 nanoseconds
 //	pair         1 name   2 value
-func pushProto(in *request, b []byte) error {
+func parseProto(in *request, b []byte) error {
 	for len(b) > 0 {
-		f, rest, err := next(b)
+		f, rest, err := nextField(b)
 		if err != nil {
 			return fmt.Errorf("read streams: %w", err)
 		}
 		if b = rest; f.tag != bytes1 {
 			continue
 		}
-		if err := pushStream(in, f.bytes); err != nil {
+		if err := parseProtoStream(in, f.bytes); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// pushStream reads a stream. Its labels may stand behind its lines, though nobody puts them
+// parseProtoStream reads a stream. Its labels may stand behind its lines, though nobody puts them
 // there.
-func pushStream(in *request, b []byte) error {
+func parseProtoStream(in *request, b []byte) error {
 	var text []byte
 	for rest := b; len(rest) > 0; {
-		f, after, err := next(rest)
+		f, after, err := nextField(rest)
 		if err != nil {
 			return fmt.Errorf("read a stream: %w", err)
 		}
@@ -50,32 +50,32 @@ func pushStream(in *request, b []byte) error {
 			break
 		}
 	}
-	in.begin(textLabels, text, parseLabels)
+	in.startStream(textLabels, text, parseLabels)
 	for len(b) > 0 {
-		f, rest, err := next(b)
+		f, rest, err := nextField(b)
 		if err != nil {
 			return fmt.Errorf("read a stream: %w", err)
 		}
 		if b = rest; f.tag != bytes2 {
 			continue
 		}
-		e, err := in.entry(f.bytes)
+		e, err := in.parseEntry(f.bytes)
 		if err != nil {
 			return fmt.Errorf("read a line: %w", err)
 		}
-		if err := in.line(e); err != nil {
+		if err := in.addLine(e); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// entry reads a line. What it has is a part of b.
-func (in *request) entry(b []byte) (e logs.Entry, err error) {
-	var at moment
-	paired := false
+// parseEntry reads a line. What it has is a part of b.
+func (in *request) parseEntry(b []byte) (e logs.Entry, err error) {
+	var at protoTimestamp
+	hasMeta := false
 	for len(b) > 0 {
-		f, rest, err := next(b)
+		f, rest, err := nextField(b)
 		if err != nil {
 			return e, err
 		}
@@ -88,28 +88,28 @@ func (in *request) entry(b []byte) (e logs.Entry, err error) {
 		case bytes2:
 			e.Line = f.bytes
 		case bytes3:
-			paired = true
-			name, value, err := pair(f.bytes)
+			hasMeta = true
+			name, value, err := parseLabelPair(f.bytes)
 			if err != nil {
 				return e, err
 			}
-			in.meta(name, value)
+			in.addMeta(name, value)
 		}
 	}
-	if paired {
-		e.Meta = in.metaDone()
+	if hasMeta {
+		e.Meta = in.finishMeta()
 	}
-	e.Time = at.ns()
+	e.Time = at.unixNano()
 	return e, nil
 }
 
-// A moment is a time as protobuf has it.
-type moment struct{ sec, nano int64 }
+// A protoTimestamp is a time as protobuf has it.
+type protoTimestamp struct{ sec, nano int64 }
 
 // merge reads b over what is there: a message that comes twice adds to the first.
-func (m *moment) merge(b []byte) error {
+func (m *protoTimestamp) merge(b []byte) error {
 	for len(b) > 0 {
-		f, rest, err := next(b)
+		f, rest, err := nextField(b)
 		if err != nil {
 			return err
 		}
@@ -123,18 +123,18 @@ func (m *moment) merge(b []byte) error {
 	return nil
 }
 
-// ns is the time in Unix ns. None at all, and what ns cannot hold, is unsaid.
-func (m moment) ns() int64 {
-	const most = math.MaxInt64/1_000_000_000 - 1
-	if m == (moment{}) || m.sec > most || m.sec < -most {
-		return unsaid
+// unixNano is the time in Unix ns. None at all, and what ns cannot hold, is unsaid.
+func (m protoTimestamp) unixNano() int64 {
+	const maxSeconds = math.MaxInt64/1_000_000_000 - 1
+	if m == (protoTimestamp{}) || m.sec > maxSeconds || m.sec < -maxSeconds {
+		return noTimestamp
 	}
 	return m.sec*1e9 + m.nano
 }
 
-func pair(b []byte) (name, value []byte, err error) {
+func parseLabelPair(b []byte) (name, value []byte, err error) {
 	for len(b) > 0 {
-		f, rest, err := next(b)
+		f, rest, err := nextField(b)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -157,15 +157,15 @@ const (
 	bytes3  = 3<<3 | uint64(protowire.BytesType)
 )
 
-// A field of a message: bytes or a value, by its type.
-type field struct {
+// A protoField of a message: bytes or a value, by its type.
+type protoField struct {
 	tag   uint64
 	bytes []byte
 	value uint64
 }
 
-// next reads the first field of a message, and returns what follows it.
-func next(b []byte) (f field, rest []byte, err error) {
+// nextField reads the first field of a message, and returns what follows it.
+func nextField(b []byte) (f protoField, rest []byte, err error) {
 	number, kind, n := protowire.ConsumeTag(b)
 	if n < 0 {
 		return f, nil, protowire.ParseError(n)
@@ -186,8 +186,8 @@ func next(b []byte) (f field, rest []byte, err error) {
 }
 
 var (
-	errBrace = errors.New(`want {name="value", …}`)
-	errTwice = errors.New("a name is there twice")
+	errLabelSyntax   = errors.New(`want {name="value", …}`)
+	errDuplicateName = errors.New("a name is there twice")
 )
 
 // parseLabels reads {a="b", c="d"}. Values are quoted as in Go, names may be.
@@ -195,21 +195,21 @@ func parseLabels(text []byte) (telemetry.Labels, error) {
 	none := labels.EmptyLabels()
 	s := skipSpace(string(text))
 	if s == "" || s[0] != '{' {
-		return none, errBrace
+		return none, errLabelSyntax
 	}
 	var b labels.ScratchBuilder
 	for s = skipSpace(s[1:]); ; s = skipSpace(s[1:]) {
 		if s != "" && s[0] == '}' && skipSpace(s[1:]) == "" {
 			break // {} or {a="b",}
 		}
-		name, rest, err := labelName(s)
+		name, rest, err := cutLabelName(s)
 		if err != nil {
 			return none, err
 		}
 		if rest = skipSpace(rest); rest == "" || rest[0] != '=' {
-			return none, errBrace
+			return none, errLabelSyntax
 		}
-		value, rest, err := unquote(skipSpace(rest[1:]))
+		value, rest, err := cutQuoted(skipSpace(rest[1:]))
 		if err != nil {
 			return none, err
 		}
@@ -218,12 +218,12 @@ func parseLabels(text []byte) (telemetry.Labels, error) {
 		}
 		if s = skipSpace(rest); s != "" && s[0] == '}' {
 			if skipSpace(s[1:]) != "" {
-				return none, errBrace
+				return none, errLabelSyntax
 			}
 			break
 		}
 		if s == "" || s[0] != ',' {
-			return none, errBrace
+			return none, errLabelSyntax
 		}
 	}
 	b.Sort()
@@ -232,7 +232,7 @@ func parseLabels(text []byte) (telemetry.Labels, error) {
 		return none, errManyLabels
 	}
 	if _, twice := lset.HasDuplicateLabelNames(); twice {
-		return none, errTwice
+		return none, errDuplicateName
 	}
 	return lset, nil
 }
@@ -244,11 +244,11 @@ func skipSpace(s string) string {
 	return s
 }
 
-// labelName cuts a name off s. One without quotes ends where the rest of the syntax begins:
+// cutLabelName cuts a name off s. One without quotes ends where the rest of the syntax begins:
 // whether it is a good name is for others to say, after the rules.
-func labelName(s string) (name, rest string, err error) {
+func cutLabelName(s string) (name, rest string, err error) {
 	if s != "" && (s[0] == '"' || s[0] == '`' || s[0] == '\'') {
-		return unquote(s)
+		return cutQuoted(s)
 	}
 	for i := range len(s) {
 		switch s[i] {
@@ -256,16 +256,16 @@ func labelName(s string) (name, rest string, err error) {
 			if i > 0 {
 				return s[:i], s[i:], nil
 			}
-			return "", "", errBrace
+			return "", "", errLabelSyntax
 		}
 	}
-	return "", "", errBrace
+	return "", "", errLabelSyntax
 }
 
-// unquote cuts a quoted text off s. Some senders put a newline into it as it is.
-func unquote(s string) (text, rest string, err error) {
+// cutQuoted cuts a quoted text off s. Some senders put a newline into it as it is.
+func cutQuoted(s string) (text, rest string, err error) {
 	if s == "" || s[0] != '"' && s[0] != '`' && s[0] != '\'' {
-		return "", "", errBrace
+		return "", "", errLabelSyntax
 	}
 	quote, escaped := s[0], false
 	for i := 1; i < len(s); i++ {
@@ -280,7 +280,7 @@ func unquote(s string) (text, rest string, err error) {
 			i++
 		}
 	}
-	return "", "", errBrace
+	return "", "", errLabelSyntax
 }
 
 // unescape works out what is escaped in s, which stood in quotes.
@@ -294,7 +294,7 @@ func unescape(s string, quote byte) (string, error) {
 		}
 		r, multibyte, tail, err := strconv.UnquoteChar(s, quote)
 		if err != nil {
-			return "", fmt.Errorf("read what is escaped in %q: %w", short([]byte(s)), err)
+			return "", fmt.Errorf("read what is escaped in %q: %w", truncateText([]byte(s)), err)
 		}
 		if s = tail; multibyte {
 			out = append(out, string(r)...)

@@ -4,7 +4,7 @@
 //	                              └─► JSON ─────────────┼─► request ─► Sink
 //	POST /loki/api/v1/raw  ─► body ─► a line each ──────┘
 //
-// The sink gets the lines of a request in lists of at most maxList. Lines are slices of the
+// The sink gets the lines of a request in lists of at most maxBatchLines. Lines are slices of the
 // body, which is read whole; labels are worked out once for each set of them, whoever
 // sends it.
 //
@@ -75,7 +75,7 @@ type Receiver struct {
 	metrics   *metrics
 	memory    *memory.Account
 	clock     arrival.Clock
-	bodies    room
+	bodies    bodyPool
 	forwarder *logsource.Forwarder
 	waiting   logs.Origin  // of times: since when requests wait for the sink, Unix ns
 	logged    atomic.Int64 // the minute in which a refusal was logged last
@@ -98,8 +98,8 @@ func New(cfg Config) *Receiver {
 		Sink: func() logs.Sink { return r.state.Load().Next }, Live: cfg.Live, Flow: cfg.Flow, Lines: r.metrics.written,
 	})
 	r.Update(cfg)
-	for path, read := range map[string]reader{PathPush: push, "/api/v1/push": push, PathRaw: raw, "/api/v1/raw": raw} {
-		r.mux.Handle("POST "+path, r.metrics.underWay(routes[path], r.answer(read)))
+	for path, parse := range map[string]bodyParser{PathPush: parsePush, "/api/v1/push": parsePush, PathRaw: parseRaw, "/api/v1/raw": parseRaw} {
+		r.mux.Handle("POST "+path, r.metrics.trackInFlight(routes[path], r.newHandler(parse)))
 	}
 	r.mux.HandleFunc("GET "+PathReady, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte("ready\n"))
@@ -127,45 +127,45 @@ func (r *Receiver) Status() (lines int64, waiting time.Time) {
 // ServeHTTP takes a request.
 func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) { r.mux.ServeHTTP(w, req) }
 
-// A reader gives a request the lines of its body.
-type reader func(*request, http.Header, []byte) error
+// A bodyParser gives a request the lines of its body.
+type bodyParser func(*request, http.Header, []byte) error
 
-// answer returns a handler that reads bodies with read.
-func (r *Receiver) answer(read reader) http.HandlerFunc {
+// newHandler returns a handler that reads bodies with read.
+func (r *Receiver) newHandler(parse bodyParser) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		st, tenant := r.state.Load(), req.Header.Get("X-Scope-OrgID")
 		if len(tenant) > maxTenantBytes {
-			r.refuse(w, fmt.Errorf("X-Scope-OrgID has %d bytes; the limit is %d", len(tenant), maxTenantBytes))
+			r.writeError(w, fmt.Errorf("X-Scope-OrgID has %d bytes; the limit is %d", len(tenant), maxTenantBytes))
 			return
 		}
 		reserved := r.memory.ReserveForRequest()
 		defer reserved.Release()
-		body := r.bodies.body(st.MaxBytes, &reserved)
+		body := r.bodies.newBuffer(st.MaxBytes, &reserved)
 		defer body.free()
-		if err := body.read(req); err != nil {
-			r.refuse(w, err)
+		if err := body.readRequest(req); err != nil {
+			r.writeError(w, err)
 			return
 		}
 		in := &request{
 			receiver: r, state: st, ctx: req.Context(), table: st.tables.Take(),
-			tenant: telemetry.Text(tenant), list: lists.Get().(*[]logs.Entry), reserved: &reserved,
+			tenant: telemetry.Text(tenant), list: batchPool.Get().(*[]logs.Entry), reserved: &reserved,
 		}
-		defer in.end()
-		err := read(in, req.Header, body.bytes)
+		defer in.releaseBuffers()
+		err := parse(in, req.Header, body.bytes)
 		err = errors.Join(err, in.flush())
-		if err = in.faults.err(in.taken, err); err != nil {
-			r.refuse(w, err)
+		if err = in.rejections.toError(in.accepted, err); err != nil {
+			r.writeError(w, err)
 			return
 		}
 		w.WriteHeader(http.StatusNoContent)
 	}
 }
 
-// refuse answers why a request was not taken, or not all of it.
-func (r *Receiver) refuse(w http.ResponseWriter, err error) {
+// writeError answers why a request was not taken, or not all of it.
+func (r *Receiver) writeError(w http.ResponseWriter, err error) {
 	code := http.StatusBadRequest
 	switch {
-	case errors.Is(err, errLarge), memory.IsTooLarge(err):
+	case errors.Is(err, errTooLarge), memory.IsTooLarge(err):
 		code = http.StatusRequestEntityTooLarge
 	case errors.Is(err, errEncoding):
 		code = http.StatusUnsupportedMediaType
@@ -180,39 +180,39 @@ func (r *Receiver) refuse(w http.ResponseWriter, err error) {
 	http.Error(w, err.Error(), code)
 }
 
-// push reads what is sent to PathPush. A body is JSON if that is said of it or if nothing
+// parsePush reads what is sent to PathPush. A body is JSON if that is said of it or if nothing
 // is said and it looks so: curl calls everything a form.
-func push(in *request, header http.Header, body []byte) error {
-	kind, _, _ := strings.Cut(header.Get("Content-Type"), ";")
-	kind = strings.TrimSpace(strings.ToLower(kind))
-	asJSON := kind == "application/json" || kind != "application/x-protobuf" && looksLikeJSON(body)
+func parsePush(in *request, header http.Header, body []byte) error {
+	mediaType, _, _ := strings.Cut(header.Get("Content-Type"), ";")
+	mediaType = strings.TrimSpace(strings.ToLower(mediaType))
+	asJSON := mediaType == "application/json" || mediaType != "application/x-protobuf" && looksLikeJSON(body)
 	if asJSON && header.Get("Content-Encoding") != "snappy" {
-		return pushJSON(in, body)
+		return parseJSON(in, body)
 	}
-	plain := in.receiver.bodies.body(in.state.MaxBytes, in.reserved)
+	plain := in.receiver.bodies.newBuffer(in.state.MaxBytes, in.reserved)
 	defer plain.free()
-	if err := plain.unsnappy(body); err != nil {
+	if err := plain.decodeSnappy(body); err != nil {
 		return err
 	}
 	var err error
 	if asJSON {
-		err = pushJSON(in, plain.bytes)
+		err = parseJSON(in, plain.bytes)
 	} else {
-		err = pushProto(in, plain.bytes)
+		err = parseProto(in, plain.bytes)
 	}
 	return errors.Join(err, in.flush()) // before plain is used again
 }
 
-// raw reads what is sent to PathRaw: a line each. They have no labels but the fixed ones.
-func raw(in *request, _ http.Header, body []byte) error {
-	in.fixed()
+// parseRaw reads what is sent to PathRaw: a line each. They have no labels but the fixed ones.
+func parseRaw(in *request, _ http.Header, body []byte) error {
+	in.startFixedStream()
 	for len(body) > 0 {
 		var line []byte
 		line, body = cutLine(body)
 		if len(line) == 0 {
 			continue
 		}
-		if err := in.line(logs.Entry{Line: line, Time: unsaid}); err != nil {
+		if err := in.addLine(logs.Entry{Line: line, Time: noTimestamp}); err != nil {
 			return err
 		}
 	}
@@ -225,8 +225,8 @@ type sinkError struct{ error }
 // Unwrap returns the sink's own error.
 func (e sinkError) Unwrap() error { return e.error }
 
-// append passes on lines of a request.
-func (r *Receiver) append(ctx context.Context, list []logs.Entry) error {
+// forwardLines passes on lines of a request.
+func (r *Receiver) forwardLines(ctx context.Context, list []logs.Entry) error {
 	if len(list) == 0 {
 		return nil
 	}

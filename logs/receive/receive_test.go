@@ -69,11 +69,11 @@ func post(t testing.TB, r http.Handler, path string, h http.Header, body []byte)
 	return w.Code, strings.TrimSpace(w.Body.String())
 }
 
-// packed returns b as a writer of that kind packs it.
-func packed(t testing.TB, b []byte, kind func(io.Writer) io.WriteCloser) []byte {
+// compress returns b as a writer of that kind packs it.
+func compress(t testing.TB, b []byte, newWriter func(io.Writer) io.WriteCloser) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	w := kind(&out)
+	w := newWriter(&out)
 	if _, err := w.Write(b); err != nil {
 		t.Fatal(err)
 	}
@@ -90,8 +90,8 @@ func deflated(w io.Writer) io.WriteCloser {
 	return z
 }
 
-// vector is the message {a="b"}, 1 s and 2 ns, "x", k=v.
-func vector(t testing.TB) []byte {
+// testVector is the message {a="b"}, 1 s and 2 ns, "x", k=v.
+func testVector(t testing.TB) []byte {
 	b, err := hex.DecodeString("0a1c0a077b613d2262227d12110a0408011002120178" + "1a060a016b120176")
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +100,7 @@ func vector(t testing.TB) []byte {
 }
 
 // What senders push by their documentation is taken, with its times.
-func TestSendersAreUnderstood(t *testing.T) {
+func TestCommonSendersAreAccepted(t *testing.T) {
 	const (
 		fluentBit = `{"streams":[{"stream":{"job":"fluent-bit","host":"a"},"values":[["1700000000000000001","{\"log\":\"h\u0069\\n\",\"stream\":\"stderr\"}"],["1700000000000000002","key=\"v\"",{"pod":"p-1"}]]}]}`
 		vectorLog = `{"streams":[{"stream":{"source":"vector"},"values":[["1700000000000000001","\ud83d\ude00 é\t/"]]},{"stream":{"source":"b"},"values":[["1700000000000000002","",{}]]}]}`
@@ -124,12 +124,12 @@ func TestSendersAreUnderstood(t *testing.T) {
 	}
 	json, proto := header("Content-Type", "application/json"), header("Content-Type", "application/x-protobuf")
 	one := `{a="b"} x {k="v"}`
-	block := snappy.Encode(nil, vector(t))
+	block := snappy.Encode(nil, testVector(t))
 	f("Promtail", PathPush, proto, block, one)
 	f("Alloy", "/api/v1/push", header("Content-Type", "application/x-protobuf", "X-Scope-OrgID", "7"), block, `{__tenant_id__="7", a="b"} x {k="v"}`)
 	f("Vector", PathPush, header("Content-Type", "application/x-protobuf", "Content-Encoding", "snappy"), block, one)
 	f("no type", PathPush, header(), block, one)
-	f("protobuf in gzip", PathPush, header("Content-Type", "application/x-protobuf", "Content-Encoding", "gzip"), packed(t, block, gzipped), one)
+	f("protobuf in gzip", PathPush, header("Content-Type", "application/x-protobuf", "Content-Encoding", "gzip"), compress(t, block, gzipped), one)
 
 	lines := []string{`{host="a", job="fluent-bit"} {"log":"hi\n","stream":"stderr"}`, `{host="a", job="fluent-bit"} key="v" {pod="p-1"}`}
 	f("Fluent Bit", PathPush, json, []byte(fluentBit), lines...)
@@ -137,7 +137,7 @@ func TestSendersAreUnderstood(t *testing.T) {
 		name string
 		pack func(io.Writer) io.WriteCloser
 	}{{"gzip", gzipped}, {"deflate", zlibbed}, {"deflate", deflated}} {
-		f("Fluent Bit, "+kind.name, PathPush, header("Content-Type", "application/json; charset=utf-8", "Content-Encoding", kind.name), packed(t, []byte(fluentBit), kind.pack), lines...)
+		f("Fluent Bit, "+kind.name, PathPush, header("Content-Type", "application/json; charset=utf-8", "Content-Encoding", kind.name), compress(t, []byte(fluentBit), kind.pack), lines...)
 	}
 	f("Vector as JSON", PathPush, json, []byte(vectorLog), "{source=\"vector\"} 😀 é\t/", `{source="b"} `)
 	f("curl", PathPush, header("Content-Type", "application/x-www-form-urlencoded"), []byte(curl), `{foo="bar2"} fizzbuzz`)
@@ -147,7 +147,7 @@ func TestSendersAreUnderstood(t *testing.T) {
 }
 
 // Wrong labels and lines cost themselves; the answer names them.
-func TestWhatIsWrongCostsItself(t *testing.T) {
+func TestOnlyInvalidLinesAreRejected(t *testing.T) {
 	f := func(body, want string, lines ...string) {
 		t.Helper()
 		next := &recorder{}
@@ -175,7 +175,7 @@ func TestWhatIsWrongCostsItself(t *testing.T) {
 }
 
 // Names of OpenTelemetry and others are taken as they are, quoted or not.
-func TestAnyLabelNameIsTaken(t *testing.T) {
+func TestAnyLabelNameIsAccepted(t *testing.T) {
 	next := &recorder{}
 	r := New(Config{Next: next, MaxBytes: 1 << 20, IncomingTime: true})
 	asJSON := `{"streams":[{"stream":{"service.name":"shop","k8s-pod":"p"},"values":[["1","x"]]}]}`
@@ -197,7 +197,7 @@ func TestAnyLabelNameIsTaken(t *testing.T) {
 }
 
 // A sink that refuses makes the sender try again.
-func TestNoAnswerBeforeTheSinkHasTheLines(t *testing.T) {
+func TestSinkErrorReturns503(t *testing.T) {
 	next := &recorder{fail: errors.New("disk full")}
 	r := New(Config{Next: next, MaxBytes: 1 << 20})
 	h := header("Content-Type", "application/json")
@@ -205,7 +205,7 @@ func TestNoAnswerBeforeTheSinkHasTheLines(t *testing.T) {
 	if code, text := post(t, r, PathPush, h, body); code != http.StatusServiceUnavailable || !strings.Contains(text, "disk full") {
 		t.Errorf("status %d: %s", code, text)
 	}
-	if code, _ := post(t, r, PathPush, header(), snappy.Encode(nil, vector(t))); code != http.StatusServiceUnavailable {
+	if code, _ := post(t, r, PathPush, header(), snappy.Encode(nil, testVector(t))); code != http.StatusServiceUnavailable {
 		t.Errorf("status %d", code)
 	}
 }
@@ -222,7 +222,7 @@ func TestBodiesAreBounded(t *testing.T) {
 	}
 	long := bytes.Repeat([]byte(" "), 1001)
 	f("long", header("Content-Type", "application/json"), long, http.StatusRequestEntityTooLarge)
-	f("long when unpacked", header("Content-Type", "application/json", "Content-Encoding", "gzip"), packed(t, long, gzipped), http.StatusRequestEntityTooLarge)
+	f("long when unpacked", header("Content-Type", "application/json", "Content-Encoding", "gzip"), compress(t, long, gzipped), http.StatusRequestEntityTooLarge)
 	f("long when unpacked", header("Content-Type", "application/x-protobuf"), snappy.Encode(nil, long), http.StatusRequestEntityTooLarge)
 	f("says that it is long", header("Content-Type", "application/x-protobuf"), []byte{0x80, 0x07, 0}, http.StatusBadRequest)
 	f("unknown encoding", header("Content-Encoding", "br"), nil, http.StatusUnsupportedMediaType)
@@ -231,8 +231,8 @@ func TestBodiesAreBounded(t *testing.T) {
 	f("no protobuf", header("Content-Type", "application/x-protobuf"), snappy.Encode(nil, []byte("hello")), http.StatusBadRequest)
 
 	r = New(Config{Next: next, MaxBytes: 1 << 20})
-	full := &body{room: &r.bodies, max: 1000, reserved: new(memory.Reservation)}
-	if err := full.grow(roomBodies * keptBytes); err != nil {
+	full := &bodyBuffer{pool: &r.bodies, max: 1000, reserved: new(memory.Reservation)}
+	if err := full.grow(maxPoolBodies * maxReusedBytes); err != nil {
 		t.Fatal(err)
 	}
 	f("no room", header("Content-Type", "application/json"), make([]byte, 100_000), http.StatusServiceUnavailable)
@@ -245,7 +245,7 @@ func TestBodiesAreBounded(t *testing.T) {
 
 // Without the senders' times no two lines have one time, for receivers keep only one of
 // equal lines.
-func TestLinesArriveAtTimesOfTheirOwn(t *testing.T) {
+func TestArrivalTimestampsAreUnique(t *testing.T) {
 	next := &recorder{}
 	r := New(Config{Next: next, MaxBytes: 1 << 20})
 	begin := time.Now().UnixNano()
@@ -311,12 +311,12 @@ loki_source_api_entries_written 4
 }
 
 // A request of more lines than a list has passes in several.
-func TestLongRequestsPassInLists(t *testing.T) {
+func TestLargeRequestIsForwardedInBatches(t *testing.T) {
 	var sizes []int
 	sink := sinkFunc(func(list []logs.Entry) { sizes = append(sizes, len(list)) })
 	r := New(Config{Next: sink, MaxBytes: 1 << 20, Labels: map[string]string{"a": "b"}})
-	post(t, r, PathRaw, header(), bytes.Repeat([]byte("x\n"), 2*maxList+1))
-	if diff := cmp.Diff([]int{maxList, maxList, 1}, sizes); diff != "" {
+	post(t, r, PathRaw, header(), bytes.Repeat([]byte("x\n"), 2*maxBatchLines+1))
+	if diff := cmp.Diff([]int{maxBatchLines, maxBatchLines, 1}, sizes); diff != "" {
 		t.Error(diff)
 	}
 }

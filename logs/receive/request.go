@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// maxList is how many lines the sink gets at a time.
-const maxList = 8192
+// maxBatchLines is how many lines the sink gets at a time.
+const maxBatchLines = 8192
 
 // The limits of a request. Loki allows 15 labels and a tenant of 150 bytes by default.
 const (
@@ -33,11 +33,11 @@ var (
 	errLongLabels = fmt.Errorf("the labels of a stream have more than %d bytes", maxLabelsBytes)
 )
 
-// unsaid is the time of a line that was sent without one.
-const unsaid = math.MinInt64
+// noTimestamp is the time of a line that was sent without one.
+const noTimestamp = math.MinInt64
 
-// lists are used again by other requests.
-var lists = sync.Pool{New: func() any { return new([]logs.Entry) }}
+// batchPool are used again by other requests.
+var batchPool = sync.Pool{New: func() any { return new([]logs.Entry) }}
 
 // A request is what was read of one so far. The readers of formats call begin for each set
 // of labels, then line for each of its lines.
@@ -49,18 +49,18 @@ type request struct {
 	tenant   string
 	reserved *memory.Reservation
 
-	found  arrival.Found // for the lines that come
-	list   *[]logs.Entry // lines that the sink has not got yet
-	taken  int           // lines that it has
-	faults faults
+	found      arrival.Found // for the lines that come
+	list       *[]logs.Entry // lines that the sink has not got yet
+	accepted   int           // lines that it has
+	rejections rejectionList
 
-	key  []byte
-	pair labels.ScratchBuilder
+	key   []byte
+	meta0 labels.ScratchBuilder
 }
 
-// end gives back what the request had.
-func (in *request) end() {
-	lists.Put(in.list)
+// releaseBuffers gives back what the request had.
+func (in *request) releaseBuffers() {
+	batchPool.Put(in.list)
 	in.state.tables.Give(in.table)
 }
 
@@ -71,11 +71,11 @@ const (
 	jsonLabels
 )
 
-// begin finds the stream of the lines that come next, by labels as they were sent.
-func (in *request) begin(format byte, text []byte, parse func([]byte) (telemetry.Labels, error)) {
+// startStream finds the stream of the lines that come next, by labels as they were sent.
+func (in *request) startStream(format byte, text []byte, parse func([]byte) (telemetry.Labels, error)) {
 	if len(text) > maxLabelsBytes {
 		in.found = arrival.Found{Err: errLongLabels}
-		in.faults.add(errLongLabels)
+		in.rejections.add(errLongLabels)
 		return
 	}
 	in.key = append(append(append(in.key[:0], format), in.tenant...), 0)
@@ -83,17 +83,17 @@ func (in *request) begin(format byte, text []byte, parse func([]byte) (telemetry
 	in.found = in.table.Find(in.key, func() arrival.Found {
 		lset, err := parse(text)
 		if err == nil {
-			return in.find(lset)
+			return in.resolveStream(lset)
 		}
-		return arrival.Found{Err: fmt.Errorf("labels %s: %w", short(text), err)}
+		return arrival.Found{Err: fmt.Errorf("labels %s: %w", truncateText(text), err)}
 	})
 	if in.found.Err != nil {
-		in.faults.add(in.found.Err)
+		in.rejections.add(in.found.Err)
 	}
 }
 
-// fixed makes the lines that come next have the fixed labels alone.
-func (in *request) fixed() {
+// startFixedStream makes the lines that come next have the fixed labels alone.
+func (in *request) startFixedStream() {
 	in.key = append(append(in.key[:0], fixedLabels), in.tenant...)
 	in.found = in.table.Find(in.key, func() arrival.Found {
 		b := labels.NewBuilder(labels.FromMap(in.state.Labels))
@@ -101,8 +101,8 @@ func (in *request) fixed() {
 	})
 }
 
-// find returns the stream for labels that were sent.
-func (in *request) find(lset telemetry.Labels) arrival.Found {
+// resolveStream returns the stream for labels that were sent.
+func (in *request) resolveStream(lset telemetry.Labels) arrival.Found {
 	b := labels.NewBuilder(lset)
 	for name, value := range in.state.Labels {
 		b.Set(name, value)
@@ -116,7 +116,7 @@ func (in *request) find(lset telemetry.Labels) arrival.Found {
 		return arrival.Found{}
 	}
 	if err := checkNames(after); err != nil {
-		return arrival.Found{Err: fmt.Errorf("labels %s: %w", short([]byte(lset.String())), err)}
+		return arrival.Found{Err: fmt.Errorf("labels %s: %w", truncateText([]byte(lset.String())), err)}
 	}
 	b.Reset(after)
 	return arrival.Found{Stream: in.table.Stream(b.Set(logs.LabelTenant, in.tenant).Labels())}
@@ -135,13 +135,13 @@ func checkNames(lset telemetry.Labels) error {
 
 var errNoName = errors.New("a label has no name")
 
-// line takes one line; its stream is the one that was found last.
-func (in *request) line(e logs.Entry) error {
+// addLine takes one line; its stream is the one that was found last.
+func (in *request) addLine(e logs.Entry) error {
 	if in.found.Stream == nil {
 		reason := byRules
 		if in.found.Err != nil {
 			reason = byLabels
-			in.faults.lines++
+			in.rejections.lines++
 		}
 		in.receiver.metrics.dropped.WithLabelValues(reason).Inc()
 		return nil
@@ -151,16 +151,16 @@ func (in *request) line(e logs.Entry) error {
 		e.Line = e.Line[:n-1]
 	}
 	*in.list = append(*in.list, e)
-	if len(*in.list) < maxList {
+	if len(*in.list) < maxBatchLines {
 		return nil
 	}
 	return in.flush()
 }
 
-// wrong refuses one line.
-func (in *request) wrong(err error) {
-	in.faults.add(err)
-	in.faults.lines++
+// rejectLine refuses one line.
+func (in *request) rejectLine(err error) {
+	in.rejections.add(err)
+	in.rejections.lines++
 	in.receiver.metrics.dropped.WithLabelValues(byContent).Inc()
 }
 
@@ -176,60 +176,60 @@ func (in *request) flush() error {
 	in.receiver.memory.Throttle(len(list) * streamBytes)
 	at := in.receiver.clock.Take(time.Now().UnixNano(), len(list))
 	for i := range list {
-		if !in.state.IncomingTime || list[i].Time == unsaid {
+		if !in.state.IncomingTime || list[i].Time == noTimestamp {
 			list[i].Time = at + int64(i)
 		}
 	}
-	err := in.receiver.append(in.ctx, list)
+	err := in.receiver.forwardLines(in.ctx, list)
 	if err == nil {
-		in.taken += len(list)
+		in.accepted += len(list)
 	}
 	clear(list) // the lines are parts of a body
 	*in.list = list[:0]
 	return err
 }
 
-// meta adds a pair to the metadata of the line that comes. What is added is copied when
-// metaDone makes the labels.
-func (in *request) meta(name, value []byte) {
+// addMeta adds a pair to the metadata of the line that comes. What is added is copied when
+// finishMeta makes the labels.
+func (in *request) addMeta(name, value []byte) {
 	if len(name) > 0 && len(value) > 0 {
-		in.pair.Add(telemetry.Text(view(name)), telemetry.Text(view(value)))
+		in.meta0.Add(telemetry.Text(unsafeString(name)), telemetry.Text(unsafeString(value)))
 	}
 }
 
-// metaDone returns the metadata that was added.
-func (in *request) metaDone() telemetry.Labels {
-	in.pair.Sort()
-	lset := in.pair.Labels()
-	in.pair.Reset()
+// finishMeta returns the metadata that was added.
+func (in *request) finishMeta() telemetry.Labels {
+	in.meta0.Sort()
+	lset := in.meta0.Labels()
+	in.meta0.Reset()
 	return lset
 }
 
-// view returns b as a string that holds as long as b is not changed.
-func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+// unsafeString returns b as a string that holds as long as b is not changed.
+func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // Faults are what is wrong with labels and lines of a request.
-type faults struct {
-	first []string // the first maxFaults
+type rejectionList struct {
+	first []string // the first maxRejections
 	more  int
 	lines int // that were refused
 }
 
-const maxFaults = 10
+const maxRejections = 10
 
-func (f *faults) add(err error) {
-	if len(f.first) == maxFaults {
+func (f *rejectionList) add(err error) {
+	if len(f.first) == maxRejections {
 		f.more++
 		return
 	}
 	f.first = append(f.first, err.Error())
 }
 
-// err returns the text of the answer if something was wrong: unread, which is why the rest
+// toError returns the text of the answer if something was wrong: unread, which is why the rest
 // of the body could not be read, or what add was told.
-func (f *faults) err(taken int, unread error) error {
-	if unread != nil {
-		return fmt.Errorf("%w; took %d lines before that", unread, taken)
+func (f *rejectionList) toError(accepted int, fatal error) error {
+	if fatal != nil {
+		return fmt.Errorf("%w; took %d lines before that", fatal, accepted)
 	}
 	if len(f.first) == 0 {
 		return nil
@@ -238,14 +238,14 @@ func (f *faults) err(taken int, unread error) error {
 	if f.more > 0 {
 		more = fmt.Sprintf("; and %d more", f.more)
 	}
-	return fmt.Errorf("refused %d lines, took %d: %s%s", f.lines, taken, strings.Join(f.first, "; "), more)
+	return fmt.Errorf("refused %d lines, took %d: %s%s", f.lines, accepted, strings.Join(f.first, "; "), more)
 }
 
-// short returns text that fits into an answer.
-func short(text []byte) string {
-	const most = 200
-	if len(text) > most {
-		return telemetry.Text(string(text[:most])) + "…"
+// truncateText returns text that fits into an answer.
+func truncateText(text []byte) string {
+	const maxLen = 200
+	if len(text) > maxLen {
+		return telemetry.Text(string(text[:maxLen])) + "…"
 	}
 	return telemetry.Text(string(text))
 }

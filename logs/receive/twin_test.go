@@ -29,8 +29,8 @@ import (
 	"github.com/divvy-collector/divvy/logs/arrival"
 )
 
-// read returns the lines that a reader finds in a body.
-func read(f func(*request, []byte) error, body []byte) ([]string, error) {
+// parseBody returns the lines that a reader finds in a body.
+func parseBody(f func(*request, []byte) error, body []byte) ([]string, error) {
 	next := &recorder{}
 	r := New(Config{Next: next, MaxBytes: 1 << 20, IncomingTime: true})
 	in := &request{receiver: r, state: r.state.Load(), ctx: context.Background(), table: &arrival.Table{}, list: new([]logs.Entry)}
@@ -49,8 +49,8 @@ type member struct {
 
 type array []member
 
-// ordered reads a value and keeps the order of members, and equal ones.
-func ordered(d *json.Decoder) (any, error) {
+// decodeOrdered reads a value and keeps the order of members, and equal ones.
+func decodeOrdered(d *json.Decoder) (any, error) {
 	t, err := d.Token()
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func ordered(d *json.Decoder) (any, error) {
 			}
 			m.key = key.(string)
 		}
-		if m.value, err = ordered(d); err != nil {
+		if m.value, err = decodeOrdered(d); err != nil {
 			return nil, err
 		}
 		list = append(list, m)
@@ -80,9 +80,9 @@ func ordered(d *json.Decoder) (any, error) {
 	return list, err
 }
 
-// plainJSON is pushJSON by the standard library, for what has the usual form. It returns
+// referenceJSON is parseJSON by the standard library, for what has the usual form. It returns
 // false for what has another.
-func plainJSON(body []byte) (out []string, usual bool) {
+func referenceJSON(body []byte) (out []string, usual bool) {
 	all := json.NewDecoder(bytes.NewReader(body))
 	for {
 		var one json.RawMessage
@@ -91,7 +91,7 @@ func plainJSON(body []byte) (out []string, usual bool) {
 		} else if err != nil {
 			return nil, false
 		}
-		top, err := ordered(json.NewDecoder(bytes.NewReader(one)))
+		top, err := decodeOrdered(json.NewDecoder(bytes.NewReader(one)))
 		object, ok := top.([]member)
 		if err != nil || !ok {
 			return nil, false
@@ -105,7 +105,7 @@ func plainJSON(body []byte) (out []string, usual bool) {
 				return nil, false
 			}
 			for _, s := range list {
-				lines, ok := plainStream(s.value)
+				lines, ok := referenceStream(s.value)
 				if !ok {
 					return nil, false
 				}
@@ -115,12 +115,12 @@ func plainJSON(body []byte) (out []string, usual bool) {
 	}
 }
 
-func plainStream(v any) (out []string, usual bool) {
+func referenceStream(v any) (out []string, usual bool) {
 	object, ok := v.([]member)
 	if !ok || len(object) != 2 || object[0].key != "stream" || object[1].key != "values" {
 		return nil, false
 	}
-	lset, ok := plainLabels(object[0].value)
+	lset, ok := referenceLabels(object[0].value)
 	values, ok2 := object[1].value.(array)
 	if !ok || !ok2 || lset.IsEmpty() || checkNames(lset) != nil {
 		return nil, false
@@ -138,7 +138,7 @@ func plainStream(v any) (out []string, usual bool) {
 		}
 		text := fmt.Sprintf("%d %s %s", ns, lset, strings.TrimSuffix(line, "\n"))
 		if len(e) == 3 {
-			meta, ok := plainLabels(e[2].value)
+			meta, ok := referenceLabels(e[2].value)
 			if !ok {
 				return nil, false
 			}
@@ -151,7 +151,7 @@ func plainStream(v any) (out []string, usual bool) {
 	return out, true
 }
 
-func plainLabels(v any) (labels.Labels, bool) {
+func referenceLabels(v any) (labels.Labels, bool) {
 	object, ok := v.([]member)
 	if !ok && v != nil {
 		return labels.EmptyLabels(), false
@@ -178,8 +178,8 @@ func FuzzJSON(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		want, usual := plainJSON(bytes.Clone(body))
-		got, err := read(pushJSON, bytes.Clone(body))
+		want, usual := referenceJSON(bytes.Clone(body))
+		got, err := parseBody(parseJSON, bytes.Clone(body))
 		if !usual || !utf8.Valid(body) || !bytes.Contains(body, []byte("streams")) {
 			return // it must not panic
 		}
@@ -224,9 +224,9 @@ func pushMessage(t testing.TB) protoreflect.MessageDescriptor {
 	return file.Messages().ByName("Push")
 }
 
-// plainProto is pushProto by the protobuf library, or false for what it cannot read or what
+// referenceProto is parseProto by the protobuf library, or false for what it cannot read or what
 // has another form than senders write.
-func plainProto(kind protoreflect.MessageDescriptor, body []byte) (out []string, usual bool) {
+func referenceProto(kind protoreflect.MessageDescriptor, body []byte) (out []string, usual bool) {
 	push := dynamicpb.NewMessage(kind)
 	if err := proto.Unmarshal(body, push); err != nil {
 		return nil, false
@@ -273,13 +273,13 @@ func plainProto(kind protoreflect.MessageDescriptor, body []byte) (out []string,
 // What is read of protobuf is what its library reads.
 func FuzzProto(f *testing.F) {
 	kind := pushMessage(f)
-	f.Add(vector(f))
-	f.Add(append(vector(f), vector(f)...))
+	f.Add(testVector(f))
+	f.Add(append(testVector(f), testVector(f)...))
 	f.Add([]byte("\x0a\x0b\x12\x02\x12\x00\x0a\x05{a=1}\x10\x01"))
 	f.Add([]byte("\x0a\x13\x0a\x07{a=\"b\"}\x12\x08\x0a\x02\x08\x30\x0a\x02\x10\x07")) // a time in two parts
 	f.Fuzz(func(t *testing.T, body []byte) {
-		want, usual := plainProto(kind, body)
-		got, err := read(pushProto, bytes.Clone(body))
+		want, usual := referenceProto(kind, body)
+		got, err := parseBody(parseProto, bytes.Clone(body))
 		if !usual {
 			return
 		}
@@ -306,8 +306,8 @@ func FuzzLabels(f *testing.F) {
 		if !strings.HasPrefix(s, "{") || strings.ContainsAny(s, "#\v\f\x00") || !utf8.ValidString(s) {
 			return
 		}
-		want, wrong := p.ParseMetric(s)
-		if wrong != nil || want.Has("__name__") || !want.IsValid(model.UTF8Validation) {
+		want, wantErr := p.ParseMetric(s)
+		if wantErr != nil || want.Has("__name__") || !want.IsValid(model.UTF8Validation) {
 			return
 		}
 		if _, twice := want.HasDuplicateLabelNames(); twice {
