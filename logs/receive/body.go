@@ -20,33 +20,33 @@ import (
 
 var (
 	errTooLarge = errors.New("the body is too large: send less at a time, or raise max_send_message_size")
-	errBusy     = errors.New("too many requests at once: send it again")
+	errBusy     = errors.New("too many requests at once: retry later")
 	errEncoding = errors.New("unknown Content-Encoding: use gzip, deflate, snappy or none")
 )
 
-// A bodyPool is the memory that all bodies share. The zero room is ready.
+// A bodyPool limits and reuses the memory of all request bodies. The zero value is ready to use.
 type bodyPool struct {
 	used atomic.Int64
 	free sync.Pool // of []byte
 }
 
-// What a room holds.
+// The limits of a bodyPool.
 const (
-	maxPoolBodies    = 3        // of the largest size: one in two forms, and place for others
-	initialBodyBytes = 32 << 10 // of a new body
-	maxReusedBytes   = 4 << 20  // of a body whose memory is used again
+	maxPoolBodies    = 3        // of maximum size: one compressed, its decompressed form, and space for others
+	initialBodyBytes = 32 << 10 // the first allocation of a buffer
+	maxReusedBytes   = 4 << 20  // larger buffers are not reused
 )
 
-// A bodyBuffer is bytes of a request in a room. It must be freed, and is not used after that.
+// A bodyBuffer holds a request body. It must be freed, and must not be used afterwards.
 type bodyBuffer struct {
 	pool     *bodyPool
-	max      int // bytes that it may have
+	max      int // size limit in bytes
 	bytes    []byte
-	held     int64               // bytes that are counted in the room
+	held     int64               // bytes counted in pool.used
 	reserved *memory.Reservation // of the request
 }
 
-// newBuffer returns an empty body that may have max bytes.
+// newBuffer returns an empty buffer that is limited to max bytes.
 func (r *bodyPool) newBuffer(max int, reserved *memory.Reservation) *bodyBuffer {
 	b := &bodyBuffer{pool: r, max: max, reserved: reserved}
 	if old, ok := r.free.Get().(*[]byte); ok {
@@ -58,7 +58,7 @@ func (r *bodyPool) newBuffer(max int, reserved *memory.Reservation) *bodyBuffer 
 	return b
 }
 
-// free gives the memory back.
+// free returns the memory to the pool.
 func (b *bodyBuffer) free() {
 	b.pool.used.Add(-b.held)
 	if cap(b.bytes) > 0 && cap(b.bytes) <= maxReusedBytes {
@@ -66,7 +66,7 @@ func (b *bodyBuffer) free() {
 	}
 }
 
-// grow makes room for n bytes in all, or refuses that.
+// grow ensures a capacity of n bytes. It fails if that would exceed a memory limit.
 func (b *bodyBuffer) grow(n int) (err error) {
 	if n <= cap(b.bytes) {
 		return nil
@@ -81,12 +81,12 @@ func (b *bodyBuffer) grow(n int) (err error) {
 	return err
 }
 
-// readRequest fills the body from a request. What has a Content-Encoding but snappy is unpacked.
+// readRequest reads the body of req, and decompresses every Content-Encoding except snappy.
 func (b *bodyBuffer) readRequest(req *http.Request) error {
 	if req.ContentLength > int64(b.max) {
 		return errTooLarge
 	}
-	// One byte more than may be tells a body that is too large.
+	// The extra byte detects a body that is too large.
 	in := io.LimitReader(req.Body, int64(b.max)+1)
 	var err error
 	switch strings.ToLower(strings.TrimSpace(req.Header.Get("Content-Encoding"))) {
@@ -99,7 +99,7 @@ func (b *bodyBuffer) readRequest(req *http.Request) error {
 		err = errEncoding
 	}
 	if err != nil {
-		return fmt.Errorf("unpack body: %w", err)
+		return fmt.Errorf("decompress body: %w", err)
 	}
 	for {
 		if len(b.bytes) == cap(b.bytes) {
@@ -120,8 +120,8 @@ func (b *bodyBuffer) readRequest(req *http.Request) error {
 	}
 }
 
-// newDeflateReader reads deflate, which some senders put into zlib, as the standard says, and
-// others do not.
+// newDeflateReader decompresses the deflate encoding. The standard requires a zlib wrapper, but
+// some senders omit it.
 func newDeflateReader(in io.Reader) (io.Reader, error) {
 	var head [2]byte
 	n, err := io.ReadFull(in, head[:])
@@ -135,31 +135,31 @@ func newDeflateReader(in io.Reader) (io.Reader, error) {
 	return flate.NewReader(whole), nil
 }
 
-// maxSnappyRatio is how much longer than packed a Snappy block can be: a copy of 64 bytes takes
+// maxSnappyRatio bounds the compression ratio of a Snappy block: a copy of 64 bytes is encoded in
 // three.
 const maxSnappyRatio = 22
 
-// decodeSnappy fills the body with what a Snappy block holds.
+// decodeSnappy decompresses a Snappy block into the buffer.
 func (b *bodyBuffer) decodeSnappy(block []byte) error {
 	n, err := snappy.DecodedLen(block)
 	switch {
 	case err != nil:
-		return fmt.Errorf("unpack Snappy: %w", err)
+		return fmt.Errorf("decompress Snappy: %w", err)
 	case n > b.max:
 		return errTooLarge
 	case n > maxSnappyRatio*len(block):
-		return fmt.Errorf("unpack Snappy: %d bytes cannot hold %d", len(block), n)
+		return fmt.Errorf("decompress Snappy: %d bytes cannot hold %d", len(block), n)
 	}
 	if err := b.grow(n); err != nil {
 		return err
 	}
 	if b.bytes, err = snappy.Decode(b.bytes[:cap(b.bytes)], block); err != nil {
-		return fmt.Errorf("unpack Snappy: %w", err)
+		return fmt.Errorf("decompress Snappy: %w", err)
 	}
 	return nil
 }
 
-// cutLine returns the first line of b without its end, and the rest.
+// cutLine returns the first line of b without its line ending, and the rest.
 func cutLine(b []byte) (line, rest []byte) {
 	line, rest, _ = bytes.Cut(b, []byte{'\n'})
 	return bytes.TrimSuffix(line, []byte{'\r'}), rest

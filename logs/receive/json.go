@@ -18,8 +18,8 @@ import (
 //
 //	{"streams": [{"stream": {"a": "b"}, "values": [["NANOSECONDS", "line", {"meta": "x"}]]}]}
 //
-// or several of them behind each other. Texts are unescaped where they stand, so that lines
-// are parts of b. What is no text where one belongs is taken as it is written.
+// or a sequence of such objects. Strings are unescaped in place, so lines alias b. If a value
+// should be a string but is not, its JSON text is used.
 func parseJSON(in *request, b []byte) error {
 	sc := &jsonScanner{b: b}
 	for first := true; first || sc.peek() != endOfInput; first = false {
@@ -41,7 +41,7 @@ func parseJSON(in *request, b []byte) error {
 	return nil
 }
 
-// parseJSONStream reads a stream. Its labels may stand behind its lines, which then wait.
+// parseJSONStream reads a stream. Lines that precede the labels are parsed afterwards.
 func parseJSONStream(in *request, sc *jsonScanner) error {
 	hasLabels, deferred := false, []int(nil)
 	err := sc.readObject(func(key []byte) error {
@@ -112,7 +112,7 @@ func parseJSONValues(in *request, sc *jsonScanner) error {
 	})
 }
 
-// parseJSONMeta reads metadata; what is no object has none.
+// parseJSONMeta reads structured metadata. A value that is not an object is ignored.
 func parseJSONMeta(in *request, sc *jsonScanner) (telemetry.Labels, error) {
 	if sc.peek() != '{' {
 		return labels.EmptyLabels(), sc.skipValue()
@@ -125,7 +125,8 @@ func parseJSONMeta(in *request, sc *jsonScanner) (telemetry.Labels, error) {
 	return in.finishMeta(), err
 }
 
-// parseJSONLabels reads {"a": "b"}, without changing text. Of equal names the last counts.
+// parseJSONLabels parses {"a": "b"} without modifying text. For duplicate names the last value
+// wins.
 func parseJSONLabels(text []byte) (telemetry.Labels, error) {
 	sc := &jsonScanner{b: bytes.Clone(text)}
 	b := labels.NewBuilder(labels.EmptyLabels())
@@ -137,7 +138,7 @@ func parseJSONLabels(text []byte) (telemetry.Labels, error) {
 		kind := sc.peek()
 		value, err := sc.readValue()
 		if err == nil && (kind == '{' || kind == '[') {
-			err = fmt.Errorf("the value of %q is no text", truncateText(key))
+			err = fmt.Errorf("the value of %q is not a string", truncateText(key))
 		}
 		if kind == 'n' {
 			value = nil // null
@@ -159,27 +160,27 @@ func looksLikeJSON(b []byte) bool {
 	return next == '"' || next == '}'
 }
 
-// A jsonScanner reads JSON. It checks what it needs, not all that the standard forbids.
+// A jsonScanner reads JSON. It does not fully validate the input.
 type jsonScanner struct {
 	b []byte
 	i int
 }
 
-// endOfInput is what peek returns at the end. No value begins with it.
+// endOfInput is returned by peek at the end. No value starts with this byte.
 const endOfInput = 0
 
 var (
 	errUnexpectedEnd = errors.New("the text ends too early")
-	errSyntax        = errors.New("this is no JSON")
+	errSyntax        = errors.New("invalid JSON")
 )
 
-// peek returns the next byte that is no space, without stepping over it.
+// peek skips whitespace and returns the next byte without consuming it.
 func (sc *jsonScanner) peek() byte {
 	for ; sc.i < len(sc.b); sc.i++ {
 		switch ch := sc.b[sc.i]; ch {
 		case ' ', '\t', '\n', '\r':
 		case endOfInput:
-			return '?' // what is no end
+			return '?' // a NUL byte must not look like the end
 		default:
 			return ch
 		}
@@ -187,7 +188,7 @@ func (sc *jsonScanner) peek() byte {
 	return endOfInput
 }
 
-// expectByte steps over one byte, which must be want.
+// expectByte consumes one byte, which must be want.
 func (sc *jsonScanner) expectByte(want byte) error {
 	switch sc.peek() {
 	case want:
@@ -199,7 +200,7 @@ func (sc *jsonScanner) expectByte(want byte) error {
 	return errSyntax
 }
 
-// readObject calls f at each value of an object. f steps over it.
+// readObject calls f for each member of an object. f must consume the value.
 func (sc *jsonScanner) readObject(f func(key []byte) error) error {
 	return sc.readList('{', '}', func() error {
 		if sc.peek() != '"' {
@@ -216,8 +217,7 @@ func (sc *jsonScanner) readObject(f func(key []byte) error) error {
 	})
 }
 
-// readArray calls f at each element of an array, or not at all if there is null. f steps over
-// the element.
+// readArray calls f for each element of an array; null counts as empty. f must consume the element.
 func (sc *jsonScanner) readArray(f func() error) error {
 	if sc.peek() == 'n' {
 		return sc.skipValue()
@@ -225,7 +225,7 @@ func (sc *jsonScanner) readArray(f func() error) error {
 	return sc.readList('[', ']', f)
 }
 
-// readList calls f at each of the things between open and shut, which commas part.
+// readList calls f for each comma-separated element between opening and closing.
 func (sc *jsonScanner) readList(opening, closing byte, f func() error) error {
 	if err := sc.expectByte(opening); err != nil {
 		return err
@@ -248,7 +248,7 @@ func (sc *jsonScanner) readList(opening, closing byte, f func() error) error {
 	}
 }
 
-// readValue returns a text without its quotes, or anything else as it is written.
+// readValue returns the content of a string, or the JSON text of any other value.
 func (sc *jsonScanner) readValue() ([]byte, error) {
 	if sc.peek() == '"' {
 		return sc.readString()
@@ -258,7 +258,7 @@ func (sc *jsonScanner) readValue() ([]byte, error) {
 	return sc.b[from:sc.i], err
 }
 
-// skipValue steps over a value.
+// skipValue skips a value, including nested values.
 func (sc *jsonScanner) skipValue() error {
 	for depth := 0; ; {
 		switch sc.peek() {
@@ -292,7 +292,7 @@ func (sc *jsonScanner) skipValue() error {
 	}
 }
 
-// skipLiteral steps over a number, true, false or null.
+// skipLiteral skips a number, true, false or null.
 func (sc *jsonScanner) skipLiteral() {
 	for ; sc.i < len(sc.b); sc.i++ {
 		switch sc.b[sc.i] {
@@ -302,7 +302,7 @@ func (sc *jsonScanner) skipLiteral() {
 	}
 }
 
-// skipString steps over a text, which begins here.
+// skipString skips the string at the current position.
 func (sc *jsonScanner) skipString() error {
 	for i := sc.i + 1; ; i++ {
 		n := bytes.IndexByte(sc.b[i:], '"')
@@ -322,7 +322,8 @@ func (sc *jsonScanner) skipString() error {
 	}
 }
 
-// readString returns the text that begins here, unescaped where it stands: it never gets longer.
+// readString returns the string at the current position. It unescapes in place, which never makes a
+// string longer.
 func (sc *jsonScanner) readString() ([]byte, error) {
 	from := sc.i + 1
 	if err := sc.skipString(); err != nil {
@@ -353,11 +354,11 @@ func (sc *jsonScanner) readString() ([]byte, error) {
 	return s[:to], nil
 }
 
-// escapes are what follows a backslash, but for u.
+// escapes maps the character after a backslash to its value, except for u.
 var escapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
-// decodeEscape returns the character that s begins with, and its length in s; 0 if it is none.
-// Half a pair of surrogates is U+FFFD.
+// decodeEscape decodes the escape sequence at the start of s. It returns the character and the
+// length of the sequence, or 0 if it is invalid. An unpaired surrogate becomes U+FFFD.
 func decodeEscape(s []byte) (rune, int) {
 	if len(s) < 2 {
 		return 0, 0

@@ -16,8 +16,7 @@ var routes = map[string]string{
 // Routes returns the value of the label route for each path, for the server's metrics.
 func Routes() map[string]string { return routes }
 
-// metrics are those that dashboards know, but for the server's, and what became of lines
-// that were not passed on.
+// metrics holds Alloy's metrics, except the server's, and a counter of dropped lines.
 type metrics struct {
 	written  prometheus.Counter
 	dropped  *prometheus.CounterVec
@@ -39,7 +38,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "loki_source_api_entries_dropped_total",
-			Help: "Total number of log entries not forwarded: dropped by relabeling rules, or refused for their labels or themselves.",
+			Help: "Total number of log entries not forwarded: dropped by relabeling rules, or rejected for invalid labels or content.",
 		}, []string{"reason"}),
 		inflight: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "loki_source_api_inflight_requests", Help: "Current number of inflight requests.",
@@ -50,19 +49,19 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 	if reg != nil {
 		for _, c := range []prometheus.Collector{m.written, m.dropped, m.inflight} {
-			// Where another instance has put its own there, those stay.
+			// Metrics that another instance has already registered are kept.
 			_ = reg.Register(c)
 		}
 	}
 	return m
 }
 
-// Losses returns the counter of lines that are not passed on. Its label is the reason.
+// Losses returns the counter of dropped lines. Its label is the reason.
 func (r *Receiver) Losses() map[string]prometheus.Collector {
 	return map[string]prometheus.Collector{"": r.metrics.dropped}
 }
 
-// trackInFlight counts the requests that next is answering.
+// trackInFlight counts the requests that next is serving.
 func (m *metrics) trackInFlight(route string, next http.Handler) http.Handler {
 	n := m.inflight.WithLabelValues(http.MethodPost, route)
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// parseProto reads a message of this form; unknown fields are stepped over.
+// parseProto reads a message of this form, and skips unknown fields.
 //
 //	PushRequest  1 streams, repeated
 //	Stream       1 labels, text   2 entries, repeated
@@ -36,8 +36,8 @@ func parseProto(in *request, b []byte) error {
 	return nil
 }
 
-// parseProtoStream reads a stream. Its labels may stand behind its lines, though nobody puts them
-// there.
+// parseProtoStream reads a stream. Its labels may follow its lines, although no known sender does
+// this.
 func parseProtoStream(in *request, b []byte) error {
 	var text []byte
 	for rest := b; len(rest) > 0; {
@@ -70,7 +70,7 @@ func parseProtoStream(in *request, b []byte) error {
 	return nil
 }
 
-// parseEntry reads a line. What it has is a part of b.
+// parseEntry decodes an Entry message. The line aliases b.
 func (in *request) parseEntry(b []byte) (e logs.Entry, err error) {
 	var at protoTimestamp
 	hasMeta := false
@@ -103,10 +103,10 @@ func (in *request) parseEntry(b []byte) (e logs.Entry, err error) {
 	return e, nil
 }
 
-// A protoTimestamp is a time as protobuf has it.
+// A protoTimestamp is a google.protobuf.Timestamp.
 type protoTimestamp struct{ sec, nano int64 }
 
-// merge reads b over what is there: a message that comes twice adds to the first.
+// merge decodes b into m. As protobuf requires, a repeated message is merged with the earlier one.
 func (m *protoTimestamp) merge(b []byte) error {
 	for len(b) > 0 {
 		f, rest, err := nextField(b)
@@ -123,7 +123,7 @@ func (m *protoTimestamp) merge(b []byte) error {
 	return nil
 }
 
-// unixNano is the time in Unix ns. None at all, and what ns cannot hold, is unsaid.
+// unixNano returns the time in Unix ns, or noTimestamp if it is zero or out of range.
 func (m protoTimestamp) unixNano() int64 {
 	const maxSeconds = math.MaxInt64/1_000_000_000 - 1
 	if m == (protoTimestamp{}) || m.sec > maxSeconds || m.sec < -maxSeconds {
@@ -148,7 +148,7 @@ func parseLabelPair(b []byte) (name, value []byte, err error) {
 	return name, value, nil
 }
 
-// Fields that are read, by number and type. One of another type is unknown.
+// The tags of the known fields, by wire type and number. A field with another wire type is unknown.
 const (
 	varint1 = 1<<3 | uint64(protowire.VarintType)
 	varint2 = 2<<3 | uint64(protowire.VarintType)
@@ -157,14 +157,14 @@ const (
 	bytes3  = 3<<3 | uint64(protowire.BytesType)
 )
 
-// A protoField of a message: bytes or a value, by its type.
+// A protoField is a decoded field. Its wire type determines whether bytes or value is set.
 type protoField struct {
 	tag   uint64
 	bytes []byte
 	value uint64
 }
 
-// nextField reads the first field of a message, and returns what follows it.
+// nextField returns the first field of a message and the remaining bytes.
 func nextField(b []byte) (f protoField, rest []byte, err error) {
 	number, kind, n := protowire.ConsumeTag(b)
 	if n < 0 {
@@ -187,7 +187,7 @@ func nextField(b []byte) (f protoField, rest []byte, err error) {
 
 var (
 	errLabelSyntax   = errors.New(`want {name="value", …}`)
-	errDuplicateName = errors.New("a name is there twice")
+	errDuplicateName = errors.New("duplicate label name")
 )
 
 // parseLabels reads {a="b", c="d"}. Values are quoted as in Go, names may be.
@@ -244,8 +244,8 @@ func skipSpace(s string) string {
 	return s
 }
 
-// cutLabelName cuts a name off s. One without quotes ends where the rest of the syntax begins:
-// whether it is a good name is for others to say, after the rules.
+// cutLabelName cuts a name off the start of s. An unquoted name ends at the next syntax character.
+// Names are validated later, after relabelling.
 func cutLabelName(s string) (name, rest string, err error) {
 	if s != "" && (s[0] == '"' || s[0] == '`' || s[0] == '\'') {
 		return cutQuoted(s)
@@ -262,7 +262,8 @@ func cutLabelName(s string) (name, rest string, err error) {
 	return "", "", errLabelSyntax
 }
 
-// cutQuoted cuts a quoted text off s. Some senders put a newline into it as it is.
+// cutQuoted cuts a quoted string off the start of s. It allows raw newlines, which some senders do
+// not escape.
 func cutQuoted(s string) (text, rest string, err error) {
 	if s == "" || s[0] != '"' && s[0] != '`' && s[0] != '\'' {
 		return "", "", errLabelSyntax
@@ -283,7 +284,7 @@ func cutQuoted(s string) (text, rest string, err error) {
 	return "", "", errLabelSyntax
 }
 
-// unescape works out what is escaped in s, which stood in quotes.
+// unescape decodes the escape sequences in s, which was enclosed in quote.
 func unescape(s string, quote byte) (string, error) {
 	out := make([]byte, 0, len(s))
 	for s != "" {
@@ -294,7 +295,7 @@ func unescape(s string, quote byte) (string, error) {
 		}
 		r, multibyte, tail, err := strconv.UnquoteChar(s, quote)
 		if err != nil {
-			return "", fmt.Errorf("read what is escaped in %q: %w", truncateText([]byte(s)), err)
+			return "", fmt.Errorf("decode escape sequence in %q: %w", truncateText([]byte(s)), err)
 		}
 		if s = tail; multibyte {
 			out = append(out, string(r)...)

@@ -1,23 +1,25 @@
-// Package receive takes lines that others push: Promtail, Alloy, Fluent Bit, Vector, curl.
+// Package receive implements Loki's push API for senders such as Promtail, Alloy, Fluent Bit,
+// Vector and curl.
 //
 //	POST /loki/api/v1/push ─► body ─► snappy, protobuf ─┐
 //	                              └─► JSON ─────────────┼─► request ─► Sink
 //	POST /loki/api/v1/raw  ─► body ─► a line each ──────┘
 //
-// The sink gets the lines of a request in lists of at most maxBatchLines. Lines are slices of the
-// body, which is read whole; labels are worked out once for each set of them, whoever
-// sends it.
+// The sink gets the lines of a request in batches of at most maxBatchLines. Lines are slices of the
+// body, which is read in full. Each label set is processed once and cached across senders.
 //
-//	204  the sink is responsible for all lines, but for those that rules drop
-//	400  the text names what is wrong with lines or labels; the others were taken
+//	204  the sink is responsible for all lines that the rules keep
+//	400  the response lists invalid lines or labels; the others were accepted
 //	413  the body is too large
-//	503  send it again: the sink refuses, or too many requests came at once
+//	503  retry: the sink failed, or there are too many concurrent requests
 //
-// Invariant: 204 is answered after the sink has taken everything, not before.
-// Invariant: labels, and lines, that are wrong cost themselves alone. Only a body that
-// cannot be read costs what follows the fault.
-// Invariant: all bodies together take a bounded part of the memory, and a client that
-// sends slowly takes no more than it has sent, about.
+// Invariant: 204 is sent only after the sink has accepted all lines.
+//
+// Invariant: invalid streams and lines are skipped; the others are forwarded. Only a malformed body
+// loses the lines after the error.
+//
+// Invariant: the total memory of all bodies is bounded, and a slow client occupies only about as
+// much as it has sent.
 package receive
 
 import (
@@ -42,25 +44,24 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Paths that a Receiver answers. The first two have shorter names, without /loki.
+// Paths that a Receiver serves. The first two are also served without /loki.
 const (
 	PathPush  = "/loki/api/v1/push"
 	PathRaw   = "/loki/api/v1/raw"
 	PathReady = "/ready"
 )
 
-// Config says what is done to lines and where they go.
+// Config configures the processing and destination of lines.
 type Config struct {
-	Next     logs.Sink         // nil: they are dropped
-	Labels   map[string]string // of every line; they win over those that are sent
-	Rules    []*relabel.Config // applied to what is pushed, not to raw lines; valid
-	MaxBytes int               // of a body, packed and unpacked
+	Next     logs.Sink         // nil: lines are dropped
+	Labels   map[string]string // added to every line; they override the sender's
+	Rules    []*relabel.Config // must be valid; not applied to raw lines
+	MaxBytes int               // limits a body, both compressed and decompressed
 
-	// IncomingTime keeps the times that are sent. Without it a line has the time of its
-	// arrival.
+	// IncomingTime keeps the sender's timestamps. Otherwise a line gets its arrival time.
 	IncomingTime bool
 
-	// What Update ignores. All of it may be nil.
+	// Update ignores these fields. Each may be nil.
 	Log      *slog.Logger
 	Registry prometheus.Registerer
 	Live     *live.Feed
@@ -77,12 +78,12 @@ type Receiver struct {
 	clock     arrival.Clock
 	bodies    bodyPool
 	forwarder *logsource.Forwarder
-	waiting   logs.Origin  // of times: since when requests wait for the sink, Unix ns
-	logged    atomic.Int64 // the minute in which a refusal was logged last
+	waiting   logs.Origin  // holds the times at which requests started waiting for the sink, in Unix ns
+	logged    atomic.Int64 // the Unix minute in which a rejection was last logged
 	state     atomic.Pointer[state]
 }
 
-// A state is what requests work with. It is replaced, never changed, but for its tables.
+// A state is the configuration that requests use. It is immutable except for its tables.
 type state struct {
 	Config
 	tables arrival.Tables
@@ -107,7 +108,7 @@ func New(cfg Config) *Receiver {
 	return r
 }
 
-// Update replaces what is done to lines. Requests in progress keep their rules.
+// Update replaces the configuration. Requests in progress keep their rules.
 func (r *Receiver) Update(cfg Config) {
 	if cfg.Next == nil {
 		cfg.Next = logs.Fanout(nil)
@@ -115,8 +116,8 @@ func (r *Receiver) Update(cfg Config) {
 	r.state.Store(&state{Config: cfg})
 }
 
-// Status returns how many lines were passed on, and since when some wait for the sink; the
-// zero time: none do.
+// Status returns the number of forwarded lines, and since when lines have been waiting for the
+// sink, or the zero time if none are.
 func (r *Receiver) Status() (lines int64, waiting time.Time) {
 	if first := r.waiting.Position(math.MaxInt64); first != math.MaxInt64 {
 		waiting = time.Unix(0, first)
@@ -124,13 +125,13 @@ func (r *Receiver) Status() (lines int64, waiting time.Time) {
 	return r.forwarder.Lines(), waiting
 }
 
-// ServeHTTP takes a request.
+// ServeHTTP implements http.Handler.
 func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) { r.mux.ServeHTTP(w, req) }
 
-// A bodyParser gives a request the lines of its body.
+// A bodyParser adds the lines of a body to a request.
 type bodyParser func(*request, http.Header, []byte) error
 
-// newHandler returns a handler that reads bodies with read.
+// newHandler returns a handler that decodes bodies with parse.
 func (r *Receiver) newHandler(parse bodyParser) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		st, tenant := r.state.Load(), req.Header.Get("X-Scope-OrgID")
@@ -161,7 +162,7 @@ func (r *Receiver) newHandler(parse bodyParser) http.HandlerFunc {
 	}
 }
 
-// writeError answers why a request was not taken, or not all of it.
+// writeError responds to a request that was rejected in whole or in part.
 func (r *Receiver) writeError(w http.ResponseWriter, err error) {
 	code := http.StatusBadRequest
 	switch {
@@ -173,15 +174,15 @@ func (r *Receiver) writeError(w http.ResponseWriter, err error) {
 		code = http.StatusServiceUnavailable
 		w.Header().Set("Retry-After", "1")
 	}
-	// Once a minute: whoever collects this log and pushes it here would never end.
+	// Log once a minute, to avoid a loop if this log is itself pushed here.
 	if now := time.Now().Unix() / 60; r.logged.Swap(now) != now {
-		r.log.Warn("cannot take all that was pushed; more of this minute is not logged", "status", code, "err", err)
+		r.log.Warn("rejected all or part of a push request; this is logged at most once a minute", "status", code, "err", err)
 	}
 	http.Error(w, err.Error(), code)
 }
 
-// parsePush reads what is sent to PathPush. A body is JSON if that is said of it or if nothing
-// is said and it looks so: curl calls everything a form.
+// parsePush parses a body sent to PathPush. Unless the Content-Type is JSON or protobuf, the format
+// is detected from the content, because curl declares every body as a form.
 func parsePush(in *request, header http.Header, body []byte) error {
 	mediaType, _, _ := strings.Cut(header.Get("Content-Type"), ";")
 	mediaType = strings.TrimSpace(strings.ToLower(mediaType))
@@ -203,7 +204,7 @@ func parsePush(in *request, header http.Header, body []byte) error {
 	return errors.Join(err, in.flush()) // before plain is used again
 }
 
-// parseRaw reads what is sent to PathRaw: a line each. They have no labels but the fixed ones.
+// parseRaw splits a body sent to PathRaw into lines. They get only the fixed labels.
 func parseRaw(in *request, _ http.Header, body []byte) error {
 	in.startFixedStream()
 	for len(body) > 0 {
@@ -219,13 +220,13 @@ func parseRaw(in *request, _ http.Header, body []byte) error {
 	return nil
 }
 
-// A sinkError is one of the sink: the sender should try again.
+// A sinkError wraps an error of the sink. The sender should retry.
 type sinkError struct{ error }
 
 // Unwrap returns the sink's own error.
 func (e sinkError) Unwrap() error { return e.error }
 
-// forwardLines passes on lines of a request.
+// forwardLines appends lines of a request to the sink.
 func (r *Receiver) forwardLines(ctx context.Context, list []logs.Entry) error {
 	if len(list) == 0 {
 		return nil

@@ -28,7 +28,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A recorder remembers what lines it was given, as text, and their times.
+// A recorder stores the lines that it receives as text, and their timestamps.
 type recorder struct {
 	mu    sync.Mutex
 	got   []string
@@ -59,7 +59,7 @@ func header(pairs ...string) http.Header {
 	return h
 }
 
-// post sends a body and returns status and text of the answer.
+// post sends a body and returns the status and body of the response.
 func post(t testing.TB, r http.Handler, path string, h http.Header, body []byte) (int, string) {
 	t.Helper()
 	req := httptest.NewRequest(http.MethodPost, path, bytes.NewReader(body))
@@ -69,7 +69,7 @@ func post(t testing.TB, r http.Handler, path string, h http.Header, body []byte)
 	return w.Code, strings.TrimSpace(w.Body.String())
 }
 
-// compress returns b as a writer of that kind packs it.
+// compress returns b compressed by a writer from newWriter.
 func compress(t testing.TB, b []byte, newWriter func(io.Writer) io.WriteCloser) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -99,7 +99,7 @@ func testVector(t testing.TB) []byte {
 	return b
 }
 
-// What senders push by their documentation is taken, with its times.
+// The documented requests of common senders are accepted, with their timestamps.
 func TestCommonSendersAreAccepted(t *testing.T) {
 	const (
 		fluentBit = `{"streams":[{"stream":{"job":"fluent-bit","host":"a"},"values":[["1700000000000000001","{\"log\":\"h\u0069\\n\",\"stream\":\"stderr\"}"],["1700000000000000002","key=\"v\"",{"pod":"p-1"}]]}]}`
@@ -146,7 +146,7 @@ func TestCommonSendersAreAccepted(t *testing.T) {
 	f("null", PathPush, json, []byte(`{"streams":[{"stream":{"a":"b"},"values":null}]}`))
 }
 
-// Wrong labels and lines cost themselves; the answer names them.
+// Only invalid streams and lines are rejected, and the response lists them.
 func TestOnlyInvalidLinesAreRejected(t *testing.T) {
 	f := func(body, want string, lines ...string) {
 		t.Helper()
@@ -161,20 +161,20 @@ func TestOnlyInvalidLinesAreRejected(t *testing.T) {
 	}
 	const good = `{"stream":{"a":"b"},"values":[["1","x"],["2","y"]]}`
 	both := []string{`{a="b"} x`, `{a="b"} y`}
-	f(`{"streams":[{"stream":{"":"c"},"values":[["1","lost"]]},`+good+`]}`, `refused 1 lines, took 2: labels {""="c"}: a label has no name`, both...)
+	f(`{"streams":[{"stream":{"":"c"},"values":[["1","lost"]]},`+good+`]}`, `rejected 1 lines, accepted 2: labels {""="c"}: a label has no name`, both...)
 	f(`{"streams":[{"stream":{},"values":[["1","lost"]]},`+good+`]}`, `a stream needs one label`, both...)
 	f(`{"streams":[{"values":[["1","lost"]]},`+good+`]}`, `a stream needs one label`, both...)
-	f(`{"streams":[{"stream":{"a":["b"]},"values":[["1","lost"]]},`+good+`]}`, `the value of "a" is no text`, both...)
-	f(`{"streams":[{"stream":{"a":"b"},"values":[["1","x"],["yesterday","lost"],["2"],["2","y"]]}]}`, `refused 2 lines, took 2: the time "yesterday" is not in nanoseconds; a line is not`, both...)
-	f(`{"streams":[`+good+`,{"stream":{"a":"b"},"values":[["3","lo`, `read JSON at byte 102: the text ends too early; took 2 lines before that`, both...)
+	f(`{"streams":[{"stream":{"a":["b"]},"values":[["1","lost"]]},`+good+`]}`, `the value of "a" is not a string`, both...)
+	f(`{"streams":[{"stream":{"a":"b"},"values":[["1","x"],["yesterday","lost"],["2"],["2","y"]]}]}`, `rejected 2 lines, accepted 2: the time "yesterday" is not in nanoseconds; a line is not`, both...)
+	f(`{"streams":[`+good+`,{"stream":{"a":"b"},"values":[["3","lo`, `read JSON at byte 102: the text ends too early; accepted 2 lines before that`, both...)
 	f(`{"stream":{"a":"b"}}`, `an object without "streams"`)
 	f(``, `ends too early`)
-	f(`[1]`, `this is no JSON`)
+	f(`[1]`, `invalid JSON`)
 	many := strings.Repeat(`{"stream":{"":"c"},"values":[["1","lost"]]},`, 20)
 	f(`{"streams":[`+many+good+`]}`, `; and 10 more`, both...)
 }
 
-// Names of OpenTelemetry and others are taken as they are, quoted or not.
+// Label names such as OpenTelemetry's are accepted unchanged, quoted or not.
 func TestAnyLabelNameIsAccepted(t *testing.T) {
 	next := &recorder{}
 	r := New(Config{Next: next, MaxBytes: 1 << 20, IncomingTime: true})
@@ -196,7 +196,7 @@ func TestAnyLabelNameIsAccepted(t *testing.T) {
 	}
 }
 
-// A sink that refuses makes the sender try again.
+// A sink error makes the sender retry.
 func TestSinkErrorReturns503(t *testing.T) {
 	next := &recorder{fail: errors.New("disk full")}
 	r := New(Config{Next: next, MaxBytes: 1 << 20})
@@ -210,7 +210,7 @@ func TestSinkErrorReturns503(t *testing.T) {
 	}
 }
 
-// Bodies have limits, packed or not, and so has their sum.
+// The compressed, decompressed and total sizes of bodies are limited.
 func TestBodiesAreBounded(t *testing.T) {
 	next := &recorder{}
 	r := New(Config{Next: next, MaxBytes: 1000})
@@ -222,9 +222,9 @@ func TestBodiesAreBounded(t *testing.T) {
 	}
 	long := bytes.Repeat([]byte(" "), 1001)
 	f("long", header("Content-Type", "application/json"), long, http.StatusRequestEntityTooLarge)
-	f("long when unpacked", header("Content-Type", "application/json", "Content-Encoding", "gzip"), compress(t, long, gzipped), http.StatusRequestEntityTooLarge)
-	f("long when unpacked", header("Content-Type", "application/x-protobuf"), snappy.Encode(nil, long), http.StatusRequestEntityTooLarge)
-	f("says that it is long", header("Content-Type", "application/x-protobuf"), []byte{0x80, 0x07, 0}, http.StatusBadRequest)
+	f("long when decompressed", header("Content-Type", "application/json", "Content-Encoding", "gzip"), compress(t, long, gzipped), http.StatusRequestEntityTooLarge)
+	f("long when decompressed", header("Content-Type", "application/x-protobuf"), snappy.Encode(nil, long), http.StatusRequestEntityTooLarge)
+	f("false length prefix", header("Content-Type", "application/x-protobuf"), []byte{0x80, 0x07, 0}, http.StatusBadRequest)
 	f("unknown encoding", header("Content-Encoding", "br"), nil, http.StatusUnsupportedMediaType)
 	f("no gzip", header("Content-Encoding", "gzip"), []byte("{}"), http.StatusBadRequest)
 	f("no Snappy", header("Content-Type", "application/x-protobuf"), []byte("hello"), http.StatusBadRequest)
@@ -239,12 +239,12 @@ func TestBodiesAreBounded(t *testing.T) {
 	full.free()
 	f("room again", header("Content-Type", "application/json"), []byte(`{"streams":[]}`), http.StatusNoContent)
 	if n := r.bodies.used.Load(); n != 0 {
-		t.Errorf("%d bytes are held by nobody", n)
+		t.Errorf("%d bytes are not released", n)
 	}
 }
 
-// Without the senders' times no two lines have one time, for receivers keep only one of
-// equal lines.
+// Without IncomingTime every line gets a unique timestamp, because receivers deduplicate identical
+// lines.
 func TestArrivalTimestampsAreUnique(t *testing.T) {
 	next := &recorder{}
 	r := New(Config{Next: next, MaxBytes: 1 << 20})
@@ -262,8 +262,8 @@ func TestArrivalTimestampsAreUnique(t *testing.T) {
 	}
 }
 
-// Raw lines have the fixed labels and no rules; what is pushed has both, and no labels for
-// the way but the tenant.
+// Raw lines get the fixed labels but no relabelling. Pushed lines get both, and keep no internal
+// label except the tenant.
 func TestLabelsOfLines(t *testing.T) {
 	next, reg, feed := &recorder{}, prometheus.NewRegistry(), new(live.Feed)
 	w := feed.Watch(1)
@@ -289,7 +289,7 @@ func TestLabelsOfLines(t *testing.T) {
 	if diff := cmp.Diff(want, next.got); diff != "" {
 		t.Error(diff)
 	}
-	if err := testutil.GatherAndCompare(reg, strings.NewReader(`# HELP loki_source_api_entries_dropped_total Total number of log entries not forwarded: dropped by relabeling rules, or refused for their labels or themselves.
+	if err := testutil.GatherAndCompare(reg, strings.NewReader(`# HELP loki_source_api_entries_dropped_total Total number of log entries not forwarded: dropped by relabeling rules, or rejected for invalid labels or content.
 # TYPE loki_source_api_entries_dropped_total counter
 loki_source_api_entries_dropped_total{reason="entry"} 0
 loki_source_api_entries_dropped_total{reason="labels"} 0
@@ -310,7 +310,6 @@ loki_source_api_entries_written 4
 	}
 }
 
-// A request of more lines than a list has passes in several.
 func TestLargeRequestIsForwardedInBatches(t *testing.T) {
 	var sizes []int
 	sink := sinkFunc(func(list []logs.Entry) { sizes = append(sizes, len(list)) })

@@ -36,11 +36,11 @@ var (
 // noTimestamp is the time of a line that was sent without one.
 const noTimestamp = math.MinInt64
 
-// batchPool are used again by other requests.
+// batchPool recycles batches between requests.
 var batchPool = sync.Pool{New: func() any { return new([]logs.Entry) }}
 
-// A request is what was read of one so far. The readers of formats call begin for each set
-// of labels, then line for each of its lines.
+// A request is the parsing state of one HTTP request. Parsers call startStream for each label set,
+// then addLine for each of its lines.
 type request struct {
 	receiver *Receiver
 	state    *state
@@ -49,29 +49,29 @@ type request struct {
 	tenant   string
 	reserved *memory.Reservation
 
-	found      arrival.Found // for the lines that come
-	list       *[]logs.Entry // lines that the sink has not got yet
-	accepted   int           // lines that it has
+	found      arrival.Found // the current stream
+	list       *[]logs.Entry // lines not yet forwarded
+	accepted   int           // lines that the sink has accepted
 	rejections rejectionList
 
 	key   []byte
 	meta0 labels.ScratchBuilder
 }
 
-// releaseBuffers gives back what the request had.
+// releaseBuffers returns the batch and the table for reuse.
 func (in *request) releaseBuffers() {
 	batchPool.Put(in.list)
 	in.state.tables.Give(in.table)
 }
 
-// Formats of labels, which tell keys of the table apart.
+// Label formats, which prefix the keys of the table.
 const (
 	fixedLabels = iota
 	textLabels
 	jsonLabels
 )
 
-// startStream finds the stream of the lines that come next, by labels as they were sent.
+// startStream selects the stream for the following lines, from the unparsed labels in text.
 func (in *request) startStream(format byte, text []byte, parse func([]byte) (telemetry.Labels, error)) {
 	if len(text) > maxLabelsBytes {
 		in.found = arrival.Found{Err: errLongLabels}
@@ -92,7 +92,7 @@ func (in *request) startStream(format byte, text []byte, parse func([]byte) (tel
 	}
 }
 
-// startFixedStream makes the lines that come next have the fixed labels alone.
+// startFixedStream selects the stream that has only the fixed labels.
 func (in *request) startFixedStream() {
 	in.key = append(append(in.key[:0], fixedLabels), in.tenant...)
 	in.found = in.table.Find(in.key, func() arrival.Found {
@@ -101,7 +101,7 @@ func (in *request) startFixedStream() {
 	})
 }
 
-// resolveStream returns the stream for labels that were sent.
+// resolveStream applies the fixed labels and the rules to the sender's labels.
 func (in *request) resolveStream(lset telemetry.Labels) arrival.Found {
 	b := labels.NewBuilder(lset)
 	for name, value := range in.state.Labels {
@@ -122,8 +122,8 @@ func (in *request) resolveStream(lset telemetry.Labels) arrival.Found {
 	return arrival.Found{Stream: in.table.Stream(b.Set(logs.LabelTenant, in.tenant).Labels())}
 }
 
-// checkNames reports a label without a name. Any other name is good, such as service.name:
-// whoever sends lines to a receiver that cannot read it sends another one.
+// checkNames rejects a label without a name. Any other name, such as service.name, is valid: a
+// writer renames labels that its receiver cannot parse.
 func checkNames(lset telemetry.Labels) error {
 	return lset.Validate(func(l labels.Label) error {
 		if l.Name == "" {
@@ -135,7 +135,7 @@ func checkNames(lset telemetry.Labels) error {
 
 var errNoName = errors.New("a label has no name")
 
-// addLine takes one line; its stream is the one that was found last.
+// addLine adds a line to the current stream.
 func (in *request) addLine(e logs.Entry) error {
 	if in.found.Stream == nil {
 		reason := byRules
@@ -157,7 +157,7 @@ func (in *request) addLine(e logs.Entry) error {
 	return in.flush()
 }
 
-// rejectLine refuses one line.
+// rejectLine records and counts an invalid line.
 func (in *request) rejectLine(err error) {
 	in.rejections.add(err)
 	in.rejections.lines++
@@ -167,7 +167,7 @@ func (in *request) rejectLine(err error) {
 // streamBytes is the garbage that a line of a new stream leaves in the later components.
 const streamBytes = 2 << 10
 
-// flush gives the sink what it has not got yet.
+// flush forwards the pending lines to the sink.
 func (in *request) flush() error {
 	list := *in.list
 	if len(list) == 0 {
@@ -184,13 +184,12 @@ func (in *request) flush() error {
 	if err == nil {
 		in.accepted += len(list)
 	}
-	clear(list) // the lines are parts of a body
+	clear(list) // the lines alias a body
 	*in.list = list[:0]
 	return err
 }
 
-// addMeta adds a pair to the metadata of the line that comes. What is added is copied when
-// finishMeta makes the labels.
+// addMeta adds a pair to the metadata of the next line. The bytes are not copied until finishMeta.
 func (in *request) addMeta(name, value []byte) {
 	if len(name) > 0 && len(value) > 0 {
 		in.meta0.Add(telemetry.Text(unsafeString(name)), telemetry.Text(unsafeString(value)))
@@ -205,14 +204,14 @@ func (in *request) finishMeta() telemetry.Labels {
 	return lset
 }
 
-// unsafeString returns b as a string that holds as long as b is not changed.
+// unsafeString returns b as a string without copying. It is valid until b is modified.
 func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// Faults are what is wrong with labels and lines of a request.
+// A rejectionList collects the errors in the labels and lines of a request.
 type rejectionList struct {
-	first []string // the first maxRejections
+	first []string // the first maxRejections messages
 	more  int
-	lines int // that were refused
+	lines int // number of rejected lines
 }
 
 const maxRejections = 10
@@ -225,11 +224,11 @@ func (f *rejectionList) add(err error) {
 	f.first = append(f.first, err.Error())
 }
 
-// toError returns the text of the answer if something was wrong: unread, which is why the rest
-// of the body could not be read, or what add was told.
+// toError returns the error for the response, or nil. fatal is the error that stopped the
+// processing of the body, if any, and takes precedence over the collected errors.
 func (f *rejectionList) toError(accepted int, fatal error) error {
 	if fatal != nil {
-		return fmt.Errorf("%w; took %d lines before that", fatal, accepted)
+		return fmt.Errorf("%w; accepted %d lines before that", fatal, accepted)
 	}
 	if len(f.first) == 0 {
 		return nil
@@ -238,10 +237,10 @@ func (f *rejectionList) toError(accepted int, fatal error) error {
 	if f.more > 0 {
 		more = fmt.Sprintf("; and %d more", f.more)
 	}
-	return fmt.Errorf("refused %d lines, took %d: %s%s", f.lines, accepted, strings.Join(f.first, "; "), more)
+	return fmt.Errorf("rejected %d lines, accepted %d: %s%s", f.lines, accepted, strings.Join(f.first, "; "), more)
 }
 
-// truncateText returns text that fits into an answer.
+// truncateText shortens text for use in an error message.
 func truncateText(text []byte) string {
 	const maxLen = 200
 	if len(text) > maxLen {

@@ -29,7 +29,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/arrival"
 )
 
-// parseBody returns the lines that a reader finds in a body.
+// parseBody returns the lines that the parser f finds in body.
 func parseBody(f func(*request, []byte) error, body []byte) ([]string, error) {
 	next := &recorder{}
 	r := New(Config{Next: next, MaxBytes: 1 << 20, IncomingTime: true})
@@ -41,7 +41,7 @@ func parseBody(f func(*request, []byte) error, body []byte) ([]string, error) {
 	return next.got, err
 }
 
-// A member is one of an object, or an element of an array.
+// A member is an object member or an array element.
 type member struct {
 	key   string
 	value any // []member for objects, array, string, float64, bool or nil
@@ -49,7 +49,7 @@ type member struct {
 
 type array []member
 
-// decodeOrdered reads a value and keeps the order of members, and equal ones.
+// decodeOrdered decodes a value, preserving the order of members and duplicate keys.
 func decodeOrdered(d *json.Decoder) (any, error) {
 	t, err := d.Token()
 	if err != nil {
@@ -80,8 +80,8 @@ func decodeOrdered(d *json.Decoder) (any, error) {
 	return list, err
 }
 
-// referenceJSON is parseJSON by the standard library, for what has the usual form. It returns
-// false for what has another.
+// referenceJSON implements parseJSON with encoding/json. It returns false unless body has the usual
+// form.
 func referenceJSON(body []byte) (out []string, usual bool) {
 	all := json.NewDecoder(bytes.NewReader(body))
 	for {
@@ -167,7 +167,7 @@ func referenceLabels(v any) (labels.Labels, bool) {
 	return labels.FromMap(set), true
 }
 
-// What is read of JSON is what the standard library reads.
+// parseJSON agrees with encoding/json.
 func FuzzJSON(f *testing.F) {
 	for _, s := range []string{
 		`{"streams":[{"stream":{"a":"b"},"values":[["1","x"],["2","\u00e9\ud83d\ude00\ud83dx\n\\\"",{"k":"v","a":"b"}]]}]}`,
@@ -224,8 +224,8 @@ func pushMessage(t testing.TB) protoreflect.MessageDescriptor {
 	return file.Messages().ByName("Push")
 }
 
-// referenceProto is parseProto by the protobuf library, or false for what it cannot read or what
-// has another form than senders write.
+// referenceProto implements parseProto with the protobuf library. It returns false if body is
+// invalid or not in the form that senders use.
 func referenceProto(kind protoreflect.MessageDescriptor, body []byte) (out []string, usual bool) {
 	push := dynamicpb.NewMessage(kind)
 	if err := proto.Unmarshal(body, push); err != nil {
@@ -261,7 +261,7 @@ func referenceProto(kind protoreflect.MessageDescriptor, body []byte) (out []str
 				pairs = append(pairs, labels.FromStrings(name, value).String())
 			}
 			if len(pairs) > 1 {
-				return nil, false // the order of equal names is nobody's business
+				return nil, false // the order of equal names is unspecified
 			}
 			sort.Strings(pairs)
 			out = append(out, strings.TrimRight(text+" "+strings.Join(pairs, ""), " "))
@@ -270,7 +270,7 @@ func referenceProto(kind protoreflect.MessageDescriptor, body []byte) (out []str
 	return out, true
 }
 
-// What is read of protobuf is what its library reads.
+// parseProto agrees with the protobuf library.
 func FuzzProto(f *testing.F) {
 	kind := pushMessage(f)
 	f.Add(testVector(f))
@@ -295,7 +295,7 @@ func FuzzProto(f *testing.F) {
 	})
 }
 
-// Labels as Prometheus reads them are read alike; some senders' own forms are read, too.
+// parseLabels agrees with Prometheus on all labels that Prometheus accepts.
 func FuzzLabels(f *testing.F) {
 	for _, s := range []string{`{a="b"}`, `{ a = "b\n\"\x41" , "c.d"='\'', e=` + "`\\n`" + `,}`, `{}`, `{,}`, `{a="b"`, `{a="b"}}`, `{a!="b"}`, `{a="\u00e9\377"}`, `{a="b",a="c"}`, `{a=""}`, "{a=\"\n\"}"} {
 		f.Add(s)
