@@ -30,20 +30,20 @@ func BenchmarkLine(b *testing.B) {
 	lines := strings.Repeat(frame(1, stamp(1e18)+strings.Repeat("x", 199)+"\n"), block)
 	b.SetBytes(int64(len(lines)) / block)
 	b.ReportAllocs()
-	n, err := f.read(context.Background(), context.Background(), &repeated{text: lines, times: b.N/block + 1}, reader{})
+	n, err := f.readLog(context.Background(), context.Background(), &repeatReader{text: lines, times: b.N/block + 1}, readOptions{})
 	if err != nil || n < b.N {
 		b.Errorf("%d lines: %v", n, err)
 	}
 }
 
-// repeated reads as text, so many times.
-type repeated struct {
+// repeatReader reads as text, so many times.
+type repeatReader struct {
 	text  string
 	times int
 	left  strings.Reader
 }
 
-func (r *repeated) Read(p []byte) (int, error) {
+func (r *repeatReader) Read(p []byte) (int, error) {
 	if r.left.Len() == 0 && r.times > 0 {
 		r.times--
 		r.left.Reset(r.text)

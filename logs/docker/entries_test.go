@@ -15,16 +15,16 @@ func TestLinesWithCoarseTimesStayDistinct(t *testing.T) {
 	lines := []batchLine{{time: second}, {time: second}, {time: second, stream: 1}, {time: second}, {time: second, stream: 1}, {time: second + 1e9}}
 	f := func(stderrLabel string, want ...int64) {
 		t.Helper()
-		target := &Target{Streams: [streams]*logs.Stream{
+		target := &Target{Streams: [numStreams]*logs.Stream{
 			{Labels: labels.FromStrings("of", "stdout")}, {Labels: labels.FromStrings("of", stderrLabel)},
 		}}
 		for restart := range lines {
 			before := newProgress("id", position{})
-			before.took(&batch{lines: lines[:restart]})
-			reader := &follower{progress: newProgress("id", before.settle())}
+			before.markAccepted(&batch{lines: lines[:restart]})
+			reader := &follower{progress: newProgress("id", before.safePosition())}
 			reader.target.Store(target)
 			var got []int64
-			for _, e := range reader.entries(&batch{lines: lines[restart:]}, nil) {
+			for _, e := range reader.appendEntries(&batch{lines: lines[restart:]}, nil) {
 				got = append(got, e.Time-second)
 			}
 			if !slices.Equal(got, want[restart:]) {

@@ -20,18 +20,18 @@ import (
 )
 
 const (
-	// rest is how long lines wait for more after a batch, unless there are many.
-	rest = 20 * time.Millisecond
+	// batchWait is how long lines wait for more after a batch, unless there are many.
+	batchWait = 20 * time.Millisecond
 
 	// Pauses after something has failed.
-	leastPause = 250 * time.Millisecond
-	mostPause  = time.Minute
+	minBackoff = 250 * time.Millisecond
+	maxBackoff = time.Minute
 
-	// lookTime bounds a request that has a short answer.
-	lookTime = 30 * time.Second
+	// requestTimeout bounds a request that has a short answer.
+	requestTimeout = 30 * time.Second
 
-	// lasting is how long an answer without lines goes on where nothing is wrong.
-	lasting = time.Second
+	// minHealthyDuration is how long an answer without lines goes on where nothing is wrong.
+	minHealthyDuration = time.Second
 )
 
 // A follower follows the log of one container.
@@ -46,7 +46,7 @@ type follower struct {
 	waiting   atomic.Int64  // Unix ns: time of the oldest line that is to be passed on; 0: there is none
 
 	mu         sync.Mutex
-	wanted     bool               // it is a target
+	targeted   bool               // it is a target
 	interrupt  context.CancelFunc // ends the answer that is followed; may be nil
 	running    bool               // an answer is followed
 	problem    string             // why lines are not read; empty: they are
@@ -54,43 +54,43 @@ type follower struct {
 }
 
 func (s *Source) newFollower(id string, c *client.Client, p *progress) *follower {
-	return &follower{id: id, source: s, client: c, progress: p, wake: make(chan struct{}, 1), wanted: true, forwarder: logsource.NewForwarder(logsource.Config{
+	return &follower{id: id, source: s, client: c, progress: p, wake: make(chan struct{}, 1), targeted: true, forwarder: logsource.NewForwarder(logsource.Config{
 		Sink: func() logs.Sink { return s.settings.Load().Next }, Log: s.log.With("container", id), Live: s.conf.Live, Flow: s.conf.Flow, Lines: s.metrics.entries,
 	})}
 }
 
-// An outcome is how a look at a container went.
-type outcome struct {
+// A pollResult is how a look at a container went.
+type pollResult struct {
 	gone       bool // the daemon does not know it
 	unreadable bool // its logging driver keeps nothing that can be read
 	followed   bool // the answer was to go on until the container stops
-	useful     bool // the answer brought lines, or went on for a while
+	progressed bool // the answer brought lines, or went on for a while
 	err        error
 }
 
-// A step is what a follower does next.
-type step uint8
+// A followAction is what a follower does next.
+type followAction uint8
 
 const (
-	lookAgain  step = iota
-	lookLater       // after a pause that grows
-	awaitStart      // until the daemon says that it has started
-	leave           // for good
+	pollNow          followAction = iota
+	pollAfterBackoff              // after a pause that grows
+	awaitStart                    // until the daemon says that it has started
+	stopFollowing                 // for good
 )
 
-// next decides what follows o. Who is not wanted any more reads what is there, and leaves.
-func next(o outcome, wanted bool) step {
+// nextAction decides what follows o. Who is not wanted any more reads what is there, and leaves.
+func nextAction(res pollResult, targeted bool) followAction {
 	switch {
-	case !wanted && (o.err != nil || !o.followed):
-		return leave
-	case o.gone || o.unreadable:
+	case !targeted && (res.err != nil || !res.followed):
+		return stopFollowing
+	case res.gone || res.unreadable:
 		return awaitStart
-	case o.err != nil:
-		return lookLater
-	case o.followed && (o.useful || !wanted):
-		return lookAgain
-	case o.followed:
-		return lookLater
+	case res.err != nil:
+		return pollAfterBackoff
+	case res.followed && (res.progressed || !targeted):
+		return pollNow
+	case res.followed:
+		return pollAfterBackoff
 	}
 	return awaitStart
 }
@@ -98,31 +98,31 @@ func next(o outcome, wanted bool) step {
 // run follows the container until ctx is done, or it is no target any more and was read to
 // its end.
 func (f *follower) run(ctx context.Context) {
-	retry := backoff.Backoff{Min: leastPause, Max: mostPause}
+	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
-		o := f.look(ctx)
+		res := f.pollContainer(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		f.report(o)
-		if o.useful {
+		f.reportResult(res)
+		if res.progressed {
 			retry.Reset()
 		}
-		switch next(o, f.isWanted()) {
-		case leave:
-			if f.source.retire(f) {
+		switch nextAction(res, f.isTargeted()) {
+		case stopFollowing:
+			if f.source.removeFollower(f) {
 				return
 			}
 		case awaitStart:
-			f.await(ctx, nil)
-		case lookLater:
-			f.await(ctx, time.After(retry.Next()))
+			f.awaitWake(ctx, nil)
+		case pollAfterBackoff:
+			f.awaitWake(ctx, time.After(retry.Next()))
 		}
 	}
 }
 
-// await waits until the container may have started, or for timeout.
-func (f *follower) await(ctx context.Context, timeout <-chan time.Time) {
+// awaitWake waits until the container may have started, or for timeout.
+func (f *follower) awaitWake(ctx context.Context, timeout <-chan time.Time) {
 	select {
 	case <-f.wake:
 	case <-timeout:
@@ -130,131 +130,131 @@ func (f *follower) await(ctx context.Context, timeout <-chan time.Time) {
 	}
 }
 
-// look asks for the state of the container and reads its log: to the end of what is there,
+// pollContainer asks for the state of the container and reads its log: to the end of what is there,
 // or, while it runs, until it stops.
-func (f *follower) look(ctx context.Context) (o outcome) {
-	asking, done := context.WithTimeout(ctx, lookTime)
-	info, err := f.client.ContainerInspect(asking, f.id, client.ContainerInspectOptions{})
+func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
+	requestCtx, done := context.WithTimeout(ctx, requestTimeout)
+	info, err := f.client.ContainerInspect(requestCtx, f.id, client.ContainerInspectOptions{})
 	done()
 	if err != nil {
-		return f.failed(err)
+		return f.handleRequestError(err)
 	}
 	state, settings := info.Container.State, info.Container.Config
 	if state == nil || settings == nil {
-		return outcome{err: errors.New("answer of the daemon has no state of the container")}
+		return pollResult{err: errors.New("answer of the daemon has no state of the container")}
 	}
-	runs := state.Running && !state.Restarting
-	reading, cancel := context.WithCancel(ctx)
+	isRunning := state.Running && !state.Restarting
+	readCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	follow := f.begin(runs, cancel)
-	defer f.finish()
+	follow := f.startRead(isRunning, cancel)
+	defer f.finishRead()
 
 	begin := time.Now()
-	at := f.progress.position().From
-	answer, err := f.client.ContainerLogs(reading, f.id, client.ContainerLogsOptions{
+	at := f.progress.acceptedPosition().From
+	body, err := f.client.ContainerLogs(readCtx, f.id, client.ContainerLogsOptions{
 		ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: follow,
 		Since: fmt.Sprintf("%d.%09d", at/int64(time.Second), at%int64(time.Second)),
 	})
 	if err != nil {
-		return f.failed(err)
+		return f.handleRequestError(err)
 	}
-	defer answer.Close()
-	f.report(outcome{}) // nothing is wrong any more, though the answer may go on for days
-	n, err := f.read(ctx, reading, answer, reader{terminal: settings.Tty, ended: !runs})
-	if reading.Err() != nil && ctx.Err() == nil { // it is no target any more
+	defer body.Close()
+	f.reportResult(pollResult{}) // nothing is wrong any more, though the answer may go on for days
+	n, err := f.readLog(ctx, readCtx, body, readOptions{terminal: settings.Tty, ended: !isRunning})
+	if readCtx.Err() != nil && ctx.Err() == nil { // it is no target any more
 		err = nil
 	}
-	return outcome{followed: follow, useful: n > 0 || time.Since(begin) > lasting, err: err}
+	return pollResult{followed: follow, progressed: n > 0 || time.Since(begin) > minHealthyDuration, err: err}
 }
 
-// failed returns the outcome of a request that was refused.
-func (f *follower) failed(err error) outcome {
+// handleRequestError returns the outcome of a request that was refused.
+func (f *follower) handleRequestError(err error) pollResult {
 	text := strings.ToLower(err.Error())
-	o := outcome{err: err}
-	o.gone = strings.Contains(text, "no such container")
-	o.unreadable = strings.Contains(text, "does not support reading")
-	if o.gone {
-		f.source.forget(f)
+	res := pollResult{err: err}
+	res.gone = strings.Contains(text, "no such container")
+	res.unreadable = strings.Contains(text, "does not support reading")
+	if res.gone {
+		f.source.deletePosition(f)
 	}
-	return o
+	return res
 }
 
-// A reader says what is known of an answer.
-type reader struct {
+// A readOptions says what is known of an answer.
+type readOptions struct {
 	terminal bool // the container has one
 	ended    bool // the container does not run, so the last line is whole
 }
 
-// read appends the new lines of an answer, and returns how many there were. ctx ends
+// readLog appends the new lines of an answer, and returns how many there were. ctx ends
 // appending, reading just the answer.
-func (f *follower) read(ctx, reading context.Context, answer io.Reader, r reader) (int, error) {
-	s := newSpool()
+func (f *follower) readLog(ctx, readCtx context.Context, body io.Reader, opts readOptions) (int, error) {
+	s := newLineBuffer()
 	var err error
 	var wg supervise.Parallel
 	wg.Go(func() {
-		defer s.end()
-		err = f.decode(reading, answer, r, s)
+		defer s.close()
+		err = f.decodeLines(readCtx, body, opts, s)
 	})
-	n := f.deliver(ctx, s)
+	n := f.forwardBatches(ctx, s)
 	wg.Wait()
-	if err == nil && r.terminal && r.ended && ctx.Err() == nil {
-		f.progress.end()
-		f.save()
+	if err == nil && opts.terminal && opts.ended && ctx.Err() == nil {
+		f.progress.finishTerminalLog()
+		f.savePosition()
 	}
 	return n, err
 }
 
-// decode puts the new lines of an answer into s.
-func (f *follower) decode(ctx context.Context, answer io.Reader, r reader, s *spool) error {
-	in := newDecoder(bufio.NewReaderSize(answer, bufferBytes), r.terminal)
-	var lines joiner
+// decodeLines puts the new lines of an answer into s.
+func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOptions, s *lineBuffer) error {
+	in := newDecoder(bufio.NewReaderSize(body, bufferBytes), opts.terminal)
+	var lines lineJoiner
 	var err error
-	old := sieve{read: f.progress.position()}
-	emit := func(l line) {
-		if err != nil || !old.fresh(l.stream, l.time) {
+	filter := duplicateFilter{read: f.progress.acceptedPosition()}
+	emit := func(l logLine) {
+		if err != nil || !filter.isNew(l.stream, l.time) {
 			return
 		}
-		if l.cut {
-			f.source.metrics.cut.Inc()
+		if l.truncated {
+			f.source.metrics.truncated.Inc()
 		}
-		err = s.add(ctx, l, lines.oldest())
+		err = s.addLine(ctx, l, lines.oldestPartial())
 	}
 	for err == nil {
-		p, failed := in.next()
+		p, readErr := in.next()
 		switch {
-		case errors.Is(failed, io.EOF):
-			if r.ended {
-				lines.finish(emit)
+		case errors.Is(readErr, io.EOF):
+			if opts.ended {
+				lines.flushAll(emit)
 			}
 			return err
-		case failed != nil:
-			return fmt.Errorf("read log: %w", failed)
+		case readErr != nil:
+			return fmt.Errorf("read log: %w", readErr)
 		case p.stray:
-			f.source.metrics.strays.Inc()
+			f.source.metrics.parseErrors.Inc()
 		default:
-			lines.add(p, emit)
+			lines.addFragment(p, emit)
 		}
 	}
 	return err
 }
 
-// deliver appends the lines of s until there are no more, and returns how many.
-func (f *follower) deliver(ctx context.Context, s *spool) (n int) {
+// forwardBatches appends the lines of s until there are no more, and returns how many.
+func (f *follower) forwardBatches(ctx context.Context, s *lineBuffer) (n int) {
 	var b batch
 	defer f.waiting.Store(0)
-	for s.take(ctx, &b) {
+	for s.nextBatch(ctx, &b) {
 		f.waiting.Store(b.lines[0].time)
-		b.entries = f.entries(&b, b.entries[:0])
+		b.entries = f.appendEntries(&b, b.entries[:0])
 		if f.forwarder.Forward(ctx, b.entries) != nil {
 			return n
 		}
-		f.progress.took(&b)
-		f.save()
+		f.progress.markAccepted(&b)
+		f.savePosition()
 		n += len(b.lines)
 		clear(b.entries) // streams that are used no more
 		select {
-		case <-time.After(rest):
-		case <-s.much:
+		case <-time.After(batchWait):
+		case <-s.flushNow:
 		case <-ctx.Done():
 		}
 		if s.isEmpty() {
@@ -264,32 +264,32 @@ func (f *follower) deliver(ctx context.Context, s *spool) (n int) {
 	return n
 }
 
-// entries appends the lines of b to list, except those that the rules drop. Podman reports
+// appendEntries appends the lines of b to list, except those that the rules drop. Podman reports
 // whole seconds, and receivers store equal lines with equal times only once, so such lines get
 // distinct offsets. The offsets follow from the position, so a restart repeats them.
-func (f *follower) entries(b *batch, list []logs.Entry) []logs.Entry {
-	target, at, begin := f.target.Load(), f.progress.position(), 0
+func (f *follower) appendEntries(b *batch, list []logs.Entry) []logs.Entry {
+	target, at, begin := f.target.Load(), f.progress.acceptedPosition(), 0
 	merged := target.mergesStreams()
 	for _, l := range b.lines {
 		if s := target.Streams[l.stream]; s != nil {
-			number := at.number(int(l.stream), l.time)
+			number := at.lineNumber(int(l.stream), l.time)
 			distinct := l.time
 			if l.time%int64(time.Second) == 0 {
 				distinct = number
 				if merged { // stdout gets even offsets, stderr odd ones
-					distinct = l.time + (number-l.time)*streams + int64(l.stream)
+					distinct = l.time + (number-l.time)*numStreams + int64(l.stream)
 				}
 			}
 			list = append(list, logs.Entry{
 				Stream: s, Time: distinct, Line: b.text[begin:l.end:l.end],
-				Origin: f.progress.tracks[l.stream].origin, At: number,
+				Origin: f.progress.streams[l.stream].origin, At: number,
 			})
 		}
-		at.add(int(l.stream), l.time)
+		at.addLine(int(l.stream), l.time)
 		begin = l.end
 	}
 	return list
 }
 
-// save writes down from where on the log has to be read after a restart.
-func (f *follower) save() { f.source.save(f.id, f.progress) }
+// savePosition writes down from where on the log has to be read after a restart.
+func (f *follower) savePosition() { f.source.savePosition(f.id, f.progress) }

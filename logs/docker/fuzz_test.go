@@ -29,7 +29,7 @@ func (d daemonTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // readDaemon uses body as the stream of events and as the details of a container.
-func readDaemon(t testing.TB, isSequence bool, body []byte) (eventCount int, result outcome) {
+func readDaemon(t testing.TB, isSequence bool, body []byte) (eventCount int, result pollResult) {
 	transport := daemonTransport{"application/json", body}
 	if isSequence {
 		transport.contentType = "application/json-seq"
@@ -54,7 +54,7 @@ func readDaemon(t testing.TB, isSequence bool, body []byte) (eventCount int, res
 	}
 	f := s.newFollower("a", c, newProgress("a", position{}))
 	f.target.Store(&targetsOf("a")[0])
-	return eventCount, f.look(t.Context())
+	return eventCount, f.pollContainer(t.Context())
 }
 
 func FuzzDaemonResponse(f *testing.F) {
@@ -64,7 +64,7 @@ func FuzzDaemonResponse(f *testing.F) {
 	if n, _ := readDaemon(f, true, event); n != 1 {
 		f.Fatalf("the valid stream has %d events", n)
 	}
-	if _, result := readDaemon(f, false, details); !result.useful {
+	if _, result := readDaemon(f, false, details); !result.progressed {
 		f.Fatalf("the valid details give no line: %v", result.err)
 	}
 	f.Add(true, event)

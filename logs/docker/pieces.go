@@ -14,14 +14,14 @@ import (
 const (
 	stdout = iota
 	stderr
-	streams
+	numStreams
 )
 
 // bufferBytes is what is read at once. It has room for a whole piece of a line.
 const bufferBytes = 32 << 10
 
-// A piece is a part of a line: the daemon cuts lines after 16 KiB.
-type piece struct {
+// A fragment is a part of a line: the daemon cuts lines after 16 KiB.
+type fragment struct {
 	stream int
 	time   int64  // Unix ns
 	text   []byte // without the newline; valid until the next piece is read
@@ -30,52 +30,52 @@ type piece struct {
 }
 
 // A decoder reads pieces until the answer ends; then next returns io.EOF.
-type decoder interface{ next() (piece, error) }
+type decoder interface{ next() (fragment, error) }
 
 // newDecoder returns the decoder of an answer.
 func newDecoder(in *bufio.Reader, terminal bool) decoder {
 	if terminal {
-		return &plain{in: in}
+		return &ttyDecoder{in: in}
 	}
-	return &frames{in: in}
+	return &frameDecoder{in: in}
 }
 
-// frames decodes the log of a container without a terminal. Each frame is a piece:
+// frameDecoder decodes the log of a container without a terminal. Each frame is a piece:
 //
 //	| stream byte | 0 0 0 | length uint32, big-endian | time, space, text |
 //
 // Stream 1 is stdout, 2 stderr; 3 is an error of the daemon. Text that ends a line has a
 // newline at its end.
-type frames struct {
-	in   *bufio.Reader
-	used int   // bytes at the beginning of in that were lent as a piece
-	left int   // bytes of the frame after them
-	now  piece // the frame's stream and time
+type frameDecoder struct {
+	in      *bufio.Reader
+	used    int      // bytes at the beginning of in that were lent as a piece
+	left    int      // bytes of the frame after them
+	current fragment // the frame's stream and time
 }
 
 // errFormat says that an answer is no log.
 var errFormat = errors.New("answer of the daemon is not in the format of a log")
 
-func (f *frames) next() (piece, error) {
+func (f *frameDecoder) next() (fragment, error) {
 	_, _ = f.in.Discard(f.used) // they are in the buffer
 	f.used = 0
 	begins := f.left == 0
 	for f.left == 0 {
-		if err := f.begin(); err != nil {
-			return piece{}, err
+		if err := f.readHeader(); err != nil {
+			return fragment{}, err
 		}
 	}
 	text, err := f.in.Peek(min(f.left, bufferBytes))
 	if err != nil {
-		return piece{}, unexpected(err)
+		return fragment{}, toUnexpectedEOF(err)
 	}
 	f.used = len(text)
 	f.left -= len(text)
 	if begins {
-		f.now.time, text = cutTime(text)
-		f.now.stray = f.now.time == 0
+		f.current.time, text = cutTime(text)
+		f.current.stray = f.current.time == 0
 	}
-	p := f.now
+	p := f.current
 	p.text, p.ends = text, false
 	if f.left == 0 {
 		p.text, p.ends = bytes.CutSuffix(text, []byte("\n"))
@@ -83,14 +83,14 @@ func (f *frames) next() (piece, error) {
 	return p, nil
 }
 
-// begin reads the head of a frame.
-func (f *frames) begin() error {
+// readHeader reads the head of a frame.
+func (f *frameDecoder) readHeader() error {
 	head, err := f.in.Peek(8)
 	switch {
 	case err != nil && len(head) == 0:
 		return err
 	case err != nil:
-		return unexpected(err)
+		return toUnexpectedEOF(err)
 	case head[0] > 3 || head[1] != 0 || head[2] != 0 || head[3] != 0:
 		return errFormat
 	}
@@ -100,78 +100,78 @@ func (f *frames) begin() error {
 		text, _ := io.ReadAll(io.LimitReader(f.in, int64(min(size, 1024))))
 		return fmt.Errorf("daemon cannot read the log: %s", bytes.TrimSpace(text))
 	}
-	f.left, f.now = int(size), piece{stream: stdout}
+	f.left, f.current = int(size), fragment{stream: stdout}
 	if kind == 2 {
-		f.now.stream = stderr
+		f.current.stream = stderr
 	}
 	return nil
 }
 
-// unexpected returns err for an answer that ends in the middle of something.
-func unexpected(err error) error {
+// toUnexpectedEOF returns err for an answer that ends in the middle of something.
+func toUnexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// pieceBytes is after how many bytes the daemon cuts a line.
-const pieceBytes = 16 << 10
+// fragmentBytes is after how many bytes the daemon cuts a line.
+const fragmentBytes = 16 << 10
 
-// maxStamp is more than the longest time with the space behind it.
-const maxStamp = 40
+// maxTimestampLen is more than the longest time with the space behind it.
+const maxTimestampLen = 40
 
-// plain decodes the log of a container with a terminal: lines, each with its time. Where
+// ttyDecoder decodes the log of a container with a terminal: lines, each with its time. Where
 // a line was cut its time stands once more in the middle:
 //
 //	time, space, 16 KiB of text, the same time, space, text, newline
-type plain struct {
-	in    *bufio.Reader
-	used  int    // bytes at the beginning of in that were lent as a piece
-	room  int    // bytes until the daemon may have cut; 0: it may have here
-	stamp []byte // of the line, with the space; empty between two lines
-	now   piece  // the line's time
+type ttyDecoder struct {
+	in         *bufio.Reader
+	used       int      // bytes at the beginning of in that were lent as a piece
+	untilSplit int      // bytes until the daemon may have cut; 0: it may have here
+	stamp      []byte   // of the line, with the space; empty between two lines
+	current    fragment // the line's time
 }
 
-func (p *plain) next() (piece, error) {
+func (p *ttyDecoder) next() (fragment, error) {
 	_, _ = p.in.Discard(p.used) // they are in the buffer
 	p.used = 0
 	switch {
-	case len(p.stamp) == 0 && !p.now.stray:
-		if err := p.begin(); err != nil {
-			return piece{}, err
+	case len(p.stamp) == 0 && !p.current.stray:
+		if err := p.readTimestamp(); err != nil {
+			return fragment{}, err
 		}
-	case p.room == 0:
-		p.join()
+	case p.untilSplit == 0:
+		p.skipRepeatedTimestamp()
 	}
 	if _, err := p.in.Peek(1); err != nil {
-		return piece{}, err // the last line may have no end
+		return fragment{}, err // the last line may have no end
 	}
-	text, _ := p.in.Peek(min(p.in.Buffered(), p.room))
-	out := p.now
+	text, _ := p.in.Peek(min(p.in.Buffered(), p.untilSplit))
+	out := p.current
 	if end := bytes.IndexByte(text, '\n'); end >= 0 {
 		p.used, out.text, out.ends = end+1, text[:end], true
-		p.stamp, p.now.stray = p.stamp[:0], false
+		p.stamp, p.current.stray = p.stamp[:0], false
 		return out, nil
 	}
 	p.used, out.text = len(text), text
-	p.room -= len(text)
+	p.untilSplit -= len(text)
 	return out, nil
 }
 
-// begin reads the time of a line. It waits for no more bytes than the time has: the next
+// readTimestamp reads the time of a line. It waits for no more bytes than the time has: the next
 // ones may take hours.
-func (p *plain) begin() error {
+func (p *ttyDecoder) readTimestamp() error {
 	for n := 1; ; n++ {
 		text, err := p.in.Peek(n)
 		if err != nil && n == 1 {
 			return err
 		}
-		if err == nil && text[n-1] != ' ' && text[n-1] != '\n' && n < maxStamp {
+		if err == nil && text[n-1] != ' ' && text[n-1] != '\n' && n < maxTimestampLen {
 			continue
 		}
 		at, rest := cutTime(text)
-		p.now, p.room = piece{stream: stdout, time: at, stray: at == 0}, pieceBytes
+		p.current, p.untilSplit = fragment{stream: stdout, time: at, stray: at == 0}, fragmentBytes
 		if at != 0 {
 			p.stamp = append(p.stamp[:0], text[:n-len(rest)]...)
 			_, _ = p.in.Discard(len(p.stamp))
@@ -180,9 +180,9 @@ func (p *plain) begin() error {
 	}
 }
 
-// join leaves out the time that stands where the daemon has cut the line.
-func (p *plain) join() {
-	p.room = pieceBytes
+// skipRepeatedTimestamp leaves out the time that stands where the daemon has cut the line.
+func (p *ttyDecoder) skipRepeatedTimestamp() {
+	p.untilSplit = fragmentBytes
 	for n := range p.stamp {
 		if text, err := p.in.Peek(n + 1); err != nil || text[n] != p.stamp[n] {
 			return
@@ -194,7 +194,7 @@ func (p *plain) join() {
 // cutTime returns the time that text begins with and what follows the space behind it,
 // or 0 and text if there is none.
 func cutTime(text []byte) (int64, []byte) {
-	end := bytes.IndexByte(text[:min(len(text), maxStamp)], ' ')
+	end := bytes.IndexByte(text[:min(len(text), maxTimestampLen)], ' ')
 	if end < 0 {
 		return 0, text
 	}

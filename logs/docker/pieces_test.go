@@ -28,30 +28,30 @@ func frame(stream byte, text string) string {
 }
 
 // decodeAll returns the lines of an answer, as "STREAM TIME TEXT", and why it ended early.
-func decodeAll(answer io.Reader, terminal bool) (out []string, err error) {
-	d := newDecoder(bufio.NewReaderSize(answer, bufferBytes), terminal)
-	var j joiner
-	emit := func(l line) { out = append(out, fmt.Sprint(l.stream, " ", l.time, " ", string(l.text))) }
+func decodeAll(body io.Reader, terminal bool) (out []string, err error) {
+	d := newDecoder(bufio.NewReaderSize(body, bufferBytes), terminal)
+	var j lineJoiner
+	emit := func(l logLine) { out = append(out, fmt.Sprint(l.stream, " ", l.time, " ", string(l.text))) }
 	for {
 		p, err := d.next()
 		if errors.Is(err, io.EOF) {
-			j.finish(emit)
+			j.flushAll(emit)
 			return out, nil
 		}
 		if err != nil {
 			return out, err
 		}
 		if !p.stray {
-			j.add(p, emit)
+			j.addFragment(p, emit)
 		}
 	}
 }
 
-func TestAnswerIsDecoded(t *testing.T) {
-	long, longer := strings.Repeat("x", pieceBytes), strings.Repeat("y", 3*bufferBytes)
-	f := func(terminal bool, answer string, want ...string) {
+func TestResponseIsDecoded(t *testing.T) {
+	long, longer := strings.Repeat("x", fragmentBytes), strings.Repeat("y", 3*bufferBytes)
+	f := func(terminal bool, body string, want ...string) {
 		t.Helper()
-		for _, r := range []io.Reader{strings.NewReader(answer), iotest.OneByteReader(strings.NewReader(answer))} {
+		for _, r := range []io.Reader{strings.NewReader(body), iotest.OneByteReader(strings.NewReader(body))} {
 			got, err := decodeAll(r, terminal)
 			if err != nil {
 				t.Error(err)
@@ -78,10 +78,10 @@ func TestAnswerIsDecoded(t *testing.T) {
 	f(true, "no time\r\n"+stamp(1)+"a", "0 1 a")
 }
 
-func TestAnswerThatIsNoLogEndsWithAReason(t *testing.T) {
-	f := func(answer, want string) {
+func TestInvalidResponseReturnsError(t *testing.T) {
+	f := func(body, want string) {
 		t.Helper()
-		if _, err := decodeAll(strings.NewReader(answer), false); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := decodeAll(strings.NewReader(body), false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v; want %q", err, want)
 		}
 	}
@@ -92,17 +92,17 @@ func TestAnswerThatIsNoLogEndsWithAReason(t *testing.T) {
 }
 
 func TestLineIsBounded(t *testing.T) {
-	var j joiner
-	text, n := bytes.Repeat([]byte("x"), pieceBytes), 0
+	var j lineJoiner
+	text, n := bytes.Repeat([]byte("x"), fragmentBytes), 0
 	for i := range 200 {
-		j.add(piece{time: 1, text: text, ends: i == 199}, func(l line) {
-			if n++; len(l.text) != maxLineBytes || !l.cut {
-				t.Errorf("line has %d bytes, cut: %v", len(l.text), l.cut)
+		j.addFragment(fragment{time: 1, text: text, ends: i == 199}, func(l logLine) {
+			if n++; len(l.text) != maxLineBytes || !l.truncated {
+				t.Errorf("line has %d bytes, cut: %v", len(l.text), l.truncated)
 			}
 		})
 	}
-	if n != 1 || j.oldest() != math.MaxInt64 {
-		t.Errorf("%d lines, and the next is open since %d", n, j.oldest())
+	if n != 1 || j.oldestPartial() != math.MaxInt64 {
+		t.Errorf("%d lines, and the next is open since %d", n, j.oldestPartial())
 	}
 }
 
@@ -113,9 +113,9 @@ func FuzzDecode(f *testing.F) {
 		f.Add([]byte(frame(1, stamp(1)+"a\n")+frame(2, stamp(2)+"b")), terminal)
 		f.Add([]byte(stamp(1)+"a\r\n\r\n2026-01-02T03:04:05Z b"), terminal)
 	}
-	f.Fuzz(func(t *testing.T, answer []byte, terminal bool) {
-		whole, err := decodeAll(bytes.NewReader(answer), terminal)
-		slow, slowErr := decodeAll(iotest.HalfReader(bytes.NewReader(answer)), terminal)
+	f.Fuzz(func(t *testing.T, body []byte, terminal bool) {
+		whole, err := decodeAll(bytes.NewReader(body), terminal)
+		slow, slowErr := decodeAll(iotest.HalfReader(bytes.NewReader(body)), terminal)
 		if diff := cmp.Diff(whole, slow); diff != "" || fmt.Sprint(err) != fmt.Sprint(slowErr) {
 			t.Errorf("%v, %v: %s", err, slowErr, diff)
 		}
@@ -123,16 +123,16 @@ func FuzzDecode(f *testing.F) {
 		for _, l := range whole {
 			size += len(l)
 		}
-		if size > len(answer)+len(whole)*30 {
-			t.Errorf("%d bytes became %d", len(answer), size)
+		if size > len(body)+len(whole)*30 {
+			t.Errorf("%d bytes became %d", len(body), size)
 		}
 	})
 }
 
-// pieces returns a line as the daemon cuts it.
-func pieces(text string) (out []string) {
-	for len(text) > pieceBytes {
-		out, text = append(out, text[:pieceBytes]), text[pieceBytes:]
+// splitFragments returns a line as the daemon cuts it.
+func splitFragments(text string) (out []string) {
+	for len(text) > fragmentBytes {
+		out, text = append(out, text[:fragmentBytes]), text[fragmentBytes:]
 	}
 	return append(out, text)
 }
@@ -149,7 +149,7 @@ func FuzzRoundTrip(f *testing.F) {
 		var want []string
 		for i, l := range strings.Split(text, "\n") {
 			at, l := 1+int64(i)*int64(gap), strings.Repeat(l, int(times))
-			list := pieces(l)
+			list := splitFragments(l)
 			for n, p := range list {
 				end := ""
 				if n == len(list)-1 {
@@ -160,8 +160,8 @@ func FuzzRoundTrip(f *testing.F) {
 			}
 			want = append(want, fmt.Sprint("0 ", at, " ", l[:min(len(l), maxLineBytes)]))
 		}
-		for terminal, answer := range map[bool]string{true: plain.String(), false: framed.String()} {
-			if got, err := decodeAll(strings.NewReader(answer), terminal); err != nil || !slices.Equal(got, want) {
+		for terminal, body := range map[bool]string{true: plain.String(), false: framed.String()} {
+			if got, err := decodeAll(strings.NewReader(body), terminal); err != nil || !slices.Equal(got, want) {
 				t.Errorf("terminal %v: %v %s", terminal, err, difference(got, want))
 			}
 		}

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// disorder is by how much a line may be older than one of the other stream that stands
+// maxSkew is by how much a line may be older than one of the other stream that stands
 // before it in the log: each is stamped when it is read from the container, and then waits
 // for its turn to be written.
-const disorder = int64(3 * time.Second)
+const maxSkew = int64(3 * time.Second)
 
-// A mark says how far a stream was read: up to the last of Lines lines that had this time.
-type mark struct {
+// A streamPosition says how far a stream was read: up to the last of Lines lines that had this time.
+type streamPosition struct {
 	Time  int64 // Unix ns
 	Lines uint32
 }
@@ -21,11 +21,11 @@ type mark struct {
 type position struct {
 	// From is the time to ask the daemon for. Every line before it was read.
 	From  int64
-	Marks [streams]mark
+	Marks [numStreams]streamPosition
 }
 
-// add notes a line that was read.
-func (p *position) add(stream int, at int64) {
+// addLine notes a line that was read.
+func (p *position) addLine(stream int, at int64) {
 	m := &p.Marks[stream]
 	switch {
 	case at == m.Time:
@@ -35,25 +35,25 @@ func (p *position) add(stream int, at int64) {
 		p.From = min(p.From, at)
 		for i := range p.Marks {
 			if p.Marks[i].Time > at {
-				p.Marks[i] = mark{Time: at}
+				p.Marks[i] = streamPosition{Time: at}
 			}
 		}
 	}
-	*m = mark{Time: at, Lines: 1}
+	*m = streamPosition{Time: at, Lines: 1}
 }
 
-// number returns what names the next line of a stream, if it has that time: always the same,
+// lineNumber returns what names the next line of a stream, if it has that time: always the same,
 // for daemons tell nanoseconds, and lines with one time come in one order.
-func (p *position) number(stream int, at int64) int64 {
+func (p *position) lineNumber(stream int, at int64) int64 {
 	if m := p.Marks[stream]; m.Time == at {
 		return at + int64(m.Lines)
 	}
 	return at
 }
 
-// advance moves From to what need not be asked for again. Lines that begin at the time
+// advanceFrom moves From to what need not be asked for again. Lines that begin at the time
 // open, or later, were not read to their end.
-func (p *position) advance(open int64) {
+func (p *position) advanceFrom(oldestPending int64) {
 	newest := int64(math.MinInt64)
 	for _, m := range p.Marks {
 		if m.Lines > 0 {
@@ -61,30 +61,30 @@ func (p *position) advance(open int64) {
 		}
 	}
 	if newest != math.MinInt64 {
-		p.From = max(p.From, min(newest-disorder, open))
+		p.From = max(p.From, min(newest-maxSkew, oldestPending))
 	}
 }
 
-// end moves From behind the last line of a container with a terminal that has stopped. A
+// skipPastLastLine moves From behind the last line of a container with a terminal that has stopped. A
 // line that it has not ended runs into the time of the next one in its log.
-func (p *position) end() {
+func (p *position) skipPastLastLine() {
 	if m := p.Marks[stdout]; m.Lines > 0 {
 		p.From = max(p.From, m.Time+1)
 	}
 }
 
-// A sieve leaves out the lines at the beginning of an answer that were read already. In
+// A duplicateFilter leaves out the lines at the beginning of an answer that were read already. In
 // each stream these come first: its lines are in the order of their times.
-type sieve struct {
-	read position
-	past [streams]bool // a line of the stream was new
+type duplicateFilter struct {
+	read     position
+	caughtUp [numStreams]bool // a line of the stream was new
 }
 
-// fresh reports whether the next line is new.
-func (s *sieve) fresh(stream int, at int64) bool {
+// isNew reports whether the next line is new.
+func (s *duplicateFilter) isNew(stream int, at int64) bool {
 	m := &s.read.Marks[stream]
 	switch {
-	case s.past[stream]:
+	case s.caughtUp[stream]:
 		return true
 	case at < max(s.read.From, m.Time):
 		return false
@@ -92,6 +92,6 @@ func (s *sieve) fresh(stream int, at int64) bool {
 		m.Lines--
 		return false
 	}
-	s.past[stream] = true
+	s.caughtUp[stream] = true
 	return true
 }

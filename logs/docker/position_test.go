@@ -13,38 +13,38 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-func TestNextStep(t *testing.T) {
-	f := func(what string, o outcome, wanted bool, want step) {
+func TestNextAction(t *testing.T) {
+	f := func(name string, o pollResult, targeted bool, want followAction) {
 		t.Helper()
-		if got := next(o, wanted); got != want {
-			t.Errorf("%s: step %d; want %d", what, got, want)
+		if got := nextAction(o, targeted); got != want {
+			t.Errorf("%s: step %d; want %d", name, got, want)
 		}
 	}
 	bad := errors.New("x")
-	f("it has stopped", outcome{followed: true, useful: true}, true, lookAgain)
-	f("it was read to its end", outcome{useful: true}, true, awaitStart)
-	f("answers end at once", outcome{followed: true}, true, lookLater)
-	f("the connection broke", outcome{followed: true, useful: true, err: bad}, true, lookLater)
-	f("it was removed", outcome{gone: true, err: bad}, true, awaitStart)
-	f("its driver keeps nothing", outcome{unreadable: true, err: bad}, true, awaitStart)
-	f("it is no target any more", outcome{followed: true}, false, lookAgain)
-	f("then it was read to its end", outcome{}, false, leave)
-	f("or could not be", outcome{followed: true, err: bad}, false, leave)
+	f("it has stopped", pollResult{followed: true, progressed: true}, true, pollNow)
+	f("it was read to its end", pollResult{progressed: true}, true, awaitStart)
+	f("answers end at once", pollResult{followed: true}, true, pollAfterBackoff)
+	f("the connection broke", pollResult{followed: true, progressed: true, err: bad}, true, pollAfterBackoff)
+	f("it was removed", pollResult{gone: true, err: bad}, true, awaitStart)
+	f("its driver keeps nothing", pollResult{unreadable: true, err: bad}, true, awaitStart)
+	f("it is no target any more", pollResult{followed: true}, false, pollNow)
+	f("then it was read to its end", pollResult{}, false, stopFollowing)
+	f("or could not be", pollResult{followed: true, err: bad}, false, stopFollowing)
 }
 
 // A clock that is set back makes lines come again, and none look old.
-func TestNoLineLooksOldAfterTheClockWasSetBack(t *testing.T) {
+func TestClockRewindSkipsNoNewLines(t *testing.T) {
 	var p position
-	p.add(stdout, 100e9)
-	p.add(stderr, 100e9)
-	p.advance(200e9)
-	if want := (position{From: 97e9, Marks: [streams]mark{{100e9, 1}, {100e9, 1}}}); p != want {
+	p.addLine(stdout, 100e9)
+	p.addLine(stderr, 100e9)
+	p.advanceFrom(200e9)
+	if want := (position{From: 97e9, Marks: [numStreams]streamPosition{{100e9, 1}, {100e9, 1}}}); p != want {
 		t.Errorf("got %v; want %v", p, want)
 	}
-	p.add(stdout, 50e9)
-	s := sieve{read: p}
+	p.addLine(stdout, 50e9)
+	s := duplicateFilter{read: p}
 	for _, stream := range []int{stdout, stderr} {
-		if !s.fresh(stream, 50e9+int64(1-stream)) {
+		if !s.isNew(stream, 50e9+int64(1-stream)) {
 			t.Errorf("a new line of stream %d is left out", stream)
 		}
 	}
@@ -70,20 +70,20 @@ func TestTargetsAreContainers(t *testing.T) {
 	if diff := cmp.Diff(`{job="docker", quiet="yes", stream="stderr"}`, got[0].Streams[stderr].Labels.String()); diff != "" {
 		t.Error(diff)
 	}
-	if again := Targets(list, map[string]string{"job": "docker"}, rules)[0].keep(&got[0]); again.Streams[stderr] != got[0].Streams[stderr] {
+	if again := Targets(list, map[string]string{"job": "docker"}, rules)[0].reuseStreams(&got[0]); again.Streams[stderr] != got[0].Streams[stderr] {
 		t.Error("a stream with the same labels has another address")
 	}
 }
 
 // A line has the same number wherever reading has begun, also among lines of one time.
-func TestNumbersAreForGood(t *testing.T) {
+func TestLineNumbersAreStable(t *testing.T) {
 	times := []int64{5, 5, 5, 9, 12, 12, 20}
 	var all []int64
 	var p position
 	before := []position{p}
 	for _, at := range times {
-		all = append(all, p.number(stdout, at))
-		p.add(stdout, at)
+		all = append(all, p.lineNumber(stdout, at))
+		p.addLine(stdout, at)
 		before = append(before, p)
 	}
 	if want := []int64{5, 6, 7, 9, 12, 13, 20}; !slices.Equal(all, want) {
@@ -91,10 +91,10 @@ func TestNumbersAreForGood(t *testing.T) {
 	}
 	for i, p := range before {
 		for k, at := range times[i:] {
-			if got := p.number(stdout, at); got != all[i+k] {
+			if got := p.lineNumber(stdout, at); got != all[i+k] {
 				t.Errorf("line %d has number %d, read from line %d on; want %d", i+k, got, i, all[i+k])
 			}
-			p.add(stdout, at)
+			p.addLine(stdout, at)
 		}
 	}
 }

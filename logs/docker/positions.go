@@ -21,7 +21,7 @@ func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 	format := positions.SlotFormat[string, position]{
 		Encode: encodeSlot, Decode: decodeSlot, Most: 50_000, Age: func(p position) int64 { return p.From },
 	}
-	return positions.OpenSlots(disk, dir, format, func() (map[string]position, error) { return readAlloy(disk, dir) })
+	return positions.OpenSlots(disk, dir, format, func() (map[string]position, error) { return readAlloyPositions(disk, dir) })
 }
 
 // A slot of the file is
@@ -30,13 +30,13 @@ func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 //
 // little-endian.
 const (
-	slotHead   = 12 + streams*12
-	maxIDBytes = positions.SlotCapacity - slotHead // Docker's have 64
+	slotHeaderSize = 12 + numStreams*12
+	maxIDBytes     = positions.SlotCapacity - slotHeaderSize // Docker's have 64
 )
 
 // encodeSlot returns the slot of a container.
 func encodeSlot(id string, p position) []byte {
-	b := make([]byte, slotHead, positions.SlotCapacity)
+	b := make([]byte, slotHeaderSize, positions.SlotCapacity)
 	binary.LittleEndian.PutUint32(b, uint32(len(id)))
 	binary.LittleEndian.PutUint64(b[4:], uint64(p.From))
 	for i, m := range p.Marks {
@@ -57,14 +57,14 @@ func decodeSlot(b []byte) (id string, p position, ok bool) {
 		p.Marks[i].Time = int64(binary.LittleEndian.Uint64(b[12+12*i:]))
 		p.Marks[i].Lines = binary.LittleEndian.Uint32(b[20+12*i:])
 	}
-	return string(b[slotHead : slotHead+size]), p, true
+	return string(b[slotHeaderSize : slotHeaderSize+size]), p, true
 }
 
-// readAlloy returns the positions that Alloy has left in dir: the time of the last line in
+// readAlloyPositions returns the positions that Alloy has left in dir: the time of the last line in
 // seconds, for the path cursor-ID. How many lines of that second were read is not known, so
 // these lines are read again. A container has a position for each set of labels that it had;
 // the latest counts.
-func readAlloy(disk vfs.FS, dir string) (map[string]position, error) {
+func readAlloyPositions(disk vfs.FS, dir string) (map[string]position, error) {
 	out := map[string]position{}
 	err := positions.ImportAlloy(disk, dir, func(path, value string) error {
 		id, ok := strings.CutPrefix(path, "cursor-")

@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// write makes a file on disk.
-func write(t *testing.T, disk *vfs.Mem, name, text string) {
+// writeFile makes a file on disk.
+func writeFile(t *testing.T, disk *vfs.Mem, name, text string) {
 	t.Helper()
 	if err := disk.MkdirAll("dir"); err != nil {
 		t.Fatal(err)
@@ -26,7 +26,7 @@ func write(t *testing.T, disk *vfs.Mem, name, text string) {
 	}
 }
 
-const alloysFile = `positions:
+const alloyPositions = `positions:
   ? path: cursor-abc
     labels: '{__meta_docker_container_id="abc", job="web"}'
   : "1767225600"
@@ -38,37 +38,37 @@ const alloysFile = `positions:
   : "17"
 `
 
-// at returns how far a container was read.
-func at(p *positionFile, id string) position {
+// getPosition returns how far a container was read.
+func getPosition(p *positionFile, id string) position {
 	got, _ := p.Get(id)
 	return got
 }
 
-func TestPositionsOfAlloyAreTakenOverOnce(t *testing.T) {
+func TestAlloyPositionsAreImportedOnce(t *testing.T) {
 	disk := vfs.NewMem()
-	write(t, disk, "dir/positions.yml", alloysFile)
+	writeFile(t, disk, "dir/positions.yml", alloyPositions)
 	p, err := openPositions(disk, "dir")
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := position{From: 1767225600e9}
-	if got := at(p, "abc"); got != want || p.Len() != 1 {
+	if got := getPosition(p, "abc"); got != want || p.Len() != 1 {
 		t.Errorf("got %v of %d; want %v", got, p.Len(), want)
 	}
-	later := position{From: 1767225700e9, Marks: [streams]mark{{Time: 1767225703e9, Lines: 2}}}
+	later := position{From: 1767225700e9, Marks: [numStreams]streamPosition{{Time: 1767225703e9, Lines: 2}}}
 	if err := p.Put("abc", later); err != nil {
 		t.Fatal(err)
 	}
-	if p, err = openPositions(disk.Crash(), "dir"); err != nil || at(p, "abc") != later {
-		t.Errorf("after a restart: %v, %v", at(p, "abc"), err)
+	if p, err = openPositions(disk.Crash(), "dir"); err != nil || getPosition(p, "abc") != later {
+		t.Errorf("after a restart: %v, %v", getPosition(p, "abc"), err)
 	}
 }
 
-func TestBrokenPositionsOfAlloyAreReported(t *testing.T) {
+func TestInvalidAlloyPositionsAreReported(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		disk := vfs.NewMem()
-		write(t, disk, "dir/positions.yml", text)
+		writeFile(t, disk, "dir/positions.yml", text)
 		if _, err := openPositions(disk, "dir"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v; want %q", err, want)
 		}
@@ -84,13 +84,13 @@ func TestSlotsOfEarlierBuildsAreRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk := vfs.NewMem()
-	write(t, disk, "dir/positions", string(slot)+strings.Repeat("\x00", 128-len(slot)))
+	writeFile(t, disk, "dir/positions", string(slot)+strings.Repeat("\x00", 128-len(slot)))
 	p, err := openPositions(disk, "dir")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := position{From: 1767225600e9, Marks: [streams]mark{{Time: 1767225603e9, Lines: 2}, {Time: 1767225601e9, Lines: 1}}}
-	if got := at(p, "abc"); got != want {
+	want := position{From: 1767225600e9, Marks: [numStreams]streamPosition{{Time: 1767225603e9, Lines: 2}, {Time: 1767225601e9, Lines: 1}}}
+	if got := getPosition(p, "abc"); got != want {
 		t.Errorf("got %v; want %v", got, want)
 	}
 }

@@ -23,102 +23,102 @@ type progress struct {
 	saving sync.Mutex   // held while a position is worked out and written; taken before mu
 	lines  atomic.Int64 // that the sink has taken
 
-	mu      sync.Mutex
-	taken   position // after all lines that the sink has taken
-	settled position // after those that nobody holds
-	open    int64    // when the first line began whose end was still to come
-	tracks  [streams]track
+	mu            sync.Mutex
+	accepted      position // after all lines that the sink has taken
+	released      position // after those that nobody holds
+	oldestPartial int64    // when the first line began whose end was still to come
+	streams       [numStreams]streamProgress
 }
 
-// A track is the lines of a stream that the sink has taken and that are not settled.
-type track struct {
+// A streamProgress is the lines of a stream that the sink has taken and that are not settled.
+type streamProgress struct {
 	origin  *logs.Origin
-	waiting []waiting
+	pending []pendingLine
 }
 
-// A waiting line may be held by a later stage.
-type waiting struct {
+// A pendingLine line may be held by a later stage.
+type pendingLine struct {
 	number int64 // see position.number
 	time   int64
 }
 
 // newProgress returns the progress of the container id, which was read up to p.
 func newProgress(id string, p position) *progress {
-	out := &progress{taken: p, settled: p, open: math.MaxInt64}
-	for i := range out.tracks {
-		out.tracks[i].origin = &logs.Origin{ID: xxhash.Sum64String(fmt.Sprint(id, i))}
+	out := &progress{accepted: p, released: p, oldestPartial: math.MaxInt64}
+	for i := range out.streams {
+		out.streams[i].origin = &logs.Origin{ID: xxhash.Sum64String(fmt.Sprint(id, i))}
 	}
 	return out
 }
 
-// position returns how far the log was read.
-func (p *progress) position() position {
+// acceptedPosition returns how far the log was read.
+func (p *progress) acceptedPosition() position {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.taken
+	return p.accepted
 }
 
-// took notes that the sink has taken b.
-func (p *progress) took(b *batch) {
+// markAccepted notes that the sink has taken b.
+func (p *progress) markAccepted(b *batch) {
 	p.lines.Add(int64(len(b.lines)))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, l := range b.lines {
-		t := &p.tracks[l.stream]
-		t.waiting = append(t.waiting, waiting{p.taken.number(int(l.stream), l.time), l.time})
-		p.taken.add(int(l.stream), l.time)
+		t := &p.streams[l.stream]
+		t.pending = append(t.pending, pendingLine{p.accepted.lineNumber(int(l.stream), l.time), l.time})
+		p.accepted.addLine(int(l.stream), l.time)
 	}
-	p.open = b.open
-	p.taken.advance(p.open)
+	p.oldestPartial = b.oldestPartial
+	p.accepted.advanceFrom(p.oldestPartial)
 }
 
-// settle returns from where on the log has to be read after a restart.
-func (p *progress) settle() position {
+// safePosition returns from where on the log has to be read after a restart.
+func (p *progress) safePosition() position {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	first := p.open
-	for i := range p.tracks {
-		t := &p.tracks[i]
-		done := len(t.waiting)
+	first := p.oldestPartial
+	for i := range p.streams {
+		t := &p.streams[i]
+		done := len(t.pending)
 		if held := t.origin.Position(math.MaxInt64); held != math.MaxInt64 {
-			done = max(done-maxHeld, slices.IndexFunc(t.waiting, func(w waiting) bool { return w.number == held }), 0)
+			done = max(done-maxHeld, slices.IndexFunc(t.pending, func(w pendingLine) bool { return w.number == held }), 0)
 		}
-		for _, w := range t.waiting[:done] {
-			p.settled.add(i, w.time)
+		for _, w := range t.pending[:done] {
+			p.released.addLine(i, w.time)
 		}
-		t.waiting = append(t.waiting[:0], t.waiting[done:]...)
-		if len(t.waiting) > 0 {
-			first = min(first, t.waiting[0].time)
+		t.pending = append(t.pending[:0], t.pending[done:]...)
+		if len(t.pending) > 0 {
+			first = min(first, t.pending[0].time)
 		}
 	}
-	p.settled.advance(first)
-	return p.settled
+	p.released.advanceFrom(first)
+	return p.released
 }
 
 // close says that the position is saved for the last time.
 func (p *progress) close() {
-	for _, t := range p.tracks {
+	for _, t := range p.streams {
 		t.origin.Close()
 	}
 }
 
-// end notes that a container with a terminal has stopped, and that its log was read.
-func (p *progress) end() {
-	waits := p.waits()
+// finishTerminalLog notes that a container with a terminal has stopped, and that its log was read.
+func (p *progress) finishTerminalLog() {
+	pending := p.hasPendingLines()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.taken.end()
-	if !waits {
-		p.settled.end()
+	p.accepted.skipPastLastLine()
+	if !pending {
+		p.released.skipPastLastLine()
 	}
 }
 
-// waits reports whether a later stage holds lines.
-func (p *progress) waits() bool {
+// hasPendingLines reports whether a later stage holds lines.
+func (p *progress) hasPendingLines() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i := range p.tracks {
-		if len(p.tracks[i].waiting) > 0 {
+	for i := range p.streams {
+		if len(p.streams[i].pending) > 0 {
 			return true
 		}
 	}

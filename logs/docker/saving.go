@@ -4,37 +4,37 @@ import (
 	"maps"
 )
 
-// save writes down how far the log of a container need not be read again.
-func (s *Source) save(id string, p *progress) {
+// savePosition writes down how far the log of a container need not be read again.
+func (s *Source) savePosition(id string, p *progress) {
 	p.saving.Lock()
 	defer p.saving.Unlock()
-	s.disk(s.positions.Put(id, p.settle()))
+	s.reportSaveError(s.positions.Put(id, p.safePosition()))
 }
 
-// disk logs that positions cannot be saved, once.
-func (s *Source) disk(err error) {
+// reportSaveError logs that positions cannot be saved, once.
+func (s *Source) reportSaveError(err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
 	s.mu.Lock()
-	isNew := text != s.unsaved
-	s.unsaved = text
+	isNew := text != s.saveError
+	s.saveError = text
 	s.mu.Unlock()
 	if isNew && text != "" {
 		s.log.Error("cannot save positions: after a restart lines come again", "err", text)
 	}
 }
 
-// settle saves positions of which later stages have held lines, and forgets the progress of
+// saveHeldPositions saves positions of which later stages have held lines, and forgets the progress of
 // containers that are followed no more.
-func (s *Source) settle() {
+func (s *Source) saveHeldPositions() {
 	s.mu.Lock()
 	all := maps.Clone(s.progress)
 	s.mu.Unlock()
 	for id, p := range all {
-		if p.waits() {
-			s.save(id, p)
+		if p.hasPendingLines() {
+			s.savePosition(id, p)
 			continue
 		}
 		s.mu.Lock()
@@ -45,9 +45,9 @@ func (s *Source) settle() {
 	}
 }
 
-// forget drops the position of a container that was removed.
-func (s *Source) forget(f *follower) {
+// deletePosition drops the position of a container that was removed.
+func (s *Source) deletePosition(f *follower) {
 	f.progress.saving.Lock()
 	defer f.progress.saving.Unlock()
-	s.disk(s.positions.Drop(f.id))
+	s.reportSaveError(s.positions.Drop(f.id))
 }

@@ -56,8 +56,8 @@ type Source struct {
 	settings *cell.Cell[Settings]
 
 	mu        sync.Mutex
-	trouble   string // why nothing can be read; empty: it can
-	unsaved   string // why positions cannot be saved; empty: they can
+	problem   string // why nothing can be read; empty: it can
+	saveError string // why positions cannot be saved; empty: they can
 	positions *positionFile
 	followers map[string]*follower
 	progress  map[string]*progress // of followers, and of those before whose lines are held
@@ -79,7 +79,7 @@ func (s *Source) Update(set Settings) { s.settings.Set(set) }
 // Run reads logs until ctx is done.
 func (s *Source) Run(ctx context.Context) error {
 	var p *positionFile
-	s.try(ctx, nil, func() (err error) {
+	s.retryWithBackoff(ctx, nil, func() (err error) {
 		p, err = openPositions(s.conf.Disk, s.conf.Dir)
 		return err
 	})
@@ -90,9 +90,9 @@ func (s *Source) Run(ctx context.Context) error {
 	s.positions = p
 	s.mu.Unlock()
 	for ctx.Err() == nil {
-		s.session(ctx)
+		s.runSession(ctx)
 	}
-	s.settle()
+	s.saveHeldPositions()
 	s.mu.Lock()
 	for _, held := range s.progress {
 		held.close()
@@ -104,15 +104,15 @@ func (s *Source) Run(ctx context.Context) error {
 	return nil
 }
 
-// try calls f until it returns nil, ctx is done or changed is closed, with pauses that
+// retryWithBackoff calls f until it returns nil, ctx is done or changed is closed, with pauses that
 // grow. It reports whether f has returned nil.
-func (s *Source) try(ctx context.Context, changed <-chan struct{}, f func() error) bool {
-	for retry := (backoff.Backoff{Min: leastPause, Max: mostPause}); ; {
+func (s *Source) retryWithBackoff(ctx context.Context, changed <-chan struct{}, f func() error) bool {
+	for retry := (backoff.Backoff{Min: minBackoff, Max: maxBackoff}); ; {
 		err := f()
 		if ctx.Err() != nil {
 			return false
 		}
-		s.note(err)
+		s.setProblem(err)
 		if err == nil {
 			return true
 		}
@@ -126,28 +126,28 @@ func (s *Source) try(ctx context.Context, changed <-chan struct{}, f func() erro
 	}
 }
 
-// note keeps why nothing can be read, and logs it if it is new.
-func (s *Source) note(err error) {
+// setProblem keeps why nothing can be read, and logs it if it is new.
+func (s *Source) setProblem(err error) {
 	text := ""
 	if err != nil {
 		text = dockerd.Explain(err.Error())
 	}
 	s.mu.Lock()
-	isNew := text != s.trouble
-	s.trouble = text
+	isNew := text != s.problem
+	s.problem = text
 	s.mu.Unlock()
 	if isNew && text != "" {
 		s.log.Error("cannot read the logs of containers; trying again", "err", text)
 	}
 }
 
-// session follows the containers of one daemon until ctx is done or there is another client.
-func (s *Source) session(ctx context.Context) {
+// runSession follows the containers of one daemon until ctx is done or there is another client.
+func (s *Source) runSession(ctx context.Context) {
 	set, changed := s.settings.Get()
-	reached := s.try(ctx, changed, func() error {
-		asking, done := context.WithTimeout(ctx, lookTime)
+	reached := s.retryWithBackoff(ctx, changed, func() error {
+		requestCtx, done := context.WithTimeout(ctx, requestTimeout)
 		defer done()
-		_, err := set.Client.Ping(asking, client.PingOptions{NegotiateAPIVersion: true})
+		_, err := set.Client.Ping(requestCtx, client.PingOptions{NegotiateAPIVersion: true})
 		return err
 	})
 	if !reached {
@@ -156,32 +156,32 @@ func (s *Source) session(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer set.Client.Close() // its idle connections
-	defer s.clear()
+	defer s.clearFollowers()
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() {
 		dockerd.Watch(ctx, set.Client, dockerd.Watcher{
-			Listening: s.listen, Happened: s.happened,
+			Listening: s.setListening, Happened: s.handleEvent,
 			Actions: []events.Action{events.ActionStart, events.ActionDestroy},
 		})
 	})
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
-		now, changed := s.settings.Get()
-		if now.Client != set.Client {
+		latest, changed := s.settings.Get()
+		if latest.Client != set.Client {
 			return
 		}
-		s.follow(ctx, wg, now)
-		if !s.tend(ctx, changed, tick.C) {
+		s.syncFollowers(ctx, wg, latest)
+		if !s.runPeriodicTasks(ctx, changed, tick.C) {
 			return
 		}
 	}
 }
 
-// tend does what is due from time to time, until changed is closed. It returns false when
+// runPeriodicTasks does what is due from time to time, until changed is closed. It returns false when
 // ctx is done.
-func (s *Source) tend(ctx context.Context, changed <-chan struct{}, tick <-chan time.Time) bool {
+func (s *Source) runPeriodicTasks(ctx context.Context, changed <-chan struct{}, tick <-chan time.Time) bool {
 	for {
 		select {
 		case <-ctx.Done():
@@ -189,24 +189,24 @@ func (s *Source) tend(ctx context.Context, changed <-chan struct{}, tick <-chan 
 		case <-changed:
 			return true
 		case <-tick:
-			s.settle()
-			s.poll()
+			s.saveHeldPositions()
+			s.pollIfDue()
 		}
 	}
 }
 
-// follow begins to follow new targets, and leaves those that are none any more.
-func (s *Source) follow(ctx context.Context, wg *supervise.Group, set Settings) {
+// syncFollowers begins to follow new targets, and leaves those that are none any more.
+func (s *Source) syncFollowers(ctx context.Context, wg *supervise.Group, set Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	left := maps.Clone(s.followers)
+	removed := maps.Clone(s.followers)
 	for _, t := range set.Targets {
 		f := s.followers[t.ID]
-		delete(left, t.ID)
+		delete(removed, t.ID)
 		if f != nil {
-			t = t.keep(f.target.Load())
+			t = t.reuseStreams(f.target.Load())
 			f.target.Store(&t)
-			f.want(true)
+			f.setTargeted(true)
 			continue
 		}
 		if s.progress[t.ID] == nil {
@@ -218,42 +218,42 @@ func (s *Source) follow(ctx context.Context, wg *supervise.Group, set Settings) 
 		s.followers[t.ID] = f
 		wg.Go(func() { f.run(ctx) })
 	}
-	for _, f := range left {
-		f.want(false)
+	for _, f := range removed {
+		f.setTargeted(false)
 	}
 }
 
-// retire takes f off the list, and returns false if it is wanted again.
-func (s *Source) retire(f *follower) bool {
+// removeFollower takes f off the list, and returns false if it is wanted again.
+func (s *Source) removeFollower(f *follower) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f.isWanted() {
+	if f.isTargeted() {
 		return false
 	}
 	delete(s.followers, f.id)
 	return true
 }
 
-// clear forgets the followers of a session, which have ended.
-func (s *Source) clear() {
+// clearFollowers forgets the followers of a session, which have ended.
+func (s *Source) clearFollowers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.followers)
 }
 
-// listen notes whether the daemon tells events. What happened before it does is not known,
+// setListening notes whether the daemon tells events. What happened before it does is not known,
 // so those who wait look again.
-func (s *Source) listen(is bool) {
+func (s *Source) setListening(listening bool) {
 	s.mu.Lock()
-	s.listening, s.polled = is, time.Now()
+	s.listening, s.polled = listening, time.Now()
 	s.mu.Unlock()
-	if is {
+	if listening {
 		s.wakeAll()
 	}
 }
 
-// poll has containers looked at every so often where the daemon tells no events.
-func (s *Source) poll() {
+// pollIfDue has containers looked at every so often where the daemon tells no events.
+func (s *Source) pollIfDue() {
 	every := s.settings.Load().Every
 	s.mu.Lock()
 	due := !s.listening && time.Since(s.polled) >= every
@@ -275,15 +275,15 @@ func (s *Source) wakeAll() {
 	}
 }
 
-// happened wakes the follower of a container that has started or was removed.
-func (s *Source) happened(id string, what events.Action) {
+// handleEvent wakes the follower of a container that has started or was removed.
+func (s *Source) handleEvent(id string, action events.Action) {
 	s.mu.Lock()
 	f, p := s.followers[id], s.positions
 	s.mu.Unlock()
 	if f != nil {
 		signal(f.wake)
-	} else if what == events.ActionDestroy {
-		s.disk(p.Drop(id))
+	} else if action == events.ActionDestroy {
+		s.reportSaveError(p.Drop(id))
 	}
 }
 
@@ -304,5 +304,5 @@ func (s *Source) Statuses() []Status {
 func (s *Source) Trouble() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.trouble
+	return s.problem
 }

@@ -26,22 +26,22 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds how long something may take; a test that passes never waits it.
-const patience = time.Minute
+// testTimeout bounds how long something may take; a test that passes never waits it.
+const testTimeout = time.Minute
 
 // A receiver keeps what it is given, by the label stream_of.
 type receiver struct {
-	mu     sync.Mutex
-	lines  map[string][]string
-	times  map[string][]int64
-	news   chan struct{} // closed at every change
-	closed bool          // it takes nothing
-	hold   bool          // it holds each line
-	held   []logs.Entry
+	mu      sync.Mutex
+	lines   map[string][]string
+	times   map[string][]int64
+	changed chan struct{} // closed at every change
+	closed  bool          // it takes nothing
+	hold    bool          // it holds each line
+	held    []logs.Entry
 }
 
 func newReceiver() *receiver {
-	return &receiver{lines: map[string][]string{}, times: map[string][]int64{}, news: make(chan struct{})}
+	return &receiver{lines: map[string][]string{}, times: map[string][]int64{}, changed: make(chan struct{})}
 }
 
 func (r *receiver) Append(_ context.Context, list []logs.Entry) error {
@@ -59,15 +59,15 @@ func (r *receiver) Append(_ context.Context, list []logs.Entry) error {
 			r.held = append(r.held, e)
 		}
 	}
-	close(r.news)
-	r.news = make(chan struct{})
+	close(r.changed)
+	r.changed = make(chan struct{})
 	return nil
 }
 
-func (r *receiver) close(is bool) {
+func (r *receiver) setClosed(closed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.closed = is
+	r.closed = closed
 }
 
 func (r *receiver) copyLines(key string) []string {
@@ -85,10 +85,10 @@ func (r *receiver) copyTimes(key string) []int64 {
 // await waits until the lines of key are want.
 func (r *receiver) await(t *testing.T, key string, want ...string) {
 	t.Helper()
-	timeout := time.After(patience)
+	timeout := time.After(testTimeout)
 	for {
 		r.mu.Lock()
-		got, news := slices.Clone(r.lines[key]), r.news
+		got, changed := slices.Clone(r.lines[key]), r.changed
 		r.mu.Unlock()
 		if slices.Equal(got, want) {
 			return
@@ -97,7 +97,7 @@ func (r *receiver) await(t *testing.T, key string, want ...string) {
 			t.Fatalf("%s has %d lines; want %d:\n%s", key, len(got), len(want), difference(got, want))
 		}
 		select {
-		case <-news:
+		case <-changed:
 		case <-timeout:
 			t.Fatalf("%s has %d lines; want %d:\n%s", key, len(got), len(want), difference(got, want))
 		}
@@ -131,14 +131,14 @@ func targetsOf(ids ...string) (out []Target) {
 	return out
 }
 
-// A running source ends with stop, or with the test.
-type running struct {
+// A runningSource source ends with stop, or with the test.
+type runningSource struct {
 	*Source
 	stop func()
 }
 
-// run runs a source until it is stopped.
-func run(t *testing.T, d *dockerfake.Daemon, disk vfs.FS, next logs.Sink, ids ...string) running {
+// startSource runs a source until it is stopped.
+func startSource(t *testing.T, d *dockerfake.Daemon, disk vfs.FS, next logs.Sink, ids ...string) runningSource {
 	t.Helper()
 	c, err := dockerd.New(d.Host, config.DefaultHTTPClientConfig)
 	if err != nil {
@@ -158,21 +158,21 @@ func run(t *testing.T, d *dockerfake.Daemon, disk vfs.FS, next logs.Sink, ids ..
 			if err != nil {
 				t.Error(err)
 			}
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Error("Run does not return when its context is cancelled")
 		}
 	})
 	t.Cleanup(stop)
-	return running{s, stop}
+	return runningSource{s, stop}
 }
 
 // A container that is stopped and started keeps its position, and so does one over a
 // restart of the source. What it wrote meanwhile comes.
-func TestStoppedContainerGoesOnWhereItWas(t *testing.T) {
+func TestStoppedContainerResumesAtItsPosition(t *testing.T) {
 	d, disk, r := dockerfake.Start(t), vfs.NewMem(), newReceiver()
 	d.Create("a", false, nil)
 	d.Run("a")
-	s := run(t, d, disk, r, "a")
+	s := startSource(t, d, disk, r, "a")
 	d.Write("a", dockerfake.Stdout, 1000, "one\n")
 	d.Write("a", dockerfake.Stdout, 1000, "two\r\n")
 	r.await(t, "a/out", "one", "two")
@@ -186,7 +186,7 @@ func TestStoppedContainerGoesOnWhereItWas(t *testing.T) {
 	s.stop()
 	d.Stop("a")
 	d.Write("a", dockerfake.Stdout, 1001, "five\n")
-	run(t, d, disk.Crash(), r, "a")
+	startSource(t, d, disk.Crash(), r, "a")
 	r.await(t, "a/out", "one", "two", "three", "four", "five")
 }
 
@@ -202,8 +202,8 @@ func TestShortLivedContainerIsReadWhole(t *testing.T) {
 		d.Write("a", dockerfake.Stderr, int64(1+i/3), want[i]+"\n")
 	}
 	d.Stop("a")
-	r.close(true)
-	s := run(t, d, vfs.NewMem(), r, "a")
+	r.setClosed(true)
+	s := startSource(t, d, vfs.NewMem(), r, "a")
 	eventually(t, func() bool {
 		return len(s.Statuses()) == 1 && strings.Contains(s.Statuses()[0].Problem, "closed by the test")
 	})
@@ -211,7 +211,7 @@ func TestShortLivedContainerIsReadWhole(t *testing.T) {
 		t.Errorf("while lines wait, the status is %+v", st)
 	}
 	s.Update(Settings{Client: s.settings.Load().Client, Next: r, Every: time.Minute})
-	r.close(false)
+	r.setClosed(false)
 	r.await(t, "a/err", want...)
 	eventually(t, func() bool { return len(s.Statuses()) == 0 })
 }
@@ -222,14 +222,14 @@ func eventually(t *testing.T, ok func() bool) {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for begin := time.Now(); !ok(); <-tick.C {
-		if time.Since(begin) > patience {
+		if time.Since(begin) > testTimeout {
 			t.Fatal("what was expected does not happen")
 		}
 	}
 }
 
 // A container that has stopped is not asked for again until it starts.
-func TestSilenceCostsNoRequests(t *testing.T) {
+func TestIdleContainersCauseNoRequests(t *testing.T) {
 	d, r := dockerfake.Start(t), newReceiver()
 	for _, id := range []string{"stopped", "silent"} {
 		d.Create(id, false, nil)
@@ -237,15 +237,15 @@ func TestSilenceCostsNoRequests(t *testing.T) {
 		d.Write(id, dockerfake.Stdout, 1, "x\n")
 	}
 	d.Stop("stopped")
-	s := run(t, d, vfs.NewMem(), r, "stopped", "silent")
+	s := startSource(t, d, vfs.NewMem(), r, "stopped", "silent")
 	r.await(t, "stopped/out", "x")
 	r.await(t, "silent/out", "x")
 	eventually(t, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.listening })
 	count := func() int { return d.Asked("inspect") + d.Asked("logs") + d.Asked("events") }
 	before := -1
-	for calm := 0; calm < 20; calm++ { // what the beginning of events has caused is over
+	for idleRounds := 0; idleRounds < 20; idleRounds++ { // what the beginning of events has caused is over
 		if now := count(); now != before {
-			before, calm = now, 0
+			before, idleRounds = now, 0
 		}
 		<-time.After(10 * time.Millisecond)
 	}
@@ -260,7 +260,7 @@ func TestStartIsNoticedWithoutEvents(t *testing.T) {
 	d, r := dockerfake.Start(t), newReceiver()
 	d.Deny("events", http.StatusForbidden)
 	d.Create("a", false, nil)
-	s := run(t, d, vfs.NewMem(), r, "a")
+	s := startSource(t, d, vfs.NewMem(), r, "a")
 	s.Update(Settings{Client: s.settings.Load().Client, Next: r, Targets: targetsOf("a"), Every: time.Millisecond})
 	eventually(t, func() bool { return d.Asked("logs") > 0 })
 	d.Run("a")
@@ -269,12 +269,12 @@ func TestStartIsNoticedWithoutEvents(t *testing.T) {
 }
 
 // A line that a later stage holds is read again after a restart, until it is released.
-func TestHeldLinesComeAgain(t *testing.T) {
+func TestHeldLinesAreReadAgainAfterRestart(t *testing.T) {
 	d, disk, r := dockerfake.Start(t), vfs.NewMem(), newReceiver()
 	d.Create("a", false, nil)
 	d.Run("a")
 	d.Write("a", dockerfake.Stdout, 5e9, "first\n")
-	s := run(t, d, disk, r, "a")
+	s := startSource(t, d, disk, r, "a")
 	r.await(t, "a/out", "first")
 	r.mu.Lock()
 	r.hold = true
@@ -286,20 +286,20 @@ func TestHeldLinesComeAgain(t *testing.T) {
 	r.mu.Unlock()
 	d.Write("a", dockerfake.Stderr, 60e9, "other\n")
 	r.await(t, "a/err", "other")
-	eventually(t, func() bool { return at(s.positions, "a").Marks[stderr].Lines == 1 })
+	eventually(t, func() bool { return getPosition(s.positions, "a").Marks[stderr].Lines == 1 })
 	killed, again := disk.Crash(), newReceiver()
 	for _, e := range r.held {
 		e.Origin.Release(e.At)
 	}
-	eventually(t, func() bool { return at(s.positions, "a").Marks[stdout].Lines == 2 })
+	eventually(t, func() bool { return getPosition(s.positions, "a").Marks[stdout].Lines == 2 })
 	s.stop()
 
-	s = run(t, d, killed, again, "a")
+	s = startSource(t, d, killed, again, "a")
 	again.await(t, "a/out", "held")
 	s.stop()
 	after := newReceiver()
 	d.Write("a", dockerfake.Stdout, 61e9, "last\n")
-	run(t, d, disk.Crash(), after, "a")
+	startSource(t, d, disk.Crash(), after, "a")
 	after.await(t, "a/out", "last")
 	for _, list := range []*receiver{again, after} {
 		if got := list.copyLines("a/err"); len(got) > 0 {
@@ -309,29 +309,31 @@ func TestHeldLinesComeAgain(t *testing.T) {
 }
 
 // A removed container leaves no position behind.
-func TestRemovedContainerIsForgotten(t *testing.T) {
+func TestPositionOfRemovedContainerIsDeleted(t *testing.T) {
 	d, r := dockerfake.Start(t), newReceiver()
 	for _, id := range []string{"a", "b"} {
 		d.Create(id, false, nil)
 		d.Run(id)
 		d.Write(id, dockerfake.Stdout, 1e10, "x\n")
 	}
-	s := run(t, d, vfs.NewMem(), r, "a", "b")
+	s := startSource(t, d, vfs.NewMem(), r, "a", "b")
 	r.await(t, "a/out", "x")
 	r.await(t, "b/out", "x")
 	eventually(t, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.listening })
-	eventually(t, func() bool { return at(s.positions, "a") != position{} && at(s.positions, "b") != position{} })
+	eventually(t, func() bool {
+		return getPosition(s.positions, "a") != position{} && getPosition(s.positions, "b") != position{}
+	})
 	s.Update(Settings{Client: s.settings.Load().Client, Next: r, Targets: targetsOf("a"), Every: time.Minute})
 	eventually(t, func() bool { return len(s.Statuses()) == 1 })
 	for _, id := range []string{"a", "b"} {
 		d.Stop(id)
 		d.Remove(id)
-		eventually(t, func() bool { return at(s.positions, id) == position{} })
+		eventually(t, func() bool { return getPosition(s.positions, id) == position{} })
 	}
 }
 
-// seeds returns how many histories a test plays.
-func seeds() uint64 {
+// seedCount returns how many histories a test plays.
+func seedCount() uint64 {
 	if testing.Short() {
 		return 2
 	}
@@ -339,13 +341,13 @@ func seeds() uint64 {
 }
 
 // Each line comes once and in order, whatever stops, starts and breaks off meanwhile.
-func TestEachLineComesOnce(t *testing.T) {
-	for seed := range seeds() {
+func TestEachLineArrivesOnce(t *testing.T) {
+	for seed := range seedCount() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			d, sink := dockerfake.Start(t), newReceiver()
 			d.Older = seed%2 == 0
-			want := chaos(t, rand.New(rand.NewPCG(seed, 1)), d, sink, false)
+			want := runChaos(t, rand.New(rand.NewPCG(seed, 1)), d, sink, false)
 			for key, lines := range want {
 				sink.await(t, key, lines...)
 				if !slices.IsSorted(sink.copyTimes(key)) {
@@ -357,12 +359,12 @@ func TestEachLineComesOnce(t *testing.T) {
 }
 
 // Whoever kills the process gets lines again, but no line is skipped.
-func TestKillSkipsNothing(t *testing.T) {
-	for seed := range seeds() {
+func TestKillLosesNoLines(t *testing.T) {
+	for seed := range seedCount() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			d, sink := dockerfake.Start(t), newReceiver()
-			want := chaos(t, rand.New(rand.NewPCG(seed, 2)), d, sink, true)
+			want := runChaos(t, rand.New(rand.NewPCG(seed, 2)), d, sink, true)
 			for key, lines := range want {
 				eventually(t, func() bool {
 					sink.mu.Lock()
@@ -383,9 +385,9 @@ func TestKillSkipsNothing(t *testing.T) {
 	}
 }
 
-// chaos has three containers write while they, the source and answers end at random, and
+// runChaos has three containers write while they, the source and answers end at random, and
 // returns what they wrote. With kill the source gets no time to save positions.
-func chaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, kill bool) map[string][]string {
+func runChaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, kill bool) map[string][]string {
 	disk, ids := vfs.NewMem(), []string{"a", "bb", "terminal"}
 	want, clock, up := map[string][]string{}, map[string]int64{}, map[string]bool{}
 	for _, id := range ids {
@@ -393,7 +395,7 @@ func chaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, kil
 		d.Run(id)
 		up[id] = true
 	}
-	s := run(t, d, disk, sink, ids...)
+	s := startSource(t, d, disk, sink, ids...)
 	now := int64(1e18)
 	for range 400 {
 		now += r.Int64N(5) * r.Int64N(1e9) // often the same time again
@@ -408,14 +410,14 @@ func chaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, kil
 				d.Stop(id)
 			}
 		case 3:
-			sink.close(true) // nothing that comes now was taken
+			sink.setClosed(true) // nothing that comes now was taken
 			killed := disk.Crash()
 			if s.stop(); !kill {
 				killed = disk.Crash()
 			}
-			sink.close(false)
+			sink.setClosed(false)
 			disk = killed
-			s = run(t, d, disk, sink, ids...)
+			s = startSource(t, d, disk, sink, ids...)
 		case 4:
 			<-time.After(time.Duration(r.IntN(30)) * time.Millisecond)
 		default:

@@ -14,9 +14,9 @@ const maxBatchBytes = 256 << 10
 
 // A batch is lines that are appended together.
 type batch struct {
-	lines []batchLine
-	text  []byte // of all lines, one after the other
-	open  int64  // when the first line began whose end was still to come
+	lines         []batchLine
+	text          []byte // of all lines, one after the other
+	oldestPartial int64  // when the first line began whose end was still to come
 
 	entries []logs.Entry // the lines as they are appended; of the one who takes them
 }
@@ -28,27 +28,27 @@ type batchLine struct {
 	stream uint8
 }
 
-// A spool has the lines between the one who reads them and the one who appends them, so
+// A lineBuffer has the lines between the one who reads them and the one who appends them, so
 // that those that come while the sink works make the next batch.
-type spool struct {
-	ready chan struct{} // has a value while there are lines, or the end
-	much  chan struct{} // has a value while there is reason not to wait for more
-	room  chan struct{} // has a value after lines were taken
+type lineBuffer struct {
+	ready    chan struct{} // has a value while there are lines, or the end
+	flushNow chan struct{} // has a value while there is reason not to wait for more
+	emptied  chan struct{} // has a value after lines were taken
 
 	mu      sync.Mutex
 	filling batch
-	ended   bool
+	closed  bool
 }
 
-func newSpool() *spool {
-	return &spool{ready: make(chan struct{}, 1), much: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+func newLineBuffer() *lineBuffer {
+	return &lineBuffer{ready: make(chan struct{}, 1), flushNow: make(chan struct{}, 1), emptied: make(chan struct{}, 1)}
 }
 
-// add waits for room and adds a line. Its text may be used again afterwards.
-func (s *spool) add(ctx context.Context, l line, open int64) error {
-	for !s.tryAdd(l, open) {
+// addLine waits for room and adds a line. Its text may be used again afterwards.
+func (s *lineBuffer) addLine(ctx context.Context, l logLine, oldestPartial int64) error {
+	for !s.tryAddLine(l, oldestPartial) {
 		select {
-		case <-s.room:
+		case <-s.emptied:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -57,8 +57,8 @@ func (s *spool) add(ctx context.Context, l line, open int64) error {
 	return nil
 }
 
-// tryAdd adds a line unless the batch is full.
-func (s *spool) tryAdd(l line, open int64) bool {
+// tryAddLine adds a line unless the batch is full.
+func (s *lineBuffer) tryAddLine(l logLine, oldestPartial int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := &s.filling
@@ -67,57 +67,57 @@ func (s *spool) tryAdd(l line, open int64) bool {
 	}
 	b.text = append(b.text, l.text...)
 	b.lines = append(b.lines, batchLine{time: l.time, end: len(b.text), stream: uint8(l.stream)})
-	b.open = open
+	b.oldestPartial = oldestPartial
 	if len(b.text) >= maxBatchBytes/2 {
-		signal(s.much)
+		signal(s.flushNow)
 	}
 	return true
 }
 
 // isEmpty reports whether no lines wait.
-func (s *spool) isEmpty() bool {
+func (s *lineBuffer) isEmpty() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.filling.lines) == 0
 }
 
-// end says that no more lines will come.
-func (s *spool) end() {
+// close says that no more lines will come.
+func (s *lineBuffer) close() {
 	s.mu.Lock()
-	s.ended = true
+	s.closed = true
 	s.mu.Unlock()
 	signal(s.ready)
-	signal(s.much)
+	signal(s.flushNow)
 }
 
-// take waits for lines and puts them into b, whose memory is used for the next ones. It
+// nextBatch waits for lines and puts them into b, whose memory is used for the next ones. It
 // returns false when there are none and none will come, or ctx is done.
-func (s *spool) take(ctx context.Context, b *batch) bool {
-	for s.await(ctx, b) {
+func (s *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
+	for s.awaitLines(ctx, b) {
 		s.mu.Lock()
-		taken, ended := s.filling, s.ended
+		taken, closed := s.filling, s.closed
 		taken.entries = b.entries
 		*b, s.filling = taken, batch{lines: b.lines[:0], text: b.text[:0]}
 		select {
-		case <-s.much:
+		case <-s.flushNow:
 		default:
 		}
 		s.mu.Unlock()
-		signal(s.room)
-		if ended { // for the next call
+		signal(s.emptied)
+		if closed { // for the next call
 			signal(s.ready)
-			signal(s.much)
+			signal(s.flushNow)
 		}
-		if len(b.lines) > 0 || ended {
+		if len(b.lines) > 0 || closed {
 			return len(b.lines) > 0
 		}
 	}
 	return false
 }
 
-// await waits until there are lines, or the end. It returns false when ctx is done. Where
+// awaitLines waits until there are lines, or the end. It returns false when ctx is done. Where
 // that takes long, it frees the memory of b and of the next batch.
-func (s *spool) await(ctx context.Context, b *batch) bool {
+func (s *lineBuffer) awaitLines(ctx context.Context, b *batch) bool {
 	idle := time.NewTimer(time.Second)
 	defer idle.Stop()
 	for {

@@ -31,7 +31,7 @@ func (f *follower) status() Status {
 	if at := f.waiting.Load(); at != 0 {
 		out.Waiting = time.Unix(0, at)
 	}
-	for _, m := range f.progress.position().Marks {
+	for _, m := range f.progress.acceptedPosition().Marks {
 		if t := time.Unix(0, m.Time); m.Lines > 0 && t.After(out.Read) {
 			out.Read = t.UTC()
 		}
@@ -43,21 +43,21 @@ func (f *follower) status() Status {
 	return out
 }
 
-// isWanted reports whether the container is a target.
-func (f *follower) isWanted() bool {
+// isTargeted reports whether the container is a target.
+func (f *follower) isTargeted() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.wanted
+	return f.targeted
 }
 
-// want says whether the container is a target. One that is no more is read to the end of
+// setTargeted says whether the container is a target. One that is no more is read to the end of
 // what it has written so far.
-func (f *follower) want(is bool) {
+func (f *follower) setTargeted(targeted bool) {
 	f.mu.Lock()
-	changed, interrupt := f.wanted != is, f.interrupt
-	f.wanted = is
+	changed, interrupt := f.targeted != targeted, f.interrupt
+	f.targeted = targeted
 	f.mu.Unlock()
-	if changed && !is && interrupt != nil {
+	if changed && !targeted && interrupt != nil {
 		interrupt()
 	}
 	if changed {
@@ -65,34 +65,34 @@ func (f *follower) want(is bool) {
 	}
 }
 
-// begin reports whether the log is to be followed: the container runs and is a target. Then
+// startRead reports whether the log is to be followed: the container runs and is a target. Then
 // interrupt ends the answer when it is none any more; any other is read to its end.
-func (f *follower) begin(runs bool, interrupt context.CancelFunc) bool {
+func (f *follower) startRead(isRunning bool, interrupt context.CancelFunc) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.running = f.wanted && runs
+	f.running = f.targeted && isRunning
 	if f.running {
 		f.interrupt = interrupt
 	}
 	return f.running
 }
 
-// finish notes that the answer has ended.
-func (f *follower) finish() {
+// finishRead notes that the answer has ended.
+func (f *follower) finishRead() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.running, f.interrupt = false, nil
 }
 
-// report notes how a look went, and logs what is new.
-func (f *follower) report(o outcome) {
+// reportResult notes how a look went, and logs what is new.
+func (f *follower) reportResult(res pollResult) {
 	problem := ""
-	if o.err != nil && !o.gone {
-		problem = dockerd.Explain(o.err.Error())
+	if res.err != nil && !res.gone {
+		problem = dockerd.Explain(res.err.Error())
 	}
 	f.mu.Lock()
 	isNew := problem != f.problem
-	f.problem, f.unreadable = problem, o.unreadable
+	f.problem, f.unreadable = problem, res.unreadable
 	f.mu.Unlock()
 	if isNew && problem != "" {
 		f.source.log.Warn("cannot read the log of a container", "container", f.id, "err", problem)

@@ -21,8 +21,8 @@ const (
 // A Target is a container whose log is wanted.
 type Target struct {
 	ID      string
-	Labels  telemetry.Labels      // as discovery found them, with the common ones
-	Streams [streams]*logs.Stream // of stdout and stderr; nil: the rules drop its lines
+	Labels  telemetry.Labels         // as discovery found them, with the common ones
+	Streams [numStreams]*logs.Stream // of stdout and stderr; nil: the rules drop its lines
 }
 
 // Targets returns the containers of list, each once: discovery has a target for each port
@@ -52,15 +52,15 @@ func Targets(list []telemetry.Target, common map[string]string, rules []*relabel
 		}
 		t := Target{ID: id, Labels: b.Labels()}
 		for i, name := range []string{"stdout", "stderr"} {
-			t.Streams[i] = stream(t.Labels, name, rules)
+			t.Streams[i] = relabelStream(t.Labels, name, rules)
 		}
 		out = append(out, t)
 	}
 	return out
 }
 
-// stream returns what the rules make of the lines of a stream, or nil if they drop them.
-func stream(target telemetry.Labels, name string, rules []*relabel.Config) *logs.Stream {
+// relabelStream returns what the rules make of the lines of a stream, or nil if they drop them.
+func relabelStream(target telemetry.Labels, name string, rules []*relabel.Config) *logs.Stream {
 	b := labels.NewBuilder(target)
 	b.Set(labelStream, name)
 	if !relabel.ProcessBuilder(b, rules...) {
@@ -74,9 +74,9 @@ func stream(target telemetry.Labels, name string, rules []*relabel.Config) *logs
 	return &logs.Stream{Labels: b.Labels()}
 }
 
-// keep returns t with the streams of before where their labels are the same: others know
+// reuseStreams returns t with the streams of before where their labels are the same: others know
 // streams by their address.
-func (t Target) keep(before *Target) Target {
+func (t Target) reuseStreams(before *Target) Target {
 	for i, s := range t.Streams {
 		if old := before.Streams[i]; s != nil && old != nil && labels.Equal(s.Labels, old.Labels) {
 			t.Streams[i] = old
