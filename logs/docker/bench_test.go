@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A line of 200 bytes costs this much between the answer of the daemon and the next
-// component, the request itself left out.
+// BenchmarkLine measures the cost of a 200-byte line from the response body to the sink, excluding
+// the request.
 func BenchmarkLine(b *testing.B) {
 	c, err := dockerd.New("unix:///none.sock", config.DefaultHTTPClientConfig)
 	if err != nil {
@@ -36,7 +36,7 @@ func BenchmarkLine(b *testing.B) {
 	}
 }
 
-// repeatReader reads as text, so many times.
+// A repeatReader yields text the given number of times.
 type repeatReader struct {
 	text  string
 	times int

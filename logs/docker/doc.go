@@ -1,31 +1,33 @@
 // Package docker follows the logs of containers over the API of the Docker Engine.
 //
 //	/events ─────────► wakes ─┐
-//	/containers/ID/logs ─► pieces ─► lines ─► batch ─► Sink.Append ─► positions
+//	/containers/ID/logs ─► fragments ─► lines ─► batch ─► Sink.Append ─► positions
 //
-// The daemon tells the time of each line in nanoseconds, and takes a time to begin at.
-// Several lines can have the same time, and lines of stdout and stderr, which are stamped
-// apart, can be a moment out of order. So the position of a container is, for each of its
-// two streams, the time of the last line and how many lines had it: see position. A log
-// that is opened again is asked for from some seconds earlier, and what was read already
-// is left out here.
+// The daemon reports the time of each line in nanoseconds, and accepts a start time. Several lines
+// can have the same time, and stdout and stderr are timestamped independently, so their lines can
+// be slightly out of order. A container's position therefore holds, for each of the two streams,
+// the last timestamp and the number of lines with it: see position. A reopened log is requested
+// from a few seconds earlier, and lines already read are skipped.
 //
-// The life of a follower, one for each container:
+// Each container has a follower, which runs this loop:
 //
-//	look ─► running: follow until the stream ends ─┐
-//	  ▲ └─► stopped: read what is left ─► wait ────┤
-//	  └── the daemon says that it started ◄────────┘
+//	poll ─► running: follow until the stream ends ─┐
+//	  ▲ └─► stopped: read to the end ─► wait ──────┤
+//	  └── start event from the daemon ◄────────────┘
 //
-// Invariant: a position is saved when the sink has taken the lines before it, and not
-// those that a later stage still holds. Lines that are read again because the process was
-// killed between the two have the same Origin.ID and At, by which a log that has them leaves
-// them out.
-// Invariant: whoever stops or removes a container does not change its position; only a
-// container that the daemon does not know any more loses it.
-// Invariant: a container that writes nothing costs no requests, stopped or not.
-// Invariant: when Run returns, nothing that it began is alive.
+// Invariant: a position is saved only after the sink has accepted the lines before it, and it
+// excludes lines that a later stage still holds. If the process is killed before the position is
+// saved, the lines are read again with the same Origin.ID and At, so that a queue can drop the
+// duplicates.
 //
-// A clock that is set back while a container writes makes lines come again where its log
-// is opened again soon after. Lines that no position can tell from those before are never
-// left out for it.
+// Invariant: stopping a container or removing its target does not change its position. The position
+// is deleted only when the container no longer exists.
+//
+// Invariant: an idle container causes no requests, whether it is stopped or running.
+//
+// Invariant: when Run returns, all of its goroutines have exited.
+//
+// If the clock is set back while a container writes, and its log is reopened soon after, lines may
+// be duplicated. Lines that a position cannot distinguish from earlier ones are sent rather than
+// skipped.
 package docker

@@ -20,17 +20,17 @@ import (
 )
 
 const (
-	// batchWait is how long lines wait for more after a batch, unless there are many.
+	// batchWait is the delay between batches, unless the buffer is half full.
 	batchWait = 20 * time.Millisecond
 
-	// Pauses after something has failed.
+	// The backoff after an error.
 	minBackoff = 250 * time.Millisecond
 	maxBackoff = time.Minute
 
-	// requestTimeout bounds a request that has a short answer.
+	// requestTimeout limits requests that are not streamed.
 	requestTimeout = 30 * time.Second
 
-	// minHealthyDuration is how long an answer without lines goes on where nothing is wrong.
+	// minHealthyDuration is how long a response without lines must last to count as healthy.
 	minHealthyDuration = time.Second
 )
 
@@ -42,15 +42,15 @@ type follower struct {
 	progress  *progress
 	forwarder *logsource.Forwarder
 	target    atomic.Pointer[Target]
-	wake      chan struct{} // has a value when the container may have started
-	waiting   atomic.Int64  // Unix ns: time of the oldest line that is to be passed on; 0: there is none
+	wake      chan struct{} // signalled when the container may have started
+	waiting   atomic.Int64  // time of the oldest line waiting for the sink, in Unix ns; 0 if none
 
 	mu         sync.Mutex
-	targeted   bool               // it is a target
-	interrupt  context.CancelFunc // ends the answer that is followed; may be nil
-	running    bool               // an answer is followed
-	problem    string             // why lines are not read; empty: they are
-	unreadable bool               // they cannot be
+	targeted   bool               // the container is a target
+	interrupt  context.CancelFunc // cancels the streaming response; may be nil
+	running    bool               // a streaming response is open
+	problem    string             // why the log cannot be read; empty if it can
+	unreadable bool               // the logging driver does not support reading
 }
 
 func (s *Source) newFollower(id string, c *client.Client, p *progress) *follower {
@@ -59,26 +59,27 @@ func (s *Source) newFollower(id string, c *client.Client, p *progress) *follower
 	})}
 }
 
-// A pollResult is how a look at a container went.
+// A pollResult is the result of pollContainer.
 type pollResult struct {
-	gone       bool // the daemon does not know it
-	unreadable bool // its logging driver keeps nothing that can be read
-	followed   bool // the answer was to go on until the container stops
-	progressed bool // the answer brought lines, or went on for a while
+	gone       bool // the container no longer exists
+	unreadable bool // its logging driver does not support reading
+	followed   bool // the log was requested with Follow
+	progressed bool // the response had lines, or lasted minHealthyDuration
 	err        error
 }
 
-// A followAction is what a follower does next.
+// A followAction is the next step of a follower.
 type followAction uint8
 
 const (
-	pollNow          followAction = iota
-	pollAfterBackoff              // after a pause that grows
-	awaitStart                    // until the daemon says that it has started
-	stopFollowing                 // for good
+	pollNow followAction = iota
+	pollAfterBackoff
+	awaitStart // wait for a start event
+	stopFollowing
 )
 
-// nextAction decides what follows o. Who is not wanted any more reads what is there, and leaves.
+// nextAction returns the step after a poll. A removed target is read to its end before the follower
+// stops.
 func nextAction(res pollResult, targeted bool) followAction {
 	switch {
 	case !targeted && (res.err != nil || !res.followed):
@@ -95,8 +96,8 @@ func nextAction(res pollResult, targeted bool) followAction {
 	return awaitStart
 }
 
-// run follows the container until ctx is done, or it is no target any more and was read to
-// its end.
+// run follows the container until ctx is done, or its target was removed and its log has been read
+// to the end.
 func (f *follower) run(ctx context.Context) {
 	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
@@ -130,8 +131,8 @@ func (f *follower) awaitWake(ctx context.Context, timeout <-chan time.Time) {
 	}
 }
 
-// pollContainer asks for the state of the container and reads its log: to the end of what is there,
-// or, while it runs, until it stops.
+// pollContainer inspects the container and reads its log: until the container stops if it is
+// running, and otherwise to the current end.
 func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 	requestCtx, done := context.WithTimeout(ctx, requestTimeout)
 	info, err := f.client.ContainerInspect(requestCtx, f.id, client.ContainerInspectOptions{})
@@ -141,7 +142,7 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 	}
 	state, settings := info.Container.State, info.Container.Config
 	if state == nil || settings == nil {
-		return pollResult{err: errors.New("answer of the daemon has no state of the container")}
+		return pollResult{err: errors.New("the daemon's response lacks the container state")}
 	}
 	isRunning := state.Running && !state.Restarting
 	readCtx, cancel := context.WithCancel(ctx)
@@ -159,15 +160,16 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 		return f.handleRequestError(err)
 	}
 	defer body.Close()
-	f.reportResult(pollResult{}) // nothing is wrong any more, though the answer may go on for days
+	f.reportResult(pollResult{}) // clear the problem now, because the response may last for days
 	n, err := f.readLog(ctx, readCtx, body, readOptions{terminal: settings.Tty, ended: !isRunning})
-	if readCtx.Err() != nil && ctx.Err() == nil { // it is no target any more
+	if readCtx.Err() != nil && ctx.Err() == nil { // the target was removed
 		err = nil
 	}
 	return pollResult{followed: follow, progressed: n > 0 || time.Since(begin) > minHealthyDuration, err: err}
 }
 
-// handleRequestError returns the outcome of a request that was refused.
+// handleRequestError classifies a failed request, and deletes the position if the container no
+// longer exists.
 func (f *follower) handleRequestError(err error) pollResult {
 	text := strings.ToLower(err.Error())
 	res := pollResult{err: err}
@@ -179,14 +181,14 @@ func (f *follower) handleRequestError(err error) pollResult {
 	return res
 }
 
-// A readOptions says what is known of an answer.
+// readOptions describes the container whose log is being read.
 type readOptions struct {
-	terminal bool // the container has one
-	ended    bool // the container does not run, so the last line is whole
+	terminal bool // it has a TTY
+	ended    bool // it is not running, so the last line is complete
 }
 
-// readLog appends the new lines of an answer, and returns how many there were. ctx ends
-// appending, reading just the answer.
+// readLog forwards the new lines of a response, and returns their number. ctx cancels forwarding;
+// readCtx cancels only reading.
 func (f *follower) readLog(ctx, readCtx context.Context, body io.Reader, opts readOptions) (int, error) {
 	s := newLineBuffer()
 	var err error
@@ -204,7 +206,7 @@ func (f *follower) readLog(ctx, readCtx context.Context, body io.Reader, opts re
 	return n, err
 }
 
-// decodeLines puts the new lines of an answer into s.
+// decodeLines adds the new lines of a response to s.
 func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOptions, s *lineBuffer) error {
 	in := newDecoder(bufio.NewReaderSize(body, bufferBytes), opts.terminal)
 	var lines lineJoiner
@@ -238,7 +240,7 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 	return err
 }
 
-// forwardBatches appends the lines of s until there are no more, and returns how many.
+// forwardBatches sends the lines of s to the sink until s is closed, and returns their number.
 func (f *follower) forwardBatches(ctx context.Context, s *lineBuffer) (n int) {
 	var b batch
 	defer f.waiting.Store(0)
@@ -251,7 +253,7 @@ func (f *follower) forwardBatches(ctx context.Context, s *lineBuffer) (n int) {
 		f.progress.markAccepted(&b)
 		f.savePosition()
 		n += len(b.lines)
-		clear(b.entries) // streams that are used no more
+		clear(b.entries) // do not keep unused streams alive
 		select {
 		case <-time.After(batchWait):
 		case <-s.flushNow:
@@ -264,9 +266,9 @@ func (f *follower) forwardBatches(ctx context.Context, s *lineBuffer) (n int) {
 	return n
 }
 
-// appendEntries appends the lines of b to list, except those that the rules drop. Podman reports
-// whole seconds, and receivers store equal lines with equal times only once, so such lines get
-// distinct offsets. The offsets follow from the position, so a restart repeats them.
+// appendEntries appends the lines of b to list, unless the rules drop them. Podman reports whole
+// seconds, and receivers store equal lines with equal times only once, so such lines get distinct
+// offsets. The offsets follow from the position, so a restart repeats them.
 func (f *follower) appendEntries(b *batch, list []logs.Entry) []logs.Entry {
 	target, at, begin := f.target.Load(), f.progress.acceptedPosition(), 0
 	merged := target.mergesStreams()
@@ -291,5 +293,5 @@ func (f *follower) appendEntries(b *batch, list []logs.Entry) []logs.Entry {
 	return list
 }
 
-// savePosition writes down from where on the log has to be read after a restart.
+// savePosition stores the position from which the log resumes after a restart.
 func (f *follower) savePosition() { f.source.savePosition(f.id, f.progress) }

@@ -5,29 +5,29 @@ import (
 	"math"
 )
 
-// maxLineBytes bounds a line. What is longer is cut there, and counted.
+// maxLineBytes limits the length of a line. Longer lines are truncated and counted.
 const maxLineBytes = 1 << 20
 
 // A logLine is one whole line of a log.
 type logLine struct {
 	stream    int
-	time      int64  // of its first piece, in Unix ns
-	text      []byte // valid until the next piece is added
-	truncated bool   // it was longer
+	time      int64  // of its first fragment, in Unix ns
+	text      []byte // valid until the next fragment is added
+	truncated bool   // exceeded maxLineBytes
 }
 
-// A lineJoiner makes lines of pieces. Those of stdout and stderr may alternate.
+// A lineJoiner assembles lines from fragments. Fragments of stdout and stderr may be interleaved.
 //
-// A line that a container did not end before it stopped has no end in the log either: the
-// next piece belongs to it only if it has the same time, as all pieces of a line have, or
-// if the daemon has cut it.
+// If a container stops in the middle of a line, the line stays unterminated in the log. The next
+// fragment therefore continues a line only if it has the same timestamp, or if the line so far ends
+// where the daemon splits lines.
 type lineJoiner struct{ open [numStreams]partialLine }
 
-// A partialLine is the beginning of a line whose end is still to come.
+// A partialLine is the start of an unterminated line.
 type partialLine struct {
 	logLine
 	begun bool
-	bytes int // read, of which text may have fewer
+	bytes int // length before truncation
 }
 
 // addFragment calls emit for each line that ends with p or before it.
@@ -52,8 +52,7 @@ func (j *lineJoiner) addFragment(p fragment, emit func(logLine)) {
 	}
 }
 
-// carriageReturn ends the lines of terminals and of programs for Windows. It is no part of
-// the text.
+// carriageReturn ends the lines of terminals and Windows programs. It is not part of the text.
 var carriageReturn = []byte("\r")
 
 // flush emits the line as it is.
@@ -69,14 +68,15 @@ func (o *partialLine) flush(emit func(logLine)) {
 	emit(whole)
 }
 
-// flushAll emits the lines that have no end: no more pieces will come.
+// flushAll emits the unterminated lines at the end of the log.
 func (j *lineJoiner) flushAll(emit func(logLine)) {
 	for i := range j.open {
 		j.open[i].flush(emit)
 	}
 }
 
-// oldestPartial returns the time of the first line whose end is still to come.
+// oldestPartial returns the time of the oldest unterminated line, or math.MaxInt64 if there is
+// none.
 func (j *lineJoiner) oldestPartial() int64 {
 	at := int64(math.MaxInt64)
 	for i := range j.open {

@@ -2,20 +2,20 @@ package docker
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics are those that dashboards know, and how many lines were cut.
+// metrics holds Alloy's metrics and a counter of truncated lines.
 type metrics struct{ entries, parseErrors, truncated prometheus.Counter }
 
-// Losses returns the counters of lines that are not passed on, or not whole, by reason.
+// Losses returns the counters of dropped and truncated lines, by reason.
 func (s *Source) Losses() map[string]prometheus.Collector {
 	return map[string]prometheus.Collector{"damaged": s.metrics.parseErrors, "too_long": s.metrics.truncated}
 }
 
-// newMetrics returns metrics that are registered; a nil registry is none.
+// newMetrics creates the metrics and registers them, unless registry is nil.
 func newMetrics(registry prometheus.Registerer) metrics {
 	counter := func(name, help string) prometheus.Counter {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 		if registry != nil {
-			// Where another instance has put its own there, those stay.
+			// Metrics that another instance has already registered are kept.
 			_ = registry.Register(c)
 		}
 		return c

@@ -10,29 +10,29 @@ import (
 	"time"
 )
 
-// The two streams of a container. One with a terminal has stdout alone.
+// The two streams of a container. A container with a terminal has only stdout.
 const (
 	stdout = iota
 	stderr
 	numStreams
 )
 
-// bufferBytes is what is read at once. It has room for a whole piece of a line.
+// bufferBytes is the size of the read buffer, which holds a whole fragment.
 const bufferBytes = 32 << 10
 
-// A fragment is a part of a line: the daemon cuts lines after 16 KiB.
+// A fragment is a part of a line: the daemon splits lines every 16 KiB.
 type fragment struct {
 	stream int
 	time   int64  // Unix ns
-	text   []byte // without the newline; valid until the next piece is read
+	text   []byte // without the newline; valid until the next fragment is read
 	ends   bool   // the line ends here
-	stray  bool   // has no time, so it is no part of a log
+	stray  bool   // has no timestamp, so it is not part of the log
 }
 
-// A decoder reads pieces until the answer ends; then next returns io.EOF.
+// A decoder reads fragments from a response. At the end, next returns io.EOF.
 type decoder interface{ next() (fragment, error) }
 
-// newDecoder returns the decoder of an answer.
+// newDecoder returns the decoder for a container with or without a terminal.
 func newDecoder(in *bufio.Reader, terminal bool) decoder {
 	if terminal {
 		return &ttyDecoder{in: in}
@@ -40,7 +40,7 @@ func newDecoder(in *bufio.Reader, terminal bool) decoder {
 	return &frameDecoder{in: in}
 }
 
-// frameDecoder decodes the log of a container without a terminal. Each frame is a piece:
+// A frameDecoder decodes the log of a container without a terminal. Each frame is a fragment:
 //
 //	| stream byte | 0 0 0 | length uint32, big-endian | time, space, text |
 //
@@ -48,13 +48,13 @@ func newDecoder(in *bufio.Reader, terminal bool) decoder {
 // newline at its end.
 type frameDecoder struct {
 	in      *bufio.Reader
-	used    int      // bytes at the beginning of in that were lent as a piece
+	used    int      // buffered bytes that the last fragment aliases
 	left    int      // bytes of the frame after them
 	current fragment // the frame's stream and time
 }
 
-// errFormat says that an answer is no log.
-var errFormat = errors.New("answer of the daemon is not in the format of a log")
+// errFormat means that a response has an invalid frame header.
+var errFormat = errors.New("the daemon's response is not in the format of a log")
 
 func (f *frameDecoder) next() (fragment, error) {
 	_, _ = f.in.Discard(f.used) // they are in the buffer
@@ -83,7 +83,7 @@ func (f *frameDecoder) next() (fragment, error) {
 	return p, nil
 }
 
-// readHeader reads the head of a frame.
+// readHeader reads the header of a frame.
 func (f *frameDecoder) readHeader() error {
 	head, err := f.in.Peek(8)
 	switch {
@@ -107,7 +107,7 @@ func (f *frameDecoder) readHeader() error {
 	return nil
 }
 
-// toUnexpectedEOF returns err for an answer that ends in the middle of something.
+// toUnexpectedEOF converts io.EOF for a response that ends within a frame.
 func toUnexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -115,20 +115,20 @@ func toUnexpectedEOF(err error) error {
 	return err
 }
 
-// fragmentBytes is after how many bytes the daemon cuts a line.
+// fragmentBytes is the length at which the daemon splits a line.
 const fragmentBytes = 16 << 10
 
-// maxTimestampLen is more than the longest time with the space behind it.
+// maxTimestampLen is an upper bound on a timestamp with its trailing space.
 const maxTimestampLen = 40
 
-// ttyDecoder decodes the log of a container with a terminal: lines, each with its time. Where
-// a line was cut its time stands once more in the middle:
+// A ttyDecoder decodes the log of a container with a terminal, which consists of timestamped lines.
+// The timestamp is repeated wherever a line was split:
 //
 //	time, space, 16 KiB of text, the same time, space, text, newline
 type ttyDecoder struct {
 	in         *bufio.Reader
-	used       int      // bytes at the beginning of in that were lent as a piece
-	untilSplit int      // bytes until the daemon may have cut; 0: it may have here
+	used       int      // buffered bytes that the last fragment aliases
+	untilSplit int      // bytes until the next possible split; 0 at the split
 	stamp      []byte   // of the line, with the space; empty between two lines
 	current    fragment // the line's time
 }
@@ -145,7 +145,7 @@ func (p *ttyDecoder) next() (fragment, error) {
 		p.skipRepeatedTimestamp()
 	}
 	if _, err := p.in.Peek(1); err != nil {
-		return fragment{}, err // the last line may have no end
+		return fragment{}, err // the last line may be unterminated
 	}
 	text, _ := p.in.Peek(min(p.in.Buffered(), p.untilSplit))
 	out := p.current
@@ -159,8 +159,8 @@ func (p *ttyDecoder) next() (fragment, error) {
 	return out, nil
 }
 
-// readTimestamp reads the time of a line. It waits for no more bytes than the time has: the next
-// ones may take hours.
+// readTimestamp reads the timestamp of a line. It does not read ahead, because the next bytes may
+// take hours to arrive.
 func (p *ttyDecoder) readTimestamp() error {
 	for n := 1; ; n++ {
 		text, err := p.in.Peek(n)
@@ -180,7 +180,7 @@ func (p *ttyDecoder) readTimestamp() error {
 	}
 }
 
-// skipRepeatedTimestamp leaves out the time that stands where the daemon has cut the line.
+// skipRepeatedTimestamp skips the timestamp that the daemon inserts where it splits a line.
 func (p *ttyDecoder) skipRepeatedTimestamp() {
 	p.untilSplit = fragmentBytes
 	for n := range p.stamp {
@@ -191,15 +191,15 @@ func (p *ttyDecoder) skipRepeatedTimestamp() {
 	_, _ = p.in.Discard(len(p.stamp))
 }
 
-// cutTime returns the time that text begins with and what follows the space behind it,
-// or 0 and text if there is none.
+// cutTime returns the timestamp at the start of text and the text after the following space, or 0
+// and text if there is none.
 func cutTime(text []byte) (int64, []byte) {
 	end := bytes.IndexByte(text[:min(len(text), maxTimestampLen)], ' ')
 	if end < 0 {
 		return 0, text
 	}
 	var t time.Time
-	if t.UnmarshalText(text[:end]) != nil || t.Year() < 1970 || t.Year() > 2261 { // what int64 has room for
+	if t.UnmarshalText(text[:end]) != nil || t.Year() < 1970 || t.Year() > 2261 { // the range of int64 nanoseconds
 		return 0, text
 	}
 	return t.UnixNano(), text[end+1:]

@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// stamp is a time as the daemon writes it.
+// stamp formats a timestamp as the daemon does.
 func stamp(at int64) string {
 	return time.Unix(0, at).UTC().Format("2006-01-02T15:04:05.000000000Z") + " "
 }
@@ -27,7 +27,7 @@ func frame(stream byte, text string) string {
 	return string(binary.BigEndian.AppendUint32([]byte{stream, 0, 0, 0}, uint32(len(text)))) + text
 }
 
-// decodeAll returns the lines of an answer, as "STREAM TIME TEXT", and why it ended early.
+// decodeAll returns the lines of a response as "STREAM TIME TEXT", and any decoding error.
 func decodeAll(body io.Reader, terminal bool) (out []string, err error) {
 	d := newDecoder(bufio.NewReaderSize(body, bufferBytes), terminal)
 	var j lineJoiner
@@ -63,14 +63,14 @@ func TestResponseIsDecoded(t *testing.T) {
 	}
 	f(false, "")
 	f(false, frame(1, stamp(7)+"a\n")+frame(2, stamp(7)+"b b\r\n")+frame(1, stamp(8)+"\n"), "0 7 a", "1 7 b b", "0 8 ")
-	// Pieces of two streams alternate.
+	// Fragments of two streams are interleaved.
 	f(false, frame(1, stamp(1)+long)+frame(2, stamp(2)+long)+frame(1, stamp(1)+"1\n")+frame(2, stamp(2)+"2\n"), "0 1 "+long+"1", "1 2 "+long+"2")
-	// Some give each piece a time of its own.
+	// Some daemons give each fragment its own timestamp.
 	f(false, frame(1, stamp(1)+long)+frame(1, stamp(2)+"end\n"), "0 1 "+long+"end")
 	// A container ended without a newline, and was started again.
 	f(false, frame(1, stamp(1)+"bye")+frame(1, stamp(2)+"hello\n")+frame(1, stamp(3)+"end"), "0 1 bye", "0 2 hello", "0 3 end")
 	f(false, frame(1, stamp(1)+longer+"\n"), "0 1 "+longer)
-	// What has no time is no line.
+	// Text without a timestamp is skipped.
 	f(false, frame(1, "error: no such file\n")+frame(1, stamp(1)+"a\n"), "0 1 a")
 	f(true, "")
 	f(true, stamp(1)+"a b\r\n"+stamp(1)+"\r\n2026-01-02T03:04:05Z c\r\n", "0 1 a b", "0 1 ", "0 1767323045000000000 c")
@@ -129,7 +129,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// splitFragments returns a line as the daemon cuts it.
+// splitFragments splits a line as the daemon does.
 func splitFragments(text string) (out []string) {
 	for len(text) > fragmentBytes {
 		out, text = append(out, text[:fragmentBytes]), text[fragmentBytes:]
@@ -137,7 +137,7 @@ func splitFragments(text string) (out []string) {
 	return append(out, text)
 }
 
-// What a program wrote in lines is what is read, for any text of any length.
+// Lines of any content and length are decoded as they were written.
 func FuzzRoundTrip(f *testing.F) {
 	f.Add("a\nb", uint8(1), uint16(1))
 	f.Add("abc\n\nd", uint8(0), uint16(20_000))

@@ -5,33 +5,33 @@ import (
 	"time"
 )
 
-// maxSkew is by how much a line may be older than one of the other stream that stands
-// before it in the log: each is stamped when it is read from the container, and then waits
-// for its turn to be written.
+// maxSkew is how much older a line may be than a preceding line of the other stream. Each line is
+// timestamped when it is read from the container, and may then wait before it is written.
 const maxSkew = int64(3 * time.Second)
 
-// A streamPosition says how far a stream was read: up to the last of Lines lines that had this time.
+// A streamPosition is the last timestamp read from a stream, and the number of lines read with that
+// timestamp.
 type streamPosition struct {
 	Time  int64 // Unix ns
 	Lines uint32
 }
 
-// A position says how far the log of a container was read. The zero position is its
-// beginning.
+// A position records how far the log of a container has been read. The zero position is the start
+// of the log.
 type position struct {
-	// From is the time to ask the daemon for. Every line before it was read.
+	// From is the start time for the next request. Every line before it has been read.
 	From  int64
 	Marks [numStreams]streamPosition
 }
 
-// addLine notes a line that was read.
+// addLine records a line that was read.
 func (p *position) addLine(stream int, at int64) {
 	m := &p.Marks[stream]
 	switch {
 	case at == m.Time:
 		m.Lines++
 		return
-	case at < m.Time: // the clock was set back: no line that comes now may look old
+	case at < m.Time: // the clock was set back: new lines must not be mistaken for duplicates
 		p.From = min(p.From, at)
 		for i := range p.Marks {
 			if p.Marks[i].Time > at {
@@ -42,8 +42,8 @@ func (p *position) addLine(stream int, at int64) {
 	*m = streamPosition{Time: at, Lines: 1}
 }
 
-// lineNumber returns what names the next line of a stream, if it has that time: always the same,
-// for daemons tell nanoseconds, and lines with one time come in one order.
+// lineNumber returns the number of the next line of a stream, given its timestamp. The number is
+// stable, because timestamps are in nanoseconds and lines with equal timestamps keep their order.
 func (p *position) lineNumber(stream int, at int64) int64 {
 	if m := p.Marks[stream]; m.Time == at {
 		return at + int64(m.Lines)
@@ -51,8 +51,8 @@ func (p *position) lineNumber(stream int, at int64) int64 {
 	return at
 }
 
-// advanceFrom moves From to what need not be asked for again. Lines that begin at the time
-// open, or later, were not read to their end.
+// advanceFrom moves From past the lines that need not be requested again. Lines that start at or
+// after oldestPending may be incomplete.
 func (p *position) advanceFrom(oldestPending int64) {
 	newest := int64(math.MinInt64)
 	for _, m := range p.Marks {
@@ -65,19 +65,19 @@ func (p *position) advanceFrom(oldestPending int64) {
 	}
 }
 
-// skipPastLastLine moves From behind the last line of a container with a terminal that has stopped. A
-// line that it has not ended runs into the time of the next one in its log.
+// skipPastLastLine moves From past the last line of a stopped container with a terminal. If that
+// line is unterminated, it would otherwise run into the timestamp of the next line.
 func (p *position) skipPastLastLine() {
 	if m := p.Marks[stdout]; m.Lines > 0 {
 		p.From = max(p.From, m.Time+1)
 	}
 }
 
-// A duplicateFilter leaves out the lines at the beginning of an answer that were read already. In
-// each stream these come first: its lines are in the order of their times.
+// A duplicateFilter skips the lines at the start of a response that have already been read. They
+// come first in each stream, because a stream is ordered by time.
 type duplicateFilter struct {
 	read     position
-	caughtUp [numStreams]bool // a line of the stream was new
+	caughtUp [numStreams]bool // the stream has had a new line
 }
 
 // isNew reports whether the next line is new.

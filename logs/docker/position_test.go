@@ -23,16 +23,16 @@ func TestNextAction(t *testing.T) {
 	bad := errors.New("x")
 	f("it has stopped", pollResult{followed: true, progressed: true}, true, pollNow)
 	f("it was read to its end", pollResult{progressed: true}, true, awaitStart)
-	f("answers end at once", pollResult{followed: true}, true, pollAfterBackoff)
+	f("the response ends at once", pollResult{followed: true}, true, pollAfterBackoff)
 	f("the connection broke", pollResult{followed: true, progressed: true, err: bad}, true, pollAfterBackoff)
 	f("it was removed", pollResult{gone: true, err: bad}, true, awaitStart)
-	f("its driver keeps nothing", pollResult{unreadable: true, err: bad}, true, awaitStart)
-	f("it is no target any more", pollResult{followed: true}, false, pollNow)
+	f("its driver does not support reading", pollResult{unreadable: true, err: bad}, true, awaitStart)
+	f("its target was removed", pollResult{followed: true}, false, pollNow)
 	f("then it was read to its end", pollResult{}, false, stopFollowing)
 	f("or could not be", pollResult{followed: true, err: bad}, false, stopFollowing)
 }
 
-// A clock that is set back makes lines come again, and none look old.
+// After the clock is set back, lines may be duplicated, but no new line is skipped.
 func TestClockRewindSkipsNoNewLines(t *testing.T) {
 	var p position
 	p.addLine(stdout, 100e9)
@@ -75,7 +75,7 @@ func TestTargetsAreContainers(t *testing.T) {
 	}
 }
 
-// A line has the same number wherever reading has begun, also among lines of one time.
+// A line has the same number wherever reading starts, even among lines with equal timestamps.
 func TestLineNumbersAreStable(t *testing.T) {
 	times := []int64{5, 5, 5, 9, 12, 12, 20}
 	var all []int64

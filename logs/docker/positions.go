@@ -12,11 +12,11 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A positionFile keeps on disk how far each container was read, by its ID. One that is not known
-// is read from its beginning.
+// A positionFile stores the position of each container on disk, by ID. An unknown container is read
+// from the start.
 type positionFile = positions.Slots[string, position]
 
-// openPositions opens the file in dir, or makes it of Alloy's if there is none yet.
+// openPositions opens the file in dir. If there is none yet, it imports Alloy's positions.
 func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 	format := positions.SlotFormat[string, position]{
 		Encode: encodeSlot, Decode: decodeSlot, Most: 50_000, Age: func(p position) int64 { return p.From },
@@ -28,10 +28,10 @@ func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 //
 //	| length of ID uint32 | from int64 | time int64, lines uint32 of stdout | the same of stderr | ID |
 //
-// little-endian.
+// Integers are little-endian.
 const (
 	slotHeaderSize = 12 + numStreams*12
-	maxIDBytes     = positions.SlotCapacity - slotHeaderSize // Docker's have 64
+	maxIDBytes     = positions.SlotCapacity - slotHeaderSize // Docker's IDs have 64 bytes
 )
 
 // encodeSlot returns the slot of a container.
@@ -46,7 +46,7 @@ func encodeSlot(id string, p position) []byte {
 	return append(b, id...)
 }
 
-// decodeSlot returns what a slot says, or false if it says nothing.
+// decodeSlot is the inverse of encodeSlot. It returns false for an empty or invalid slot.
 func decodeSlot(b []byte) (id string, p position, ok bool) {
 	size := binary.LittleEndian.Uint32(b)
 	if size == 0 || size > maxIDBytes {
@@ -73,7 +73,7 @@ func readAlloyPositions(disk vfs.FS, dir string) (map[string]position, error) {
 		}
 		seconds, err := strconv.ParseInt(value, 10, 64)
 		if err != nil || seconds < 0 || seconds > maxSeconds {
-			return fmt.Errorf("position %q of %s is no time in seconds", value, path)
+			return fmt.Errorf("position %q of %s is not a time in seconds", value, path)
 		}
 		out[id] = position{From: max(out[id].From, seconds*int64(time.Second))}
 		return nil
@@ -81,5 +81,5 @@ func readAlloyPositions(disk vfs.FS, dir string) (map[string]position, error) {
 	return out, err
 }
 
-// maxSeconds is the last second that an int64 of nanoseconds has room for.
+// maxSeconds is the last second that fits in an int64 of nanoseconds.
 const maxSeconds = math.MaxInt64 / int64(time.Second)

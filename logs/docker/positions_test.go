@@ -8,7 +8,6 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// writeFile makes a file on disk.
 func writeFile(t *testing.T, disk *vfs.Mem, name, text string) {
 	t.Helper()
 	if err := disk.MkdirAll("dir"); err != nil {
@@ -74,7 +73,7 @@ func TestInvalidAlloyPositionsAreReported(t *testing.T) {
 		}
 	}
 	f("positions: [", "repair dir/positions.yml")
-	f("positions:\n  ? path: cursor-a\n    labels: ''\n  : \"soon\"\n", `"soon" of cursor-a is no time`)
+	f("positions:\n  ? path: cursor-a\n    labels: ''\n  : \"soon\"\n", `"soon" of cursor-a is not a time`)
 }
 
 // Files of earlier builds stay readable.

@@ -12,33 +12,33 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// maxHeld bounds the lines of a stream whose times are kept because a later stage holds one
-// of them. Beyond it a restart may lose what is held.
+// maxHeld limits the lines that are tracked per stream while a later stage holds one of them. Above
+// the limit, a restart may lose held lines.
 const maxHeld = 100_000
 
-// progress is how far the log of one container was read, and how far it need not be read
-// again after a restart: later stages may hold lines, such as the beginning of a stack
-// trace. Any number of goroutines may use it.
+// progress tracks how far the log of one container has been read, and where it must resume after a
+// restart. The two differ while later stages hold lines, such as the start of a stack trace. It is
+// safe for concurrent use.
 type progress struct {
-	saving sync.Mutex   // held while a position is worked out and written; taken before mu
-	lines  atomic.Int64 // that the sink has taken
+	saving sync.Mutex   // held while a position is computed and written; acquired before mu
+	lines  atomic.Int64 // accepted by the sink
 
 	mu            sync.Mutex
-	accepted      position // after all lines that the sink has taken
-	released      position // after those that nobody holds
-	oldestPartial int64    // when the first line began whose end was still to come
+	accepted      position // after all lines that the sink has accepted
+	released      position // after the lines that no stage holds
+	oldestPartial int64    // time of the oldest unterminated line
 	streams       [numStreams]streamProgress
 }
 
-// A streamProgress is the lines of a stream that the sink has taken and that are not settled.
+// A streamProgress holds the lines of a stream that are accepted but not yet released.
 type streamProgress struct {
 	origin  *logs.Origin
 	pending []pendingLine
 }
 
-// A pendingLine line may be held by a later stage.
+// A pendingLine may still be held by a later stage.
 type pendingLine struct {
-	number int64 // see position.number
+	number int64 // see position.lineNumber
 	time   int64
 }
 
@@ -58,7 +58,7 @@ func (p *progress) acceptedPosition() position {
 	return p.accepted
 }
 
-// markAccepted notes that the sink has taken b.
+// markAccepted records that the sink has accepted b.
 func (p *progress) markAccepted(b *batch) {
 	p.lines.Add(int64(len(b.lines)))
 	p.mu.Lock()
@@ -72,7 +72,8 @@ func (p *progress) markAccepted(b *batch) {
 	p.accepted.advanceFrom(p.oldestPartial)
 }
 
-// safePosition returns from where on the log has to be read after a restart.
+// safePosition advances past the released lines, and returns the position to resume from after a
+// restart.
 func (p *progress) safePosition() position {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -95,14 +96,14 @@ func (p *progress) safePosition() position {
 	return p.released
 }
 
-// close says that the position is saved for the last time.
+// close signals to later stages that the position will not be saved again.
 func (p *progress) close() {
 	for _, t := range p.streams {
 		t.origin.Close()
 	}
 }
 
-// finishTerminalLog notes that a container with a terminal has stopped, and that its log was read.
+// finishTerminalLog records that a container with a terminal has stopped and its log has been read.
 func (p *progress) finishTerminalLog() {
 	pending := p.hasPendingLines()
 	p.mu.Lock()
@@ -113,7 +114,7 @@ func (p *progress) finishTerminalLog() {
 	}
 }
 
-// hasPendingLines reports whether a later stage holds lines.
+// hasPendingLines reports whether a later stage may still hold lines.
 func (p *progress) hasPendingLines() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

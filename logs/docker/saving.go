@@ -4,14 +4,15 @@ import (
 	"maps"
 )
 
-// savePosition writes down how far the log of a container need not be read again.
+// savePosition stores the position from which a container's log resumes after a restart.
 func (s *Source) savePosition(id string, p *progress) {
 	p.saving.Lock()
 	defer p.saving.Unlock()
 	s.reportSaveError(s.positions.Put(id, p.safePosition()))
 }
 
-// reportSaveError logs that positions cannot be saved, once.
+// reportSaveError logs an error of the positions file unless it repeats the previous one. A nil err
+// clears it.
 func (s *Source) reportSaveError(err error) {
 	text := ""
 	if err != nil {
@@ -22,12 +23,12 @@ func (s *Source) reportSaveError(err error) {
 	s.saveError = text
 	s.mu.Unlock()
 	if isNew && text != "" {
-		s.log.Error("cannot save positions: after a restart lines come again", "err", text)
+		s.log.Error("cannot save positions: lines will be sent again after a restart", "err", text)
 	}
 }
 
-// saveHeldPositions saves positions of which later stages have held lines, and forgets the progress of
-// containers that are followed no more.
+// saveHeldPositions saves the positions of containers whose lines later stages were holding, and
+// discards the progress of containers that are no longer followed.
 func (s *Source) saveHeldPositions() {
 	s.mu.Lock()
 	all := maps.Clone(s.progress)

@@ -23,32 +23,32 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Settings say what is read and where it goes.
+// Settings select the logs to read and their destination.
 type Settings struct {
-	Client  *client.Client // of the daemon; another one begins all answers anew
+	Client  *client.Client // changing it reopens all logs
 	Targets []Target
 	Next    logs.Sink
 
-	// Every is how often containers that have stopped are looked at, where the daemon tells
-	// no events. Greater than 0.
+	// Every is how often stopped containers are polled while the daemon's events are unavailable.
+	// It must be positive.
 	Every time.Duration
 }
 
-// Config is what a Source is made of.
+// Config configures a Source.
 type Config struct {
 	Settings
 	Disk     vfs.FS
-	Dir      string // of the positions
+	Dir      string // directory of the positions file
 	Log      *slog.Logger
 	Registry prometheus.Registerer // nil: no metrics
 
-	// Live is told of the lines that pass, Flow how many do. Both may be nil.
+	// Live receives the forwarded lines, and Flow counts them. Both may be nil.
 	Live *live.Feed
 	Flow *live.Flow
 }
 
-// A Source follows the logs of containers. Run is called once; any number of goroutines may
-// use the rest.
+// A Source follows the logs of containers. Run must be called only once; the other methods are safe
+// for concurrent use.
 type Source struct {
 	conf     Config
 	log      *slog.Logger
@@ -56,16 +56,16 @@ type Source struct {
 	settings *cell.Cell[Settings]
 
 	mu        sync.Mutex
-	problem   string // why nothing can be read; empty: it can
-	saveError string // why positions cannot be saved; empty: they can
+	problem   string // why no log can be read; empty if healthy
+	saveError string // why positions cannot be saved; empty if they can
 	positions *positionFile
 	followers map[string]*follower
-	progress  map[string]*progress // of followers, and of those before whose lines are held
-	listening bool                 // the daemon tells events
-	polled    time.Time            // when those who wait were woken for the lack of events
+	progress  map[string]*progress // of followers, and of former followers with held lines
+	listening bool                 // the event stream is open
+	polled    time.Time            // when the followers were last woken in the absence of events
 }
 
-// New returns a source that reads nothing yet.
+// New returns a source, which starts reading in Run.
 func New(cfg Config) *Source {
 	return &Source{
 		conf: cfg, log: cfg.Log, metrics: newMetrics(cfg.Registry), settings: cell.New(cfg.Settings),
@@ -73,7 +73,7 @@ func New(cfg Config) *Source {
 	}
 }
 
-// Update replaces the settings. Answers of containers that stay targets go on.
+// Update replaces the settings. The logs of containers that remain targets stay open.
 func (s *Source) Update(set Settings) { s.settings.Set(set) }
 
 // Run reads logs until ctx is done.
@@ -104,8 +104,8 @@ func (s *Source) Run(ctx context.Context) error {
 	return nil
 }
 
-// retryWithBackoff calls f until it returns nil, ctx is done or changed is closed, with pauses that
-// grow. It reports whether f has returned nil.
+// retryWithBackoff calls f until it returns nil, ctx is done or changed is closed. It reports
+// whether f succeeded.
 func (s *Source) retryWithBackoff(ctx context.Context, changed <-chan struct{}, f func() error) bool {
 	for retry := (backoff.Backoff{Min: minBackoff, Max: maxBackoff}); ; {
 		err := f()
@@ -126,7 +126,7 @@ func (s *Source) retryWithBackoff(ctx context.Context, changed <-chan struct{}, 
 	}
 }
 
-// setProblem keeps why nothing can be read, and logs it if it is new.
+// setProblem records why no log can be read, and logs the error if it is new. A nil err clears it.
 func (s *Source) setProblem(err error) {
 	text := ""
 	if err != nil {
@@ -141,7 +141,7 @@ func (s *Source) setProblem(err error) {
 	}
 }
 
-// runSession follows the containers of one daemon until ctx is done or there is another client.
+// runSession follows the containers of one daemon until ctx is done or the client changes.
 func (s *Source) runSession(ctx context.Context) {
 	set, changed := s.settings.Get()
 	reached := s.retryWithBackoff(ctx, changed, func() error {
@@ -179,8 +179,8 @@ func (s *Source) runSession(ctx context.Context) {
 	}
 }
 
-// runPeriodicTasks does what is due from time to time, until changed is closed. It returns false when
-// ctx is done.
+// runPeriodicTasks saves positions and polls on each tick, until changed is closed. It returns
+// false when ctx is done.
 func (s *Source) runPeriodicTasks(ctx context.Context, changed <-chan struct{}, tick <-chan time.Time) bool {
 	for {
 		select {
@@ -195,7 +195,7 @@ func (s *Source) runPeriodicTasks(ctx context.Context, changed <-chan struct{}, 
 	}
 }
 
-// syncFollowers begins to follow new targets, and leaves those that are none any more.
+// syncFollowers starts followers for new targets, and lets the followers of removed targets finish.
 func (s *Source) syncFollowers(ctx context.Context, wg *supervise.Group, set Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,7 +223,7 @@ func (s *Source) syncFollowers(ctx context.Context, wg *supervise.Group, set Set
 	}
 }
 
-// removeFollower takes f off the list, and returns false if it is wanted again.
+// removeFollower removes f, or returns false if its container has become a target again.
 func (s *Source) removeFollower(f *follower) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -234,15 +234,15 @@ func (s *Source) removeFollower(f *follower) bool {
 	return true
 }
 
-// clearFollowers forgets the followers of a session, which have ended.
+// clearFollowers removes the followers of a session after they have exited.
 func (s *Source) clearFollowers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.followers)
 }
 
-// setListening notes whether the daemon tells events. What happened before it does is not known,
-// so those who wait look again.
+// setListening records whether the event stream is open. Events may have been missed before it
+// opened, so all followers poll again.
 func (s *Source) setListening(listening bool) {
 	s.mu.Lock()
 	s.listening, s.polled = listening, time.Now()
@@ -252,7 +252,7 @@ func (s *Source) setListening(listening bool) {
 	}
 }
 
-// pollIfDue has containers looked at every so often where the daemon tells no events.
+// pollIfDue periodically wakes the followers while the event stream is unavailable.
 func (s *Source) pollIfDue() {
 	every := s.settings.Load().Every
 	s.mu.Lock()
@@ -266,7 +266,7 @@ func (s *Source) pollIfDue() {
 	}
 }
 
-// wakeAll has the followers look that wait for a start.
+// wakeAll makes all waiting followers poll their containers.
 func (s *Source) wakeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -287,7 +287,7 @@ func (s *Source) handleEvent(id string, action events.Action) {
 	}
 }
 
-// Statuses returns how each container is doing, in the order of their IDs.
+// Statuses returns the status of each container, sorted by ID.
 func (s *Source) Statuses() []Status {
 	s.mu.Lock()
 	list := slices.Collect(maps.Values(s.followers))
@@ -300,7 +300,7 @@ func (s *Source) Statuses() []Status {
 	return out
 }
 
-// Trouble returns why no log at all can be read; empty: nothing is wrong.
+// Trouble returns why no log can be read, or "" if the source is healthy.
 func (s *Source) Trouble() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -26,17 +26,17 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testTimeout bounds how long something may take; a test that passes never waits it.
+// testTimeout limits each wait. A passing test never reaches it.
 const testTimeout = time.Minute
 
-// A receiver keeps what it is given, by the label stream_of.
+// A receiver is a sink that stores lines by their "of" label.
 type receiver struct {
 	mu      sync.Mutex
 	lines   map[string][]string
 	times   map[string][]int64
 	changed chan struct{} // closed at every change
-	closed  bool          // it takes nothing
-	hold    bool          // it holds each line
+	closed  bool          // Append fails
+	hold    bool          // Append holds each line
 	held    []logs.Entry
 }
 
@@ -131,7 +131,7 @@ func targetsOf(ids ...string) (out []Target) {
 	return out
 }
 
-// A runningSource source ends with stop, or with the test.
+// A runningSource runs until stop is called or the test ends.
 type runningSource struct {
 	*Source
 	stop func()
@@ -166,8 +166,8 @@ func startSource(t *testing.T, d *dockerfake.Daemon, disk vfs.FS, next logs.Sink
 	return runningSource{s, stop}
 }
 
-// A container that is stopped and started keeps its position, and so does one over a
-// restart of the source. What it wrote meanwhile comes.
+// A position survives a restart of the container or of the source. Lines written in the meantime
+// are delivered.
 func TestStoppedContainerResumesAtItsPosition(t *testing.T) {
 	d, disk, r := dockerfake.Start(t), vfs.NewMem(), newReceiver()
 	d.Create("a", false, nil)
@@ -190,8 +190,8 @@ func TestStoppedContainerResumesAtItsPosition(t *testing.T) {
 	r.await(t, "a/out", "one", "two", "three", "four", "five")
 }
 
-// One that is a target only after it has stopped is read all the same, also if it is none
-// any more before its lines could be passed on.
+// A container that becomes a target only after it has stopped is still read, even if the target is
+// removed before its lines are forwarded.
 func TestShortLivedContainerIsReadWhole(t *testing.T) {
 	d, r := dockerfake.Start(t), newReceiver()
 	d.Create("a", false, nil)
@@ -223,12 +223,12 @@ func eventually(t *testing.T, ok func() bool) {
 	defer tick.Stop()
 	for begin := time.Now(); !ok(); <-tick.C {
 		if time.Since(begin) > testTimeout {
-			t.Fatal("what was expected does not happen")
+			t.Fatal("timed out waiting for the condition")
 		}
 	}
 }
 
-// A container that has stopped is not asked for again until it starts.
+// A stopped container is not polled again until it starts.
 func TestIdleContainersCauseNoRequests(t *testing.T) {
 	d, r := dockerfake.Start(t), newReceiver()
 	for _, id := range []string{"stopped", "silent"} {
@@ -243,7 +243,7 @@ func TestIdleContainersCauseNoRequests(t *testing.T) {
 	eventually(t, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.listening })
 	count := func() int { return d.Asked("inspect") + d.Asked("logs") + d.Asked("events") }
 	before := -1
-	for idleRounds := 0; idleRounds < 20; idleRounds++ { // what the beginning of events has caused is over
+	for idleRounds := 0; idleRounds < 20; idleRounds++ { // wait for the polls caused by opening the event stream
 		if now := count(); now != before {
 			before, idleRounds = now, 0
 		}
@@ -255,7 +255,7 @@ func TestIdleContainersCauseNoRequests(t *testing.T) {
 	}
 }
 
-// Where the daemon tells no events, containers that have stopped are looked at now and then.
+// Without events, stopped containers are polled periodically.
 func TestStartIsNoticedWithoutEvents(t *testing.T) {
 	d, r := dockerfake.Start(t), newReceiver()
 	d.Deny("events", http.StatusForbidden)
@@ -303,7 +303,7 @@ func TestHeldLinesAreReadAgainAfterRestart(t *testing.T) {
 	after.await(t, "a/out", "last")
 	for _, list := range []*receiver{again, after} {
 		if got := list.copyLines("a/err"); len(got) > 0 {
-			t.Errorf("%q comes again, which nobody held", got)
+			t.Errorf("%q was duplicated although no stage held it", got)
 		}
 	}
 }
@@ -332,7 +332,7 @@ func TestPositionOfRemovedContainerIsDeleted(t *testing.T) {
 	}
 }
 
-// seedCount returns how many histories a test plays.
+// seedCount returns the number of random scenarios per test.
 func seedCount() uint64 {
 	if testing.Short() {
 		return 2
@@ -340,7 +340,7 @@ func seedCount() uint64 {
 	return 8
 }
 
-// Each line comes once and in order, whatever stops, starts and breaks off meanwhile.
+// Each line arrives once and in order despite restarts and broken connections.
 func TestEachLineArrivesOnce(t *testing.T) {
 	for seed := range seedCount() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -358,7 +358,7 @@ func TestEachLineArrivesOnce(t *testing.T) {
 	}
 }
 
-// Whoever kills the process gets lines again, but no line is skipped.
+// A kill may duplicate lines, but loses none.
 func TestKillLosesNoLines(t *testing.T) {
 	for seed := range seedCount() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -385,8 +385,8 @@ func TestKillLosesNoLines(t *testing.T) {
 	}
 }
 
-// runChaos has three containers write while they, the source and answers end at random, and
-// returns what they wrote. With kill the source gets no time to save positions.
+// runChaos makes three containers write while containers, the source and connections are stopped at
+// random. It returns the written lines. With kill the source gets no time to save positions.
 func runChaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, kill bool) map[string][]string {
 	disk, ids := vfs.NewMem(), []string{"a", "bb", "terminal"}
 	want, clock, up := map[string][]string{}, map[string]int64{}, map[string]bool{}
@@ -410,7 +410,7 @@ func runChaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, 
 				d.Stop(id)
 			}
 		case 3:
-			sink.setClosed(true) // nothing that comes now was taken
+			sink.setClosed(true) // reject all lines from now on
 			killed := disk.Crash()
 			if s.stop(); !kill {
 				killed = disk.Crash()

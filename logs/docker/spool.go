@@ -8,32 +8,32 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// maxBatchBytes is how many bytes of lines may wait while the sink takes the batch before.
-// Then nothing more is read.
+// maxBatchBytes limits the lines that wait while the sink handles the previous batch. Reading
+// blocks at the limit.
 const maxBatchBytes = 256 << 10
 
-// A batch is lines that are appended together.
+// A batch holds lines that are appended together.
 type batch struct {
 	lines         []batchLine
-	text          []byte // of all lines, one after the other
-	oldestPartial int64  // when the first line began whose end was still to come
+	text          []byte // the concatenated text of all lines
+	oldestPartial int64  // time of the oldest unterminated line
 
-	entries []logs.Entry // the lines as they are appended; of the one who takes them
+	entries []logs.Entry // the consumer's scratch space
 }
 
 // A batchLine is a line of a batch.
 type batchLine struct {
 	time   int64
-	end    int // of its text; it begins where the line before ends
+	end    int // end offset in batch.text; the line starts where the previous one ends
 	stream uint8
 }
 
-// A lineBuffer has the lines between the one who reads them and the one who appends them, so
-// that those that come while the sink works make the next batch.
+// A lineBuffer passes lines from the decoding goroutine to the forwarding one. Lines that arrive
+// while the sink is busy form the next batch.
 type lineBuffer struct {
-	ready    chan struct{} // has a value while there are lines, or the end
-	flushNow chan struct{} // has a value while there is reason not to wait for more
-	emptied  chan struct{} // has a value after lines were taken
+	ready    chan struct{} // signalled when there are lines or the buffer is closed
+	flushNow chan struct{} // signalled when the buffer is half full or closed
+	emptied  chan struct{} // signalled when nextBatch removes the lines
 
 	mu      sync.Mutex
 	filling batch
@@ -44,7 +44,7 @@ func newLineBuffer() *lineBuffer {
 	return &lineBuffer{ready: make(chan struct{}, 1), flushNow: make(chan struct{}, 1), emptied: make(chan struct{}, 1)}
 }
 
-// addLine waits for room and adds a line. Its text may be used again afterwards.
+// addLine waits for space and adds a line. It copies the text.
 func (s *lineBuffer) addLine(ctx context.Context, l logLine, oldestPartial int64) error {
 	for !s.tryAddLine(l, oldestPartial) {
 		select {
@@ -81,7 +81,7 @@ func (s *lineBuffer) isEmpty() bool {
 	return len(s.filling.lines) == 0
 }
 
-// close says that no more lines will come.
+// close marks the end of the input.
 func (s *lineBuffer) close() {
 	s.mu.Lock()
 	s.closed = true
@@ -90,8 +90,8 @@ func (s *lineBuffer) close() {
 	signal(s.flushNow)
 }
 
-// nextBatch waits for lines and puts them into b, whose memory is used for the next ones. It
-// returns false when there are none and none will come, or ctx is done.
+// nextBatch waits for lines and swaps them into b, reusing the old memory of b. It returns false
+// when the buffer is closed and empty, or ctx is done.
 func (s *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 	for s.awaitLines(ctx, b) {
 		s.mu.Lock()
@@ -115,8 +115,8 @@ func (s *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 	return false
 }
 
-// awaitLines waits until there are lines, or the end. It returns false when ctx is done. Where
-// that takes long, it frees the memory of b and of the next batch.
+// awaitLines waits until there are lines or the buffer is closed. It returns false when ctx is
+// done. After an idle second it frees the memory of b and of the next batch.
 func (s *lineBuffer) awaitLines(ctx context.Context, b *batch) bool {
 	idle := time.NewTimer(time.Second)
 	defer idle.Stop()
@@ -137,7 +137,7 @@ func (s *lineBuffer) awaitLines(ctx context.Context, b *batch) bool {
 	}
 }
 
-// signal puts a value into c unless there is one.
+// signal sends on c without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

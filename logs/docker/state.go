@@ -9,22 +9,21 @@ import (
 	"github.com/divvy-collector/divvy/local/dockerd"
 )
 
-// Status is how one container is doing.
+// Status describes the reading of one container's log.
 type Status struct {
 	ID      string
 	Labels  string    // of the target
-	Name    string    // as people call it; "": discovery did not tell
+	Name    string    // the container name; empty if discovery provides none
 	Running bool      // its log is followed
-	Lines   int64     // that were passed on since the start
+	Lines   int64     // lines forwarded since the start
 	Read    time.Time // time of the last line; zero: none was read
-	Waiting time.Time // time of the oldest line that is read and not passed on; zero: there is none
+	Waiting time.Time // time of the oldest line waiting for the sink; zero if none
 	Problem string    // empty: none
 
-	// Unreadable says that the container's logging driver keeps nothing that can be read.
+	// Unreadable is set if the container's logging driver does not support reading.
 	Unreadable bool
 }
 
-// status returns how f is doing.
 func (f *follower) status() Status {
 	target := f.target.Load()
 	out := Status{ID: f.id, Labels: target.Labels.String(), Name: strings.TrimPrefix(target.Labels.Get(labelName), "/"), Lines: f.progress.lines.Load()}
@@ -50,8 +49,8 @@ func (f *follower) isTargeted() bool {
 	return f.targeted
 }
 
-// setTargeted says whether the container is a target. One that is no more is read to the end of
-// what it has written so far.
+// setTargeted records whether the container is a target. A removed target is read to the current
+// end of its log.
 func (f *follower) setTargeted(targeted bool) {
 	f.mu.Lock()
 	changed, interrupt := f.targeted != targeted, f.interrupt
@@ -65,8 +64,9 @@ func (f *follower) setTargeted(targeted bool) {
 	}
 }
 
-// startRead reports whether the log is to be followed: the container runs and is a target. Then
-// interrupt ends the answer when it is none any more; any other is read to its end.
+// startRead reports whether to stream the log, which requires that the container is running and is
+// a target. If so, interrupt is called when the target is removed. Any other response is read to
+// its end.
 func (f *follower) startRead(isRunning bool, interrupt context.CancelFunc) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -77,14 +77,14 @@ func (f *follower) startRead(isRunning bool, interrupt context.CancelFunc) bool 
 	return f.running
 }
 
-// finishRead notes that the answer has ended.
+// finishRead records that the response has ended.
 func (f *follower) finishRead() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.running, f.interrupt = false, nil
 }
 
-// reportResult notes how a look went, and logs what is new.
+// reportResult records the result of a poll, and logs a new problem.
 func (f *follower) reportResult(res pollResult) {
 	problem := ""
 	if res.err != nil && !res.gone {

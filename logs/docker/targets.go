@@ -18,16 +18,16 @@ const (
 	labelStream = "__meta_docker_container_log_stream" // stdout or stderr
 )
 
-// A Target is a container whose log is wanted.
+// A Target is a container whose log is to be read.
 type Target struct {
 	ID      string
-	Labels  telemetry.Labels         // as discovery found them, with the common ones
+	Labels  telemetry.Labels         // the discovered and the common labels
 	Streams [numStreams]*logs.Stream // of stdout and stderr; nil: the rules drop its lines
 }
 
-// Targets returns the containers of list, each once: discovery has a target for each port
-// and network. Labels of common win over those of a target. Rules see all labels, and which
-// stream a line is from.
+// Targets returns the containers of list without duplicates; discovery yields a target for each
+// port and network. The labels in common override a target's own. The rules see all labels,
+// including the name of the stream.
 func Targets(list []telemetry.Target, common map[string]string, rules []*relabel.Config) []Target {
 	first := map[string]telemetry.Target{}
 	var order []string
@@ -40,7 +40,7 @@ func Targets(list []telemetry.Target, common map[string]string, rules []*relabel
 		if !ok {
 			order = append(order, id)
 		}
-		if !ok || labels.Compare(t, known) < 0 { // whatever their order, it is the same one
+		if !ok || labels.Compare(t, known) < 0 { // the choice must not depend on the order
 			first[id] = t
 		}
 	}
@@ -59,7 +59,7 @@ func Targets(list []telemetry.Target, common map[string]string, rules []*relabel
 	return out
 }
 
-// relabelStream returns what the rules make of the lines of a stream, or nil if they drop them.
+// relabelStream applies the rules to one stream of a target. It returns nil if they drop it.
 func relabelStream(target telemetry.Labels, name string, rules []*relabel.Config) *logs.Stream {
 	b := labels.NewBuilder(target)
 	b.Set(labelStream, name)
@@ -74,8 +74,8 @@ func relabelStream(target telemetry.Labels, name string, rules []*relabel.Config
 	return &logs.Stream{Labels: b.Labels()}
 }
 
-// reuseStreams returns t with the streams of before where their labels are the same: others know
-// streams by their address.
+// reuseStreams returns t with the streams of before whose labels are unchanged, because later
+// stages identify streams by pointer.
 func (t Target) reuseStreams(before *Target) Target {
 	for i, s := range t.Streams {
 		if old := before.Streams[i]; s != nil && old != nil && labels.Equal(s.Labels, old.Labels) {
