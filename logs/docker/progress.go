@@ -96,8 +96,8 @@ func (p *progress) safePosition() position {
 	return p.released
 }
 
-// close signals to later stages that the position will not be saved again.
-func (p *progress) close() {
+// closeOrigins signals to later stages that the position will not be saved again.
+func (p *progress) closeOrigins() {
 	for _, t := range p.streams {
 		t.origin.Close()
 	}

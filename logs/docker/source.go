@@ -95,7 +95,7 @@ func (s *Source) Run(ctx context.Context) error {
 	s.saveHeldPositions()
 	s.mu.Lock()
 	for _, held := range s.progress {
-		held.close()
+		held.closeOrigins()
 	}
 	s.mu.Unlock()
 	if err := p.Close(); err != nil {

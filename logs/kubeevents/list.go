@@ -31,7 +31,7 @@ const (
 
 // listAndWatch watches for events. It first lists them if the cursor has no version that the API
 // server still serves.
-func (r *reader) listAndWatch(ctx context.Context) error {
+func (r *namespaceReader) listAndWatch(ctx context.Context) error {
 	listed := false
 	if latest, err := r.fetchLatestVersion(ctx); err != nil {
 		return err
@@ -56,12 +56,12 @@ func (r *reader) listAndWatch(ctx context.Context) error {
 }
 
 // wrapError adds the verb, resource and namespace of the request to err.
-func (r *reader) wrapError(verb string, err error) error {
+func (r *namespaceReader) wrapError(verb string, err error) error {
 	return kube.Question{Verb: verb, Resource: "events", Namespace: r.namespace}.Wrap(err)
 }
 
 // listPage requests one page of events.
-func (r *reader) listPage(ctx context.Context, o metav1.ListOptions) (*corev1.EventList, error) {
+func (r *namespaceReader) listPage(ctx context.Context, o metav1.ListOptions) (*corev1.EventList, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	list, err := r.set.Client.CoreV1().Events(r.namespace).List(ctx, o)
@@ -69,7 +69,7 @@ func (r *reader) listPage(ctx context.Context, o metav1.ListOptions) (*corev1.Ev
 }
 
 // fetchLatestVersion returns the current resource version of the cluster.
-func (r *reader) fetchLatestVersion(ctx context.Context) (uint64, error) {
+func (r *namespaceReader) fetchLatestVersion(ctx context.Context) (uint64, error) {
 	list, err := r.listPage(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {
 		return 0, err
@@ -87,7 +87,7 @@ func parseVersion(text string) (uint64, error) {
 
 // listEvents sends all new events, oldest first. If there are more than maxHeld, it sends the
 // oldest and lists again.
-func (r *reader) listEvents(ctx context.Context) error {
+func (r *namespaceReader) listEvents(ctx context.Context) error {
 	for {
 		held, version, err := r.collectNewEvents(ctx)
 		if err != nil {
@@ -109,7 +109,7 @@ func (r *reader) listEvents(ctx context.Context) error {
 
 // collectNewEvents returns the oldest new events, sorted by version. It returns maxHeld+1 events if
 // there are more than maxHeld.
-func (r *reader) collectNewEvents(ctx context.Context) (held []event, version uint64, err error) {
+func (r *namespaceReader) collectNewEvents(ctx context.Context) (held []event, version uint64, err error) {
 	o := metav1.ListOptions{Limit: pageSize}
 	for {
 		list, err := r.listPage(ctx, o)
@@ -139,7 +139,7 @@ func (r *reader) collectNewEvents(ctx context.Context) (held []event, version ui
 }
 
 // watchEvents sends events as they happen, until the API server ends the stream.
-func (r *reader) watchEvents(ctx context.Context) error {
+func (r *namespaceReader) watchEvents(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	seconds := int64((watchTimeout + rand.N(watchTimeout)) / time.Second)
@@ -179,7 +179,7 @@ func (r *reader) watchEvents(ctx context.Context) error {
 
 // sendChanges sends the events of first and of any further changes that have already arrived. It
 // returns false at the end of the stream.
-func (r *reader) sendChanges(ctx context.Context, first watch.Event, next <-chan watch.Event) (more bool, err error) {
+func (r *namespaceReader) sendChanges(ctx context.Context, first watch.Event, next <-chan watch.Event) (more bool, err error) {
 	changes, more := drainChanges(first, next)
 	var batch []event
 	var version uint64
@@ -220,7 +220,7 @@ func drainChanges(first watch.Event, next <-chan watch.Event) (list []watch.Even
 }
 
 // convertChange converts a watch event. For a change that yields no line, only the version is set.
-func (r *reader) convertChange(c watch.Event) (event, error) {
+func (r *namespaceReader) convertChange(c watch.Event) (event, error) {
 	e, ok := c.Object.(*corev1.Event)
 	switch {
 	case c.Type == watch.Error:

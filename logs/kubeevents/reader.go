@@ -29,8 +29,8 @@ const (
 	checkpointInterval = time.Second
 )
 
-// A reader reads one namespace, or all, for the duration of one once.Turn.
-type reader struct {
+// A namespaceReader reads one namespace, or all, for the duration of one once.Turn.
+type namespaceReader struct {
 	*Source
 	namespace string
 	turn      *once.Turn
@@ -48,7 +48,7 @@ type reader struct {
 
 // followNamespace reads a namespace until ctx is done, and returns the cursor for the next owner.
 func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace string) []byte {
-	r := &reader{
+	r := &namespaceReader{
 		Source: s, namespace: namespace, turn: turn, at: maxCursor(findCursor(s.cursors, namespace), decodeCursor(turn.State)),
 		origin: &logs.Origin{ID: xxhash.Sum64String("events of Kubernetes in " + namespace), Moves: true},
 	}
@@ -74,7 +74,7 @@ func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace
 
 // finishTurn saves and returns the cursor. If another node takes over, the local stages forward the
 // lines that they still hold. Otherwise the next process reads these lines again.
-func (r *reader) finishTurn(ctx context.Context) []byte {
+func (r *namespaceReader) finishTurn(ctx context.Context) []byte {
 	var moved once.Moved
 	at := r.at
 	if errors.As(context.Cause(ctx), &moved) && moved.To != "" {
@@ -88,7 +88,7 @@ func (r *reader) finishTurn(ctx context.Context) []byte {
 }
 
 // safeCursor returns the cursor before the first event that a later stage holds.
-func (r *reader) safeCursor() cursor {
+func (r *namespaceReader) safeCursor() cursor {
 	at := r.at
 	if next := r.origin.Position(math.MaxInt64); next <= int64(at.Version) {
 		at.Version = uint64(next) - 1
@@ -101,7 +101,7 @@ var errSettingsChanged = errors.New("settings have changed")
 
 // runSession reads events with the current settings until the API server ends the stream or an
 // error occurs.
-func (r *reader) runSession(ctx context.Context) error {
+func (r *namespaceReader) runSession(ctx context.Context) error {
 	set, changed := r.settings.Get()
 	r.set, r.streams, r.checkpoint, r.delivered = set, map[string]*logs.Stream{}, cursor{}, nil
 	r.wg.Attach(ctx)
@@ -123,7 +123,7 @@ func (r *reader) runSession(ctx context.Context) error {
 }
 
 // streamFor returns the stream of events about the objects of a namespace.
-func (r *reader) streamFor(namespace string) *logs.Stream {
+func (r *namespaceReader) streamFor(namespace string) *logs.Stream {
 	s := r.streams[namespace]
 	if s == nil {
 		s = &logs.Stream{Labels: labels.FromMap(map[string]string{
@@ -141,7 +141,7 @@ func (r *reader) streamFor(namespace string) *logs.Stream {
 var errNotOwner = errors.New("another node may read these events")
 
 // sendEvents appends events, which must be sorted by version, to the sink.
-func (r *reader) sendEvents(ctx context.Context, list []event) error {
+func (r *namespaceReader) sendEvents(ctx context.Context, list []event) error {
 	if len(list) == 0 {
 		return nil
 	}
@@ -170,11 +170,11 @@ func (r *reader) sendEvents(ctx context.Context, list []event) error {
 }
 
 // storeCursor records the safe cursor for the next save.
-func (r *reader) storeCursor() { r.cursors.Put(r.namespace, r.safeCursor()) }
+func (r *namespaceReader) storeCursor() { r.cursors.Put(r.namespace, r.safeCursor()) }
 
 // startCheckpoint waits in the background until the receivers have the events sent so far.
 // watchEvents then copies the cursor to the successors.
-func (r *reader) startCheckpoint(ctx context.Context) {
+func (r *namespaceReader) startCheckpoint(ctx context.Context) {
 	at := r.safeCursor()
 	if r.delivered != nil || at == r.checkpoint {
 		return

@@ -102,7 +102,7 @@ func parseJSONValues(in *request, sc *jsonScanner) error {
 			in.rejectLine(errors.New(`a line is not ["NANOSECONDS", "text"]`))
 			return nil
 		}
-		if in.state.IncomingTime && len(at) > 0 {
+		if in.config.IncomingTime && len(at) > 0 {
 			if e.Time, err = strconv.ParseInt(unsafeString(at), 10, 64); err != nil {
 				in.rejectLine(fmt.Errorf("the time %q is not in nanoseconds", truncateText(at)))
 				return nil

@@ -80,11 +80,11 @@ type Receiver struct {
 	forwarder *logsource.Forwarder
 	waiting   logs.Origin  // holds the times at which requests started waiting for the sink, in Unix ns
 	logged    atomic.Int64 // the Unix minute in which a rejection was last logged
-	state     atomic.Pointer[state]
+	config    atomic.Pointer[activeConfig]
 }
 
-// A state is the configuration that requests use. It is immutable except for its tables.
-type state struct {
+// An activeConfig is the configuration that requests use. It is immutable except for its tables.
+type activeConfig struct {
 	Config
 	tables arrival.Tables
 }
@@ -96,7 +96,7 @@ func New(cfg Config) *Receiver {
 		r.log = slog.New(slog.DiscardHandler)
 	}
 	r.forwarder = logsource.NewForwarder(logsource.Config{
-		Sink: func() logs.Sink { return r.state.Load().Next }, Live: cfg.Live, Flow: cfg.Flow, Lines: r.metrics.written,
+		Sink: func() logs.Sink { return r.config.Load().Next }, Live: cfg.Live, Flow: cfg.Flow, Lines: r.metrics.written,
 	})
 	r.Update(cfg)
 	for path, parse := range map[string]bodyParser{PathPush: parsePush, "/api/v1/push": parsePush, PathRaw: parseRaw, "/api/v1/raw": parseRaw} {
@@ -113,7 +113,7 @@ func (r *Receiver) Update(cfg Config) {
 	if cfg.Next == nil {
 		cfg.Next = logs.Fanout(nil)
 	}
-	r.state.Store(&state{Config: cfg})
+	r.config.Store(&activeConfig{Config: cfg})
 }
 
 // Status returns the number of forwarded lines, and since when lines have been waiting for the
@@ -134,7 +134,7 @@ type bodyParser func(*request, http.Header, []byte) error
 // newHandler returns a handler that decodes bodies with parse.
 func (r *Receiver) newHandler(parse bodyParser) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
-		st, tenant := r.state.Load(), req.Header.Get("X-Scope-OrgID")
+		st, tenant := r.config.Load(), req.Header.Get("X-Scope-OrgID")
 		if len(tenant) > maxTenantBytes {
 			r.writeError(w, fmt.Errorf("X-Scope-OrgID has %d bytes; the limit is %d", len(tenant), maxTenantBytes))
 			return
@@ -148,7 +148,7 @@ func (r *Receiver) newHandler(parse bodyParser) http.HandlerFunc {
 			return
 		}
 		in := &request{
-			receiver: r, state: st, ctx: req.Context(), table: st.tables.Take(),
+			receiver: r, config: st, ctx: req.Context(), table: st.tables.Take(),
 			tenant: telemetry.Text(tenant), list: batchPool.Get().(*[]logs.Entry), reserved: &reserved,
 		}
 		defer in.releaseBuffers()
@@ -190,7 +190,7 @@ func parsePush(in *request, header http.Header, body []byte) error {
 	if asJSON && header.Get("Content-Encoding") != "snappy" {
 		return parseJSON(in, body)
 	}
-	plain := in.receiver.bodies.newBuffer(in.state.MaxBytes, in.reserved)
+	plain := in.receiver.bodies.newBuffer(in.config.MaxBytes, in.reserved)
 	defer plain.free()
 	if err := plain.decodeSnappy(body); err != nil {
 		return err

@@ -43,7 +43,7 @@ var batchPool = sync.Pool{New: func() any { return new([]logs.Entry) }}
 // then addLine for each of its lines.
 type request struct {
 	receiver *Receiver
-	state    *state
+	config   *activeConfig
 	ctx      context.Context
 	table    *arrival.Table
 	tenant   string
@@ -54,14 +54,14 @@ type request struct {
 	accepted   int           // lines that the sink has accepted
 	rejections rejectionList
 
-	key   []byte
-	meta0 labels.ScratchBuilder
+	key         []byte
+	metaBuilder labels.ScratchBuilder
 }
 
 // releaseBuffers returns the batch and the table for reuse.
 func (in *request) releaseBuffers() {
 	batchPool.Put(in.list)
-	in.state.tables.Give(in.table)
+	in.config.tables.Give(in.table)
 }
 
 // Label formats, which prefix the keys of the table.
@@ -96,7 +96,7 @@ func (in *request) startStream(format byte, text []byte, parse func([]byte) (tel
 func (in *request) startFixedStream() {
 	in.key = append(append(in.key[:0], fixedLabels), in.tenant...)
 	in.found = in.table.Find(in.key, func() arrival.Found {
-		b := labels.NewBuilder(labels.FromMap(in.state.Labels))
+		b := labels.NewBuilder(labels.FromMap(in.config.Labels))
 		return arrival.Found{Stream: in.table.Stream(b.Set(logs.LabelTenant, in.tenant).Labels())}
 	})
 }
@@ -104,14 +104,14 @@ func (in *request) startFixedStream() {
 // resolveStream applies the fixed labels and the rules to the sender's labels.
 func (in *request) resolveStream(lset telemetry.Labels) arrival.Found {
 	b := labels.NewBuilder(lset)
-	for name, value := range in.state.Labels {
+	for name, value := range in.config.Labels {
 		b.Set(name, value)
 	}
 	lset = b.Labels()
 	if lset.IsEmpty() {
 		return arrival.Found{Err: errors.New("labels {}: a stream needs one label at least")}
 	}
-	after, keep := arrival.Labels(in.state.Rules, lset)
+	after, keep := arrival.Labels(in.config.Rules, lset)
 	if !keep || after.IsEmpty() {
 		return arrival.Found{}
 	}
@@ -176,7 +176,7 @@ func (in *request) flush() error {
 	in.receiver.memory.Throttle(len(list) * streamBytes)
 	at := in.receiver.clock.Take(time.Now().UnixNano(), len(list))
 	for i := range list {
-		if !in.state.IncomingTime || list[i].Time == noTimestamp {
+		if !in.config.IncomingTime || list[i].Time == noTimestamp {
 			list[i].Time = at + int64(i)
 		}
 	}
@@ -192,15 +192,15 @@ func (in *request) flush() error {
 // addMeta adds a pair to the metadata of the next line. The bytes are not copied until finishMeta.
 func (in *request) addMeta(name, value []byte) {
 	if len(name) > 0 && len(value) > 0 {
-		in.meta0.Add(telemetry.Text(unsafeString(name)), telemetry.Text(unsafeString(value)))
+		in.metaBuilder.Add(telemetry.Text(unsafeString(name)), telemetry.Text(unsafeString(value)))
 	}
 }
 
 // finishMeta returns the metadata that was added.
 func (in *request) finishMeta() telemetry.Labels {
-	in.meta0.Sort()
-	lset := in.meta0.Labels()
-	in.meta0.Reset()
+	in.metaBuilder.Sort()
+	lset := in.metaBuilder.Labels()
+	in.metaBuilder.Reset()
 	return lset
 }
 
