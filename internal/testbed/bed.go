@@ -33,8 +33,8 @@ type Bed struct {
 	Fleet    *Fleet
 	Receiver *Receiver
 
-	server *Server
-	secure *Server // nil without HTTPS
+	server    *Server
+	tlsServer *Server // nil without HTTPS
 }
 
 // Status is what /report answers.
@@ -50,7 +50,7 @@ func Open(cfg Config) (*Bed, error) {
 	b := &Bed{Fleet: NewFleet(cfg.Fleet), Receiver: NewReceiver(cfg.Receiver)}
 	var err error
 	if cfg.HTTPS.Addr != "" {
-		if b.secure, err = cfg.HTTPS.Serve(cfg.Fleet.Hosts, b); err != nil {
+		if b.tlsServer, err = cfg.HTTPS.Serve(cfg.Fleet.Hosts, b); err != nil {
 			return nil, err
 		}
 	}
@@ -85,7 +85,7 @@ func (b *Bed) Status(settle time.Duration) Status {
 
 // Close closes every connection and waits for the servers to end.
 func (b *Bed) Close() (err error) {
-	for _, s := range []*Server{b.server, b.secure} {
+	for _, s := range []*Server{b.server, b.tlsServer} {
 		if s != nil {
 			err = errors.Join(err, s.Close())
 		}
@@ -100,12 +100,12 @@ func (b *Bed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/api/v1/write":
 		b.Receiver.ServeHTTP(w, r)
 	case "/sd":
-		if b.secure != nil {
-			r.Host = b.secure.Addr()
+		if b.tlsServer != nil {
+			r.Host = b.tlsServer.Addr()
 		}
 		b.Fleet.ServeHTTP(w, r)
 	case "/report":
-		err = b.report(w, r)
+		err = b.serveReport(w, r)
 	case "/mode":
 		err = b.setMode(r)
 	case "/fault":
@@ -121,7 +121,7 @@ func (b *Bed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (b *Bed) report(w http.ResponseWriter, r *http.Request) error {
+func (b *Bed) serveReport(w http.ResponseWriter, r *http.Request) error {
 	settle := 5 * time.Second
 	if text := r.FormValue("settle"); text != "" {
 		var err error
@@ -166,9 +166,9 @@ type Server struct {
 	done sync.WaitGroup
 }
 
-// manyHosts is from how many addresses on one listener serves them all: a
+// sharedListenerMinHosts is from how many addresses on one listener serves them all: a
 // descriptor each would be too many.
-const manyHosts = 1000
+const sharedListenerMinHosts = 1000
 
 // Serve listens on addr (empty: a free port of 127.0.0.1), and on the same
 // port of the first hosts addresses that a fleet spreads over. Closing a
@@ -181,7 +181,7 @@ func startServer(addr string, hosts int, h *http.Server) (*Server, error) {
 	if addr == "" {
 		addr = "127.0.0.1:0"
 	}
-	if hosts >= manyHosts {
+	if hosts >= sharedListenerMinHosts {
 		l, err := listenLoopback("tcp", addr)
 		if err != nil {
 			return nil, fmt.Errorf("serve the testbed: %w", err)
@@ -196,7 +196,7 @@ func startServer(addr string, hosts int, h *http.Server) (*Server, error) {
 	listeners := []net.Listener{first}
 	_, port, _ := net.SplitHostPort(first.Addr().String())
 	for i := range hosts {
-		l, err := Listen(net.JoinHostPort(host(i), port))
+		l, err := Listen(net.JoinHostPort(loopbackHost(i), port))
 		if err != nil {
 			for _, open := range listeners {
 				open.Close()
@@ -212,8 +212,8 @@ func startServer(addr string, hosts int, h *http.Server) (*Server, error) {
 // starting has a copy of every socket until it executes its program, so the port can stay in use
 // for a moment.
 func Listen(addr string) (net.Listener, error) {
-	for end := time.Now().Add(2 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		if l, err := net.Listen("tcp", addr); !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(end) {
+	for deadline := time.Now().Add(2 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		if l, err := net.Listen("tcp", addr); !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
 			return l, err
 		}
 	}

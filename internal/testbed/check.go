@@ -18,14 +18,14 @@ type Verdict struct {
 func Check(f *Fleet, r *Receiver, before time.Time) Verdict {
 	v := Verdict{Lost: []Scrape{}}
 	for n := range f.targets {
-		answered := f.Scrapes(n)
+		served := f.Scrapes(n)
 		r.mu.Lock()
-		for _, s := range answered {
+		for _, s := range served {
 			if !s.Time.Before(before) {
 				continue
 			}
 			v.Answered++
-			if r.book.times(s.Target, s.Seq) > 0 {
+			if r.ledger.arrivalCount(s.Target, s.Seq) > 0 {
 				v.Arrived++
 			} else {
 				v.Lost = append(v.Lost, s)

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 )
 
-// errWire is what a request that is no protobuf of the expected kind gives.
-var errWire = errors.New("read a remote write request: malformed protobuf")
+// errMalformed is what a request that is no protobuf of the expected kind gives.
+var errMalformed = errors.New("read a remote write request: malformed protobuf")
 
 // A series is one entry of a remote write request, of either version. It is
 // used again for the next entry: nothing of it may be kept.
@@ -30,8 +30,8 @@ type Point struct {
 // Stale reports whether p is a staleness marker.
 func (p Point) Stale() bool { return value.IsStaleNaN(p.V) }
 
-// label returns the value of the label name, or nil.
-func (s *series) label(name string) []byte {
+// labelValue returns the value of the label name, or nil.
+func (s *series) labelValue(name string) []byte {
 	for _, l := range s.labels {
 		if string(l[0]) == name {
 			return l[1]
@@ -52,18 +52,18 @@ type field struct {
 	bytes []byte
 }
 
-// fields calls visit for every field of msg.
-func fields(msg []byte, visit func(field) error) error {
+// forEachField calls visit for every field of msg.
+func forEachField(msg []byte, visit func(field) error) error {
 	for len(msg) > 0 {
 		tag, n := binary.Uvarint(msg)
 		if n <= 0 {
-			return errWire
+			return errMalformed
 		}
 		msg = msg[n:]
 		f := field{id: int(tag >> 3)}
 		var size int
 		if f, size = readField(f, tag&7, msg); size < 0 {
-			return errWire
+			return errMalformed
 		}
 		msg = msg[size:]
 		if err := visit(f); err != nil {
@@ -75,20 +75,20 @@ func fields(msg []byte, visit func(field) error) error {
 
 // readField fills f from the start of msg and returns how many bytes it took,
 // or -1.
-func readField(f field, kind uint64, msg []byte) (field, int) {
+func readField(f field, wireType uint64, msg []byte) (field, int) {
 	switch {
-	case kind == 0:
+	case wireType == 0:
 		var n int
 		if f.num, n = binary.Uvarint(msg); n > 0 {
 			return f, n
 		}
-	case kind == 1 && len(msg) >= 8:
+	case wireType == 1 && len(msg) >= 8:
 		f.num = binary.LittleEndian.Uint64(msg)
 		return f, 8
-	case kind == 5 && len(msg) >= 4:
+	case wireType == 5 && len(msg) >= 4:
 		f.num = uint64(binary.LittleEndian.Uint32(msg))
 		return f, 4
-	case kind == 2:
+	case wireType == 2:
 		size, n := binary.Uvarint(msg)
 		if n > 0 && size <= uint64(len(msg)-n) {
 			f.bytes = msg[n : n+int(size)]
@@ -105,11 +105,11 @@ func readField(f field, kind uint64, msg []byte) (field, int) {
 //	TimeSeries   {1 Label {1 name, 2 value}, 2 Sample {1 value, 2 timestamp}, 3 Exemplar, 4 Histogram}
 func decodeV1(msg []byte, visit func(*series) error) (metadata int, err error) {
 	s := &series{}
-	err = fields(msg, func(f field) error {
+	err = forEachField(msg, func(f field) error {
 		switch f.id {
 		case 1:
 			s.reset()
-			if err := fields(f.bytes, s.fieldV1); err != nil {
+			if err := forEachField(f.bytes, s.decodeFieldV1); err != nil {
 				return err
 			}
 			return visit(s)
@@ -121,11 +121,11 @@ func decodeV1(msg []byte, visit func(*series) error) (metadata int, err error) {
 	return metadata, err
 }
 
-func (s *series) fieldV1(f field) error {
+func (s *series) decodeFieldV1(f field) error {
 	switch f.id {
 	case 1:
 		var pair [2][]byte
-		err := fields(f.bytes, func(f field) error {
+		err := forEachField(f.bytes, func(f field) error {
 			if f.id == 1 || f.id == 2 {
 				pair[f.id-1] = f.bytes
 			}
@@ -134,11 +134,11 @@ func (s *series) fieldV1(f field) error {
 		s.labels = append(s.labels, pair)
 		return err
 	case 2:
-		return s.sample(f.bytes)
+		return s.decodeSample(f.bytes)
 	case 3:
 		s.exemplars++
 	case 4:
-		return s.histogram(f.bytes)
+		return s.decodeHistogram(f.bytes)
 	}
 	return nil
 }
@@ -151,13 +151,13 @@ func (s *series) fieldV1(f field) error {
 func decodeV2(msg []byte, visit func(*series) error) (metadata int, err error) {
 	s := &series{}
 	var symbols [][]byte
-	err = fields(msg, func(f field) error {
+	err = forEachField(msg, func(f field) error {
 		switch f.id {
 		case 4:
 			symbols = append(symbols, f.bytes)
 		case 5:
 			s.reset()
-			if err := fields(f.bytes, func(f field) error { return s.fieldV2(f, symbols, &metadata) }); err != nil {
+			if err := forEachField(f.bytes, func(f field) error { return s.decodeFieldV2(f, symbols, &metadata) }); err != nil {
 				return err
 			}
 			return visit(s)
@@ -167,14 +167,14 @@ func decodeV2(msg []byte, visit func(*series) error) (metadata int, err error) {
 	return metadata, err
 }
 
-func (s *series) fieldV2(f field, symbols [][]byte, metadata *int) error {
+func (s *series) decodeFieldV2(f field, symbols [][]byte, metadata *int) error {
 	switch f.id {
 	case 1:
-		return s.references(f.bytes, symbols)
+		return s.decodeLabelRefs(f.bytes, symbols)
 	case 2:
-		return s.sample(f.bytes)
+		return s.decodeSample(f.bytes)
 	case 3:
-		return s.histogram(f.bytes)
+		return s.decodeHistogram(f.bytes)
 	case 4:
 		s.exemplars++
 	case 5:
@@ -185,13 +185,13 @@ func (s *series) fieldV2(f field, symbols [][]byte, metadata *int) error {
 	return nil
 }
 
-// references appends the labels that the packed pairs of references name.
-func (s *series) references(refs []byte, symbols [][]byte) error {
+// decodeLabelRefs appends the labels that the packed pairs of references name.
+func (s *series) decodeLabelRefs(refs []byte, symbols [][]byte) error {
 	var pair [2][]byte
 	for i := 0; len(refs) > 0; i++ {
 		ref, n := binary.Uvarint(refs)
 		if n <= 0 || ref >= uint64(len(symbols)) {
-			return errWire
+			return errMalformed
 		}
 		refs = refs[n:]
 		if pair[i%2] = symbols[ref]; i%2 == 1 {
@@ -201,9 +201,9 @@ func (s *series) references(refs []byte, symbols [][]byte) error {
 	return nil
 }
 
-func (s *series) sample(msg []byte) error {
+func (s *series) decodeSample(msg []byte) error {
 	var p Point
-	err := fields(msg, func(f field) error {
+	err := forEachField(msg, func(f field) error {
 		switch f.id {
 		case 1:
 			p.V = math.Float64frombits(f.num)
@@ -216,11 +216,11 @@ func (s *series) sample(msg []byte) error {
 	return err
 }
 
-// histogram reads the sum and the time of a native histogram, which both
+// decodeHistogram reads the sum and the time of a native histogram, which both
 // versions encode alike.
-func (s *series) histogram(msg []byte) error {
+func (s *series) decodeHistogram(msg []byte) error {
 	p := Point{Histogram: true}
-	err := fields(msg, func(f field) error {
+	err := forEachField(msg, func(f field) error {
 		switch f.id {
 		case 3:
 			p.V = math.Float64frombits(f.num)

@@ -16,14 +16,14 @@ import (
 //	app_requests_total{code="200",…,pod="web-5f3a"} 1004711
 //	                                                 └────┘ slot
 type body struct {
-	text  []byte
-	slots []slot
-	lines []int // offset of every sample line, and of the end
+	text      []byte
+	digitRuns []digitRun
+	lines     []int // offset of every sample line, and of the end
 }
 
-// A slot is changing digits: width of them at offset at. Those of a value come
+// A digitRun is changing digits: width of them at offset at. Those of a value come
 // after a first digit that stays; those of an identity count its renewals.
-type slot struct {
+type digitRun struct {
 	at    int
 	width int
 	start uint64
@@ -32,9 +32,9 @@ type slot struct {
 	phase uint64 // scrapes by which it is ahead of the others
 }
 
-// patch writes the values of the n-th scrape into b.
-func (b *body) patch(n uint64) {
-	for _, s := range b.slots {
+// patchValues writes the values of the n-th scrape into b.
+func (b *body) patchValues(n uint64) {
+	for _, s := range b.digitRuns {
 		v := s.start
 		if s.every > 0 {
 			v += (n + s.phase) / s.every * s.step
@@ -49,136 +49,136 @@ func (b *body) patch(n uint64) {
 // A renderer writes one target's exposition.
 type renderer struct {
 	body
-	rnd         *rand.Rand
-	pod         string
-	openMetrics bool
-	left        int    // series still to be written
-	still       int    // of a hundred values, how many stay as they are
-	renew       uint64 // as FleetConfig.Renew
+	rnd             *rand.Rand
+	pod             string
+	openMetrics     bool
+	remaining       int    // series still to be written
+	constantPercent int    // of a hundred values, how many stay as they are
+	renew           uint64 // as FleetConfig.Renew
 }
 
-// render returns the exposition of the target name. Equal arguments give equal
+// renderBody returns the exposition of the target name. Equal arguments give equal
 // bodies.
-func render(name string, cfg FleetConfig) *body {
+func renderBody(name string, cfg FleetConfig) *body {
 	h := fnv.New64a()
 	h.Write([]byte(name))
 	r := &renderer{
-		rnd:         rand.New(rand.NewPCG(h.Sum64(), uint64(cfg.Series))),
-		openMetrics: cfg.OpenMetrics,
-		left:        cfg.Series,
-		still:       60,
-		renew:       uint64(cfg.Renew),
+		rnd:             rand.New(rand.NewPCG(h.Sum64(), uint64(cfg.Series))),
+		openMetrics:     cfg.OpenMetrics,
+		remaining:       cfg.Series,
+		constantPercent: 60,
+		renew:           uint64(cfg.Renew),
 	}
 	r.pod = fmt.Sprintf("web-%08x-%s", h.Sum64()>>32, name)
 	if cfg.Kube {
-		r.still = 96
-		r.kube(name)
+		r.constantPercent = 96
+		r.writePodFamilies(name)
 	}
-	for i := 0; r.left > 0; i++ {
-		r.family(i)
+	for i := 0; r.remaining > 0; i++ {
+		r.writeFamily(i)
 	}
 	r.lines = append(r.lines, len(r.text))
 	return &r.body
 }
 
-// family writes the i-th family: the kinds and sizes that exporters mix.
-func (r *renderer) family(i int) {
+// writeFamily writes the i-th family: the kinds and sizes that exporters mix.
+func (r *renderer) writeFamily(i int) {
 	switch i % 4 {
 	case 0:
-		r.requests(fmt.Sprintf("app_http_requests_%d_total", i/4))
+		r.writeRequestCounters(fmt.Sprintf("app_http_requests_%d_total", i/4))
 	case 1:
-		r.gauges(fmt.Sprintf("app_pool_connections_%d", i/4))
+		r.writeGauges(fmt.Sprintf("app_pool_connections_%d", i/4))
 	case 2:
-		r.histogram(fmt.Sprintf("app_request_duration_%d_seconds", i/4))
+		r.writeHistogram(fmt.Sprintf("app_request_duration_%d_seconds", i/4))
 	case 3:
-		r.devices(fmt.Sprintf("node_disk_io_time_%d_seconds_total", i/4))
+		r.writeDeviceCounters(fmt.Sprintf("node_disk_io_time_%d_seconds_total", i/4))
 	}
 }
 
-func (r *renderer) requests(name string) {
-	r.head(name, "counter", "Requests answered, by method, code and route.")
+func (r *renderer) writeRequestCounters(name string) {
+	r.writeFamilyHeader(name, "counter", "Requests answered, by method, code and route.")
 	for _, method := range []string{"GET", "POST"} {
 		for _, code := range []string{"200", "204", "404", "500"} {
-			r.line(name, fmt.Sprintf(`code="%s",method="%s",route="/api/v1/items/{id}",pod="%s"`, code, method, r.pod))
+			r.writeSample(name, fmt.Sprintf(`code="%s",method="%s",route="/api/v1/items/{id}",pod="%s"`, code, method, r.pod))
 		}
 	}
 }
 
-func (r *renderer) gauges(name string) {
-	r.head(name, "gauge", "Connections of the pool, by state.")
+func (r *renderer) writeGauges(name string) {
+	r.writeFamilyHeader(name, "gauge", "Connections of the pool, by state.")
 	for _, state := range []string{"idle", "active", "waiting"} {
-		r.line(name, fmt.Sprintf(`pool="primary",state="%s"`, state))
+		r.writeSample(name, fmt.Sprintf(`pool="primary",state="%s"`, state))
 	}
 }
 
-func (r *renderer) histogram(name string) {
-	r.head(name, "histogram", "Time to the last byte of the answer.")
+func (r *renderer) writeHistogram(name string) {
+	r.writeFamilyHeader(name, "histogram", "Time to the last byte of the answer.")
 	for _, le := range []string{"0.005", "0.01", "0.025", "0.05", "0.1", "0.25", "0.5", "1.0", "2.5", "+Inf"} {
-		r.line(name+"_bucket", fmt.Sprintf(`route="/api/v1/items/{id}",le="%s"`, le))
+		r.writeSample(name+"_bucket", fmt.Sprintf(`route="/api/v1/items/{id}",le="%s"`, le))
 	}
-	r.line(name+"_sum", `route="/api/v1/items/{id}"`)
-	r.line(name+"_count", `route="/api/v1/items/{id}"`)
+	r.writeSample(name+"_sum", `route="/api/v1/items/{id}"`)
+	r.writeSample(name+"_count", `route="/api/v1/items/{id}"`)
 }
 
-func (r *renderer) devices(name string) {
-	r.head(name, "counter", "Time that the device was busy.")
+func (r *renderer) writeDeviceCounters(name string) {
+	r.writeFamilyHeader(name, "counter", "Time that the device was busy.")
 	for d := range 5 {
-		r.line(name, fmt.Sprintf(`device="nvme%dn1",pod="%s"`, d, r.pod))
+		r.writeSample(name, fmt.Sprintf(`device="nvme%dn1",pod="%s"`, d, r.pod))
 	}
 }
 
-// head writes the HELP and TYPE lines of a family that has a series left.
-func (r *renderer) head(name, kind, help string) {
-	if r.left == 0 {
+// writeFamilyHeader writes the HELP and TYPE lines of a family that has a series left.
+func (r *renderer) writeFamilyHeader(name, metricType, help string) {
+	if r.remaining == 0 {
 		return
 	}
-	r.text = append(r.text, familyHead(name, kind, help, r.openMetrics)...)
+	r.text = append(r.text, formatFamilyHeader(name, metricType, help, r.openMetrics)...)
 }
 
-// familyHead returns HELP and TYPE lines. OpenMetrics names a counter's family
+// formatFamilyHeader returns HELP and TYPE lines. OpenMetrics names a counter's family
 // without the suffix of its series.
-func familyHead(name, kind, help string, openMetrics bool) string {
-	if openMetrics && kind == "counter" {
+func formatFamilyHeader(name, metricType, help string, openMetrics bool) string {
+	if openMetrics && metricType == "counter" {
 		name = strings.TrimSuffix(name, "_total")
 	}
-	return fmt.Sprintf("# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
+	return fmt.Sprintf("# HELP %s %s\n# TYPE %s %s\n", name, help, name, metricType)
 }
 
-// line writes one sample line, if the target has a series left.
-func (r *renderer) line(name, labels string) {
-	if r.left == 0 {
+// writeSample writes one sample line, if the target has a series left.
+func (r *renderer) writeSample(name, labels string) {
+	if r.remaining == 0 {
 		return
 	}
-	r.begin(name)
+	r.startSample(name)
 	r.text = append(r.text, '{')
 	r.text = append(r.text, labels...)
 	r.text = append(r.text, "} "...)
-	r.value()
+	r.writeValue()
 	r.text = append(r.text, '\n')
 }
 
-// begin writes the name of a sample line.
-func (r *renderer) begin(name string) {
-	r.left--
+// startSample writes the name of a sample line.
+func (r *renderer) startSample(name string) {
+	r.remaining--
 	r.lines = append(r.lines, len(r.text))
 	r.text = append(r.text, name...)
 }
 
-// value writes a value as real ones are distributed: most (three in five,
+// writeValue writes a value as real ones are distributed: most (three in five,
 // unless r.still says otherwise) stay as they are and are short, the rest
 // changes with every scrape.
-func (r *renderer) value() {
-	still := []string{"0", "0", "0", "1", "1", "2", "17", "0.5", "1.048576e+06"}
-	if r.rnd.IntN(100) < r.still {
-		r.text = append(r.text, still[r.rnd.IntN(len(still))]...)
+func (r *renderer) writeValue() {
+	constants := []string{"0", "0", "0", "1", "1", "2", "17", "0.5", "1.048576e+06"}
+	if r.rnd.IntN(100) < r.constantPercent {
+		r.text = append(r.text, constants[r.rnd.IntN(len(constants))]...)
 		return
 	}
-	s := slot{width: 1 + r.rnd.IntN(6), start: r.rnd.Uint64N(1e6), step: 1 + r.rnd.Uint64N(97), every: 1}
+	s := digitRun{width: 1 + r.rnd.IntN(6), start: r.rnd.Uint64N(1e6), step: 1 + r.rnd.Uint64N(97), every: 1}
 	r.text = strconv.AppendUint(r.text, 1+r.rnd.Uint64N(9), 10)
 	if r.rnd.IntN(4) == 0 {
 		r.text = append(r.text, '.')
 	}
 	s.at = len(r.text)
 	r.text = append(r.text, "000000"[:s.width]...)
-	r.slots = append(r.slots, s)
+	r.digitRuns = append(r.digitRuns, s)
 }

@@ -84,23 +84,23 @@ func (f *Fleet) SetMode(n int, m Mode) {
 // Scrapes returns the answers that target n has given and that it still
 // remembers, oldest first. Answers that could not be written out are not
 // among them.
-func (f *Fleet) Scrapes(n int) []Scrape { return f.targets[n].answered() }
+func (f *Fleet) Scrapes(n int) []Scrape { return f.targets[n].servedScrapes() }
 
 // Exposition returns what target n shows in its scrape number seq when its mode
 // is OK, as uncompressed text.
 func (f *Fleet) Exposition(n int, seq uint64) []byte {
 	t := f.targets[n]
-	t.render.Lock()
-	defer t.render.Unlock()
-	t.body.patch(seq)
-	return t.tail(t.arrange(nil, seq, OK), seq, false)
+	t.renderMu.Lock()
+	defer t.renderMu.Unlock()
+	t.body.patchValues(seq)
+	return t.appendScrapeCount(t.appendBody(nil, seq, OK), seq, false)
 }
 
 // Answered returns how many scrapes the fleet has answered.
 func (f *Fleet) Answered() (scrapes int64) {
 	for _, t := range f.targets {
 		t.mu.Lock()
-		scrapes += t.written
+		scrapes += t.served
 		t.mu.Unlock()
 	}
 	return scrapes
@@ -112,26 +112,26 @@ func (f *Fleet) Groups(addr string) []Group {
 	groups := make([]Group, len(f.targets))
 	for i, t := range f.targets {
 		groups[i] = Group{
-			Targets: []string{f.address(addr, i)},
-			Labels:  map[string]string{"instance": t.name, "__metrics_path__": path(i)},
+			Targets: []string{f.targetAddress(addr, i)},
+			Labels:  map[string]string{"instance": t.name, "__metrics_path__": metricsPath(i)},
 		}
 	}
 	return groups
 }
 
-// address returns where target i answers.
-func (f *Fleet) address(addr string, i int) string {
+// targetAddress returns where target i answers.
+func (f *Fleet) targetAddress(addr string, i int) string {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil || f.cfg.Hosts == 0 {
 		return addr
 	}
-	return net.JoinHostPort(host(i%f.cfg.Hosts), port)
+	return net.JoinHostPort(loopbackHost(i%f.cfg.Hosts), port)
 }
 
-func path(i int) string { return "/t/" + strconv.Itoa(i) + "/metrics" }
+func metricsPath(i int) string { return "/t/" + strconv.Itoa(i) + "/metrics" }
 
-// host returns the i-th of the loopback addresses that a fleet spreads over.
-func host(i int) string { return fmt.Sprintf("127.0.%d.%d", 1+i/250, 1+i%250) }
+// loopbackHost returns the i-th of the loopback addresses that a fleet spreads over.
+func loopbackHost(i int) string { return fmt.Sprintf("127.0.%d.%d", 1+i/250, 1+i%250) }
 
 // ServeHTTP answers scrapes and discovery.
 func (f *Fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -148,8 +148,8 @@ func (f *Fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.targets[n].serve(w, r)
 }
 
-// remembered is how many scrapes a target remembers at least.
-const remembered = 1 << 16
+// minHistory is how many scrapes a target remembers at least.
+const minHistory = 1 << 16
 
 // A target is one member of a fleet.
 type target struct {
@@ -157,34 +157,34 @@ type target struct {
 	name string // t0007
 	n    uint64 // 7
 
-	render   sync.Mutex // held while an answer is made and written
+	renderMu sync.Mutex // held while an answer is made and written
 	body     *body
-	zipped   [][]byte // some variants of body, compressed; made when first wanted
+	gzipped  [][]byte // some variants of body, compressed; made when first wanted
 	protobuf [][]byte // the same for protobuf
 	buf      []byte
 
 	mu      sync.Mutex // guards what follows; never held while writing
 	mode    Mode
 	seq     uint64
-	written int64
-	first   uint64   // sequence number of answers[0]
-	answers []answer // of each scrape
+	served  int64
+	first   uint64         // sequence number of answers[0]
+	history []scrapeRecord // of each scrape
 }
 
-// An answer is what a target remembers of a scrape.
-type answer struct {
-	at int64 // Unix ns; 0 if it is not answered, or not yet
-	by unique.Handle[string]
+// A scrapeRecord is what a target remembers of a scrape.
+type scrapeRecord struct {
+	at   int64 // Unix ns; 0 if it is not answered, or not yet
+	node unique.Handle[string]
 }
 
 func newTarget(cfg FleetConfig, i int) *target {
 	t := &target{cfg: cfg, name: fmt.Sprintf("t%04d", i), n: uint64(i), first: 1}
-	t.body = render(t.name, cfg)
+	t.body = renderBody(t.name, cfg)
 	if i == 0 {
 		t.body.addDefective(cfg.Defective)
 	}
 	if cfg.Gzip && cfg.Precompress {
-		t.zip(0)
+		t.loadGzipped(0)
 	}
 	return t
 }
@@ -203,37 +203,37 @@ func (b *body) addDefective(n int) {
 	b.lines = append(b.lines, len(b.text))
 }
 
-// begin numbers a scrape.
-func (t *target) begin() (seq uint64, m Mode) {
+// startScrape numbers a scrape.
+func (t *target) startScrape() (seq uint64, m Mode) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.seq++
-	if len(t.answers) >= 2*remembered {
-		t.answers = append(t.answers[:0], t.answers[remembered:]...)
-		t.first += remembered
+	if len(t.history) >= 2*minHistory {
+		t.history = append(t.history[:0], t.history[minHistory:]...)
+		t.first += minHistory
 	}
-	t.answers = append(t.answers, answer{})
+	t.history = append(t.history, scrapeRecord{})
 	return t.seq, t.mode
 }
 
-// end books that the scrape seq, which came in at the time at from a node, was
+// finishScrape books that the scrape seq, which came in at the time at from a node, was
 // answered.
-func (t *target) end(seq uint64, at time.Time, node string) {
+func (t *target) finishScrape(seq uint64, at time.Time, node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.written++
+	t.served++
 	if seq >= t.first {
-		t.answers[seq-t.first] = answer{at.UnixNano(), unique.Make(node)}
+		t.history[seq-t.first] = scrapeRecord{at.UnixNano(), unique.Make(node)}
 	}
 }
 
-func (t *target) answered() []Scrape {
+func (t *target) servedScrapes() []Scrape {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	list := make([]Scrape, 0, len(t.answers))
-	for i, a := range t.answers {
+	list := make([]Scrape, 0, len(t.history))
+	for i, a := range t.history {
 		if a.at != 0 {
-			list = append(list, Scrape{t.name, t.first + uint64(i), time.Unix(0, a.at), a.by.Value()})
+			list = append(list, Scrape{t.name, t.first + uint64(i), time.Unix(0, a.at), a.node.Value()})
 		}
 	}
 	return list

@@ -20,7 +20,7 @@ import (
 // get scrapes target n of f and returns the decompressed body.
 func get(t *testing.T, f *Fleet, n int, header ...string) (body []byte, contentType string) {
 	t.Helper()
-	req := httptest.NewRequest(http.MethodGet, path(n), nil)
+	req := httptest.NewRequest(http.MethodGet, metricsPath(n), nil)
 	for i := 0; i+1 < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
@@ -78,7 +78,7 @@ func TestEveryScrapeHasTheSameSeriesAndItsNumber(t *testing.T) {
 		t.Helper()
 		fleet := NewFleet(cfg)
 		for seq := 1; seq <= 3; seq++ {
-			values := parse2(t, fleet, header...)
+			values := scrapeAndParse(t, fleet, header...)
 			if len(values) != fleet.Series() {
 				t.Fatalf("%d series; want %d", len(values), fleet.Series())
 			}
@@ -95,13 +95,13 @@ func TestEveryScrapeHasTheSameSeriesAndItsNumber(t *testing.T) {
 	f(FleetConfig{OpenMetrics: true, Gzip: true}, "Accept", "application/openmetrics-text", "Accept-Encoding", "gzip")
 }
 
-func parse2(t *testing.T, f *Fleet, header ...string) map[string]float64 {
+func scrapeAndParse(t *testing.T, f *Fleet, header ...string) map[string]float64 {
 	t.Helper()
 	body, contentType := get(t, f, 0, header...)
 	return parse(t, body, contentType)
 }
 
-func TestExpositionIsWhatTheScrapeShowed(t *testing.T) {
+func TestExpositionMatchesScrapeResponse(t *testing.T) {
 	fleet := NewFleet(FleetConfig{Targets: 2, Series: 300})
 	get(t, fleet, 1)
 	second, _ := get(t, fleet, 1)
@@ -113,8 +113,8 @@ func TestExpositionIsWhatTheScrapeShowed(t *testing.T) {
 
 func TestValuesChangeAndLengthStays(t *testing.T) {
 	fleet := NewFleet(FleetConfig{Targets: 2, Series: 1000})
-	first := parse2(t, fleet)
-	second := parse2(t, fleet)
+	first := scrapeAndParse(t, fleet)
+	second := scrapeAndParse(t, fleet)
 	changed := 0
 	for name, v := range first {
 		if second[name] != v {
@@ -131,32 +131,32 @@ func TestValuesChangeAndLengthStays(t *testing.T) {
 	}
 }
 
-func TestChurnAndShuffledShowWhatTheySay(t *testing.T) {
+func TestChurnAddsSeriesAndShuffledDoesNot(t *testing.T) {
 	fleet := NewFleet(FleetConfig{Series: 200})
-	plain := parse2(t, fleet)
+	plain := scrapeAndParse(t, fleet)
 	fleet.SetMode(0, Mode{Kind: Shuffled})
-	if got := parse2(t, fleet); len(got) != len(plain) {
+	if got := scrapeAndParse(t, fleet); len(got) != len(plain) {
 		t.Errorf("shuffled: %d series; want %d", len(got), len(plain))
 	}
 	fleet.SetMode(0, Mode{Kind: Churn})
-	a, b := parse2(t, fleet), parse2(t, fleet)
-	fresh := 0
+	a, b := scrapeAndParse(t, fleet), scrapeAndParse(t, fleet)
+	added := 0
 	for name := range b {
 		if _, old := a[name]; !old {
-			fresh++
+			added++
 		}
 	}
-	if fresh != 20 {
-		t.Errorf("%d new series; want a tenth of 200", fresh)
+	if added != 20 {
+		t.Errorf("%d new series; want a tenth of 200", added)
 	}
 }
 
-// fresh returns how many series of each scrape the one before did not show.
-func fresh(t *testing.T, f *Fleet, scrapes int) (counts []int) {
+// countNewSeries returns how many series of each scrape the one before did not show.
+func countNewSeries(t *testing.T, f *Fleet, scrapes int) (counts []int) {
 	t.Helper()
-	before := parse2(t, f)
+	before := scrapeAndParse(t, f)
 	for range scrapes {
-		now := parse2(t, f)
+		now := scrapeAndParse(t, f)
 		if len(now) != f.Series() {
 			t.Fatalf("%d series; want %d", len(now), f.Series())
 		}
@@ -174,7 +174,7 @@ func fresh(t *testing.T, f *Fleet, scrapes int) (counts []int) {
 func TestTenthOfUnsteadySeriesIsNewEveryThirdTime(t *testing.T) {
 	fleet := NewFleet(FleetConfig{Series: 200})
 	fleet.SetMode(0, Mode{Kind: Unsteady})
-	if diff := cmp.Diff([]int{0, 20, 0, 0, 20, 0}, fresh(t, fleet, 6)); diff != "" {
+	if diff := cmp.Diff([]int{0, 20, 0, 0, 20, 0}, countNewSeries(t, fleet, 6)); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -182,11 +182,11 @@ func TestTenthOfUnsteadySeriesIsNewEveryThirdTime(t *testing.T) {
 // 40 pods of 25 series, one in four replaced each time.
 func TestPodsAreReplacedInTurn(t *testing.T) {
 	fleet := NewFleet(FleetConfig{Series: 1000, Kube: true, Renew: 4})
-	if diff := cmp.Diff([]int{250, 250, 250, 250, 250}, fresh(t, fleet, 5)); diff != "" {
+	if diff := cmp.Diff([]int{250, 250, 250, 250, 250}, countNewSeries(t, fleet, 5)); diff != "" {
 		t.Error(diff)
 	}
 	fleet = NewFleet(FleetConfig{Series: 990, Kube: true})
-	if diff := cmp.Diff([]int{0, 0}, fresh(t, fleet, 2)); diff != "" {
+	if diff := cmp.Diff([]int{0, 0}, countNewSeries(t, fleet, 2)); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -220,30 +220,30 @@ func TestShuffledIsAPermutation(t *testing.T) {
 	}
 }
 
-func TestPausesLieInTheirSpan(t *testing.T) {
+func TestResponseDelayIsWithinRange(t *testing.T) {
 	m := Mode{Delay: 5 * time.Millisecond, Until: 500 * time.Millisecond}
-	var least, most time.Duration = time.Hour, 0
+	var shortest, longest time.Duration = time.Hour, 0
 	for seq := range uint64(1000) {
-		p := m.pause(1, seq)
-		least, most = min(least, p), max(most, p)
+		p := m.responseDelay(1, seq)
+		shortest, longest = min(shortest, p), max(longest, p)
 	}
-	if least < m.Delay || least > 10*time.Millisecond || most >= m.Until || most < 490*time.Millisecond {
-		t.Errorf("pauses from %s to %s", least, most)
+	if shortest < m.Delay || shortest > 10*time.Millisecond || longest >= m.Until || longest < 490*time.Millisecond {
+		t.Errorf("pauses from %s to %s", shortest, longest)
 	}
-	if p := (Mode{Delay: time.Second}).pause(1, 1); p != time.Second {
+	if p := (Mode{Delay: time.Second}).responseDelay(1, 1); p != time.Second {
 		t.Errorf("a fixed pause takes %s", p)
 	}
 }
 
 // A thousand addresses and one share a listener, on every address.
 func TestManyHostsAreServed(t *testing.T) {
-	bed, err := Open(Config{Fleet: FleetConfig{Targets: manyHosts, Series: 1, Hosts: manyHosts}})
+	bed, err := Open(Config{Fleet: FleetConfig{Targets: sharedListenerMinHosts, Series: 1, Hosts: sharedListenerMinHosts}})
 	if err != nil {
 		t.Skip(err)
 	}
 	defer bed.Close()
 	defer http.DefaultClient.CloseIdleConnections()
-	for _, g := range bed.Groups()[manyHosts-2:] {
+	for _, g := range bed.Groups()[sharedListenerMinHosts-2:] {
 		resp, err := http.Get("http://" + g.Targets[0] + g.Labels["__metrics_path__"])
 		if err != nil {
 			t.Fatal(err)
@@ -255,7 +255,7 @@ func TestManyHostsAreServed(t *testing.T) {
 	}
 }
 
-func TestOnlyAnswersThatWereWrittenCount(t *testing.T) {
+func TestFailedScrapesAreNotCounted(t *testing.T) {
 	bed, err := Open(Config{Fleet: FleetConfig{Targets: 3}})
 	if err != nil {
 		t.Fatal(err)
@@ -265,7 +265,7 @@ func TestOnlyAnswersThatWereWrittenCount(t *testing.T) {
 	bed.Fleet.SetMode(1, Mode{Kind: Down})
 	bed.Fleet.SetMode(2, Mode{Kind: Failing})
 	for i := range 3 {
-		resp, err := http.Get("http://" + bed.Addr() + path(i))
+		resp, err := http.Get("http://" + bed.Addr() + metricsPath(i))
 		if err == nil {
 			io.Copy(io.Discard, resp.Body)
 			resp.Body.Close()
@@ -280,7 +280,7 @@ func TestOnlyAnswersThatWereWrittenCount(t *testing.T) {
 }
 
 // A client that leaves frees the target, however hostile its mode.
-func TestHostileAnswersEndWithTheClient(t *testing.T) {
+func TestBadResponsesStopOnDisconnect(t *testing.T) {
 	bed, err := Open(Config{Fleet: FleetConfig{Series: 10}})
 	if err != nil {
 		t.Fatal(err)
@@ -290,7 +290,7 @@ func TestHostileAnswersEndWithTheClient(t *testing.T) {
 	defer client.CloseIdleConnections()
 	for _, k := range []Kind{Drip, Endless, Bomb, Garbage, Duplicate} {
 		bed.Fleet.SetMode(0, Mode{Kind: k})
-		resp, err := client.Get("http://" + bed.Addr() + path(0))
+		resp, err := client.Get("http://" + bed.Addr() + metricsPath(0))
 		if err != nil {
 			t.Errorf("%s: %v", k, err)
 			continue
@@ -303,16 +303,16 @@ func TestHostileAnswersEndWithTheClient(t *testing.T) {
 	}
 }
 
-func TestTargetForgetsOnlyItsOldestScrapes(t *testing.T) {
+func TestHistoryDropsOnlyOldestScrapes(t *testing.T) {
 	tg := newTarget(FleetConfig{Series: 1}, 0)
-	const scrapes = 2*remembered + 10
+	const scrapes = 2*minHistory + 10
 	for range scrapes {
-		if seq, _ := tg.begin(); seq%2 == 0 {
-			tg.end(seq, time.Unix(1, 0), "")
+		if seq, _ := tg.startScrape(); seq%2 == 0 {
+			tg.finishScrape(seq, time.Unix(1, 0), "")
 		}
 	}
-	list := tg.answered()
-	if first, last := list[0].Seq, list[len(list)-1].Seq; first > scrapes-remembered || last != scrapes {
+	list := tg.servedScrapes()
+	if first, last := list[0].Seq, list[len(list)-1].Seq; first > scrapes-minHistory || last != scrapes {
 		t.Errorf("remembers %d to %d of %d", first, last, scrapes)
 	}
 }
@@ -321,17 +321,17 @@ func BenchmarkAnswer(b *testing.B) {
 	for _, zip := range []bool{false, true} {
 		b.Run(fmt.Sprintf("gzip=%t", zip), func(b *testing.B) {
 			fleet := NewFleet(FleetConfig{Series: 1000, Gzip: zip})
-			req := httptest.NewRequest(http.MethodGet, path(0), nil)
+			req := httptest.NewRequest(http.MethodGet, metricsPath(0), nil)
 			req.Header.Set("Accept-Encoding", "gzip")
 			for b.Loop() {
-				fleet.ServeHTTP(discard{http.Header{}}, req)
+				fleet.ServeHTTP(discardWriter{http.Header{}}, req)
 			}
 		})
 	}
 }
 
-type discard struct{ h http.Header }
+type discardWriter struct{ h http.Header }
 
-func (d discard) Header() http.Header         { return d.h }
-func (d discard) Write(p []byte) (int, error) { return len(p), nil }
-func (d discard) WriteHeader(int)             {}
+func (d discardWriter) Header() http.Header         { return d.h }
+func (d discardWriter) Write(p []byte) (int, error) { return len(p), nil }
+func (d discardWriter) WriteHeader(int)             {}

@@ -5,9 +5,9 @@ import "fmt"
 // A podFamily is a family of which every pod shows one series for each of
 // values, or one without the label if there is none.
 type podFamily struct {
-	name, kind string
-	label      string
-	values     []string
+	name, metricType string
+	label            string
+	values           []string
 }
 
 // podFamilies returns a part of what kube-state-metrics says of a pod: 25
@@ -31,52 +31,52 @@ func podFamilies() []podFamily {
 	}
 }
 
-// kube writes the families one after the other, each with all pods, as
+// writePodFamilies writes the families one after the other, each with all pods, as
 // kube-state-metrics does. Replaced pods keep their place.
-func (r *renderer) kube(target string) {
+func (r *renderer) writePodFamilies(target string) {
 	families := podFamilies()
 	perPod := 0
 	for _, f := range families {
 		perPod += max(1, len(f.values))
 	}
-	pods := (r.left + perPod - 1) / perPod
+	pods := (r.remaining + perPod - 1) / perPod
 	for _, f := range families {
-		r.head(f.name, f.kind, "What the API server says of a pod.")
+		r.writeFamilyHeader(f.name, f.metricType, "What the API server says of a pod.")
 		for pod := range pods {
 			if len(f.values) == 0 {
-				r.podLine(f.name, "", target, pod)
+				r.writePodSample(f.name, "", target, pod)
 			}
 			for _, v := range f.values {
-				r.podLine(f.name, fmt.Sprintf(",%s=%q", f.label, v), target, pod)
+				r.writePodSample(f.name, fmt.Sprintf(",%s=%q", f.label, v), target, pod)
 			}
 		}
 	}
 }
 
-// podLine writes one line, if the target has a series left.
+// writePodSample writes one line, if the target has a series left.
 //
 //	kube_pod_info{namespace="shop-3",pod="cart-t0000-00042-0007",uid="…-0007",…} 1
 //	                                                       └──┘ renewals   └──┘
-func (r *renderer) podLine(name, label, target string, pod int) {
-	if r.left == 0 {
+func (r *renderer) writePodSample(name, label, target string, pod int) {
+	if r.remaining == 0 {
 		return
 	}
-	r.begin(name)
+	r.startSample(name)
 	r.text = fmt.Appendf(r.text, `{namespace="shop-%d",pod="cart-%s-%05d-`, pod%40, target, pod)
-	r.renewals(pod)
+	r.writeRenewalCount(pod)
 	r.text = fmt.Appendf(r.text, `",uid="8f14e45f-ceea-467f-a9d1-%06d-`, pod)
-	r.renewals(pod)
+	r.writeRenewalCount(pod)
 	r.text = fmt.Appendf(r.text, `"%s} `, label)
-	r.value()
+	r.writeValue()
 	r.text = append(r.text, '\n')
 }
 
-// renewals writes how often a pod has been replaced.
-func (r *renderer) renewals(pod int) {
-	s := slot{at: len(r.text), width: 4, step: 1, every: r.renew}
+// writeRenewalCount writes how often a pod has been replaced.
+func (r *renderer) writeRenewalCount(pod int) {
+	s := digitRun{at: len(r.text), width: 4, step: 1, every: r.renew}
 	r.text = append(r.text, "0000"...)
 	if r.renew > 0 {
 		s.phase = uint64(pod) % r.renew
-		r.slots = append(r.slots, s)
+		r.digitRuns = append(r.digitRuns, s)
 	}
 }

@@ -41,7 +41,7 @@ type Report struct {
 type ledger struct {
 	Report
 	cfg      ReceiverConfig
-	targets  map[string]*arrivals
+	targets  map[string]*targetArrivals
 	lag      [40]int64        // number of scrapes by bits.Len of their lag in ms
 	newest   map[uint64]int64 // hash of labels -> time of the newest sample
 	recorded map[string][]Point
@@ -49,29 +49,29 @@ type ledger struct {
 	scratch  []byte
 }
 
-// arrivals is what came of one target.
-type arrivals struct {
+// targetArrivals is what came of one target.
+type targetArrivals struct {
 	seen   []uint8 // how often each count arrived, up to 255
 	newest int64   // time of the newest scrape that arrived, Unix ms
 }
 
 func (l *ledger) init(cfg ReceiverConfig) {
 	l.cfg = cfg
-	l.targets = map[string]*arrivals{}
+	l.targets = map[string]*targetArrivals{}
 	l.newest = map[uint64]int64{}
 	l.recorded = map[string][]Point{}
 	l.names = map[uint64]string{}
 }
 
-// enter books one series of a request that arrived at now.
-func (l *ledger) enter(s *series, now time.Time) {
-	name := string(s.label("__name__"))
-	added := name == "up" || strings.HasPrefix(name, "scrape_")
+// countSeries books one series of a request that arrived at now.
+func (l *ledger) countSeries(s *series, now time.Time) {
+	name := string(s.labelValue("__name__"))
+	isReport := name == "up" || strings.HasPrefix(name, "scrape_")
 	for _, p := range s.points {
 		switch {
 		case p.Stale():
 			l.Stale++
-		case added:
+		case isReport:
 			l.ReportSamples++
 		default:
 			l.Samples++
@@ -80,51 +80,51 @@ func (l *ledger) enter(s *series, now time.Time) {
 	l.Histograms += int64(s.histograms)
 	l.Exemplars += int64(s.exemplars)
 	if name == "testbed_scrapes_total" {
-		l.enterCounts(string(s.label("target")), s.points, now)
+		l.countScrapes(string(s.labelValue("target")), s.points, now)
 	}
 	if l.cfg.Verify {
-		l.verify(s)
+		l.verifyOrder(s)
 	}
 	if l.cfg.Record {
-		l.record(s)
+		l.storeSamples(s)
 	}
 }
 
-// record stores the samples of a series. Its labels are formatted only once, because that costs
+// storeSamples stores the samples of a series. Its labels are formatted only once, because that costs
 // more than the rest of a request.
-func (l *ledger) record(s *series) {
+func (l *ledger) storeSamples(s *series) {
 	hash := l.hashLabels(s)
 	name, ok := l.names[hash]
 	if !ok {
-		name = text(s)
+		name = formatLabels(s)
 		l.names[hash] = name
 	}
 	l.recorded[name] = append(l.recorded[name], s.points...)
 }
 
-// enterCounts books the counts of one target.
-func (l *ledger) enterCounts(target string, points []Point, now time.Time) {
+// countScrapes books the counts of one target.
+func (l *ledger) countScrapes(target string, points []Point, now time.Time) {
 	a := l.targets[target]
 	if a == nil {
-		a = &arrivals{}
+		a = &targetArrivals{}
 		l.targets[target] = a
 	}
 	for _, p := range points {
 		if p.Stale() || p.V < 1 {
 			continue
 		}
-		l.enterScrape(a, p, now)
+		l.countScrape(a, p, now)
 	}
 }
 
-func (l *ledger) enterScrape(a *arrivals, p Point, now time.Time) {
+func (l *ledger) countScrape(a *targetArrivals, p Point, now time.Time) {
 	seq := int(p.V)
 	for seq >= len(a.seen) {
 		a.seen = append(a.seen, 0)
 	}
-	again := a.seen[seq] > 0
+	duplicate := a.seen[seq] > 0
 	a.seen[seq] = min(a.seen[seq], 254) + 1
-	if again {
+	if duplicate {
 		l.Duplicates++
 		return
 	}
@@ -149,8 +149,8 @@ func (l *ledger) hashLabels(s *series) uint64 {
 	return xxhash.Sum64(l.scratch)
 }
 
-// verify books the times of one series.
-func (l *ledger) verify(s *series) {
+// verifyOrder books the times of one series.
+func (l *ledger) verifyOrder(s *series) {
 	key := l.hashLabels(s)
 	newest, known := l.newest[key]
 	for _, p := range s.points {
@@ -165,8 +165,8 @@ func (l *ledger) verify(s *series) {
 	l.newest[key] = newest
 }
 
-// text returns the labels of s as {a="b",c="d"}, sorted.
-func text(s *series) string {
+// formatLabels returns the labels of s as {a="b",c="d"}, sorted.
+func formatLabels(s *series) string {
 	pairs := make([]string, len(s.labels))
 	for i, l := range s.labels {
 		pairs[i] = fmt.Sprintf("%s=%q", l[0], l[1])
@@ -179,12 +179,12 @@ func text(s *series) string {
 func (l *ledger) snapshot() Report {
 	r := l.Report
 	r.Series = int64(len(l.newest))
-	r.LagP50, r.LagP99 = l.quantile(0.5), l.quantile(0.99)
+	r.LagP50, r.LagP99 = l.lagQuantile(0.5), l.lagQuantile(0.99)
 	return r
 }
 
-// quantile returns an upper bound of the lag of the fraction q of the scrapes.
-func (l *ledger) quantile(q float64) time.Duration {
+// lagQuantile returns an upper bound of the lag of the fraction q of the scrapes.
+func (l *ledger) lagQuantile(q float64) time.Duration {
 	rest := int64(q * float64(l.Scrapes))
 	for i, n := range l.lag {
 		if rest -= n; rest < 0 {
@@ -194,8 +194,8 @@ func (l *ledger) quantile(q float64) time.Duration {
 	return 0
 }
 
-// times returns how often scrape seq of target arrived.
-func (l *ledger) times(target string, seq uint64) int {
+// arrivalCount returns how often scrape seq of target arrived.
+func (l *ledger) arrivalCount(target string, seq uint64) int {
 	if a := l.targets[target]; a != nil && seq < uint64(len(a.seen)) {
 		return int(a.seen[seq])
 	}

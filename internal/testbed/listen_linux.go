@@ -14,14 +14,14 @@ func listenLoopback(network, addr string) (net.Listener, error) {
 		return nil, err
 	}
 	bind := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		var bound error
+		var bindErr error
 		err := c.Control(func(fd uintptr) {
-			bound = syscall.BindToDevice(int(fd), "lo")
+			bindErr = syscall.BindToDevice(int(fd), "lo")
 		})
 		if err != nil {
 			return err
 		}
-		return bound
+		return bindErr
 	}}
 	return bind.Listen(context.Background(), network, net.JoinHostPort("0.0.0.0", port))
 }

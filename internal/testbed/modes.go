@@ -24,8 +24,8 @@ type Mode struct {
 	Until time.Duration // the delay is anything from Delay to Until, another each time; 0: Delay
 }
 
-// pause returns how long scrape seq of target n waits for its answer.
-func (m Mode) pause(n, seq uint64) time.Duration {
+// responseDelay returns how long scrape seq of target n waits for its answer.
+func (m Mode) responseDelay(n, seq uint64) time.Duration {
 	if m.Until <= m.Delay {
 		return m.Delay
 	}
@@ -55,21 +55,21 @@ const (
 	textType        = "text/plain; version=0.0.4; charset=utf-8"
 	openMetricsType = "application/openmetrics-text; version=1.0.0; charset=utf-8"
 
-	// zipVariants is how many differing bodies a target compresses ahead.
-	zipVariants = 4
+	// bodyVariants is how many differing bodies a target compresses ahead.
+	bodyVariants = 4
 )
 
 // serve answers one scrape.
 func (t *target) serve(w http.ResponseWriter, r *http.Request) {
 	at := time.Now()
-	seq, mode := t.begin()
-	if !pause(r.Context(), mode.pause(t.n, seq)) {
+	seq, mode := t.startScrape()
+	if !sleepContext(r.Context(), mode.responseDelay(t.n, seq)) {
 		return
 	}
 	switch mode.Kind {
 	case OK, Churn, Shuffled, Unsteady, "":
-		if err := t.answer(w, r, seq, mode.Kind); err == nil {
-			t.end(seq, at, r.Header.Get(NodeHeader))
+		if err := t.writeExposition(w, r, seq, mode.Kind); err == nil {
+			t.finishScrape(seq, at, r.Header.Get(NodeHeader))
 		}
 	case Down:
 		panic(http.ErrAbortHandler)
@@ -77,12 +77,12 @@ func (t *target) serve(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "told to fail", http.StatusInternalServerError)
 	default:
 		w.Header().Set("Content-Type", textType)
-		t.misbehave(w, r, mode.Kind)
+		t.writeBadResponse(w, r, mode.Kind)
 	}
 }
 
-// pause waits for d and reports whether ctx still wants the answer.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleepContext waits for d and reports whether ctx still wants the answer.
+func sleepContext(ctx context.Context, d time.Duration) bool {
 	if d == 0 {
 		return true
 	}
@@ -94,10 +94,10 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// answer writes a full exposition that ends in the count of scrapes.
-func (t *target) answer(w http.ResponseWriter, r *http.Request, seq uint64, k Kind) error {
-	t.render.Lock()
-	defer t.render.Unlock()
+// writeExposition writes a full exposition that ends in the count of scrapes.
+func (t *target) writeExposition(w http.ResponseWriter, r *http.Request, seq uint64, k Kind) error {
+	t.renderMu.Lock()
+	defer t.renderMu.Unlock()
 	openMetrics := t.cfg.OpenMetrics && strings.Contains(r.Header.Get("Accept"), "openmetrics")
 	h := w.Header()
 	h.Set("Content-Type", textType)
@@ -105,18 +105,18 @@ func (t *target) answer(w http.ResponseWriter, r *http.Request, seq uint64, k Ki
 		h.Set("Content-Type", openMetricsType)
 	}
 	var text []byte // before the tail
-	switch tail := t.tail(nil, seq, openMetrics); {
+	switch tail := t.appendScrapeCount(nil, seq, openMetrics); {
 	case t.cfg.Protobuf:
 		h.Set("Content-Type", protobufType)
 		text, t.buf = t.loadProtobuf(seq), t.encodeScrapeCount(seq)
 	case k != OK && k != "":
-		t.body.patch(seq)
-		t.buf = append(t.arrange(t.buf[:0], seq, k), tail...)
+		t.body.patchValues(seq)
+		t.buf = append(t.appendBody(t.buf[:0], seq, k), tail...)
 	case t.cfg.Gzip && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip"):
 		h.Set("Content-Encoding", "gzip")
-		text, t.buf = t.zip(seq), appendStored(t.buf[:0], tail)
+		text, t.buf = t.loadGzipped(seq), appendStored(t.buf[:0], tail)
 	default:
-		t.body.patch(seq)
+		t.body.patchValues(seq)
 		text, t.buf = t.body.text, tail
 	}
 	h.Set("Content-Length", strconv.Itoa(len(text)+len(t.buf)))
@@ -127,9 +127,9 @@ func (t *target) answer(w http.ResponseWriter, r *http.Request, seq uint64, k Ki
 	return err
 }
 
-// tail appends the count of scrapes, in a family of its own.
-func (t *target) tail(dst []byte, seq uint64, openMetrics bool) []byte {
-	dst = append(dst, familyHead("testbed_scrapes_total", "counter", "Scrapes of this target.", t.cfg.OpenMetrics)...)
+// appendScrapeCount appends the count of scrapes, in a family of its own.
+func (t *target) appendScrapeCount(dst []byte, seq uint64, openMetrics bool) []byte {
+	dst = append(dst, formatFamilyHeader("testbed_scrapes_total", "counter", "Scrapes of this target.", t.cfg.OpenMetrics)...)
 	dst = fmt.Appendf(dst, "testbed_scrapes_total{target=%q} %d\n", t.name, seq)
 	if openMetrics {
 		dst = append(dst, "# EOF\n"...)
@@ -137,8 +137,8 @@ func (t *target) tail(dst []byte, seq uint64, openMetrics bool) []byte {
 	return dst
 }
 
-// arrange appends the body as kind k shows it.
-func (t *target) arrange(dst []byte, seq uint64, k Kind) []byte {
+// appendBody appends the body as kind k shows it.
+func (t *target) appendBody(dst []byte, seq uint64, k Kind) []byte {
 	b := t.body
 	switch k {
 	case Churn:
@@ -166,22 +166,22 @@ func (t *target) arrange(dst []byte, seq uint64, k Kind) []byte {
 
 var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
-// zip returns the body of scrape seq as one gzip member, out of a few that
+// loadGzipped returns the body of scrape seq as one gzip member, out of a few that
 // are made once. It needs render.
-func (t *target) zip(seq uint64) []byte {
-	if t.zipped == nil {
-		for i := range zipVariants {
-			t.body.patch(uint64(i))
+func (t *target) loadGzipped(seq uint64) []byte {
+	if t.gzipped == nil {
+		for i := range bodyVariants {
+			t.body.patchValues(uint64(i))
 			var out bytes.Buffer
 			z := gzipWriters.Get().(*gzip.Writer)
 			z.Reset(&out)
 			z.Write(t.body.text)
 			z.Close()
 			gzipWriters.Put(z)
-			t.zipped = append(t.zipped, out.Bytes())
+			t.gzipped = append(t.gzipped, out.Bytes())
 		}
 	}
-	return t.zipped[seq%zipVariants]
+	return t.gzipped[seq%bodyVariants]
 }
 
 // appendStored appends text as a gzip member that is not compressed:
@@ -199,11 +199,11 @@ func appendStored(dst, text []byte) []byte {
 	return binary.LittleEndian.AppendUint32(dst, uint32(len(text)))
 }
 
-// misbehave writes what no collector should swallow.
-func (t *target) misbehave(w http.ResponseWriter, r *http.Request, k Kind) {
+// writeBadResponse writes what no collector should swallow.
+func (t *target) writeBadResponse(w http.ResponseWriter, r *http.Request, k Kind) {
 	switch k {
 	case Drip:
-		drip(w, r, t.body.text)
+		writeSlowly(w, r, t.body.text)
 	case Endless:
 		for i := 0; r.Context().Err() == nil; i++ {
 			if _, err := fmt.Fprintf(w, "endless{number=\"%d\"} 1\n", i); err != nil {
@@ -212,7 +212,7 @@ func (t *target) misbehave(w http.ResponseWriter, r *http.Request, k Kind) {
 		}
 	case Bomb:
 		w.Header().Set("Content-Encoding", "gzip")
-		explode(w)
+		writeGzipBomb(w)
 	case Garbage:
 		io.WriteString(w, "garbage{label=\"\xff\xfe\"} 1\n}{ not a metric\n")
 	case Duplicate:
@@ -220,10 +220,10 @@ func (t *target) misbehave(w http.ResponseWriter, r *http.Request, k Kind) {
 	}
 }
 
-// drip writes text one byte at a time until the client gives up.
-func drip(w http.ResponseWriter, r *http.Request, text []byte) {
+// writeSlowly writes text one byte at a time until the client gives up.
+func writeSlowly(w http.ResponseWriter, r *http.Request, text []byte) {
 	for i := range text {
-		if !pause(r.Context(), 50*time.Millisecond) {
+		if !sleepContext(r.Context(), 50*time.Millisecond) {
 			return
 		}
 		w.Write(text[i : i+1])
@@ -231,9 +231,9 @@ func drip(w http.ResponseWriter, r *http.Request, text []byte) {
 	}
 }
 
-// explode writes a gibibyte as gzip: a thousand times the same member, so that
+// writeGzipBomb writes a gibibyte as gzip: a thousand times the same member, so that
 // it costs the target nothing.
-func explode(w io.Writer) {
+func writeGzipBomb(w io.Writer) {
 	var member bytes.Buffer
 	z := gzip.NewWriter(&member)
 	io.WriteString(z, strings.Repeat("bomb{inside=\"gzip\"} 1\n", 1<<20/22))

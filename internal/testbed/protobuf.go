@@ -14,11 +14,11 @@ const protobufType = "application/vnd.google.protobuf; proto=io.prometheus.clien
 
 // loadProtobuf returns the page of scrape seq, out of a few that are encoded once. It needs render.
 func (t *target) loadProtobuf(seq uint64) []byte {
-	for len(t.protobuf) < zipVariants {
+	for len(t.protobuf) < bodyVariants {
 		p := protobufPage{rnd: rand.New(rand.NewPCG(t.n, 1)), pod: "web-7d4b9c6f5-" + t.name, scrape: len(t.protobuf)}
 		t.protobuf = append(t.protobuf, p.encode(t.cfg.Series))
 	}
-	return t.protobuf[seq%zipVariants]
+	return t.protobuf[seq%bodyVariants]
 }
 
 // encodeScrapeCount returns the family with which each page ends.

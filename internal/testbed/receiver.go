@@ -29,12 +29,12 @@ type ReceiverConfig struct {
 //
 // It may be used by any number of goroutines.
 type Receiver struct {
-	mu     sync.Mutex
-	cfg    ReceiverConfig
-	fault  Fault
-	lifted chan struct{} // closed when fault is replaced
-	asked  int64         // requests that came while a fault was set
-	book   ledger
+	mu            sync.Mutex
+	cfg           ReceiverConfig
+	fault         Fault
+	faultChanged  chan struct{} // closed when fault is replaced
+	faultRequests int64         // requests that came while a fault was set
+	ledger        ledger
 }
 
 // A Fault is what a Receiver does instead of taking a request. The zero value
@@ -51,16 +51,16 @@ type Fault struct {
 	RejectLabel string        // answer 400 to a request with a series that has this label
 }
 
-// strikes reports whether f decides the fate of a request by itself.
-func (f Fault) strikes() bool { return f.Status != 0 || f.Hang || f.Reset }
+// overridesResponse reports whether f decides the fate of a request by itself.
+func (f Fault) overridesResponse() bool { return f.Status != 0 || f.Hang || f.Reset }
 
 // NewReceiver returns a Receiver without a fault.
 func NewReceiver(cfg ReceiverConfig) *Receiver {
 	if cfg.LateAfter == 0 {
 		cfg.LateAfter = 10 * time.Second
 	}
-	r := &Receiver{cfg: cfg, lifted: make(chan struct{})}
-	r.book.init(cfg)
+	r := &Receiver{cfg: cfg, faultChanged: make(chan struct{})}
+	r.ledger.init(cfg)
 	return r
 }
 
@@ -68,16 +68,16 @@ func NewReceiver(cfg ReceiverConfig) *Receiver {
 func (r *Receiver) SetFault(f Fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	close(r.lifted)
-	r.lifted = make(chan struct{})
-	r.fault, r.asked = f, 0
+	close(r.faultChanged)
+	r.faultChanged = make(chan struct{})
+	r.fault, r.faultRequests = f, 0
 }
 
 // Report returns the counts so far.
 func (r *Receiver) Report() Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.book.snapshot()
+	return r.ledger.snapshot()
 }
 
 // Series returns all samples by the text of their labels, in the order in
@@ -90,7 +90,7 @@ func (r *Receiver) SelectSeries(text string) map[string][]Point {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := map[string][]Point{}
-	for name, points := range r.book.recorded {
+	for name, points := range r.ledger.recorded {
 		if strings.Contains(name, text) {
 			all[name] = slices.Clone(points)
 		}
@@ -98,17 +98,17 @@ func (r *Receiver) SelectSeries(text string) map[string][]Point {
 	return all
 }
 
-// current returns the fault that applies to the next request, and what is
+// nextFault returns the fault that applies to the next request, and what is
 // closed once it is lifted.
-func (r *Receiver) current() (Fault, <-chan struct{}) {
+func (r *Receiver) nextFault() (Fault, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := r.fault
-	r.asked++
-	if f.Every > 1 && r.asked%int64(f.Every) != 0 {
+	r.faultRequests++
+	if f.Every > 1 && r.faultRequests%int64(f.Every) != 0 {
 		f = Fault{Latency: f.Latency}
 	}
-	return f, r.lifted
+	return f, r.faultChanged
 }
 
 // ServeHTTP takes one request.
@@ -117,45 +117,45 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if err != nil {
 		return
 	}
-	f, lifted := r.current()
-	if !pause(req.Context(), f.Latency) {
+	f, faultChanged := r.nextFault()
+	if !sleepContext(req.Context(), f.Latency) {
 		return
 	}
-	if f.strikes() && !f.Taken {
-		r.refused()
-		f.strike(w, req, lifted)
+	if f.overridesResponse() && !f.Taken {
+		r.countRejection()
+		f.writeResponse(w, req, faultChanged)
 		return
 	}
-	counts, status, err := r.take(req.Header, body, f)
+	counts, status, err := r.ingestRequest(req.Header, body, f)
 	switch {
 	case err != nil:
-		r.refused()
+		r.countRejection()
 		http.Error(w, err.Error(), status)
-	case f.strikes():
-		f.strike(w, req, lifted)
+	case f.overridesResponse():
+		f.writeResponse(w, req, faultChanged)
 	default:
 		counts.writeTo(w.Header())
 		w.WriteHeader(http.StatusNoContent)
 	}
 }
 
-func (r *Receiver) refused() {
+func (r *Receiver) countRejection() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.book.Refused++
+	r.ledger.Refused++
 }
 
-// strike gives the answer, or none, that f asks for.
-func (f Fault) strike(w http.ResponseWriter, req *http.Request, lifted <-chan struct{}) {
+// writeResponse gives the answer, or none, that f asks for.
+func (f Fault) writeResponse(w http.ResponseWriter, req *http.Request, faultChanged <-chan struct{}) {
 	switch {
 	case f.Hang:
 		select {
-		case <-lifted:
+		case <-faultChanged:
 		case <-req.Context().Done():
 		}
 		panic(http.ErrAbortHandler)
 	case f.Reset:
-		reset(w)
+		resetConnection(w)
 	default:
 		if f.RetryAfter > 0 {
 			w.Header().Set("Retry-After", strconv.Itoa(int(f.RetryAfter.Seconds())))
@@ -164,8 +164,8 @@ func (f Fault) strike(w http.ResponseWriter, req *http.Request, lifted <-chan st
 	}
 }
 
-// reset closes the connection such that the client sees a reset.
-func reset(w http.ResponseWriter) {
+// resetConnection closes the connection such that the client sees a reset.
+func resetConnection(w http.ResponseWriter) {
 	conn, _, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		panic(http.ErrAbortHandler)
@@ -176,10 +176,10 @@ func reset(w http.ResponseWriter) {
 	conn.Close()
 }
 
-// written is what a request held, for the headers of remote write 2.0.
-type written struct{ samples, histograms, exemplars int }
+// writtenCounts is what a request held, for the headers of remote write 2.0.
+type writtenCounts struct{ samples, histograms, exemplars int }
 
-func (c written) writeTo(h http.Header) {
+func (c writtenCounts) writeTo(h http.Header) {
 	h.Set("X-Prometheus-Remote-Write-Samples-Written", strconv.Itoa(c.samples))
 	h.Set("X-Prometheus-Remote-Write-Histograms-Written", strconv.Itoa(c.histograms))
 	h.Set("X-Prometheus-Remote-Write-Exemplars-Written", strconv.Itoa(c.exemplars))
@@ -187,9 +187,9 @@ func (c written) writeTo(h http.Header) {
 
 var errEncoding = errors.New("only snappy is taken")
 
-// take decodes and books a request. With an error nothing of it is booked, and
+// ingestRequest decodes and books a request. With an error nothing of it is booked, and
 // the status says how to answer.
-func (r *Receiver) take(h http.Header, body []byte, f Fault) (c written, status int, err error) {
+func (r *Receiver) ingestRequest(h http.Header, body []byte, f Fault) (c writtenCounts, status int, err error) {
 	if enc := h.Get("Content-Encoding"); enc != "snappy" {
 		return c, http.StatusUnsupportedMediaType, fmt.Errorf("encoding %q: %w", enc, errEncoding)
 	}
@@ -201,7 +201,7 @@ func (r *Receiver) take(h http.Header, body []byte, f Fault) (c written, status 
 	if strings.Contains(h.Get("Content-Type"), "io.prometheus.write.v2.Request") {
 		decode = decodeV2
 	}
-	check := func(s *series) error { return f.reject(s) }
+	check := func(s *series) error { return f.checkSeries(s) }
 	if _, err := decode(msg, check); err != nil {
 		return c, http.StatusBadRequest, err
 	}
@@ -213,19 +213,19 @@ func (r *Receiver) take(h http.Header, body []byte, f Fault) (c written, status 
 		c.samples += len(s.points) - s.histograms
 		c.histograms += s.histograms
 		c.exemplars += s.exemplars
-		r.book.enter(s, now)
+		r.ledger.countSeries(s, now)
 		return nil
 	})
-	r.book.Requests++
-	r.book.WireBytes += int64(len(body))
-	r.book.Bytes += int64(len(msg))
-	r.book.Metadata += int64(metadata)
+	r.ledger.Requests++
+	r.ledger.WireBytes += int64(len(body))
+	r.ledger.Bytes += int64(len(msg))
+	r.ledger.Metadata += int64(metadata)
 	return c, 0, nil
 }
 
-// reject returns an error for a series that f does not take.
-func (f Fault) reject(s *series) error {
-	if f.RejectLabel == "" || s.label(f.RejectLabel) == nil {
+// checkSeries returns an error for a series that f does not take.
+func (f Fault) checkSeries(s *series) error {
+	if f.RejectLabel == "" || s.labelValue(f.RejectLabel) == nil {
 		return nil
 	}
 	var text bytes.Buffer

@@ -24,8 +24,8 @@ type entry struct {
 	v      float64
 }
 
-// count is the entry by which target says how often it was scraped.
-func count(target string, seq int, t int64) entry {
+// scrapeCountEntry is the entry by which target says how often it was scraped.
+func scrapeCountEntry(target string, seq int, t int64) entry {
 	return entry{[]string{"__name__", "testbed_scrapes_total", "target", target}, t, float64(seq)}
 }
 
@@ -82,7 +82,7 @@ func post(t *testing.T, b *Bed, contentType string, msg []byte) int {
 	return resp.StatusCode
 }
 
-func open(t *testing.T, cfg Config) *Bed {
+func openBed(t *testing.T, cfg Config) *Bed {
 	t.Helper()
 	bed, err := Open(cfg)
 	if err != nil {
@@ -97,14 +97,14 @@ func open(t *testing.T, cfg Config) *Bed {
 
 func TestBothVersionsAreCountedAlike(t *testing.T) {
 	entries := []entry{
-		count("t0000", 1, 1000),
+		scrapeCountEntry("t0000", 1, 1000),
 		{[]string{"__name__", "up", "instance", "a"}, 1000, 1},
 		{[]string{"__name__", "m", "a", "b"}, 1000, math.Inf(1)},
 		{[]string{"__name__", "m", "a", "b"}, 2000, math.Float64frombits(value.StaleNaN)},
 	}
 	f := func(contentType string, msg []byte, metadata int64) {
 		t.Helper()
-		bed := open(t, Config{Receiver: ReceiverConfig{Verify: true, Record: true}})
+		bed := openBed(t, Config{Receiver: ReceiverConfig{Verify: true, Record: true}})
 		if status := post(t, bed, contentType, msg); status/100 != 2 {
 			t.Fatalf("status %d", status)
 		}
@@ -126,14 +126,14 @@ func TestBothVersionsAreCountedAlike(t *testing.T) {
 	f(typeV2, encodeV2(entries), 4)
 }
 
-func TestArrivalsAreToldApart(t *testing.T) {
+func TestDuplicateAndOutOfOrderScrapesAreCounted(t *testing.T) {
 	f := func(seqs []int, scrapes, duplicates, outOfOrder int64) {
 		t.Helper()
 		r := NewReceiver(ReceiverConfig{})
 		for _, seq := range seqs {
 			h := http.Header{"Content-Encoding": {"snappy"}, "Content-Type": {typeV1}}
-			msg := encodeV1([]entry{count("a", seq, int64(seq)*1000), count("b", 1, 1)})
-			if _, _, err := r.take(h, s2.EncodeSnappy(nil, msg), Fault{}); err != nil {
+			msg := encodeV1([]entry{scrapeCountEntry("a", seq, int64(seq)*1000), scrapeCountEntry("b", 1, 1)})
+			if _, _, err := r.ingestRequest(h, s2.EncodeSnappy(nil, msg), Fault{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -151,17 +151,17 @@ func TestArrivalsAreToldApart(t *testing.T) {
 }
 
 func TestFaults(t *testing.T) {
-	bed := open(t, Config{})
-	msg := encodeV1([]entry{count("t0000", 1, 1), {[]string{"__name__", "m", "defect", "1"}, 1, 1}})
-	f := func(fault Fault, status int, taken int64) {
+	bed := openBed(t, Config{})
+	msg := encodeV1([]entry{scrapeCountEntry("t0000", 1, 1), {[]string{"__name__", "m", "defect", "1"}, 1, 1}})
+	f := func(fault Fault, status int, accepted int64) {
 		t.Helper()
 		bed.Receiver.SetFault(fault)
 		before := bed.Receiver.Report().Requests
 		if got := post(t, bed, typeV1, msg); got != status {
 			t.Errorf("%+v: status %d; want %d", fault, got, status)
 		}
-		if got := bed.Receiver.Report().Requests - before; got != taken {
-			t.Errorf("%+v: took %d requests; want %d", fault, got, taken)
+		if got := bed.Receiver.Report().Requests - before; got != accepted {
+			t.Errorf("%+v: took %d requests; want %d", fault, got, accepted)
 		}
 	}
 	f(Fault{}, 204, 1)
@@ -175,21 +175,21 @@ func TestFaults(t *testing.T) {
 	f(Fault{Latency: time.Millisecond}, 204, 1)
 }
 
-func TestOtherEncodingIsRefused(t *testing.T) {
+func TestOtherEncodingIsRejected(t *testing.T) {
 	r := NewReceiver(ReceiverConfig{})
-	_, status, err := r.take(http.Header{"Content-Encoding": {"zstd"}}, nil, Fault{})
+	_, status, err := r.ingestRequest(http.Header{"Content-Encoding": {"zstd"}}, nil, Fault{})
 	if status != http.StatusUnsupportedMediaType || !errors.Is(err, errEncoding) {
 		t.Errorf("status %d, %v", status, err)
 	}
 }
 
-func TestCheckNamesWhatWasLost(t *testing.T) {
-	bed := open(t, Config{Fleet: FleetConfig{Targets: 2, Series: 1}})
+func TestCheckListsLostScrapes(t *testing.T) {
+	bed := openBed(t, Config{Fleet: FleetConfig{Targets: 2, Series: 1}})
 	for range 3 {
 		get(t, bed.Fleet, 0)
 		get(t, bed.Fleet, 1)
 	}
-	post(t, bed, typeV1, encodeV1([]entry{count("t0000", 1, 1), count("t0000", 3, 3), count("t0001", 2, 2)}))
+	post(t, bed, typeV1, encodeV1([]entry{scrapeCountEntry("t0000", 1, 1), scrapeCountEntry("t0000", 3, 3), scrapeCountEntry("t0001", 2, 2)}))
 	v := bed.Status(0).Verdict
 	var lost []string
 	for _, s := range v.Lost {
@@ -201,7 +201,7 @@ func TestCheckNamesWhatWasLost(t *testing.T) {
 }
 
 func TestControls(t *testing.T) {
-	bed := open(t, Config{Fleet: FleetConfig{Targets: 2}})
+	bed := openBed(t, Config{Fleet: FleetConfig{Targets: 2}})
 	f := func(path, body string, status int) {
 		t.Helper()
 		resp, err := http.Post("http://"+bed.Addr()+path, "", strings.NewReader(body))
@@ -229,7 +229,7 @@ func TestControls(t *testing.T) {
 
 // FuzzDecode feeds both decoders foreign bytes: an error is fine, a panic not.
 func FuzzDecode(f *testing.F) {
-	entries := []entry{count("t0000", 1, 1), {[]string{"__name__", "up"}, 1, 1}}
+	entries := []entry{scrapeCountEntry("t0000", 1, 1), {[]string{"__name__", "up"}, 1, 1}}
 	f.Add(encodeV1(entries))
 	f.Add(encodeV2(entries))
 	f.Add([]byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f})

@@ -45,9 +45,9 @@ func (s *Slots) Enter(scrapes []Scrape, interval time.Duration, before time.Time
 	g := findGrid(scrapes, interval)
 	last := scrapes[0]
 	var by []string
-	for k := g.number(last.Time); g.over(k).Before(before); k++ {
+	for k := g.slotIndex(last.Time); g.slotEnd(k).Before(before); k++ {
 		by = append(by[:0], last.By)
-		for len(scrapes) > 0 && g.number(scrapes[0].Time) <= k {
+		for len(scrapes) > 0 && g.slotIndex(scrapes[0].Time) <= k {
 			s.Hole = max(s.Hole, scrapes[0].Time.Sub(last.Time))
 			last, scrapes = scrapes[0], scrapes[1:]
 			by = append(by, last.By)
@@ -56,7 +56,7 @@ func (s *Slots) Enter(scrapes []Scrape, interval time.Duration, before time.Time
 			s.Served++
 		}
 		if len(by) != 2 {
-			s.Slips = append(s.Slips, Slip{last.Target, g.slot(k), len(by) - 1, slices.Clone(by)})
+			s.Slips = append(s.Slips, Slip{last.Target, g.slotTime(k), len(by) - 1, slices.Clone(by)})
 		}
 	}
 	if len(scrapes) == 0 {
@@ -64,45 +64,45 @@ func (s *Slots) Enter(scrapes []Scrape, interval time.Duration, before time.Time
 	}
 }
 
-// A grid is where the slots of a target are: every interval from anchor on,
+// A slotGrid is where the slots of a target are: every interval from anchor on,
 // which is number 0.
 //
 //	slot k                                             slot k+1
 //	───┼──────────────────────────────────────────┬───────┼───
 //	   ├─ late, but of this slot ─────────────────┤ early ┤
-type grid struct {
+type slotGrid struct {
 	anchor   time.Time
 	interval time.Duration
 }
 
 // findGrid returns the grid that most of the first scrapes lie on.
-func findGrid(scrapes []Scrape, interval time.Duration) grid {
-	const enough = 15
-	g := grid{scrapes[0].Time, interval}
-	var off []time.Duration
-	for _, s := range scrapes[:min(enough, len(scrapes))] {
-		off = append(off, (s.Time.Sub(g.anchor)+interval/2)%interval-interval/2)
+func findGrid(scrapes []Scrape, interval time.Duration) slotGrid {
+	const sampleSize = 15
+	g := slotGrid{scrapes[0].Time, interval}
+	var offsets []time.Duration
+	for _, s := range scrapes[:min(sampleSize, len(scrapes))] {
+		offsets = append(offsets, (s.Time.Sub(g.anchor)+interval/2)%interval-interval/2)
 	}
-	slices.Sort(off)
-	g.anchor = g.anchor.Add(off[(len(off)-1)/2])
+	slices.Sort(offsets)
+	g.anchor = g.anchor.Add(offsets[(len(offsets)-1)/2])
 	return g
 }
 
-// early is how much before its slot a scrape may come in: a quarter of the
+// earlyTolerance is how much before its slot a scrape may come in: a quarter of the
 // interval. That the slots were not found exactly is part of it.
-func (g grid) early() time.Duration { return g.interval / 4 }
+func (g slotGrid) earlyTolerance() time.Duration { return g.interval / 4 }
 
-// number returns the slot that a scrape at t is of.
-func (g grid) number(t time.Time) int64 {
-	since := t.Sub(g.anchor) + g.early()
+// slotIndex returns the slot that a scrape at t is of.
+func (g slotGrid) slotIndex(t time.Time) int64 {
+	since := t.Sub(g.anchor) + g.earlyTolerance()
 	if since < 0 { // the anchor is in the middle of the first scrapes: one or two may be before it
 		since -= g.interval - 1
 	}
 	return int64(since / g.interval)
 }
 
-// slot returns when slot k is.
-func (g grid) slot(k int64) time.Time { return g.anchor.Add(time.Duration(k) * g.interval) }
+// slotTime returns when slot k is.
+func (g slotGrid) slotTime(k int64) time.Time { return g.anchor.Add(time.Duration(k) * g.interval) }
 
-// over returns the time from which on no scrape is of slot k any more.
-func (g grid) over(k int64) time.Time { return g.slot(k + 1).Add(-g.early()) }
+// slotEnd returns the time from which on no scrape is of slot k any more.
+func (g slotGrid) slotEnd(k int64) time.Time { return g.slotTime(k + 1).Add(-g.earlyTolerance()) }

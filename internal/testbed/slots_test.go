@@ -12,14 +12,14 @@ import (
 
 // Each slot is to have one scrape, whoever makes it, and whenever before the
 // next one is due.
-func TestSlotsCountWhatTargetsSaw(t *testing.T) {
+func TestSlotsDetectMissedAndDuplicateScrapes(t *testing.T) {
 	start := time.Unix(1000, 0)
 	at := func(seconds float64) time.Time { return start.Add(time.Duration(seconds * float64(time.Second))) }
 	type visit struct {
 		seconds float64
 		by      string
 	}
-	f := func(what string, visits []visit, want Slots) {
+	f := func(name string, visits []visit, want Slots) {
 		t.Helper()
 		var scrapes []Scrape
 		for _, v := range visits {
@@ -28,7 +28,7 @@ func TestSlotsCountWhatTargetsSaw(t *testing.T) {
 		var got Slots
 		got.Enter(scrapes, 2*time.Second, at(9))
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", what, diff)
+			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
 	f("never scraped", nil, Slots{})
@@ -51,7 +51,7 @@ func TestSlotsCountWhatTargetsSaw(t *testing.T) {
 }
 
 // A fleet knows who scraped it, if collectors say so.
-func TestFleetKnowsWhoScraped(t *testing.T) {
+func TestFleetRecordsNodeHeader(t *testing.T) {
 	fleet := NewFleet(FleetConfig{Targets: 1, Series: 1})
 	f := func(node string) {
 		t.Helper()

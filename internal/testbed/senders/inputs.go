@@ -72,7 +72,7 @@ func encodeID(number protowire.Number, size, id int) []byte {
 	return encodeField(number, binary.BigEndian.AppendUint64(make([]byte, size-8), uint64(id+1)))
 }
 
-func repeat(first, n int, encode func(id int) []byte) (b []byte) {
+func encodeItems(first, n int, encode func(id int) []byte) (b []byte) {
 	for i := range n {
 		b = append(b, encode(first+i)...)
 	}
@@ -82,7 +82,7 @@ func repeat(first, n int, encode func(id int) []byte) (b []byte) {
 // encodeOTLPSpans returns calls of a database, each of which is an edge of the service graph.
 func encodeOTLPSpans(first, n int) []byte {
 	const clientKind = "\x30\x03"
-	return encodeField(1, encodeField(1, encodeAttribute(1, "service.name", "shop")), encodeField(2, repeat(first, n, func(id int) []byte {
+	return encodeField(1, encodeField(1, encodeAttribute(1, "service.name", "shop")), encodeField(2, encodeItems(first, n, func(id int) []byte {
 		return encodeField(2, encodeID(1, 16, id), encodeID(2, 8, id), encodeText(5, "op", id), []byte(clientKind),
 			encodeAttribute(9, "id", id), encodeAttribute(9, "db.name", "orders"))
 	})))
@@ -90,14 +90,14 @@ func encodeOTLPSpans(first, n int) []byte {
 
 func encodeOTLPDeltas(first, n int) []byte {
 	const deltaTemporality = "\x10\x01"
-	points := repeat(first, n, func(id int) []byte {
+	points := encodeItems(first, n, func(id int) []byte {
 		return encodeField(1, encodeFixed(3, uint64(time.Now().UnixNano())), encodeFixed(6, 1), encodeAttribute(7, "id", id))
 	})
 	return encodeField(1, encodeField(2, encodeField(2, encodeText(1, "requests"), encodeField(7, points, []byte(deltaTemporality)))))
 }
 
 func encodeJaegerProto(first, n int) []byte {
-	return encodeField(1, encodeField(2, encodeText(1, "shop")), repeat(first, n, func(id int) []byte {
+	return encodeField(1, encodeField(2, encodeText(1, "shop")), encodeItems(first, n, func(id int) []byte {
 		return encodeField(1, encodeID(1, 16, id), encodeID(2, 8, id), encodeText(3, "op", id))
 	}))
 }
@@ -105,7 +105,7 @@ func encodeJaegerProto(first, n int) []byte {
 // encodeJaegerThrift returns a batch in the binary protocol.
 func encodeJaegerThrift(first, n int) []byte {
 	head := binary.BigEndian.AppendUint32([]byte("\x0c\x00\x01\x0b\x00\x01\x00\x00\x00\x04shop\x00\x0f\x00\x02\x0c"), uint32(n))
-	return slices.Concat(head, repeat(first, n, func(id int) (span []byte) {
+	return slices.Concat(head, encodeItems(first, n, func(id int) (span []byte) {
 		for _, field := range []byte{1, 2, 3, 4, 8, 9} { // the IDs and times
 			span = binary.BigEndian.AppendUint64(append(span, 0x0a, 0, field), uint64(id+1))
 		}
@@ -119,14 +119,14 @@ func encodeLabel(name string, value any) []byte {
 
 func encodeRemoteWrite(first, n int) []byte {
 	sample := encodeField(2, encodeFixed(1, 0), protowire.AppendVarint([]byte{0x10}, uint64(time.Now().UnixMilli())))
-	return s2.EncodeSnappy(nil, repeat(first, n, func(id int) []byte {
+	return s2.EncodeSnappy(nil, encodeItems(first, n, func(id int) []byte {
 		return encodeField(1, encodeLabel("__name__", "pushed"), encodeLabel("id", id), sample)
 	}))
 }
 
 func encodeProfiles(first, n int) []byte {
 	profile := encodeField(2, encodeField(1, encodeText(6, ""), encodeText(6, "cpu")))
-	return repeat(first, n, func(id int) []byte {
+	return encodeItems(first, n, func(id int) []byte {
 		return encodeField(1, encodeLabel("__name__", "cpu"), encodeLabel("service_name", id), profile)
 	})
 }
