@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Config says what a Bed is made of.
+// Config configures a Bed.
 type Config struct {
 	Fleet    FleetConfig
 	Receiver ReceiverConfig
@@ -22,7 +22,7 @@ type Config struct {
 	HTTPS    HTTPS  // /sd lists the targets at this address, if there is one
 }
 
-// A Bed is a fleet and a receiver that are being served:
+// A Bed serves a fleet and a receiver over HTTP:
 //
 //	/t/<n>/metrics, /sd    the fleet
 //	/api/v1/write          the receiver
@@ -37,15 +37,15 @@ type Bed struct {
 	tlsServer *Server // nil without HTTPS
 }
 
-// Status is what /report answers.
+// Status is the response of /report.
 type Status struct {
 	Series   int     `json:"series"`   // of the fleet
-	Answered int64   `json:"answered"` // scrapes, by the fleet
+	Answered int64   `json:"answered"` // scrapes served by the fleet
 	Receiver Report  `json:"receiver"`
 	Verdict  Verdict `json:"verdict"`
 }
 
-// Open serves a new fleet and a new receiver. Close ends it.
+// Open starts serving a new fleet and a new receiver. Close stops them.
 func Open(cfg Config) (*Bed, error) {
 	b := &Bed{Fleet: NewFleet(cfg.Fleet), Receiver: NewReceiver(cfg.Receiver)}
 	var err error
@@ -63,13 +63,13 @@ func Open(cfg Config) (*Bed, error) {
 // Addr returns host:port of the bed.
 func (b *Bed) Addr() string { return b.server.Addr() }
 
-// WriteURL returns where the receiver takes remote write.
+// WriteURL returns the remote write URL of the receiver.
 func (b *Bed) WriteURL() string { return "http://" + b.Addr() + "/api/v1/write" }
 
-// DiscoveryURL returns where the fleet lists its targets.
+// DiscoveryURL returns the HTTP service discovery URL of the fleet.
 func (b *Bed) DiscoveryURL() string { return "http://" + b.Addr() + "/sd" }
 
-// Groups returns the targets as discovery sees them.
+// Groups returns the targets as service discovery groups.
 func (b *Bed) Groups() []Group { return b.Fleet.Groups(b.Addr()) }
 
 // Status returns both reports. Scrapes younger than settle are left out of the
@@ -83,7 +83,7 @@ func (b *Bed) Status(settle time.Duration) Status {
 	}
 }
 
-// Close closes every connection and waits for the servers to end.
+// Close closes every connection and waits for the servers to stop.
 func (b *Bed) Close() (err error) {
 	for _, s := range []*Server{b.server, b.tlsServer} {
 		if s != nil {
@@ -166,13 +166,13 @@ type Server struct {
 	done sync.WaitGroup
 }
 
-// sharedListenerMinHosts is from how many addresses on one listener serves them all: a
-// descriptor each would be too many.
+// sharedListenerMinHosts is the number of addresses from which a single listener serves all of
+// them. One listener each would need too many file descriptors.
 const sharedListenerMinHosts = 1000
 
-// Serve listens on addr (empty: a free port of 127.0.0.1), and on the same
-// port of the first hosts addresses that a fleet spreads over. Closing a
-// Server and serving the same address again is an outage.
+// Serve listens on addr (empty: a free port of 127.0.0.1), and on the same port of the first hosts
+// loopback addresses of a fleet. To simulate an outage, close the Server and serve the same address
+// again.
 func Serve(addr string, hosts int, h http.Handler) (*Server, error) {
 	return startServer(addr, hosts, &http.Server{Handler: h})
 }
@@ -234,9 +234,8 @@ func newServer(h *http.Server, addr string, listeners ...net.Listener) *Server {
 // Addr returns host:port of the server.
 func (s *Server) Addr() string { return s.addr }
 
-// Close stops listening, gives requests that are being answered a second to
-// finish, closes every connection and waits. Without that second, requests
-// would be taken whose senders never learn of it.
+// Close stops listening, gives in-flight requests a second to finish, closes every connection and
+// waits. Without this grace period, requests could be accepted but never acknowledged.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

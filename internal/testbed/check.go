@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// A Verdict compares what a fleet has answered with what a receiver has got.
+// A Verdict compares the scrapes that a fleet served with the scrapes that a receiver got.
 type Verdict struct {
-	Answered int64    `json:"answered"` // scrapes in the period
-	Arrived  int64    `json:"arrived"`  // of those
+	Answered int64    `json:"answered"` // scrapes served in the period
+	Arrived  int64    `json:"arrived"`  // served scrapes that reached the receiver
 	Lost     []Scrape `json:"lost"`     // the others, oldest first
 }
 
-// Check says what arrived at r of the scrapes that f answered before the given
-// time. Recent scrapes may still be on their way: give a time that allows for
-// it. It looks at what f remembers, tens of thousands of scrapes per target.
+// Check reports which of the scrapes that f served before the given time have arrived at r. Recent
+// scrapes may still be in flight, so choose a time that allows for them. Check covers the history
+// of f, which holds tens of thousands of scrapes per target.
 func Check(f *Fleet, r *Receiver, before time.Time) Verdict {
 	v := Verdict{Lost: []Scrape{}}
 	for n := range f.targets {

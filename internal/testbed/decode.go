@@ -8,11 +8,11 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 )
 
-// errMalformed is what a request that is no protobuf of the expected kind gives.
+// errMalformed means that a request is not a protobuf message of the expected type.
 var errMalformed = errors.New("read a remote write request: malformed protobuf")
 
-// A series is one entry of a remote write request, of either version. It is
-// used again for the next entry: nothing of it may be kept.
+// A series is one entry of a remote write request of either version. It is reused for the next
+// entry, so callers must not retain any part of it.
 type series struct {
 	labels     [][2][]byte // name, value
 	points     []Point
@@ -30,7 +30,7 @@ type Point struct {
 // Stale reports whether p is a staleness marker.
 func (p Point) Stale() bool { return value.IsStaleNaN(p.V) }
 
-// labelValue returns the value of the label name, or nil.
+// labelValue returns the value of the named label, or nil.
 func (s *series) labelValue(name string) []byte {
 	for _, l := range s.labels {
 		if string(l[0]) == name {
@@ -44,8 +44,8 @@ func (s *series) reset() {
 	*s = series{labels: s.labels[:0], points: s.points[:0]}
 }
 
-// A field is one field of a protobuf message: num holds varints and fixed
-// numbers, bytes what has a length.
+// A field is one field of a protobuf message. num holds varint and fixed-size values, and bytes
+// holds length-delimited values.
 type field struct {
 	id    int
 	num   uint64
@@ -73,8 +73,7 @@ func forEachField(msg []byte, visit func(field) error) error {
 	return nil
 }
 
-// readField fills f from the start of msg and returns how many bytes it took,
-// or -1.
+// readField fills f from the start of msg and returns the number of bytes consumed, or -1.
 func readField(f field, wireType uint64, msg []byte) (field, int) {
 	switch {
 	case wireType == 0:
@@ -185,7 +184,7 @@ func (s *series) decodeFieldV2(f field, symbols [][]byte, metadata *int) error {
 	return nil
 }
 
-// decodeLabelRefs appends the labels that the packed pairs of references name.
+// decodeLabelRefs resolves packed pairs of symbol references and appends the labels.
 func (s *series) decodeLabelRefs(refs []byte, symbols [][]byte) error {
 	var pair [2][]byte
 	for i := 0; len(refs) > 0; i++ {

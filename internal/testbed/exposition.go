@@ -14,21 +14,21 @@ import (
 //
 //	# TYPE app_requests_total counter
 //	app_requests_total{code="200",…,pod="web-5f3a"} 1004711
-//	                                                 └────┘ slot
+//	                                                 └────┘ digitRun
 type body struct {
 	text      []byte
 	digitRuns []digitRun
 	lines     []int // offset of every sample line, and of the end
 }
 
-// A digitRun is changing digits: width of them at offset at. Those of a value come
-// after a first digit that stays; those of an identity count its renewals.
+// A digitRun is a range of width digits at offset at that changes between scrapes. In a sample
+// value it follows a constant first digit; in a label value it counts the replacements of a pod.
 type digitRun struct {
 	at    int
 	width int
 	start uint64
-	step  uint64 // by which it grows
-	every uint64 // scrapes from one growth to the next; 0: it stays
+	step  uint64 // size of an increment
+	every uint64 // scrapes between increments; 0: constant
 	phase uint64 // scrapes by which it is ahead of the others
 }
 
@@ -53,7 +53,7 @@ type renderer struct {
 	pod             string
 	openMetrics     bool
 	remaining       int    // series still to be written
-	constantPercent int    // of a hundred values, how many stay as they are
+	constantPercent int    // percentage of values that never change
 	renew           uint64 // as FleetConfig.Renew
 }
 
@@ -81,7 +81,7 @@ func renderBody(name string, cfg FleetConfig) *body {
 	return &r.body
 }
 
-// writeFamily writes the i-th family: the kinds and sizes that exporters mix.
+// writeFamily writes the i-th family. The mix of types and sizes is typical of exporters.
 func (r *renderer) writeFamily(i int) {
 	switch i % 4 {
 	case 0:
@@ -127,7 +127,7 @@ func (r *renderer) writeDeviceCounters(name string) {
 	}
 }
 
-// writeFamilyHeader writes the HELP and TYPE lines of a family that has a series left.
+// writeFamilyHeader writes the HELP and TYPE lines, if the target has a series left.
 func (r *renderer) writeFamilyHeader(name, metricType, help string) {
 	if r.remaining == 0 {
 		return
@@ -157,16 +157,15 @@ func (r *renderer) writeSample(name, labels string) {
 	r.text = append(r.text, '\n')
 }
 
-// startSample writes the name of a sample line.
+// startSample writes the metric name of a sample line.
 func (r *renderer) startSample(name string) {
 	r.remaining--
 	r.lines = append(r.lines, len(r.text))
 	r.text = append(r.text, name...)
 }
 
-// writeValue writes a value as real ones are distributed: most (three in five,
-// unless r.still says otherwise) stay as they are and are short, the rest
-// changes with every scrape.
+// writeValue writes a value with a realistic distribution: most values (r.constantPercent) are
+// short and constant, and the rest change with every scrape.
 func (r *renderer) writeValue() {
 	constants := []string{"0", "0", "0", "1", "1", "2", "17", "0.5", "1.048576e+06"}
 	if r.rnd.IntN(100) < r.constantPercent {

@@ -11,49 +11,49 @@ import (
 	"unique"
 )
 
-// FleetConfig says what a Fleet is made of.
+// FleetConfig configures a Fleet.
 type FleetConfig struct {
 	Targets     int  // 0: 1
 	Series      int  // per target, without testbed_scrapes_total; 0: 100
-	Defective   int  // of target 0: that many more series, with the label defect="1"
+	Defective   int  // number of extra series on target 0, with the label defect="1"
 	Hosts       int  // spread the targets over that many addresses 127.0.1.1, …; 0: one address
-	Gzip        bool // answer gzip to a client that accepts it
-	OpenMetrics bool // answer OpenMetrics 1.0 to a client that accepts it
+	Gzip        bool // respond with gzip if the client accepts it
+	OpenMetrics bool // respond in OpenMetrics 1.0 if the client accepts it
 	Protobuf    bool // respond in protobuf; one series in nine is a native histogram
 	Precompress bool // with Gzip: compress all pages at the start, so that the first scrapes do not time out
-	Kube        bool // show pods, as kube-state-metrics does, instead of an application
+	Kube        bool // expose pod metrics, like kube-state-metrics, instead of application metrics
 	Renew       int  // with Kube: scrapes in which all pods are replaced, one after the other; 0: never
 }
 
-// A Fleet is a number of targets behind one http.Handler:
+// A Fleet is a set of targets behind one http.Handler:
 //
 //	/t/<n>/metrics   the exposition of target n
-//	/sd              all targets, as HTTP service discovery wants them
+//	/sd              all targets, in the format of HTTP service discovery
 //
-// It may be used by any number of goroutines.
+// It is safe for concurrent use.
 type Fleet struct {
 	cfg     FleetConfig
 	targets []*target
 }
 
-// A Scrape is one answer of one target.
+// A Scrape is one scrape that a target served.
 type Scrape struct {
 	Target string
 	Seq    uint64    // from 1
-	Time   time.Time // when the request came in
-	By     string    `json:",omitempty"` // what the request had as NodeHeader
+	Time   time.Time // arrival of the request
+	By     string    `json:",omitempty"` // value of NodeHeader in the request
 }
 
-// NodeHeader is the header in which a collector may say which node it is.
+// NodeHeader is the request header in which a collector may send its node name.
 const NodeHeader = "X-Node"
 
-// A Group is an element of what service discovery over HTTP or file returns.
+// A Group is a target group of HTTP or file service discovery.
 type Group struct {
 	Targets []string          `json:"targets"`
 	Labels  map[string]string `json:"labels"`
 }
 
-// NewFleet renders the targets of cfg. It opens nothing.
+// NewFleet renders the targets of cfg. It does not listen on any port.
 func NewFleet(cfg FleetConfig) *Fleet {
 	if cfg.Targets == 0 {
 		cfg.Targets = 1
@@ -68,12 +68,12 @@ func NewFleet(cfg FleetConfig) *Fleet {
 	return f
 }
 
-// Series returns the number of series that the whole fleet shows.
+// Series returns the number of series that the whole fleet exposes.
 func (f *Fleet) Series() int {
 	return f.cfg.Targets*(f.cfg.Series+1) + f.cfg.Defective
 }
 
-// SetMode makes target n behave as m says, from its next scrape.
+// SetMode sets the mode of target n, starting with its next scrape.
 func (f *Fleet) SetMode(n int, m Mode) {
 	t := f.targets[n]
 	t.mu.Lock()
@@ -81,13 +81,11 @@ func (f *Fleet) SetMode(n int, m Mode) {
 	t.mode = m
 }
 
-// Scrapes returns the answers that target n has given and that it still
-// remembers, oldest first. Answers that could not be written out are not
-// among them.
+// Scrapes returns the scrape history of target n, oldest first. It omits scrapes whose response
+// could not be written.
 func (f *Fleet) Scrapes(n int) []Scrape { return f.targets[n].servedScrapes() }
 
-// Exposition returns what target n shows in its scrape number seq when its mode
-// is OK, as uncompressed text.
+// Exposition returns the uncompressed text that target n serves for scrape seq in mode OK.
 func (f *Fleet) Exposition(n int, seq uint64) []byte {
 	t := f.targets[n]
 	t.renderMu.Lock()
@@ -96,7 +94,7 @@ func (f *Fleet) Exposition(n int, seq uint64) []byte {
 	return t.appendScrapeCount(t.appendBody(nil, seq, OK), seq, false)
 }
 
-// Answered returns how many scrapes the fleet has answered.
+// Answered returns the number of scrapes that the fleet has served.
 func (f *Fleet) Answered() (scrapes int64) {
 	for _, t := range f.targets {
 		t.mu.Lock()
@@ -106,8 +104,8 @@ func (f *Fleet) Answered() (scrapes int64) {
 	return scrapes
 }
 
-// Groups returns the fleet as discovery sees it when it listens on addr
-// (host:port). The label instance names the target.
+// Groups returns the service discovery groups of a fleet that listens on addr (host:port). The
+// instance label is the name of the target.
 func (f *Fleet) Groups(addr string) []Group {
 	groups := make([]Group, len(f.targets))
 	for i, t := range f.targets {
@@ -119,7 +117,7 @@ func (f *Fleet) Groups(addr string) []Group {
 	return groups
 }
 
-// targetAddress returns where target i answers.
+// targetAddress returns host:port of target i.
 func (f *Fleet) targetAddress(addr string, i int) string {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil || f.cfg.Hosts == 0 {
@@ -133,7 +131,7 @@ func metricsPath(i int) string { return "/t/" + strconv.Itoa(i) + "/metrics" }
 // loopbackHost returns the i-th of the loopback addresses that a fleet spreads over.
 func loopbackHost(i int) string { return fmt.Sprintf("127.0.%d.%d", 1+i/250, 1+i%250) }
 
-// ServeHTTP answers scrapes and discovery.
+// ServeHTTP handles scrapes and discovery requests.
 func (f *Fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/sd" {
 		w.Header().Set("Content-Type", "application/json")
@@ -148,7 +146,7 @@ func (f *Fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.targets[n].serve(w, r)
 }
 
-// minHistory is how many scrapes a target remembers at least.
+// minHistory is the minimum number of recent scrapes that a target retains.
 const minHistory = 1 << 16
 
 // A target is one member of a fleet.
@@ -157,23 +155,23 @@ type target struct {
 	name string // t0007
 	n    uint64 // 7
 
-	renderMu sync.Mutex // held while an answer is made and written
+	renderMu sync.Mutex // held while a response is rendered and written
 	body     *body
-	gzipped  [][]byte // some variants of body, compressed; made when first wanted
+	gzipped  [][]byte // compressed variants of body, created on first use
 	protobuf [][]byte // the same for protobuf
 	buf      []byte
 
-	mu      sync.Mutex // guards what follows; never held while writing
+	mu      sync.Mutex // guards the fields below; never held while writing
 	mode    Mode
 	seq     uint64
 	served  int64
-	first   uint64         // sequence number of answers[0]
-	history []scrapeRecord // of each scrape
+	first   uint64         // sequence number of history[0]
+	history []scrapeRecord // one record per scrape
 }
 
-// A scrapeRecord is what a target remembers of a scrape.
+// A scrapeRecord is an entry in the scrape history of a target.
 type scrapeRecord struct {
-	at   int64 // Unix ns; 0 if it is not answered, or not yet
+	at   int64 // Unix ns; 0 if the scrape failed or is in progress
 	node unique.Handle[string]
 }
 
@@ -189,7 +187,7 @@ func newTarget(cfg FleetConfig, i int) *target {
 	return t
 }
 
-// addDefective adds n gauges that a receiver can be told to refuse.
+// addDefective adds n gauges with a label that Fault.RejectLabel can match.
 func (b *body) addDefective(n int) {
 	if n == 0 {
 		return
@@ -203,7 +201,7 @@ func (b *body) addDefective(n int) {
 	b.lines = append(b.lines, len(b.text))
 }
 
-// startScrape numbers a scrape.
+// startScrape assigns the next sequence number and returns it with the current mode.
 func (t *target) startScrape() (seq uint64, m Mode) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -216,8 +214,7 @@ func (t *target) startScrape() (seq uint64, m Mode) {
 	return t.seq, t.mode
 }
 
-// finishScrape books that the scrape seq, which came in at the time at from a node, was
-// answered.
+// finishScrape records that scrape seq, which arrived from node at the given time, was served.
 func (t *target) finishScrape(seq uint64, at time.Time, node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -44,7 +44,7 @@ func get(t *testing.T, f *Fleet, n int, header ...string) (body []byte, contentT
 	return body, w.Header().Get("Content-Type")
 }
 
-// parse returns the values of an exposition by series, read by Prometheus.
+// parse returns the values of an exposition by series, using the Prometheus parser.
 func parse(t *testing.T, body []byte, contentType string) map[string]float64 {
 	t.Helper()
 	p, err := textparse.New(body, contentType, labels.NewSymbolTable(), textparse.ParserOptions{})
@@ -67,7 +67,7 @@ func parse(t *testing.T, body []byte, contentType string) map[string]float64 {
 		p.Labels(&lset)
 		_, _, v := p.Series()
 		if _, twice := values[lset.String()]; twice {
-			t.Fatalf("%s comes twice", lset)
+			t.Fatalf("duplicate series %s", lset)
 		}
 		values[lset.String()] = v
 	}
@@ -83,7 +83,7 @@ func TestEveryScrapeHasTheSameSeriesAndItsNumber(t *testing.T) {
 				t.Fatalf("%d series; want %d", len(values), fleet.Series())
 			}
 			if got := values[`{__name__="testbed_scrapes_total", target="t0000"}`]; got != float64(seq) {
-				t.Fatalf("scrape %d says that it is number %g", seq, got)
+				t.Fatalf("scrape %d has the count %g", seq, got)
 			}
 		}
 	}
@@ -107,7 +107,7 @@ func TestExpositionMatchesScrapeResponse(t *testing.T) {
 	second, _ := get(t, fleet, 1)
 	get(t, fleet, 1)
 	if !bytes.Equal(fleet.Exposition(1, 2), second) {
-		t.Error("the second scrape showed something else")
+		t.Error("Exposition differs from the second scrape")
 	}
 }
 
@@ -127,7 +127,7 @@ func TestValuesChangeAndLengthStays(t *testing.T) {
 	a, _ := get(t, fleet, 0)
 	b, _ := get(t, fleet, 1)
 	if bytes.Equal(a, b) {
-		t.Error("two targets show the same")
+		t.Error("two targets have identical bodies")
 	}
 }
 
@@ -151,7 +151,7 @@ func TestChurnAddsSeriesAndShuffledDoesNot(t *testing.T) {
 	}
 }
 
-// countNewSeries returns how many series of each scrape the one before did not show.
+// countNewSeries returns, for each scrape, the number of series that the previous scrape lacked.
 func countNewSeries(t *testing.T, f *Fleet, scrapes int) (counts []int) {
 	t.Helper()
 	before := scrapeAndParse(t, f)
@@ -216,7 +216,7 @@ func TestShuffledIsAPermutation(t *testing.T) {
 		t.Error("two scrapes show different series")
 	}
 	if kept > 10 {
-		t.Errorf("%d of %d lines kept their place", kept, len(a))
+		t.Errorf("%d of %d lines kept their position", kept, len(a))
 	}
 }
 
@@ -228,14 +228,14 @@ func TestResponseDelayIsWithinRange(t *testing.T) {
 		shortest, longest = min(shortest, p), max(longest, p)
 	}
 	if shortest < m.Delay || shortest > 10*time.Millisecond || longest >= m.Until || longest < 490*time.Millisecond {
-		t.Errorf("pauses from %s to %s", shortest, longest)
+		t.Errorf("delays range from %s to %s", shortest, longest)
 	}
 	if p := (Mode{Delay: time.Second}).responseDelay(1, 1); p != time.Second {
-		t.Errorf("a fixed pause takes %s", p)
+		t.Errorf("the fixed delay is %s", p)
 	}
 }
 
-// A thousand addresses and one share a listener, on every address.
+// With a thousand addresses or more, one listener serves all of them.
 func TestManyHostsAreServed(t *testing.T) {
 	bed, err := Open(Config{Fleet: FleetConfig{Targets: sharedListenerMinHosts, Series: 1, Hosts: sharedListenerMinHosts}})
 	if err != nil {
@@ -251,7 +251,7 @@ func TestManyHostsAreServed(t *testing.T) {
 		resp.Body.Close()
 	}
 	if n := bed.Fleet.Answered(); n != 2 {
-		t.Errorf("%d scrapes were answered; want 2", n)
+		t.Errorf("%d scrapes were served; want 2", n)
 	}
 }
 
@@ -275,11 +275,11 @@ func TestFailedScrapesAreNotCounted(t *testing.T) {
 		}
 	}
 	if n := bed.Fleet.Answered(); n != 1 {
-		t.Errorf("%d scrapes were answered; want 1", n)
+		t.Errorf("%d scrapes were served; want 1", n)
 	}
 }
 
-// A client that leaves frees the target, however hostile its mode.
+// In every mode, the handler returns when the client disconnects.
 func TestBadResponsesStopOnDisconnect(t *testing.T) {
 	bed, err := Open(Config{Fleet: FleetConfig{Series: 10}})
 	if err != nil {
@@ -299,7 +299,7 @@ func TestBadResponsesStopOnDisconnect(t *testing.T) {
 		resp.Body.Close()
 	}
 	if n := bed.Fleet.Answered(); n != 0 {
-		t.Errorf("%d hostile answers were counted", n)
+		t.Errorf("%d bad responses were counted", n)
 	}
 }
 
@@ -313,7 +313,7 @@ func TestHistoryDropsOnlyOldestScrapes(t *testing.T) {
 	}
 	list := tg.servedScrapes()
 	if first, last := list[0].Seq, list[len(list)-1].Seq; first > scrapes-minHistory || last != scrapes {
-		t.Errorf("remembers %d to %d of %d", first, last, scrapes)
+		t.Errorf("the history has scrapes %d to %d of %d", first, last, scrapes)
 	}
 }
 

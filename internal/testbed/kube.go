@@ -2,16 +2,15 @@ package testbed
 
 import "fmt"
 
-// A podFamily is a family of which every pod shows one series for each of
-// values, or one without the label if there is none.
+// A podFamily is a metric family with one series per pod and label value. If values is empty, each
+// pod has one series without the label.
 type podFamily struct {
 	name, metricType string
 	label            string
 	values           []string
 }
 
-// podFamilies returns a part of what kube-state-metrics says of a pod: 25
-// series.
+// podFamilies returns a subset of the pod metrics of kube-state-metrics: 25 series per pod.
 func podFamilies() []podFamily {
 	conditions := []string{"true", "false", "unknown"}
 	return []podFamily{
@@ -31,8 +30,8 @@ func podFamilies() []podFamily {
 	}
 }
 
-// writePodFamilies writes the families one after the other, each with all pods, as
-// kube-state-metrics does. Replaced pods keep their place.
+// writePodFamilies writes the families in sequence, each with all pods, like kube-state-metrics. A
+// replaced pod keeps its position.
 func (r *renderer) writePodFamilies(target string) {
 	families := podFamilies()
 	perPod := 0

@@ -10,10 +10,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// A Report is what a Receiver has counted.
+// A Report holds the counters of a Receiver.
 type Report struct {
-	Requests  int64 `json:"requests"` // taken
-	Refused   int64 `json:"refused"`  // answered otherwise, or not at all
+	Requests  int64 `json:"requests"` // accepted
+	Refused   int64 `json:"refused"`  // rejected or left without a response
 	WireBytes int64 `json:"wire_bytes"`
 	Bytes     int64 `json:"bytes"` // after decompression
 
@@ -24,20 +24,20 @@ type Report struct {
 	Exemplars     int64 `json:"exemplars"`
 	Metadata      int64 `json:"metadata"`
 
-	Scrapes    int64         `json:"scrapes"`      // different ones that arrived
-	Duplicates int64         `json:"duplicates"`   // that arrived again
-	OutOfOrder int64         `json:"out_of_order"` // that arrived for the first time after a later one of their target
-	Late       int64         `json:"late"`         // that arrived later than ReceiverConfig.LateAfter
+	Scrapes    int64         `json:"scrapes"`      // distinct scrapes that arrived
+	Duplicates int64         `json:"duplicates"`   // scrapes that arrived again
+	OutOfOrder int64         `json:"out_of_order"` // scrapes that first arrived after a later scrape of their target
+	Late       int64         `json:"late"`         // scrapes whose lag exceeded ReceiverConfig.LateAfter
 	LagP50     time.Duration `json:"lag_p50"`      // from a scrape's time to its arrival; rounded up to a power of 2 ms
 	LagP99     time.Duration `json:"lag_p99"`
 
 	// With ReceiverConfig.Verify:
-	Series           int64 `json:"series"`              // different ones
+	Series           int64 `json:"series"`              // distinct series
 	SeriesOutOfOrder int64 `json:"series_out_of_order"` // samples that are older than their series' newest
 	SeriesRepeated   int64 `json:"series_repeated"`     // samples at the time of their series' newest
 }
 
-// A ledger books what arrives.
+// A ledger counts the data that a Receiver accepts.
 type ledger struct {
 	Report
 	cfg      ReceiverConfig
@@ -49,7 +49,7 @@ type ledger struct {
 	scratch  []byte
 }
 
-// targetArrivals is what came of one target.
+// targetArrivals tracks the received scrapes of one target.
 type targetArrivals struct {
 	seen   []uint8 // how often each count arrived, up to 255
 	newest int64   // time of the newest scrape that arrived, Unix ms
@@ -63,7 +63,7 @@ func (l *ledger) init(cfg ReceiverConfig) {
 	l.names = map[uint64]string{}
 }
 
-// countSeries books one series of a request that arrived at now.
+// countSeries counts one series of a request that arrived at now.
 func (l *ledger) countSeries(s *series, now time.Time) {
 	name := string(s.labelValue("__name__"))
 	isReport := name == "up" || strings.HasPrefix(name, "scrape_")
@@ -102,7 +102,7 @@ func (l *ledger) storeSamples(s *series) {
 	l.recorded[name] = append(l.recorded[name], s.points...)
 }
 
-// countScrapes books the counts of one target.
+// countScrapes records the testbed_scrapes_total samples of one target.
 func (l *ledger) countScrapes(target string, points []Point, now time.Time) {
 	a := l.targets[target]
 	if a == nil {
@@ -149,7 +149,7 @@ func (l *ledger) hashLabels(s *series) uint64 {
 	return xxhash.Sum64(l.scratch)
 }
 
-// verifyOrder books the times of one series.
+// verifyOrder counts the out-of-order and repeated timestamps of one series.
 func (l *ledger) verifyOrder(s *series) {
 	key := l.hashLabels(s)
 	newest, known := l.newest[key]
@@ -175,7 +175,7 @@ func formatLabels(s *series) string {
 	return "{" + strings.Join(pairs, ",") + "}"
 }
 
-// snapshot returns the counts with what is derived from them.
+// snapshot returns the counters with the derived fields filled in.
 func (l *ledger) snapshot() Report {
 	r := l.Report
 	r.Series = int64(len(l.newest))
@@ -183,7 +183,7 @@ func (l *ledger) snapshot() Report {
 	return r
 }
 
-// lagQuantile returns an upper bound of the lag of the fraction q of the scrapes.
+// lagQuantile returns an upper bound for the q-quantile of the scrape lag.
 func (l *ledger) lagQuantile(q float64) time.Duration {
 	rest := int64(q * float64(l.Scrapes))
 	for i, n := range l.lag {

@@ -7,7 +7,7 @@ import (
 	"net"
 )
 
-// listenLoopback is for Linux, where a listener can be bound to a device.
+// listenLoopback always fails: binding a listener to a device requires Linux.
 func listenLoopback(string, string) (net.Listener, error) {
 	return nil, errors.New("serve a thousand addresses: needs Linux")
 }

@@ -17,14 +17,14 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// A Mode is how a target behaves.
+// A Mode defines the behaviour of a target.
 type Mode struct {
 	Kind  Kind          // empty: OK
-	Delay time.Duration // before the answer begins; 0: at once
-	Until time.Duration // the delay is anything from Delay to Until, another each time; 0: Delay
+	Delay time.Duration // before the response starts; 0: none
+	Until time.Duration // if set, each delay is random between Delay and Until
 }
 
-// responseDelay returns how long scrape seq of target n waits for its answer.
+// responseDelay returns the delay for scrape seq of target n.
 func (m Mode) responseDelay(n, seq uint64) time.Duration {
 	if m.Until <= m.Delay {
 		return m.Delay
@@ -32,22 +32,21 @@ func (m Mode) responseDelay(n, seq uint64) time.Duration {
 	return m.Delay + time.Duration(rand.New(rand.NewPCG(n, seq)).Int64N(int64(m.Until-m.Delay)))
 }
 
-// A Kind is a way to answer a scrape.
+// A Kind is a type of response to a scrape.
 type Kind string
 
-// Ways to answer a scrape. Only those marked "counted" give an answer that a
-// collector is expected to deliver.
+// Types of response. A collector is expected to deliver only the types marked "counted".
 const (
 	OK        Kind = "ok"        // counted: the same series every time
 	Churn     Kind = "churn"     // counted: a tenth of the series is new every time
-	Shuffled  Kind = "shuffled"  // counted: the lines come in another order every time
-	Unsteady  Kind = "unsteady"  // counted: shuffled, and a tenth of the series is new every three times
-	Down      Kind = "down"      // the connection is closed without an answer
+	Shuffled  Kind = "shuffled"  // counted: the order of the lines changes every time
+	Unsteady  Kind = "unsteady"  // counted: shuffled, and a tenth of the series is new every third time
+	Down      Kind = "down"      // the connection is closed without a response
 	Failing   Kind = "failing"   // status 500
 	Drip      Kind = "drip"      // one byte every 50 ms
-	Endless   Kind = "endless"   // a body without an end
+	Endless   Kind = "endless"   // an infinite body
 	Bomb      Kind = "bomb"      // 1 GiB of one line in a megabyte of gzip
-	Garbage   Kind = "garbage"   // bytes that are no exposition
+	Garbage   Kind = "garbage"   // an invalid exposition
 	Duplicate Kind = "duplicate" // the same series twice with different values
 )
 
@@ -55,11 +54,12 @@ const (
 	textType        = "text/plain; version=0.0.4; charset=utf-8"
 	openMetricsType = "application/openmetrics-text; version=1.0.0; charset=utf-8"
 
-	// bodyVariants is how many differing bodies a target compresses ahead.
+	// bodyVariants is the number of different bodies that a target compresses or encodes in
+	// advance.
 	bodyVariants = 4
 )
 
-// serve answers one scrape.
+// serve handles one scrape.
 func (t *target) serve(w http.ResponseWriter, r *http.Request) {
 	at := time.Now()
 	seq, mode := t.startScrape()
@@ -81,7 +81,7 @@ func (t *target) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// sleepContext waits for d and reports whether ctx still wants the answer.
+// sleepContext waits for d. It returns false if ctx is cancelled first.
 func sleepContext(ctx context.Context, d time.Duration) bool {
 	if d == 0 {
 		return true
@@ -94,7 +94,7 @@ func sleepContext(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// writeExposition writes a full exposition that ends in the count of scrapes.
+// writeExposition writes a full exposition that ends with the scrape count.
 func (t *target) writeExposition(w http.ResponseWriter, r *http.Request, seq uint64, k Kind) error {
 	t.renderMu.Lock()
 	defer t.renderMu.Unlock()
@@ -127,7 +127,7 @@ func (t *target) writeExposition(w http.ResponseWriter, r *http.Request, seq uin
 	return err
 }
 
-// appendScrapeCount appends the count of scrapes, in a family of its own.
+// appendScrapeCount appends the family testbed_scrapes_total.
 func (t *target) appendScrapeCount(dst []byte, seq uint64, openMetrics bool) []byte {
 	dst = append(dst, formatFamilyHeader("testbed_scrapes_total", "counter", "Scrapes of this target.", t.cfg.OpenMetrics)...)
 	dst = fmt.Appendf(dst, "testbed_scrapes_total{target=%q} %d\n", t.name, seq)
@@ -137,7 +137,7 @@ func (t *target) appendScrapeCount(dst []byte, seq uint64, openMetrics bool) []b
 	return dst
 }
 
-// appendBody appends the body as kind k shows it.
+// appendBody appends the body, modified according to k.
 func (t *target) appendBody(dst []byte, seq uint64, k Kind) []byte {
 	b := t.body
 	switch k {
@@ -149,7 +149,7 @@ func (t *target) appendBody(dst []byte, seq uint64, k Kind) []byte {
 	case Shuffled, Unsteady:
 		for _, i := range rand.New(rand.NewPCG(seq, t.n)).Perm(len(b.lines) - 1) {
 			line := b.text[b.lines[i]:b.lines[i+1]]
-			line = line[:bytes.IndexByte(line, '\n')+1] // without the next family's head
+			line = line[:bytes.IndexByte(line, '\n')+1] // without the next family's header
 			if k == Unsteady && i%10 == 0 {
 				name := bytes.IndexByte(line, '{') + 1
 				dst = append(dst, line[:name]...)
@@ -166,8 +166,8 @@ func (t *target) appendBody(dst []byte, seq uint64, k Kind) []byte {
 
 var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
-// loadGzipped returns the body of scrape seq as one gzip member, out of a few that
-// are made once. It needs render.
+// loadGzipped returns the body of scrape seq as one gzip member, chosen from a few variants that
+// are compressed once. The caller must hold renderMu.
 func (t *target) loadGzipped(seq uint64) []byte {
 	if t.gzipped == nil {
 		for i := range bodyVariants {
@@ -188,8 +188,8 @@ func (t *target) loadGzipped(seq uint64) []byte {
 //
 //	| header [10] | 1 | length uint16 | ^length | text | crc32 | length uint32 |
 //
-// A gzip file is a run of members, so that the part which changes with every
-// scrape follows a part that was compressed long before.
+// A gzip file is a sequence of members, so the part that changes with every scrape can follow a
+// precompressed part.
 func appendStored(dst, text []byte) []byte {
 	dst = append(dst, 0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255, 1)
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(text)))
@@ -199,7 +199,7 @@ func appendStored(dst, text []byte) []byte {
 	return binary.LittleEndian.AppendUint32(dst, uint32(len(text)))
 }
 
-// writeBadResponse writes what no collector should swallow.
+// writeBadResponse writes a response that a collector should reject.
 func (t *target) writeBadResponse(w http.ResponseWriter, r *http.Request, k Kind) {
 	switch k {
 	case Drip:
@@ -220,7 +220,7 @@ func (t *target) writeBadResponse(w http.ResponseWriter, r *http.Request, k Kind
 	}
 }
 
-// writeSlowly writes text one byte at a time until the client gives up.
+// writeSlowly writes text one byte at a time until the client disconnects.
 func writeSlowly(w http.ResponseWriter, r *http.Request, text []byte) {
 	for i := range text {
 		if !sleepContext(r.Context(), 50*time.Millisecond) {
@@ -231,8 +231,8 @@ func writeSlowly(w http.ResponseWriter, r *http.Request, text []byte) {
 	}
 }
 
-// writeGzipBomb writes a gibibyte as gzip: a thousand times the same member, so that
-// it costs the target nothing.
+// writeGzipBomb writes gzip data that expands to 1 GiB. It repeats one member 1024 times, which is
+// cheap for the target.
 func writeGzipBomb(w io.Writer) {
 	var member bytes.Buffer
 	z := gzip.NewWriter(&member)

@@ -12,7 +12,8 @@ import (
 
 const protobufType = "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited"
 
-// loadProtobuf returns the page of scrape seq, out of a few that are encoded once. It needs render.
+// loadProtobuf returns the page of scrape seq, chosen from a few variants that are encoded once.
+// The caller must hold renderMu.
 func (t *target) loadProtobuf(seq uint64) []byte {
 	for len(t.protobuf) < bodyVariants {
 		p := protobufPage{rnd: rand.New(rand.NewPCG(t.n, 1)), pod: "web-7d4b9c6f5-" + t.name, scrape: len(t.protobuf)}

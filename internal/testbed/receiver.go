@@ -16,42 +16,41 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// ReceiverConfig says how closely a Receiver looks.
+// ReceiverConfig configures how much detail a Receiver records.
 type ReceiverConfig struct {
-	LateAfter time.Duration // a scrape that arrives later than that after its time is late; 0: 10 s
-	Verify    bool          // book the last time of every series: order and number of series
+	LateAfter time.Duration // lag above which a scrape counts as late; 0: 10 s
+	Verify    bool          // track the newest timestamp of every series, to check order and count series
 	Record    bool          // keep every sample: see Receiver.Series
 }
 
-// A Receiver takes remote write 1.0 and 2.0, compressed with snappy, and counts
-// it. Other encodings are answered 415, so that a client that tries zstd first
-// falls back.
+// A Receiver accepts and counts snappy-compressed remote write 1.0 and 2.0 requests. It responds to
+// other encodings with 415, so that a client that tries zstd first falls back.
 //
-// It may be used by any number of goroutines.
+// It is safe for concurrent use.
 type Receiver struct {
 	mu            sync.Mutex
 	cfg           ReceiverConfig
 	fault         Fault
 	faultChanged  chan struct{} // closed when fault is replaced
-	faultRequests int64         // requests that came while a fault was set
+	faultRequests int64         // requests since fault was set
 	ledger        ledger
 }
 
-// A Fault is what a Receiver does instead of taking a request. The zero value
-// is no fault. Fields combine: first the latency, then the fate.
+// A Fault is a failure that a Receiver simulates. The zero value is no fault. Fields can be
+// combined; the latency applies first.
 type Fault struct {
-	Latency     time.Duration // before any answer
-	Every       int           // strike only every n-th request; 0: every one
-	Status      int           // answer this status
+	Latency     time.Duration // before any response
+	Every       int           // fail only every n-th request; 0: all
+	Status      int           // respond with this status
 	RetryAfter  time.Duration // with the header Retry-After, in whole seconds
-	Text        string        // of the answer
-	Hang        bool          // give no answer until the fault is lifted or the client leaves
+	Text        string        // response body
+	Hang        bool          // block until the fault is replaced or the client disconnects
 	Reset       bool          // reset the connection
-	Taken       bool          // the request is taken all the same: only the answer is lost
-	RejectLabel string        // answer 400 to a request with a series that has this label
+	Taken       bool          // accept the request anyway, so that only the response is lost
+	RejectLabel string        // respond with 400 if any series has this label
 }
 
-// overridesResponse reports whether f decides the fate of a request by itself.
+// overridesResponse reports whether f determines the response regardless of the request.
 func (f Fault) overridesResponse() bool { return f.Status != 0 || f.Hang || f.Reset }
 
 // NewReceiver returns a Receiver without a fault.
@@ -98,8 +97,8 @@ func (r *Receiver) SelectSeries(text string) map[string][]Point {
 	return all
 }
 
-// nextFault returns the fault that applies to the next request, and what is
-// closed once it is lifted.
+// nextFault returns the fault that applies to the next request, and a channel that is closed when
+// the fault is replaced.
 func (r *Receiver) nextFault() (Fault, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,7 +110,7 @@ func (r *Receiver) nextFault() (Fault, <-chan struct{}) {
 	return f, r.faultChanged
 }
 
-// ServeHTTP takes one request.
+// ServeHTTP handles a remote write request.
 func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, err := io.ReadAll(req.Body)
 	if err != nil {
@@ -145,7 +144,7 @@ func (r *Receiver) countRejection() {
 	r.ledger.Refused++
 }
 
-// writeResponse gives the answer, or none, that f asks for.
+// writeResponse sends the error response of f, or aborts the connection.
 func (f Fault) writeResponse(w http.ResponseWriter, req *http.Request, faultChanged <-chan struct{}) {
 	switch {
 	case f.Hang:
@@ -176,7 +175,7 @@ func resetConnection(w http.ResponseWriter) {
 	conn.Close()
 }
 
-// writtenCounts is what a request held, for the headers of remote write 2.0.
+// writtenCounts holds the values for the response headers of remote write 2.0.
 type writtenCounts struct{ samples, histograms, exemplars int }
 
 func (c writtenCounts) writeTo(h http.Header) {
@@ -187,8 +186,8 @@ func (c writtenCounts) writeTo(h http.Header) {
 
 var errEncoding = errors.New("only snappy is taken")
 
-// ingestRequest decodes and books a request. With an error nothing of it is booked, and
-// the status says how to answer.
+// ingestRequest decodes and counts a request. On error, no part of the request is counted, and
+// status is the HTTP status to respond with.
 func (r *Receiver) ingestRequest(h http.Header, body []byte, f Fault) (c writtenCounts, status int, err error) {
 	if enc := h.Get("Content-Encoding"); enc != "snappy" {
 		return c, http.StatusUnsupportedMediaType, fmt.Errorf("encoding %q: %w", enc, errEncoding)
@@ -223,7 +222,7 @@ func (r *Receiver) ingestRequest(h http.Header, body []byte, f Fault) (c written
 	return c, 0, nil
 }
 
-// checkSeries returns an error for a series that f does not take.
+// checkSeries returns an error if s has the label f.RejectLabel.
 func (f Fault) checkSeries(s *series) error {
 	if f.RejectLabel == "" || s.labelValue(f.RejectLabel) == nil {
 		return nil

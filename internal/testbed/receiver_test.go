@@ -24,7 +24,7 @@ type entry struct {
 	v      float64
 }
 
-// scrapeCountEntry is the entry by which target says how often it was scraped.
+// scrapeCountEntry returns a testbed_scrapes_total sample of target.
 func scrapeCountEntry(target string, seq int, t int64) entry {
 	return entry{[]string{"__name__", "testbed_scrapes_total", "target", target}, t, float64(seq)}
 }
@@ -63,7 +63,7 @@ const (
 	typeV2 = "application/x-protobuf;proto=io.prometheus.write.v2.Request"
 )
 
-// post sends a request to b and returns its status, or 0 if there was no answer.
+// post sends a request to b and returns its status, or 0 if there was no response.
 func post(t *testing.T, b *Bed, contentType string, msg []byte) int {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -161,7 +161,7 @@ func TestFaults(t *testing.T) {
 			t.Errorf("%+v: status %d; want %d", fault, got, status)
 		}
 		if got := bed.Receiver.Report().Requests - before; got != accepted {
-			t.Errorf("%+v: took %d requests; want %d", fault, got, accepted)
+			t.Errorf("%+v: accepted %d requests; want %d", fault, got, accepted)
 		}
 	}
 	f(Fault{}, 204, 1)
@@ -227,7 +227,7 @@ func TestControls(t *testing.T) {
 	}
 }
 
-// FuzzDecode feeds both decoders foreign bytes: an error is fine, a panic not.
+// FuzzDecode checks that neither decoder panics on arbitrary input.
 func FuzzDecode(f *testing.F) {
 	entries := []entry{scrapeCountEntry("t0000", 1, 1), {[]string{"__name__", "up"}, 1, 1}}
 	f.Add(encodeV1(entries))

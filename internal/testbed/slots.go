@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Slots says how the slots of a fleet were served. A slot is the instant, once
-// in every interval, at which a target is due.
+// Slots summarises how the slots of a fleet were served. A slot is the instant in each interval at
+// which a target is due.
 type Slots struct {
 	Served int64         // slots with a scrape
 	Slips  []Slip        // by target, oldest first
@@ -18,15 +18,15 @@ type Slip struct {
 	Target  string
 	Slot    time.Time
 	Scrapes int      // 0: it was missed; otherwise it was served more than once
-	By      []string // who made the scrape before it, then who made those
+	By      []string // the node of the preceding scrape, then the nodes that scraped in this slot
 }
 
-// CheckSlots looks at what f remembers and says how the slots were served that
-// were over before the given time. A target's first scrape is its first slot:
-// what was due before is not known, nor is a target that was never scraped.
+// CheckSlots checks the slots in the history of f that ended before the given time. A target's
+// first scrape is its first slot, so earlier slots and targets that were never scraped are not
+// covered.
 //
-// Nothing is asked but the targets themselves. Where in the interval a slot
-// is, the first scrapes show.
+// CheckSlots uses only the records of the targets. It infers the offset of the slots within the
+// interval from the first scrapes.
 func CheckSlots(f *Fleet, interval time.Duration, before time.Time) Slots {
 	var s Slots
 	for n := range f.targets {
@@ -35,8 +35,8 @@ func CheckSlots(f *Fleet, interval time.Duration, before time.Time) Slots {
 	return s
 }
 
-// Enter adds what one target saw until the given time, for targets that are not
-// all there from beginning to end. It sorts the scrapes.
+// Enter adds the scrapes of one target up to the given time. Call it directly for targets that
+// exist during only part of a test. It sorts the scrapes.
 func (s *Slots) Enter(scrapes []Scrape, interval time.Duration, before time.Time) {
 	if len(scrapes) == 0 {
 		return
@@ -64,8 +64,7 @@ func (s *Slots) Enter(scrapes []Scrape, interval time.Duration, before time.Time
 	}
 }
 
-// A slotGrid is where the slots of a target are: every interval from anchor on,
-// which is number 0.
+// A slotGrid gives the slot times of a target: one per interval, with slot 0 at anchor.
 //
 //	slot k                                             slot k+1
 //	───┼──────────────────────────────────────────┬───────┼───
@@ -88,21 +87,20 @@ func findGrid(scrapes []Scrape, interval time.Duration) slotGrid {
 	return g
 }
 
-// earlyTolerance is how much before its slot a scrape may come in: a quarter of the
-// interval. That the slots were not found exactly is part of it.
+// earlyTolerance returns how long before its slot a scrape may arrive. It includes the error in the
+// estimate of the grid.
 func (g slotGrid) earlyTolerance() time.Duration { return g.interval / 4 }
 
-// slotIndex returns the slot that a scrape at t is of.
+// slotIndex returns the slot that a scrape at t belongs to.
 func (g slotGrid) slotIndex(t time.Time) int64 {
 	since := t.Sub(g.anchor) + g.earlyTolerance()
-	if since < 0 { // the anchor is in the middle of the first scrapes: one or two may be before it
+	if since < 0 { // the anchor is a median, so one or two scrapes may precede it
 		since -= g.interval - 1
 	}
 	return int64(since / g.interval)
 }
 
-// slotTime returns when slot k is.
 func (g slotGrid) slotTime(k int64) time.Time { return g.anchor.Add(time.Duration(k) * g.interval) }
 
-// slotEnd returns the time from which on no scrape is of slot k any more.
+// slotEnd returns the time from which scrapes no longer belong to slot k.
 func (g slotGrid) slotEnd(k int64) time.Time { return g.slotTime(k + 1).Add(-g.earlyTolerance()) }

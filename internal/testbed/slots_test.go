@@ -10,8 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Each slot is to have one scrape, whoever makes it, and whenever before the
-// next one is due.
+// Each slot must have one scrape, from any node and at any time before the next slot.
 func TestSlotsDetectMissedAndDuplicateScrapes(t *testing.T) {
 	start := time.Unix(1000, 0)
 	at := func(seconds float64) time.Time { return start.Add(time.Duration(seconds * float64(time.Second))) }
@@ -50,7 +49,6 @@ func TestSlotsDetectMissedAndDuplicateScrapes(t *testing.T) {
 	})
 }
 
-// A fleet knows who scraped it, if collectors say so.
 func TestFleetRecordsNodeHeader(t *testing.T) {
 	fleet := NewFleet(FleetConfig{Targets: 1, Series: 1})
 	f := func(node string) {

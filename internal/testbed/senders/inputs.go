@@ -39,7 +39,7 @@ func ListInputs() []Input {
 	}
 }
 
-// formatList returns an encoder of text whose items have their number as the argument of format.
+// formatList returns an encoder for a text list. Each item is format applied to the item's number.
 func formatList(begin, format, separator, end string) func(first, n int) []byte {
 	return func(first, n int) []byte {
 		b := []byte(begin)
@@ -79,7 +79,7 @@ func encodeItems(first, n int, encode func(id int) []byte) (b []byte) {
 	return b
 }
 
-// encodeOTLPSpans returns calls of a database, each of which is an edge of the service graph.
+// encodeOTLPSpans returns database client spans, each of which is an edge of the service graph.
 func encodeOTLPSpans(first, n int) []byte {
 	const clientKind = "\x30\x03"
 	return encodeField(1, encodeField(1, encodeAttribute(1, "service.name", "shop")), encodeField(2, encodeItems(first, n, func(id int) []byte {

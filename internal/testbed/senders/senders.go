@@ -1,4 +1,5 @@
-// Package senders has a configuration with every kind of listener, and messages of any size for each.
+// Package senders provides a configuration with every type of listener, and generates messages of
+// any size for each.
 package senders
 
 import (
@@ -14,7 +15,7 @@ import (
 	"time"
 )
 
-// A Node is a divvy whose listeners have the ports from BasePort on.
+// A Node is a divvy process that listens on consecutive ports, starting at BasePort.
 type Node struct {
 	Host     string
 	BasePort int
@@ -93,7 +94,7 @@ pyroscope.receive_http "in" { #pyroscope; forward_to = [pyroscope.write.out.rece
 pyroscope.write "out" { endpoint { url = "SINK" } }
 `
 
-// A Transport is the way by which a message reaches its listener.
+// A Transport is the protocol that carries a message to its listener.
 type Transport uint8
 
 // The transports.
@@ -109,12 +110,12 @@ type Input struct {
 	Name      string
 	Transport Transport
 
-	// Encode returns a message with the items from first to first+n-1, each of a series of its own.
+	// Encode returns a message with the items first to first+n-1, each in a separate series.
 	Encode func(first, n int) []byte
 
 	port              int
 	path, contentType string
-	encoding          string // that Encode applies
+	encoding          string // compression that Encode applies
 }
 
 // Address returns host:port of the listener.

@@ -1,5 +1,5 @@
-// Command testbed serves generated targets and a counting receiver until it is
-// interrupted: see package testbed for what it answers.
+// Command testbed serves generated targets and a counting receiver until it is interrupted. See
+// package testbed for the routes.
 //
 //	go run ./internal/testbed/cmd/testbed -targets 200 -series 1000 -addr 127.0.0.1:9900
 //	curl http://127.0.0.1:9900/report
@@ -22,9 +22,9 @@ func main() {
 	flag.IntVar(&cfg.Fleet.Targets, "targets", 200, "`number` of targets")
 	flag.IntVar(&cfg.Fleet.Series, "series", 1000, "`number` of series of each target")
 	flag.IntVar(&cfg.Fleet.Hosts, "hosts", 0, "spread the targets over that `number` of addresses 127.0.1.1, …")
-	flag.BoolVar(&cfg.Fleet.Gzip, "gzip", false, "answer gzip to clients that accept it")
-	flag.BoolVar(&cfg.Fleet.OpenMetrics, "openmetrics", false, "answer OpenMetrics to clients that accept it")
-	flag.BoolVar(&cfg.Fleet.Kube, "kube", false, "show pods, as kube-state-metrics does")
+	flag.BoolVar(&cfg.Fleet.Gzip, "gzip", false, "respond with gzip to clients that accept it")
+	flag.BoolVar(&cfg.Fleet.OpenMetrics, "openmetrics", false, "respond in OpenMetrics to clients that accept it")
+	flag.BoolVar(&cfg.Fleet.Kube, "kube", false, "expose pod metrics, as kube-state-metrics does")
 	flag.IntVar(&cfg.Fleet.Renew, "renew", 0, "with -kube: `number` of scrapes in which all pods are replaced")
 	flag.BoolVar(&cfg.Receiver.Verify, "verify", false, "check the order of every series")
 	flag.BoolVar(&cfg.Fleet.Protobuf, "protobuf", false, "respond in protobuf, with native histograms")
