@@ -17,27 +17,27 @@ type Sample struct {
 	Written int // how often it was written; a database keeps equal ones once
 }
 
-// A book is what a Receiver remembers.
-type book struct {
-	samples  map[string]map[int64]Sample // by series and time
-	newest   map[string]int64            // of what was written of each series
-	admitted map[string]bool             // series that have room
-	late     map[string][]span           // what could not come in time any more
-	bound    int64                       // before which nothing new is taken
-	arrivals []time.Time                 // of all requests
-	answers  map[int]int                 // by status
+// A ledger is what a Receiver remembers.
+type ledger struct {
+	samples   map[string]map[int64]Sample // by series and time
+	newest    map[string]int64            // of what was written of each series
+	admitted  map[string]bool             // series that have room
+	expired   map[string][]timeRange      // what could not come in time any more
+	minTime   int64                       // before which nothing new is taken
+	arrivals  []time.Time                 // of all requests
+	responses map[int]int                 // by status
 }
 
-// A span is the times between two, both left out.
-type span struct{ after, before int64 }
+// A timeRange is the times between two, both left out.
+type timeRange struct{ after, before int64 }
 
-func newBook() book {
-	return book{samples: map[string]map[int64]Sample{}, newest: map[string]int64{}, admitted: map[string]bool{},
-		late: map[string][]span{}, bound: math.MinInt64, answers: map[int]int{}}
+func newLedger() ledger {
+	return ledger{samples: map[string]map[int64]Sample{}, newest: map[string]int64{}, admitted: map[string]bool{},
+		expired: map[string][]timeRange{}, minTime: math.MinInt64, responses: map[int]int{}}
 }
 
-// offer notes a request that has arrived.
-func (b *book) offer(now time.Time, points []Point) {
+// recordRequest notes a request that has arrived.
+func (b *ledger) recordRequest(now time.Time, points []Point) {
 	b.arrivals = append(b.arrivals, now)
 	for _, p := range points {
 		if p.Exemplar != "" {
@@ -57,18 +57,18 @@ func (b *book) offer(now time.Time, points []Point) {
 	}
 }
 
-func (b *book) admit(series string) { b.admitted[series] = true }
+func (b *ledger) admitSeries(series string) { b.admitted[series] = true }
 
-// write notes what was committed of a request. Of points that are out of order among
+// recordCommit notes what was committed of a request. Of points that are out of order among
 // themselves the store keeps the first.
-func (b *book) write(points []Point) {
+func (b *ledger) recordCommit(points []Point) {
 	for _, p := range points {
 		last, known := b.newest[p.Series]
 		if p.Exemplar != "" || known && p.T < last {
 			continue
 		}
-		if !known && b.bound > math.MinInt64 {
-			b.late[p.Series] = []span{{math.MinInt64, b.bound}}
+		if !known && b.minTime > math.MinInt64 {
+			b.expired[p.Series] = []timeRange{{math.MinInt64, b.minTime}}
 		}
 		b.newest[p.Series] = p.T
 		s := b.samples[p.Series][p.T]
@@ -77,58 +77,58 @@ func (b *book) write(points []Point) {
 	}
 }
 
-// reached returns how far each of these series has come.
-func (b *book) reached(series func(string) bool) map[string]int64 {
-	reached := maps.Clone(b.newest)
-	maps.DeleteFunc(reached, func(name string, _ int64) bool { return !series(name) })
-	return reached
+// newestTimes returns how far each of these series has come.
+func (b *ledger) newestTimes(series func(string) bool) map[string]int64 {
+	newest := maps.Clone(b.newest)
+	maps.DeleteFunc(newest, func(name string, _ int64) bool { return !series(name) })
+	return newest
 }
 
-// tooOld notes that nothing from before bound is taken any more.
-func (b *book) tooOld(bound int64) {
-	b.bound = bound
+// setMinTime notes that nothing from before bound is taken any more.
+func (b *ledger) setMinTime(minTime int64) {
+	b.minTime = minTime
 	for series, newest := range b.newest {
-		if newest >= bound {
+		if newest >= minTime {
 			continue
 		}
-		spans := b.late[series]
-		if n := len(spans); n > 0 && spans[n-1].after == newest {
-			spans[n-1].before = bound
+		ranges := b.expired[series]
+		if n := len(ranges); n > 0 && ranges[n-1].after == newest {
+			ranges[n-1].before = minTime
 		} else {
-			b.late[series] = append(spans, span{newest, bound})
+			b.expired[series] = append(ranges, timeRange{newest, minTime})
 		}
 	}
 }
 
-// missed reports whether a sample came too late for a receiver whose newest sample is
+// isExpired reports whether a sample came too late for a receiver whose newest sample is
 // always of now.
-func (b *book) missed(series string, t int64) bool {
+func (b *ledger) isExpired(series string, t int64) bool {
 	if _, known := b.newest[series]; !known {
-		return t < b.bound
+		return t < b.minTime
 	}
-	return slices.ContainsFunc(b.late[series], func(s span) bool { return t > s.after && t < s.before })
+	return slices.ContainsFunc(b.expired[series], func(s timeRange) bool { return t > s.after && t < s.before })
 }
 
-// A refusal is a Refusal with how far its series had come when it began.
-type refusal struct {
+// A rejectionState is a Refusal with how far its series had come when it began.
+type rejectionState struct {
 	Refusal
-	begun   bool
-	reached map[string]int64
+	started       bool
+	newestAtStart map[string]int64
 }
 
-// holds reports whether f is in force.
-func (f *refusal) holds(now time.Time) bool {
-	return f.begun && (f.Until.IsZero() || now.Before(f.Until))
+// isActive reports whether f is in force.
+func (f *rejectionState) isActive(now time.Time) bool {
+	return f.started && (f.Until.IsZero() || now.Before(f.Until))
 }
 
-// excuses reports whether the receiver would have refused a sample for f: it had not
+// coversSample reports whether the receiver would have refused a sample for f: it had not
 // come when f began, and is from before f ended.
-func (f *refusal) excuses(series string, t int64) bool {
-	if !f.begun || !f.Series(series) || !f.Until.IsZero() && t >= f.Until.UnixMilli() {
+func (f *rejectionState) coversSample(series string, t int64) bool {
+	if !f.started || !f.Series(series) || !f.Until.IsZero() && t >= f.Until.UnixMilli() {
 		return false
 	}
-	reached, known := f.reached[series]
-	return !known || t > reached
+	newest, known := f.newestAtStart[series]
+	return !known || t > newest
 }
 
 // Owed reports whether the receiver would have taken a sample of series at t (Unix ms)
@@ -136,54 +136,54 @@ func (f *refusal) excuses(series string, t int64) bool {
 func (r *Receiver) Owed(series string, t int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.owedLocked(series, t)
+	return r.isExpectedLocked(series, t)
 }
 
-// owedLocked needs mu.
-func (r *Receiver) owedLocked(series string, t int64) bool {
-	for _, f := range r.refusals {
-		if f.excuses(series, t) {
+// isExpectedLocked needs mu.
+func (r *Receiver) isExpectedLocked(series string, t int64) bool {
+	for _, f := range r.rejections {
+		if f.coversSample(series, t) {
 			return false
 		}
 	}
-	return !r.book.missed(series, t) && (!r.full() || r.book.admitted[series])
+	return !r.ledger.isExpired(series, t) && (!r.isAtSeriesLimit() || r.ledger.admitted[series])
 }
 
 // Written returns how often a sample of series at t was written.
 func (r *Receiver) Written(series string, t int64) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.book.samples[series][t].Written
+	return r.ledger.samples[series][t].Written
 }
 
 // Offered returns in how many requests a sample of series at t came.
 func (r *Receiver) Offered(series string, t int64) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.book.samples[series][t].Offered
+	return r.ledger.samples[series][t].Offered
 }
 
 // Samples returns what was offered of a series, by time.
 func (r *Receiver) Samples(series string) []Sample {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.SortedFunc(maps.Values(r.book.samples[series]), byTime)
+	return slices.SortedFunc(maps.Values(r.ledger.samples[series]), byTime)
 }
 
 // Series returns the names of all series of which something was offered.
 func (r *Receiver) Series() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.Sorted(maps.Keys(r.book.samples))
+	return slices.Sorted(maps.Keys(r.ledger.samples))
 }
 
 // Missing returns the samples that were offered and are owed, and were never written.
 func (r *Receiver) Missing() (missing []Sample) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for series, times := range r.book.samples {
+	for series, times := range r.ledger.samples {
 		for t, s := range times {
-			if s.Written == 0 && r.owedLocked(series, t) {
+			if s.Written == 0 && r.isExpectedLocked(series, t) {
 				missing = append(missing, s)
 			}
 		}
@@ -198,7 +198,7 @@ func byTime(a, b Sample) int { return cmp.Or(cmp.Compare(a.T, b.T), cmp.Compare(
 func (r *Receiver) Requests(from, until time.Time) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, at := range r.book.arrivals {
+	for _, at := range r.ledger.arrivals {
 		if !at.Before(from) && at.Before(until) {
 			n++
 		}
@@ -210,8 +210,8 @@ func (r *Receiver) Requests(from, until time.Time) (n int) {
 func (r *Receiver) PerMinute() (minutes []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, at := range r.book.arrivals {
-		n := int(at.Sub(r.book.arrivals[0]) / time.Minute)
+	for _, at := range r.ledger.arrivals {
+		n := int(at.Sub(r.ledger.arrivals[0]) / time.Minute)
 		for len(minutes) <= n {
 			minutes = append(minutes, 0)
 		}
@@ -224,5 +224,5 @@ func (r *Receiver) PerMinute() (minutes []int) {
 func (r *Receiver) Answers() map[int]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return maps.Clone(r.book.answers)
+	return maps.Clone(r.ledger.responses)
 }

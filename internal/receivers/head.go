@@ -22,22 +22,22 @@ type Store interface {
 
 // A head is a Store in memory, as plain as can be.
 type head struct {
-	window  int64 // ms
-	newest  int64 // of all samples
-	empty   bool
-	samples map[string]Point // the latest of each series
-	marks   map[string]Point // the latest exemplar of each series
-	pending []Point
+	window    int64 // ms
+	newest    int64 // of all samples
+	empty     bool
+	samples   map[string]Point // the latest of each series
+	exemplars map[string]Point // the latest exemplar of each series
+	pending   []Point
 }
 
 func newHead(window time.Duration) *head {
-	return &head{window: window.Milliseconds(), empty: true, samples: map[string]Point{}, marks: map[string]Point{}}
+	return &head{window: window.Milliseconds(), empty: true, samples: map[string]Point{}, exemplars: map[string]Point{}}
 }
 
 // Append judges p by what was committed.
 func (h *head) Append(p Point) error {
 	if p.Exemplar != "" {
-		if last, known := h.marks[p.Series]; known && before(p, last) {
+		if last, known := h.exemplars[p.Series]; known && isExemplarBefore(p, last) {
 			return LateExemplar
 		}
 		h.pending = append(h.pending, p)
@@ -49,15 +49,15 @@ func (h *head) Append(p Point) error {
 	if p.T < h.newest-h.window {
 		return OutOfBounds
 	}
-	if err := h.fits(p); err != nil {
+	if err := h.checkOrder(p); err != nil {
 		return err
 	}
 	h.pending = append(h.pending, p)
 	return nil
 }
 
-// fits returns why p cannot follow the latest sample of its series, or nil.
-func (h *head) fits(p Point) error {
+// checkOrder returns why p cannot follow the latest sample of its series, or nil.
+func (h *head) checkOrder(p Point) error {
 	last, known := h.samples[p.Series]
 	switch {
 	case !known || p.T > last.T:
@@ -74,10 +74,10 @@ func (h *head) fits(p Point) error {
 func (h *head) Commit() error {
 	for _, p := range h.pending {
 		if p.Exemplar != "" {
-			if last, known := h.marks[p.Series]; !known || !before(p, last) {
-				h.marks[p.Series] = p
+			if last, known := h.exemplars[p.Series]; !known || !isExemplarBefore(p, last) {
+				h.exemplars[p.Series] = p
 			}
-		} else if h.fits(p) == nil {
+		} else if h.checkOrder(p) == nil {
 			h.samples[p.Series] = p
 			h.newest = max(h.newest, p.T)
 		}
@@ -89,8 +89,8 @@ func (h *head) Commit() error {
 // Rollback forgets what is pending.
 func (h *head) Rollback() { h.pending = h.pending[:0] }
 
-// before reports whether the exemplar p belongs before last.
-func before(p, last Point) bool {
+// isExemplarBefore reports whether the exemplar p belongs before last.
+func isExemplarBefore(p, last Point) bool {
 	return p.T < last.T || p.T == last.T && p.V < last.V
 }
 

@@ -18,21 +18,21 @@ import (
 // Answer writes a request that a test has decoded itself, with its header h, and
 // answers it. It reports whether all of it was taken.
 func (r *Receiver) Answer(w http.ResponseWriter, h http.Header, points []Point) bool {
-	req := Request{Points: points, Version: version(h)}
+	req := Request{Points: points, Version: protocolVersion(h)}
 	req.Bytes, _ = strconv.Atoi(h.Get("Content-Length"))
-	return r.Write(req).write(w, req.Version)
+	return r.Write(req).writeResponse(w, req.Version)
 }
 
-// version returns the version of remote write that h announces.
-func version(h http.Header) int {
+// protocolVersion returns the version of remote write that h announces.
+func protocolVersion(h http.Header) int {
 	if strings.Contains(h.Get("Content-Type"), "io.prometheus.write.v2.Request") {
 		return 2
 	}
 	return 1
 }
 
-// write sends the answer, or breaks the connection where there is none.
-func (r Reply) write(w http.ResponseWriter, version int) bool {
+// writeResponse sends the answer, or breaks the connection where there is none.
+func (r Reply) writeResponse(w http.ResponseWriter, version int) bool {
 	if r.Status == 0 {
 		panic(http.ErrAbortHandler)
 	}
@@ -63,15 +63,15 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 		http.Error(w, "only snappy is taken", http.StatusUnsupportedMediaType)
 		return
 	}
-	req := Request{Version: version(hr.Header), Bytes: len(body)}
-	if req.Points, err = decode(body, req.Version); err != nil {
+	req := Request{Version: protocolVersion(hr.Header), Bytes: len(body)}
+	if req.Points, err = decodeRequest(body, req.Version); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	r.Write(req).write(w, req.Version)
+	r.Write(req).writeResponse(w, req.Version)
 }
 
-func decode(body []byte, version int) (points []Point, err error) {
+func decodeRequest(body []byte, version int) (points []Point, err error) {
 	raw, err := s2.Decode(nil, body)
 	if err != nil {
 		return nil, fmt.Errorf("decompress the request: %w", err)
@@ -108,10 +108,10 @@ func (s *Server) URL() string { return "http://" + s.addr + "/api/v1/write" }
 func (s *Server) SetFault(f Fault) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	away := f.Away
+	down := f.Away
 	f.Away = false
 	s.receiver.SetFault(f)
-	if away {
+	if down {
 		return s.closeLocked()
 	}
 	if s.http != nil {

@@ -19,9 +19,9 @@ func post(t *testing.T, url string, version int, at int64) (*http.Response, erro
 	t.Helper()
 	var raw []byte
 	var err error
-	kind := "application/x-protobuf"
+	contentType := "application/x-protobuf"
 	if version == 2 {
-		kind += ";proto=io.prometheus.write.v2.Request"
+		contentType += ";proto=io.prometheus.write.v2.Request"
 		raw, err = (&writev2.Request{Symbols: []string{"", "__name__", "m", "id", "a"}, Timeseries: []writev2.TimeSeries{
 			{LabelsRefs: []uint32{1, 2, 3, 4}, Samples: []writev2.Sample{{Value: 1, Timestamp: at}}},
 		}}).Marshal()
@@ -38,7 +38,7 @@ func post(t *testing.T, url string, version int, at int64) (*http.Response, erro
 	if err != nil {
 		t.Fatal(err)
 	}
-	req.Header.Set("Content-Type", kind)
+	req.Header.Set("Content-Type", contentType)
 	req.Header.Set("Content-Encoding", "snappy")
 	transport := &http.Transport{DisableKeepAlives: true}
 	resp, err := (&http.Client{Transport: transport}).Do(req)
@@ -81,7 +81,7 @@ func TestServedOnLoopback(t *testing.T) {
 	f(receivers.Fault{Status: 429, RetryAfter: 3 * time.Second}, 1, 429, "Retry-After", "3")
 	f(receivers.Fault{MaxBytes: 5}, 1, 413, "", "")
 	f(receivers.Fault{}, 1, 204, "", "")
-	if got := written(r); got != "a 1, a 2, a 4, a 7" {
+	if got := formatWritten(r); got != "a 1, a 2, a 4, a 7" {
 		t.Errorf("written: %s", got)
 	}
 	if n := r.Requests(time.Now().Add(-time.Minute), time.Now()); n != 6 {
@@ -90,13 +90,13 @@ func TestServedOnLoopback(t *testing.T) {
 }
 
 // A test that has a server of its own lets the model write the answer.
-func TestAnswerForServersOfOthers(t *testing.T) {
-	r := receivers.New(receivers.Config{Kind: receivers.Mimir, Refusals: []receivers.Refusal{{Series: is("bad")}}})
+func TestReceiverRespondsThroughCustomServer(t *testing.T) {
+	r := receivers.New(receivers.Config{Kind: receivers.Mimir, Refusals: []receivers.Refusal{{Series: matchID("bad")}}})
 	w := httptest.NewRecorder()
-	if r.Answer(w, http.Header{}, points("a 1, bad 1")) || w.Code != http.StatusBadRequest {
+	if r.Answer(w, http.Header{}, parsePoints("a 1, bad 1")) || w.Code != http.StatusBadRequest {
 		t.Errorf("answered %d", w.Code)
 	}
-	if w = httptest.NewRecorder(); !r.Answer(w, http.Header{}, points("a 2")) || w.Code != http.StatusNoContent {
+	if w = httptest.NewRecorder(); !r.Answer(w, http.Header{}, parsePoints("a 2")) || w.Code != http.StatusNoContent {
 		t.Errorf("answered %d", w.Code)
 	}
 }

@@ -29,14 +29,14 @@ func (c Cause) Error() string { return string(c) }
 // A Kind is a receiver as its users meet it. Its texts have {time}, {series} and {n}
 // (how many points were refused for the same cause) where the receiver tells them.
 type Kind struct {
-	Name    string
-	usual   Cause // for which series are refused again and again
-	whole   bool  // takes a request of version 1 whole or not at all
-	names   bool  // names every refused point to a sender of version 2, not only the first
-	answers map[Cause]answer
+	Name           string
+	defaultCause   Cause // for which series are refused again and again
+	atomicV1       bool  // takes a request of version 1 whole or not at all
+	listsAllErrors bool  // names every refused point to a sender of version 2, not only the first
+	responses      map[Cause]errorResponse
 }
 
-type answer struct {
+type errorResponse struct {
 	status     int
 	text       string
 	retryAfter time.Duration
@@ -48,7 +48,7 @@ type answer struct {
 var (
 	// Prometheus takes a request of version 1 whole or not at all and names the first
 	// mistake without its series; of version 2 it writes the good part.
-	Prometheus = Kind{Name: "prometheus", usual: OutOfOrder, whole: true, names: true, answers: map[Cause]answer{
+	Prometheus = Kind{Name: "prometheus", defaultCause: OutOfOrder, atomicV1: true, listsAllErrors: true, responses: map[Cause]errorResponse{
 		OutOfOrder:   {status: 400, text: "out of order sample"},
 		Duplicate:    {status: 400, text: "duplicate sample for timestamp"},
 		OutOfBounds:  {status: 400, text: "out of bounds"},
@@ -58,7 +58,7 @@ var (
 	}}
 
 	// Mimir writes the good part and names the first mistake, with a code.
-	Mimir = Kind{Name: "mimir", usual: BadLabel, answers: map[Cause]answer{
+	Mimir = Kind{Name: "mimir", defaultCause: BadLabel, responses: map[Cause]errorResponse{
 		OutOfOrder:   {status: 400, text: ingester + "the sample has been rejected because another sample with a more recent timestamp has already been ingested and out-of-order samples are not allowed (err-mimir-sample-out-of-order). " + affected},
 		Duplicate:    {status: 400, text: ingester + "the sample has been rejected because another sample with the same timestamp, but a different value, has already been ingested (err-mimir-sample-duplicate-timestamp). " + affected},
 		OutOfBounds:  {status: 400, text: ingester + "the sample has been rejected because its timestamp is too old (err-mimir-sample-timestamp-too-old). " + affected},
@@ -68,14 +68,14 @@ var (
 	}}
 
 	// Cortex is Mimir's ancestor, with shorter texts.
-	Cortex = Kind{Name: "cortex", usual: BadLabel, answers: cortexAnswers(answer{status: 400, text: "user=anonymous: per-user series limit of 150000 exceeded, please contact administrator to raise it"})}
+	Cortex = Kind{Name: "cortex", defaultCause: BadLabel, responses: cortexResponses(errorResponse{status: 400, text: "user=anonymous: per-user series limit of 150000 exceeded, please contact administrator to raise it"})}
 
 	// Amazon is Amazon's managed service: Cortex, with 429 for the series limit.
-	Amazon = Kind{Name: "amazon", usual: BadLabel, answers: cortexAnswers(answer{status: 429, retryAfter: 6 * time.Second,
+	Amazon = Kind{Name: "amazon", defaultCause: BadLabel, responses: cortexResponses(errorResponse{status: 429, retryAfter: 6 * time.Second,
 		text: "user=1_ws: per-user series limit (local limit: 0 global limit: 3000000 actual local limit: 500000) exceeded"})}
 
 	// Thanos writes the good part, answers 409 and only counts what it refused.
-	Thanos = Kind{Name: "thanos", usual: OutOfOrder, answers: map[Cause]answer{
+	Thanos = Kind{Name: "thanos", defaultCause: OutOfOrder, responses: map[Cause]errorResponse{
 		OutOfOrder:   {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} samples: out of order sample"},
 		Duplicate:    {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} samples: duplicate sample for timestamp"},
 		OutOfBounds:  {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} samples: out of bounds"},
@@ -88,9 +88,9 @@ var (
 	Kinds = []Kind{Prometheus, Mimir, Cortex, Amazon, Thanos}
 )
 
-// unknownVersion is what receivers that know only one version say to the other: who never
+// unsupportedVersion is what receivers that know only one version say to the other: who never
 // heard of 2.0 takes it for a broken 1.0.
-var unknownVersion = map[int]Reply{
+var unsupportedVersion = map[int]Reply{
 	1: {Status: http.StatusBadRequest, Text: `{"code":400,"message":"Bad Request"}`},
 	2: {Status: http.StatusUnsupportedMediaType, Text: "prometheus.WriteRequest protobuf message is not accepted by this server; only accepts io.prometheus.write.v2.Request"},
 }
@@ -100,69 +100,69 @@ const (
 	affected = "The affected sample has timestamp {time} and is from series {series}"
 )
 
-func cortexAnswers(noRoom answer) map[Cause]answer {
-	return map[Cause]answer{
+func cortexResponses(seriesLimit errorResponse) map[Cause]errorResponse {
+	return map[Cause]errorResponse{
 		OutOfOrder:   {status: 400, text: "user=anonymous: err: out of order sample. timestamp={time}, series={series}"},
 		Duplicate:    {status: 400, text: "user=anonymous: err: duplicate sample for timestamp. timestamp={time}, series={series}"},
 		OutOfBounds:  {status: 400, text: "user=anonymous: err: out of bounds. timestamp={time}, series={series}"},
 		LateExemplar: {status: 400, text: "user=anonymous: err: out of order exemplar. timestamp={time}, series={series}, exemplar={}"},
 		BadLabel:     {status: 400, text: "label value too long for metric: {series} label value: 'x'"},
-		NoRoom:       noRoom,
+		NoRoom:       seriesLimit,
 	}
 }
 
-// A verdict gathers what a receiver says of one request.
-type verdict struct {
-	kind    Kind
-	version int
-	written Written
-	refused []refused
+// A writeResult gathers what a receiver says of one request.
+type writeResult struct {
+	kind     Kind
+	version  int
+	written  Written
+	rejected []rejectedPoint
 }
 
-// A refused point, and why.
-type refused struct {
+// A rejectedPoint point, and why.
+type rejectedPoint struct {
 	point Point
 	cause Cause
 	err   error
 }
 
-// refuse notes that p is not taken. A Prometheus says nothing of exemplars to a sender
+// rejectPoint notes that p is not taken. A Prometheus says nothing of exemplars to a sender
 // of version 1.
-func (v *verdict) refuse(p Point, err error) {
+func (v *writeResult) rejectPoint(p Point, err error) {
 	var cause Cause
 	if !errors.As(err, &cause) {
 		cause = Crash
 	}
-	if cause != LateExemplar || !v.atOnce() {
-		v.refused = append(v.refused, refused{p, cause, err})
+	if cause != LateExemplar || !v.isAtomic() {
+		v.rejected = append(v.rejected, rejectedPoint{p, cause, err})
 	}
 }
 
-// atOnce reports whether the request is taken whole or not at all.
-func (v *verdict) atOnce() bool { return v.kind.whole && v.version == 1 }
+// isAtomic reports whether the request is taken whole or not at all.
+func (v *writeResult) isAtomic() bool { return v.kind.atomicV1 && v.version == 1 }
 
-// rollsBack reports whether nothing of the request is written.
-func (v *verdict) rollsBack() bool {
-	return len(v.refused) > 0 && (v.atOnce() || v.refused[len(v.refused)-1].cause == Crash)
+// needsRollback reports whether nothing of the request is written.
+func (v *writeResult) needsRollback() bool {
+	return len(v.rejected) > 0 && (v.isAtomic() || v.rejected[len(v.rejected)-1].cause == Crash)
 }
 
-// reply returns the answer.
-func (v *verdict) reply() Reply {
-	if len(v.refused) == 0 {
+// buildReply returns the answer.
+func (v *writeResult) buildReply() Reply {
+	if len(v.rejected) == 0 {
 		return Reply{Status: http.StatusNoContent, Written: v.written}
 	}
-	first := v.refused[0]
-	if last := v.refused[len(v.refused)-1]; last.cause == Crash {
+	first := v.rejected[0]
+	if last := v.rejected[len(v.rejected)-1]; last.cause == Crash {
 		return Reply{Status: http.StatusInternalServerError, Text: last.err.Error()}
 	}
-	if v.atOnce() {
-		return Reply{Status: v.kind.answers[first.cause].status, Text: first.err.Error()}
+	if v.isAtomic() {
+		return Reply{Status: v.kind.responses[first.cause].status, Text: first.err.Error()}
 	}
-	a := v.kind.answers[first.cause]
-	text := v.text(first)
-	if v.kind.names {
+	a := v.kind.responses[first.cause]
+	text := v.formatError(first)
+	if v.kind.listsAllErrors {
 		var all []string
-		for _, r := range v.refused {
+		for _, r := range v.rejected {
 			all = append(all, fmt.Sprintf("%s for series %s", r.err, r.point.Series))
 		}
 		text = strings.Join(all, "\n")
@@ -170,10 +170,10 @@ func (v *verdict) reply() Reply {
 	return Reply{Status: a.status, Text: text, RetryAfter: a.retryAfter, Written: v.written}
 }
 
-// text returns what the receiver says of r.
-func (v *verdict) text(r refused) string {
+// formatError returns what the receiver says of r.
+func (v *writeResult) formatError(r rejectedPoint) string {
 	n := 0
-	for _, other := range v.refused {
+	for _, other := range v.rejected {
 		if other.cause == r.cause {
 			n++
 		}
@@ -182,5 +182,5 @@ func (v *verdict) text(r refused) string {
 		"{time}", time.UnixMilli(r.point.T).UTC().Format("2006-01-02T15:04:05.999Z07:00"),
 		"{series}", r.point.Series,
 		"{n}", fmt.Sprint(n),
-	).Replace(v.kind.answers[r.cause].text)
+	).Replace(v.kind.responses[r.cause].text)
 }

@@ -82,11 +82,11 @@ func (r Reply) OK() bool { return r.Status/100 == 2 }
 type Receiver struct {
 	cfg Config
 
-	mu       sync.Mutex // guards what follows; held while a request is written
-	fault    Fault
-	struck   int // requests that came while fault was set
-	refusals []*refusal
-	book     book
+	mu            sync.Mutex // guards what follows; held while a request is written
+	fault         Fault
+	faultRequests int // requests that came while fault was set
+	rejections    []*rejectionState
+	ledger        ledger
 }
 
 // New returns a receiver that has nothing yet. Its store, if cfg has one, stays the
@@ -101,7 +101,7 @@ func New(cfg Config) *Receiver {
 	if cfg.Store == nil {
 		cfg.Store = newHead(cfg.Window)
 	}
-	r := &Receiver{cfg: cfg, book: newBook()}
+	r := &Receiver{cfg: cfg, ledger: newLedger()}
 	for _, f := range cfg.Refusals {
 		r.Refuse(f)
 	}
@@ -111,120 +111,120 @@ func New(cfg Config) *Receiver {
 // Refuse adds a refusal.
 func (r *Receiver) Refuse(f Refusal) {
 	if f.Cause == "" {
-		f.Cause = r.cfg.Kind.usual
+		f.Cause = r.cfg.Kind.defaultCause
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.refusals = append(r.refusals, &refusal{Refusal: f})
+	r.rejections = append(r.rejections, &rejectionState{Refusal: f})
 }
 
 // SetFault replaces what the gateway before the receiver does.
 func (r *Receiver) SetFault(f Fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.fault, r.struck = f, 0
+	r.fault, r.faultRequests = f, 0
 }
 
 // Write takes a request, or what of it the receiver takes, and answers.
 func (r *Receiver) Write(req Request) Reply {
-	f := r.meet(req)
+	f := r.startRequest(req)
 	time.Sleep(f.Delay)
 	switch {
 	case r.cfg.Speaks != 0 && r.cfg.Speaks != req.Version:
-		return r.answered(unknownVersion[r.cfg.Speaks])
+		return r.countResponse(unsupportedVersion[r.cfg.Speaks])
 	case f.MaxBytes > 0 && req.Bytes > f.MaxBytes:
-		return r.answered(tooLarge)
-	case f.strikes() && !f.Lost:
-		return r.answered(f.reply())
+		return r.countResponse(tooLarge)
+	case f.overridesResponse() && !f.Lost:
+		return r.countResponse(f.reply())
 	}
-	reply := r.take(req)
+	reply := r.writePoints(req)
 	if f.Lost {
 		reply = f.reply()
 	}
-	return r.answered(reply)
+	return r.countResponse(reply)
 }
 
-// meet books what is offered and returns the fault that the request meets.
-func (r *Receiver) meet(req Request) Fault {
+// startRequest books what is offered and returns the fault that the request meets.
+func (r *Receiver) startRequest(req Request) Fault {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.book.offer(time.Now(), req.Points)
-	r.struck++
-	if r.fault.Every > 1 && r.struck%r.fault.Every != 0 {
+	r.ledger.recordRequest(time.Now(), req.Points)
+	r.faultRequests++
+	if r.fault.Every > 1 && r.faultRequests%r.fault.Every != 0 {
 		return Fault{Delay: r.fault.Delay, MaxBytes: r.fault.MaxBytes}
 	}
 	return r.fault
 }
 
-func (r *Receiver) answered(reply Reply) Reply {
+func (r *Receiver) countResponse(reply Reply) Reply {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.book.answers[reply.Status]++
+	r.ledger.responses[reply.Status]++
 	return reply
 }
 
-// take writes what the receiver takes of a request.
-func (r *Receiver) take(req Request) Reply {
+// writePoints writes what the receiver takes of a request.
+func (r *Receiver) writePoints(req Request) Reply {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	r.begin(now)
-	v := verdict{kind: r.cfg.Kind, version: req.Version}
-	var taken []Point
+	r.advanceTime(now)
+	result := writeResult{kind: r.cfg.Kind, version: req.Version}
+	var accepted []Point
 	for _, p := range req.Points {
-		err := r.judge(p, now)
+		err := r.checkPoint(p, now)
 		if err == nil {
 			err = r.cfg.Store.Append(p)
 		}
 		if err == nil {
-			taken = append(taken, p)
-			v.written.count(p)
-			r.book.admit(p.Series)
-		} else if v.refuse(p, err); v.rollsBack() {
+			accepted = append(accepted, p)
+			result.written.countPoint(p)
+			r.ledger.admitSeries(p.Series)
+		} else if result.rejectPoint(p, err); result.needsRollback() {
 			r.cfg.Store.Rollback()
-			return v.reply()
+			return result.buildReply()
 		}
 	}
 	if err := r.cfg.Store.Commit(); err != nil {
 		return Reply{Status: 500, Text: err.Error()}
 	}
-	r.book.write(taken)
-	return v.reply()
+	r.ledger.recordCommit(accepted)
+	return result.buildReply()
 }
 
-// begin does what time asks for before a request is written: refusals begin, and
+// advanceTime does what time asks for before a request is written: refusals begin, and
 // others write, too.
-func (r *Receiver) begin(now time.Time) {
-	for _, f := range r.refusals {
-		if !f.begun && !now.Before(f.From) && (f.Until.IsZero() || now.Before(f.Until)) {
-			f.begun, f.reached = true, r.book.reached(f.Series)
+func (r *Receiver) advanceTime(now time.Time) {
+	for _, f := range r.rejections {
+		if !f.started && !now.Before(f.From) && (f.Until.IsZero() || now.Before(f.Until)) {
+			f.started, f.newestAtStart = true, r.ledger.newestTimes(f.Series)
 		}
 	}
 	if r.cfg.Busy {
 		r.cfg.Store.Append(Point{Series: `{__name__="up", job="receiver"}`, T: now.UnixMilli(), V: 1})
 		r.cfg.Store.Commit()
-		r.book.tooOld(now.Add(-r.cfg.Window).UnixMilli())
+		r.ledger.setMinTime(now.Add(-r.cfg.Window).UnixMilli())
 	}
 }
 
-// judge returns why a point is refused before the store sees it, or nil.
-func (r *Receiver) judge(p Point, now time.Time) error {
-	for _, f := range r.refusals {
-		if f.holds(now) && f.Series(p.Series) {
+// checkPoint returns why a point is refused before the store sees it, or nil.
+func (r *Receiver) checkPoint(p Point, now time.Time) error {
+	for _, f := range r.rejections {
+		if f.isActive(now) && f.Series(p.Series) {
 			return f.Cause
 		}
 	}
-	if r.full() && !r.book.admitted[p.Series] {
+	if r.isAtSeriesLimit() && !r.ledger.admitted[p.Series] {
 		return NoRoom
 	}
 	return nil
 }
 
-func (r *Receiver) full() bool {
-	return r.cfg.Series > 0 && len(r.book.admitted) >= r.cfg.Series
+func (r *Receiver) isAtSeriesLimit() bool {
+	return r.cfg.Series > 0 && len(r.ledger.admitted) >= r.cfg.Series
 }
 
-func (w *Written) count(p Point) {
+func (w *Written) countPoint(p Point) {
 	switch {
 	case p.Exemplar != "":
 		w.Exemplars++

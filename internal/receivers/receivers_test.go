@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/prom"
 )
 
-// point reads "a 10" or "a 10 2" (a series, a time and a value), and "a 10 e" (an exemplar).
-func point(text string) receivers.Point {
+// parsePoint reads "a 10" or "a 10 2" (a series, a time and a value), and "a 10 e" (an exemplar).
+func parsePoint(text string) receivers.Point {
 	f := strings.Fields(text)
 	p := receivers.Point{Series: fmt.Sprintf(`{__name__="m", id="%s"}`, f[0]), V: 1}
 	fmt.Sscan(f[1], &p.T)
@@ -27,16 +27,16 @@ func point(text string) receivers.Point {
 	return p
 }
 
-// points reads points that commas separate.
-func points(text string) (list []receivers.Point) {
+// parsePoints reads points that commas separate.
+func parsePoints(text string) (list []receivers.Point) {
 	for _, t := range strings.Split(text, ",") {
-		list = append(list, point(t))
+		list = append(list, parsePoint(t))
 	}
 	return list
 }
 
-// written shows what a receiver has, as "a 10×2, b 10".
-func written(r *receivers.Receiver) string {
+// formatWritten shows what a receiver has, as "a 10×2, b 10".
+func formatWritten(r *receivers.Receiver) string {
 	var all []string
 	for _, series := range r.Series() {
 		for _, s := range r.Samples(series) {
@@ -52,24 +52,24 @@ func written(r *receivers.Receiver) string {
 	return strings.Join(all, ", ")
 }
 
-func is(id string) func(string) bool {
+func matchID(id string) func(string) bool {
 	return func(series string) bool { return strings.Contains(series, `id="`+id+`"`) }
 }
 
 // Each kind takes what the real one takes of a request with a mistake, and says what
 // the real one says.
-func TestKindsTakeAndAnswerAsTheRealOnes(t *testing.T) {
+func TestKindsBehaveLikeRealReceivers(t *testing.T) {
 	f := func(kind receivers.Kind, version int, request string, status int, text, want string) {
 		t.Helper()
-		r := receivers.New(receivers.Config{Kind: kind, Refusals: []receivers.Refusal{{Series: is("bad")}}, Series: 3})
-		if reply := r.Write(receivers.Request{Version: version, Points: points("a 10, b 10")}); !reply.OK() {
+		r := receivers.New(receivers.Config{Kind: kind, Refusals: []receivers.Refusal{{Series: matchID("bad")}}, Series: 3})
+		if reply := r.Write(receivers.Request{Version: version, Points: parsePoints("a 10, b 10")}); !reply.OK() {
 			t.Fatalf("%s refuses a good request: %+v", kind.Name, reply)
 		}
-		reply := r.Write(receivers.Request{Version: version, Points: points(request)})
+		reply := r.Write(receivers.Request{Version: version, Points: parsePoints(request)})
 		if reply.Status != status || !strings.Contains(reply.Text, text) {
 			t.Errorf("%s answers %d %q to %s; want %d %q", kind.Name, reply.Status, reply.Text, request, status, text)
 		}
-		if got := written(r); got != "a 10, b 10"+want {
+		if got := formatWritten(r); got != "a 10, b 10"+want {
 			t.Errorf("%s has %s after %s; want a 10, b 10%s", kind.Name, got, request, want)
 		}
 	}
@@ -87,26 +87,26 @@ func TestKindsTakeAndAnswerAsTheRealOnes(t *testing.T) {
 
 // Prometheus writes the good part of a request of version 2, and says how much it was.
 func TestVersion2IsWrittenInPart(t *testing.T) {
-	r := receivers.New(receivers.Config{Refusals: []receivers.Refusal{{Series: is("bad")}}})
-	reply := r.Write(receivers.Request{Version: 2, Points: points("a 20, bad 20, b 20, b 20 e")})
+	r := receivers.New(receivers.Config{Refusals: []receivers.Refusal{{Series: matchID("bad")}}})
+	reply := r.Write(receivers.Request{Version: 2, Points: parsePoints("a 20, bad 20, b 20, b 20 e")})
 	if want := (receivers.Written{Samples: 2, Exemplars: 1}); reply.Status != 400 || reply.Written != want {
 		t.Errorf("answered %+v; want 400 and %+v", reply, want)
 	}
-	if got := written(r); got != "a 20, b 20" {
+	if got := formatWritten(r); got != "a 20, b 20" {
 		t.Errorf("written: %s", got)
 	}
 }
 
 // A late exemplar is told to senders of version 2 only, and costs no sample.
-func TestLateExemplarCostsNoSample(t *testing.T) {
+func TestLateExemplarDoesNotDropSamples(t *testing.T) {
 	f := func(kind receivers.Kind, version, status int) {
 		t.Helper()
 		r := receivers.New(receivers.Config{Kind: kind})
-		r.Write(receivers.Request{Version: version, Points: points("a 10, a 10 e")})
-		if reply := r.Write(receivers.Request{Version: version, Points: points("a 20, a 5 e")}); reply.Status != status {
+		r.Write(receivers.Request{Version: version, Points: parsePoints("a 10, a 10 e")})
+		if reply := r.Write(receivers.Request{Version: version, Points: parsePoints("a 20, a 5 e")}); reply.Status != status {
 			t.Errorf("%s, version %d, answers %+v; want %d", kind.Name, version, reply, status)
 		}
-		if got := written(r); got != "a 10, a 20" {
+		if got := formatWritten(r); got != "a 10, a 20" {
 			t.Errorf("%s, version %d, has %s", kind.Name, version, got)
 		}
 	}
@@ -119,21 +119,21 @@ func TestLateExemplarCostsNoSample(t *testing.T) {
 // A series at which the receiver fails costs the whole request, whatever the kind.
 func TestCrashWritesNothing(t *testing.T) {
 	for _, kind := range receivers.Kinds {
-		r := receivers.New(receivers.Config{Kind: kind, Refusals: []receivers.Refusal{{Series: is("bad"), Cause: receivers.Crash}}})
-		if reply := r.Write(receivers.Request{Version: 1, Points: points("a 20, bad 20")}); reply.Status != 500 || written(r) != "" {
-			t.Errorf("%s answers %+v and has %q", kind.Name, reply, written(r))
+		r := receivers.New(receivers.Config{Kind: kind, Refusals: []receivers.Refusal{{Series: matchID("bad"), Cause: receivers.Crash}}})
+		if reply := r.Write(receivers.Request{Version: 1, Points: parsePoints("a 20, bad 20")}); reply.Status != 500 || formatWritten(r) != "" {
+			t.Errorf("%s answers %+v and has %q", kind.Name, reply, formatWritten(r))
 		}
 	}
 }
 
 // A receiver that knows one version says so to the other, and writes nothing.
-func TestOneVersionIsKnown(t *testing.T) {
-	f := func(speaks, version, status int) {
+func TestUnsupportedVersionIsRejected(t *testing.T) {
+	f := func(supported, version, status int) {
 		t.Helper()
-		r := receivers.New(receivers.Config{Speaks: speaks})
-		reply := r.Write(receivers.Request{Version: version, Points: points("a 10")})
-		if reply.Status != status || reply.OK() != (written(r) == "a 10") {
-			t.Errorf("one that knows %d answers %+v to %d and has %q; want %d", speaks, reply, version, written(r), status)
+		r := receivers.New(receivers.Config{Speaks: supported})
+		reply := r.Write(receivers.Request{Version: version, Points: parsePoints("a 10")})
+		if reply.Status != status || reply.OK() != (formatWritten(r) == "a 10") {
+			t.Errorf("one that knows %d answers %+v to %d and has %q; want %d", supported, reply, version, formatWritten(r), status)
 		}
 	}
 	f(1, 1, 204)
@@ -143,17 +143,17 @@ func TestOneVersionIsKnown(t *testing.T) {
 }
 
 // Faults are met before or after the write, as on a real way through a gateway.
-func TestFaultsStrikeOnTheWay(t *testing.T) {
+func TestFaultsApplyBeforeOrAfterWrite(t *testing.T) {
 	f := func(fault receivers.Fault, bytes int, statuses, want string) {
 		t.Helper()
 		r := receivers.New(receivers.Config{})
 		r.SetFault(fault)
 		var got []string
 		for i := range 4 {
-			got = append(got, fmt.Sprint(r.Write(receivers.Request{Version: 1, Bytes: bytes, Points: points(fmt.Sprintf("a %d", i))}).Status))
+			got = append(got, fmt.Sprint(r.Write(receivers.Request{Version: 1, Bytes: bytes, Points: parsePoints(fmt.Sprintf("a %d", i))}).Status))
 		}
-		if strings.Join(got, " ") != statuses || written(r) != want {
-			t.Errorf("%+v: answers %v, written %s; want %s and %s", fault, got, written(r), statuses, want)
+		if strings.Join(got, " ") != statuses || formatWritten(r) != want {
+			t.Errorf("%+v: answers %v, written %s; want %s and %s", fault, got, formatWritten(r), statuses, want)
 		}
 	}
 	f(receivers.Fault{}, 100, "204 204 204 204", "a 0, a 1, a 2, a 3")
@@ -169,27 +169,27 @@ func TestFaultsStrikeOnTheWay(t *testing.T) {
 func TestRepeatedWritesAreCounted(t *testing.T) {
 	r := receivers.New(receivers.Config{})
 	for range 3 {
-		r.Write(receivers.Request{Version: 1, Points: points("a 10")})
+		r.Write(receivers.Request{Version: 1, Points: parsePoints("a 10")})
 	}
-	if got := written(r); got != "a 10×3" {
+	if got := formatWritten(r); got != "a 10×3" {
 		t.Errorf("written: %s", got)
 	}
 }
 
 // A good sample that came only with a bad one is owed; a bad one is not, nor what had
 // not come when its series began to be refused.
-func TestOwedIsWhatWouldBeTakenAlone(t *testing.T) {
+func TestSampleIsExpectedIfAcceptableAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from := time.Now().Add(10 * time.Second)
 		until := from.Add(10 * time.Second)
 		r := receivers.New(receivers.Config{Refusals: []receivers.Refusal{
-			{Series: is("bad")}, {Series: is("now-and-then"), From: from, Until: until},
+			{Series: matchID("bad")}, {Series: matchID("now-and-then"), From: from, Until: until},
 		}})
 		at := func(id string, t time.Time) string { return fmt.Sprintf("%s %d", id, t.UnixMilli()) }
-		write := func(text string) { r.Write(receivers.Request{Version: 1, Points: points(text)}) }
+		write := func(text string) { r.Write(receivers.Request{Version: 1, Points: parsePoints(text)}) }
 		f := func(series string, when time.Time, want bool) {
 			t.Helper()
-			if got := r.Owed(point(series+" 0").Series, when.UnixMilli()); got != want {
+			if got := r.Owed(parsePoint(series+" 0").Series, when.UnixMilli()); got != want {
 				t.Errorf("%s at %s is owed: %v; want %v", series, when.Format("05.000"), got, want)
 			}
 		}
@@ -212,7 +212,7 @@ func TestOwedIsWhatWouldBeTakenAlone(t *testing.T) {
 		for _, s := range r.Missing() {
 			missing = append(missing, s.Series)
 		}
-		if want := []string{point("good 0").Series, point("good 0").Series}; !slices.Equal(missing, want) {
+		if want := []string{parsePoint("good 0").Series, parsePoint("good 0").Series}; !slices.Equal(missing, want) {
 			t.Errorf("missing: %v; want %v", missing, want)
 		}
 	})
@@ -220,13 +220,13 @@ func TestOwedIsWhatWouldBeTakenAlone(t *testing.T) {
 
 // Where others write, too, what comes back from a long outage is too old, and only
 // that: what a sender lost before the outage is still owed.
-func TestTooOldIsNotOwed(t *testing.T) {
+func TestTooOldSampleIsNotExpected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := receivers.New(receivers.Config{Kind: receivers.Mimir, Busy: true, Window: time.Minute})
 		start := time.Now()
 		at := func(s int) int64 { return start.Add(time.Duration(s) * time.Second).UnixMilli() }
 		send := func(s int) int {
-			return r.Write(receivers.Request{Version: 1, Points: points(fmt.Sprintf("a %d", at(s)))}).Status
+			return r.Write(receivers.Request{Version: 1, Points: parsePoints(fmt.Sprintf("a %d", at(s)))}).Status
 		}
 		send(0)
 		time.Sleep(10 * time.Second)
@@ -236,7 +236,7 @@ func TestTooOldIsNotOwed(t *testing.T) {
 			t.Errorf("answers %v", got)
 		}
 		for s, want := range map[int]bool{5: true, 11: false, 59: false, 60: true, 91: true} {
-			if got := r.Owed(point("a 0").Series, at(s)); got != want {
+			if got := r.Owed(parsePoint("a 0").Series, at(s)); got != want {
 				t.Errorf("second %d is owed: %v; want %v", s, got, want)
 			}
 		}
@@ -244,11 +244,11 @@ func TestTooOldIsNotOwed(t *testing.T) {
 }
 
 // A series beyond the limit is not owed; those that have room are.
-func TestSeriesBeyondTheLimitAreNotOwed(t *testing.T) {
+func TestSeriesOverLimitAreNotExpected(t *testing.T) {
 	r := receivers.New(receivers.Config{Kind: receivers.Amazon, Series: 2})
-	r.Write(receivers.Request{Version: 1, Points: points("a 1, b 1, c 1")})
+	r.Write(receivers.Request{Version: 1, Points: parsePoints("a 1, b 1, c 1")})
 	for id, want := range map[string]bool{"a": true, "b": true, "c": false, "d": false} {
-		if got := r.Owed(point(id+" 0").Series, 2); got != want {
+		if got := r.Owed(parsePoint(id+" 0").Series, 2); got != want {
 			t.Errorf("%s is owed: %v; want %v", id, got, want)
 		}
 	}
@@ -256,23 +256,23 @@ func TestSeriesBeyondTheLimitAreNotOwed(t *testing.T) {
 
 // The store in memory answers as Prometheus' database does, and the book knows what is
 // in the database.
-func TestMemoryIsATwinOfTheDatabase(t *testing.T) {
+func TestMemoryStoreMatchesTSDB(t *testing.T) {
 	for _, version := range []int{1, 2} {
 		for seed := range uint64(20) {
-			twins(t, version, seed)
+			compareWithTSDB(t, version, seed)
 		}
 	}
 }
 
-// twins writes the same random requests into both and compares.
-func twins(t *testing.T, version int, seed uint64) {
+// compareWithTSDB writes the same random requests into both and compares.
+func compareWithTSDB(t *testing.T, version int, seed uint64) {
 	t.Helper()
 	db, err := prom.Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	memory, real := receivers.New(receivers.Config{}), receivers.New(receivers.Config{Store: db})
+	memory, onDisk := receivers.New(receivers.Config{}), receivers.New(receivers.Config{Store: db})
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	hour := time.Hour.Milliseconds()
 	now := 100 * hour
@@ -288,7 +288,7 @@ func twins(t *testing.T, version int, seed uint64) {
 			}
 		}
 		now += int64(rnd.IntN(3))
-		a, b := memory.Write(req), real.Write(req)
+		a, b := memory.Write(req), onDisk.Write(req)
 		if a.Status != b.Status || a.Written != b.Written {
 			t.Fatalf("seed %d, version %d: memory answers %+v, the database %+v to %+v", seed, version, a, b, req.Points)
 		}
@@ -297,35 +297,35 @@ func twins(t *testing.T, version int, seed uint64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	booked := map[string][]int64{}
+	recorded := map[string][]int64{}
 	for _, series := range memory.Series() {
 		for _, s := range memory.Samples(series) {
 			if s.Written > 0 {
-				booked[series] = append(booked[series], s.T)
+				recorded[series] = append(recorded[series], s.T)
 			}
 		}
 	}
-	if !maps.EqualFunc(times, booked, slices.Equal[[]int64]) {
-		t.Errorf("seed %d, version %d: the database has %v, the book %v", seed, version, times, booked)
+	if !maps.EqualFunc(times, recorded, slices.Equal[[]int64]) {
+		t.Errorf("seed %d, version %d: the database has %v, the book %v", seed, version, times, recorded)
 	}
 }
 
 // Equal seeds give equal scripts, which are as long as they should be, have every sort
 // of fault and end well.
-func TestScriptIsDecidedByItsSeed(t *testing.T) {
+func TestScriptIsDeterministic(t *testing.T) {
 	for seed := range uint64(50) {
 		steps := receivers.Script(seed, 10*time.Minute)
 		if !slices.Equal(steps, receivers.Script(seed, 10*time.Minute)) {
 			t.Fatalf("seed %d gives two scripts", seed)
 		}
 		var all time.Duration
-		var away, lost, large, later bool
+		var down, lost, large, retryAfter bool
 		for _, s := range steps {
 			all += s.For
-			away, lost = away || s.Fault.Away, lost || s.Fault.Lost
-			large, later = large || s.Fault.MaxBytes > 0, later || s.Fault.RetryAfter > 0
+			down, lost = down || s.Fault.Away, lost || s.Fault.Lost
+			large, retryAfter = large || s.Fault.MaxBytes > 0, retryAfter || s.Fault.RetryAfter > 0
 		}
-		if last := steps[len(steps)-1].Fault; all != 10*time.Minute || last != (receivers.Fault{}) || !away || !lost || !large || !later {
+		if last := steps[len(steps)-1].Fault; all != 10*time.Minute || last != (receivers.Fault{}) || !down || !lost || !large || !retryAfter {
 			t.Errorf("seed %d lasts %s and ends with %+v: %+v", seed, all, last, steps)
 		}
 	}

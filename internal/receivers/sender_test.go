@@ -12,17 +12,17 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers"
 )
 
-// A patient sender is the dumbest that loses nothing: it sends in order, repeats what got
+// A losslessSender sender is the dumbest that loses nothing: it sends in order, repeats what got
 // no answer, and halves what is refused until one sample is left.
-type patient struct {
+type losslessSender struct {
 	to      *receivers.Receiver
 	version int
 }
 
 // send returns once every sample was taken or refused by itself.
-func (p patient) send(points []receivers.Point) {
+func (sender losslessSender) send(points []receivers.Point) {
 	for {
-		reply := p.to.Write(receivers.Request{Points: points, Version: p.version, Bytes: 20 * len(points)})
+		reply := sender.to.Write(receivers.Request{Points: points, Version: sender.version, Bytes: 20 * len(points)})
 		switch {
 		case reply.OK():
 			return
@@ -31,8 +31,8 @@ func (p patient) send(points []receivers.Point) {
 		case len(points) == 1:
 			return
 		default:
-			p.send(points[:len(points)/2])
-			p.send(points[len(points)/2:])
+			sender.send(points[:len(points)/2])
+			sender.send(points[len(points)/2:])
 			return
 		}
 	}
@@ -40,16 +40,16 @@ func (p patient) send(points []receivers.Point) {
 
 // A sender that loses nothing owes nothing, to any receiver, whatever happens: the
 // models ask for no more than can be done.
-func TestPatientSenderOwesNothing(t *testing.T) {
+func TestLosslessSenderDeliversAllExpectedSamples(t *testing.T) {
 	for _, kind := range receivers.Kinds {
 		for seed := range uint64(6) {
-			synctest.Test(t, func(t *testing.T) { patience(t, kind, seed) })
+			synctest.Test(t, func(t *testing.T) { runLosslessSender(t, kind, seed) })
 		}
 	}
 }
 
-// patience plays five minutes with 20 series.
-func patience(t *testing.T, kind receivers.Kind, seed uint64) {
+// runLosslessSender plays five minutes with 20 series.
+func runLosslessSender(t *testing.T, kind receivers.Kind, seed uint64) {
 	t.Helper()
 	const length, series = 5 * time.Minute, 20
 	rnd := rand.New(rand.NewPCG(seed, 2))
@@ -59,7 +59,7 @@ func patience(t *testing.T, kind receivers.Kind, seed uint64) {
 		cfg.Series = series - 3
 	}
 	for i, cause := range []receivers.Cause{"", receivers.Duplicate, receivers.Crash} {
-		f := receivers.Refusal{Series: is(fmt.Sprint(rnd.IntN(series))), Cause: cause}
+		f := receivers.Refusal{Series: matchID(fmt.Sprint(rnd.IntN(series))), Cause: cause}
 		if i > 0 {
 			f.From = start.Add(time.Duration(rnd.Int64N(int64(length / 2))))
 			f.Until = f.From.Add(length / 10)
@@ -67,13 +67,13 @@ func patience(t *testing.T, kind receivers.Kind, seed uint64) {
 		cfg.Refusals = append(cfg.Refusals, f)
 	}
 	r := receivers.New(cfg)
-	p := patient{r, 1 + int(seed%2)}
+	sender := losslessSender{r, 1 + int(seed%2)}
 	scrapes := make(chan []receivers.Point, length/time.Second)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for points := range scrapes {
-			p.send(points)
+			sender.send(points)
 		}
 	}()
 	go func() {
@@ -86,7 +86,7 @@ func patience(t *testing.T, kind receivers.Kind, seed uint64) {
 	for range length / time.Second {
 		var points []receivers.Point
 		for n := range series {
-			points = append(points, point(fmt.Sprintf("%d %d", n, time.Now().UnixMilli())))
+			points = append(points, parsePoint(fmt.Sprintf("%d %d", n, time.Now().UnixMilli())))
 		}
 		scrapes <- points
 		all = append(all, points...)

@@ -77,23 +77,23 @@ type Line struct {
 type Loki struct {
 	cfg Config
 
-	mu       sync.Mutex
-	fault    func(*http.Request) int
-	crash    func(tenant, labels string) bool
-	blocked  map[string]bool
-	tenants  map[string]*tenant
-	lines    []Line
-	doubles  int
-	requests int
-	refused  map[string]int
-	answers  map[int]int
+	mu         sync.Mutex
+	fault      func(*http.Request) int
+	crash      func(tenant, labels string) bool
+	blocked    map[string]bool
+	tenants    map[string]*tenant
+	lines      []Line
+	duplicates int
+	requests   int
+	rejected   map[string]int
+	responses  map[int]int
 }
 
 // A tenant is what there is of one.
 type tenant struct {
-	streams map[string]*stream
-	tokens  float64 // bytes that it may send now
-	at      time.Time
+	streams    map[string]*stream
+	tokens     float64 // bytes that it may send now
+	refilledAt time.Time
 }
 
 // A stream is what is remembered of one.
@@ -111,7 +111,7 @@ type entryKey struct {
 func New(cfg Config) *Loki {
 	return &Loki{
 		cfg: cfg.withDefaults(), blocked: map[string]bool{}, tenants: map[string]*tenant{},
-		refused: map[string]int{}, answers: map[int]int{},
+		rejected: map[string]int{}, responses: map[int]int{},
 	}
 }
 
@@ -156,7 +156,7 @@ func (l *Loki) Lines() []Line {
 func (l *Loki) Doubles() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.doubles
+	return l.duplicates
 }
 
 // Refused returns how many lines were refused for a reason, which is part of what the
@@ -164,14 +164,14 @@ func (l *Loki) Doubles() int {
 func (l *Loki) Refused(reason string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.refused[reason]
+	return l.rejected[reason]
 }
 
 // Answers returns how many requests were answered with a status.
 func (l *Loki) Answers(status int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.answers[status]
+	return l.responses[status]
 }
 
 // Requests returns how many requests came.

@@ -28,14 +28,14 @@ func send(t *testing.T, l *Loki, tenant string, streams ...push.Stream) (int, st
 
 func entry(at time.Time, text string) push.Entry { return push.Entry{Timestamp: at, Line: text} }
 
-func TestRefusalCostsWhatItCosts(t *testing.T) {
+func TestRejectionStatusAndStoredLines(t *testing.T) {
 	now := time.Now()
-	f := func(what string, cfg Config, status int, says string, stored int, streams ...push.Stream) {
+	f := func(name string, cfg Config, status int, wantText string, stored int, streams ...push.Stream) {
 		t.Helper()
 		l := New(cfg)
 		code, text := send(t, l, "a", streams...)
-		if code != status || !strings.Contains(text, says) || len(l.Lines()) != stored {
-			t.Errorf("%s: %d %q, %d lines; want %d %q, %d", what, code, text, len(l.Lines()), status, says, stored)
+		if code != status || !strings.Contains(text, wantText) || len(l.Lines()) != stored {
+			t.Errorf("%s: %d %q, %d lines; want %d %q, %d", name, code, text, len(l.Lines()), status, wantText, stored)
 		}
 	}
 	good := push.Stream{Labels: `{a="b"}`, Entries: []push.Entry{entry(now, "x"), entry(now, "y")}}

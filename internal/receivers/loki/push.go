@@ -28,8 +28,8 @@ const (
 	TooMany      = "maximum active stream limit exceeded"
 )
 
-// An answer is a status with a text.
-type answer struct {
+// A response is a status with a text.
+type response struct {
 	status int
 	text   string
 }
@@ -44,49 +44,49 @@ func (l *Loki) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return
 	}
-	a := answer{}
+	resp := response{}
 	if fault != nil {
-		if a.status = fault(r); a.status < 0 {
+		if resp.status = fault(r); resp.status < 0 {
 			panic(http.ErrAbortHandler)
 		}
 	}
-	if a.status == 0 {
-		a = l.take(r.Header.Get("X-Scope-OrgID"), body, time.Now())
+	if resp.status == 0 {
+		resp = l.handlePush(r.Header.Get("X-Scope-OrgID"), body, time.Now())
 	}
 	l.mu.Lock()
-	l.answers[a.status]++
+	l.responses[resp.status]++
 	l.mu.Unlock()
-	if a.status == http.StatusNoContent {
-		w.WriteHeader(a.status)
+	if resp.status == http.StatusNoContent {
+		w.WriteHeader(resp.status)
 		return
 	}
-	http.Error(w, a.text, a.status)
+	http.Error(w, resp.text, resp.status)
 }
 
-// take judges a request.
-func (l *Loki) take(name string, body []byte, now time.Time) answer {
+// handlePush judges a request.
+func (l *Loki) handlePush(name string, body []byte, now time.Time) response {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.blocked[name] {
-		return answer{260, fmt.Sprintf("ingestion blocked for user %s", name)}
+		return response{260, fmt.Sprintf("ingestion blocked for user %s", name)}
 	}
 	if len(body) > l.cfg.MaxBody {
-		return answer{http.StatusRequestEntityTooLarge, "request body too large"}
+		return response{http.StatusRequestEntityTooLarge, "request body too large"}
 	}
-	req, err := decode(body)
+	req, err := decodeRequest(body)
 	if err != nil {
-		return answer{http.StatusBadRequest, err.Error()}
+		return response{http.StatusBadRequest, err.Error()}
 	}
 	if len(req.Streams) == 0 {
-		return answer{http.StatusUnprocessableEntity, "error at least one valid stream is required for ingestion"}
+		return response{http.StatusUnprocessableEntity, "error at least one valid stream is required for ingestion"}
 	}
 	size := 0
 	for _, s := range req.Streams {
 		if _, err := parseLabels(s.Labels); err != nil {
-			return answer{http.StatusBadRequest, fmt.Sprintf("couldn't parse labels: %s: %v", s.Labels, err)}
+			return response{http.StatusBadRequest, fmt.Sprintf("couldn't parse labels: %s: %v", s.Labels, err)}
 		}
 		if l.crash != nil && l.crash(name, s.Labels) {
-			return answer{http.StatusInternalServerError, "internal error"}
+			return response{http.StatusInternalServerError, "internal error"}
 		}
 		for _, e := range s.Entries {
 			size += len(e.Line)
@@ -94,16 +94,16 @@ func (l *Loki) take(name string, body []byte, now time.Time) answer {
 	}
 	t := l.tenants[name]
 	if t == nil {
-		t = &tenant{streams: map[string]*stream{}, tokens: float64(l.cfg.Burst), at: now}
+		t = &tenant{streams: map[string]*stream{}, tokens: float64(l.cfg.Burst), refilledAt: now}
 		l.tenants[name] = t
 	}
-	if !t.mayLocked(size, l.cfg, now) {
-		return answer{http.StatusTooManyRequests, fmt.Sprintf("ingestion rate limit exceeded for user %s (limit: %d bytes/sec) while attempting to ingest %d bytes", name, l.cfg.Rate, size)}
+	if !t.takeTokensLocked(size, l.cfg, now) {
+		return response{http.StatusTooManyRequests, fmt.Sprintf("ingestion rate limit exceeded for user %s (limit: %d bytes/sec) while attempting to ingest %d bytes", name, l.cfg.Rate, size)}
 	}
 	return l.storeLocked(name, t, req, now)
 }
 
-func decode(body []byte) (req push.PushRequest, err error) {
+func decodeRequest(body []byte) (req push.PushRequest, err error) {
 	raw, err := snappy.Decode(nil, body)
 	if err != nil {
 		return req, fmt.Errorf("decompress the request: %w", err)
@@ -111,10 +111,10 @@ func decode(body []byte) (req push.PushRequest, err error) {
 	return req, req.Unmarshal(raw)
 }
 
-// mayLocked reports whether the tenant may send so many bytes now.
-func (t *tenant) mayLocked(size int, cfg Config, now time.Time) bool {
-	t.tokens = min(float64(cfg.Burst), t.tokens+now.Sub(t.at).Seconds()*float64(cfg.Rate))
-	t.at = now
+// takeTokensLocked reports whether the tenant may send so many bytes now.
+func (t *tenant) takeTokensLocked(size int, cfg Config, now time.Time) bool {
+	t.tokens = min(float64(cfg.Burst), t.tokens+now.Sub(t.refilledAt).Seconds()*float64(cfg.Rate))
+	t.refilledAt = now
 	if float64(size) > t.tokens {
 		return false
 	}
@@ -124,46 +124,46 @@ func (t *tenant) mayLocked(size int, cfg Config, now time.Time) bool {
 
 // storeLocked stores what is right in a request, also where there are too many streams. What was wrong with lines by themselves is
 // said; of what streams refused, only that of the last one.
-func (l *Loki) storeLocked(name string, t *tenant, req push.PushRequest, now time.Time) answer {
-	var wrong []string
-	last, crowded := "", ""
+func (l *Loki) storeLocked(name string, t *tenant, req push.PushRequest, now time.Time) response {
+	var validationErrors []string
+	lastStreamError, streamLimitError := "", ""
 	for _, s := range req.Streams {
 		pairs, _ := parseLabels(s.Labels)
-		var good []push.Entry
+		var valid []push.Entry
 		for _, e := range s.Entries {
-			if reason, text := l.judge(s.Labels, pairs, e, now); reason != "" {
-				l.refused[reason]++
-				wrong = append(wrong, text)
+			if reason, text := l.validateEntry(s.Labels, pairs, e, now); reason != "" {
+				l.rejected[reason]++
+				validationErrors = append(validationErrors, text)
 				continue
 			}
-			good = append(good, e)
+			valid = append(valid, e)
 		}
-		if len(good) == 0 {
+		if len(valid) == 0 {
 			continue
 		}
 		if t.streams[s.Labels] == nil {
 			if len(t.streams) >= l.cfg.Streams {
-				l.refused[TooMany] += len(good)
-				crowded = fmt.Sprintf("%s when trying to create stream %s, reduce the number of active streams, user: '%s'", TooMany, s.Labels, name)
+				l.rejected[TooMany] += len(valid)
+				streamLimitError = fmt.Sprintf("%s when trying to create stream %s, reduce the number of active streams, user: '%s'", TooMany, s.Labels, name)
 				continue
 			}
 			t.streams[s.Labels] = &stream{seen: map[entryKey]bool{}}
 		}
-		last = l.pushLocked(name, t.streams[s.Labels], s.Labels, good, now)
+		lastStreamError = l.pushLocked(name, t.streams[s.Labels], s.Labels, valid, now)
 	}
 	switch {
-	case crowded != "":
-		return answer{http.StatusTooManyRequests, crowded}
-	case len(wrong) > 0:
-		return answer{http.StatusBadRequest, strings.Join(wrong, "\n")}
-	case last != "":
-		return answer{http.StatusBadRequest, last}
+	case streamLimitError != "":
+		return response{http.StatusTooManyRequests, streamLimitError}
+	case len(validationErrors) > 0:
+		return response{http.StatusBadRequest, strings.Join(validationErrors, "\n")}
+	case lastStreamError != "":
+		return response{http.StatusBadRequest, lastStreamError}
 	}
-	return answer{status: http.StatusNoContent}
+	return response{status: http.StatusNoContent}
 }
 
-// judge returns why a line is refused whatever stands beside it; empty: it is not.
-func (l *Loki) judge(text string, pairs [][2]string, e push.Entry, now time.Time) (reason, said string) {
+// validateEntry returns why a line is refused whatever stands beside it; empty: it is not.
+func (l *Loki) validateEntry(text string, pairs [][2]string, e push.Entry, now time.Time) (reason, message string) {
 	meta := 0
 	for _, p := range e.StructuredMetadata {
 		meta += len(p.Name) + len(p.Value)
@@ -200,18 +200,18 @@ func (l *Loki) judge(text string, pairs [][2]string, e push.Entry, now time.Time
 // pushLocked stores the lines of one stream. It returns what the stream says of those that
 // it refuses; it names ten.
 func (l *Loki) pushLocked(tenant string, s *stream, labels string, list []push.Entry, now time.Time) string {
-	var said strings.Builder
-	refused := 0
+	var message strings.Builder
+	rejected := 0
 	for _, e := range list {
 		key := entryKey{e.Timestamp.UnixNano(), e.Line}
 		if s.seen[key] {
-			l.doubles++
+			l.duplicates++
 			continue
 		}
 		if e.Timestamp.Before(s.newest.Add(-l.cfg.MaxBehind)) {
-			l.refused[TooFarBehind]++
-			if refused++; refused <= 10 {
-				fmt.Fprintf(&said, "entry with timestamp %s ignored, reason: '%s',\n", e.Timestamp.Format(time.RFC3339Nano), TooFarBehind)
+			l.rejected[TooFarBehind]++
+			if rejected++; rejected <= 10 {
+				fmt.Fprintf(&message, "entry with timestamp %s ignored, reason: '%s',\n", e.Timestamp.Format(time.RFC3339Nano), TooFarBehind)
 			}
 			continue
 		}
@@ -219,16 +219,16 @@ func (l *Loki) pushLocked(tenant string, s *stream, labels string, list []push.E
 		if e.Timestamp.After(s.newest) {
 			s.newest = e.Timestamp
 		}
-		one := Line{Tenant: tenant, Labels: labels, Time: e.Timestamp, Text: e.Line, Came: now, Meta: map[string]string{}}
+		line := Line{Tenant: tenant, Labels: labels, Time: e.Timestamp, Text: e.Line, Came: now, Meta: map[string]string{}}
 		for _, p := range e.StructuredMetadata {
-			one.Meta[p.Name] = p.Value
+			line.Meta[p.Name] = p.Value
 		}
-		l.lines = append(l.lines, one)
+		l.lines = append(l.lines, line)
 	}
-	if refused == 0 {
+	if rejected == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%suser '%s', total ignored: %d out of %d for stream: %s", said.String(), tenant, refused, len(list), labels)
+	return fmt.Sprintf("%suser '%s', total ignored: %d out of %d for stream: %s", message.String(), tenant, rejected, len(list), labels)
 }
 
 var errLabels = errors.New(`want {name="value", …}`)
@@ -236,8 +236,8 @@ var errLabels = errors.New(`want {name="value", …}`)
 // parseLabels reads the text of a stream's labels. Names are letters, digits and
 // underscores.
 func parseLabels(text string) (pairs [][2]string, err error) {
-	text, begins := strings.CutPrefix(text, "{")
-	for begins && text != "}" {
+	text, hasBrace := strings.CutPrefix(text, "{")
+	for hasBrace && text != "}" {
 		name, rest, ok := strings.Cut(text, "=")
 		if !ok || !isName(name) {
 			return nil, errLabels
@@ -253,7 +253,7 @@ func parseLabels(text string) (pairs [][2]string, err error) {
 		pairs = append(pairs, [2]string{name, value})
 		text = strings.TrimPrefix(rest[len(quoted):], ", ")
 	}
-	if !begins {
+	if !hasBrace {
 		return nil, errLabels
 	}
 	return pairs, nil

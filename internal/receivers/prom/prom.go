@@ -40,17 +40,17 @@ func Open(dir string) (*DB, error) {
 // Close closes the database.
 func (d *DB) Close() error { return d.db.Close() }
 
-// A refusal is what the database says, and the cause that it stands for.
-type refusal struct {
-	said  error
+// A rejectionError is what the database says, and the cause that it stands for.
+type rejectionError struct {
+	err   error
 	cause receivers.Cause
 }
 
-func (r refusal) Error() string { return r.said.Error() }
-func (r refusal) Unwrap() error { return r.cause }
+func (r rejectionError) Error() string { return r.err.Error() }
+func (r rejectionError) Unwrap() error { return r.cause }
 
 // causes are the errors of the database for which a receiver answers 400.
-var causes = []refusal{
+var causes = []rejectionError{
 	{storage.ErrOutOfOrderSample, receivers.OutOfOrder},
 	{storage.ErrDuplicateSampleForTimestamp, receivers.Duplicate},
 	{storage.ErrOutOfBounds, receivers.OutOfBounds},
@@ -63,14 +63,14 @@ func (d *DB) Append(p receivers.Point) error {
 	if d.app == nil {
 		d.app = d.db.Appender(context.Background())
 	}
-	lset, err := d.parse(p.Series)
+	lset, err := d.parseLabels(p.Series)
 	if err != nil {
 		return err
 	}
 	switch {
 	case p.Exemplar != "":
 		var e labels.Labels
-		if e, err = d.parse(p.Exemplar); err != nil {
+		if e, err = d.parseLabels(p.Exemplar); err != nil {
 			return err
 		}
 		_, err = d.app.AppendExemplar(0, lset, exemplar.Exemplar{Labels: e, Value: p.V, Ts: p.T, HasTs: true})
@@ -83,14 +83,14 @@ func (d *DB) Append(p receivers.Point) error {
 		_, err = d.app.Append(0, lset, p.T, p.V)
 	}
 	for _, c := range causes {
-		if errors.Is(err, c.said) {
-			return refusal{err, c.cause}
+		if errors.Is(err, c.err) {
+			return rejectionError{err, c.cause}
 		}
 	}
 	return err
 }
 
-func (d *DB) parse(text string) (labels.Labels, error) {
+func (d *DB) parseLabels(text string) (labels.Labels, error) {
 	if lset, known := d.labels[text]; known {
 		return lset, nil
 	}
