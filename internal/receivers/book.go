@@ -8,27 +8,27 @@ import (
 	"time"
 )
 
-// A Sample is a sample or histogram that was offered to a receiver.
+// A Sample is a sample or histogram that was sent to a receiver.
 type Sample struct {
 	Series  string
 	T       int64 // Unix ms
 	V       float64
-	Offered int // in how many requests it came, also in those that met a fault
-	Written int // how often it was written; a database keeps equal ones once
+	Offered int // number of requests that contained it, including requests that hit a fault
+	Written int // number of times it was written; a database stores duplicates once
 }
 
-// A ledger is what a Receiver remembers.
+// A ledger records the requests, samples and responses of a Receiver.
 type ledger struct {
 	samples   map[string]map[int64]Sample // by series and time
-	newest    map[string]int64            // of what was written of each series
-	admitted  map[string]bool             // series that have room
-	expired   map[string][]timeRange      // what could not come in time any more
-	minTime   int64                       // before which nothing new is taken
+	newest    map[string]int64            // newest written timestamp of each series
+	admitted  map[string]bool             // series within the series limit
+	expired   map[string][]timeRange      // by series: unwritten ranges that have become too old
+	minTime   int64                       // older samples are rejected
 	arrivals  []time.Time                 // of all requests
-	responses map[int]int                 // by status
+	responses map[int]int                 // count by status
 }
 
-// A timeRange is the times between two, both left out.
+// A timeRange is an open interval of timestamps.
 type timeRange struct{ after, before int64 }
 
 func newLedger() ledger {
@@ -36,7 +36,7 @@ func newLedger() ledger {
 		expired: map[string][]timeRange{}, minTime: math.MinInt64, responses: map[int]int{}}
 }
 
-// recordRequest notes a request that has arrived.
+// recordRequest records the arrival of a request and its samples.
 func (b *ledger) recordRequest(now time.Time, points []Point) {
 	b.arrivals = append(b.arrivals, now)
 	for _, p := range points {
@@ -59,8 +59,8 @@ func (b *ledger) recordRequest(now time.Time, points []Point) {
 
 func (b *ledger) admitSeries(series string) { b.admitted[series] = true }
 
-// recordCommit notes what was committed of a request. Of points that are out of order among
-// themselves the store keeps the first.
+// recordCommit records the committed points of a request. If points within the request are out of
+// order, the store keeps the first.
 func (b *ledger) recordCommit(points []Point) {
 	for _, p := range points {
 		last, known := b.newest[p.Series]
@@ -77,14 +77,14 @@ func (b *ledger) recordCommit(points []Point) {
 	}
 }
 
-// newestTimes returns how far each of these series has come.
+// newestTimes returns the newest written timestamp of each matching series.
 func (b *ledger) newestTimes(series func(string) bool) map[string]int64 {
 	newest := maps.Clone(b.newest)
 	maps.DeleteFunc(newest, func(name string, _ int64) bool { return !series(name) })
 	return newest
 }
 
-// setMinTime notes that nothing from before bound is taken any more.
+// setMinTime records that samples older than minTime are no longer accepted.
 func (b *ledger) setMinTime(minTime int64) {
 	b.minTime = minTime
 	for series, newest := range b.newest {
@@ -100,8 +100,7 @@ func (b *ledger) setMinTime(minTime int64) {
 	}
 }
 
-// isExpired reports whether a sample came too late for a receiver whose newest sample is
-// always of now.
+// isExpired reports whether a sample became too old before it arrived. See Config.Busy.
 func (b *ledger) isExpired(series string, t int64) bool {
 	if _, known := b.newest[series]; !known {
 		return t < b.minTime
@@ -109,20 +108,20 @@ func (b *ledger) isExpired(series string, t int64) bool {
 	return slices.ContainsFunc(b.expired[series], func(s timeRange) bool { return t > s.after && t < s.before })
 }
 
-// A rejectionState is a Refusal with how far its series had come when it began.
+// A rejectionState is a rejection rule with the newest timestamps that its series had when the rule
+// took effect.
 type rejectionState struct {
 	Refusal
 	started       bool
 	newestAtStart map[string]int64
 }
 
-// isActive reports whether f is in force.
 func (f *rejectionState) isActive(now time.Time) bool {
 	return f.started && (f.Until.IsZero() || now.Before(f.Until))
 }
 
-// coversSample reports whether the receiver would have refused a sample for f: it had not
-// come when f began, and is from before f ended.
+// coversSample reports whether f would have rejected a sample: the sample had not arrived when f
+// started, and its timestamp precedes the end of f.
 func (f *rejectionState) coversSample(series string, t int64) bool {
 	if !f.started || !f.Series(series) || !f.Until.IsZero() && t >= f.Until.UnixMilli() {
 		return false
@@ -131,15 +130,15 @@ func (f *rejectionState) coversSample(series string, t int64) bool {
 	return !known || t > newest
 }
 
-// Owed reports whether the receiver would have taken a sample of series at t (Unix ms)
-// if it had come alone and in order. It need never have been offered.
+// Owed reports whether the receiver would have accepted a sample of series at t (Unix ms) if it had
+// arrived alone and in order. The sample need not have been sent.
 func (r *Receiver) Owed(series string, t int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.isExpectedLocked(series, t)
 }
 
-// isExpectedLocked needs mu.
+// isExpectedLocked reports whether a sample is expected. The caller must hold mu.
 func (r *Receiver) isExpectedLocked(series string, t int64) bool {
 	for _, f := range r.rejections {
 		if f.coversSample(series, t) {
@@ -156,28 +155,28 @@ func (r *Receiver) Written(series string, t int64) int {
 	return r.ledger.samples[series][t].Written
 }
 
-// Offered returns in how many requests a sample of series at t came.
+// Offered returns the number of requests that contained a sample of series at t.
 func (r *Receiver) Offered(series string, t int64) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ledger.samples[series][t].Offered
 }
 
-// Samples returns what was offered of a series, by time.
+// Samples returns the received samples of a series, written or not, sorted by time.
 func (r *Receiver) Samples(series string) []Sample {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.SortedFunc(maps.Values(r.ledger.samples[series]), byTime)
 }
 
-// Series returns the names of all series of which something was offered.
+// Series returns the names of all series for which a sample was received.
 func (r *Receiver) Series() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Sorted(maps.Keys(r.ledger.samples))
 }
 
-// Missing returns the samples that were offered and are owed, and were never written.
+// Missing returns the expected samples that were received but never written.
 func (r *Receiver) Missing() (missing []Sample) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -194,7 +193,7 @@ func (r *Receiver) Missing() (missing []Sample) {
 
 func byTime(a, b Sample) int { return cmp.Or(cmp.Compare(a.T, b.T), cmp.Compare(a.Series, b.Series)) }
 
-// Requests returns how many requests came from a time on and before another.
+// Requests returns the number of requests that arrived in [from, until).
 func (r *Receiver) Requests(from, until time.Time) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -206,7 +205,7 @@ func (r *Receiver) Requests(from, until time.Time) (n int) {
 	return n
 }
 
-// PerMinute returns how many requests came in each minute since the first.
+// PerMinute returns the number of requests in each minute since the first request.
 func (r *Receiver) PerMinute() (minutes []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -220,7 +219,7 @@ func (r *Receiver) PerMinute() (minutes []int) {
 	return minutes
 }
 
-// Answers returns how many requests got each status; 0 is none.
+// Answers returns the number of responses by status. Status 0 means no response.
 func (r *Receiver) Answers() map[int]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

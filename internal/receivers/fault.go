@@ -6,19 +6,18 @@ import (
 	"time"
 )
 
-// A Fault is what happens to requests on their way to the receiver and back. The zero
-// Fault is none.
+// A Fault is a failure between the sender and the receiver. The zero value is no fault.
 type Fault struct {
-	Away       bool          // nobody listens; where there is no port to close, connections break
-	Status     int           // a gateway answers this instead of passing the request on
+	Away       bool          // the port is closed; without a port, connections are aborted
+	Status     int           // a gateway responds with this status instead of forwarding the request
 	RetryAfter time.Duration // with Status: the header Retry-After, in whole seconds
-	Lost       bool          // the request is taken, but the answer is Status, or with 0 none
-	Every      int           // Status and Lost strike only each n-th request; 0: each
-	Delay      time.Duration // before a request is looked at
-	MaxBytes   int           // a larger request is answered 413; 0: any size is taken
+	Lost       bool          // the request is processed, but the response is Status, or missing if Status is 0
+	Every      int           // fail only every n-th request (Delay and MaxBytes always apply); 0: all
+	Delay      time.Duration // before a request is processed
+	MaxBytes   int           // larger requests get status 413; 0: no limit
 }
 
-// overridesResponse reports whether f gives an answer of its own.
+// overridesResponse reports whether f replaces the response of the receiver.
 func (f Fault) overridesResponse() bool { return f.Away || f.Status != 0 || f.Lost }
 
 func (f Fault) reply() Reply {
@@ -33,7 +32,7 @@ type Step struct {
 	For   time.Duration
 }
 
-// outages are the faults that make a backlog, tangles those that meet it afterwards.
+// outages create a backlog; recoveryFaults occur while the backlog is being sent.
 var (
 	outages = []func(*rand.Rand) Fault{
 		func(*rand.Rand) Fault { return Fault{Away: true} },
@@ -51,12 +50,13 @@ var (
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
-// maxCycle is how long an outage, what follows it and the time without a fault last at most.
+// maxCycle limits the total duration of an outage, its recovery fault and the healthy period after
+// them.
 const maxCycle = time.Minute
 
-// Script returns what happens during length: outages, each with another fault on its heels,
-// which meets the backlog, and then none for a while. All sorts come, in an order that seed
-// decides, before one comes again. The last step is without a fault.
+// Script returns a fault schedule of the given length. Each cycle has an outage, a second fault
+// that hits the backlog, and a healthy period. Every type of fault occurs before any repeats, in an
+// order determined by seed. The last step has no fault.
 func Script(seed uint64, length time.Duration) (steps []Step) {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	half := min(length/4, maxCycle) / 2

@@ -5,22 +5,21 @@ import (
 	"time"
 )
 
-// A Store keeps points by the rules of Prometheus' database. It is used by one
-// goroutine at a time.
+// A Store stores points by the rules of the Prometheus TSDB. It need not be safe for concurrent
+// use.
 type Store interface {
-	// Append returns why p cannot be written, as an error that is or wraps a Cause,
-	// or nil. Points of one request are held against what was committed before it.
+	// Append returns an error that is or wraps a Cause if p cannot be written. It checks p only
+	// against committed points, not against other points of the request.
 	Append(p Point) error
 
-	// Commit writes what was appended. Points of one request that contradict each
-	// other are left out without a word.
+	// Commit writes the appended points. It silently drops points that conflict within the request.
 	Commit() error
 
-	// Rollback forgets what was appended.
+	// Rollback discards the appended points.
 	Rollback()
 }
 
-// A head is a Store in memory, as plain as can be.
+// A head is a minimal in-memory Store.
 type head struct {
 	window    int64 // ms
 	newest    int64 // of all samples
@@ -34,7 +33,7 @@ func newHead(window time.Duration) *head {
 	return &head{window: window.Milliseconds(), empty: true, samples: map[string]Point{}, exemplars: map[string]Point{}}
 }
 
-// Append judges p by what was committed.
+// Append implements Store.
 func (h *head) Append(p Point) error {
 	if p.Exemplar != "" {
 		if last, known := h.exemplars[p.Series]; known && isExemplarBefore(p, last) {
@@ -43,7 +42,7 @@ func (h *head) Append(p Point) error {
 		h.pending = append(h.pending, p)
 		return nil
 	}
-	if h.empty { // the first sample of all says where time begins
+	if h.empty { // the first sample initialises the window
 		h.empty, h.newest = false, p.T
 	}
 	if p.T < h.newest-h.window {
@@ -56,7 +55,7 @@ func (h *head) Append(p Point) error {
 	return nil
 }
 
-// checkOrder returns why p cannot follow the latest sample of its series, or nil.
+// checkOrder returns an error if p cannot follow the latest sample of its series.
 func (h *head) checkOrder(p Point) error {
 	last, known := h.samples[p.Series]
 	switch {
@@ -70,7 +69,7 @@ func (h *head) checkOrder(p Point) error {
 	return nil
 }
 
-// Commit keeps the latest of what was appended.
+// Commit implements Store. It keeps only the latest sample and exemplar of each series.
 func (h *head) Commit() error {
 	for _, p := range h.pending {
 		if p.Exemplar != "" {
@@ -86,15 +85,15 @@ func (h *head) Commit() error {
 	return nil
 }
 
-// Rollback forgets what is pending.
+// Rollback implements Store.
 func (h *head) Rollback() { h.pending = h.pending[:0] }
 
-// isExemplarBefore reports whether the exemplar p belongs before last.
+// isExemplarBefore reports whether the exemplar p sorts before last.
 func isExemplarBefore(p, last Point) bool {
 	return p.T < last.T || p.T == last.T && p.V < last.V
 }
 
-// sameValue reports whether two samples of one time say the same.
+// sameValue reports whether two samples have equal values or histograms.
 func sameValue(a, b Point) bool {
 	switch {
 	case a.H != nil && b.H != nil:

@@ -15,8 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// Answer writes a request that a test has decoded itself, with its header h, and
-// answers it. It reports whether all of it was taken.
+// Answer handles a request that the test has already decoded; h is the request header. It reports
+// whether the whole request was accepted.
 func (r *Receiver) Answer(w http.ResponseWriter, h http.Header, points []Point) bool {
 	req := Request{Points: points, Version: protocolVersion(h)}
 	req.Bytes, _ = strconv.Atoi(h.Get("Content-Length"))
@@ -31,7 +31,7 @@ func protocolVersion(h http.Header) int {
 	return 1
 }
 
-// writeResponse sends the answer, or breaks the connection where there is none.
+// writeResponse sends r, or aborts the connection if its status is 0. It returns r.OK().
 func (r Reply) writeResponse(w http.ResponseWriter, version int) bool {
 	if r.Status == 0 {
 		panic(http.ErrAbortHandler)
@@ -53,7 +53,7 @@ func (r Reply) writeResponse(w http.ResponseWriter, version int) bool {
 	return false
 }
 
-// ServeHTTP takes remote write of both versions, compressed with snappy.
+// ServeHTTP handles snappy-compressed remote write requests of both versions.
 func (r *Receiver) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	body, err := io.ReadAll(hr.Body)
 	if err != nil {
@@ -83,7 +83,7 @@ func decodeRequest(body []byte, version int) (points []Point, err error) {
 	return points, err
 }
 
-// A Server serves a Receiver on loopback. Its port is closed while the receiver is Away.
+// A Server serves a Receiver on loopback. Its port is closed while a Fault takes the receiver down.
 type Server struct {
 	receiver *Receiver
 	addr     string
@@ -101,7 +101,7 @@ func Serve(addr string, r *Receiver) (*Server, error) {
 	return &Server{receiver: r, addr: s.Addr(), http: s}, nil
 }
 
-// URL returns where the server takes remote write.
+// URL returns the remote write URL of the server.
 func (s *Server) URL() string { return "http://" + s.addr + "/api/v1/write" }
 
 // SetFault replaces the receiver's fault, and closes or opens the port.
@@ -129,7 +129,7 @@ func (s *Server) Close() error {
 	return s.closeLocked()
 }
 
-// closeLocked needs mu.
+// closeLocked closes the port if it is open. The caller must hold mu.
 func (s *Server) closeLocked() error {
 	if s.http == nil {
 		return nil

@@ -48,7 +48,7 @@ func post(t *testing.T, url string, version int, at int64) (*http.Response, erro
 	return resp, err
 }
 
-// Over HTTP a receiver takes both versions, and a fault is seen as by a real sender.
+// Over HTTP, a receiver accepts both versions, and faults appear as they would to a real sender.
 func TestServedOnLoopback(t *testing.T) {
 	r := receivers.New(receivers.Config{})
 	s, err := receivers.Serve("", r)
@@ -66,11 +66,11 @@ func TestServedOnLoopback(t *testing.T) {
 		resp, err := post(t, s.URL(), version, at)
 		switch {
 		case status == 0 && err == nil:
-			t.Errorf("%+v: answered %s; want a broken connection", fault, resp.Status)
+			t.Errorf("%+v: got status %s; want a broken connection", fault, resp.Status)
 		case status != 0 && err != nil:
 			t.Errorf("%+v: %v", fault, err)
 		case status != 0 && (resp.StatusCode != status || resp.Header.Get(header) != value):
-			t.Errorf("%+v: answered %s, %s %q; want %d and %q", fault, resp.Status, header, resp.Header.Get(header), status, value)
+			t.Errorf("%+v: got status %s, %s %q; want %d and %q", fault, resp.Status, header, resp.Header.Get(header), status, value)
 		}
 	}
 	const count = "X-Prometheus-Remote-Write-Samples-Written"
@@ -85,18 +85,18 @@ func TestServedOnLoopback(t *testing.T) {
 		t.Errorf("written: %s", got)
 	}
 	if n := r.Requests(time.Now().Add(-time.Minute), time.Now()); n != 6 {
-		t.Errorf("%d requests; want 6: all but the one that found nobody", n)
+		t.Errorf("%d requests; want 6: all but the one sent to the closed port", n)
 	}
 }
 
-// A test that has a server of its own lets the model write the answer.
+// A test with its own server lets the model write the response.
 func TestReceiverRespondsThroughCustomServer(t *testing.T) {
 	r := receivers.New(receivers.Config{Kind: receivers.Mimir, Refusals: []receivers.Refusal{{Series: matchID("bad")}}})
 	w := httptest.NewRecorder()
 	if r.Answer(w, http.Header{}, parsePoints("a 1, bad 1")) || w.Code != http.StatusBadRequest {
-		t.Errorf("answered %d", w.Code)
+		t.Errorf("got status %d", w.Code)
 	}
 	if w = httptest.NewRecorder(); !r.Answer(w, http.Header{}, parsePoints("a 2")) || w.Code != http.StatusNoContent {
-		t.Errorf("answered %d", w.Code)
+		t.Errorf("got status %d", w.Code)
 	}
 }

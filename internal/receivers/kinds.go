@@ -8,31 +8,30 @@ import (
 	"time"
 )
 
-// A Cause is why a receiver does not take a point. Its text is what Prometheus'
-// database says.
+// A Cause is a reason for rejecting a point. Its text follows the errors of the Prometheus TSDB.
 type Cause string
 
-// All causes. The first four are the store's.
+// The causes. The first four come from the Store.
 const (
 	OutOfOrder   Cause = "out of order sample"            // the series has a newer one
 	Duplicate    Cause = "duplicate sample for timestamp" // the series has another value at that time
 	OutOfBounds  Cause = "out of bounds"                  // older than the window
 	LateExemplar Cause = "out of order exemplar"          // the series has a newer one
-	BadLabel     Cause = "label value too long"           // always refused, whatever its time
+	BadLabel     Cause = "label value too long"           // rejected regardless of the timestamp
 	NoRoom       Cause = "series limit"                   // a new series beyond the limit
-	Crash        Cause = "internal error"                 // the receiver fails at this series, and writes nothing of the request
+	Crash        Cause = "internal error"                 // the series causes a server error, and the whole request is rolled back
 )
 
-// Error is the text of c.
+// Error returns the text of c.
 func (c Cause) Error() string { return string(c) }
 
-// A Kind is a receiver as its users meet it. Its texts have {time}, {series} and {n}
-// (how many points were refused for the same cause) where the receiver tells them.
+// A Kind describes the observable behaviour of a receiver product. Its error texts may contain the
+// placeholders {time}, {series} and {n} (the number of points rejected for the same cause).
 type Kind struct {
 	Name           string
-	defaultCause   Cause // for which series are refused again and again
-	atomicV1       bool  // takes a request of version 1 whole or not at all
-	listsAllErrors bool  // names every refused point to a sender of version 2, not only the first
+	defaultCause   Cause // typical cause for which a series is rejected repeatedly
+	atomicV1       bool  // accepts a version 1 request completely or not at all
+	listsAllErrors bool  // a version 2 response lists every rejected point, not only the first
 	responses      map[Cause]errorResponse
 }
 
@@ -42,12 +41,12 @@ type errorResponse struct {
 	retryAfter time.Duration
 }
 
-// The kinds, with what each says. What Prometheus says comes from its write handler. Of the
-// others, what they say of samples that are late or too old is quoted from reports of their
-// users; Duplicate, and BadLabel and NoRoom of Cortex and Thanos, are only worded alike.
+// The kinds and their responses. The texts of Prometheus come from its write handler. For the
+// others, the texts about late or old samples are quoted from user reports. The texts about
+// duplicates, and the label and series limit texts of Cortex and Thanos, are approximations.
 var (
-	// Prometheus takes a request of version 1 whole or not at all and names the first
-	// mistake without its series; of version 2 it writes the good part.
+	// Prometheus accepts a version 1 request completely or not at all, and reports the first error
+	// without its series. It writes the valid part of a version 2 request.
 	Prometheus = Kind{Name: "prometheus", defaultCause: OutOfOrder, atomicV1: true, listsAllErrors: true, responses: map[Cause]errorResponse{
 		OutOfOrder:   {status: 400, text: "out of order sample"},
 		Duplicate:    {status: 400, text: "duplicate sample for timestamp"},
@@ -57,7 +56,7 @@ var (
 		NoRoom:       {status: 400, text: "series limit exceeded"},
 	}}
 
-	// Mimir writes the good part and names the first mistake, with a code.
+	// Mimir writes the valid part and reports the first error, with a code.
 	Mimir = Kind{Name: "mimir", defaultCause: BadLabel, responses: map[Cause]errorResponse{
 		OutOfOrder:   {status: 400, text: ingester + "the sample has been rejected because another sample with a more recent timestamp has already been ingested and out-of-order samples are not allowed (err-mimir-sample-out-of-order). " + affected},
 		Duplicate:    {status: 400, text: ingester + "the sample has been rejected because another sample with the same timestamp, but a different value, has already been ingested (err-mimir-sample-duplicate-timestamp). " + affected},
@@ -74,7 +73,8 @@ var (
 	Amazon = Kind{Name: "amazon", defaultCause: BadLabel, responses: cortexResponses(errorResponse{status: 429, retryAfter: 6 * time.Second,
 		text: "user=1_ws: per-user series limit (local limit: 0 global limit: 3000000 actual local limit: 500000) exceeded"})}
 
-	// Thanos writes the good part, answers 409 and only counts what it refused.
+	// Thanos writes the valid part, responds with 409 and reports only the number of rejected
+	// points.
 	Thanos = Kind{Name: "thanos", defaultCause: OutOfOrder, responses: map[Cause]errorResponse{
 		OutOfOrder:   {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} samples: out of order sample"},
 		Duplicate:    {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} samples: duplicate sample for timestamp"},
@@ -88,8 +88,8 @@ var (
 	Kinds = []Kind{Prometheus, Mimir, Cortex, Amazon, Thanos}
 )
 
-// unsupportedVersion is what receivers that know only one version say to the other: who never
-// heard of 2.0 takes it for a broken 1.0.
+// unsupportedVersion maps the only version that a receiver supports to its response to the other
+// version. A receiver that predates 2.0 treats such a request as malformed 1.0.
 var unsupportedVersion = map[int]Reply{
 	1: {Status: http.StatusBadRequest, Text: `{"code":400,"message":"Bad Request"}`},
 	2: {Status: http.StatusUnsupportedMediaType, Text: "prometheus.WriteRequest protobuf message is not accepted by this server; only accepts io.prometheus.write.v2.Request"},
@@ -111,7 +111,7 @@ func cortexResponses(seriesLimit errorResponse) map[Cause]errorResponse {
 	}
 }
 
-// A writeResult gathers what a receiver says of one request.
+// A writeResult collects the outcome of one request.
 type writeResult struct {
 	kind     Kind
 	version  int
@@ -119,15 +119,13 @@ type writeResult struct {
 	rejected []rejectedPoint
 }
 
-// A rejectedPoint point, and why.
 type rejectedPoint struct {
 	point Point
 	cause Cause
 	err   error
 }
 
-// rejectPoint notes that p is not taken. A Prometheus says nothing of exemplars to a sender
-// of version 1.
+// rejectPoint records that p is rejected. Prometheus does not report exemplar errors in version 1.
 func (v *writeResult) rejectPoint(p Point, err error) {
 	var cause Cause
 	if !errors.As(err, &cause) {
@@ -138,15 +136,14 @@ func (v *writeResult) rejectPoint(p Point, err error) {
 	}
 }
 
-// isAtomic reports whether the request is taken whole or not at all.
+// isAtomic reports whether the request is accepted completely or not at all.
 func (v *writeResult) isAtomic() bool { return v.kind.atomicV1 && v.version == 1 }
 
-// needsRollback reports whether nothing of the request is written.
+// needsRollback reports whether the whole request must be discarded.
 func (v *writeResult) needsRollback() bool {
 	return len(v.rejected) > 0 && (v.isAtomic() || v.rejected[len(v.rejected)-1].cause == Crash)
 }
 
-// buildReply returns the answer.
 func (v *writeResult) buildReply() Reply {
 	if len(v.rejected) == 0 {
 		return Reply{Status: http.StatusNoContent, Written: v.written}
@@ -170,7 +167,7 @@ func (v *writeResult) buildReply() Reply {
 	return Reply{Status: a.status, Text: text, RetryAfter: a.retryAfter, Written: v.written}
 }
 
-// formatError returns what the receiver says of r.
+// formatError returns the error text for r, with the placeholders filled in.
 func (v *writeResult) formatError(r rejectedPoint) string {
 	n := 0
 	for _, other := range v.rejected {

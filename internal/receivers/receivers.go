@@ -1,29 +1,26 @@
-// Package receivers is what real receivers of Prometheus remote write do with a
-// request, for tests of what sends them:
+// Package receivers models real Prometheus remote write receivers, for testing senders:
 //
-//	request ─► fault of a gateway ─► refusals, series limit ─► Store ─► answer of the Kind
+//	request ─► gateway fault ─► rejection rules, series limit ─► Store ─► response of the Kind
 //	   │                                                         │
-//	   └──────────────► Book: offered, written, owed ◄───────────┘
+//	   └───────────► ledger: offered, written, expected ◄────────┘
 //
-// A Kind (kinds.go, the one place that knows texts and statuses) is Prometheus,
-// Mimir, Cortex, Amazon's service or Thanos. A Receiver is one of them with its
-// memory. It is used in three ways: Write takes decoded points, Answer does so
-// for a test that has an HTTP server of its own, and Serve listens on loopback.
-// Samples are kept in memory by the rules of Prometheus' database, or in that
-// database itself: see the package prom, which is apart because it is heavy.
+// A Kind is Prometheus, Mimir, Cortex, Amazon's service or Thanos; all their texts and statuses are
+// in kinds.go. A Receiver is a stateful instance of a Kind. A test can pass it decoded points
+// (Write), call it from its own HTTP handler, or serve it on loopback (Serve). Samples are stored
+// in memory by the rules of the Prometheus TSDB, or in the TSDB itself: see package prom, which is
+// separate because of its large dependencies.
 //
-// A sender's test that has a server of its own uses it so:
+// A test with its own server uses a Receiver like this:
 //
 //	m := receivers.New(receivers.Config{Kind: receivers.Mimir})
 //	server.answer = func(w http.ResponseWriter, r request) { m.Answer(w, r.header, r.points) }
 //	…
 //	if missing := m.Missing(); len(missing) > 0 { … }
 //
-// Invariant: a sample is owed if the receiver would have taken it, had it come
-// alone and in order. What else was in its request, what got lost on the way and
-// what came before it never excuse that it is missing.
+// Invariant: a sample is expected if the receiver would have accepted it alone and in order. Other
+// points in its request, failures in transit and earlier requests never excuse its loss.
 //
-// It does not query, compact or forget, and it takes one request at a time.
+// A Receiver has no queries, compaction or retention, and writes one request at a time.
 package receivers
 
 import (
@@ -36,61 +33,60 @@ import (
 // A Point is a sample, a histogram or an exemplar of a series.
 type Point = sinktest.Point
 
-// Config says what a Receiver is. The zero Config is a Prometheus that refuses
-// nothing but what its order and its window forbid.
+// Config configures a Receiver. The zero value is a Prometheus that rejects only samples that
+// violate its ordering rules or its window.
 type Config struct {
 	Kind     Kind          // zero: Prometheus
 	Store    Store         // zero: memory, with Window
-	Window   time.Duration // a sample that is older than the newest one by more is refused; 0: an hour
-	Busy     bool          // others write too: the newest sample is always of now
-	Series   int           // how many series there is room for; 0: any number
-	Speaks   int           // the only version of remote write that it knows; 0: both
-	Refusals []Refusal     // see Refuse
+	Window   time.Duration // maximum age of a sample relative to the newest one; 0: an hour
+	Busy     bool          // simulate other senders, so that the newest sample always has the current time
+	Series   int           // series limit; 0: none
+	Speaks   int           // the only supported version of remote write; 0: both
+	Refusals []Refusal     // initial rejection rules
 }
 
-// A Refusal is a set of series that the receiver does not take.
+// A Refusal is a rule that rejects a set of series.
 type Refusal struct {
-	Series func(series string) bool // which ones, by the text of their labels
-	Cause  Cause                    // zero: what is usual for the Kind; see also Crash
-	From   time.Time                // when it begins, by the receiver's clock; zero: it always was
-	Until  time.Time                // when it ends; zero: never
+	Series func(series string) bool // selects series by their formatted labels
+	Cause  Cause                    // zero: the default of the Kind; see also Crash
+	From   time.Time                // start, by the receiver's clock; zero: active from the beginning
+	Until  time.Time                // end; zero: never
 }
 
-// A Request is what a receiver decodes.
+// A Request is a decoded remote write request.
 type Request struct {
 	Points  []Point
 	Version int // of remote write: 1 or 2
 	Bytes   int // length of the body; 0: unknown, and never too large
 }
 
-// A Reply is the answer to a Request.
+// A Reply is the response to a Request.
 type Reply struct {
-	Status     int // 0: the connection breaks without an answer
+	Status     int // 0: the connection is aborted without a response
 	Text       string
-	RetryAfter time.Duration // 0: not said
-	Written    Written       // told to a sender of version 2
+	RetryAfter time.Duration // 0: no Retry-After header
+	Written    Written       // reported only in version 2
 }
 
-// Written says how much of a request was written.
+// Written counts the written points of a request.
 type Written struct{ Samples, Histograms, Exemplars int }
 
-// OK reports whether all of the request was taken.
+// OK reports whether the whole request was accepted.
 func (r Reply) OK() bool { return r.Status/100 == 2 }
 
-// A Receiver takes requests as its Kind does, and books them. Any number of
-// goroutines may use it at the same time.
+// A Receiver handles requests according to its Kind and records them. It is safe for concurrent
+// use.
 type Receiver struct {
 	cfg Config
 
-	mu            sync.Mutex // guards what follows; held while a request is written
+	mu            sync.Mutex // guards the fields below; held while a request is written
 	fault         Fault
-	faultRequests int // requests that came while fault was set
+	faultRequests int // requests since fault was set
 	rejections    []*rejectionState
 	ledger        ledger
 }
 
-// New returns a receiver that has nothing yet. Its store, if cfg has one, stays the
-// caller's to close.
+// New returns an empty receiver. The caller remains responsible for closing cfg.Store.
 func New(cfg Config) *Receiver {
 	if cfg.Kind.Name == "" {
 		cfg.Kind = Prometheus
@@ -108,7 +104,7 @@ func New(cfg Config) *Receiver {
 	return r
 }
 
-// Refuse adds a refusal.
+// Refuse adds a rejection rule.
 func (r *Receiver) Refuse(f Refusal) {
 	if f.Cause == "" {
 		f.Cause = r.cfg.Kind.defaultCause
@@ -118,14 +114,14 @@ func (r *Receiver) Refuse(f Refusal) {
 	r.rejections = append(r.rejections, &rejectionState{Refusal: f})
 }
 
-// SetFault replaces what the gateway before the receiver does.
+// SetFault replaces the fault of the gateway in front of the receiver.
 func (r *Receiver) SetFault(f Fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.fault, r.faultRequests = f, 0
 }
 
-// Write takes a request, or what of it the receiver takes, and answers.
+// Write stores the acceptable points of a request and returns the response.
 func (r *Receiver) Write(req Request) Reply {
 	f := r.startRequest(req)
 	time.Sleep(f.Delay)
@@ -144,7 +140,7 @@ func (r *Receiver) Write(req Request) Reply {
 	return r.countResponse(reply)
 }
 
-// startRequest books what is offered and returns the fault that the request meets.
+// startRequest records a request and returns the fault that applies to it.
 func (r *Receiver) startRequest(req Request) Fault {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -163,7 +159,7 @@ func (r *Receiver) countResponse(reply Reply) Reply {
 	return reply
 }
 
-// writePoints writes what the receiver takes of a request.
+// writePoints appends the acceptable points of a request to the store, then commits or rolls back.
 func (r *Receiver) writePoints(req Request) Reply {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -192,8 +188,8 @@ func (r *Receiver) writePoints(req Request) Reply {
 	return result.buildReply()
 }
 
-// advanceTime does what time asks for before a request is written: refusals begin, and
-// others write, too.
+// advanceTime runs before each write. It activates the rejection rules that are due, and simulates
+// the other senders of Config.Busy.
 func (r *Receiver) advanceTime(now time.Time) {
 	for _, f := range r.rejections {
 		if !f.started && !now.Before(f.From) && (f.Until.IsZero() || now.Before(f.Until)) {
@@ -207,7 +203,7 @@ func (r *Receiver) advanceTime(now time.Time) {
 	}
 }
 
-// checkPoint returns why a point is refused before the store sees it, or nil.
+// checkPoint returns a Cause if a rejection rule or the series limit excludes p.
 func (r *Receiver) checkPoint(p Point, now time.Time) error {
 	for _, f := range r.rejections {
 		if f.isActive(now) && f.Series(p.Series) {

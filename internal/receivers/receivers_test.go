@@ -27,7 +27,7 @@ func parsePoint(text string) receivers.Point {
 	return p
 }
 
-// parsePoints reads points that commas separate.
+// parsePoints parses comma-separated points.
 func parsePoints(text string) (list []receivers.Point) {
 	for _, t := range strings.Split(text, ",") {
 		list = append(list, parsePoint(t))
@@ -35,7 +35,7 @@ func parsePoints(text string) (list []receivers.Point) {
 	return list
 }
 
-// formatWritten shows what a receiver has, as "a 10×2, b 10".
+// formatWritten formats the written samples of a receiver as "a 10×2, b 10".
 func formatWritten(r *receivers.Receiver) string {
 	var all []string
 	for _, series := range r.Series() {
@@ -56,18 +56,18 @@ func matchID(id string) func(string) bool {
 	return func(series string) bool { return strings.Contains(series, `id="`+id+`"`) }
 }
 
-// Each kind takes what the real one takes of a request with a mistake, and says what
-// the real one says.
+// Given a partly invalid request, each kind writes the same points and returns the same response as
+// the real receiver.
 func TestKindsBehaveLikeRealReceivers(t *testing.T) {
 	f := func(kind receivers.Kind, version int, request string, status int, text, want string) {
 		t.Helper()
 		r := receivers.New(receivers.Config{Kind: kind, Refusals: []receivers.Refusal{{Series: matchID("bad")}}, Series: 3})
 		if reply := r.Write(receivers.Request{Version: version, Points: parsePoints("a 10, b 10")}); !reply.OK() {
-			t.Fatalf("%s refuses a good request: %+v", kind.Name, reply)
+			t.Fatalf("%s rejects a valid request: %+v", kind.Name, reply)
 		}
 		reply := r.Write(receivers.Request{Version: version, Points: parsePoints(request)})
 		if reply.Status != status || !strings.Contains(reply.Text, text) {
-			t.Errorf("%s answers %d %q to %s; want %d %q", kind.Name, reply.Status, reply.Text, request, status, text)
+			t.Errorf("%s responds %d %q to %s; want %d %q", kind.Name, reply.Status, reply.Text, request, status, text)
 		}
 		if got := formatWritten(r); got != "a 10, b 10"+want {
 			t.Errorf("%s has %s after %s; want a 10, b 10%s", kind.Name, got, request, want)
@@ -85,26 +85,26 @@ func TestKindsBehaveLikeRealReceivers(t *testing.T) {
 	f(receivers.Thanos, 1, "b 5, c 20, b 4", 409, "add 2 samples: out of order sample", ", c 20")
 }
 
-// Prometheus writes the good part of a request of version 2, and says how much it was.
+// Prometheus writes the valid part of a version 2 request and reports the counts.
 func TestVersion2IsWrittenInPart(t *testing.T) {
 	r := receivers.New(receivers.Config{Refusals: []receivers.Refusal{{Series: matchID("bad")}}})
 	reply := r.Write(receivers.Request{Version: 2, Points: parsePoints("a 20, bad 20, b 20, b 20 e")})
 	if want := (receivers.Written{Samples: 2, Exemplars: 1}); reply.Status != 400 || reply.Written != want {
-		t.Errorf("answered %+v; want 400 and %+v", reply, want)
+		t.Errorf("got %+v; want 400 and %+v", reply, want)
 	}
 	if got := formatWritten(r); got != "a 20, b 20" {
 		t.Errorf("written: %s", got)
 	}
 }
 
-// A late exemplar is told to senders of version 2 only, and costs no sample.
+// A late exemplar never causes a sample to be dropped. Prometheus reports it only in version 2.
 func TestLateExemplarDoesNotDropSamples(t *testing.T) {
 	f := func(kind receivers.Kind, version, status int) {
 		t.Helper()
 		r := receivers.New(receivers.Config{Kind: kind})
 		r.Write(receivers.Request{Version: version, Points: parsePoints("a 10, a 10 e")})
 		if reply := r.Write(receivers.Request{Version: version, Points: parsePoints("a 20, a 5 e")}); reply.Status != status {
-			t.Errorf("%s, version %d, answers %+v; want %d", kind.Name, version, reply, status)
+			t.Errorf("%s, version %d, responds %+v; want %d", kind.Name, version, reply, status)
 		}
 		if got := formatWritten(r); got != "a 10, a 20" {
 			t.Errorf("%s, version %d, has %s", kind.Name, version, got)
@@ -116,24 +116,23 @@ func TestLateExemplarDoesNotDropSamples(t *testing.T) {
 	f(receivers.Thanos, 1, 409)
 }
 
-// A series at which the receiver fails costs the whole request, whatever the kind.
+// In every kind, a series that causes a server error fails the whole request.
 func TestCrashWritesNothing(t *testing.T) {
 	for _, kind := range receivers.Kinds {
 		r := receivers.New(receivers.Config{Kind: kind, Refusals: []receivers.Refusal{{Series: matchID("bad"), Cause: receivers.Crash}}})
 		if reply := r.Write(receivers.Request{Version: 1, Points: parsePoints("a 20, bad 20")}); reply.Status != 500 || formatWritten(r) != "" {
-			t.Errorf("%s answers %+v and has %q", kind.Name, reply, formatWritten(r))
+			t.Errorf("%s responds %+v and has %q", kind.Name, reply, formatWritten(r))
 		}
 	}
 }
 
-// A receiver that knows one version says so to the other, and writes nothing.
 func TestUnsupportedVersionIsRejected(t *testing.T) {
 	f := func(supported, version, status int) {
 		t.Helper()
 		r := receivers.New(receivers.Config{Speaks: supported})
 		reply := r.Write(receivers.Request{Version: version, Points: parsePoints("a 10")})
 		if reply.Status != status || reply.OK() != (formatWritten(r) == "a 10") {
-			t.Errorf("one that knows %d answers %+v to %d and has %q; want %d", supported, reply, version, formatWritten(r), status)
+			t.Errorf("a receiver of version %d responds %+v to %d and has %q; want %d", supported, reply, version, formatWritten(r), status)
 		}
 	}
 	f(1, 1, 204)
@@ -142,7 +141,7 @@ func TestUnsupportedVersionIsRejected(t *testing.T) {
 	f(2, 2, 204)
 }
 
-// Faults are met before or after the write, as on a real way through a gateway.
+// A fault occurs before or after the write, as with a real gateway.
 func TestFaultsApplyBeforeOrAfterWrite(t *testing.T) {
 	f := func(fault receivers.Fault, bytes int, statuses, want string) {
 		t.Helper()
@@ -153,7 +152,7 @@ func TestFaultsApplyBeforeOrAfterWrite(t *testing.T) {
 			got = append(got, fmt.Sprint(r.Write(receivers.Request{Version: 1, Bytes: bytes, Points: parsePoints(fmt.Sprintf("a %d", i))}).Status))
 		}
 		if strings.Join(got, " ") != statuses || formatWritten(r) != want {
-			t.Errorf("%+v: answers %v, written %s; want %s and %s", fault, got, formatWritten(r), statuses, want)
+			t.Errorf("%+v: statuses %v, written %s; want %s and %s", fault, got, formatWritten(r), statuses, want)
 		}
 	}
 	f(receivers.Fault{}, 100, "204 204 204 204", "a 0, a 1, a 2, a 3")
@@ -165,7 +164,7 @@ func TestFaultsApplyBeforeOrAfterWrite(t *testing.T) {
 	f(receivers.Fault{MaxBytes: 100}, 100, "204 204 204 204", "a 0, a 1, a 2, a 3")
 }
 
-// What is repeated is counted, though a database keeps it once.
+// Repeated samples are counted, although a database stores them once.
 func TestRepeatedWritesAreCounted(t *testing.T) {
 	r := receivers.New(receivers.Config{})
 	for range 3 {
@@ -176,8 +175,8 @@ func TestRepeatedWritesAreCounted(t *testing.T) {
 	}
 }
 
-// A good sample that came only with a bad one is owed; a bad one is not, nor what had
-// not come when its series began to be refused.
+// A valid sample that was only sent together with an invalid one is expected. An invalid sample is
+// not, nor is a sample that had not arrived when the rejection of its series started.
 func TestSampleIsExpectedIfAcceptableAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from := time.Now().Add(10 * time.Second)
@@ -190,7 +189,7 @@ func TestSampleIsExpectedIfAcceptableAlone(t *testing.T) {
 		f := func(series string, when time.Time, want bool) {
 			t.Helper()
 			if got := r.Owed(parsePoint(series+" 0").Series, when.UnixMilli()); got != want {
-				t.Errorf("%s at %s is owed: %v; want %v", series, when.Format("05.000"), got, want)
+				t.Errorf("%s at %s is expected: %v; want %v", series, when.Format("05.000"), got, want)
 			}
 		}
 		start := time.Now()
@@ -204,8 +203,8 @@ func TestSampleIsExpectedIfAcceptableAlone(t *testing.T) {
 		f("good", start, true)
 		f("never-seen", start, true)
 		f("bad", start, false)
-		f("now-and-then", start, true)                     // something newer had come before
-		f("now-and-then", start.Add(6*time.Second), false) // it was still on its way
+		f("now-and-then", start, true)                     // a newer sample had already arrived
+		f("now-and-then", start.Add(6*time.Second), false) // still in flight
 		f("now-and-then", until.Add(-time.Millisecond), false)
 		f("now-and-then", until, true)
 		var missing []string
@@ -218,8 +217,8 @@ func TestSampleIsExpectedIfAcceptableAlone(t *testing.T) {
 	})
 }
 
-// Where others write, too, what comes back from a long outage is too old, and only
-// that: what a sender lost before the outage is still owed.
+// On a busy receiver, only the backlog of a long outage becomes too old. Samples that a sender lost
+// before the outage are still expected.
 func TestTooOldSampleIsNotExpected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := receivers.New(receivers.Config{Kind: receivers.Mimir, Busy: true, Window: time.Minute})
@@ -233,29 +232,28 @@ func TestTooOldSampleIsNotExpected(t *testing.T) {
 		send(10)
 		time.Sleep(110 * time.Second)
 		if got := []int{send(30), send(90)}; !slices.Equal(got, []int{400, 204}) {
-			t.Errorf("answers %v", got)
+			t.Errorf("statuses %v", got)
 		}
 		for s, want := range map[int]bool{5: true, 11: false, 59: false, 60: true, 91: true} {
 			if got := r.Owed(parsePoint("a 0").Series, at(s)); got != want {
-				t.Errorf("second %d is owed: %v; want %v", s, got, want)
+				t.Errorf("second %d is expected: %v; want %v", s, got, want)
 			}
 		}
 	})
 }
 
-// A series beyond the limit is not owed; those that have room are.
 func TestSeriesOverLimitAreNotExpected(t *testing.T) {
 	r := receivers.New(receivers.Config{Kind: receivers.Amazon, Series: 2})
 	r.Write(receivers.Request{Version: 1, Points: parsePoints("a 1, b 1, c 1")})
 	for id, want := range map[string]bool{"a": true, "b": true, "c": false, "d": false} {
 		if got := r.Owed(parsePoint(id+" 0").Series, 2); got != want {
-			t.Errorf("%s is owed: %v; want %v", id, got, want)
+			t.Errorf("%s is expected: %v; want %v", id, got, want)
 		}
 	}
 }
 
-// The store in memory answers as Prometheus' database does, and the book knows what is
-// in the database.
+// The in-memory store responds like the Prometheus TSDB, and the ledger matches the contents of the
+// TSDB.
 func TestMemoryStoreMatchesTSDB(t *testing.T) {
 	for _, version := range []int{1, 2} {
 		for seed := range uint64(20) {
@@ -264,7 +262,7 @@ func TestMemoryStoreMatchesTSDB(t *testing.T) {
 	}
 }
 
-// compareWithTSDB writes the same random requests into both and compares.
+// compareWithTSDB writes the same random requests to both stores and compares the results.
 func compareWithTSDB(t *testing.T, version int, seed uint64) {
 	t.Helper()
 	db, err := prom.Open(t.TempDir())
@@ -290,7 +288,7 @@ func compareWithTSDB(t *testing.T, version int, seed uint64) {
 		now += int64(rnd.IntN(3))
 		a, b := memory.Write(req), onDisk.Write(req)
 		if a.Status != b.Status || a.Written != b.Written {
-			t.Fatalf("seed %d, version %d: memory answers %+v, the database %+v to %+v", seed, version, a, b, req.Points)
+			t.Fatalf("seed %d, version %d: memory responds %+v, the database %+v to %+v", seed, version, a, b, req.Points)
 		}
 	}
 	times, err := db.Times()
@@ -306,12 +304,12 @@ func compareWithTSDB(t *testing.T, version int, seed uint64) {
 		}
 	}
 	if !maps.EqualFunc(times, recorded, slices.Equal[[]int64]) {
-		t.Errorf("seed %d, version %d: the database has %v, the book %v", seed, version, times, recorded)
+		t.Errorf("seed %d, version %d: the database has %v, the ledger %v", seed, version, times, recorded)
 	}
 }
 
-// Equal seeds give equal scripts, which are as long as they should be, have every sort
-// of fault and end well.
+// Equal seeds give equal scripts. A script has the requested length, contains every type of fault
+// and ends without one.
 func TestScriptIsDeterministic(t *testing.T) {
 	for seed := range uint64(50) {
 		steps := receivers.Script(seed, 10*time.Minute)

@@ -12,14 +12,14 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers"
 )
 
-// A losslessSender sender is the dumbest that loses nothing: it sends in order, repeats what got
-// no answer, and halves what is refused until one sample is left.
+// A losslessSender is the simplest sender that loses no data. It sends in order, retries after
+// transient failures, and bisects rejected requests down to single samples.
 type losslessSender struct {
 	to      *receivers.Receiver
 	version int
 }
 
-// send returns once every sample was taken or refused by itself.
+// send returns once every sample has been accepted or individually rejected.
 func (sender losslessSender) send(points []receivers.Point) {
 	for {
 		reply := sender.to.Write(receivers.Request{Points: points, Version: sender.version, Bytes: 20 * len(points)})
@@ -38,8 +38,8 @@ func (sender losslessSender) send(points []receivers.Point) {
 	}
 }
 
-// A sender that loses nothing owes nothing, to any receiver, whatever happens: the
-// models ask for no more than can be done.
+// A lossless sender satisfies every kind of receiver under every fault, which shows that the
+// expectations of the models can be met.
 func TestLosslessSenderDeliversAllExpectedSamples(t *testing.T) {
 	for _, kind := range receivers.Kinds {
 		for seed := range uint64(6) {
@@ -48,7 +48,7 @@ func TestLosslessSenderDeliversAllExpectedSamples(t *testing.T) {
 	}
 }
 
-// runLosslessSender plays five minutes with 20 series.
+// runLosslessSender simulates five minutes with 20 series.
 func runLosslessSender(t *testing.T, kind receivers.Kind, seed uint64) {
 	t.Helper()
 	const length, series = 5 * time.Minute, 20

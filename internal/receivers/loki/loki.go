@@ -1,22 +1,22 @@
-// Package loki is a model of what Loki does with the lines that it is pushed, for tests of
-// what sends them:
+// Package loki models how Loki handles push requests, for testing senders:
 //
 //	request ─► fault of a test ─► blocked? ─► readable? ─► each line allowed? ─► rate of the tenant
 //	                                │            │               │                   │
 //	                               260          400             400                 429
-//	                                                    ─► each stream: order, doubles ─► Lines
+//	                                                    ─► each stream: order, duplicates ─► Lines
 //	                                                                    │
 //	                                                    400, if it was the last stream
 //
-// Its rules are those that receivers are known by from outside: what a refusal costs is as
-// important as the refusal. It is a model, written from descriptions, and shares no code
-// with Loki but the types of the messages, which are published for senders.
+// The model follows the observable behaviour of Loki, including which other lines are lost with a
+// rejected one. It was written from descriptions and shares no code with Loki except the message
+// types, which are published for senders.
 //
-// Invariant: a line is in Lines once, however often it came.
-// Invariant: each line that came is in Lines, a double, or counted by Refused, unless its
-// whole request was refused with another status than 400.
+// Invariant: a line appears in Lines once, however often it was sent.
 //
-// It does not store anything for queries, and it has one ingester.
+// Invariant: each received line is in Lines or is counted as a duplicate or as rejected, unless its
+// whole request was rejected with a status other than 400.
+//
+// The model does not support queries, and it has one ingester.
 package loki
 
 import (
@@ -25,20 +25,19 @@ import (
 	"time"
 )
 
-// Config are the limits. The zero value of each is Loki's default.
+// Config holds the limits. A zero field selects Loki's default, which is given in its comment.
 type Config struct {
-	MaxAge    time.Duration // 7 days: older lines are refused
-	MaxAhead  time.Duration // 10 min: the same for lines of the future
+	MaxAge    time.Duration // 7 days: older lines are rejected
+	MaxAhead  time.Duration // 10 min: lines further in the future are rejected
 	MaxBehind time.Duration // 1 h: how far a line may be behind the newest one of its stream
 	MaxLine   int           // 256 KiB
 	MaxLabels int           // 15
 	MaxBody   int           // 100 MB compressed
-	Streams   int           // 5000 of one tenant
-	Rate      int           // 4 MB/s of one tenant
-	Burst     int           // 6 MB: one request with more is never taken
+	Streams   int           // 5000 per tenant
+	Rate      int           // 4 MB/s per tenant
+	Burst     int           // 6 MB: a larger request is never accepted
 }
 
-// withDefaults returns c with each zero replaced.
 func (c Config) withDefaults() Config {
 	for _, d := range []struct {
 		field *time.Duration
@@ -62,7 +61,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// A Line is one that was stored.
+// A Line is a stored log line.
 type Line struct {
 	Tenant string
 	Labels string // as they were sent
@@ -72,8 +71,7 @@ type Line struct {
 	Came   time.Time
 }
 
-// A Loki is an http.Handler that takes what is pushed to any path. Any number of
-// goroutines may use it.
+// A Loki is an http.Handler that accepts push requests on any path. It is safe for concurrent use.
 type Loki struct {
 	cfg Config
 
@@ -89,14 +87,14 @@ type Loki struct {
 	responses  map[int]int
 }
 
-// A tenant is what there is of one.
+// A tenant holds the streams and the token bucket of one tenant.
 type tenant struct {
 	streams    map[string]*stream
 	tokens     float64 // bytes that it may send now
 	refilledAt time.Time
 }
 
-// A stream is what is remembered of one.
+// A stream holds the state for detecting late and duplicate lines.
 type stream struct {
 	newest time.Time
 	seen   map[entryKey]bool
@@ -107,7 +105,7 @@ type entryKey struct {
 	text string
 }
 
-// New returns a Loki that has nothing yet.
+// New returns an empty Loki.
 func New(cfg Config) *Loki {
 	return &Loki{
 		cfg: cfg.withDefaults(), blocked: map[string]bool{}, tenants: map[string]*tenant{},
@@ -115,16 +113,16 @@ func New(cfg Config) *Loki {
 	}
 }
 
-// Fault makes f answer requests: with 0 they are taken as usual, with -1 the connection
-// breaks. Nil is no fault.
+// Fault sets a function that chooses the response status. If f returns 0, the request is handled
+// normally; if -1, the connection is aborted. A nil f clears the fault.
 func (l *Loki) Fault(f func(*http.Request) int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fault = f
 }
 
-// Crash makes the receiver fail with 500 at each request that has a stream of which f says so,
-// and store nothing of it. Nil is no failure.
+// Crash makes every request with a stream that matches f fail with 500, without storing any line. A
+// nil f clears the failure.
 func (l *Loki) Crash(f func(tenant, labels string) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,43 +136,42 @@ func (l *Loki) Limit(cfg Config) {
 	l.cfg = cfg.withDefaults()
 }
 
-// Block refuses what a tenant sends, or takes it again.
+// Block blocks or unblocks ingestion for a tenant.
 func (l *Loki) Block(tenant string, blocked bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.blocked[tenant] = blocked
 }
 
-// Lines returns what was stored, in the order in which it came.
+// Lines returns the stored lines in order of arrival.
 func (l *Loki) Lines() []Line {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]Line(nil), l.lines...)
 }
 
-// Doubles returns how many lines came again after they were stored.
+// Doubles returns the number of lines that were received again after they had been stored.
 func (l *Loki) Doubles() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.duplicates
 }
 
-// Refused returns how many lines were refused for a reason, which is part of what the
-// answer said.
+// Refused returns the number of lines rejected for a reason, such as TooOld.
 func (l *Loki) Refused(reason string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.rejected[reason]
 }
 
-// Answers returns how many requests were answered with a status.
+// Answers returns the number of responses with the given status.
 func (l *Loki) Answers(status int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.responses[status]
 }
 
-// Requests returns how many requests came.
+// Requests returns the number of received requests.
 func (l *Loki) Requests() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

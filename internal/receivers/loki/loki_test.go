@@ -12,7 +12,7 @@ import (
 	"github.com/grafana/loki/pkg/push"
 )
 
-// send pushes streams of a tenant and returns the answer.
+// send pushes streams of a tenant and returns the response.
 func send(t *testing.T, l *Loki, tenant string, streams ...push.Stream) (int, string) {
 	t.Helper()
 	raw, err := (&push.PushRequest{Streams: streams}).Marshal()
@@ -40,7 +40,7 @@ func TestRejectionStatusAndStoredLines(t *testing.T) {
 	}
 	good := push.Stream{Labels: `{a="b"}`, Entries: []push.Entry{entry(now, "x"), entry(now, "y")}}
 	late := push.Stream{Labels: `{a="late"}`, Entries: []push.Entry{entry(now, "x"), entry(now.Add(-2*time.Hour), "y")}}
-	f("all is well", Config{}, 204, "", 2, good)
+	f("valid request", Config{}, 204, "", 2, good)
 	f("a name with a dot", Config{}, 400, "couldn't parse labels", 0, good, push.Stream{Labels: `{a.b="c"}`})
 	f("a long line", Config{MaxLine: 5}, 400, TooLong, 2, good, push.Stream{Labels: `{a="c"}`, Entries: []push.Entry{entry(now, "too long")}})
 	f("an old line", Config{}, 400, TooOld, 2, good, push.Stream{Labels: `{a="c"}`, Entries: []push.Entry{entry(now.AddDate(0, 0, -8), "x")}})
@@ -56,7 +56,7 @@ func TestLineIsStoredOnce(t *testing.T) {
 		send(t, l, "", push.Stream{Labels: `{a="b"}`, Entries: []push.Entry{entry(now, "x")}})
 	}
 	if len(l.Lines()) != 1 || l.Doubles() != 2 || l.Requests() != 3 || l.Answers(204) != 3 {
-		t.Errorf("%d lines, %d doubles", len(l.Lines()), l.Doubles())
+		t.Errorf("%d lines, %d duplicates", len(l.Lines()), l.Doubles())
 	}
 	l.Block("", true)
 	if code, _ := send(t, l, "", push.Stream{Labels: `{a="b"}`}); code != 260 {

@@ -13,7 +13,7 @@ import (
 	"github.com/grafana/loki/pkg/push"
 )
 
-// Reasons of refusals. They are the words by which senders know them.
+// Rejection reasons. Senders recognise them as substrings of the response body.
 const (
 	TooFarBehind = "entry too far behind"
 	TooOld       = "timestamp too old"
@@ -28,13 +28,12 @@ const (
 	TooMany      = "maximum active stream limit exceeded"
 )
 
-// A response is a status with a text.
 type response struct {
 	status int
 	text   string
 }
 
-// ServeHTTP takes a push.
+// ServeHTTP handles a push request.
 func (l *Loki) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.mu.Lock()
 	l.requests++
@@ -63,7 +62,7 @@ func (l *Loki) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, resp.text, resp.status)
 }
 
-// handlePush judges a request.
+// handlePush validates and stores a request of the named tenant.
 func (l *Loki) handlePush(name string, body []byte, now time.Time) response {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +110,8 @@ func decodeRequest(body []byte) (req push.PushRequest, err error) {
 	return req, req.Unmarshal(raw)
 }
 
-// takeTokensLocked reports whether the tenant may send so many bytes now.
+// takeTokensLocked consumes size bytes of the tenant's rate limit, or returns false if too few are
+// available.
 func (t *tenant) takeTokensLocked(size int, cfg Config, now time.Time) bool {
 	t.tokens = min(float64(cfg.Burst), t.tokens+now.Sub(t.refilledAt).Seconds()*float64(cfg.Rate))
 	t.refilledAt = now
@@ -122,8 +122,8 @@ func (t *tenant) takeTokensLocked(size int, cfg Config, now time.Time) bool {
 	return true
 }
 
-// storeLocked stores what is right in a request, also where there are too many streams. What was wrong with lines by themselves is
-// said; of what streams refused, only that of the last one.
+// storeLocked stores the valid lines of a request, even if some streams exceed the stream limit.
+// The response lists all validation errors, but ordering errors only for the last stream.
 func (l *Loki) storeLocked(name string, t *tenant, req push.PushRequest, now time.Time) response {
 	var validationErrors []string
 	lastStreamError, streamLimitError := "", ""
@@ -162,7 +162,8 @@ func (l *Loki) storeLocked(name string, t *tenant, req push.PushRequest, now tim
 	return response{status: http.StatusNoContent}
 }
 
-// validateEntry returns why a line is refused whatever stands beside it; empty: it is not.
+// validateEntry checks a line independently of other lines. The reason is empty if the line is
+// valid.
 func (l *Loki) validateEntry(text string, pairs [][2]string, e push.Entry, now time.Time) (reason, message string) {
 	meta := 0
 	for _, p := range e.StructuredMetadata {
@@ -197,8 +198,8 @@ func (l *Loki) validateEntry(text string, pairs [][2]string, e push.Entry, now t
 	return "", ""
 }
 
-// pushLocked stores the lines of one stream. It returns what the stream says of those that
-// it refuses; it names ten.
+// pushLocked stores the lines of one stream. If it rejects any, it returns an error text that lists
+// the first ten.
 func (l *Loki) pushLocked(tenant string, s *stream, labels string, list []push.Entry, now time.Time) string {
 	var message strings.Builder
 	rejected := 0

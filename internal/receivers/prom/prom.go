@@ -1,5 +1,5 @@
-// Package prom is Prometheus' own time series database as the store of a model of a
-// receiver. It is apart from package receivers because it is heavy.
+// Package prom implements receivers.Store with the Prometheus TSDB. It is separate from package
+// receivers because of its large dependencies.
 package prom
 
 import (
@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers"
 )
 
-// A DB is a receivers.Store in Prometheus' database, with storage for exemplars.
-// Nothing in it is out of order, and its window is an hour.
+// A DB is a receivers.Store backed by the Prometheus TSDB, with exemplar storage. It rejects
+// out-of-order samples, and its window is an hour.
 type DB struct {
 	db     *tsdb.DB
 	app    storage.Appender         // of the request that is being written
@@ -40,7 +40,7 @@ func Open(dir string) (*DB, error) {
 // Close closes the database.
 func (d *DB) Close() error { return d.db.Close() }
 
-// A rejectionError is what the database says, and the cause that it stands for.
+// A rejectionError pairs a TSDB error with its Cause.
 type rejectionError struct {
 	err   error
 	cause receivers.Cause
@@ -49,7 +49,7 @@ type rejectionError struct {
 func (r rejectionError) Error() string { return r.err.Error() }
 func (r rejectionError) Unwrap() error { return r.cause }
 
-// causes are the errors of the database for which a receiver answers 400.
+// causes are the TSDB errors for which a receiver responds with 400.
 var causes = []rejectionError{
 	{storage.ErrOutOfOrderSample, receivers.OutOfOrder},
 	{storage.ErrDuplicateSampleForTimestamp, receivers.Duplicate},
@@ -75,7 +75,7 @@ func (d *DB) Append(p receivers.Point) error {
 		}
 		_, err = d.app.AppendExemplar(0, lset, exemplar.Exemplar{Labels: e, Value: p.V, Ts: p.T, HasTs: true})
 		if !errors.Is(err, storage.ErrOutOfOrderExemplar) {
-			err = nil // whatever else is wrong with an exemplar, no sender is told
+			err = nil // other exemplar errors are not reported to senders
 		}
 	case p.H != nil || p.FH != nil:
 		_, err = d.app.AppendHistogram(0, lset, p.T, p.H, p.FH)
@@ -119,7 +119,7 @@ func (d *DB) Rollback() {
 	d.app = nil
 }
 
-// Times returns when there are samples or histograms, in Unix ms, by series.
+// Times returns the timestamps of all samples and histograms, in Unix ms, by series.
 func (d *DB) Times() (map[string][]int64, error) {
 	q, err := d.db.Querier(0, 1<<62)
 	if err != nil {
