@@ -29,16 +29,16 @@ type Push struct {
 type Server struct {
 	push http.Handler
 
-	mu      sync.Mutex
-	answer  func(*http.Request) int
-	pushes  []Push
-	refused int
+	mu         sync.Mutex
+	statusFunc func(*http.Request) int
+	pushes     []Push
+	rejected   int
 }
 
 // New returns a server that takes everything.
 func New() *Server {
 	s := &Server{}
-	s.push = connect.NewUnaryHandler("/push.v1.PusherService/Push", s.take)
+	s.push = connect.NewUnaryHandler("/push.v1.PusherService/Push", s.handlePush)
 	return s
 }
 
@@ -47,7 +47,7 @@ func New() *Server {
 func (s *Server) Answer(f func(*http.Request) int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answer = f
+	s.statusFunc = f
 }
 
 // Pushes returns what was taken, in order.
@@ -61,19 +61,19 @@ func (s *Server) Pushes() []Push {
 func (s *Server) Refused() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.refused
+	return s.rejected
 }
 
 // ServeHTTP takes a request, or answers as it was told to.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	s.mu.Lock()
-	answer := s.answer
+	statusFunc := s.statusFunc
 	s.mu.Unlock()
-	if answer != nil {
-		if code := answer(req); code != http.StatusOK {
+	if statusFunc != nil {
+		if code := statusFunc(req); code != http.StatusOK {
 			_, _ = io.Copy(io.Discard, req.Body)
 			s.mu.Lock()
-			s.refused++
+			s.rejected++
 			s.mu.Unlock()
 			http.Error(w, "as the test has it", code)
 			return
@@ -84,26 +84,26 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		if err != nil {
 			return
 		}
-		s.add(Push{Raw: body, At: time.Now(), Header: req.Header, URL: req.URL.RequestURI()})
+		s.recordPush(Push{Raw: body, At: time.Now(), Header: req.Header, URL: req.URL.RequestURI()})
 		return
 	}
 	s.push.ServeHTTP(w, req)
 }
 
-func (s *Server) take(_ context.Context, req *connect.Request[pushv1.PushRequest]) (*connect.Response[pushv1.PushResponse], error) {
+func (s *Server) handlePush(_ context.Context, req *connect.Request[pushv1.PushRequest]) (*connect.Response[pushv1.PushResponse], error) {
 	for _, series := range req.Msg.Series {
 		b := labels.NewBuilder(labels.EmptyLabels())
 		for _, l := range series.Labels {
 			b.Set(l.Name, l.Value)
 		}
 		for _, sample := range series.Samples {
-			s.add(Push{Labels: b.Labels(), ID: sample.ID, Raw: sample.RawProfile, At: time.Now(), Header: req.Header()})
+			s.recordPush(Push{Labels: b.Labels(), ID: sample.ID, Raw: sample.RawProfile, At: time.Now(), Header: req.Header()})
 		}
 	}
 	return connect.NewResponse(&pushv1.PushResponse{}), nil
 }
 
-func (s *Server) add(p Push) {
+func (s *Server) recordPush(p Push) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pushes = append(s.pushes, p)

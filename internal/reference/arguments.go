@@ -22,19 +22,19 @@ func (a Argument) Path() string { return strings.TrimPrefix(a.Within+" > "+a.Nam
 
 // Arguments lists what the struct t has, each block behind all that stands beside it. The
 // fields of types that are apart are left out.
-func Arguments(t reflect.Type, apart func(reflect.Type) bool) []Argument {
-	l := lister{apart: apart}
-	l.block("", filled(t))
+func Arguments(t reflect.Type, hasOwnPage func(reflect.Type) bool) []Argument {
+	l := argumentLister{hasOwnPage: hasOwnPage}
+	l.listBlock("", newWithDefaults(t))
 	return l.list
 }
 
-type lister struct {
-	apart func(reflect.Type) bool
-	list  []Argument
+type argumentLister struct {
+	hasOwnPage func(reflect.Type) bool
+	list       []Argument
 }
 
-// filled returns an empty block of type t with its defaults.
-func filled(t reflect.Type) reflect.Value {
+// newWithDefaults returns an empty block of type t with its defaults.
+func newWithDefaults(t reflect.Type) reflect.Value {
 	v := reflect.New(t)
 	if d, ok := v.Interface().(syntax.Defaulter); ok {
 		d.SetToDefault()
@@ -45,48 +45,48 @@ func filled(t reflect.Type) reflect.Value {
 	return v.Elem()
 }
 
-// A nested block waits until all that stands beside it is listed.
-type nested struct {
+// A nestedBlock block waits until all that stands beside it is listed.
+type nestedBlock struct {
 	path  string
 	value reflect.Value
 }
 
-func (l *lister) block(path string, v reflect.Value) {
-	for _, n := range l.fields(path, "", v) {
-		l.block(n.path, n.value)
+func (l *argumentLister) listBlock(path string, v reflect.Value) {
+	for _, n := range l.listFields(path, "", v) {
+		l.listBlock(n.path, n.value)
 	}
 }
 
-// fields lists the fields of v, whose names begin with prefix, and returns the blocks
+// listFields lists the fields of v, whose names begin with prefix, and returns the blocks
 // among them.
-func (l *lister) fields(path, prefix string, v reflect.Value) (blocks []nested) {
+func (l *argumentLister) listFields(path, prefix string, v reflect.Value) (blocks []nestedBlock) {
 	for field, value := range v.Fields() {
 		tag, ok := field.Tag.Lookup("alloy")
 		if !ok {
 			continue
 		}
-		name, how, _ := strings.Cut(tag, ",")
-		how, optional, _ := strings.Cut(how, ",")
-		a := Argument{Within: path, Name: prefix + name, Type: field.Type, Block: how == "block", Required: optional != "optional"}
-		switch how {
+		name, tagKind, _ := strings.Cut(tag, ",")
+		tagKind, optional, _ := strings.Cut(tagKind, ",")
+		a := Argument{Within: path, Name: prefix + name, Type: field.Type, Block: tagKind == "block", Required: optional != "optional"}
+		switch tagKind {
 		case "label":
 		case "squash":
-			if l.apart(field.Type) {
+			if l.hasOwnPage(field.Type) {
 				l.list = append(l.list, Argument{Within: path, Type: field.Type, Block: true})
 				continue
 			}
-			blocks = append(blocks, l.fields(path, prefix, value)...)
+			blocks = append(blocks, l.listFields(path, prefix, value)...)
 		case "enum":
 			if path == "" { // further in are the same blocks again
-				blocks = append(blocks, l.fields(path, name+".", reflect.New(Elem(field.Type)).Elem())...)
+				blocks = append(blocks, l.listFields(path, name+".", reflect.New(Elem(field.Type)).Elem())...)
 			}
 		case "block":
 			l.list = append(l.list, a)
-			if t := Elem(field.Type); !l.apart(t) {
-				if _, own := reflect.New(t).Interface().(syntax.Defaulter); own || field.Type.Kind() != reflect.Struct {
-					value = filled(t)
+			if t := Elem(field.Type); !l.hasOwnPage(t) {
+				if _, hasDefaults := reflect.New(t).Interface().(syntax.Defaulter); hasDefaults || field.Type.Kind() != reflect.Struct {
+					value = newWithDefaults(t)
 				} // else the block around it has set the defaults
-				blocks = append(blocks, nested{a.Path(), value})
+				blocks = append(blocks, nestedBlock{a.Path(), value})
 			}
 		default:
 			a.Default = value.Interface()

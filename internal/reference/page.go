@@ -27,34 +27,34 @@ type Page struct {
 }
 
 const (
-	arguments = "## Arguments"
-	exports   = "## Exports"
+	argumentsHeading = "## Arguments"
+	exportsHeading   = "## Exports"
 )
 
 // Update writes the page anew, with the texts that old has, and tells which names lack one.
 // Types that have a page of their own are referred to by its name.
 func (p Page) Update(old string, shared map[reflect.Type]string) (text string, missing []string) {
-	intro, meanings := read(old)
+	intro, meanings := parsePage(old)
 	if intro == "" {
 		intro, missing = "# "+p.Name, []string{"what it is for"}
 	}
-	w := writer{shared: shared, meanings: meanings, defaults: p.Defaults}
+	w := pageWriter{shared: shared, meanings: meanings, defaults: p.Defaults}
 	w.WriteString(intro + "\n")
-	w.section(arguments, p.Arguments)
+	w.writeSection(argumentsHeading, p.Arguments)
 	if p.Exports != nil {
-		w.section(exports, p.Exports)
+		w.writeSection(exportsHeading, p.Exports)
 	}
 	return w.String(), append(missing, w.missing...)
 }
 
-// read takes a page apart: its free text, and the meaning of each name by heading and path.
-func read(page string) (intro string, meanings map[string]string) {
+// parsePage takes a page apart: its free text, and the meaning of each name by heading and path.
+func parsePage(page string) (intro string, meanings map[string]string) {
 	meanings = map[string]string{}
 	section, block := "", ""
 	for line := range strings.Lines(page) {
 		line = strings.TrimRight(line, "\n")
 		switch {
-		case line == arguments, line == exports:
+		case line == argumentsHeading, line == exportsHeading:
 			section, block = line, ""
 		case section == "":
 			intro += line + "\n"
@@ -70,7 +70,7 @@ func read(page string) (intro string, meanings map[string]string) {
 	return strings.TrimRight(intro, "\n"), meanings
 }
 
-type writer struct {
+type pageWriter struct {
 	strings.Builder
 	shared   map[reflect.Type]string
 	meanings map[string]string
@@ -78,51 +78,51 @@ type writer struct {
 	missing  []string
 }
 
-func (w *writer) section(heading string, t reflect.Type) {
+func (w *pageWriter) writeSection(heading string, t reflect.Type) {
 	w.WriteString("\n" + heading + "\n")
 	list := Arguments(t, func(t reflect.Type) bool { return w.shared[t] != "" })
 	if len(list) == 0 {
 		w.WriteString("\nNone.\n")
 	}
-	within, open, more := "", false, ""
+	parent, inTable, footer := "", false, ""
 	for _, a := range list {
-		if a.Within != within {
-			w.WriteString(more)
-			within, open, more = a.Within, false, ""
-			fmt.Fprintf(w, "\n### `%s`\n", within)
+		if a.Within != parent {
+			w.WriteString(footer)
+			parent, inTable, footer = a.Within, false, ""
+			fmt.Fprintf(w, "\n### `%s`\n", parent)
 		}
 		if a.Name == "" {
-			more += fmt.Sprintf("\nIt also takes the arguments of %s.\n", w.link(a.Type))
+			footer += fmt.Sprintf("\nIt also takes the arguments of %s.\n", w.formatLink(a.Type))
 			continue
 		}
-		if !open {
-			w.head(heading)
-			open = true
+		if !inTable {
+			w.writeTableHeader(heading)
+			inTable = true
 		}
 		meaning := w.meanings[heading+a.Path()]
 		if meaning == "" {
 			w.missing = append(w.missing, strings.ToLower(strings.Trim(heading, "# "))+": "+a.Path())
 		}
-		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", a.Name, w.kind(a), w.initial(heading, a), meaning)
+		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", a.Name, w.formatType(a), w.formatDefault(heading, a), meaning)
 	}
-	w.WriteString(more)
+	w.WriteString(footer)
 }
 
-func (w *writer) head(heading string) {
-	if heading == exports {
+func (w *pageWriter) writeTableHeader(heading string) {
+	if heading == exportsHeading {
 		w.WriteString("\n| name | type | | meaning |\n|---|---|---|---|\n")
 		return
 	}
 	w.WriteString("\n| name | type | default | meaning |\n|---|---|---|---|\n")
 }
 
-func (w *writer) link(t reflect.Type) string {
+func (w *pageWriter) formatLink(t reflect.Type) string {
 	name := w.shared[t]
 	return fmt.Sprintf("[%s](%s.md)", strings.ReplaceAll(name, "-", " "), name)
 }
 
-// kind says what may be written for a.
-func (w *writer) kind(a Argument) string {
+// formatType says what may be written for a.
+func (w *pageWriter) formatType(a Argument) string {
 	if !a.Block {
 		return typeName(a.Type)
 	}
@@ -131,33 +131,33 @@ func (w *writer) kind(a Argument) string {
 		text = "blocks"
 	}
 	if t := Elem(a.Type); w.shared[t] != "" {
-		return text + ": " + w.link(t)
+		return text + ": " + w.formatLink(t)
 	}
 	return text
 }
 
-// initial is the default of a, as it is written in the language.
-func (w *writer) initial(heading string, a Argument) string {
+// formatDefault is the default of a, as it is written in the language.
+func (w *pageWriter) formatDefault(heading string, a Argument) string {
 	innermost := Argument{Within: a.Within[strings.LastIndex(a.Within, " ")+1:], Name: a.Name}
 	switch {
-	case heading == exports:
+	case heading == exportsHeading:
 		return ""
 	case a.Required:
 		return "required"
 	case a.Block || reflect.ValueOf(&a.Default).Elem().IsNil():
 		return ""
 	}
-	text := cmp.Or(w.defaults[innermost.Path()], literal(a.Default))
+	text := cmp.Or(w.defaults[innermost.Path()], formatLiteral(a.Default))
 	if text == "" || len(text) > 200 {
 		return ""
 	}
 	return "`" + strings.ReplaceAll(text, "|", `\|`) + "`"
 }
 
-func literal(value any) string {
+func formatLiteral(value any) string {
 	switch v := value.(type) {
 	case time.Duration:
-		return duration(v)
+		return formatDuration(v)
 	case fmt.Stringer:
 		if reflect.ValueOf(v).Kind() == reflect.Pointer && reflect.ValueOf(v).IsNil() || v.String() == "" {
 			return ""
@@ -181,8 +181,8 @@ func literal(value any) string {
 	return ""
 }
 
-// duration writes d as people do: 5m, not 5m0s.
-func duration(d time.Duration) string {
+// formatDuration writes d as people do: 5m, not 5m0s.
+func formatDuration(d time.Duration) string {
 	text := d.String()
 	if strings.HasSuffix(text, "m0s") {
 		text = strings.TrimSuffix(text, "0s")

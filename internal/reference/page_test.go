@@ -44,13 +44,13 @@ func update(old string) (string, []string) {
 	return p.Update(old, map[reflect.Type]string{reflect.TypeFor[client](): "http-client"})
 }
 
-func TestUpdateKeepsWhatPeopleWrote(t *testing.T) {
+func TestUpdatePreservesDescriptions(t *testing.T) {
 	if got, missing := update(page); got != page || missing != nil {
 		t.Errorf("missing %q in\n%s", missing, got)
 	}
 }
 
-func TestUpdateTakesFactsFromTheCode(t *testing.T) {
+func TestUpdateRegeneratesNamesAndDefaults(t *testing.T) {
 	stale := strings.NewReplacer("`\"5m\"`", "`\"9m\"`", "| `retry` | number | `3` | How many times. |\n", "").Replace(page)
 	got, missing := update(stale)
 	want := strings.Replace(page, "How many times.", "", 1)
@@ -59,7 +59,7 @@ func TestUpdateTakesFactsFromTheCode(t *testing.T) {
 	}
 }
 
-func TestNewPageSaysWhatItLacks(t *testing.T) {
+func TestNewPageReportsMissingDescriptions(t *testing.T) {
 	_, missing := update("")
 	want := []string{"what it is for", "arguments: every", "arguments: endpoint", "arguments: mode", "arguments: endpoint > url", "arguments: endpoint > retry"}
 	if !slices.Equal(missing, want) {

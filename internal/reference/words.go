@@ -28,9 +28,9 @@ func typeName(t reflect.Type) string {
 	case reflect.String:
 		return "string"
 	case reflect.Slice, reflect.Array:
-		return "list of " + plural(typeName(t.Elem()))
+		return "list of " + pluralise(typeName(t.Elem()))
 	case reflect.Map:
-		return "map of " + plural(typeName(t.Elem()))
+		return "map of " + pluralise(typeName(t.Elem()))
 	case reflect.Struct:
 		return "object"
 	case reflect.Interface:
@@ -39,7 +39,7 @@ func typeName(t reflect.Type) string {
 	return "number"
 }
 
-func plural(name string) string {
+func pluralise(name string) string {
 	if first, rest, many := strings.Cut(name, " of "); many {
 		return first + "s of " + rest
 	}

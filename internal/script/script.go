@@ -55,7 +55,7 @@ func Run(t *testing.T, pattern string, open func(t *testing.T) func(Command) str
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := replay(string(text), open(t))
+			got := runScript(string(text), open(t))
 			switch {
 			case got == string(text):
 			case *update:
@@ -69,8 +69,8 @@ func Run(t *testing.T, pattern string, open func(t *testing.T) func(Command) str
 	}
 }
 
-// replay returns text with the outputs that execute gives.
-func replay(text string, execute func(Command) string) string {
+// runScript returns text with the outputs that execute gives.
+func runScript(text string, execute func(Command) string) string {
 	var out strings.Builder
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	for i := 0; i < len(lines); {
@@ -86,7 +86,7 @@ func replay(text string, execute func(Command) string) string {
 		for i++; i < len(lines) && lines[i] != ""; i++ {
 		}
 		for _, c := range commands {
-			out.WriteString(dotted(execute(c)))
+			out.WriteString(escapeBlankLines(execute(c)))
 		}
 		if i < len(lines) {
 			out.WriteString("\n")
@@ -108,8 +108,8 @@ func appendLine(commands []Command, line string) []Command {
 	return commands
 }
 
-// dotted returns output ending in a newline, with a dot on each blank line.
-func dotted(output string) string {
+// escapeBlankLines returns output ending in a newline, with a dot on each blank line.
+func escapeBlankLines(output string) string {
 	if output == "" {
 		return ""
 	}
@@ -126,7 +126,7 @@ func dotted(output string) string {
 func firstDifference(want, got string) string {
 	w, g := strings.Split(want, "\n"), strings.Split(got, "\n")
 	for i := range max(len(w), len(g)) {
-		a, b := lineOf(w, i), lineOf(g, i)
+		a, b := lineAt(w, i), lineAt(g, i)
 		if a != b {
 			return "want: " + a + "\n got: " + b + "\n\nwhole output:\n" + got
 		}
@@ -134,7 +134,7 @@ func firstDifference(want, got string) string {
 	return ""
 }
 
-func lineOf(lines []string, i int) string {
+func lineAt(lines []string, i int) string {
 	if i < len(lines) {
 		return lines[i]
 	}

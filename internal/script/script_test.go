@@ -6,11 +6,11 @@ import (
 )
 
 // Outputs are replaced by what the commands give; everything else stays.
-func TestReplayKeepsEverythingButOutputs(t *testing.T) {
+func TestRunScriptReplacesOnlyOutputs(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		echo := func(c Command) string { return strings.Join(c.Words[1:], " ") + "\n" + c.Input }
-		if got := replay(text, echo); got != want {
+		if got := runScript(text, echo); got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}
