@@ -1,6 +1,5 @@
-// Package profileserver is a server of profiles for tests. It takes what the
-// push API of Pyroscope and POST /ingest are sent, read by the libraries of
-// others, and remembers it.
+// Package profileserver is a fake Pyroscope server for tests. It records the profiles sent to the
+// push API, which it decodes with the upstream libraries, and to POST /ingest.
 package profileserver
 
 import (
@@ -15,9 +14,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// A Push is one profile that came.
+// A Push is one received profile.
 type Push struct {
-	Labels labels.Labels // of /ingest: none
+	Labels labels.Labels // empty for /ingest
 	ID     string
 	Raw    []byte
 	At     time.Time
@@ -25,7 +24,7 @@ type Push struct {
 	URL    string // path and query
 }
 
-// A Server is an http.Handler. Any number of goroutines may use it.
+// A Server is an http.Handler. It is safe for concurrent use.
 type Server struct {
 	push http.Handler
 
@@ -35,36 +34,36 @@ type Server struct {
 	rejected   int
 }
 
-// New returns a server that takes everything.
+// New returns a server that accepts all requests.
 func New() *Server {
 	s := &Server{}
 	s.push = connect.NewUnaryHandler("/push.v1.PusherService/Push", s.handlePush)
 	return s
 }
 
-// Answer makes the server ask f for the status of each answer; 200 takes the
-// profile. Nil takes everything.
+// Answer sets a function that chooses the status of each response; 200 accepts the profile. If f is
+// nil, all requests are accepted.
 func (s *Server) Answer(f func(*http.Request) int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.statusFunc = f
 }
 
-// Pushes returns what was taken, in order.
+// Pushes returns the accepted profiles in order of arrival.
 func (s *Server) Pushes() []Push {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]Push(nil), s.pushes...)
 }
 
-// Refused returns how many requests were not taken.
+// Refused returns the number of rejected requests.
 func (s *Server) Refused() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.rejected
 }
 
-// ServeHTTP takes a request, or answers as it was told to.
+// ServeHTTP accepts a request, or responds with the configured error status.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	s.mu.Lock()
 	statusFunc := s.statusFunc

@@ -7,21 +7,21 @@ import (
 	"github.com/grafana/alloy/syntax"
 )
 
-// An Argument is an attribute or a block, as the configuration language has it.
+// An Argument is an attribute or a block of the configuration language.
 type Argument struct {
-	Within   string // path of the block around it, such as "endpoint > queue_config"
-	Name     string // "" for all arguments of Type, which are on a page of their own
+	Within   string // path of the enclosing block, such as "endpoint > queue_config"
+	Name     string // "" stands for all arguments of Type, which have their own page
 	Type     reflect.Type
 	Block    bool
 	Required bool
-	Default  any // of an attribute, in a block that is empty
+	Default  any // value of an attribute in an empty block
 }
 
-// Path is the name with the blocks around it.
+// Path returns the name, prefixed with the enclosing blocks.
 func (a Argument) Path() string { return strings.TrimPrefix(a.Within+" > "+a.Name, " > ") }
 
-// Arguments lists what the struct t has, each block behind all that stands beside it. The
-// fields of types that are apart are left out.
+// Arguments lists the arguments of the struct t. The contents of a block follow all siblings of the
+// block. The fields of types for which hasOwnPage returns true are omitted.
 func Arguments(t reflect.Type, hasOwnPage func(reflect.Type) bool) []Argument {
 	l := argumentLister{hasOwnPage: hasOwnPage}
 	l.listBlock("", newWithDefaults(t))
@@ -40,12 +40,12 @@ func newWithDefaults(t reflect.Type) reflect.Value {
 		d.SetToDefault()
 	}
 	if d, ok := v.Interface().(syntax.Validator); ok {
-		_ = d.Validate() // may complete defaults; it also misses what is required
+		_ = d.Validate() // may set more defaults; errors about required arguments are expected
 	}
 	return v.Elem()
 }
 
-// A nestedBlock block waits until all that stands beside it is listed.
+// A nestedBlock is a block whose contents are listed after its siblings.
 type nestedBlock struct {
 	path  string
 	value reflect.Value
@@ -77,7 +77,7 @@ func (l *argumentLister) listFields(path, prefix string, v reflect.Value) (block
 			}
 			blocks = append(blocks, l.listFields(path, prefix, value)...)
 		case "enum":
-			if path == "" { // further in are the same blocks again
+			if path == "" { // deeper levels repeat the same blocks
 				blocks = append(blocks, l.listFields(path, name+".", reflect.New(Elem(field.Type)).Elem())...)
 			}
 		case "block":
@@ -85,7 +85,7 @@ func (l *argumentLister) listFields(path, prefix string, v reflect.Value) (block
 			if t := Elem(field.Type); !l.hasOwnPage(t) {
 				if _, hasDefaults := reflect.New(t).Interface().(syntax.Defaulter); hasDefaults || field.Type.Kind() != reflect.Struct {
 					value = newWithDefaults(t)
-				} // else the block around it has set the defaults
+				} // otherwise the enclosing block has set the defaults
 				blocks = append(blocks, nestedBlock{a.Path(), value})
 			}
 		default:
@@ -96,7 +96,7 @@ func (l *argumentLister) listFields(path, prefix string, v reflect.Value) (block
 	return blocks
 }
 
-// Elem returns the struct of a block: of T, *T, []T or []*T.
+// Elem returns the struct type T of a block of type T, *T, []T or []*T.
 func Elem(t reflect.Type) reflect.Type {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()

@@ -1,9 +1,8 @@
-// Package reference writes the manual's page of a kind of component: docs/reference.
+// Package reference generates the page of each component type in docs/reference.
 //
-// What the code knows comes from the code: names, types and defaults. What an argument
-// means is written in the page itself, and stays there when the page is written anew.
-// Everything above the first list is free text: what the component does, an example,
-// and how it differs from Alloy's.
+// Names, types and defaults come from the code. The descriptions of the arguments are written in
+// the page itself and are preserved when it is regenerated. The text above the first table is
+// free-form: the purpose of the component, an example, and the differences from Alloy.
 package reference
 
 import (
@@ -15,14 +14,14 @@ import (
 	"time"
 )
 
-// A Page is about a kind of component, or about arguments that many kinds share.
+// A Page documents a component type, or arguments that several types share.
 type Page struct {
 	Name      string
 	Arguments reflect.Type // struct with alloy tags
 	Exports   reflect.Type // the same, or nil
 
-	// Defaults are those that the types do not tell, as they are written, by the innermost
-	// block and the name: "tls > insecure".
+	// Defaults holds the literals of defaults that cannot be derived from the types. The key is the
+	// innermost block and the name: "tls > insecure".
 	Defaults map[string]string
 }
 
@@ -31,12 +30,12 @@ const (
 	exportsHeading   = "## Exports"
 )
 
-// Update writes the page anew, with the texts that old has, and tells which names lack one.
-// Types that have a page of their own are referred to by its name.
+// Update regenerates the page with the descriptions from old, and returns the names that lack a
+// description. Types in shared are shown as links to their own pages.
 func (p Page) Update(old string, shared map[reflect.Type]string) (text string, missing []string) {
 	intro, meanings := parsePage(old)
 	if intro == "" {
-		intro, missing = "# "+p.Name, []string{"what it is for"}
+		intro, missing = "# "+p.Name, []string{"introduction"}
 	}
 	w := pageWriter{shared: shared, meanings: meanings, defaults: p.Defaults}
 	w.WriteString(intro + "\n")
@@ -47,7 +46,8 @@ func (p Page) Update(old string, shared map[reflect.Type]string) (text string, m
 	return w.String(), append(missing, w.missing...)
 }
 
-// parsePage takes a page apart: its free text, and the meaning of each name by heading and path.
+// parsePage returns the introduction of a page, and the description of each name by heading and
+// path.
 func parsePage(page string) (intro string, meanings map[string]string) {
 	meanings = map[string]string{}
 	section, block := "", ""
@@ -121,7 +121,7 @@ func (w *pageWriter) formatLink(t reflect.Type) string {
 	return fmt.Sprintf("[%s](%s.md)", strings.ReplaceAll(name, "-", " "), name)
 }
 
-// formatType says what may be written for a.
+// formatType returns the type column for a.
 func (w *pageWriter) formatType(a Argument) string {
 	if !a.Block {
 		return typeName(a.Type)
@@ -136,7 +136,7 @@ func (w *pageWriter) formatType(a Argument) string {
 	return text
 }
 
-// formatDefault is the default of a, as it is written in the language.
+// formatDefault returns the default column for a, in configuration syntax.
 func (w *pageWriter) formatDefault(heading string, a Argument) string {
 	innermost := Argument{Within: a.Within[strings.LastIndex(a.Within, " ")+1:], Name: a.Name}
 	switch {
@@ -181,7 +181,7 @@ func formatLiteral(value any) string {
 	return ""
 }
 
-// formatDuration writes d as people do: 5m, not 5m0s.
+// formatDuration quotes d without trailing zero units: 5m, not 5m0s.
 func formatDuration(d time.Duration) string {
 	text := d.String()
 	if strings.HasSuffix(text, "m0s") {

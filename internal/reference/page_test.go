@@ -61,7 +61,7 @@ func TestUpdateRegeneratesNamesAndDefaults(t *testing.T) {
 
 func TestNewPageReportsMissingDescriptions(t *testing.T) {
 	_, missing := update("")
-	want := []string{"what it is for", "arguments: every", "arguments: endpoint", "arguments: mode", "arguments: endpoint > url", "arguments: endpoint > retry"}
+	want := []string{"introduction", "arguments: every", "arguments: endpoint", "arguments: mode", "arguments: endpoint > url", "arguments: endpoint > retry"}
 	if !slices.Equal(missing, want) {
 		t.Errorf("got %q", missing)
 	}

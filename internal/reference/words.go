@@ -10,7 +10,7 @@ import (
 	"github.com/grafana/alloy/syntax"
 )
 
-// typeName names a type in the words of the language.
+// typeName returns the name of t in the configuration language.
 func typeName(t reflect.Type) string {
 	switch {
 	case t.Kind() == reflect.Pointer:

@@ -1,21 +1,17 @@
-// Package script runs tests that are texts. A file in testdata is a list of
-// blocks; each block is commands, a line of four dashes, and the output that
-// the commands are expected to give:
+// Package script runs data-driven tests. A file in testdata is a list of blocks. Each block
+// consists of commands, a line of four dashes, and the expected output:
 //
-//	# What this block shows.
+//	# A description of the block.
 //	validate config.alloy
 //	----
 //	Error: config.alloy:1:1: …
 //
-// An output ends at a blank line that is followed by a command, so it may hold
-// blank lines only if they are written as a lone dot. Lines that begin with # and
-// blank lines before a command are kept as they are.
+// An output ends at a blank line, so a blank line within an output is written as a single dot.
+// Blank lines and # comments before a command are preserved.
 //
-// A command may have a text below it, indented by a tab, which it gets as its
-// input.
+// Tab-indented lines below a command are its input.
 //
-// Run with -update, a test rewrites its files with the outputs that it got:
-// read the diff before you believe it.
+// With -update, a test rewrites its files with the actual outputs. Review the diff afterwards.
 package script
 
 import (
@@ -28,16 +24,16 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the expected outputs of script tests")
 
-// A Command is one line of a script: words, of which the first says what to do,
-// and the indented text below it.
+// A Command is one line of a script, split into the command name and its arguments, with the
+// indented text below it.
 type Command struct {
 	Words []string
 	Input string
 }
 
-// Run runs every file that matches pattern as a subtest. open is called once for
-// each file and returns what executes its commands, in order; the outputs of
-// the commands of a block are joined.
+// Run runs every file that matches pattern as a subtest. open is called once per file and returns
+// the function that executes its commands, in order. The outputs of the commands of a block are
+// concatenated.
 func Run(t *testing.T, pattern string, open func(t *testing.T) func(Command) string) {
 	t.Helper()
 	files, err := filepath.Glob(pattern)
@@ -69,7 +65,7 @@ func Run(t *testing.T, pattern string, open func(t *testing.T) func(Command) str
 	}
 }
 
-// runScript returns text with the outputs that execute gives.
+// runScript executes the commands in text and returns text with the actual outputs.
 func runScript(text string, execute func(Command) string) string {
 	var out strings.Builder
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
@@ -122,7 +118,7 @@ func escapeBlankLines(output string) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// firstDifference returns the first lines at which want and got part.
+// firstDifference describes the first line at which want and got differ.
 func firstDifference(want, got string) string {
 	w, g := strings.Split(want, "\n"), strings.Split(got, "\n")
 	for i := range max(len(w), len(g)) {

@@ -5,7 +5,6 @@ import (
 	"testing"
 )
 
-// Outputs are replaced by what the commands give; everything else stays.
 func TestRunScriptReplacesOnlyOutputs(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()

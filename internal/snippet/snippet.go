@@ -1,5 +1,5 @@
-// Package snippet turns the stages or OTTL statements that a visitor types into Try rules into a
-// configuration. The text is not trusted.
+// Package snippet builds a configuration from the stages or OTTL statements that a user enters on
+// the Try rules page. The text is untrusted.
 package snippet
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/grafana/alloy/syntax/parser"
 )
 
-// A Request is the form of the page.
+// A Request holds the form fields of the page.
 type Request struct{ Rules, Labels, Input string }
 
 var (
@@ -79,8 +79,8 @@ func BuildConfig(r Request) (id, config string, err error) {
 
 var pathWithContext = regexp.MustCompile(`(^|[\s(,\[])(span|spanevent|log|metric|datapoint|resource|scope)\.`)
 
-// wrapLines returns the block for OTTL statements or conditions, one on each line, and for the signal
-// of the input. A line may be quoted, as in a configuration.
+// wrapLines wraps OTTL statements or conditions, one per line, in the block for the signal of the
+// input. A line may be quoted, as in a configuration.
 func wrapLines(list, text, input string) string {
 	signal, context := "trace", "span"
 	if strings.Contains(input, `"resourceLogs"`) {
