@@ -98,7 +98,7 @@ type Failure struct {
 // MaxTextBytes is the length at which the texts of a Failure are cut.
 const MaxTextBytes = 2000
 
-func truncate(text string) string {
+func truncateText(text string) string {
 	if len(text) > MaxTextBytes {
 		text = text[:MaxTextBytes] + "…"
 	}

@@ -102,7 +102,7 @@ func (l *Ledger) ExcludeMarkers(count func() int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.reloaded.IsZero() && time.Since(l.reloaded) < MaxWindow {
-		l.openLocked("", Samples).reload.counts.Out += int64(count())
+		l.openAccountLocked("", Samples).reload.counts.Out += int64(count())
 	}
 }
 
@@ -121,7 +121,7 @@ func (l *Ledger) SetNotice(f Finding, d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now := time.Now(); f.Count >= l.notice.Count || l.notice.until.Sub(now) < d/2 {
-		f.Reason = truncate(f.Reason)
+		f.Reason = truncateText(f.Reason)
 		l.notice = notice{f, now.Add(d)}
 	}
 }
@@ -157,7 +157,7 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 		case a.unit == Scrapes: // targets have a health, and exporters set a notice
 		case c.Failed > c.Returned:
 			add(Fails, a, c.Failed-c.Returned, c.In())
-		case isMost(c.Returned, c.In()):
+		case isMajority(c.Returned, c.In()):
 			add(Returns, a, c.Returned, c.In())
 		}
 		if a.dropsAll(now) {
@@ -166,7 +166,7 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 	}
 	for _, a := range slices.Concat(l.steps, l.totals) {
 		c := a.countRecent(now)
-		if total := cmp.Or(c.In(), all.In()); a.last.Error != "" && isMost(c.Errors, total) {
+		if total := cmp.Or(c.In(), all.In()); a.last.Error != "" && isMajority(c.Errors, total) {
 			add(HasErrors, a, c.Errors, total)
 			break // later steps usually fail because they lack its results
 		}
@@ -178,7 +178,9 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 	return list
 }
 
-func isMost(n, total int64) bool { return n >= minErrors && float64(n) >= minErrorShare*float64(total) }
+func isMajority(n, total int64) bool {
+	return n >= minErrors && float64(n) >= minErrorShare*float64(total)
+}
 
 // describeDropLocked blames the step that drops the highest share of its input. It needs mu.
 func (l *Ledger) describeDropLocked(id string, total *account) Finding {

@@ -33,8 +33,8 @@ func (h history) findCounts(t time.Time) Counts {
 	return Counts{}
 }
 
-// add returns h with a new reading, and without those that no query within span needs.
-func (h history) add(now time.Time, c Counts, span time.Duration) history {
+// addReading returns h with a new reading, and without those that no query within span needs.
+func (h history) addReading(now time.Time, c Counts, span time.Duration) history {
 	for len(h) > 0 && h[len(h)-1].at >= now.Unix() { // the clock was set back
 		h = h[:len(h)-1]
 	}
@@ -60,10 +60,10 @@ func (l *Ledger) Record(now time.Time) {
 	defer l.mu.Unlock()
 	l.recorded = now.Truncate(RecordEvery)
 	for _, a := range l.totals {
-		a.history = a.history.add(l.recorded, a.count(), historySpan)
+		a.history = a.history.addReading(l.recorded, a.count(), historySpan)
 	}
 	for _, a := range l.steps {
-		a.history = a.history.add(l.recorded, a.count(), MaxWindow)
+		a.history = a.history.addReading(l.recorded, a.count(), MaxWindow)
 	}
 }
 

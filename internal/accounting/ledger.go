@@ -37,7 +37,7 @@ func (a *account) count() Counts { return a.added.Plus(a.copied) }
 
 func (a *account) setFailure(f Failure) {
 	if f.Error != "" {
-		a.last = Failure{At: time.Now().Round(0), Error: truncate(f.Error), Example: truncate(f.Example), Content: truncate(f.Content)}
+		a.last = Failure{At: time.Now().Round(0), Error: truncateText(f.Error), Example: truncateText(f.Example), Content: truncateText(f.Content)}
 	}
 }
 
@@ -72,7 +72,7 @@ func (l *Ledger) Add(e Entry) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	a := l.openLocked(e.Step, e.Unit)
+	a := l.openAccountLocked(e.Step, e.Unit)
 	if e.Unit == l.creates {
 		e.Created = e.In()
 	}
@@ -131,8 +131,8 @@ func (l *Ledger) SetCopies(list []Entry) {
 		}
 	}
 	for _, e := range list {
-		a := l.openLocked(e.Step, e.Unit)
-		if e.Failed > a.copied.Failed || e.Errors > a.copied.Errors || truncate(e.Failure.Error) != a.last.Error {
+		a := l.openAccountLocked(e.Step, e.Unit)
+		if e.Failed > a.copied.Failed || e.Errors > a.copied.Errors || truncateText(e.Failure.Error) != a.last.Error {
 			a.setFailure(e.Failure)
 		}
 		a.copied, a.isCopy = e.Counts, true
@@ -146,7 +146,7 @@ func (l *Ledger) CountAdded(unit Unit) Counts {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.openLocked("", unit).added
+	return l.openAccountLocked("", unit).added
 }
 
 // ListFailing returns the counts of the accounts that have had failures or errors.
@@ -163,8 +163,8 @@ func (l *Ledger) ListFailing() (list []Entry) {
 
 func (a *account) matches(e Entry) bool { return a.step == e.Step && a.unit == e.Unit }
 
-// openLocked returns an account, which it creates if necessary. It needs mu.
-func (l *Ledger) openLocked(step string, unit Unit) *account {
+// openAccountLocked returns an account, which it creates if necessary. It needs mu.
+func (l *Ledger) openAccountLocked(step string, unit Unit) *account {
 	list := &l.totals
 	if step != "" {
 		list = &l.steps

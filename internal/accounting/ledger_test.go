@@ -11,9 +11,9 @@ import (
 )
 
 // simulate calls each every RecordEvery for the duration d, and records the ledger.
-func simulate(l *Ledger, d time.Duration, each func(elapsed time.Duration)) {
+func simulate(l *Ledger, d time.Duration, step func(elapsed time.Duration)) {
 	for elapsed := time.Duration(0); elapsed < d; elapsed += RecordEvery {
-		each(elapsed)
+		step(elapsed)
 		time.Sleep(RecordEvery)
 		l.Record(time.Now())
 	}
@@ -54,7 +54,7 @@ func formatFindings(list []Finding) string {
 	return strings.Join(texts, "; ")
 }
 
-func TestFaultsAreFoundAndEnd(t *testing.T) {
+func TestFindingsAreReportedAndExpire(t *testing.T) {
 	failure := Failure{Error: "no"}
 	f := func(want string, entries ...Entry) {
 		t.Helper()

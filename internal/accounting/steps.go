@@ -25,7 +25,7 @@ func (l *Ledger) SetSteps(unit Unit, names []string) *Steps {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := &Steps{ledger: l, total: l.openLocked("", unit)}
+	s := &Steps{ledger: l, total: l.openAccountLocked("", unit)}
 	for _, name := range names {
 		s.accounts = append(s.accounts, &account{step: name, unit: unit, opened: time.Now()})
 	}

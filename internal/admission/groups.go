@@ -56,7 +56,7 @@ func (*grouper) Capabilities() consumer.Capabilities { return consumer.Capabilit
 
 // findGroup returns the hash of the values by which an item is grouped.
 func (g *grouper) findGroup(attributes pcommon.Map) uint64 {
-	var group side
+	var group edgeSide
 	for _, name := range g.cfg.GroupByKeys {
 		group.addLabel(attributes, name)
 	}

@@ -48,8 +48,8 @@ func (s *keySet) release() {
 	s.flush.Release()
 }
 
-// expire forgets the keys whose time is over.
-func (s *keySet) expire() {
+// expireKeys forgets the keys whose time is over.
+func (s *keySet) expireKeys() {
 	for s.retention > 0 && time.Since(s.rotated) >= s.retention {
 		for _, bytes := range s.old {
 			s.flush.Shrink(int(bytes))
@@ -73,9 +73,9 @@ func (s *keySet) touch(key uint64) bool {
 	return ok
 }
 
-// add admits a new key whose state takes the given memory. With flushed, the component copies its
+// admitKey admits a new key whose state takes the given memory. With flushed, the component copies its
 // whole state at intervals, and the memory for that stays reserved.
-func (s *keySet) add(key uint64, bytes int, flushed bool) bool {
+func (s *keySet) admitKey(key uint64, bytes int, flushed bool) bool {
 	flushBytes := 0
 	if flushed {
 		flushBytes = min(flushFactor*bytes, 1<<30)
@@ -93,8 +93,8 @@ const flushFactor = 3
 
 var seed = maphash.MakeSeed()
 
-// combine returns the hash of a key with a further part.
-func combine[T comparable](key uint64, part T) uint64 {
+// combineHash returns the hash of a key with a further part.
+func combineHash[T comparable](key uint64, part T) uint64 {
 	return maphash.Comparable(seed, struct {
 		key  uint64
 		part T
@@ -108,7 +108,7 @@ const attributeBytes = 80
 func hashAttributes(m pcommon.Map) (hash uint64, bytes int) {
 	for name, value := range m.All() {
 		text := value.AsString()
-		hash += combine(uint64(value.Type()), [2]string{name, text})
+		hash += combineHash(uint64(value.Type()), [2]string{name, text})
 		bytes += attributeBytes + len(name) + len(text)
 	}
 	return hash, bytes

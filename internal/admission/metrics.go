@@ -74,18 +74,18 @@ const seriesBytes = 768
 func (f *seriesFilter) removeRejected(data pmetric.Metrics) {
 	f.known.mu.Lock()
 	defer f.known.mu.Unlock()
-	f.known.expire()
+	f.known.expireKeys()
 	for _, r := range data.ResourceMetrics().All() {
 		resource, _ := hashAttributes(r.Resource().Attributes())
 		for _, s := range r.ScopeMetrics().All() {
 			scope, _ := hashAttributes(s.Scope().Attributes())
-			scope = combine(combine(resource, scope), [2]string{s.Scope().Name(), s.Scope().Version()})
+			scope = combineHash(combineHash(resource, scope), [2]string{s.Scope().Name(), s.Scope().Version()})
 			s.Metrics().RemoveIf(func(m pmetric.Metric) bool {
-				metric := combine(combine(scope, m.Type()), [2]string{m.Name(), m.Unit()})
+				metric := combineHash(combineHash(scope, m.Type()), [2]string{m.Name(), m.Unit()})
 				return f.rule.Keeps(m) && removePoints(m, func(attributes pcommon.Map, buckets int) bool {
 					hash, bytes := hashAttributes(attributes)
-					key := combine(metric, hash)
-					return !f.known.touch(key) && !f.known.add(key, seriesBytes+len(m.Name())+bytes+16*buckets, f.rule.Flushes)
+					key := combineHash(metric, hash)
+					return !f.known.touch(key) && !f.known.admitKey(key, seriesBytes+len(m.Name())+bytes+16*buckets, f.rule.Flushes)
 				})
 			})
 		}

@@ -35,7 +35,7 @@ func ServiceGraph() connector.Factory {
 		return &edgeFilter{
 			Traces: inner, known: keySet{retention: edgeRetention + cfg.CacheLoop},
 			serverLabels: cfg.Dimensions, clientLabels: slices.Concat(cfg.Dimensions, cfg.DatabaseNameAttributes, cfg.VirtualNodePeerAttributes),
-			unpaired: cache.New[call, side](4*cfg.Store.MaxItems, 64<<20),
+			unpaired: cache.New[callID, edgeSide](4*cfg.Store.MaxItems, 64<<20),
 		}, nil
 	}
 	return connector.NewFactory(f.Type(), f.CreateDefaultConfig, connector.WithTracesToMetrics(create, f.TracesToMetricsStability()))
@@ -47,17 +47,17 @@ type edgeFilter struct {
 	connector.Traces
 	clientLabels, serverLabels []string // attributes that distinguish edges
 	known                      keySet
-	unpaired                   *cache.Cache[call, side] // guarded by known.mu
+	unpaired                   *cache.Cache[callID, edgeSide] // guarded by known.mu
 }
 
-// A call is identified by its client span.
-type call struct {
+// A callID is identified by its client span.
+type callID struct {
 	trace pcommon.TraceID
 	span  pcommon.SpanID
 }
 
-// A side describes the labels that the client or the server gives to an edge.
-type side struct {
+// An edgeSide describes the labels that the client or the server gives to an edge.
+type edgeSide struct {
 	hash     uint64
 	bytes    int
 	isServer bool
@@ -83,7 +83,7 @@ func (f *edgeFilter) ConsumeTraces(ctx context.Context, data ptrace.Traces) erro
 func (f *edgeFilter) removeRejected(data ptrace.Traces) {
 	f.known.mu.Lock()
 	defer f.known.mu.Unlock()
-	f.known.expire()
+	f.known.expireKeys()
 	for _, r := range data.ResourceSpans().All() {
 		for _, s := range r.ScopeSpans().All() {
 			s.Spans().RemoveIf(func(span ptrace.Span) bool { return !f.admitSpan(r.Resource().Attributes(), span) })
@@ -92,7 +92,7 @@ func (f *edgeFilter) removeRejected(data ptrace.Traces) {
 }
 
 func (f *edgeFilter) admitSpan(resource pcommon.Map, span ptrace.Span) bool {
-	id, labels, own := call{span.TraceID(), span.SpanID()}, f.clientLabels, side{}
+	id, labels, own := callID{span.TraceID(), span.SpanID()}, f.clientLabels, edgeSide{}
 	switch span.Kind() {
 	case ptrace.SpanKindClient, ptrace.SpanKindProducer:
 	case ptrace.SpanKindServer, ptrace.SpanKindConsumer:
@@ -100,7 +100,7 @@ func (f *edgeFilter) admitSpan(resource pcommon.Map, span ptrace.Span) bool {
 	default:
 		return true
 	}
-	own.hash = combine(uint64(span.Kind()), span.Status().Code() == ptrace.StatusCodeError)
+	own.hash = combineHash(uint64(span.Kind()), span.Status().Code() == ptrace.StatusCodeError)
 	own.addLabel(resource, "service.name")
 	for _, name := range labels {
 		own.addLabel(resource, name)
@@ -117,13 +117,13 @@ func (f *edgeFilter) admitSpan(resource pcommon.Map, span ptrace.Span) bool {
 }
 
 func (f *edgeFilter) admitEdge(key uint64, labelBytes int) bool {
-	return f.known.touch(key) || f.known.add(key, edgeBytes+2*labelBytes, true)
+	return f.known.touch(key) || f.known.admitKey(key, edgeBytes+2*labelBytes, true)
 }
 
-func (s *side) addLabel(attributes pcommon.Map, name string) {
+func (s *edgeSide) addLabel(attributes pcommon.Map, name string) {
 	if value, ok := attributes.Get(name); ok {
 		text := value.AsString()
-		s.hash, s.bytes = combine(s.hash, [2]string{name, text}), s.bytes+attributeBytes+len(name)+len(text)
+		s.hash, s.bytes = combineHash(s.hash, [2]string{name, text}), s.bytes+attributeBytes+len(name)+len(text)
 	}
 }
 

@@ -37,13 +37,13 @@ func (t *Traces) Admit(data ptrace.Traces, hold time.Duration) error {
 	known.mu.Lock()
 	defer known.mu.Unlock()
 	known.retention = hold
-	known.expire()
+	known.expireKeys()
 	added := map[uint64]int32{}
 	for _, r := range data.ResourceSpans().All() {
 		for _, s := range r.ScopeSpans().All() {
 			traces := map[uint64]bool{}
 			for _, span := range s.Spans().All() {
-				key := combine(0, span.TraceID())
+				key := combineHash(0, span.TraceID())
 				if traces[key] = true; !known.touch(key) {
 					added[key] = 0
 				}
@@ -51,8 +51,8 @@ func (t *Traces) Admit(data ptrace.Traces, hold time.Duration) error {
 			bytes += len(traces) * measureCopy(r.Resource(), s.Scope()) // the sampler copies them for each trace
 		}
 	}
-	if most := known.account.Limit() / 2; int64(bytes) > most {
-		return otelserver.ConvertError(&memory.Error{Needed: int64(bytes), Free: most, TooLarge: true}).Err()
+	if maxBytes := known.account.Limit() / 2; int64(bytes) > maxBytes {
+		return otelserver.ConvertError(&memory.Error{Needed: int64(bytes), Free: maxBytes, TooLarge: true}).Err()
 	}
 	if len(added) == 0 {
 		return Expand(known.account, func() int { return bytes }, func() error { return nil }) // the share of requests applies

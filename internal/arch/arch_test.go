@@ -131,13 +131,13 @@ var mayImport = []struct {
 	{"logs/kube", []string{"internal/keyindex", "internal/targetlist", "logs/places", "internal/logsource", "internal/ownership", "internal/positions", "cell", "fleet/handover/", "fleet/owner", "fleet/schedule", "kube", "logs", "telemetry", "telemetry/live", "vfs"}},
 	{"logs/", []string{"internal/yearless", "internal/logsource", "internal/positions", "internal/listener", "local/text", "logs", "logs/", "telemetry", "telemetry/live", "vfs"}},
 	{"otel", []string{"cell", "deliver", "internal/listener", "internal/writer", "otel/internal/", "otel/wire", "queue", "telemetry/live", "telemetry/status", "vfs"}},
-{"otel/internal/backlog", []string{"deliver", "internal/order", "internal/writer", "otel/internal/connect", "otel/internal/instrument", "otel/internal/record", "otel/wire", "queue", "telemetry/status", "vfs"}},
-{"otel/internal/connect", []string{"internal/otelserver", "otel/wire", "telemetry/live"}},
-{"otel/internal/instrument", nil},
-{"otel/internal/intake", []string{"internal/fluent", "internal/listener", "internal/otelserver", "internal/writer", "otel/internal/connect", "otel/wire"}},
-{"otel/internal/journal", []string{"internal/writer", "otel/internal/connect", "otel/internal/record", "otel/wire", "queue"}},
-{"otel/internal/lifecycle", []string{"internal/listener", "internal/otelserver", "otel/internal/connect", "otel/wire"}},
-{"otel/internal/record", []string{"otel/wire", "queue"}},
+	{"otel/internal/backlog", []string{"deliver", "internal/order", "internal/writer", "otel/internal/connect", "otel/internal/instrument", "otel/internal/record", "otel/wire", "queue", "telemetry/status", "vfs"}},
+	{"otel/internal/connect", []string{"internal/otelserver", "otel/wire", "telemetry/live"}},
+	{"otel/internal/instrument", nil},
+	{"otel/internal/intake", []string{"internal/fluent", "internal/listener", "internal/otelserver", "internal/writer", "otel/internal/connect", "otel/wire"}},
+	{"otel/internal/journal", []string{"internal/writer", "otel/internal/connect", "otel/internal/record", "otel/wire", "queue"}},
+	{"otel/internal/lifecycle", []string{"internal/listener", "internal/otelserver", "otel/internal/connect", "otel/wire"}},
+	{"otel/internal/record", []string{"otel/wire", "queue"}},
 	{"otel/batch", []string{"otel", "otel/wire"}},
 	{"otel/export", []string{"deliver", "internal/httpsend", "otel", "otel/wire"}},
 	{"otel/detect", []string{"internal/cloudguard"}},
@@ -192,7 +192,7 @@ var pure = map[string][]string{
 var testsOnly = []string{"components/internal/componenttest", "internal/arch", "internal/ci", "internal/fuzztest", "internal/configgen", "internal/long", "internal/kafka/kafkatest", "internal/logbatch/logbatchtest", "internal/memory/memorytest", "internal/sim", "internal/script", "internal/testbed", "internal/testcert", "internal/testport", "internal/memnet", "internal/kubetest", "internal/kubefake", "internal/dockerfake", "internal/kubeletfake", "internal/profileserver", "internal/receivers"}
 
 func TestImportsPointDown(t *testing.T) {
-	for _, f := range sources(t) {
+	for _, f := range parseSources(t) {
 		for _, imp := range f.file.Imports {
 			path, _ := strconv.Unquote(imp.Path.Value)
 			for _, banned := range pure[f.pkg] {
@@ -200,14 +200,14 @@ func TestImportsPointDown(t *testing.T) {
 					t.Errorf("%s imports %s: %s is pure; pass the value in instead", f.name, path, f.pkg)
 				}
 			}
-			to, ours := strings.CutPrefix(path, module)
-			if !ours || to == f.pkg {
+			to, inModule := strings.CutPrefix(path, module)
+			if !inModule || to == f.pkg {
 				continue
 			}
 			if strings.HasPrefix(to, "cmd/") && !strings.HasPrefix(f.pkg, "cmd/") {
 				t.Errorf("%s imports %s: nothing stands on a command", f.name, to)
 			}
-			if f.test || allowed(f.pkg, to) {
+			if f.test || isImportAllowed(f.pkg, to) {
 				continue
 			}
 			t.Errorf("%s: %s may not import %s: see mayImport in internal/arch, and move the code rather than the rule", f.name, f.pkg, to)
@@ -215,8 +215,8 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
-func TestNothingShippedImportsTestPackages(t *testing.T) {
-	for _, f := range sources(t) {
+func TestProductionCodeImportsNoTestPackages(t *testing.T) {
+	for _, f := range parseSources(t) {
 		if f.test || strings.HasPrefix(f.pkg, "internal/") || strings.HasPrefix(f.pkg, "bench") || strings.HasPrefix(f.pkg, "cmd/") || f.pkg == "e2e" {
 			continue
 		}
@@ -237,9 +237,9 @@ func TestRulesNameExistingPackages(t *testing.T) {
 	for _, rule := range mayImport {
 		patterns = append(append(patterns, rule.from), rule.to...)
 	}
-	files := sources(t)
+	files := parseSources(t)
 	for _, pattern := range patterns {
-		if pattern != "" && !slices.ContainsFunc(files, func(f source) bool { return covers(pattern, f.pkg) }) {
+		if pattern != "" && !slices.ContainsFunc(files, func(f sourceFile) bool { return matchesPackage(pattern, f.pkg) }) {
 			t.Errorf("no package matches %q: remove the entry from internal/arch", pattern)
 		}
 	}
@@ -252,7 +252,7 @@ var longFunctions = map[string]string{}
 var longFiles = map[string]string{}
 
 func TestFunctionsAndFilesStaySmall(t *testing.T) {
-	for _, f := range sources(t) {
+	for _, f := range parseSources(t) {
 		if f.test || f.generated {
 			continue
 		}
@@ -272,17 +272,17 @@ func TestFunctionsAndFilesStaySmall(t *testing.T) {
 	}
 }
 
-// vague words say nothing of what a thing is.
-var vague = []string{"Manager", "Service", "Helper", "Util", "Impl", "Wrapper", "Globals"}
+// vagueWords words say nothing of what a thing is.
+var vagueWords = []string{"Manager", "Service", "Helper", "Util", "Impl", "Wrapper", "Globals"}
 
-func TestNamesSayWhatAThingIs(t *testing.T) {
-	for _, f := range sources(t) {
+func TestTypeAndFileNamesAreSpecific(t *testing.T) {
+	for _, f := range parseSources(t) {
 		ast.Inspect(f.file, func(n ast.Node) bool {
 			spec, ok := n.(*ast.TypeSpec)
 			if !ok {
 				return true
 			}
-			for _, w := range vague {
+			for _, w := range vagueWords {
 				if strings.Contains(spec.Name.Name, w) {
 					t.Errorf("%s: type %s: %q says nothing; name what it holds", f.fset.Position(spec.Pos()), spec.Name.Name, w)
 				}
@@ -297,24 +297,24 @@ func TestNamesSayWhatAThingIs(t *testing.T) {
 }
 
 func TestExportedNamesAreDocumented(t *testing.T) {
-	for _, f := range sources(t) {
+	for _, f := range parseSources(t) {
 		if f.test || f.generated {
 			continue
 		}
 		for _, d := range f.file.Decls {
-			for _, name := range undocumented(d) {
+			for _, name := range listUndocumented(d) {
 				t.Errorf("%s: exported %s has no doc comment", f.fset.Position(d.Pos()), name)
 			}
 		}
 	}
 }
 
-// undocumented lists the exported names of d that have no comment of their own
+// listUndocumented lists the exported names of d that have no comment of their own
 // or of their group.
-func undocumented(d ast.Decl) []string {
+func listUndocumented(d ast.Decl) []string {
 	switch d := d.(type) {
 	case *ast.FuncDecl:
-		if d.Name.IsExported() && d.Doc == nil && exportedReceiver(d) && !wellKnown[d.Name.Name] {
+		if d.Name.IsExported() && d.Doc == nil && hasExportedReceiver(d) && !wellKnown[d.Name.Name] {
 			return []string{d.Name.Name}
 		}
 	case *ast.GenDecl:
@@ -349,7 +349,7 @@ var wellKnown = map[string]bool{
 	"Enabled": true, "Handle": true, "WithAttrs": true, "WithGroup": true, "Accept": true, "Addr": true,
 }
 
-func exportedReceiver(d *ast.FuncDecl) bool {
+func hasExportedReceiver(d *ast.FuncDecl) bool {
 	if d.Recv == nil {
 		return true
 	}
@@ -365,7 +365,7 @@ func exportedReceiver(d *ast.FuncDecl) bool {
 }
 
 func TestTestsNeverSleepInRealTime(t *testing.T) {
-	for _, f := range sources(t) {
+	for _, f := range parseSources(t) {
 		if !f.test || f.pkg == "e2e" || importsPath(f.file, "testing/synctest") {
 			continue
 		}
@@ -383,7 +383,7 @@ func TestTestsNeverSleepInRealTime(t *testing.T) {
 }
 
 func TestOnlyCommandsExit(t *testing.T) {
-	for _, f := range sources(t) {
+	for _, f := range parseSources(t) {
 		if f.test || strings.HasPrefix(f.pkg, "cmd/") || strings.HasPrefix(f.pkg, "bench") || strings.Contains(f.pkg, "/cmd/") {
 			continue
 		}
@@ -417,17 +417,17 @@ func importsPath(f *ast.File, path string) bool {
 	return false
 }
 
-// allowed reports whether package from may import package to.
-func allowed(from, to string) bool {
+// isImportAllowed reports whether package from may import package to.
+func isImportAllowed(from, to string) bool {
 	if slices.Contains(foundations, to) && !slices.Contains(foundations, from) {
 		return true
 	}
 	for _, rule := range mayImport {
-		if !covers(rule.from, from) {
+		if !matchesPackage(rule.from, from) {
 			continue
 		}
 		for _, a := range rule.to {
-			if a == "" || covers(a, to) {
+			if a == "" || matchesPackage(a, to) {
 				return true
 			}
 		}
@@ -436,16 +436,16 @@ func allowed(from, to string) bool {
 	return false
 }
 
-// covers reports whether pattern, a package or a folder ending in "/", means pkg.
-func covers(pattern, pkg string) bool {
-	if folder, ok := strings.CutSuffix(pattern, "/"); ok {
-		return pkg == folder || strings.HasPrefix(pkg, pattern)
+// matchesPackage reports whether pattern, a package or a folder ending in "/", means pkg.
+func matchesPackage(pattern, pkg string) bool {
+	if dir, ok := strings.CutSuffix(pattern, "/"); ok {
+		return pkg == dir || strings.HasPrefix(pkg, pattern)
 	}
 	return pkg == pattern
 }
 
-// A source is one parsed Go file of the module.
-type source struct {
+// A sourceFile is one parsed Go file of the module.
+type sourceFile struct {
 	name      string // path from the root of the module
 	pkg       string // its folder
 	test      bool
@@ -454,14 +454,14 @@ type source struct {
 	file      *ast.File
 }
 
-// sources parses every Go file of the module, without nested modules.
-func sources(t *testing.T) []source {
+// parseSources parses every Go file of the module, without nested modules.
+func parseSources(t *testing.T) []sourceFile {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var list []source
+	var list []sourceFile
 	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -485,7 +485,7 @@ func sources(t *testing.T) []source {
 		}
 		name, _ := filepath.Rel(root, path)
 		pkg := filepath.ToSlash(filepath.Dir(name))
-		list = append(list, source{
+		list = append(list, sourceFile{
 			name:      filepath.ToSlash(name),
 			pkg:       pkg,
 			test:      strings.HasSuffix(path, "_test.go") || strings.HasSuffix(pkg, "test"),

@@ -15,13 +15,13 @@ var outsideComponents = []string{
 // plainWaitGroups lists the files that may have a sync.WaitGroup, with the reason.
 var plainWaitGroups = map[string]string{
 	"components/exporter/exporter.go": "it counts requests, and starts no goroutine",
-	"otel/internal/connect/switch.go":                    "it counts calls, and starts no goroutine",
+	"otel/internal/connect/switch.go": "it counts calls, and starts no goroutine",
 	"fleet/schedule/alarm_linux.go":   "its goroutine only passes on the signal of a timer",
 }
 
 func TestComponentsStartOnlySupervisedGoroutines(t *testing.T) {
-	for _, f := range sources(t) {
-		if f.test || slices.ContainsFunc(outsideComponents, func(pattern string) bool { return covers(pattern, f.pkg) }) {
+	for _, f := range parseSources(t) {
+		if f.test || slices.ContainsFunc(outsideComponents, func(pattern string) bool { return matchesPackage(pattern, f.pkg) }) {
 			continue
 		}
 		ast.Inspect(f.file, func(n ast.Node) bool {

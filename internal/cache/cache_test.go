@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-func TestCacheIsBoundedAndKeepsWhatIsInUse(t *testing.T) {
-	f := func(bytes, wantMost int) {
+func TestCacheIsBoundedAndKeepsUsedEntries(t *testing.T) {
+	f := func(bytes, wantMax int) {
 		t.Helper()
 		c := New[string, int](100, 10_000)
 		evicted := 0
@@ -17,8 +17,8 @@ func TestCacheIsBoundedAndKeepsWhatIsInUse(t *testing.T) {
 			if v, ok := GetBytes(c, []byte("used")); !ok || v != 7 {
 				t.Fatalf("entries of %d bytes: the used one is gone after %d others", bytes, i)
 			}
-			if c.Len() > wantMost {
-				t.Fatalf("%d entries of %d bytes; want at most %d", c.Len(), bytes, wantMost)
+			if c.Len() > wantMax {
+				t.Fatalf("%d entries of %d bytes; want at most %d", c.Len(), bytes, wantMax)
 			}
 		}
 		if evicted+c.Len() != 1001 {

@@ -21,14 +21,14 @@ type Repeat struct {
 func (run *Run) SelectRepeats(stalls []Stall) []Repeat {
 	var repeats []Repeat
 	for _, r := range run.results {
-		if r.Test == "" && run.aborted(r) {
+		if r.Test == "" && run.wasAborted(r) {
 			return nil
 		}
 		if r.Test == "" || r.Outcome != Failed {
 			continue
 		}
 		i := slices.IndexFunc(stalls, func(s Stall) bool { return s.overlaps(r) })
-		if i < 0 || r.final {
+		if i < 0 || r.neverRepeat {
 			return nil
 		}
 		if r.Test == r.topLevel() {

@@ -28,9 +28,9 @@ type Result struct {
 	Outcome Outcome
 	Elapsed time.Duration
 
-	start, end time.Time // a parallel test starts when it is continued
-	output     []string
-	final      bool // the test has set the attribute repeat=never
+	start, end  time.Time // a parallel test starts when it is continued
+	output      []string
+	neverRepeat bool // the test has set the attribute repeat=never
 }
 
 // Name returns the package without the module's path, and the test.
@@ -119,7 +119,7 @@ func (run *Run) applyEvent(e event) *Result {
 			r.output = append(r.output, e.Output)
 		}
 	case "attr":
-		r.final = r.final || e.Key == "repeat" && e.Value == "never"
+		r.neverRepeat = r.neverRepeat || e.Key == "repeat" && e.Value == "never"
 	case "pass", "fail", "skip":
 		r.Outcome, r.end = Outcome(e.Action), e.Time
 		r.Elapsed = time.Duration(e.Elapsed * float64(time.Second))
@@ -158,7 +158,7 @@ func (run *Run) Failures() []string {
 	var failures []string
 	for _, r := range run.results {
 		switch {
-		case r.Test == "" && run.aborted(r):
+		case r.Test == "" && run.wasAborted(r):
 			failures = append(failures, r.Name()+": failed outside its tests (build error, panic, timeout or leaked goroutine)")
 		case r.Test == "" && run.exitedEarly(r):
 			failures = append(failures, r.Name()+": exited before it ran its tests")
@@ -189,9 +189,9 @@ func (run *Run) exitedEarly(pkg *Result) bool {
 	return pkg.Outcome == Passed && !hasTests && !slices.Contains(pkg.output, "PASS\n")
 }
 
-// aborted reports whether a package has failed in another way than by running
+// wasAborted reports whether a package has failed in another way than by running
 // all its tests and reporting some of them as failed.
-func (run *Run) aborted(pkg *Result) bool {
+func (run *Run) wasAborted(pkg *Result) bool {
 	if pkg.Outcome != Failed {
 		return pkg.Outcome == ""
 	}

@@ -46,10 +46,10 @@ func (g Generator) writeBody(w *strings.Builder, block, wanted, value string) {
 	}
 	attributes, implied := map[string]string{}, ""
 	for _, a := range g.Arguments {
-		if a.Within != block || !a.Required && a.Name != next && !g.Hints.needs(g.Kind, block, a.Name, next) {
+		if a.Within != block || !a.Required && a.Name != next && !g.Hints.needsArgument(g.Kind, block, a.Name, next) {
 			continue
 		}
-		implied += "; " + g.Hints.find(verbImplies, g.Kind, a.Path())
+		implied += "; " + g.Hints.findHint(verbImplies, g.Kind, a.Path())
 		if a.Block {
 			fmt.Fprintf(w, "%s%s {\n", a.Name, labelOf(a))
 			g.writeBody(w, a.Path(), wanted, value)

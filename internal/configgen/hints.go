@@ -18,7 +18,7 @@ import (
 // next to an argument. A star matches any component and any enclosing blocks.
 type Hints []hint
 
-type hint struct{ where, verb, text string }
+type hint struct{ pattern, verb, text string }
 
 const (
 	verbValue   = " = "
@@ -37,8 +37,8 @@ func (h Hints) Append(text string) Hints {
 	h = slices.Clip(h)
 	for line := range strings.Lines(text) {
 		for _, verb := range []string{verbImplies, verbValue, verbNeeds} {
-			if where, text, ok := strings.Cut(strings.TrimSpace(line), verb); ok && !strings.HasPrefix(line, "#") {
-				h = append(h, hint{where, verb, text})
+			if pattern, text, ok := strings.Cut(strings.TrimSpace(line), verb); ok && !strings.HasPrefix(line, "#") {
+				h = append(h, hint{pattern, verb, text})
 				break
 			}
 		}
@@ -47,22 +47,22 @@ func (h Hints) Append(text string) Hints {
 }
 
 // Value returns the value that the hints give to an argument, or "".
-func (h Hints) Value(kind, path string) string { return h.find(verbValue, kind, path) }
+func (h Hints) Value(kind, path string) string { return h.findHint(verbValue, kind, path) }
 
-func (h Hints) find(verb, kind, path string) string {
+func (h Hints) findHint(verb, kind, path string) string {
 	exact := strings.TrimSpace(kind + " " + path)
 	for _, hint := range slices.Backward(h) {
-		end, anywhere := strings.CutPrefix(hint.where, "* ")
-		if hint.verb == verb && (hint.where == exact || anywhere && (path == end || strings.HasSuffix(path, " > "+end))) {
+		end, anywhere := strings.CutPrefix(hint.pattern, "* ")
+		if hint.verb == verb && (hint.pattern == exact || anywhere && (path == end || strings.HasSuffix(path, " > "+end))) {
 			return hint.text
 		}
 	}
 	return ""
 }
 
-// needs reports whether a block must have the argument name when it has the argument wanted.
-func (h Hints) needs(kind, block, name, wanted string) bool {
-	for group := range strings.FieldsSeq(h.find(verbNeeds, kind, block)) {
+// needsArgument reports whether a block must have the argument name when it has the argument wanted.
+func (h Hints) needsArgument(kind, block, name, wanted string) bool {
+	for group := range strings.FieldsSeq(h.findHint(verbNeeds, kind, block)) {
 		all := strings.Split(group, "|")
 		if all[0] == name && !slices.Contains(all, wanted) {
 			return true

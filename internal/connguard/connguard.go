@@ -20,14 +20,14 @@ type protocol interface {
 	readFrame(r *bufio.Reader) ([]byte, error)
 }
 
-// An observer is a protocol whose responses depend on the requests.
-type observer interface {
+// A requestObserver is a protocol whose responses depend on the requests.
+type requestObserver interface {
 	// observeRequest receives each write of the client. It returns false if the rest of the
 	// stream is encrypted.
 	observeRequest(request []byte) (readable bool)
 }
 
-type conn struct {
+type guardedConn struct {
 	net.Conn
 	protocol protocol
 	opaque   atomic.Bool // the stream cannot be validated
@@ -38,17 +38,17 @@ type conn struct {
 }
 
 func newConn(c net.Conn, p protocol) net.Conn {
-	return &conn{Conn: c, protocol: p, reader: bufio.NewReader(c)}
+	return &guardedConn{Conn: c, protocol: p, reader: bufio.NewReader(c)}
 }
 
-func (c *conn) Write(request []byte) (int, error) {
-	if o, ok := c.protocol.(observer); ok && !c.opaque.Load() && !o.observeRequest(request) {
+func (c *guardedConn) Write(request []byte) (int, error) {
+	if o, ok := c.protocol.(requestObserver); ok && !c.opaque.Load() && !o.observeRequest(request) {
 		c.opaque.Store(true)
 	}
 	return c.Conn.Write(request)
 }
 
-func (c *conn) Read(p []byte) (int, error) {
+func (c *guardedConn) Read(p []byte) (int, error) {
 	if len(c.pending) == 0 && c.err == nil {
 		if c.opaque.Load() {
 			return c.reader.Read(p)

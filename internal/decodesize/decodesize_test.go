@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// wrap puts content into nested fields, the outermost first.
-func wrap(content []byte, path ...protowire.Number) []byte {
+// wrapInFields puts content into nested fields, the outermost first.
+func wrapInFields(content []byte, path ...protowire.Number) []byte {
 	for i := len(path) - 1; i >= 0; i-- {
 		content = protowire.AppendBytes(protowire.AppendTag(nil, path[i], protowire.BytesType), content)
 	}
@@ -48,7 +48,7 @@ func TestEstimateCoversTheMemoryOfTheDecoder(t *testing.T) {
 	f := func(m *Message, path ...protowire.Number) {
 		t.Helper()
 		last := len(path) - 1
-		body := wrap(bytes.Repeat(wrap(nil, path[last]), 20_000), path[:last]...)
+		body := wrapInFields(bytes.Repeat(wrapInFields(nil, path[last]), 20_000), path[:last]...)
 		estimate, err := m.Estimate(body)
 		r, before := newRequest(m), measureLiveHeap()
 		err = errors.Join(err, r.UnmarshalProto(body))
@@ -81,14 +81,14 @@ func TestEstimateCoversTheMemoryOfTheDecoder(t *testing.T) {
 func TestDeepNestingIsRejectedInEveryAttribute(t *testing.T) {
 	nest := func(levels int) (value []byte) {
 		for range levels {
-			value = wrap(value, 6, 1, 2)
+			value = wrapInFields(value, 6, 1, 2)
 		}
 		return value
 	}
 	f := func(m *Message, attribute ...protowire.Number) {
 		t.Helper()
-		_, usual := m.Estimate(wrap(wrap(nest(100), 2), attribute...))
-		_, deep := m.Estimate(wrap(wrap(nest(200), 2), attribute...))
+		_, usual := m.Estimate(wrapInFields(wrapInFields(nest(100), 2), attribute...))
+		_, deep := m.Estimate(wrapInFields(wrapInFields(nest(200), 2), attribute...))
 		if usual != nil || !errors.Is(deep, ErrTooDeep) {
 			t.Errorf("fields %v: 100 levels give %v, and 200 give %v", attribute, usual, deep)
 		}
@@ -124,8 +124,8 @@ func TestEstimateJSON(t *testing.T) {
 
 // The library's decoders get only what the estimate has admitted.
 func FuzzOTLP(f *testing.F) {
-	f.Add(wrap([]byte("text"), 1, 2, 2, 5, 1))
-	f.Add(wrap([]byte{1, 2, 3}, 1, 2, 2, 10, 1, 8, 2))
+	f.Add(wrapInFields([]byte("text"), 1, 2, 2, 5, 1))
+	f.Add(wrapInFields([]byte{1, 2, 3}, 1, 2, 2, 10, 1, 8, 2))
 	f.Add([]byte(`{"resourceSpans":[{"scopeSpans":[{"spans":[{"name":"a","attributes":[{"key":"k","value":{"intValue":"1"}}]}]}]}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, m := range []*Message{OTLPMetrics, OTLPLogs, OTLPTraces} {

@@ -35,10 +35,10 @@ type Daemon struct {
 	mu         sync.Mutex // guards the fields below
 	containers map[string]*container
 	events     []event
-	news       chan struct{} // closed at every change
+	changed    chan struct{} // closed at every change
 	epoch      int           // one more whenever answers are to break off
 	denied     map[string]int
-	asked      map[string]int
+	requests   map[string]int
 }
 
 // A container is one that was made and not removed.
@@ -49,7 +49,7 @@ type container struct {
 	running  bool
 	runs     int // how often it was started
 	address  string
-	log      []piece
+	log      []logChunk
 }
 
 // An event is something that happened to a container.
@@ -64,16 +64,16 @@ func Start(t testing.TB) *Daemon {
 		t.Fatal(err)
 	}
 	d := &Daemon{
-		Host: "unix://" + socket, containers: map[string]*container{}, news: make(chan struct{}),
-		denied: map[string]int{}, asked: map[string]int{},
+		Host: "unix://" + socket, containers: map[string]*container{}, changed: make(chan struct{}),
+		denied: map[string]int{}, requests: map[string]int{},
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/_ping", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Api-Version", "1.51") })
-	mux.HandleFunc("GET /v1.51/containers/json", d.counted("list", d.list))
-	mux.HandleFunc("GET /v1.51/networks", d.counted("networks", networks))
-	mux.HandleFunc("GET /v1.51/containers/{id}/json", d.counted("inspect", d.inspect))
-	mux.HandleFunc("GET /v1.51/containers/{id}/logs", d.counted("logs", d.logs))
-	mux.HandleFunc("GET /v1.51/events", d.counted("events", d.tell))
+	mux.HandleFunc("GET /v1.51/containers/json", d.countRequests("list", d.serveContainers))
+	mux.HandleFunc("GET /v1.51/networks", d.countRequests("networks", serveNetworks))
+	mux.HandleFunc("GET /v1.51/containers/{id}/json", d.countRequests("inspect", d.serveInspect))
+	mux.HandleFunc("GET /v1.51/containers/{id}/logs", d.countRequests("logs", d.serveLogs))
+	mux.HandleFunc("GET /v1.51/events", d.countRequests("events", d.serveEvents))
 	d.http = httptest.NewUnstartedServer(mux)
 	_ = d.http.Listener.Close() // that of the test server, on loopback
 	d.http.Listener = listener
@@ -82,31 +82,31 @@ func Start(t testing.TB) *Daemon {
 	return d
 }
 
-// change does f and wakes those who wait for news.
-func (d *Daemon) change(f func()) {
+// applyChange does f and wakes those who wait for news.
+func (d *Daemon) applyChange(f func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f()
-	close(d.news)
-	d.news = make(chan struct{})
+	close(d.changed)
+	d.changed = make(chan struct{})
 }
 
 // Create makes a container that does not run yet.
 func (d *Daemon) Create(id string, terminal bool, labels map[string]string) {
-	d.change(func() {
+	d.applyChange(func() {
 		n := len(d.containers) + 2
 		d.containers[id] = &container{id: id, terminal: terminal, labels: labels, address: fmt.Sprintf("172.17.0.%d", n)}
 	})
 }
 
 // Run starts a container.
-func (d *Daemon) Run(id string) { d.set(id, true, "start") }
+func (d *Daemon) Run(id string) { d.setRunning(id, true, "start") }
 
 // Stop stops a container.
-func (d *Daemon) Stop(id string) { d.set(id, false, "die") }
+func (d *Daemon) Stop(id string) { d.setRunning(id, false, "die") }
 
-func (d *Daemon) set(id string, running bool, action string) {
-	d.change(func() {
+func (d *Daemon) setRunning(id string, running bool, action string) {
+	d.applyChange(func() {
 		c := d.containers[id]
 		if c.running = running; running {
 			c.runs++
@@ -117,54 +117,54 @@ func (d *Daemon) set(id string, running bool, action string) {
 
 // Remove removes a container and its log.
 func (d *Daemon) Remove(id string) {
-	d.change(func() {
+	d.applyChange(func() {
 		delete(d.containers, id)
 		d.events = append(d.events, event{id, "destroy"})
 	})
 }
 
 // Break breaks off all answers, some of them in the middle of a line.
-func (d *Daemon) Break() { d.change(func() { d.epoch++ }) }
+func (d *Daemon) Break() { d.applyChange(func() { d.epoch++ }) }
 
 // Deny has requests of a kind answered with a status: list, networks, inspect, logs or
 // events. 0 allows them again.
-func (d *Daemon) Deny(kind string, status int) { d.change(func() { d.denied[kind] = status }) }
+func (d *Daemon) Deny(kind string, status int) { d.applyChange(func() { d.denied[kind] = status }) }
 
 // Asked returns how many requests of a kind there were.
 func (d *Daemon) Asked(kind string) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.asked[kind]
+	return d.requests[kind]
 }
 
-// counted counts requests, and refuses those that are denied.
-func (d *Daemon) counted(kind string, f http.HandlerFunc) http.HandlerFunc {
+// countRequests counts requests, and refuses those that are denied.
+func (d *Daemon) countRequests(kind string, f http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		d.mu.Lock()
-		d.asked[kind]++
+		d.requests[kind]++
 		status := d.denied[kind]
 		d.mu.Unlock()
 		if status != 0 {
-			refuse(w, status, "denied by the test")
+			writeError(w, status, "denied by the test")
 			return
 		}
 		f(w, r)
 	}
 }
 
-func refuse(w http.ResponseWriter, status int, message string) {
+func writeError(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(map[string]string{"message": message})
 }
 
-func answer(w http.ResponseWriter, v any) {
+func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// list answers with the containers that run.
-func (d *Daemon) list(w http.ResponseWriter, r *http.Request) {
+// serveContainers answers with the containers that run.
+func (d *Daemon) serveContainers(w http.ResponseWriter, r *http.Request) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	out := []any{}
@@ -178,28 +178,28 @@ func (d *Daemon) list(w http.ResponseWriter, r *http.Request) {
 			"NetworkSettings": map[string]any{"Networks": map[string]any{"bridge": map[string]string{"NetworkID": "n1", "IPAddress": c.address}}},
 		})
 	}
-	answer(w, out)
+	writeJSON(w, out)
 }
 
-func networks(w http.ResponseWriter, _ *http.Request) {
-	answer(w, []any{map[string]any{"Id": "n1", "Name": "bridge", "Scope": "local"}})
+func serveNetworks(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, []any{map[string]any{"Id": "n1", "Name": "bridge", "Scope": "local"}})
 }
 
-func (d *Daemon) inspect(w http.ResponseWriter, r *http.Request) {
+func (d *Daemon) serveInspect(w http.ResponseWriter, r *http.Request) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c := d.containers[r.PathValue("id")]
 	if c == nil {
-		refuse(w, http.StatusNotFound, "No such container: "+r.PathValue("id"))
+		writeError(w, http.StatusNotFound, "No such container: "+r.PathValue("id"))
 		return
 	}
-	answer(w, map[string]any{
+	writeJSON(w, map[string]any{
 		"Id": c.id, "State": map[string]any{"Running": c.running}, "Config": map[string]any{"Tty": c.terminal},
 	})
 }
 
-// tell answers with the events from now on that the request asks for.
-func (d *Daemon) tell(w http.ResponseWriter, r *http.Request) {
+// serveEvents answers with the events from now on that the request asks for.
+func (d *Daemon) serveEvents(w http.ResponseWriter, r *http.Request) {
 	var filters map[string]map[string]bool
 	_ = json.Unmarshal([]byte(r.URL.Query().Get("filters")), &filters)
 	w.Header().Set("Content-Type", "application/json")
@@ -209,9 +209,9 @@ func (d *Daemon) tell(w http.ResponseWriter, r *http.Request) {
 	for {
 		_ = http.NewResponseController(w).Flush()
 		d.mu.Lock()
-		list, news, now := slices.Clone(d.events[next:]), d.news, d.epoch
+		list, changed, currentEpoch := slices.Clone(d.events[next:]), d.changed, d.epoch
 		d.mu.Unlock()
-		if now != epoch {
+		if currentEpoch != epoch {
 			panic(http.ErrAbortHandler)
 		}
 		for _, e := range list {
@@ -226,7 +226,7 @@ func (d *Daemon) tell(w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		select {
-		case <-news:
+		case <-changed:
 		case <-r.Context().Done():
 			return
 		}

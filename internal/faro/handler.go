@@ -54,13 +54,13 @@ type Settings struct {
 // A Handler serves the path /collect.
 type Handler struct {
 	cfg     Config
-	current atomic.Pointer[state]
+	current atomic.Pointer[handlerState]
 
 	logs, exceptions, measurements, events prometheus.Counter
 	outputErrors                           *prometheus.CounterVec
 }
 
-type state struct {
+type handlerState struct {
 	Settings
 	limiter *limiter
 	cors    *cors.Cors // may be nil
@@ -82,7 +82,7 @@ func NewHandler(cfg Config) *Handler {
 
 // Update replaces the settings. An unchanged rate limit keeps its buckets.
 func (h *Handler) Update(s Settings) {
-	next := &state{Settings: s, limiter: newLimiter(s.RateLimit)}
+	next := &handlerState{Settings: s, limiter: newLimiter(s.RateLimit)}
 	if last := h.current.Load(); last != nil && last.RateLimit == s.RateLimit {
 		next.limiter = last.limiter
 	}
@@ -115,7 +115,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, "ok")
 }
 
-func (h *Handler) acceptRequest(r *http.Request, s *state) error {
+func (h *Handler) acceptRequest(r *http.Request, s *handlerState) error {
 	reserved := h.cfg.Memory.ReserveForRequest()
 	defer reserved.Release()
 	p, err := s.readPayload(r, &reserved)
@@ -140,7 +140,7 @@ func (h *Handler) acceptRequest(r *http.Request, s *state) error {
 const maxRepeatedBytes = 32 << 20
 
 // readPayload checks the key first, so that strangers cannot use up the rate limit.
-func (s *state) readPayload(r *http.Request, reserved *memory.Reservation) (*payload, error) {
+func (s *handlerState) readPayload(r *http.Request, reserved *memory.Reservation) (*payload, error) {
 	err := httpbody.CheckKey(r, "X-API-Key", s.APIKey)
 	if err == nil && !s.RateLimit.PerApp {
 		err = s.limiter.admitRequest("")
@@ -167,7 +167,7 @@ func (s *state) readPayload(r *http.Request, reserved *memory.Reservation) (*pay
 }
 
 // forwardTraces returns only an error that a retry can avoid, so that invalid spans cost no lines.
-func (h *Handler) forwardTraces(r *http.Request, s *state, encoded []byte) error {
+func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte) error {
 	if s.ConsumeTraces == nil || len(encoded) == 0 || string(encoded) == "null" {
 		return nil
 	}
@@ -190,16 +190,16 @@ func (h *Handler) forwardTraces(r *http.Request, s *state, encoded []byte) error
 	return httpbody.Errorf(http.StatusServiceUnavailable, "forward spans: %w", err)
 }
 
-func (h *Handler) forwardLines(ctx context.Context, s *state, p *payload) error {
+func (h *Handler) forwardLines(ctx context.Context, s *handlerState, p *payload) error {
 	var stacks [][]sourcemaps.Frame
 	for _, e := range p.Exceptions {
 		stacks = append(stacks, e.Stacktrace.Frames)
 	}
 	ctx = context.WithoutCancel(ctx) // a page that closes does not wait for the response
 	s.SourceMaps.ResolveStacks(ctx, string(p.Meta.App.Release), stacks)
-	encode, sender := line.encodeLogfmt, p.Meta.buildLine()
+	encode, sender := logLine.encodeLogfmt, p.Meta.buildLine()
 	if s.JSON {
-		encode = line.encodeJSON
+		encode = logLine.encodeJSON
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()

@@ -10,8 +10,8 @@ import (
 	"github.com/go-logfmt/logfmt"
 )
 
-// A line holds the fields of a log line in their order.
-type line []field
+// A logLine holds the fields of a log line in their order.
+type logLine []field
 
 type field struct {
 	name  string
@@ -19,7 +19,7 @@ type field struct {
 }
 
 // addPairs adds pairs of name and value, except those with an empty value.
-func (l *line) addPairs(prefix string, pairs ...text) {
+func (l *logLine) addPairs(prefix string, pairs ...lenientString) {
 	for pair := range slices.Chunk(pairs, 2) {
 		if pair[1] != "" {
 			*l = append(*l, field{prefix + string(pair[0]), string(pair[1])})
@@ -27,14 +27,14 @@ func (l *line) addPairs(prefix string, pairs ...text) {
 	}
 }
 
-func (l *line) addMap(prefix string, m map[string]text) {
+func (l *logLine) addMap(prefix string, m map[string]lenientString) {
 	for _, name := range slices.Sorted(maps.Keys(m)) {
-		l.addPairs(prefix, text(name), m[name])
+		l.addPairs(prefix, lenientString(name), m[name])
 	}
 }
 
 // listLabels returns pairs of name and value. An empty value is replaced by the field of that name.
-func (l line) listLabels(configured map[string]string) (pairs []string) {
+func (l logLine) listLabels(configured map[string]string) (pairs []string) {
 	for name, value := range configured {
 		if i := slices.IndexFunc(l, func(f field) bool { return f.name == name }); i >= 0 && value == "" {
 			value = fmt.Sprint(l[i].value)
@@ -44,7 +44,7 @@ func (l line) listLabels(configured map[string]string) (pairs []string) {
 	return pairs
 }
 
-func (l line) encodeLogfmt() []byte {
+func (l logLine) encodeLogfmt() []byte {
 	var out bytes.Buffer
 	encoder := logfmt.NewEncoder(&out)
 	for _, f := range l {
@@ -53,7 +53,7 @@ func (l line) encodeLogfmt() []byte {
 	return out.Bytes()
 }
 
-func (l line) encodeJSON() []byte {
+func (l logLine) encodeJSON() []byte {
 	object := make(map[string]any, len(l))
 	for _, f := range l {
 		object[f.name] = f.value

@@ -24,81 +24,81 @@ type payload struct {
 	Meta         meta
 }
 
-// A text accepts any JSON value, because applications put numbers and objects where strings belong.
-type text string
+// A lenientString accepts any JSON value, because applications put numbers and objects where strings belong.
+type lenientString string
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (t *text) UnmarshalJSON(value []byte) error {
+func (t *lenientString) UnmarshalJSON(value []byte) error {
 	if value[0] == '"' || value[0] == 'n' {
 		return json.Unmarshal(value, (*string)(t))
 	}
-	*t = text(value)
+	*t = lenientString(value)
 	return nil
 }
 
-// common holds the fields of all items.
-type common struct {
-	Timestamp text
-	Context   map[string]text
+// commonFields holds the fields of all items.
+type commonFields struct {
+	Timestamp lenientString
+	Context   map[string]lenientString
 	Trace     struct {
-		TraceID text `json:"trace_id"`
-		SpanID  text `json:"span_id"`
+		TraceID lenientString `json:"trace_id"`
+		SpanID  lenientString `json:"span_id"`
 	}
 }
 
 type logItem struct {
-	common
-	Message, Level text
+	commonFields
+	Message, Level lenientString
 }
 
 type exception struct {
-	common
-	Type, Value text
+	commonFields
+	Type, Value lenientString
 	Stacktrace  struct{ Frames []sourcemaps.Frame }
 }
 
 type measurement struct {
-	common
-	Type   text
+	commonFields
+	Type   lenientString
 	Values map[string]*float64 // the SDK sends NaN as null
 }
 
 type event struct {
-	common
-	Name, Domain text
-	Attributes   map[string]text
+	commonFields
+	Name, Domain lenientString
+	Attributes   map[string]lenientString
 }
 
 // meta describes the sender of all items of a payload.
 type meta struct {
 	SDK struct {
-		Name, Version text
-		Integrations  []struct{ Name, Version text }
+		Name, Version lenientString
+		Integrations  []struct{ Name, Version lenientString }
 	}
-	App                 struct{ Name, Namespace, Release, Version, Environment text }
+	App                 struct{ Name, Namespace, Release, Version, Environment lenientString }
 	User, Session, Page struct {
-		ID, Email, Username, URL text
-		Attributes               map[string]text
+		ID, Email, Username, URL lenientString
+		Attributes               map[string]lenientString
 	}
-	Browser struct{ Name, Version, OS, Mobile, UserAgent, Language, ViewportWidth, ViewportHeight text }
-	View    struct{ Name text }
+	Browser struct{ Name, Version, OS, Mobile, UserAgent, Language, ViewportWidth, ViewportHeight lenientString }
+	View    struct{ Name lenientString }
 }
 
 // The names, the order and the formats of the fields below are those that dashboards for Alloy expect.
 
-func (c common) startLine(kind text) (l line) {
+func (c commonFields) startLine(kind lenientString) (l logLine) {
 	if t, err := time.Parse(time.RFC3339Nano, string(c.Timestamp)); err == nil {
-		c.Timestamp = text(t.String())
+		c.Timestamp = lenientString(t.String())
 	}
 	l.addPairs("", "timestamp", c.Timestamp, "kind", kind)
 	return l
 }
 
-func (c common) addTrace(l *line) {
+func (c commonFields) addTrace(l *logLine) {
 	l.addPairs("", "traceID", c.Trace.TraceID, "spanID", c.Trace.SpanID)
 }
 
-func (i logItem) buildLine() line {
+func (i logItem) buildLine() logLine {
 	l := i.startLine("log")
 	l.addPairs("", "message", i.Message, "level", i.Level)
 	l.addMap("context_", i.Context)
@@ -106,7 +106,7 @@ func (i logItem) buildLine() line {
 	return l
 }
 
-func (e exception) buildLine() line {
+func (e exception) buildLine() logLine {
 	stack := fmt.Appendf(nil, "%s: %s", e.Type, e.Value)
 	for _, f := range e.Stacktrace.Frames {
 		if f.Module != "" {
@@ -115,13 +115,13 @@ func (e exception) buildLine() line {
 		stack = fmt.Appendf(stack, "\n  at %s (%s:%d:%d)", f.Function, f.Filename, f.Line, f.Column)
 	}
 	l := e.startLine("exception")
-	l.addPairs("", "type", e.Type, "value", e.Value, "stacktrace", text(stack), "hash", text(fmt.Sprint(xxh3.HashString(string(e.Value)))))
+	l.addPairs("", "type", e.Type, "value", e.Value, "stacktrace", lenientString(stack), "hash", lenientString(fmt.Sprint(xxh3.HashString(string(e.Value)))))
 	l.addMap("context_", e.Context)
 	e.addTrace(&l)
 	return l
 }
 
-func (m measurement) buildLine() line {
+func (m measurement) buildLine() logLine {
 	maps.DeleteFunc(m.Values, func(_ string, v *float64) bool { return v == nil })
 	l, names := m.startLine("measurement"), slices.Sorted(maps.Keys(m.Values))
 	l.addPairs("", "type", m.Type)
@@ -138,7 +138,7 @@ func (m measurement) buildLine() line {
 	return l
 }
 
-func (e event) buildLine() line {
+func (e event) buildLine() logLine {
 	l := e.startLine("event")
 	l.addPairs("event_", "name", e.Name, "domain", e.Domain)
 	l.addMap("event_data_", e.Attributes)
@@ -146,13 +146,13 @@ func (e event) buildLine() line {
 	return l
 }
 
-func (m *meta) buildLine() (l line) {
+func (m *meta) buildLine() (l logLine) {
 	var integrations []string
 	for _, i := range m.SDK.Integrations {
 		integrations = append(integrations, string(i.Name+":"+i.Version))
 	}
 	a, b := m.App, m.Browser
-	l.addPairs("sdk_", "name", m.SDK.Name, "version", m.SDK.Version, "integrations", text(strings.Join(integrations, ",")))
+	l.addPairs("sdk_", "name", m.SDK.Name, "version", m.SDK.Version, "integrations", lenientString(strings.Join(integrations, ",")))
 	l.addPairs("app_", "name", a.Name, "namespace", a.Namespace, "release", a.Release, "version", a.Version, "environment", a.Environment)
 	l.addPairs("user_", "email", m.User.Email, "id", m.User.ID, "username", m.User.Username)
 	l.addMap("user_attr_", m.User.Attributes)
@@ -167,7 +167,7 @@ func (m *meta) buildLine() (l line) {
 }
 
 // An item becomes one line.
-type item interface{ buildLine() line }
+type item interface{ buildLine() logLine }
 
 func (p *payload) listItems() []item {
 	return appendItems(appendItems(appendItems(appendItems(nil, p.Logs), p.Exceptions), p.Measurements), p.Events)

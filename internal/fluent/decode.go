@@ -38,8 +38,8 @@ func (d *decoder) fail(err error) {
 	}
 }
 
-// read applies a function of the library to the next bytes.
-func read[T any](d *decoder, f func([]byte) (T, []byte, error)) (value T) {
+// readValue applies a function of the library to the next bytes.
+func readValue[T any](d *decoder, f func([]byte) (T, []byte, error)) (value T) {
 	if d.err != nil {
 		return value
 	}
@@ -58,10 +58,10 @@ func (d *decoder) reserve(bytes int) {
 	}
 }
 
-func (d *decoder) readArrayHeader() int { return int(read(d, msgp.ReadArrayHeaderBytes)) }
+func (d *decoder) readArrayHeader() int { return int(readValue(d, msgp.ReadArrayHeaderBytes)) }
 
 func (d *decoder) readMapHeader() int {
-	n := int(read(d, msgp.ReadMapHeaderBytes))
+	n := int(readValue(d, msgp.ReadMapHeaderBytes))
 	if n > maxFields {
 		d.fail(fmt.Errorf("a map has %d fields; the limit is %d", n, maxFields))
 	}
@@ -71,9 +71,9 @@ func (d *decoder) readMapHeader() int {
 // readBytes returns a string or binary value, as a part of the message.
 func (d *decoder) readBytes() []byte {
 	if msgp.NextType(d.rest) == msgp.BinType {
-		return read(d, msgp.ReadBytesZC)
+		return readValue(d, msgp.ReadBytesZC)
 	}
-	return read(d, msgp.ReadStringZC)
+	return readValue(d, msgp.ReadStringZC)
 }
 
 func (d *decoder) readText() string {
@@ -119,7 +119,7 @@ func (d *decoder) readTime() time.Time {
 	if t, ok := d.readEventTime(); ok {
 		return t
 	}
-	return time.Unix(read(d, msgp.ReadInt64Bytes), 0)
+	return time.Unix(readValue(d, msgp.ReadInt64Bytes), 0)
 }
 
 // readEventTime reads the extension 0, which has seconds and nanoseconds, if that is next.
@@ -142,17 +142,17 @@ func (d *decoder) decodeValue(to pcommon.Value, depth int) {
 	case msgp.StrType, msgp.BinType:
 		to.SetStr(d.readText())
 	case msgp.BoolType:
-		to.SetBool(read(d, msgp.ReadBoolBytes))
+		to.SetBool(readValue(d, msgp.ReadBoolBytes))
 	case msgp.IntType:
-		to.SetInt(read(d, msgp.ReadInt64Bytes))
+		to.SetInt(readValue(d, msgp.ReadInt64Bytes))
 	case msgp.UintType:
-		if n := read(d, msgp.ReadUint64Bytes); n > math.MaxInt64 {
+		if n := readValue(d, msgp.ReadUint64Bytes); n > math.MaxInt64 {
 			to.SetStr(strconv.FormatUint(n, 10))
 		} else {
 			to.SetInt(int64(n))
 		}
 	case msgp.Float32Type, msgp.Float64Type:
-		to.SetDouble(read(d, msgp.ReadFloat64Bytes))
+		to.SetDouble(readValue(d, msgp.ReadFloat64Bytes))
 	case msgp.ArrayType:
 		for n, list := d.readArrayHeader(), to.SetEmptySlice(); n > 0 && d.err == nil; n-- {
 			d.decodeValue(list.AppendEmpty(), depth-1)
@@ -166,11 +166,11 @@ func (d *decoder) decodeValue(to pcommon.Value, depth int) {
 			to.SetStr(t.UTC().Format(time.RFC3339Nano))
 			return
 		}
-		read(d, skip) // nil, or an extension without a meaning in the protocol
+		readValue(d, skipValue) // nil, or an extension without a meaning in the protocol
 	}
 }
 
-func skip(b []byte) (_ struct{}, rest []byte, err error) {
+func skipValue(b []byte) (_ struct{}, rest []byte, err error) {
 	rest, err = msgp.Skip(b)
 	return struct{}{}, rest, err
 }

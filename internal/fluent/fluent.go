@@ -52,7 +52,7 @@ func (r *Reader) WaitForMessage() error {
 
 // Read returns the next message, and reserves its memory. After an error the Reader is unusable.
 func (r *Reader) Read(reserved *memory.Reservation) (Message, error) {
-	out := buffer{reserved: reserved}
+	out := limitedBuffer{reserved: reserved}
 	if err := copyObject(&out, r.in); err != nil {
 		return Message{}, err
 	}
@@ -60,13 +60,13 @@ func (r *Reader) Read(reserved *memory.Reservation) (Message, error) {
 	return d.decodeMessage()
 }
 
-// A buffer is an io.Writer with a limit, whose memory is reserved.
-type buffer struct {
+// A limitedBuffer is an io.Writer with a limit, whose memory is reserved.
+type limitedBuffer struct {
 	bytes    []byte
 	reserved *memory.Reservation
 }
 
-func (b *buffer) Write(p []byte) (n int, err error) {
+func (b *limitedBuffer) Write(p []byte) (n int, err error) {
 	size := len(b.bytes) + len(p)
 	if size > maxBytes {
 		return 0, errTooLarge
@@ -155,7 +155,7 @@ func decompress(packed []byte, reserved *memory.Reservation) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := buffer{reserved: reserved}
+	out := limitedBuffer{reserved: reserved}
 	_, err = io.Copy(&out, in)
 	return out.bytes, errors.Join(err, in.Close())
 }

@@ -109,7 +109,7 @@ func mustScrape(t *testing.T, c *Client) prometheus.Collector {
 }
 
 // The file is the output of github-exporter v1.3.1 for validResponses.
-func TestSeriesAreThoseOfGitHubExporter(t *testing.T) {
+func TestSeriesMatchGitHubExporter(t *testing.T) {
 	want, err := os.Open("testdata/github-exporter.prom")
 	if err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ type sample struct {
 type window struct {
 	start    time.Time
 	memory   *memory.Account
-	builders map[seriesKey]*builder
+	builders map[seriesKey]*profileBuilder
 }
 
 type seriesKey struct {
@@ -47,8 +47,8 @@ type seriesKey struct {
 	kind   profileType
 }
 
-// A builder makes the profile of one series.
-type builder struct {
+// A profileBuilder makes the profile of one series.
+type profileBuilder struct {
 	labels    labels.Labels
 	profile   profile.Profile
 	locations map[frame]*profile.Location
@@ -59,7 +59,7 @@ type builder struct {
 const locationBytes, sampleBytes = 400, 300
 
 func newWindow(start time.Time, account *memory.Account) *window {
-	return &window{start, account, map[seriesKey]*builder{}}
+	return &window{start, account, map[seriesKey]*profileBuilder{}}
 }
 
 // addSample adds a sample, unless its stack is new and the memory budget is used up.
@@ -85,11 +85,11 @@ func (w *window) addSample(s sample) {
 	}
 }
 
-func (w *window) findBuilder(s sample) *builder {
+func (w *window) findBuilder(s sample) *profileBuilder {
 	key := seriesKey{string(s.target.Bytes(nil)), s.kind}
 	if w.builders[key] == nil {
 		name, valueType := cmp.Or(s.target.Get(profiles.LabelName), s.kind.name), &profile.ValueType{Type: s.kind.sampleType, Unit: s.kind.unit}
-		w.builders[key] = &builder{
+		w.builders[key] = &profileBuilder{
 			labels: labels.NewBuilder(s.target).Set(profiles.LabelName, name).Labels(),
 			profile: profile.Profile{
 				SampleType: []*profile.ValueType{valueType}, PeriodType: valueType, Period: s.kind.period,
@@ -101,7 +101,7 @@ func (w *window) findBuilder(s sample) *builder {
 	return w.builders[key]
 }
 
-func (b *builder) addLocation(f frame) *profile.Location {
+func (b *profileBuilder) addLocation(f frame) *profile.Location {
 	p, id := &b.profile, uint64(len(b.locations)+1)
 	function := &profile.Function{ID: id, Name: telemetry.Text(f.function), Filename: telemetry.Text(f.file)}
 	location := &profile.Location{ID: id, Mapping: p.Mapping[0], Line: []profile.Line{{Function: function, Line: f.line}}}

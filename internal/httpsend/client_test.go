@@ -44,16 +44,16 @@ func (nopSigner) WrapTransport(next http.RoundTripper) (http.RoundTripper, error
 
 // The receiver cannot tell how a request was sent, nor the sender how it was
 // answered.
-func TestPlainRequestsAreThoseOfTheLibrary(t *testing.T) {
+func TestPlainRequestsMatchNetHTTP(t *testing.T) {
 	testcert.RunWithBothSchemes(t, compareRequests)
 }
 
 func compareRequests(t *testing.T, scheme string) {
-	asked := make(chan *http.Request, 1)
+	requests := make(chan *http.Request, 1)
 	bodies := make(chan string, 1)
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		asked <- r
+		requests <- r
 		bodies <- string(body)
 		switch len(body) {
 		case 0:
@@ -85,17 +85,17 @@ func compareRequests(t *testing.T, scheme string) {
 				if !ok {
 					t.Fatalf("%+v: not sent", cfg)
 				}
-				first, body := <-asked, <-bodies
+				plainReq, body := <-requests, <-bodies
 				want := c.postWithLibrary(t.Context(), r)
-				seen := <-asked
+				libraryReq := <-requests
 				if again := <-bodies; body != sent || again != sent {
 					t.Errorf("bodies %q and %q; want %q", body, again, sent)
 				}
-				if diff := gocmp.Diff(seen.Header, first.Header); diff != "" {
+				if diff := gocmp.Diff(libraryReq.Header, plainReq.Header); diff != "" {
 					t.Errorf("header (-library +plain):\n%s", diff)
 				}
-				if first.RequestURI != seen.RequestURI || first.Host != seen.Host || first.ContentLength != seen.ContentLength {
-					t.Errorf("%+v; the library's is %+v", first, seen)
+				if plainReq.RequestURI != libraryReq.RequestURI || plainReq.Host != libraryReq.Host || plainReq.ContentLength != libraryReq.ContentLength {
+					t.Errorf("%+v; the library's is %+v", plainReq, libraryReq)
 				}
 				if got != want || sent == "" && len(written) != 2 || sent == "22" && !strings.HasSuffix(got.Text, "total ignored: 3 out of 9") {
 					t.Errorf("reply %+v with counts %q; want %+v", got, written, want)
@@ -121,7 +121,7 @@ func compareRequests(t *testing.T, scheme string) {
 	}}}})
 }
 
-func TestWhatIsNotPlainIsLeftToTheLibrary(t *testing.T) {
+func TestUnsupportedConfigUsesNetHTTP(t *testing.T) {
 	f := func(cfg Config, want bool) {
 		t.Helper()
 		if got := newClient(t, cfg, nil).plain != nil; got != want {
@@ -145,30 +145,30 @@ func TestWhatIsNotPlainIsLeftToTheLibrary(t *testing.T) {
 }
 
 // A receiver behind a redirect is asked as before, and only once the plain way.
-func TestUnusualAnswersAreAskedForAgainWithTheLibrary(t *testing.T) {
-	var asked, taken atomic.Int32
+func TestUnsupportedResponseFallsBackToNetHTTP(t *testing.T) {
+	var redirected, accepted atomic.Int32
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/push" {
-			asked.Add(1)
+			redirected.Add(1)
 			http.Redirect(w, r, "/new", http.StatusPermanentRedirect)
 			return
 		}
 		if body, _ := io.ReadAll(r.Body); string(body) == "abc" {
-			taken.Add(1)
+			accepted.Add(1)
 		}
 	}))
 	defer srv.Close()
 	c := newClient(t, Config{URL: srv.URL + "/push", HTTP: config.HTTPClientConfig{FollowRedirects: true}}, nil)
 	for i := range int32(3) {
 		r := c.Post(t.Context(), Request{Body: []byte("abc")})
-		if r.Err != nil || r.Status != http.StatusOK || asked.Load() != i+2 || taken.Load() != i+1 {
-			t.Errorf("%+v after %d questions, %d taken", r, asked.Load(), taken.Load())
+		if r.Err != nil || r.Status != http.StatusOK || redirected.Load() != i+2 || accepted.Load() != i+1 {
+			t.Errorf("%+v after %d questions, %d taken", r, redirected.Load(), accepted.Load())
 		}
 	}
 }
 
 // Nobody would notice any more that the server has closed them.
-func TestConnectionsToAnUnusualReceiverAreClosed(t *testing.T) {
+func TestFallbackClosesPlainConnections(t *testing.T) {
 	var both sync.WaitGroup
 	both.Add(2)
 	closed := make(chan struct{}, 3)
@@ -209,7 +209,7 @@ func TestConnectionsToAnUnusualReceiverAreClosed(t *testing.T) {
 	}
 }
 
-func TestErrorsOfPlainRequestsAreThoseOfTheLibrary(t *testing.T) {
+func TestPlainErrorsMatchNetHTTP(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -228,7 +228,7 @@ func TestErrorsOfPlainRequestsAreThoseOfTheLibrary(t *testing.T) {
 	f(10 * time.Second)
 }
 
-func TestResponseInHTTP10IsNotAskedForTwice(t *testing.T) {
+func TestHTTP10ResponseCausesNoDuplicateRequest(t *testing.T) {
 	f := func(response string, want deliver.Outcome) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {

@@ -21,9 +21,9 @@ import (
 // A plainClient sends requests with package post.
 type plainClient struct {
 	*post.Client
-	credentials *httpauth.Source
-	fields      []Field     // of every request
-	unusual     atomic.Bool // the receiver responds in a way that is left to net/http
+	credentials   *httpauth.Source
+	fields        []Field     // of every request
+	needsFallback atomic.Bool // the receiver responds in a way that is left to net/http
 }
 
 // newPlainClient returns nil if the endpoint needs net/http.
@@ -77,7 +77,7 @@ func (p *plainClient) formatHeader(own []Field, c *httpauth.Credentials) string 
 // postPlain sends a request with package post. If ok is false, it must be sent with net/http.
 func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply, ok bool) {
 	p := c.plain
-	if p == nil || p.unusual.Load() || slices.ContainsFunc(r.Header, isInvalid) {
+	if p == nil || p.needsFallback.Load() || slices.ContainsFunc(r.Header, isInvalid) {
 		return reply, false
 	}
 	to := c.resolveURL(r)
@@ -96,19 +96,19 @@ func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply,
 			r.See(name, value)
 		}
 	}
-	a, err := p.Post(ctx, request)
+	resp, err := p.Post(ctx, request)
 	switch {
 	case errors.Is(err, tlsclient.ErrHandshake):
 		return deliver.Reply{}, false
 	case errors.Is(err, post.ErrUnusual):
-		p.unusual.Store(true)
+		p.needsFallback.Store(true)
 		p.Close()
-		if a.Code == 0 {
+		if resp.Code == 0 {
 			return deliver.Reply{}, false
 		}
 	case err != nil:
 		return deliver.Reply{Err: &url.Error{Op: "Post", URL: to.Redacted(), Err: err}}, true
 	}
-	reply.Status, reply.Text = a.Code, shortenBody(a.Body)
+	reply.Status, reply.Text = resp.Code, shortenBody(resp.Body)
 	return reply, true
 }

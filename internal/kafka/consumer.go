@@ -157,9 +157,9 @@ func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) (err err
 		if errors.Is(f.Err, kerr.UnknownTopicID) { // the client would never read a new topic of that name
 			err = fmt.Errorf("topic %s was deleted: %w", f.Topic, f.Err)
 		} else if f.Err != nil && f.Topic != "" {
-			c.health.noteError(fmt.Errorf("read partition %d of %s: %w", f.Partition, f.Topic, f.Err))
+			c.health.reportError(fmt.Errorf("read partition %d of %s: %w", f.Partition, f.Topic, f.Err))
 		} else if f.Err != pollCtx.Err() {
-			c.health.noteError(f.Err)
+			c.health.reportError(f.Err)
 		}
 		if len(f.Records) > 0 {
 			p := c.findPartition(f.Records[0])
@@ -185,7 +185,7 @@ func (c *consumer) storeRecords(ctx context.Context, p *Partition, records []*kg
 		if records = records[n:]; err == nil {
 			return
 		}
-		c.health.noteError(err)
+		c.health.reportError(err)
 	}
 }
 

@@ -26,13 +26,13 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-func waitUntil(t *testing.T, what string, ok func() bool) {
+func waitUntil(t *testing.T, description string, ok func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for !ok() {
 		if !backoff.Sleep(ctx, 10*time.Millisecond) {
-			t.Fatal("timeout: ", what)
+			t.Fatal("timeout: ", description)
 		}
 	}
 }
@@ -117,7 +117,7 @@ func TestStartAtEndSkipsNothingAfterTheFirstJoin(t *testing.T) {
 	startMember(t, b, atEnd).awaitLines(t, "during the restart")
 }
 
-func TestRebalancesNeitherLoseNorDoubleRecords(t *testing.T) {
+func TestRebalancesNeitherLoseNorDuplicateRecords(t *testing.T) {
 	t.Parallel()
 	b := kafkatest.StartBroker(t, kfake.SeedTopics(6, "logs"))
 	client, members := b.Connect(), []*member{startMember(t, b, nil)}
@@ -159,7 +159,7 @@ func TestFaultsOfTheBrokerAreReported(t *testing.T) {
 	startMember(t, &kafkatest.Broker{Address: testport.ReserveAddr(t)}, nil).awaitProblem(t, "connection refused")
 }
 
-func TestDecompressionAsksTheMemoryBudget(t *testing.T) {
+func TestDecompressionRespectsTheMemoryBudget(t *testing.T) {
 	account, _ := memorytest.NewAccount(16 << 20)
 	if _, err := newDecompressor(account).Decompress(fuzztest.Gzip(make([]byte, 32<<20)), kgo.CodecGzip); !memory.IsTooLarge(err) && !memory.IsExhausted(err) {
 		t.Errorf("got %v", err)

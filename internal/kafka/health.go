@@ -28,8 +28,8 @@ type healthCheck struct {
 	lastError atomic.Int64 // Unix ns
 }
 
-// noteError reports err, unless it is nil or the result of a stop.
-func (h *healthCheck) noteError(err error) {
+// reportError reports err, unless it is nil or the result of a stop.
+func (h *healthCheck) reportError(err error) {
 	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed) {
 		h.lastError.Store(time.Now().UnixNano())
 		h.report(err)
@@ -40,7 +40,7 @@ func (h *healthCheck) noteError(err error) {
 // one is enough.
 func (h *healthCheck) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	if err != nil && broker.NodeID >= 0 {
-		h.noteError(fmt.Errorf("connect to broker %d at its advertised address: %w", broker.NodeID, err))
+		h.reportError(fmt.Errorf("connect to broker %d at its advertised address: %w", broker.NodeID, err))
 	}
 }
 
@@ -54,14 +54,14 @@ func (h *healthCheck) checkCommit(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, re
 		}
 	}
 	if err != nil && !errors.Is(err, kerr.RebalanceInProgress) {
-		h.noteError(fmt.Errorf("commit offsets: %w", err))
+		h.reportError(fmt.Errorf("commit offsets: %w", err))
 	}
 }
 
 // watchTopics checks until ctx is done that a broker responds and has the topics.
 func (h *healthCheck) watchTopics(ctx context.Context, client *kgo.Client, topics []string) {
 	for ; ctx.Err() == nil; backoff.Sleep(ctx, checkInterval) {
-		h.noteError(CheckTopics(ctx, client, slices.DeleteFunc(slices.Clone(topics), isPattern), false))
+		h.reportError(CheckTopics(ctx, client, slices.DeleteFunc(slices.Clone(topics), isPattern), false))
 		if ctx.Err() == nil && time.Since(time.Unix(0, h.lastError.Load())) > errorLifetime {
 			h.report(nil)
 		}

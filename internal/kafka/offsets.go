@@ -32,7 +32,7 @@ func (c *consumer) markOffsets(client *kgo.Client) {
 // commitRevoked commits before other members get the partitions, so that they repeat nothing.
 func (c *consumer) commitRevoked(ctx context.Context, client *kgo.Client, revoked map[string][]int32) {
 	if err := client.CommitMarkedOffsets(ctx); err != nil {
-		c.health.noteError(fmt.Errorf("commit offsets: %w", err))
+		c.health.reportError(fmt.Errorf("commit offsets: %w", err))
 	}
 	c.removePartitions(ctx, client, revoked)
 }

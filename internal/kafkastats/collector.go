@@ -116,7 +116,7 @@ func (c *Collector) collect(ch chan<- prometheus.Metric) {
 	defer c.running.Done()
 	s := &scrape{Collector: c, out: ch}
 	if refresh {
-		s.check(c.client.RefreshMetadata(), "cannot refresh the metadata of Kafka")
+		s.checkRequest(c.client.RefreshMetadata(), "cannot refresh the metadata of Kafka")
 	}
 	brokers := c.client.Brokers()
 	s.emit(brokerCount, float64(len(brokers)))
@@ -126,7 +126,7 @@ func (c *Collector) collect(ch chan<- prometheus.Metric) {
 	s.collectTopics()
 	s.collectGroups()
 	if len(c.config.ZooKeepers) > 0 {
-		s.check(s.collectZooKeeper(), "cannot read the offsets in ZooKeeper")
+		s.checkRequest(s.collectZooKeeper(), "cannot read the offsets in ZooKeeper")
 	}
 }
 
@@ -137,12 +137,12 @@ type scrape struct {
 	newest map[string]map[int32]int64 // by selected topic and partition; collectTopics sets it
 }
 
-func (s *scrape) emit(f family, value float64, labels ...string) {
+func (s *scrape) emit(f metricFamily, value float64, labels ...string) {
 	s.out <- prometheus.MustNewConstMetric(f.desc, f.valueType, value, labels...)
 }
 
-// check reports whether a request has succeeded. It logs a failure unless Close has caused it.
-func (s *scrape) check(err error, message string, attributes ...any) bool {
+// checkRequest reports whether a request has succeeded. It logs a failure unless Close has caused it.
+func (s *scrape) checkRequest(err error, message string, attributes ...any) bool {
 	if err == nil || errors.Is(err, sarama.ErrNoError) {
 		return true
 	}

@@ -97,7 +97,7 @@ func checkPage(t *testing.T, c *Collector, want, unwanted string) {
 	}
 }
 
-func TestSeriesMatchThoseOfKafkaExporter(t *testing.T) {
+func TestSeriesMatchKafkaExporter(t *testing.T) {
 	cl := startCluster(t)
 	c := cl.open(Config{})
 	readPage(t, c)

@@ -55,7 +55,7 @@ func (s *scrape) listGroups(broker *sarama.Broker) map[string]string {
 		}
 		_ = broker.Close()
 	}
-	if !s.check(err, "cannot list consumer groups", "broker", broker.Addr()) {
+	if !s.checkRequest(err, "cannot list consumer groups", "broker", broker.Addr()) {
 		return nil
 	}
 	groups := map[string]string{}
@@ -69,7 +69,7 @@ func (s *scrape) listGroups(broker *sarama.Broker) map[string]string {
 
 func (s *scrape) collectBrokerGroups(broker *sarama.Broker, names []string) {
 	response, err := broker.DescribeGroups(&sarama.DescribeGroupsRequest{Groups: names})
-	if !s.check(err, "cannot describe consumer groups", "broker", broker.Addr()) {
+	if !s.checkRequest(err, "cannot describe consumer groups", "broker", broker.Addr()) {
 		return
 	}
 	for _, group := range response.Groups {
@@ -91,7 +91,7 @@ func (s *scrape) selectPartitions(group *sarama.GroupDescription) map[partition]
 	}
 	for _, member := range group.Members {
 		assignment, err := member.GetMemberAssignment() // nil during a rebalance
-		if !s.check(err, "cannot parse the assignment of a member", "group", group.GroupId) || assignment == nil {
+		if !s.checkRequest(err, "cannot parse the assignment of a member", "group", group.GroupId) || assignment == nil {
 			continue
 		}
 		for topic, ids := range assignment.Topics {
@@ -120,7 +120,7 @@ func (s *scrape) collectGroup(broker *sarama.Broker, group string, selected map[
 		}
 	}
 	response, err := broker.FetchOffset(request)
-	if !s.check(err, "cannot read committed offsets", "group", group) {
+	if !s.checkRequest(err, "cannot read committed offsets", "group", group) {
 		return
 	}
 	for topic, blocks := range response.Blocks {
@@ -153,7 +153,7 @@ func (s *scrape) emitOffsets(group, topic string, blocks map[int32]*sarama.Offse
 	}
 	var offsetSum, lagSum int64
 	for id, block := range blocks {
-		if !s.check(block.Err, "cannot read a committed offset", "group", group, "topic", topic, "partition", id) {
+		if !s.checkRequest(block.Err, "cannot read a committed offset", "group", group, "topic", topic, "partition", id) {
 			continue
 		}
 		labels := []string{group, topic, strconv.Itoa(int(id))}
@@ -163,7 +163,7 @@ func (s *scrape) emitOffsets(group, topic string, blocks map[int32]*sarama.Offse
 		if !ok {
 			continue
 		}
-		s.lags.record(group, partition{topic, id}, sample{newest, time.Now().UnixMilli()})
+		s.lags.recordSample(group, partition{topic, id}, sample{newest, time.Now().UnixMilli()})
 		lag := int64(noOffset)
 		if block.Offset != noOffset {
 			lag = newest - block.Offset
@@ -176,7 +176,7 @@ func (s *scrape) emitOffsets(group, topic string, blocks map[int32]*sarama.Offse
 }
 
 func (s *scrape) emitEstimate(group string, p partition, committed int64) {
-	producedMillis, method, ok := s.lags.estimate(group, p, committed)
+	producedMillis, method, ok := s.lags.estimateTime(group, p, committed)
 	if ok {
 		labels := []string{group, p.topic, strconv.Itoa(int(p.id))}
 		s.emit(lagMillis, float64(time.Now().UnixMilli())-producedMillis, labels...)

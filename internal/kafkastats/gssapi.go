@@ -51,7 +51,7 @@ type gssapiSession struct{ key types.EncryptionKey }
 // Challenge returns the last token.
 func (s gssapiSession) Challenge(challenge []byte) (done bool, token []byte, err error) {
 	err = supervise.Catch(func() (err error) {
-		token, err = answerChallenge(challenge, s.key)
+		token, err = respondToChallenge(challenge, s.key)
 		return err
 	})
 	return true, token, err
@@ -97,8 +97,8 @@ func encodeInitialToken(ticket *messages.KDCRepFields, realm string) ([]byte, er
 	return asn1tools.AddASNAppTag(append([]byte(header), body...), 0), err
 }
 
-// answerChallenge verifies the broker's offer of security layers, and returns a token that accepts it.
-func answerChallenge(challenge []byte, key types.EncryptionKey) ([]byte, error) {
+// respondToChallenge verifies the broker's offer of security layers, and returns a token that accepts it.
+func respondToChallenge(challenge []byte, key types.EncryptionKey) ([]byte, error) {
 	var offer gssapi.WrapToken
 	if err := offer.Unmarshal(challenge, true); err != nil {
 		return nil, err
@@ -106,9 +106,9 @@ func answerChallenge(challenge []byte, key types.EncryptionKey) ([]byte, error) 
 	if _, err := offer.Verify(key, keyusage.GSSAPI_ACCEPTOR_SEAL); err != nil {
 		return nil, err
 	}
-	answer, err := gssapi.NewInitiatorWrapToken(offer.Payload, key)
+	response, err := gssapi.NewInitiatorWrapToken(offer.Payload, key)
 	if err != nil {
 		return nil, err
 	}
-	return answer.Marshal()
+	return response.Marshal()
 }

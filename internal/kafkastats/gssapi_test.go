@@ -135,9 +135,9 @@ func (l *login) respondAsKDC(address string, request []byte) (step int, response
 
 func (l *login) respondAsBroker(request []byte) []byte {
 	key := l.selectSessionKey()
-	var answer gssapi.WrapToken
-	if answer.Unmarshal(request, false) == nil {
-		l.accepted, _ = answer.Verify(key, keyusage.GSSAPI_INITIATOR_SEAL)
+	var response gssapi.WrapToken
+	if response.Unmarshal(request, false) == nil {
+		l.accepted, _ = response.Verify(key, keyusage.GSSAPI_INITIATOR_SEAL)
 		return nil
 	}
 	offer := gssapi.WrapToken{Flags: 1, Payload: []byte{1, 0, 0, 0}}

@@ -23,8 +23,8 @@ type (
 	kdcReply   interface{ Unmarshal([]byte) error }
 )
 
-// exchange sends request to the KDCs of realm until one responds. A rejection is a messages.KRBError.
-func (k *kerberosClient) exchange(ctx context.Context, realm string, request kdcRequest, reply kdcReply) error {
+// queryKDC sends request to the KDCs of realm until one responds. A rejection is a messages.KRBError.
+func (k *kerberosClient) queryKDC(ctx context.Context, realm string, request kdcRequest, reply kdcReply) error {
 	body, err := request.Marshal()
 	if err != nil {
 		return err

@@ -94,7 +94,7 @@ func (k *kerberosClient) fetchInitialTicket(ctx context.Context) (*messages.KDCR
 	for range maxReferrals + 2 {
 		var reply messages.ASRep
 		var rejection messages.KRBError
-		switch err := k.exchange(ctx, realm, &request, &reply); {
+		switch err := k.queryKDC(ctx, realm, &request, &reply); {
 		case err == nil:
 			if _, err = k.validateKeyParameters(reply.PAData); err == nil {
 				err = validateReply(&reply.KDCRepFields)
@@ -194,7 +194,7 @@ func (k *kerberosClient) fetchTicket(ctx context.Context, tgt *messages.KDCRepFi
 			return nil, err
 		}
 		var reply messages.TGSRep
-		if err := k.exchange(ctx, realm, &request, &reply); err != nil {
+		if err := k.queryKDC(ctx, realm, &request, &reply); err != nil {
 			return nil, err
 		}
 		if err := validateReply(&reply.KDCRepFields); err != nil {

@@ -19,15 +19,15 @@ type sample struct{ offset, unixMillis int64 }
 // A history has samples in the order of their offsets, which are distinct.
 type history []sample
 
-// search returns the index of the first sample whose offset is not less than offset.
-func (h history) search(offset int64) (index int, found bool) {
+// searchOffset returns the index of the first sample whose offset is not less than offset.
+func (h history) searchOffset(offset int64) (index int, found bool) {
 	return slices.BinarySearchFunc(h, offset, func(s sample, offset int64) int { return cmp.Compare(s.offset, offset) })
 }
 
 // add returns h with s as the last of at most limit samples, in a capacity of at most limit.
 // Samples with higher offsets are from before a truncation of the partition, and are dropped.
 func (h history) add(s sample, limit int) history {
-	end, _ := h.search(s.offset)
+	end, _ := h.searchOffset(s.offset)
 	kept := h[max(0, end-limit+1):end]
 	if len(kept) == cap(h) || cap(h) > limit {
 		h = make(history, 0, min(limit, 2*len(kept)+2))
@@ -35,13 +35,13 @@ func (h history) add(s sample, limit int) history {
 	return append(append(h[:0], kept...), s)
 }
 
-// estimate returns the time at which offset was the newest, on the line through two samples. Before
+// estimateTime returns the time at which offset was the newest, on the line through two samples. Before
 // the first sample, these are the first and the last one. Otherwise they are the second sample on
 // each side where there is one, as in kafka_exporter. h needs two samples.
-func (h history) estimate(offset int64) (unixMillis float64, method family) {
+func (h history) estimateTime(offset int64) (unixMillis float64, method metricFamily) {
 	low, high, method := h[0], h[len(h)-1], lagExtrapolated
 	if offset >= low.offset {
-		above, found := h.search(offset)
+		above, found := h.searchOffset(offset)
 		below := above - 1
 		if found {
 			below = above
@@ -74,7 +74,7 @@ func (t *lagTable) computeLimitLocked() int {
 
 func measureEntry(group string, p partition) int { return entryBytes + len(group) + len(p.topic) }
 
-func (t *lagTable) record(group string, p partition, s sample) {
+func (t *lagTable) recordSample(group string, p partition, s sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h, ok := t.groups[group][p]
@@ -91,15 +91,15 @@ func (t *lagTable) record(group string, p partition, s sample) {
 	t.groups[group][p] = h.add(s, t.computeLimitLocked())
 }
 
-// estimate returns the time at which offset was the newest. It needs two distinct offsets.
-func (t *lagTable) estimate(group string, p partition, offset int64) (unixMillis float64, method family, ok bool) {
+// estimateTime returns the time at which offset was the newest. It needs two distinct offsets.
+func (t *lagTable) estimateTime(group string, p partition, offset int64) (unixMillis float64, method metricFamily, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if h := t.groups[group][p]; len(h) >= 2 {
-		unixMillis, method = h.estimate(offset)
+		unixMillis, method = h.estimateTime(offset)
 		return unixMillis, method, true
 	}
-	return 0, family{}, false
+	return 0, metricFamily{}, false
 }
 
 func (t *lagTable) listPartitions(group string) []partition {

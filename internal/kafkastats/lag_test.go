@@ -8,9 +8,9 @@ import (
 
 func TestEstimateFollowsTheSamples(t *testing.T) {
 	h := history{{10, 1000}, {20, 2000}, {30, 4000}, {40, 7000}, {50, 11000}}
-	f := func(offset int64, want float64, wantMethod family) {
+	f := func(offset int64, want float64, wantMethod metricFamily) {
 		t.Helper()
-		if got, method := h.estimate(offset); got != want || method != wantMethod {
+		if got, method := h.estimateTime(offset); got != want || method != wantMethod {
 			t.Errorf("offset %d: got %v, %v; want %v", offset, got, method.desc, want)
 		}
 	}
@@ -43,11 +43,11 @@ func TestHistoryKeepsTheNewestSamples(t *testing.T) {
 func TestLagTableIsBounded(t *testing.T) {
 	table, first := newLagTable(1<<30), partition{"t", 0}
 	for offset := range int64(5000) {
-		table.record("g", first, sample{offset, offset})
+		table.recordSample("g", first, sample{offset, offset})
 	}
 	long := strings.Repeat("g", 30_000)
 	for id := range int32(10_000) {
-		table.record(long, partition{"t", id}, sample{})
+		table.recordSample(long, partition{"t", id}, sample{})
 	}
 	if n := len(table.listPartitions(long)); n == 0 || n*len(long) > maxIndexBytes {
 		t.Errorf("%d histories", n)

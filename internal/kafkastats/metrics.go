@@ -2,18 +2,18 @@ package kafkastats
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// A family describes the series of one name.
-type family struct {
+// A metricFamily describes the series of one name.
+type metricFamily struct {
 	desc      *prometheus.Desc
 	valueType prometheus.ValueType
 }
 
-func newGauge(name, help string, labels ...string) family {
-	return family{prometheus.NewDesc("kafka_"+name, help, labels, nil), prometheus.GaugeValue}
+func newGauge(name, help string, labels ...string) metricFamily {
+	return metricFamily{prometheus.NewDesc("kafka_"+name, help, labels, nil), prometheus.GaugeValue}
 }
 
-func newCounter(name, help string, labels ...string) family {
-	return family{prometheus.NewDesc("kafka_"+name, help, labels, nil), prometheus.CounterValue}
+func newCounter(name, help string, labels ...string) metricFamily {
+	return metricFamily{prometheus.NewDesc("kafka_"+name, help, labels, nil), prometheus.CounterValue}
 }
 
 // The names, help texts and labels are those of grafana/kafka_exporter.
@@ -51,7 +51,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
-	for _, f := range []family{
+	for _, f := range []metricFamily{
 		brokerCount, brokerInfo, partitionCount, newestOffset, oldestOffset, leaderID, replicaCount, inSyncCount, leaderPreferred, underReplicated,
 		memberCount, groupOffset, groupOffsetSum, groupLag, groupLagSum, zooKeeperLag, lagMillis, lagInterpolated, lagExtrapolated,
 	} {

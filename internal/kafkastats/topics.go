@@ -12,7 +12,7 @@ import (
 // collectTopics emits the series of all selected topics, and sets s.newest.
 func (s *scrape) collectTopics() {
 	topics, err := s.client.Topics()
-	s.check(err, "cannot list topics")
+	s.checkRequest(err, "cannot list topics")
 	topics = slices.DeleteFunc(topics, func(topic string) bool { return !s.config.Topics.matches(topic) })
 	s.newest = make(map[string]map[int32]int64, len(topics))
 	queue := make(chan string, len(topics))
@@ -34,7 +34,7 @@ func (s *scrape) collectTopics() {
 
 func (s *scrape) collectTopic(topic string) {
 	ids, err := s.client.Partitions(topic)
-	if !s.check(err, "cannot list partitions", "topic", topic) {
+	if !s.checkRequest(err, "cannot list partitions", "topic", topic) {
 		return
 	}
 	s.emit(partitionCount, float64(len(ids)), topic)
@@ -47,7 +47,9 @@ func (s *scrape) collectTopic(topic string) {
 
 func (s *scrape) collectPartition(topic string, id int32) {
 	labels := []string{topic, strconv.Itoa(int(id))}
-	check := func(err error, message string) bool { return s.check(err, message, "topic", topic, "partition", id) }
+	check := func(err error, message string) bool {
+		return s.checkRequest(err, message, "topic", topic, "partition", id)
+	}
 
 	leader, err := s.client.Leader(topic, id)
 	if check(err, "cannot find the leader") {

@@ -40,27 +40,27 @@ type Server struct {
 	t      testing.TB
 	config rest.Config // how clients connect
 
-	mu      sync.Mutex // guards the fields below
-	version int
-	objects map[key]runtime.Object
-	changes []change
-	epoch   int            // one more whenever watches are to end
-	news    chan struct{}  // closed at every change
-	denied  map[string]int // resource: the status that it is answered with
-	down    bool
-	asked   map[string]int // how often, by verb and resource
+	mu       sync.Mutex // guards the fields below
+	version  int
+	objects  map[objectKey]runtime.Object
+	events   []watchEvent
+	epoch    int            // one more whenever watches are to end
+	changed  chan struct{}  // closed at every change
+	denied   map[string]int // resource: the status that it is answered with
+	down     bool
+	requests map[string]int // how often, by verb and resource
 }
 
-// A key names an object.
-type key struct{ resource, namespace, name string }
+// An objectKey names an object.
+type objectKey struct{ resource, namespace, name string }
 
-func (k key) path() string { return k.namespace + "/" + k.name }
+func (k objectKey) path() string { return k.namespace + "/" + k.name }
 
-// A change is what a watch tells.
-type change struct {
+// A watchEvent is what a watch tells.
+type watchEvent struct {
 	version int
 	kind    string // ADDED, MODIFIED or DELETED
-	key     key
+	key     objectKey
 	object  runtime.Object
 }
 
@@ -87,8 +87,8 @@ func StartIn(t testing.TB, network *memnet.Net) (s *Server, stop func()) {
 
 func newServer(t testing.TB) *Server {
 	return &Server{
-		t: t, config: rest.Config{QPS: -1}, version: 1, objects: map[key]runtime.Object{}, news: make(chan struct{}),
-		denied: map[string]int{}, asked: map[string]int{},
+		t: t, config: rest.Config{QPS: -1}, version: 1, objects: map[objectKey]runtime.Object{}, changed: make(chan struct{}),
+		denied: map[string]int{}, requests: map[string]int{},
 	}
 }
 
@@ -106,12 +106,12 @@ func (s *Server) Set(resource string, obj runtime.Object) {
 	obj.GetObjectKind().SetGroupVersionKind(schema.FromAPIVersionAndKind(versionOf(resource), kindOf(resource)))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k := key{resource, m.GetNamespace(), m.GetName()}
+	k := objectKey{resource, m.GetNamespace(), m.GetName()}
 	kind := "MODIFIED"
 	if s.objects[k] == nil {
 		kind = "ADDED"
 	}
-	s.record(k, kind, obj)
+	s.recordEventLocked(k, kind, obj)
 	s.objects[k] = obj
 }
 
@@ -119,27 +119,27 @@ func (s *Server) Set(resource string, obj runtime.Object) {
 func (s *Server) Delete(resource, namespace, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k := key{resource, namespace, name}
+	k := objectKey{resource, namespace, name}
 	if obj := s.objects[k]; obj != nil {
-		s.record(k, "DELETED", obj.DeepCopyObject())
+		s.recordEventLocked(k, "DELETED", obj.DeepCopyObject())
 		delete(s.objects, k)
 	}
 }
 
-// record notes a change and wakes the watches; mu is held.
-func (s *Server) record(k key, kind string, obj runtime.Object) {
+// recordEventLocked notes a change and wakes the watches; mu is held.
+func (s *Server) recordEventLocked(k objectKey, kind string, obj runtime.Object) {
 	s.version++
 	if m, err := meta.Accessor(obj); err == nil {
 		m.SetResourceVersion(fmt.Sprint(s.version))
 	}
-	s.changes = append(s.changes, change{s.version, kind, k, obj})
-	s.wake()
+	s.events = append(s.events, watchEvent{s.version, kind, k, obj})
+	s.wakeWatchesLocked()
 }
 
-// wake wakes the watches; mu is held.
-func (s *Server) wake() {
-	close(s.news)
-	s.news = make(chan struct{})
+// wakeWatchesLocked wakes the watches; mu is held.
+func (s *Server) wakeWatchesLocked() {
+	close(s.changed)
+	s.changed = make(chan struct{})
 }
 
 // Deny has questions for a resource answered with a status: forbidden, not found
@@ -149,7 +149,7 @@ func (s *Server) Deny(resource string, status int) {
 	defer s.mu.Unlock()
 	s.denied[resource] = status
 	s.epoch++
-	s.wake()
+	s.wakeWatchesLocked()
 }
 
 // Down makes the server refuse everything, or answer again.
@@ -158,7 +158,7 @@ func (s *Server) Down(down bool) {
 	defer s.mu.Unlock()
 	s.down = down
 	s.epoch++
-	s.wake()
+	s.wakeWatchesLocked()
 }
 
 // Expire ends all watches and forgets where they were, so that clients have to
@@ -166,22 +166,22 @@ func (s *Server) Down(down bool) {
 func (s *Server) Expire() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.changes = nil
+	s.events = nil
 	s.epoch++
-	s.wake()
+	s.wakeWatchesLocked()
 }
 
 // Asked returns how often a verb (list, watch or get) was asked of a resource.
 func (s *Server) Asked(verb, resource string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.asked[verb+" "+resource]
+	return s.requests[verb+" "+resource]
 }
 
-// A question is a request, read.
-type question struct {
+// An apiRequest is a request, read.
+type apiRequest struct {
 	verb string
-	key
+	objectKey
 	selector   labels.Selector
 	since      int
 	limit      int    // of a list; 0: none
@@ -190,97 +190,97 @@ type question struct {
 	isMetadata bool   // the client wants only metadata
 }
 
-// read reads a request: /api/v1 or /apis/group/version, then namespaces/x, the
+// parseRequest reads a request: /api/v1 or /apis/group/version, then namespaces/x, the
 // resource and a name.
-func read(r *http.Request) (question, error) {
+func parseRequest(r *http.Request) (apiRequest, error) {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	if parts[0] == "api" {
 		parts = parts[2:]
 	} else {
 		parts = parts[3:]
 	}
-	q := question{verb: "list"}
+	req := apiRequest{verb: "list"}
 	if len(parts) > 2 && parts[0] == "namespaces" {
-		q.namespace, parts = parts[1], parts[2:]
+		req.namespace, parts = parts[1], parts[2:]
 	}
-	q.resource = parts[0]
+	req.resource = parts[0]
 	if len(parts) > 1 {
-		q.verb, q.name = "get", parts[1]
+		req.verb, req.name = "get", parts[1]
 	}
 	if r.URL.Query().Get("watch") != "" {
-		q.verb = "watch"
+		req.verb = "watch"
 	}
-	_, _ = fmt.Sscan(r.URL.Query().Get("resourceVersion"), &q.since)
-	_, _ = fmt.Sscan(r.URL.Query().Get("limit"), &q.limit)
-	q.after = r.URL.Query().Get("continue")
-	q.isMetadata = strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata")
+	_, _ = fmt.Sscan(r.URL.Query().Get("resourceVersion"), &req.since)
+	_, _ = fmt.Sscan(r.URL.Query().Get("limit"), &req.limit)
+	req.after = r.URL.Query().Get("continue")
+	req.isMetadata = strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata")
 	byField, err := fields.ParseSelector(r.URL.Query().Get("fieldSelector"))
 	if err != nil {
-		return q, err
+		return req, err
 	}
-	q.host, _ = byField.RequiresExactMatch("spec.nodeName")
-	q.selector, err = labels.Parse(r.URL.Query().Get("labelSelector"))
-	return q, err
+	req.host, _ = byField.RequiresExactMatch("spec.nodeName")
+	req.selector, err = labels.Parse(r.URL.Query().Get("labelSelector"))
+	return req, err
 }
 
 // ServeHTTP answers a request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	q, err := read(r)
+	req, err := parseRequest(r)
 	if err != nil {
-		refuse(w, apierrors.NewBadRequest(err.Error()))
+		writeError(w, apierrors.NewBadRequest(err.Error()))
 		return
 	}
 	s.mu.Lock()
-	s.asked[q.verb+" "+q.resource]++
-	down, denied := s.down, s.denied[q.resource]
+	s.requests[req.verb+" "+req.resource]++
+	down, denied := s.down, s.denied[req.resource]
 	s.mu.Unlock()
-	resource := schema.GroupResource{Resource: q.resource}
+	resource := schema.GroupResource{Resource: req.resource}
 	switch {
 	case down:
-		refuse(w, apierrors.NewServiceUnavailable("down"))
+		writeError(w, apierrors.NewServiceUnavailable("down"))
 	case denied == http.StatusForbidden:
-		refuse(w, apierrors.NewForbidden(resource, q.name, errors.New("no role allows it")))
+		writeError(w, apierrors.NewForbidden(resource, req.name, errors.New("no role allows it")))
 	case denied == http.StatusNotFound:
-		refuse(w, apierrors.NewGenericServerResponse(denied, q.verb, resource, q.name, "", 0, true))
+		writeError(w, apierrors.NewGenericServerResponse(denied, req.verb, resource, req.name, "", 0, true))
 	case denied == http.StatusInternalServerError:
-		refuse(w, apierrors.NewInternalError(errors.New("broken")))
+		writeError(w, apierrors.NewInternalError(errors.New("broken")))
 	case r.URL.Query().Get("sendInitialEvents") != "":
-		refuse(w, apierrors.NewInvalid(schema.GroupKind{}, "", nil))
-	case q.verb == "get":
-		s.get(w, q)
-	case q.verb == "watch":
-		s.watch(w, r, q)
+		writeError(w, apierrors.NewInvalid(schema.GroupKind{}, "", nil))
+	case req.verb == "get":
+		s.serveGet(w, req)
+	case req.verb == "watch":
+		s.serveWatch(w, r, req)
 	default:
-		s.list(w, q)
+		s.serveList(w, req)
 	}
 }
 
-// get answers with one object.
-func (s *Server) get(w http.ResponseWriter, q question) {
+// serveGet answers with one object.
+func (s *Server) serveGet(w http.ResponseWriter, req apiRequest) {
 	s.mu.Lock()
-	obj := s.objects[q.key]
+	obj := s.objects[req.objectKey]
 	s.mu.Unlock()
 	if obj == nil {
-		refuse(w, apierrors.NewNotFound(schema.GroupResource{Resource: q.resource}, q.name))
+		writeError(w, apierrors.NewNotFound(schema.GroupResource{Resource: req.resource}, req.name))
 		return
 	}
-	answer(w, http.StatusOK, obj)
+	writeJSON(w, http.StatusOK, obj)
 }
 
-// wants reports whether q is about an object.
-func (q question) wants(k key, obj runtime.Object) bool {
-	if pod, ok := obj.(*corev1.Pod); ok && q.host != "" && pod.Spec.NodeName != q.host {
+// matches reports whether q is about an object.
+func (req apiRequest) matches(k objectKey, obj runtime.Object) bool {
+	if pod, ok := obj.(*corev1.Pod); ok && req.host != "" && pod.Spec.NodeName != req.host {
 		return false
 	}
 	m, err := meta.Accessor(obj)
-	return err == nil && k.resource == q.resource && (q.namespace == "" || q.namespace == k.namespace) &&
-		q.selector.Matches(labels.Set(m.GetLabels()))
+	return err == nil && k.resource == req.resource && (req.namespace == "" || req.namespace == k.namespace) &&
+		req.selector.Matches(labels.Set(m.GetLabels()))
 }
 
-// convert returns an object of a watch in the form that q has requested.
-func (q question) convert(obj runtime.Object) runtime.Object {
+// convertObject returns an object of a watch in the form that q has requested.
+func (req apiRequest) convertObject(obj runtime.Object) runtime.Object {
 	m, err := meta.Accessor(obj)
-	if !q.isMetadata || err != nil {
+	if !req.isMetadata || err != nil {
 		return obj
 	}
 	partial := meta.AsPartialObjectMetadata(m)
@@ -288,13 +288,13 @@ func (q question) convert(obj runtime.Object) runtime.Object {
 	return partial
 }
 
-// list answers with the objects that q wants, in the order of their names.
-func (s *Server) list(w http.ResponseWriter, q question) {
+// serveList answers with the objects that q wants, in the order of their names.
+func (s *Server) serveList(w http.ResponseWriter, req apiRequest) {
 	s.mu.Lock()
 	items, last, next := []runtime.Object{}, "", ""
-	for _, k := range slices.SortedFunc(maps.Keys(s.objects), func(a, b key) int { return strings.Compare(a.path(), b.path()) }) {
-		if obj := s.objects[k]; k.path() > q.after && q.wants(k, obj) {
-			if q.limit > 0 && len(items) == q.limit {
+	for _, k := range slices.SortedFunc(maps.Keys(s.objects), func(a, b objectKey) int { return strings.Compare(a.path(), b.path()) }) {
+		if obj := s.objects[k]; k.path() > req.after && req.matches(k, obj) {
+			if req.limit > 0 && len(items) == req.limit {
 				next = last
 				break
 			}
@@ -303,8 +303,8 @@ func (s *Server) list(w http.ResponseWriter, q question) {
 	}
 	version := s.version
 	s.mu.Unlock()
-	answer(w, http.StatusOK, map[string]any{
-		"kind": kindOf(q.resource) + "List", "apiVersion": versionOf(q.resource),
+	writeJSON(w, http.StatusOK, map[string]any{
+		"kind": kindOf(req.resource) + "List", "apiVersion": versionOf(req.resource),
 		"metadata": map[string]string{"resourceVersion": fmt.Sprint(version), "continue": next}, "items": items,
 	})
 }
@@ -334,11 +334,11 @@ func versionOf(resource string) string {
 	return "v1"
 }
 
-// watch tells the changes that q wants until the client goes or watches end.
-func (s *Server) watch(w http.ResponseWriter, r *http.Request, q question) {
+// serveWatch tells the changes that q wants until the client goes or watches end.
+func (s *Server) serveWatch(w http.ResponseWriter, r *http.Request, req apiRequest) {
 	s.mu.Lock()
 	epoch := s.epoch
-	gone := q.since < s.version && len(s.changes) == 0
+	gone := req.since < s.version && len(s.events) == 0
 	s.mu.Unlock()
 	w.Header().Set("Content-Type", "application/json")
 	out := json.NewEncoder(w)
@@ -349,11 +349,11 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q question) {
 	}
 	flush := http.NewResponseController(w).Flush
 	for _ = flush(); ; _ = flush() {
-		list, news, ended := s.since(q, epoch)
-		for _, c := range list {
-			q.since = c.version
-			if q.wants(c.key, c.object) {
-				_ = out.Encode(map[string]any{"type": c.kind, "object": q.convert(c.object)})
+		list, changed, ended := s.eventsSince(req, epoch)
+		for _, event := range list {
+			req.since = event.version
+			if req.matches(event.key, event.object) {
+				_ = out.Encode(map[string]any{"type": event.kind, "object": req.convertObject(event.object)})
 			}
 		}
 		if ended {
@@ -363,36 +363,36 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q question) {
 			continue
 		}
 		select {
-		case <-news:
+		case <-changed:
 		case <-r.Context().Done():
 			return
 		}
 	}
 }
 
-// since returns the changes after the last one that q has seen, what tells of
+// eventsSince returns the changes after the last one that q has seen, what tells of
 // the next, and whether watches have to end.
-func (s *Server) since(q question, epoch int) ([]change, <-chan struct{}, bool) {
+func (s *Server) eventsSince(req apiRequest, epoch int) ([]watchEvent, <-chan struct{}, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var list []change
-	for _, c := range s.changes {
-		if c.version > q.since {
-			list = append(list, c)
+	var list []watchEvent
+	for _, event := range s.events {
+		if event.version > req.since {
+			list = append(list, event)
 		}
 	}
-	return list, s.news, s.epoch != epoch
+	return list, s.changed, s.epoch != epoch
 }
 
-// refuse answers with an error.
-func refuse(w http.ResponseWriter, err *apierrors.StatusError) {
+// writeError answers with an error.
+func writeError(w http.ResponseWriter, err *apierrors.StatusError) {
 	status := err.Status()
 	status.TypeMeta = metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}
-	answer(w, int(status.Code), status)
+	writeJSON(w, int(status.Code), status)
 }
 
-// answer writes a JSON body.
-func answer(w http.ResponseWriter, status int, body any) {
+// writeJSON writes a JSON body.
+func writeJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(body)

@@ -9,7 +9,7 @@ import (
 )
 
 // sanitizeJSON parses data only if some word in it looks like an excessive quantity.
-func sanitizeJSON(data []byte, t target) ([]byte, error) {
+func sanitizeJSON(data []byte, t decodeTarget) ([]byte, error) {
 	if !hasExcessiveWord(data) {
 		return data, nil
 	}
@@ -28,7 +28,7 @@ func sanitizeJSON(data []byte, t target) ([]byte, error) {
 
 // sanitizeYAML returns JSON, which is valid YAML. divvy does not request YAML, but client-go
 // decodes a response by its content type.
-func sanitizeYAML(data []byte, t target) ([]byte, error) {
+func sanitizeYAML(data []byte, t decodeTarget) ([]byte, error) {
 	data, err := yaml.YAMLToJSON(data)
 	if err != nil {
 		return nil, err

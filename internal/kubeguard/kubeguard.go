@@ -39,7 +39,7 @@ func init() {
 }
 
 // A sanitizer returns data, or a copy of it in which excessive quantities are 0.
-type sanitizer func(data []byte, t target) ([]byte, error)
+type sanitizer func(data []byte, t decodeTarget) ([]byte, error)
 
 // A serializer sanitizes its input before it decodes it.
 type serializer struct {
@@ -48,7 +48,7 @@ type serializer struct {
 }
 
 func (s serializer) Decode(data []byte, defaults *schema.GroupVersionKind, into runtime.Object) (runtime.Object, *schema.GroupVersionKind, error) {
-	data, err := s.sanitize(data, target{defaults, into})
+	data, err := s.sanitize(data, decodeTarget{defaults, into})
 	if err != nil {
 		return nil, nil, fmt.Errorf("check quantities: %w", err)
 	}

@@ -79,15 +79,15 @@ func (c *layoutCache) buildStructLocked(t reflect.Type) *layout {
 	return l
 }
 
-// A target has the arguments of Decode that select a type. Both may be nil.
-type target struct {
+// A decodeTarget has the arguments of Decode that select a type. Both may be nil.
+type decodeTarget struct {
 	defaults *schema.GroupVersionKind
 	into     runtime.Object
 }
 
 // findLayout returns the layout of the type into which the serializers decode data that declares
 // the given type. They complete a missing kind or version from defaults, and then from into.
-func (t target) findLayout(declared schema.GroupVersionKind) *layout {
+func (t decodeTarget) findLayout(declared schema.GroupVersionKind) *layout {
 	var fallbacks []schema.GroupVersionKind
 	if t.defaults != nil {
 		fallbacks = append(fallbacks, *t.defaults)

@@ -12,7 +12,7 @@ import (
 // in which the generated decoders could find other fields.
 //
 //	"k8s\x00" | 1: {1: API version, 2: kind} | 2: object
-func sanitizeProtobuf(data []byte, t target) ([]byte, error) {
+func sanitizeProtobuf(data []byte, t decodeTarget) ([]byte, error) {
 	found := false
 	if err := visitEnvelope(data, t, func([]byte) { found = true }); err != nil || !found {
 		return data, err
@@ -22,7 +22,7 @@ func sanitizeProtobuf(data []byte, t target) ([]byte, error) {
 }
 
 // visitEnvelope calls visit for the text of each excessive quantity.
-func visitEnvelope(data []byte, t target, visit func([]byte)) error {
+func visitEnvelope(data []byte, t decodeTarget, visit func([]byte)) error {
 	envelope, ok := bytes.CutPrefix(data, []byte("k8s\x00"))
 	if !ok {
 		return nil // the serializer rejects it

@@ -10,55 +10,55 @@ import (
 
 // A Container is one of a pod's.
 type Container struct {
-	server  *Server
-	pod     *pod
-	name    string
-	runs    []*instance // the last two can be read
-	running bool
-	waits   bool // for its next start, after it has ended
-	exit    int32
+	server    *Server
+	pod       *pod
+	name      string
+	instances []*instance // the last two can be read
+	running   bool
+	inBackoff bool // for its next start, after it has ended
+	exitCode  int32
 }
 
 // An instance is one run of a container.
 type instance struct {
-	failure string // sent in place of the log, unless it is empty
-	id      string
-	began   metav1.Time
-	file    *file // the present one
-	owner   *Container
+	failure   string // sent in place of the log, unless it is empty
+	id        string
+	startedAt metav1.Time
+	file      *logFile // the present one
+	owner     *Container
 }
 
-// running reports whether the instance is the last one, and has not ended.
-func (i *instance) running() bool {
+// isRunning reports whether the instance is the last one, and has not ended.
+func (i *instance) isRunning() bool {
 	c := i.owner
-	return c.running && c.runs[len(c.runs)-1] == i
+	return c.running && c.instances[len(c.instances)-1] == i
 }
 
 // Start starts the container, again if it has run before.
 func (c *Container) Start() {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	c.server.serials++
-	c.runs = append(c.runs, &instance{id: fmt.Sprintf("fake://%d", c.server.serials), began: metav1.Now(), file: &file{}, owner: c})
-	c.running, c.waits = true, false
+	c.server.lastID++
+	c.instances = append(c.instances, &instance{id: fmt.Sprintf("fake://%d", c.server.lastID), startedAt: metav1.Now(), file: &logFile{}, owner: c})
+	c.running, c.inBackoff = true, false
 	c.pod.object.Status.Phase = corev1.PodRunning
-	c.server.changedLocked()
+	c.server.wakeStreamsLocked()
 }
 
 // Exit ends the container.
 func (c *Container) Exit(code int32) {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	c.running, c.exit = false, code
-	c.server.changedLocked()
+	c.running, c.exitCode = false, code
+	c.server.wakeStreamsLocked()
 }
 
 // BackOff says that the container, which has ended, waits before it starts again.
 func (c *Container) BackOff() {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	c.waits = true
-	c.server.changedLocked()
+	c.inBackoff = true
+	c.server.wakeStreamsLocked()
 }
 
 // Write has the container write a line now.
@@ -67,22 +67,22 @@ func (c *Container) Write(format string, args ...any) {
 }
 
 // Put appends pieces to the container's file.
-func (c *Container) Put(pieces ...Piece) {
+func (c *Container) Put(records ...Piece) {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	f := c.runs[len(c.runs)-1].file
-	f.pieces = append(f.pieces, pieces...)
-	c.server.changedLocked()
+	f := c.instances[len(c.instances)-1].file
+	f.records = append(f.records, records...)
+	c.server.wakeStreamsLocked()
 }
 
 // Rotate begins a new file. What is in the present one can be read by those who follow it.
 func (c *Container) Rotate() {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	run := c.runs[len(c.runs)-1]
-	run.file.next = &file{}
-	run.file = run.file.next
-	c.server.changedLocked()
+	current := c.instances[len(c.instances)-1]
+	current.file.next = &logFile{}
+	current.file = current.file.next
+	c.server.wakeStreamsLocked()
 }
 
 // FailPrevious makes requests for the log of the previous instance return the status 200
@@ -90,7 +90,7 @@ func (c *Container) Rotate() {
 func (c *Container) FailPrevious(body string) {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	c.instance(true).failure = body
+	c.findInstance(true).failure = body
 }
 
 // Annotate sets the annotations of the container's pod.
@@ -100,20 +100,20 @@ func (c *Container) Annotate(annotations map[string]string) {
 	c.pod.object.Annotations = annotations
 }
 
-// instance returns whose log is asked for; nil: there is none.
-func (c *Container) instance(previous bool) *instance {
-	at := len(c.runs) - 1
+// findInstance returns whose log is asked for; nil: there is none.
+func (c *Container) findInstance(previous bool) *instance {
+	i := len(c.instances) - 1
 	if previous {
-		at--
+		i--
 	}
-	if at < 0 {
+	if i < 0 {
 		return nil
 	}
-	return c.runs[at]
+	return c.instances[i]
 }
 
-// container returns the container of a name, or the only one.
-func (p *pod) container(name string) *Container {
+// findContainer returns the container of a name, or the only one.
+func (p *pod) findContainer(name string) *Container {
 	for _, c := range p.containers {
 		if c.name == name || name == "" {
 			return c
@@ -126,40 +126,40 @@ func (p *pod) container(name string) *Container {
 func (c *Container) Pod() *corev1.Pod {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	return c.pod.status()
+	return c.pod.buildObject()
 }
 
-// status returns the pod with the state of its containers.
-func (p *pod) status() *corev1.Pod {
+// buildObject returns the pod with the state of its containers.
+func (p *pod) buildObject() *corev1.Pod {
 	out := p.object.DeepCopy()
 	for _, c := range p.containers {
-		out.Status.ContainerStatuses = append(out.Status.ContainerStatuses, c.status())
+		out.Status.ContainerStatuses = append(out.Status.ContainerStatuses, c.buildStatus())
 	}
 	return out
 }
 
-// status returns the state of a container.
-func (c *Container) status() corev1.ContainerStatus {
-	s := corev1.ContainerStatus{Name: c.name, RestartCount: int32(max(0, len(c.runs)-1))}
-	if len(c.runs) == 0 {
+// buildStatus returns the state of a container.
+func (c *Container) buildStatus() corev1.ContainerStatus {
+	s := corev1.ContainerStatus{Name: c.name, RestartCount: int32(max(0, len(c.instances)-1))}
+	if len(c.instances) == 0 {
 		s.State.Waiting = &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}
 		return s
 	}
-	run := c.runs[len(c.runs)-1]
-	s.ContainerID = run.id
-	ended := &corev1.ContainerStateTerminated{ContainerID: s.ContainerID, ExitCode: c.exit, StartedAt: run.began}
+	current := c.instances[len(c.instances)-1]
+	s.ContainerID = current.id
+	ended := &corev1.ContainerStateTerminated{ContainerID: s.ContainerID, ExitCode: c.exitCode, StartedAt: current.startedAt}
 	switch {
 	case c.running:
-		s.State.Running = &corev1.ContainerStateRunning{StartedAt: run.began}
-	case c.waits:
+		s.State.Running = &corev1.ContainerStateRunning{StartedAt: current.startedAt}
+	case c.inBackoff:
 		s.State.Waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
 		s.LastTerminationState.Terminated = ended
 		return s
 	default:
 		s.State.Terminated = ended
 	}
-	if len(c.runs) > 1 {
-		s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ContainerID: c.runs[len(c.runs)-2].id}
+	if len(c.instances) > 1 {
+		s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ContainerID: c.instances[len(c.instances)-2].id}
 	}
 	return s
 }

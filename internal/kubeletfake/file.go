@@ -22,48 +22,48 @@ type Piece struct {
 	More bool // the line goes on in the next piece
 }
 
-// A file is what a runtime writes until it is rotated.
-type file struct {
-	pieces []Piece
-	next   *file // after a rotation
+// A logFile is what a runtime writes until it is rotated.
+type logFile struct {
+	records []Piece
+	next    *logFile // after a rotation
 }
 
 // A cursor is how far one answer is in a file.
 type cursor struct {
-	file   *file
-	at     int
-	middle bool // of a line
+	file    *logFile
+	index   int
+	midLine bool // of a line
 }
 
-// read returns what comes next, or false at the end of the file. What is older than since
+// readRecord returns what comes next, or false at the end of the file. What is older than since
 // is left out.
-func (c *cursor) read(since time.Time) (text string, ok bool) {
-	if c.at == len(c.file.pieces) {
+func (c *cursor) readRecord(since time.Time) (text string, ok bool) {
+	if c.index == len(c.file.records) {
 		return "", false
 	}
-	p := c.file.pieces[c.at]
-	c.at++
-	begins := !c.middle
-	c.middle = p.More
-	if p.At.Before(since) {
+	record := c.file.records[c.index]
+	c.index++
+	startsLine := !c.midLine
+	c.midLine = record.More
+	if record.At.Before(since) {
 		return "", true
 	}
 	var out strings.Builder
-	if begins {
-		out.WriteString(p.At.UTC().Format("2006-01-02T15:04:05.000000000Z07:00 "))
+	if startsLine {
+		out.WriteString(record.At.UTC().Format("2006-01-02T15:04:05.000000000Z07:00 "))
 	}
-	out.WriteString(p.Text)
-	if !p.More {
+	out.WriteString(record.Text)
+	if !record.More {
 		out.WriteByte('\n')
 	}
 	return out.String(), true
 }
 
 // Answer returns what a kubelet answers for a file of pieces.
-func Answer(pieces []Piece, since time.Time) []byte {
-	c := cursor{file: &file{pieces: pieces}}
+func Answer(records []Piece, since time.Time) []byte {
+	c := cursor{file: &logFile{records: records}}
 	var out []byte
-	for text, ok := c.read(since); ok; text, ok = c.read(since) {
+	for text, ok := c.readRecord(since); ok; text, ok = c.readRecord(since) {
 		out = append(out, text...)
 	}
 	return out

@@ -20,15 +20,15 @@ import (
 // A Server knows pods. It is an http.Handler, and a http.RoundTripper for tests that have a
 // time of their own. Any number of goroutines may use it.
 type Server struct {
-	mu      sync.Mutex // guards all below, and what containers and files hold
-	pods    map[string]*pod
-	news    chan struct{}  // closed at every change
-	cut     chan struct{}  // closed when answers break off
-	denied  map[string]int // status by resource: pods or pods/log
-	asked   map[string]int // by the same
-	fail    string         // text that ends answers that follow; empty: none
-	misses  bool           // who follows stays in the file that was rotated
-	serials int
+	mu             sync.Mutex // guards all below, and what containers and files hold
+	pods           map[string]*pod
+	changed        chan struct{}  // closed at every change
+	aborted        chan struct{}  // closed when answers break off
+	denied         map[string]int // status by resource: pods or pods/log
+	requests       map[string]int // by the same
+	failure        string         // text that ends answers that follow; empty: none
+	missesRotation bool           // who follows stays in the file that was rotated
+	lastID         int
 }
 
 // A pod is one, with its containers in their order.
@@ -40,26 +40,26 @@ type pod struct {
 // New returns a server without pods.
 func New() *Server {
 	return &Server{
-		pods: map[string]*pod{}, news: make(chan struct{}), cut: make(chan struct{}),
-		denied: map[string]int{}, asked: map[string]int{},
+		pods: map[string]*pod{}, changed: make(chan struct{}), aborted: make(chan struct{}),
+		denied: map[string]int{}, requests: map[string]int{},
 	}
 }
 
-// changedLocked wakes those who follow.
-func (s *Server) changedLocked() {
-	close(s.news)
-	s.news = make(chan struct{})
+// wakeStreamsLocked wakes those who follow.
+func (s *Server) wakeStreamsLocked() {
+	close(s.changed)
+	s.changed = make(chan struct{})
 }
 
 // Add makes a pod whose containers have not started. Policy says when they start again.
 func (s *Server) Add(namespace, name string, policy corev1.RestartPolicy, containers ...string) []*Container {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.serials++
+	s.lastID++
 	p := &pod{object: corev1.Pod{
 		TypeMeta: metav1.TypeMeta{Kind: "Pod", APIVersion: "v1"},
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: name, UID: types.UID(fmt.Sprintf("uid-%d", s.serials)), CreationTimestamp: metav1.Now(),
+			Namespace: namespace, Name: name, UID: types.UID(fmt.Sprintf("uid-%d", s.lastID)), CreationTimestamp: metav1.Now(),
 		},
 		Spec:   corev1.PodSpec{RestartPolicy: policy, NodeName: "n1"},
 		Status: corev1.PodStatus{Phase: corev1.PodPending},
@@ -69,7 +69,7 @@ func (s *Server) Add(namespace, name string, policy corev1.RestartPolicy, contai
 		p.object.Spec.Containers = append(p.object.Spec.Containers, corev1.Container{Name: c})
 	}
 	s.pods[namespace+"/"+name] = p
-	s.changedLocked()
+	s.wakeStreamsLocked()
 	return p.containers
 }
 
@@ -81,15 +81,15 @@ func (s *Server) Remove(namespace, name string) {
 		c.running = false
 	}
 	delete(s.pods, namespace+"/"+name)
-	s.changedLocked()
+	s.wakeStreamsLocked()
 }
 
 // Cut breaks all answers off, as a balancer does.
 func (s *Server) Cut() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	close(s.cut)
-	s.cut = make(chan struct{})
+	close(s.aborted)
+	s.aborted = make(chan struct{})
 }
 
 // Deny has questions for pods or pods/log answered with a status; 0 allows them.
@@ -103,21 +103,21 @@ func (s *Server) Deny(resource string, status int) {
 func (s *Server) Fail(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fail = text
+	s.failure = text
 }
 
 // MissRotation has those who follow stay in the file that was rotated.
-func (s *Server) MissRotation(is bool) {
+func (s *Server) MissRotation(enabled bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.misses = is
+	s.missesRotation = enabled
 }
 
 // Asked returns how often pods or pods/log were asked for.
 func (s *Server) Asked(resource string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.asked[resource]
+	return s.requests[resource]
 }
 
 // ServeHTTP answers GET /api/v1/namespaces/NS/pods/NAME and the same with /log.
@@ -132,20 +132,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		resource = "pods/log"
 	}
 	s.mu.Lock()
-	s.asked[resource]++
+	s.requests[resource]++
 	denied, p := s.denied[resource], s.pods[parts[3]+"/"+parts[5]]
 	s.mu.Unlock()
 	group := schema.GroupResource{Resource: "pods"}
 	switch {
 	case denied == http.StatusForbidden:
-		refuse(w, apierrors.NewForbidden(group, parts[5], fmt.Errorf("account %q cannot get resource %q", "divvy", resource)))
+		writeError(w, apierrors.NewForbidden(group, parts[5], fmt.Errorf("account %q cannot get resource %q", "divvy", resource)))
 	case denied != 0:
-		refuse(w, apierrors.NewGenericServerResponse(denied, "get", group, parts[5], "denied", 0, true))
+		writeError(w, apierrors.NewGenericServerResponse(denied, "get", group, parts[5], "denied", 0, true))
 	case p == nil:
-		refuse(w, apierrors.NewNotFound(group, parts[5]))
+		writeError(w, apierrors.NewNotFound(group, parts[5]))
 	case resource == "pods":
 		s.mu.Lock()
-		body, err := json.Marshal(p.status())
+		body, err := json.Marshal(p.buildObject())
 		s.mu.Unlock()
 		if err != nil {
 			panic(err)
@@ -153,12 +153,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(body)
 	default:
-		s.log(w, r, p)
+		s.serveLog(w, r, p)
 	}
 }
 
-// refuse answers with an error.
-func refuse(w http.ResponseWriter, err *apierrors.StatusError) {
+// writeError answers with an error.
+func writeError(w http.ResponseWriter, err *apierrors.StatusError) {
 	status := err.Status()
 	status.TypeMeta = metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}
 	w.Header().Set("Content-Type", "application/json")
@@ -166,56 +166,56 @@ func refuse(w http.ResponseWriter, err *apierrors.StatusError) {
 	_ = json.NewEncoder(w).Encode(status)
 }
 
-// log answers for the log of a container.
-func (s *Server) log(w http.ResponseWriter, r *http.Request, p *pod) {
+// serveLog answers for the log of a container.
+func (s *Server) serveLog(w http.ResponseWriter, r *http.Request, p *pod) {
 	q := r.URL.Query()
 	since, _ := time.Parse(time.RFC3339, q.Get("sinceTime"))
 	s.mu.Lock()
-	c := p.container(q.Get("container"))
-	var of *instance
+	c := p.findContainer(q.Get("container"))
+	var inst *instance
 	if c != nil {
-		of = c.instance(q.Get("previous") == "true")
+		inst = c.findInstance(q.Get("previous") == "true")
 	}
-	if of == nil {
+	if inst == nil {
 		s.mu.Unlock()
-		refuse(w, apierrors.NewBadRequest(fmt.Sprintf("container %q in pod %q is waiting to start: ContainerCreating", q.Get("container"), p.object.Name)))
+		writeError(w, apierrors.NewBadRequest(fmt.Sprintf("container %q in pod %q is waiting to start: ContainerCreating", q.Get("container"), p.object.Name)))
 		return
 	}
-	if body := of.failure; body != "" {
+	if body := inst.failure; body != "" {
 		s.mu.Unlock()
 		_, _ = w.Write([]byte(body))
 		return
 	}
-	at := cursor{file: of.file}
+	pos := cursor{file: inst.file}
 	if q.Get("tailLines") == "1" {
-		at.at = max(0, len(of.file.pieces)-1)
+		pos.index = max(0, len(inst.file.records)-1)
 	}
-	cut := s.cut
+	aborted := s.aborted
 	s.mu.Unlock()
 	flush := http.NewResponseController(w).Flush
 	for {
 		s.mu.Lock()
-		text, more := at.read(since)
-		if !more && at.file.next != nil && q.Get("follow") == "true" && !s.misses {
-			at.file, at.at, more = at.file.next, 0, true
+		text, more := pos.readRecord(since)
+		if !more && pos.file.next != nil && q.Get("follow") == "true" && !s.missesRotation {
+			pos.file, pos.index, more = pos.file.next, 0, true
 		}
-		news, ended, fail := s.news, q.Get("follow") != "true" || !of.running(), s.fail
+		changed, ended, failure := s.changed, q.Get("follow") != "true" || !inst.isRunning(), s.failure
 		s.mu.Unlock()
 		if more {
 			_, _ = io.WriteString(w, text)
 			continue
 		}
 		_ = flush()
-		if fail != "" && q.Get("follow") == "true" {
-			_, _ = io.WriteString(w, fail)
+		if failure != "" && q.Get("follow") == "true" {
+			_, _ = io.WriteString(w, failure)
 			return
 		}
 		if ended {
 			return
 		}
 		select {
-		case <-news:
-		case <-cut:
+		case <-changed:
+		case <-aborted:
 			panic(http.ErrAbortHandler)
 		case <-r.Context().Done():
 			return
@@ -226,14 +226,14 @@ func (s *Server) log(w http.ResponseWriter, r *http.Request, p *pod) {
 // RoundTrip answers a request without a network.
 func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, in := io.Pipe()
-	w := &answer{out: in, header: http.Header{}, begun: make(chan struct{})}
+	w := &responseWriter{out: in, header: http.Header{}, headerSent: make(chan struct{})}
 	go func() {
 		defer func() {
 			err := io.EOF
 			if recover() != nil {
 				err = io.ErrUnexpectedEOF
-			} else if gone := r.Context().Err(); gone != nil {
-				err = gone
+			} else if ctxErr := r.Context().Err(); ctxErr != nil {
+				err = ctxErr
 			}
 			w.WriteHeader(http.StatusOK)
 			_ = in.CloseWithError(err)
@@ -241,7 +241,7 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 		s.ServeHTTP(w, r)
 	}()
 	select {
-	case <-w.begun:
+	case <-w.headerSent:
 	case <-r.Context().Done():
 		_ = body.CloseWithError(r.Context().Err())
 		return nil, r.Context().Err()
@@ -249,37 +249,37 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 	stop := func() { _ = body.CloseWithError(errors.New("the client has gone")) }
 	return &http.Response{
 		StatusCode: w.status, Status: http.StatusText(w.status), Header: w.header, Request: r, ContentLength: -1,
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Body: &ending{ReadCloser: body, stop: stop},
+		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Body: &pipeBody{ReadCloser: body, stop: stop},
 	}, nil
 }
 
-// An ending body tells the one who writes it that nobody reads.
-type ending struct {
+// A pipeBody body tells the one who writes it that nobody reads.
+type pipeBody struct {
 	io.ReadCloser
 	stop func()
 }
 
-func (e *ending) Close() error { e.stop(); return nil }
+func (e *pipeBody) Close() error { e.stop(); return nil }
 
-// An answer is a http.ResponseWriter.
-type answer struct {
-	out    io.Writer
-	header http.Header
-	status int
-	once   sync.Once
-	begun  chan struct{}
+// A responseWriter is a http.ResponseWriter.
+type responseWriter struct {
+	out        io.Writer
+	header     http.Header
+	status     int
+	once       sync.Once
+	headerSent chan struct{}
 }
 
-func (a *answer) Header() http.Header { return a.header }
+func (a *responseWriter) Header() http.Header { return a.header }
 
-func (a *answer) WriteHeader(status int) {
-	a.once.Do(func() { a.status = status; close(a.begun) })
+func (a *responseWriter) WriteHeader(status int) {
+	a.once.Do(func() { a.status = status; close(a.headerSent) })
 }
 
-func (a *answer) Write(b []byte) (int, error) {
+func (a *responseWriter) Write(b []byte) (int, error) {
 	a.WriteHeader(http.StatusOK)
 	return a.out.Write(b)
 }
 
 // Flush has the header sent.
-func (a *answer) Flush() { a.WriteHeader(http.StatusOK) }
+func (a *responseWriter) Flush() { a.WriteHeader(http.StatusOK) }

@@ -20,14 +20,14 @@ func (s *Server) ConfigOf(token string) *rest.Config {
 	return &rest.Config{
 		Host:            s.URL(),
 		BearerToken:     token,
-		TLSClientConfig: rest.TLSClientConfig{CAFile: s.authority()},
+		TLSClientConfig: rest.TLSClientConfig{CAFile: s.caFile()},
 		QPS:             -1,
 		WarningHandler:  rest.NoWarnings{},
 	}
 }
 
-// authority is the file of the certificate that the API server has made itself.
-func (s *Server) authority() string { return s.path("apiserver.crt") }
+// caFile is the file of the certificate that the API server has made itself.
+func (s *Server) caFile() string { return s.path("apiserver.crt") }
 
 // Token returns a token of a service account, which must exist. It is good for
 // an hour.
@@ -50,12 +50,12 @@ func (s *Server) Mount(namespace, account string) string {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	authority, err := os.ReadFile(s.authority())
+	caCert, err := os.ReadFile(s.caFile())
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"token": s.Token(namespace, account), "namespace": namespace, "ca.crt": string(authority),
+		"token": s.Token(namespace, account), "namespace": namespace, "ca.crt": string(caCert),
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			s.t.Fatal(err)
@@ -72,7 +72,7 @@ func (s *Server) Kubeconfig(token string) string {
 		token = adminToken
 	}
 	c := api.NewConfig()
-	c.Clusters["c"] = &api.Cluster{Server: s.URL(), CertificateAuthority: s.authority()}
+	c.Clusters["c"] = &api.Cluster{Server: s.URL(), CertificateAuthority: s.caFile()}
 	c.AuthInfos["u"] = &api.AuthInfo{Token: token}
 	c.Contexts["x"] = &api.Context{Cluster: "c", AuthInfo: "u"}
 	c.CurrentContext = "x"

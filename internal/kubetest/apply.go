@@ -61,7 +61,7 @@ func (s *Server) Apply(manifests string) {
 
 // Try applies one object and returns what the server says against it.
 func (s *Server) Try(o *unstructured.Unstructured) error {
-	r, err := s.resource(o)
+	r, err := s.resourceClient(o)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (s *Server) Try(o *unstructured.Unstructured) error {
 // count.
 func (s *Server) Delete(o *unstructured.Unstructured) {
 	s.t.Helper()
-	r, err := s.resource(o)
+	r, err := s.resourceClient(o)
 	if err == nil {
 		err = r.Delete(s.t.Context(), o.GetName(), metav1.DeleteOptions{})
 	}
@@ -100,9 +100,9 @@ func (s *Server) DeleteMonitor(kind, namespace, name string) {
 	s.Delete(o)
 }
 
-// resource returns the client of the kind of o, in its namespace if it has one.
+// resourceClient returns the client of the kind of o, in its namespace if it has one.
 // A plural is the kind and an s, or es, as for all kinds that are used here.
-func (s *Server) resource(o *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
+func (s *Server) resourceClient(o *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
 	gv, err := schema.ParseGroupVersion(o.GetAPIVersion())
 	if err != nil {
 		return nil, fmt.Errorf("read version of %s %s: %w", o.GetKind(), o.GetName(), err)
@@ -117,8 +117,8 @@ func (s *Server) resource(o *unstructured.Unstructured) (dynamic.ResourceInterfa
 	return s.dynamic.Resource(plural).Namespace(o.GetNamespace()), nil
 }
 
-// monitors are the resources of prometheus-operator that components read.
-var monitors = []string{"podmonitors", "servicemonitors", "probes", "scrapeconfigs", "prometheusrules", "alertmanagerconfigs"}
+// operatorResources are the resources of prometheus-operator that components read.
+var operatorResources = []string{"podmonitors", "servicemonitors", "probes", "scrapeconfigs", "prometheusrules", "alertmanagerconfigs"}
 
 // InstallMonitors makes the API server know PodMonitors, ServiceMonitors, Probes,
 // ScrapeConfigs, PrometheusRules and AlertmanagerConfigs, by the definitions of
@@ -130,13 +130,13 @@ func (s *Server) InstallMonitors() {
 		s.t.Fatal(err)
 	}
 	for _, doc := range strings.Split(text.String(), "\n---\n") {
-		for _, name := range monitors {
+		for _, name := range operatorResources {
 			if strings.Contains(doc, "\n  name: "+name+".monitoring.coreos.com\n") {
 				s.Apply(doc)
 			}
 		}
 	}
-	for _, name := range monitors {
+	for _, name := range operatorResources {
 		version := "v1"
 		if name == "scrapeconfigs" || name == "alertmanagerconfigs" {
 			version = "v1alpha1"
@@ -149,8 +149,8 @@ func (s *Server) InstallMonitors() {
 	}
 }
 
-// podLogs defines PodLogs objects as far as they matter here.
-const podLogs = `
+// podLogsCRD defines PodLogs objects as far as they matter here.
+const podLogsCRD = `
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: podlogs.monitoring.grafana.com}
@@ -172,7 +172,7 @@ spec:
 // InstallPodLogs makes the API server know PodLogs objects, and waits until it serves them.
 func (s *Server) InstallPodLogs() {
 	s.t.Helper()
-	s.Apply(podLogs)
+	s.Apply(podLogsCRD)
 	gvr := schema.GroupVersionResource{Group: "monitoring.grafana.com", Version: "v1alpha2", Resource: "podlogs"}
 	s.Until(30*time.Second, "podlogs are served", func() bool {
 		_, err := s.dynamic.Resource(gvr).List(context.Background(), metav1.ListOptions{})

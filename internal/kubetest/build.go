@@ -9,18 +9,18 @@ import (
 	"testing"
 )
 
-// root returns the top of the source tree.
-func root() string {
+// sourceRoot returns the top of the source tree.
+func sourceRoot() string {
 	_, file, _, _ := runtime.Caller(0)
 	return filepath.Join(filepath.Dir(file), "..", "..")
 }
 
-// programs returns the directory that has apiserver and etcd, built now if they
+// buildPrograms returns the directory that has apiserver and etcd, built now if they
 // are missing or older than what they are built from. Several tests that ask at
 // once build once.
-func programs(t testing.TB) string {
+func buildPrograms(t testing.TB) string {
 	t.Helper()
-	dir := filepath.Join(root(), "e2e", "kubeserver", ".cache")
+	dir := filepath.Join(sourceRoot(), "e2e", "kubeserver", ".cache")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func programs(t testing.TB) string {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("make", "-C", root(), "--no-print-directory", "kubeserver")
+	cmd := exec.Command("make", "-C", sourceRoot(), "--no-print-directory", "kubeserver")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("make kubeserver: %v\n%s", err, out)
 	}

@@ -31,12 +31,12 @@ type Kubelet struct {
 func (s *Server) StartKubelet(node string) *Kubelet {
 	s.t.Helper()
 	k := &Kubelet{s: s, t: s.t, node: node, root: s.t.TempDir()}
-	said := filepath.Join(s.t.TempDir(), "kubelet.log")
-	k.p = launch(s.t, said, filepath.Join(s.bin, "kubelet"), "-root="+k.root)
+	logPath := filepath.Join(s.t.TempDir(), "kubelet.log")
+	k.p = startProcess(s.t, logPath, filepath.Join(s.bin, "kubelet"), "-root="+k.root)
 	s.t.Cleanup(k.p.kill)
 	var port int
-	s.Until(readyIn, "the kubelet listens", func() bool {
-		text, _ := os.ReadFile(said)
+	s.Until(readyTimeout, "the kubelet listens", func() bool {
+		text, _ := os.ReadFile(logPath)
 		_, after, _ := net.SplitHostPort(strings.TrimSpace(string(text)))
 		port, _ = strconv.Atoi(after)
 		return port > 0
@@ -55,7 +55,7 @@ func (s *Server) StartKubelet(node string) *Kubelet {
 }
 
 // CPU returns the processor time that reading logs has taken.
-func (k *Kubelet) CPU() time.Duration { return k.p.cpu() }
+func (k *Kubelet) CPU() time.Duration { return k.p.cpuTime() }
 
 // Root returns the directory that is /var/log/pods on a node.
 func (k *Kubelet) Root() string { return k.root }
@@ -68,17 +68,17 @@ type Writer struct {
 	name string
 	dir  string
 
-	mu       sync.Mutex
-	file     *os.File
-	restarts int
-	ended    bool // it waits for its next start
+	mu         sync.Mutex
+	file       *os.File
+	restarts   int
+	terminated bool // it waits for its next start
 }
 
 // Run starts a pod.
 func (k *Kubelet) Run(p Pod) *Writer {
 	k.t.Helper()
 	p.Node = k.node
-	pod, err := k.s.client.CoreV1().Pods(p.Namespace).Create(k.t.Context(), p.object(), metav1.CreateOptions{})
+	pod, err := k.s.client.CoreV1().Pods(p.Namespace).Create(k.t.Context(), p.buildObject(), metav1.CreateOptions{})
 	if err != nil {
 		k.t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func (k *Kubelet) newWriter(pod *core.Pod, name string) *Writer {
 		k.t.Fatal(err)
 	}
 	k.t.Cleanup(func() { w.file.Close() })
-	w.start()
+	w.startInstance()
 	return w
 }
 
@@ -124,41 +124,41 @@ func (w *Writer) Debug(name string) *Writer {
 	return w.k.newWriter(pod, name)
 }
 
-// path returns the name of a file of the present instance.
-func (w *Writer) path(suffix string) string {
+// instancePath returns the name of a file of the present instance.
+func (w *Writer) instancePath(suffix string) string {
 	return filepath.Join(w.dir, fmt.Sprint(w.restarts)+suffix)
 }
 
-// start begins an instance and tells the API server. w.mu is held, or nobody else has w.
-func (w *Writer) start() {
+// startInstance begins an instance and tells the API server. w.mu is held, or nobody else has w.
+func (w *Writer) startInstance() {
 	w.k.t.Helper()
-	w.open()
-	w.tell(core.ContainerState{Running: &core.ContainerStateRunning{StartedAt: metav1.Now()}})
+	w.openLogFile()
+	w.patchStatus(core.ContainerState{Running: &core.ContainerStateRunning{StartedAt: metav1.Now()}})
 }
 
-// open begins a file.
-func (w *Writer) open() {
-	f, err := os.OpenFile(w.path(".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+// openLogFile begins a file.
+func (w *Writer) openLogFile() {
+	f, err := os.OpenFile(w.instancePath(".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		w.k.t.Fatal(err)
 	}
 	w.file = f
 }
 
-// id returns the container's ID in an instance.
-func (w *Writer) id(restarts int) string {
+// containerID returns the container's ID in an instance.
+func (w *Writer) containerID(restarts int) string {
 	return fmt.Sprintf("test://%s-%s-%d", w.pod.UID, w.name, restarts)
 }
 
-// tell has the API server know the state of the container.
-func (w *Writer) tell(state core.ContainerState) {
+// patchStatus has the API server know the state of the container.
+func (w *Writer) patchStatus(state core.ContainerState) {
 	w.k.t.Helper()
-	s := core.ContainerStatus{Name: w.name, ContainerID: w.id(w.restarts), RestartCount: int32(w.restarts), State: state}
+	s := core.ContainerStatus{Name: w.name, ContainerID: w.containerID(w.restarts), RestartCount: int32(w.restarts), State: state}
 	switch {
-	case w.ended:
-		s.LastTerminationState.Terminated = &core.ContainerStateTerminated{ContainerID: w.id(w.restarts), ExitCode: 1}
+	case w.terminated:
+		s.LastTerminationState.Terminated = &core.ContainerStateTerminated{ContainerID: w.containerID(w.restarts), ExitCode: 1}
 	case w.restarts > 0:
-		s.LastTerminationState.Terminated = &core.ContainerStateTerminated{ContainerID: w.id(w.restarts - 1), ExitCode: 1}
+		s.LastTerminationState.Terminated = &core.ContainerStateTerminated{ContainerID: w.containerID(w.restarts - 1), ExitCode: 1}
 	}
 	status := core.PodStatus{Phase: core.PodRunning, PodIP: "192.0.2.1", ContainerStatuses: []core.ContainerStatus{s}}
 	if w.name != "app" {
@@ -195,11 +195,11 @@ func (w *Writer) WriteAt(at time.Time, stream, format string, args ...any) {
 func (w *Writer) Rotate() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := os.Rename(w.path(".log"), w.path(".log."+time.Now().Format("20060102-150405.000"))); err != nil {
+	if err := os.Rename(w.instancePath(".log"), w.instancePath(".log."+time.Now().Format("20060102-150405.000"))); err != nil {
 		w.k.t.Error(err)
 	}
 	w.file.Close()
-	w.open()
+	w.openLogFile()
 }
 
 // Crash ends the container, which then waits for Restart.
@@ -207,16 +207,16 @@ func (w *Writer) Crash() {
 	w.k.t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.end()
-	w.tell(core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: "CrashLoopBackOff"}})
+	w.stopInstance()
+	w.patchStatus(core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: "CrashLoopBackOff"}})
 }
 
-// end ends an instance. w.mu is held.
-func (w *Writer) end() {
+// stopInstance ends an instance. w.mu is held.
+func (w *Writer) stopInstance() {
 	w.k.t.Helper()
-	w.ended = true
+	w.terminated = true
 	w.file.Close()
-	if err := os.WriteFile(w.path(".ended"), nil, 0o644); err != nil {
+	if err := os.WriteFile(w.instancePath(".ended"), nil, 0o644); err != nil {
 		w.k.t.Fatal(err)
 	}
 }
@@ -226,10 +226,10 @@ func (w *Writer) Restart() {
 	w.k.t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.ended {
-		w.end()
+	if !w.terminated {
+		w.stopInstance()
 	}
 	w.restarts++
-	w.ended = false
-	w.start()
+	w.terminated = false
+	w.startInstance()
 }

@@ -17,13 +17,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // What the tests of others stand on: objects, accounts that may do what their
 // roles say, and an outage.
-func TestServerIsAnAPIServer(t *testing.T) {
-	began := time.Now()
+func TestServerSupportsObjectsRBACAndRestart(t *testing.T) {
+	start := time.Now()
 	s := kubetest.Start(t)
-	t.Logf("ready after %s", time.Since(began))
+	t.Logf("ready after %s", time.Since(start))
 	s.AddNamespace("shop", nil)
 	s.InstallMonitors()
-	t.Logf("with monitors after %s", time.Since(began))
+	t.Logf("with monitors after %s", time.Since(start))
 	s.Apply(monitor)
 	s.SetPod(kubetest.Pod{Namespace: "shop", Name: "a", IP: "10.0.0.1", Ports: map[string]int32{"http": 80}})
 	s.SetPod(kubetest.Pod{Namespace: "shop", Name: "a", IP: "10.0.0.1", Unready: true, Labels: map[string]string{"app": "web"}})
@@ -49,9 +49,9 @@ func TestServerIsAnAPIServer(t *testing.T) {
 	if _, err := pods.Get(t.Context(), "a", metav1.GetOptions{}); err == nil || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("a stopped server gives %v", err)
 	}
-	began = time.Now()
+	start = time.Now()
 	s.Restart()
-	t.Logf("ready again after %s", time.Since(began))
+	t.Logf("ready again after %s", time.Since(start))
 	if _, err := pods.Get(t.Context(), "a", metav1.GetOptions{}); err != nil {
 		t.Errorf("after the outage: %v", err)
 	}

@@ -63,7 +63,7 @@ func (s *Server) Each(n int, f func(i int) error) {
 }
 
 func (s *Server) setPod(ctx context.Context, p Pod) error {
-	pods, want := s.client.CoreV1().Pods(p.Namespace), p.object()
+	pods, want := s.client.CoreV1().Pods(p.Namespace), p.buildObject()
 	got, err := pods.Create(ctx, want, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		if got, err = pods.Get(ctx, p.Name, metav1.GetOptions{}); err == nil {
@@ -72,7 +72,7 @@ func (s *Server) setPod(ctx context.Context, p Pod) error {
 		}
 	}
 	if err == nil {
-		got.Status = p.status()
+		got.Status = p.buildStatus()
 		_, err = pods.UpdateStatus(ctx, got, metav1.UpdateOptions{})
 	}
 	if err != nil {
@@ -81,8 +81,8 @@ func (s *Server) setPod(ctx context.Context, p Pod) error {
 	return nil
 }
 
-// object returns p with one container, which has all of its ports.
-func (p Pod) object() *core.Pod {
+// buildObject returns p with one container, which has all of its ports.
+func (p Pod) buildObject() *core.Pod {
 	c := core.Container{Name: "app", Image: "example.org/app:1"}
 	for _, name := range slices.Sorted(maps.Keys(p.Ports)) {
 		c.Ports = append(c.Ports, core.ContainerPort{Name: name, ContainerPort: p.Ports[name], Protocol: core.ProtocolTCP})
@@ -98,8 +98,8 @@ func (p Pod) object() *core.Pod {
 	}
 }
 
-// status returns what a kubelet would say of p.
-func (p Pod) status() core.PodStatus {
+// buildStatus returns what a kubelet would say of p.
+func (p Pod) buildStatus() core.PodStatus {
 	ready := core.ConditionTrue
 	if p.Unready {
 		ready = core.ConditionFalse
@@ -119,8 +119,8 @@ func (p Pod) status() core.PodStatus {
 // DeletePod removes a pod at once.
 func (s *Server) DeletePod(namespace, name string) {
 	s.t.Helper()
-	now := int64(0)
-	if err := s.client.CoreV1().Pods(namespace).Delete(s.t.Context(), name, metav1.DeleteOptions{GracePeriodSeconds: &now}); err != nil {
+	gracePeriod := int64(0)
+	if err := s.client.CoreV1().Pods(namespace).Delete(s.t.Context(), name, metav1.DeleteOptions{GracePeriodSeconds: &gracePeriod}); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -187,35 +187,35 @@ func (s *Server) AddNamespace(name string, labels map[string]string) {
 func (s *Server) DeleteNamespace(name string) {
 	s.t.Helper()
 	ctx := s.t.Context()
-	spaces := s.client.CoreV1().Namespaces()
-	if err := spaces.Delete(ctx, name, metav1.DeleteOptions{}); err != nil {
+	namespaces := s.client.CoreV1().Namespaces()
+	if err := namespaces.Delete(ctx, name, metav1.DeleteOptions{}); err != nil {
 		s.t.Fatal(err)
 	}
-	now := int64(0)
-	for _, r := range contents() {
-		err := s.dynamic.Resource(r).Namespace(name).DeleteCollection(ctx, metav1.DeleteOptions{GracePeriodSeconds: &now}, metav1.ListOptions{})
+	gracePeriod := int64(0)
+	for _, r := range listNamespacedResources() {
+		err := s.dynamic.Resource(r).Namespace(name).DeleteCollection(ctx, metav1.DeleteOptions{GracePeriodSeconds: &gracePeriod}, metav1.ListOptions{})
 		if err != nil && !apierrors.IsNotFound(err) {
 			s.t.Fatal(fmt.Errorf("empty namespace %s of %s: %w", name, r.Resource, err))
 		}
 	}
-	ns, err := spaces.Get(ctx, name, metav1.GetOptions{})
+	ns, err := namespaces.Get(ctx, name, metav1.GetOptions{})
 	if err == nil {
 		ns.Spec.Finalizers = nil
-		_, err = spaces.Finalize(ctx, ns, metav1.UpdateOptions{})
+		_, err = namespaces.Finalize(ctx, ns, metav1.UpdateOptions{})
 	}
 	if err != nil {
 		s.t.Fatal(fmt.Errorf("finish namespace %s: %w", name, err))
 	}
 }
 
-// contents lists what tests put into namespaces.
-func contents() []schema.GroupVersionResource {
+// listNamespacedResources lists what tests put into namespaces.
+func listNamespacedResources() []schema.GroupVersionResource {
 	out := []schema.GroupVersionResource{
 		{Version: "v1", Resource: "pods"}, {Version: "v1", Resource: "secrets"}, {Version: "v1", Resource: "configmaps"},
 		{Group: "discovery.k8s.io", Version: "v1", Resource: "endpointslices"},
 		{Group: "monitoring.coreos.com", Version: "v1alpha1", Resource: "scrapeconfigs"},
 	}
-	for _, name := range monitors[:3] {
+	for _, name := range operatorResources[:3] {
 		out = append(out, schema.GroupVersionResource{Group: "monitoring.coreos.com", Version: "v1", Resource: name})
 	}
 	return out

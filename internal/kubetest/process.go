@@ -18,14 +18,14 @@ type process struct {
 	done chan struct{} // closed when it has ended
 }
 
-// launch runs a program until it ends or is killed, and appends what it says to
+// startProcess runs a program until it ends or is killed, and appends what it says to
 // a file.
 //
 // The kernel kills it should this process die first. It does so when the thread
 // ends that started it, so one thread stays for that.
-func launch(t testing.TB, log string, args ...string) *process {
+func startProcess(t testing.TB, logPath string, args ...string) *process {
 	t.Helper()
-	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	out, err := os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,8 +52,8 @@ func launch(t testing.TB, log string, args ...string) *process {
 	return p
 }
 
-// ended reports whether p runs no more.
-func (p *process) ended() bool {
+// hasExited reports whether p runs no more.
+func (p *process) hasExited() bool {
 	select {
 	case <-p.done:
 		return true
@@ -64,14 +64,14 @@ func (p *process) ended() bool {
 
 // kill ends p and waits for that.
 func (p *process) kill() {
-	if !p.ended() {
+	if !p.hasExited() {
 		syscall.Kill(p.pid, syscall.SIGKILL)
 	}
 	<-p.done
 }
 
-// cpu returns the processor time that p has used; 0 if it has ended.
-func (p *process) cpu() time.Duration {
+// cpuTime returns the processor time that p has used; 0 if it has ended.
+func (p *process) cpuTime() time.Duration {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.pid))
 	_, after, _ := strings.Cut(string(text), ") ")
 	fields := strings.Fields(after)

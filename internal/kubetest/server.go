@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	adminToken = "administrator"
-	readyIn    = 90 * time.Second // on a machine that has much else to do
+	adminToken   = "administrator"
+	readyTimeout = 90 * time.Second // on a machine that has much else to do
 )
 
 // A Server is an API server and its store. Its methods fail the test rather than
@@ -51,15 +51,15 @@ func Start(t testing.TB) *Server {
 	if testing.Short() {
 		t.Skip("starts a Kubernetes API server")
 	}
-	s := &Server{t: t, bin: programs(t), dir: t.TempDir()}
+	s := &Server{t: t, bin: buildPrograms(t), dir: t.TempDir()}
 	s.writeKeys()
-	s.startStore()
+	s.startEtcd()
 	t.Cleanup(func() { s.etcd.kill() })
 	s.port = strconv.Itoa(testport.Reserve(t))
-	s.launch()
+	s.startAPIServer()
 	t.Cleanup(s.Stop)
-	s.ready()
-	s.connect()
+	s.waitUntilReady()
+	s.createClients()
 	return s
 }
 
@@ -83,34 +83,34 @@ func (s *Server) writeKeys() {
 		s.t.Fatal(err)
 	}
 	block := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})
-	s.write("accounts.key", block)
-	s.write("tokens.csv", []byte(adminToken+`,administrator,1,"system:masters"`+"\n"))
+	s.writeFile("accounts.key", block)
+	s.writeFile("tokens.csv", []byte(adminToken+`,administrator,1,"system:masters"`+"\n"))
 }
 
-func (s *Server) write(name string, text []byte) {
+func (s *Server) writeFile(name string, text []byte) {
 	s.t.Helper()
 	if err := os.WriteFile(s.path(name), text, 0o600); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-// startStore runs etcd, which keeps nothing that a crash of the machine would
+// startEtcd runs etcd, which keeps nothing that a crash of the machine would
 // leave whole.
-func (s *Server) startStore() {
+func (s *Server) startEtcd() {
 	s.t.Helper()
 	s.etcdURL = "http://" + testport.ReserveAddr(s.t)
 	peers := "http://" + testport.ReserveAddr(s.t)
-	s.etcd = launch(s.t, s.path("etcd.log"), filepath.Join(s.bin, "etcd"),
+	s.etcd = startProcess(s.t, s.path("etcd.log"), filepath.Join(s.bin, "etcd"),
 		"--data-dir="+s.path("etcd"), "--unsafe-no-fsync", "--log-level=warn",
 		"--listen-client-urls="+s.etcdURL, "--advertise-client-urls="+s.etcdURL,
 		"--listen-peer-urls="+peers, "--initial-advertise-peer-urls="+peers, "--initial-cluster=default="+peers)
 }
 
-// launch runs the API server. The address that it advertises leads nowhere, so
+// startAPIServer runs the API server. The address that it advertises leads nowhere, so
 // that it looks for none.
-func (s *Server) launch() {
+func (s *Server) startAPIServer() {
 	s.t.Helper()
-	s.api = launch(s.t, s.path("apiserver.log"), filepath.Join(s.bin, "apiserver"),
+	s.api = startProcess(s.t, s.path("apiserver.log"), filepath.Join(s.bin, "apiserver"),
 		"--etcd-servers="+s.etcdURL, "--bind-address=127.0.0.1", "--secure-port="+s.port, "--cert-dir="+s.dir,
 		"--advertise-address=192.0.2.1", "--endpoint-reconciler-type=none",
 		"--service-account-issuer=https://kubernetes.default.svc",
@@ -119,14 +119,14 @@ func (s *Server) launch() {
 		"--disable-admission-plugins=ServiceAccount", "--service-cluster-ip-range=10.96.0.0/16", "--profiling=false")
 }
 
-// ready waits until the API server reports that it is ready.
-func (s *Server) ready() {
+// waitUntilReady waits until the API server reports that it is ready.
+func (s *Server) waitUntilReady() {
 	s.t.Helper()
-	deadline := time.Now().Add(readyIn)
-	s.Until(2*readyIn, "the API server is ready", func() bool {
+	deadline := time.Now().Add(readyTimeout)
+	s.Until(2*readyTimeout, "the API server is ready", func() bool {
 		err := s.checkReady()
-		if s.api.ended() || s.etcd.ended() || err != nil && time.Now().After(deadline) {
-			s.t.Fatalf("the API server does not start: %v\n%s\n%s", err, s.log("etcd.log"), s.log("apiserver.log"))
+		if s.api.hasExited() || s.etcd.hasExited() || err != nil && time.Now().After(deadline) {
+			s.t.Fatalf("the API server does not start: %v\n%s\n%s", err, s.readLogTail("etcd.log"), s.readLogTail("apiserver.log"))
 		}
 		return err == nil
 	})
@@ -157,14 +157,14 @@ func (s *Server) checkReady() error {
 	return nil
 }
 
-// log returns the end of a log.
-func (s *Server) log(name string) string {
+// readLogTail returns the end of a log.
+func (s *Server) readLogTail(name string) string {
 	text, _ := os.ReadFile(s.path(name))
 	return string(text[max(0, len(text)-4000):])
 }
 
-// connect makes the administrator's clients.
-func (s *Server) connect() {
+// createClients makes the administrator's clients.
+func (s *Server) createClients() {
 	s.t.Helper()
 	var err error
 	if s.client, err = kubernetes.NewForConfig(s.Config()); err != nil {
@@ -190,7 +190,7 @@ func (s *Server) Client() kubernetes.Interface { return s.client }
 // server was asked for since it was started, by anybody.
 func (s *Server) Asked(resources ...string) (n int) {
 	s.t.Helper()
-	return s.requests(func(verb, resource string) bool {
+	return s.countRequests(func(verb, resource string) bool {
 		return (strings.HasPrefix(verb, "LIST") || strings.HasPrefix(verb, "WATCH")) && slices.Contains(resources, resource)
 	})
 }
@@ -199,11 +199,11 @@ func (s *Server) Asked(resources ...string) (n int) {
 // since it was started, by anybody. A log that is followed counts when it ends.
 func (s *Server) Got() (n int) {
 	s.t.Helper()
-	return s.requests(func(verb, resource string) bool { return (verb == "GET" || verb == "CONNECT") && resource == "pods" })
+	return s.countRequests(func(verb, resource string) bool { return (verb == "GET" || verb == "CONNECT") && resource == "pods" })
 }
 
-// requests returns how many requests there were that ok wants.
-func (s *Server) requests(ok func(verb, resource string) bool) (n int) {
+// countRequests returns how many requests there were that ok wants.
+func (s *Server) countRequests(matches func(verb, resource string) bool) (n int) {
 	s.t.Helper()
 	text, err := s.client.CoreV1().RESTClient().Get().AbsPath("/metrics").DoRaw(s.t.Context())
 	if err != nil {
@@ -215,7 +215,7 @@ func (s *Server) requests(ok func(verb, resource string) bool) (n int) {
 		return value
 	}
 	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, "apiserver_request_total{") && ok(label(line, "verb"), label(line, ",resource")) {
+		if strings.HasPrefix(line, "apiserver_request_total{") && matches(label(line, "verb"), label(line, ",resource")) {
 			value, _ := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
 			n += int(value)
 		}
@@ -224,7 +224,7 @@ func (s *Server) requests(ok func(verb, resource string) bool) (n int) {
 }
 
 // CPU returns the processor time that the API server has used since it was started.
-func (s *Server) CPU() time.Duration { return s.api.cpu() }
+func (s *Server) CPU() time.Duration { return s.api.cpuTime() }
 
 // Stop ends the API server as a crash does: connections break, then are refused.
 // What it has stored stays.
@@ -234,22 +234,22 @@ func (s *Server) Stop() { s.api.kill() }
 // waits until it is ready.
 func (s *Server) Restart() {
 	s.t.Helper()
-	s.launch()
-	s.ready()
+	s.startAPIServer()
+	s.waitUntilReady()
 }
 
 // Until waits for ok to become true, and fails the test after limit.
-func (s *Server) Until(limit time.Duration, what string, ok func() bool) {
+func (s *Server) Until(timeout time.Duration, description string, ok func() bool) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), limit)
+	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
 	defer cancel()
-	look := time.NewTicker(100 * time.Millisecond)
-	defer look.Stop()
+	ticker := time.NewTicker(100 * time.Millisecond)
+	defer ticker.Stop()
 	for !ok() {
 		select {
 		case <-ctx.Done():
-			s.t.Fatal(fmt.Errorf("wait until %s: %w", what, ctx.Err()))
-		case <-look.C:
+			s.t.Fatal(fmt.Errorf("wait until %s: %w", description, ctx.Err()))
+		case <-ticker.C:
 		}
 	}
 }

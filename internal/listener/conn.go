@@ -37,7 +37,7 @@ type conn struct {
 // Read throttles the server, because thousands of connections can become readable or end at once.
 func (c *conn) Read(p []byte) (int, error) {
 	if c.draining.Load() {
-		_ = c.SetReadDeadline(time.Now().Add(lastRead))
+		_ = c.SetReadDeadline(time.Now().Add(drainTimeout))
 	}
 	n, err := c.Conn.Read(p)
 	if errors.Is(err, os.ErrDeadlineExceeded) { // net/http ends a read that way after each request
@@ -101,7 +101,7 @@ func (c *conn) setState(state http.ConnState) {
 // drain makes reads fail as soon as the sender pauses.
 func (c *conn) drain() {
 	c.draining.Store(true)
-	_ = c.SetReadDeadline(time.Now().Add(lastRead))
+	_ = c.SetReadDeadline(time.Now().Add(drainTimeout))
 }
 
 func (c *conn) Close() error {

@@ -34,7 +34,7 @@ type Server interface {
 
 // Follow runs each wanted server until it is no longer wanted or ctx is done, and then waits for
 // all. A new server starts while the one that it replaces still drains.
-func Follow[S Server](ctx context.Context, sockets *Sockets, wanted *cell.Cell[[]S]) {
+func Follow[S Server](ctx context.Context, sockets *Sockets, desired *cell.Cell[[]S]) {
 	servers := supervise.NewGroup(ctx)
 	defer servers.Wait()
 	running := map[S]context.CancelFunc{}
@@ -54,15 +54,15 @@ func Follow[S Server](ctx context.Context, sockets *Sockets, wanted *cell.Cell[[
 		}
 		for _, s := range list {
 			if running[s] == nil {
-				life, stop := context.WithCancel(context.WithoutCancel(ctx))
+				serverCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 				running[s] = stop
-				servers.Go(func() { s.Run(life) })
+				servers.Go(func() { s.Run(serverCtx) })
 			}
 		}
 	}
 	defer apply(nil)
 	for ctx.Err() == nil {
-		list, changed := wanted.Get()
+		list, changed := desired.Get()
 		apply(list)
 		select {
 		case <-changed:

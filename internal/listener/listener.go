@@ -21,8 +21,8 @@ const (
 	connectionBytes       = 32 << 10 // reserved for the stack and first buffers of a connection
 	acceptBackoff         = 20 * time.Millisecond
 
-	// lastRead is how long a server that stops waits for bytes that are on their way.
-	lastRead = 200 * time.Millisecond
+	// drainTimeout is how long a server that stops waits for bytes that are on their way.
+	drainTimeout = 200 * time.Millisecond
 )
 
 // Config describes a listener for connections.
@@ -38,7 +38,7 @@ type Config struct {
 // A Listener is a net.Listener with limits. Its Accept fails only after Close.
 type Listener struct {
 	socket   net.Listener
-	lease    *lease
+	ref      *socketRef
 	cfg      Config
 	slots    chan struct{}
 	requests atomic.Int64
@@ -51,14 +51,14 @@ type Listener struct {
 // Listen returns a Listener for an address, whose socket may be open already.
 func (s *Sockets) Listen(ctx context.Context, cfg Config) (*Listener, error) {
 	a := cfg.Address
-	socket, lease, err := acquire(s, a, func() (net.Listener, error) { return new(net.ListenConfig).Listen(ctx, a.Network, a.Address) }, net.FileListener)
+	socket, ref, err := acquireSocket(s, a, func() (net.Listener, error) { return new(net.ListenConfig).Listen(ctx, a.Network, a.Address) }, net.FileListener)
 	if err != nil {
 		return nil, err
 	}
 	if cfg.Report == nil {
 		cfg.Report = func(error) {}
 	}
-	l := &Listener{socket: socket, lease: lease, cfg: cfg, slots: make(chan struct{}, cmp.Or(cfg.MaxConnections, defaultMaxConnections))}
+	l := &Listener{socket: socket, ref: ref, cfg: cfg, slots: make(chan struct{}, cmp.Or(cfg.MaxConnections, defaultMaxConnections))}
 	l.open, l.cancel = context.WithCancel(context.Background())
 	return l, nil
 }
@@ -82,7 +82,7 @@ func (l *Listener) AdmitRequest(serve func() error) error {
 func (l *Listener) Close() error {
 	l.cancel()
 	l.socket.Close()
-	l.lease.release()
+	l.ref.release()
 	return nil
 }
 

@@ -168,11 +168,11 @@ func TestConnectionsWaitForASlotAndForMemory(t *testing.T) {
 			accepted <- c
 		}
 	})
-	expectWaiting := func(why string) {
+	expectWaiting := func(resource string) {
 		select {
 		case c := <-accepted:
 			c.Close()
-			t.Fatal("a connection was accepted without", why)
+			t.Fatal("a connection was accepted without", resource)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
@@ -199,7 +199,7 @@ func TestConnectionsWaitForASlotAndForMemory(t *testing.T) {
 	}
 }
 
-func TestStoppingServerReadsWhatWasSent(t *testing.T) {
+func TestStoppingServerDrainsConnections(t *testing.T) {
 	l := listen(t, new(Sockets), Config{Address: anyPort})
 	for range 3 { // they wait in the kernel, and stay open
 		io.WriteString(dial(t, l.Addr()), "line\n")
@@ -257,9 +257,9 @@ func TestPanicAffectsOnlyItsSender(t *testing.T) {
 func TestOnlyTheFileOfADeadSocketIsReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	cfg := Config{Address: Address{Network: "unix", Address: path}}
-	expectBusy := func(what string) {
+	expectBusy := func(description string) {
 		if _, err := new(Sockets).Listen(t.Context(), cfg); err == nil {
-			t.Fatal(what, "was replaced")
+			t.Fatal(description, "was replaced")
 		}
 	}
 	os.WriteFile(path, nil, 0o600)

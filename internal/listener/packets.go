@@ -32,22 +32,22 @@ type PacketConfig struct {
 
 // A PacketListener is a socket for datagrams.
 type PacketListener struct {
-	Conn  net.PacketConn // a *net.UDPConn or a *net.UnixConn
-	cfg   PacketConfig
-	lease *lease
-	stop  func() bool
+	Conn net.PacketConn // a *net.UDPConn or a *net.UnixConn
+	cfg  PacketConfig
+	ref  *socketRef
+	stop func() bool
 }
 
 // ListenPacket returns a PacketListener for an address, whose socket may be open already. Soon after
 // ctx is done, reads fail with os.ErrDeadlineExceeded.
 func (s *Sockets) ListenPacket(ctx context.Context, cfg PacketConfig) (*PacketListener, error) {
 	a := cfg.Address
-	conn, lease, err := acquire(s, a, func() (net.PacketConn, error) { return new(net.ListenConfig).ListenPacket(ctx, a.Network, a.Address) }, net.FilePacketConn)
+	conn, ref, err := acquireSocket(s, a, func() (net.PacketConn, error) { return new(net.ListenConfig).ListenPacket(ctx, a.Network, a.Address) }, net.FilePacketConn)
 	if err != nil {
 		return nil, err
 	}
-	l := &PacketListener{Conn: conn, cfg: cfg, lease: lease}
-	l.stop = context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(lease.findLastRead()) })
+	l := &PacketListener{Conn: conn, cfg: cfg, ref: ref}
+	l.stop = context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(ref.drainDeadline()) })
 	if cfg.ReadBuffer > 0 {
 		_ = conn.(interface{ SetReadBuffer(int) error }).SetReadBuffer(cfg.ReadBuffer)
 	}
@@ -64,7 +64,7 @@ func (s *Sockets) ListenPacket(ctx context.Context, cfg PacketConfig) (*PacketLi
 func (l *PacketListener) Close() {
 	l.stop()
 	l.Conn.Close()
-	l.lease.release()
+	l.ref.release()
 }
 
 // A packet is a datagram with its sender.
@@ -76,7 +76,7 @@ type packet struct {
 // ServePackets calls handle for each datagram, which it may keep, until the context of l is done.
 // While the queue is full, the kernel keeps as many as it can. The function closes l.
 func ServePackets(ctx context.Context, l *PacketListener, handle func(data []byte, from net.Addr)) error {
-	queue, room := make(chan packet, min(max(l.cfg.Queue, 0), maxQueuePackets)), semaphore.NewWeighted(maxQueueBytes)
+	queue, queueBytes := make(chan packet, min(max(l.cfg.Queue, 0), maxQueuePackets)), semaphore.NewWeighted(maxQueueBytes)
 	workers := supervise.NewGroup(ctx)
 	defer l.Close() // last, since a handler may respond
 	defer workers.Wait()
@@ -84,8 +84,8 @@ func ServePackets(ctx context.Context, l *PacketListener, handle func(data []byt
 	for range max(l.cfg.Workers, 1) {
 		workers.Go(func() {
 			for p := range queue {
-				callForSender(ctx, func() { handle(p.data, p.from) })
-				room.Release(int64(len(p.data)))
+				callWithRecover(ctx, func() { handle(p.data, p.from) })
+				queueBytes.Release(int64(len(p.data)))
 			}
 		})
 	}
@@ -100,7 +100,7 @@ func ServePackets(ctx context.Context, l *PacketListener, handle func(data []byt
 			time.Sleep(acceptBackoff)
 			continue
 		}
-		_ = room.Acquire(context.Background(), int64(n))
+		_ = queueBytes.Acquire(context.Background(), int64(n))
 		queue <- packet{bytes.Clone(buf[:n]), from}
 	}
 }

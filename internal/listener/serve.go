@@ -23,7 +23,7 @@ const (
 // ctx is done, each connection is read until its sender pauses, for at most grace. The function
 // closes l, and returns when all calls have.
 func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, serve func(net.Conn)) {
-	expired, cancel := WithGrace(ctx, max(grace, 2*lastRead))
+	expired, cancel := WithGrace(ctx, max(grace, 2*drainTimeout))
 	defer cancel()
 	connections := supervise.NewGroup(ctx)
 	defer connections.Wait()
@@ -31,7 +31,7 @@ func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, ser
 	defer context.AfterFunc(expired, func() { l.Close() })()
 	defer context.AfterFunc(ctx, func() {
 		// The connections that wait in the kernel may have sent data, which closing would discard.
-		_ = l.socket.(interface{ SetDeadline(time.Time) error }).SetDeadline(l.lease.findLastRead())
+		_ = l.socket.(interface{ SetDeadline(time.Time) error }).SetDeadline(l.ref.drainDeadline())
 	})()
 	for {
 		raw, err := l.accept()
@@ -48,21 +48,21 @@ func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, ser
 				}
 			})()
 			defer context.AfterFunc(expired, func() { raw.Close() })()
-			callForSender(ctx, func() { serve(c) })
+			callWithRecover(ctx, func() { serve(c) })
 		})
 	}
 }
 
-// findLastRead returns the time until which a server that stops now reads its socket.
-func (l *lease) findLastRead() time.Time {
+// drainDeadline returns the time until which a server that stops now reads its socket.
+func (l *socketRef) drainDeadline() time.Time {
 	if l.hasSuccessor() {
 		return time.Now()
 	}
-	return time.Now().Add(lastRead)
+	return time.Now().Add(drainTimeout)
 }
 
-// callForSender calls f, whose panic is reported and affects no other sender.
-func callForSender(ctx context.Context, f func()) {
+// callWithRecover calls f, whose panic is reported and affects no other sender.
+func callWithRecover(ctx context.Context, f func()) {
 	s := supervise.FromContext(ctx)
 	if s == nil {
 		f()
@@ -96,7 +96,7 @@ func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *ht
 	expired, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
 	// Shutdown would drop a request that it reads from a new connection.
-	backoff.Sleep(expired, time.Until(time.Unix(0, l.accepted.Load()).Add(lastRead)))
+	backoff.Sleep(expired, time.Until(time.Unix(0, l.accepted.Load()).Add(drainTimeout)))
 	_ = server.Shutdown(expired)
 	return nil
 }

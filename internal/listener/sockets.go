@@ -98,14 +98,14 @@ func (s *Sockets) closeIfUnusedLocked(a Address) {
 	}
 }
 
-// A lease is one server's use of a socket.
-type lease struct {
+// A socketRef is one server's use of a socket.
+type socketRef struct {
 	sockets *Sockets
 	address Address
 	once    sync.Once
 }
 
-func (l *lease) release() {
+func (l *socketRef) release() {
 	l.once.Do(func() {
 		s := l.sockets
 		s.mu.Lock()
@@ -117,7 +117,7 @@ func (l *lease) release() {
 }
 
 // hasSuccessor reports whether another server reads the socket, now or soon.
-func (l *lease) hasSuccessor() bool {
+func (l *socketRef) hasSuccessor() bool {
 	s := l.sockets
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,8 +125,8 @@ func (l *lease) hasSuccessor() bool {
 	return open != nil && (open.users > 1 || s.isRetainedLocked(l.address))
 }
 
-// acquire returns a duplicate of the socket at an address, which it opens if necessary.
-func acquire[T io.Closer](s *Sockets, a Address, open func() (T, error), duplicate func(*os.File) (T, error)) (T, *lease, error) {
+// acquireSocket returns a duplicate of the socket at an address, which it opens if necessary.
+func acquireSocket[T io.Closer](s *Sockets, a Address, open func() (T, error), duplicate func(*os.File) (T, error)) (T, *socketRef, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.untried, a)
@@ -142,7 +142,7 @@ func acquire[T io.Closer](s *Sockets, a Address, open func() (T, error), duplica
 		return conn, nil, err
 	}
 	s.open[a].users++
-	return conn, &lease{sockets: s, address: a}, nil
+	return conn, &socketRef{sockets: s, address: a}, nil
 }
 
 func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
@@ -165,7 +165,7 @@ func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
 	if l, ok := conn.(*net.UnixListener); ok {
 		l.SetUnlinkOnClose(false)
 	}
-	file, err := detach(conn.(syscall.Conn), a.Address)
+	file, err := duplicateSocket(conn.(syscall.Conn), a.Address)
 	if err != nil {
 		return err
 	}
@@ -176,9 +176,9 @@ func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
 	return nil
 }
 
-// detach returns a file for a socket. The method File is not used, because duplicating its result
+// duplicateSocket returns a file for a socket. The method File is not used, because duplicating its result
 // switches the socket to blocking mode while another server may be reading it.
-func detach(conn syscall.Conn, name string) (*os.File, error) {
+func duplicateSocket(conn syscall.Conn, name string) (*os.File, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return nil, err

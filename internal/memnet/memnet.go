@@ -21,7 +21,7 @@ import (
 type Net struct {
 	mu        sync.Mutex
 	listeners map[string]*listener // by host:port
-	ports     uint16
+	lastPort  uint16
 	cut       func(from, to string) bool
 }
 
@@ -40,7 +40,7 @@ func (n *Net) Cut(f func(from, to string) bool) {
 	n.cut = f
 }
 
-func (n *Net) deaf(from, to string) bool {
+func (n *Net) isPartitioned(from, to string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cut(from, to)
@@ -68,8 +68,8 @@ func (n *Net) dial(ctx context.Context, host, addr string) (net.Conn, error) {
 	to := net.TCPAddrFromAddrPort(parsed)
 	n.mu.Lock()
 	l, cut := n.listeners[addr], n.cut(host, to.IP.String()) || n.cut(to.IP.String(), host)
-	n.ports++
-	local := &net.TCPAddr{IP: net.ParseIP(host), Port: int(n.ports)}
+	n.lastPort++
+	local := &net.TCPAddr{IP: net.ParseIP(host), Port: int(n.lastPort)}
 	n.mu.Unlock()
 	refused := &net.OpError{Op: "dial", Net: "tcp", Addr: to, Err: syscall.ECONNREFUSED}
 	switch {
@@ -81,11 +81,11 @@ func (n *Net) dial(ctx context.Context, host, addr string) (net.Conn, error) {
 	}
 	a, b := net.Pipe()
 	dead := &atomic.Bool{}
-	near := &conn{Conn: a, net: n, local: local, remote: to, dead: dead}
-	far := &conn{Conn: b, net: n, local: to, remote: local, dead: dead}
+	client := &conn{Conn: a, net: n, local: local, remote: to, dead: dead}
+	server := &conn{Conn: b, net: n, local: to, remote: local, dead: dead}
 	select {
-	case l.accept <- far:
-		return near, nil
+	case l.accept <- server:
+		return client, nil
 	case <-l.done:
 		return nil, refused
 	case <-ctx.Done():
@@ -142,7 +142,7 @@ func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
 // Write loses p if the way is cut, or was once.
 func (c *conn) Write(p []byte) (int, error) {
-	if c.net.deaf(c.local.IP.String(), c.remote.IP.String()) {
+	if c.net.isPartitioned(c.local.IP.String(), c.remote.IP.String()) {
 		c.dead.Store(true)
 	}
 	if c.dead.Load() {
@@ -153,7 +153,7 @@ func (c *conn) Write(p []byte) (int, error) {
 
 // Close closes this end. The other one hears of it, unless the way is cut.
 func (c *conn) Close() error {
-	if c.dead.Load() || c.net.deaf(c.local.IP.String(), c.remote.IP.String()) {
+	if c.dead.Load() || c.net.isPartitioned(c.local.IP.String(), c.remote.IP.String()) {
 		c.dead.Store(true)
 		return c.SetDeadline(time.Unix(1, 0)) // for this end only; the other one waits
 	}

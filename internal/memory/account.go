@@ -58,11 +58,11 @@ type Rejections struct {
 	Message                   string    // about the last one
 }
 
-// reportFor is the time for which a rejection counts as recent.
-const reportFor = 2 * time.Minute
+// recentWindow is the time for which a rejection counts as recent.
+const recentWindow = 2 * time.Minute
 
 // AreRecent reports whether the component still counts as short of memory.
-func (r Rejections) AreRecent() bool { return !r.Last.IsZero() && time.Since(r.Last) < reportFor }
+func (r Rejections) AreRecent() bool { return !r.Last.IsZero() && time.Since(r.Last) < recentWindow }
 
 // NewAccount returns an Account, or nil for a nil Budget.
 func (b *Budget) NewAccount() *Account {
@@ -99,7 +99,7 @@ func (a *Account) CountRejections(yield func(kind string, count int64) bool) {
 	r := a.LoadRejections()
 	for _, kind := range []struct {
 		name  string
-		use   use
+		use   purpose
 		count int64
 	}{{"request", forRequest, r.Requests}, {"scrape", forScrape, r.Scrapes}, {"series", forState, r.Series}} {
 		if a != nil && (kind.count > 0 || a.used[kind.use].Load()) && !yield(kind.name, kind.count) {
@@ -108,13 +108,13 @@ func (a *Account) CountRejections(yield func(kind string, count int64) bool) {
 	}
 }
 
-func (a *Account) noteUse(u use) {
+func (a *Account) markUsed(u purpose) {
 	if a != nil && !a.used[u].Load() {
 		a.used[u].Store(true)
 	}
 }
 
-func (a *Account) noteRejection(counter *int64, what string, err error) {
+func (a *Account) recordRejection(counter *int64, summary string, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r, now := &a.rejections, time.Now()
@@ -122,13 +122,13 @@ func (a *Account) noteRejection(counter *int64, what string, err error) {
 		r.Since = now
 	}
 	*counter++
-	r.Last, r.Message = now, what+": "+err.Error()
+	r.Last, r.Message = now, summary+": "+err.Error()
 }
 
 // NoteFailedScrape counts a scrape that has failed with an Error.
 func (a *Account) NoteFailedScrape(target string, err error) {
 	if a != nil {
-		a.noteRejection(&a.rejections.Scrapes, "the scrape of "+target+" fails", err)
+		a.recordRejection(&a.rejections.Scrapes, "the scrape of "+target+" fails", err)
 	}
 }
 
@@ -142,7 +142,7 @@ func (a *Account) Throttle(bytes int) {
 
 // AdmitSeries charges a new series or trace, and counts a rejection.
 func (a *Account) AdmitSeries(bytes int) error {
-	a.noteUse(forState)
+	a.markUsed(forState)
 	err := a.Charge(bytes)
 	if err != nil {
 		a.NoteRejectedSeries(err)
@@ -153,24 +153,26 @@ func (a *Account) AdmitSeries(bytes int) error {
 // NoteRejectedSeries counts a new series that exceeds the budget, or a fixed limit of its component.
 func (a *Account) NoteRejectedSeries(err error) {
 	if a != nil {
-		a.noteRejection(&a.rejections.Series, "new series are rejected", err)
+		a.recordRejection(&a.rejections.Series, "new series are rejected", err)
 	}
 }
 
 // Charge admits state that stays. A rejection is not counted.
-func (a *Account) Charge(bytes int) error { return a.admit(claim{use: forState, bytes: int64(bytes)}) }
+func (a *Account) Charge(bytes int) error {
+	return a.admit(claim{purpose: forState, bytes: int64(bytes)})
+}
 
 // ChargeTarget is like Charge for the series of a page with the given size.
 func (a *Account) ChargeTarget(bytes, pageBytes int) error {
 	if pageBytes > smallPageBytes {
-		return a.admit(claim{use: forTarget, bytes: int64(bytes)})
+		return a.admit(claim{purpose: forTarget, bytes: int64(bytes)})
 	}
-	return a.admit(claim{use: forSmallTarget, bytes: int64(bytes)})
+	return a.admit(claim{purpose: forSmallTarget, bytes: int64(bytes)})
 }
 
 // Check returns the error that ChargeTarget would return for a large page.
 func (a *Account) Check(bytes int) error {
-	return a.admit(claim{use: forTarget, bytes: int64(bytes), dry: true})
+	return a.admit(claim{purpose: forTarget, bytes: int64(bytes), dryRun: true})
 }
 
 func (a *Account) admit(c claim) error {

@@ -56,13 +56,13 @@ type Budget struct {
 	mapped     int64 // by which the runtime's limit is lowered
 }
 
-// A use is the purpose of an allocation. All before forState are reservations.
-type use uint8
+// A purpose is the purpose of an allocation. All before forState are reservations.
+type purpose uint8
 
 const (
-	forRequest use = iota
-	forScrape      // may be mapped outside the heap
-	forArrival     // a request of unknown length that is being received
+	forRequest purpose = iota
+	forScrape          // may be mapped outside the heap
+	forArrival         // a request of unknown length that is being received
 	forConnection
 	forFlush // the copy that a flush or a scrape will make of a series; it leaves room for that scrape
 	forState
@@ -90,37 +90,37 @@ func (b *Budget) CountFree() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.measureLocked()
-	return b.countFreeLocked(claim{use: forTarget})
+	return b.countFreeLocked(claim{purpose: forTarget})
 }
 
 // A claim asks for more memory.
 type claim struct {
-	use   use
-	bytes int64
-	own   int64 // already reserved for the same purpose
-	dry   bool  // nothing is added
+	purpose purpose
+	bytes   int64
+	held    int64 // already reserved for the same purpose
+	dryRun  bool  // nothing is added
 }
 
 // isSmallScrape reports whether a claim has priority over requests and pushed series. An overloaded
 // listener must not keep the node from scraping an ordinary target that moves to it.
 func (c claim) isSmallScrape() bool {
-	return c.use == forSmallTarget || c.use == forScrape && c.own+c.bytes <= 4*smallPageBytes
+	return c.purpose == forSmallTarget || c.purpose == forScrape && c.held+c.bytes <= 4*smallPageBytes
 }
 
 // admit adds a claim to the used memory, or returns an *Error.
 func (b *Budget) admit(c claim) error {
-	if most := b.cfg.Limit / 100 * requestShare; c.use == forRequest && c.own+c.bytes > most {
-		return &Error{Needed: c.own + c.bytes, Free: most, TooLarge: true}
+	if maxBytes := b.cfg.Limit / 100 * requestShare; c.purpose == forRequest && c.held+c.bytes > maxBytes {
+		return &Error{Needed: c.held + c.bytes, Free: maxBytes, TooLarge: true}
 	}
 	free, cycle, collect := b.tryAdmit(c)
 	if collect {
-		b.collect(cycle)
+		b.collectGarbage(cycle)
 	}
 	if collect && c.bytes > free { // the live heap may have shrunk
 		free, _, _ = b.tryAdmit(c)
 	}
 	if c.bytes > free {
-		return &Error{Needed: c.own + c.bytes, Free: c.own + free}
+		return &Error{Needed: c.held + c.bytes, Free: c.held + free}
 	}
 	return nil
 }
@@ -134,12 +134,12 @@ func (b *Budget) throttle(bytes int64) {
 	full, cycle := b.isFullOfGarbageLocked(bytes), b.usage.Cycle
 	b.mu.Unlock()
 	if full {
-		b.collect(cycle)
+		b.collectGarbage(cycle)
 	}
 }
 
-// collect returns after a garbage collection that is later than cycle.
-func (b *Budget) collect(cycle uint64) {
+// collectGarbage returns after a garbage collection that is later than cycle.
+func (b *Budget) collectGarbage(cycle uint64) {
 	b.collecting.Lock()
 	defer b.collecting.Unlock()
 	if b.cfg.Heap.Measure().Cycle == cycle {
@@ -159,8 +159,8 @@ func (b *Budget) tryAdmit(c claim) (free int64, cycle uint64, collect bool) {
 		b.measureLocked()
 	}
 	switch free = b.countFreeLocked(c); {
-	case c.bytes <= free && !c.dry:
-		b.addLocked(c.use, c.bytes)
+	case c.bytes <= free && !c.dryRun:
+		b.addLocked(c.purpose, c.bytes)
 		collect = b.isFullOfGarbageLocked(c.bytes)
 	case c.bytes > free && c.bytes <= free+b.usage.Live+b.charged && time.Since(b.collected) >= collectEvery:
 		b.collected, collect = time.Now(), true
@@ -189,32 +189,32 @@ func (b *Budget) measureLocked() {
 
 // countFreeLocked returns the bytes that are left for a claim.
 func (b *Budget) countFreeLocked(c claim) int64 {
-	free := b.cfg.Limit/100*shares[c.use] - b.usage.Live - b.charged
+	free := b.cfg.Limit/100*shares[c.purpose] - b.usage.Live - b.charged
 	for u, bytes := range b.reserved {
-		if use(u) == forFlush && c.use != forFlush {
+		if purpose(u) == forFlush && c.purpose != forFlush {
 			bytes /= 3 // the rest is meant for the scrape or request that carries those series
 		}
-		if use(u) == forScrape || !c.isSmallScrape() {
+		if purpose(u) == forScrape || !c.isSmallScrape() {
 			free -= bytes
 		}
 	}
-	if others := b.reserved[forRequest] - c.own; c.use == forRequest && others > maxRequestBytes/8 {
+	if others := b.reserved[forRequest] - c.held; c.purpose == forRequest && others > maxRequestBytes/8 {
 		free = min(free, maxRequestBytes-b.reserved[forRequest])
 	}
-	if c.use == forArrival { // stalled senders must not block the other listeners
+	if c.purpose == forArrival { // stalled senders must not block the other listeners
 		free = min(free, b.cfg.Limit/4-b.reserved[forArrival])
 	}
 	return max(free, 0)
 }
 
 // add changes the used memory without a check.
-func (b *Budget) add(u use, bytes int64) {
+func (b *Budget) add(u purpose, bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.addLocked(u, bytes)
 }
 
-func (b *Budget) addLocked(u use, bytes int64) {
+func (b *Budget) addLocked(u purpose, bytes int64) {
 	if u >= forState {
 		b.charged += bytes
 		return

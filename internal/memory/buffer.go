@@ -5,8 +5,8 @@ import (
 	"net/http"
 )
 
-// firstBytes is the capacity with which ReadAll begins.
-const firstBytes = 16 << 10
+// initialCapacity is the capacity with which ReadAll begins.
+const initialCapacity = 16 << 10
 
 // Enlarge returns a copy of b with the given capacity, which replaces that of b in the reservation.
 func (r *Reservation) Enlarge(b []byte, capacity int) ([]byte, error) {
@@ -34,7 +34,7 @@ func (r *Reservation) ReadInto(buffer []byte, in io.Reader, size int64) (b []byt
 	}
 	for {
 		if len(b) == cap(b) {
-			capacity := max(firstBytes, 2*len(b))
+			capacity := max(initialCapacity, 2*len(b))
 			if size > 0 && int64(len(b)) <= size && size <= 4*int64(capacity) {
 				capacity = int(size) + 1 // the last read needs room to find the end
 			}

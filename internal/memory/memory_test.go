@@ -121,7 +121,7 @@ func TestBudgetFollowsTheRealHeap(t *testing.T) {
 	}
 }
 
-func TestReadAllReservesWhatHasArrived(t *testing.T) {
+func TestReadAllReservesMemoryAsBytesArrive(t *testing.T) {
 	for _, size := range []int{0, 1, 16 << 10, 100_000, 3 * mib} {
 		for _, announced := range []int64{-1, int64(size), int64(size / 2), 1 << 40} {
 			a, _ := memorytest.NewAccount(100 * mib)

@@ -11,7 +11,7 @@ import (
 // use. The zero Reservation admits everything.
 type Reservation struct {
 	account *Account
-	use     use
+	purpose purpose
 	bytes   int64
 }
 
@@ -33,9 +33,9 @@ func (a *Account) ReserveForConnection() Reservation { return a.reserve(forConne
 func (a *Account) ReserveForFlush() Reservation { return a.reserve(forFlush, forState) }
 
 // reserve returns a Reservation whose rejections are counted under kind.
-func (a *Account) reserve(u, kind use) Reservation {
-	a.noteUse(kind)
-	return Reservation{account: a, use: u}
+func (a *Account) reserve(u, kind purpose) Reservation {
+	a.markUsed(kind)
+	return Reservation{account: a, purpose: u}
 }
 
 // Grow adds bytes, or returns an *Error.
@@ -43,20 +43,20 @@ func (r *Reservation) Grow(bytes int) error {
 	err := r.tryGrow(bytes)
 	switch {
 	case err == nil:
-	case r.use == forConnection:
-		r.account.noteRejection(&r.account.rejections.Requests, "connections wait", err)
-	case r.use == forFlush:
+	case r.purpose == forConnection:
+		r.account.recordRejection(&r.account.rejections.Requests, "connections wait", err)
+	case r.purpose == forFlush:
 		r.account.NoteRejectedSeries(err)
-	case r.use != forScrape:
-		r.account.noteRejection(&r.account.rejections.Requests, "requests are rejected", err)
+	case r.purpose != forScrape:
+		r.account.recordRejection(&r.account.rejections.Requests, "requests are rejected", err)
 	}
 	return err
 }
 
 func (r *Reservation) tryGrow(bytes int) error {
-	c := claim{use: r.use, bytes: int64(bytes), own: r.bytes}
-	if r.use == forFlush {
-		c.own = 0 // the error is about one series
+	c := claim{purpose: r.purpose, bytes: int64(bytes), held: r.bytes}
+	if r.purpose == forFlush {
+		c.held = 0 // the error is about one series
 	}
 	err := r.account.admit(c)
 	if err == nil {
@@ -98,7 +98,7 @@ func (r *Reservation) Wait(ctx context.Context, bytes int) error {
 // Force adds bytes without a check. It is for work that has needed as much before.
 func (r *Reservation) Force(bytes int) {
 	if r.account != nil && bytes != 0 {
-		r.account.budget.add(r.use, int64(bytes))
+		r.account.budget.add(r.purpose, int64(bytes))
 	}
 	r.bytes += int64(bytes)
 }

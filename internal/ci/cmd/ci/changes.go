@@ -68,7 +68,7 @@ func listPackages() (map[string]ci.Package, error) {
 		if err := decoder.Decode(&p); err != nil {
 			return nil, fmt.Errorf("read the output of go list: %w", err)
 		}
-		folders := func(paths []string) (own []string) {
+		toDirs := func(paths []string) (own []string) {
 			for _, path := range paths {
 				if dir, ok := strings.CutPrefix(path, p.Module.Path+"/"); ok {
 					own = append(own, dir)
@@ -77,7 +77,7 @@ func listPackages() (map[string]ci.Package, error) {
 			return own
 		}
 		packages[strings.TrimPrefix(p.ImportPath, p.Module.Path+"/")] = ci.Package{
-			Imports: folders(p.Imports), TestImports: folders(slices.Concat(p.TestImports, p.XTestImports)),
+			Imports: toDirs(p.Imports), TestImports: toDirs(slices.Concat(p.TestImports, p.XTestImports)),
 		}
 	}
 	return packages, nil
