@@ -9,8 +9,8 @@ import (
 
 // A Query selects balances.
 type Query struct {
-	Component string        `json:"component,omitempty"` // its balance has steps and history; empty: the totals of all
-	Window    time.Duration `json:"window,omitempty"`    // of the rates; 0: a minute
+	Component string        `json:"component,omitempty"` // selects one balance with steps and history; empty: the totals of all components
+	Window    time.Duration `json:"window,omitempty"`    // over which rates are computed; 0: a minute
 	End       time.Time     `json:"end,omitzero"`        // of the history, so that all nodes return the same times
 }
 
@@ -75,7 +75,8 @@ func compareUnits(a, b Account) int {
 	return cmp.Or(rank(a.Unit)-rank(b.Unit), cmp.Compare(a.Unit, b.Unit))
 }
 
-// describeLocked needs mu. The window ends at the last reading, so that it has a whole number of scrapes.
+// describeLocked returns the row for an account. The window ends at the last reading, so that it
+// covers a whole number of scrapes. The caller must hold mu.
 func (l *Ledger) describeLocked(a *account, window time.Duration, now time.Time) Account {
 	row := Account{Step: a.step, Unit: a.unit, Counts: a.count(), Last: a.last}
 	switch {
@@ -99,8 +100,8 @@ func (b Balance) EditFailures(edit func(*Failure)) {
 	}
 }
 
-// Merge adds the balances of several nodes, in the order of their first appearance. Targets are not
-// added, because nodes usually have the same ones: the first node's count.
+// Merge adds the balances of several nodes, in the order of their first appearance. Targets are
+// taken from the first node instead of being added, because nodes usually have the same ones.
 func Merge(nodes [][]Balance) []Balance {
 	sums, index := []Balance{}, map[string]int{}
 	for _, b := range slices.Concat(nodes...) {

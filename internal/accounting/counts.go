@@ -1,4 +1,4 @@
-// Package accounting counts what becomes of the items in a component.
+// Package accounting counts the outcomes of the items that pass through a component.
 //
 //	component ── Add ──► Ledger ── Report ──► Balance ── Merge ──► pages, divvy fleet top
 //	pipeline ── Record ──┘  └──── Diagnose ──► Finding ──────────► the list of problems
@@ -8,7 +8,8 @@
 //
 // Invariant: in = out + dropped + failed + held. Only the outcomes are stored, so tests must
 // compare In with the number of items that they have sent.
-// Invariant: an account in which nothing happens takes no memory for its history.
+//
+// Invariant: an idle account uses no memory for its history.
 package accounting
 
 import (
@@ -39,13 +40,13 @@ func (u Unit) IsData() bool { return u != Requests && u != Scrapes }
 // Amounts are the outcomes of items, as counts or as rates.
 type Amounts[N int64 | float64] struct {
 	Out     N `json:"out"`
-	Dropped N `json:"dropped"` // as the configuration demands
+	Dropped N `json:"dropped"` // on purpose, by the configuration
 	Failed  N `json:"failed"`
 	Held    N `json:"held"`
 
 	Created  N `json:"created,omitempty"`  // part of In: made by splitting or converting other items
 	Merged   N `json:"merged,omitempty"`   // part of Out: joined with other items, or converted
-	Returned N `json:"returned,omitempty"` // part of Failed: the caller has got an error that has its cause elsewhere
+	Returned N `json:"returned,omitempty"` // part of Failed: returned to the caller with an error that originated elsewhere
 	Errors   N `json:"errors,omitempty"`   // failures after which the item continues
 }
 
@@ -95,7 +96,7 @@ type Failure struct {
 	Content string    `json:"content,omitempty"` // of the item; only live debugging may show it
 }
 
-// MaxTextBytes is the length at which the texts of a Failure are cut.
+// MaxTextBytes is the length at which the texts of a Failure are truncated.
 const MaxTextBytes = 2000
 
 func truncateText(text string) string {

@@ -50,9 +50,9 @@ const (
 
 // A baseline is the state of a total at the last reload.
 type baseline struct {
-	at     time.Time // zero: there is nothing to compare with
+	at     time.Time // zero: there is no baseline
 	counts Counts
-	share  float64 // that was dropped before
+	share  float64 // fraction of items dropped before the reload
 }
 
 func computeDropShare(c Counts) float64 {
@@ -182,7 +182,8 @@ func isMajority(n, total int64) bool {
 	return n >= minErrors && float64(n) >= minErrorShare*float64(total)
 }
 
-// describeDropLocked blames the step that drops the highest share of its input. It needs mu.
+// describeDropLocked returns a DropsAll finding for the step that drops the highest share of its
+// input. The caller must hold mu.
 func (l *Ledger) describeDropLocked(id string, total *account) Finding {
 	c := total.countSinceReload()
 	f := Finding{Kind: DropsAll, Component: id, Unit: total.unit, Count: c.Dropped, Total: max(c.In()-c.Merged, c.Dropped), Reloaded: total.reload.at, ShareBefore: total.reload.share}

@@ -4,9 +4,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// A Drop counts the samples of a dropped series in each component on their way. Sinks decide once
-// per series, and sources leave its samples out from then on, so only the source knows their
-// number. Drops are comparable, and equal if they count in the same accounts.
+// A Drop counts the samples of a dropped series in each component on their path. Sinks decide once
+// per series, and sources omit its samples from then on, so only the source can count them. Drops
+// are comparable, and equal if they count in the same accounts.
 type Drop interface{ Count(samples int) }
 
 // A DropFinder is a sink that counts the samples of the series that it drops.

@@ -33,7 +33,7 @@ func (h history) findCounts(t time.Time) Counts {
 	return Counts{}
 }
 
-// addReading returns h with a new reading, and without those that no query within span needs.
+// addReading returns h with a new reading. It removes the readings that no query within span needs.
 func (h history) addReading(now time.Time, c Counts, span time.Duration) history {
 	for len(h) > 0 && h[len(h)-1].at >= now.Unix() { // the clock was set back
 		h = h[:len(h)-1]

@@ -116,8 +116,8 @@ func (l *Ledger) AddDropped(unit Unit, n int) {
 	l.Add(Entry{Unit: unit, Counts: Counts{Dropped: int64(n)}})
 }
 
-// SetCopies replaces the counts that the component keeps elsewhere, such as those of its queues.
-// An account shows them in addition to its entries. The list has at most one element per account.
+// SetCopies replaces the counts that the component keeps elsewhere, for example in its queues. An
+// account shows them in addition to its entries. The list has at most one element per account.
 func (l *Ledger) SetCopies(list []Entry) {
 	if l == nil {
 		return
@@ -163,7 +163,7 @@ func (l *Ledger) ListFailing() (list []Entry) {
 
 func (a *account) matches(e Entry) bool { return a.step == e.Step && a.unit == e.Unit }
 
-// openAccountLocked returns an account, which it creates if necessary. It needs mu.
+// openAccountLocked returns an account, which it creates if necessary. The caller must hold mu.
 func (l *Ledger) openAccountLocked(step string, unit Unit) *account {
 	list := &l.totals
 	if step != "" {
@@ -175,7 +175,7 @@ func (l *Ledger) openAccountLocked(step string, unit Unit) *account {
 		}
 	}
 	a := &account{step: step, unit: unit, opened: l.started}
-	if unit != Targets { // a new component may well find no target yet
+	if unit != Targets { // a new component may not have found any targets yet
 		a.reload.at = l.reloaded
 	}
 	*list = append(*list, a)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// simulate calls each every RecordEvery for the duration d, and records the ledger.
+// simulate calls step and records the ledger every RecordEvery, for the duration d.
 func simulate(l *Ledger, d time.Duration, step func(elapsed time.Duration)) {
 	for elapsed := time.Duration(0); elapsed < d; elapsed += RecordEvery {
 		step(elapsed)

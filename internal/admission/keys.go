@@ -1,10 +1,11 @@
 // Package admission charges the state of the OpenTelemetry Collector's aggregating components to
-// the memory budget. These components have no hook for that, so a filter before each one remembers
-// the hashes of the series or traces that it has passed on. While the budget is used up, only
-// those pass.
+// the memory budget. These components have no hook for that, so a filter before each one stores the
+// hashes of the series or traces that it has forwarded. While the budget is exhausted, only known
+// series and traces pass.
 //
-// Invariant: a key is remembered at least as long as the component keeps its state.
-// Invariant: without a memory limit the filters do nothing.
+// Invariant: a key is stored at least as long as the component keeps its state.
+//
+// Invariant: without a memory limit the filters are disabled.
 package admission
 
 import (
@@ -18,13 +19,13 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// A keySet has the keys that were used recently. Each retention period, it forgets those that were
-// not used in the last one. Its users hold mu.
+// A keySet holds recently used keys. After each retention period, it removes the keys that were not
+// used during that period. Callers must hold mu.
 type keySet struct {
 	mu         sync.Mutex
 	account    *memory.Account // nil: there is no limit
 	flush      memory.Reservation
-	retention  time.Duration // 0: keys stay
+	retention  time.Duration // 0: keys never expire
 	rotated    time.Time
 	young, old map[uint64]int32 // the bytes of each key in flush
 }
@@ -48,7 +49,7 @@ func (s *keySet) release() {
 	s.flush.Release()
 }
 
-// expireKeys forgets the keys whose time is over.
+// expireKeys removes the expired keys and releases their memory.
 func (s *keySet) expireKeys() {
 	for s.retention > 0 && time.Since(s.rotated) >= s.retention {
 		for _, bytes := range s.old {

@@ -50,13 +50,13 @@ type edgeFilter struct {
 	unpaired                   *cache.Cache[callID, edgeSide] // guarded by known.mu
 }
 
-// A callID is identified by its client span.
+// A callID identifies a call by its client span.
 type callID struct {
 	trace pcommon.TraceID
 	span  pcommon.SpanID
 }
 
-// An edgeSide describes the labels that the client or the server gives to an edge.
+// An edgeSide describes the labels that the client or the server contributes to an edge.
 type edgeSide struct {
 	hash     uint64
 	bytes    int

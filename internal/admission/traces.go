@@ -19,7 +19,7 @@ const (
 // Traces admits the spans that a sampler holds until its decision. It is safe for concurrent use.
 type Traces struct{ known keySet }
 
-// NewTraces returns a Traces that knows no trace.
+// NewTraces returns an empty Traces that charges account.
 func NewTraces(account *memory.Account) *Traces {
 	t := &Traces{}
 	t.known.useAccount(account)

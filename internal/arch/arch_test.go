@@ -1,6 +1,5 @@
-// Package arch is the architecture as a test: which package may import which,
-// and the guard rails on size and names of CONTRIBUTING.md. A failure names
-// the file, the rule and the remedy.
+// Package arch tests the architecture: the allowed imports between packages, and the rules for
+// sizes and names in CONTRIBUTING.md. A failure names the file, the rule and the remedy.
 package arch
 
 import (
@@ -19,10 +18,9 @@ import (
 
 const module = "github.com/divvy-collector/divvy/"
 
-// mayImport is the map of the code: for every package (or folder, ending in
-// "/") the packages of ours that it may import. The first entry that fits the
-// importing package counts. Test files may import anything below them and the
-// tests-only packages.
+// mayImport lists, for each package or directory tree (ending in "/"), the packages of this module
+// that it may import. The first entry that matches the importing package applies. Test files are
+// exempt.
 var mayImport = []struct {
 	from string
 	to   []string
@@ -170,10 +168,10 @@ var mayImport = []struct {
 	{"examples", []string{""}},
 }
 
-// foundations may be imported by every package, and import only what mayImport names.
+// foundations may be imported by every package. Their own imports must be listed in mayImport.
 var foundations = []string{"internal/accounting", "internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/probe", "internal/protofield", "internal/supervise", "internal/volume"}
 
-// pure packages decide and never act: they may not reach for these.
+// pure lists the packages without side effects, and the imports that are forbidden in each.
 var pure = map[string][]string{
 	"fleet/owner":            {"net", "net/http", "os", "log/slog", "context", "sync"},
 	"fleet/balance":          {"net", "net/http", "os", "log/slog", "context", "sync"},
@@ -205,7 +203,7 @@ func TestImportsPointDown(t *testing.T) {
 				continue
 			}
 			if strings.HasPrefix(to, "cmd/") && !strings.HasPrefix(f.pkg, "cmd/") {
-				t.Errorf("%s imports %s: nothing stands on a command", f.name, to)
+				t.Errorf("%s imports %s: only commands may import packages below cmd/", f.name, to)
 			}
 			if f.test || isImportAllowed(f.pkg, to) {
 				continue
@@ -245,10 +243,10 @@ func TestRulesNameExistingPackages(t *testing.T) {
 	}
 }
 
-// longFunctions may pass the limit of 80 lines, each for a reason.
+// longFunctions lists the functions that may exceed 80 lines, with the reason.
 var longFunctions = map[string]string{}
 
-// longFiles may pass the limit of 600 lines, each for a reason.
+// longFiles lists the files that may exceed 600 lines, with the reason.
 var longFiles = map[string]string{}
 
 func TestFunctionsAndFilesStaySmall(t *testing.T) {
@@ -257,7 +255,7 @@ func TestFunctionsAndFilesStaySmall(t *testing.T) {
 			continue
 		}
 		if n := f.fset.Position(f.file.End()).Line; n > 600 && longFiles[f.name] == "" {
-			t.Errorf("%s has %d lines; at most 600: split it by idea", f.name, n)
+			t.Errorf("%s has %d lines; at most 600: split it by responsibility", f.name, n)
 		}
 		for _, d := range f.file.Decls {
 			fn, ok := d.(*ast.FuncDecl)
@@ -272,7 +270,7 @@ func TestFunctionsAndFilesStaySmall(t *testing.T) {
 	}
 }
 
-// vagueWords words say nothing of what a thing is.
+// vagueWords must not appear in type names, because they do not describe a purpose.
 var vagueWords = []string{"Manager", "Service", "Helper", "Util", "Impl", "Wrapper", "Globals"}
 
 func TestTypeAndFileNamesAreSpecific(t *testing.T) {
@@ -284,14 +282,14 @@ func TestTypeAndFileNamesAreSpecific(t *testing.T) {
 			}
 			for _, w := range vagueWords {
 				if strings.Contains(spec.Name.Name, w) {
-					t.Errorf("%s: type %s: %q says nothing; name what it holds", f.fset.Position(spec.Pos()), spec.Name.Name, w)
+					t.Errorf("%s: type %s: %q is too vague; name the type after its content", f.fset.Position(spec.Pos()), spec.Name.Name, w)
 				}
 			}
 			return true
 		})
 		base := strings.TrimSuffix(filepath.Base(f.name), ".go")
 		if base == "types" || base == "utils" || base == "helpers" || base == "util" {
-			t.Errorf("%s: name the file after the one idea in it", f.name)
+			t.Errorf("%s: name the file after its single responsibility", f.name)
 		}
 	}
 }
@@ -436,7 +434,8 @@ func isImportAllowed(from, to string) bool {
 	return false
 }
 
-// matchesPackage reports whether pattern, a package or a folder ending in "/", means pkg.
+// matchesPackage reports whether pkg matches pattern, which is a package or a directory tree ending
+// in "/".
 func matchesPackage(pattern, pkg string) bool {
 	if dir, ok := strings.CutSuffix(pattern, "/"); ok {
 		return pkg == dir || strings.HasPrefix(pkg, pattern)
@@ -447,7 +446,7 @@ func matchesPackage(pattern, pkg string) bool {
 // A sourceFile is one parsed Go file of the module.
 type sourceFile struct {
 	name      string // path from the root of the module
-	pkg       string // its folder
+	pkg       string // its directory
 	test      bool
 	generated bool
 	fset      *token.FileSet

@@ -1,4 +1,5 @@
-// Package cache has a map that is bounded in entries and in bytes, and keeps what is in use.
+// Package cache provides a map that is bounded in entries and in bytes, and keeps recently used
+// entries.
 package cache
 
 import (

@@ -8,17 +8,16 @@ import (
 	"strings"
 )
 
-// A Package is a package of the module. Packages are named by their folder,
-// relative to the root of the module.
+// A Package is a package of the module. Packages are named by their directory, relative to the root
+// of the module.
 type Package struct {
 	Imports     []string // of its code
 	TestImports []string // of its tests
 }
 
-// FindAffected returns the packages that contain the changed files, and the
-// packages that import them directly or indirectly, the nearest first. A file
-// belongs to the package in the nearest folder above it. A change of go.mod or
-// go.sum changes every package.
+// FindAffected returns the packages that contain the changed files, and the packages that import
+// them directly or indirectly, the nearest first. A file belongs to the package in the nearest
+// directory above it. A change of go.mod or go.sum changes every package.
 func FindAffected(packages map[string]Package, files []string) (changed, importers []string) {
 	all := slices.Sorted(maps.Keys(packages))
 	if slices.Contains(files, "go.mod") || slices.Contains(files, "go.sum") {

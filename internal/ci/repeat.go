@@ -47,9 +47,8 @@ func RunPattern(repeats []Repeat) string {
 	return "^(" + strings.Join(names, "|") + ")$"
 }
 
-// MergeRepeats replaces the results of the repeated tests, and of their
-// packages, with those of the second attempt. A test that the second attempt
-// has skipped or left out stays failed.
+// MergeRepeats replaces the results of the repeated tests, and of their packages, with the results
+// of the second attempt. A test that the second attempt has skipped or left out stays failed.
 func (run *Run) MergeRepeats(second *Run) {
 	run.results = slices.DeleteFunc(run.results, func(r *Result) bool {
 		again := second.byName[[2]string{r.Package, r.topLevel()}]

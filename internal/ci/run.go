@@ -75,9 +75,9 @@ type Run struct {
 	byName  map[[2]string]*Result // by package and test
 }
 
-// ReadRun reads the output of go test -json. It writes to log what go test
-// writes without -v: a line for each package, and the output of failed tests.
-// With verbose it also writes the output of the other tests.
+// ReadRun reads the output of go test -json. It writes to log the same output as go test without
+// -v: a line for each package, and the output of failed tests. With verbose it also writes the
+// output of the other tests.
 func ReadRun(events io.Reader, log io.Writer, verbose bool) (*Run, error) {
 	run := &Run{byName: map[[2]string]*Result{}}
 	lines := bufio.NewScanner(events)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Hints supply what the type of an argument does not say. Each is a line in one of three forms,
-// and the last line that matches applies:
+// Hints supply values and constraints that cannot be derived from the type of an argument. Each is
+// a line in one of three forms, and the last line that matches applies:
 //
 //	discovery.http url = "http://127.0.0.1"
 //	* oauth2 needs client_id client_secret|client_secret_file

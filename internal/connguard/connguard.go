@@ -16,7 +16,7 @@ import (
 
 // A protocol is the state of one connection. Its methods may be called concurrently.
 type protocol interface {
-	// readFrame reads and validates one frame. A frame beside an error is the last one.
+	// readFrame reads and validates one frame. A frame returned with an error is the last one.
 	readFrame(r *bufio.Reader) ([]byte, error)
 }
 
@@ -68,7 +68,7 @@ func (c *guardedConn) Read(p []byte) (int, error) {
 // newReadError returns err as a network error, after which the drivers discard the connection.
 func newReadError(err error) error { return &net.OpError{Op: "read", Err: err} }
 
-// readBytes reads n bytes. Its allocations follow the number of bytes that have arrived.
+// readBytes reads n bytes. It allocates in proportion to the bytes that have arrived.
 func readBytes(r io.Reader, n int) ([]byte, error) {
 	if err := memory.CheckMessage(n); err != nil {
 		return nil, newReadError(err)

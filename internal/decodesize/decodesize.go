@@ -31,8 +31,8 @@ type Field struct {
 // Its decoder still reads it.
 const legacyField = 1000
 
-// Estimate returns the bytes that the elements of an encoded message take. The error is ErrTooDeep,
-// or says that the encoding is invalid.
+// Estimate returns the memory for the decoded elements of a message, in bytes. It returns
+// ErrTooDeep, or a parse error if the encoding is invalid.
 func (m *Message) Estimate(b []byte) (bytes int, err error) { return m.estimate(b, MaxDepth) }
 
 func (m *Message) estimate(b []byte, depth int) (bytes int, err error) {

@@ -122,7 +122,7 @@ func TestEstimateJSON(t *testing.T) {
 	f(strings.Repeat("]", 1000)+strings.Repeat("[", MaxDepth+1), 0, ErrTooDeep)
 }
 
-// The library's decoders get only what the estimate has admitted.
+// The library's decoders receive only input that the estimate has accepted.
 func FuzzOTLP(f *testing.F) {
 	f.Add(wrapInFields([]byte("text"), 1, 2, 2, 5, 1))
 	f.Add(wrapInFields([]byte{1, 2, 3}, 1, 2, 2, 10, 1, 8, 2))

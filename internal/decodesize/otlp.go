@@ -1,7 +1,6 @@
 package decodesize
 
-// The requests of OTLP. The sizes are those of the collector's pdata, with a margin for the growth
-// of slices.
+// The OTLP requests. The sizes match the collector's pdata, with a margin for the growth of slices.
 var OTLPMetrics, OTLPLogs, OTLPTraces = describeOTLP()
 
 func describeOTLP() (metrics, logs, traces *Message) {

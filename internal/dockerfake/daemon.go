@@ -1,11 +1,10 @@
-// Package dockerfake is the part of the Docker Engine API that collectors use, for tests:
-// containers that are started, write, stop and are removed as the test says, in memory, on
-// a Unix socket in the test's directory.
+// Package dockerfake is an in-memory fake of the part of the Docker Engine API that collectors use.
+// It listens on a Unix socket in the test's directory. The test starts, stops and removes
+// containers, and writes their logs.
 //
-// It answers as Docker's documentation says. The log of a container lasts until it is
-// removed; an answer that follows it ends when the container stops. A line that is longer
-// than 16 KiB is written in pieces with one time. A container that ends without a newline
-// leaves a last line without one.
+// Responses follow Docker's documentation. The log of a container is kept until the container is
+// removed; a response with follow=1 ends when the container stops. A line longer than 16 KiB is
+// split into chunks with the same timestamp. The last line of a container may lack its newline.
 package dockerfake
 
 import (
@@ -21,13 +20,13 @@ import (
 	"testing"
 )
 
-// A Daemon is a fake daemon. Any number of goroutines may use it at the same time.
+// A Daemon is a fake Docker daemon. It is safe for concurrent use.
 type Daemon struct {
 	// Host is its address, as in unix:///tmp/docker.sock.
 	Host string
 
-	// Older has logs answered as daemons before version 23 do: since is compared with each
-	// line, and not only until one is new enough. Set it before the first request.
+	// Older selects the behaviour of daemons before version 23, which apply the parameter since to
+	// every line instead of only up to the first match. Set it before the first request.
 	Older bool
 
 	http *httptest.Server
@@ -36,26 +35,26 @@ type Daemon struct {
 	containers map[string]*container
 	events     []event
 	changed    chan struct{} // closed at every change
-	epoch      int           // one more whenever answers are to break off
+	epoch      int           // incremented to abort all streaming responses
 	denied     map[string]int
 	requests   map[string]int
 }
 
-// A container is one that was made and not removed.
+// A container exists from Create until Remove.
 type container struct {
 	id       string
 	labels   map[string]string
 	terminal bool
 	running  bool
-	runs     int // how often it was started
+	runs     int // number of starts
 	address  string
 	log      []logChunk
 }
 
-// An event is something that happened to a container.
+// An event is a state change of a container.
 type event struct{ id, action string }
 
-// Start returns a daemon that ends with the test.
+// Start starts a Daemon that runs until the test ends.
 func Start(t testing.TB) *Daemon {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "docker.sock")
@@ -75,14 +74,14 @@ func Start(t testing.TB) *Daemon {
 	mux.HandleFunc("GET /v1.51/containers/{id}/logs", d.countRequests("logs", d.serveLogs))
 	mux.HandleFunc("GET /v1.51/events", d.countRequests("events", d.serveEvents))
 	d.http = httptest.NewUnstartedServer(mux)
-	_ = d.http.Listener.Close() // that of the test server, on loopback
+	_ = d.http.Listener.Close() // the default listener, on loopback
 	d.http.Listener = listener
 	d.http.Start()
 	t.Cleanup(func() { d.Break(); d.http.Close() })
 	return d
 }
 
-// applyChange does f and wakes those who wait for news.
+// applyChange calls f with mu held, and wakes all streaming responses.
 func (d *Daemon) applyChange(f func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -91,7 +90,7 @@ func (d *Daemon) applyChange(f func()) {
 	d.changed = make(chan struct{})
 }
 
-// Create makes a container that does not run yet.
+// Create creates a container without starting it.
 func (d *Daemon) Create(id string, terminal bool, labels map[string]string) {
 	d.applyChange(func() {
 		n := len(d.containers) + 2
@@ -123,21 +122,21 @@ func (d *Daemon) Remove(id string) {
 	})
 }
 
-// Break breaks off all answers, some of them in the middle of a line.
+// Break aborts all streaming responses, some of them in the middle of a line.
 func (d *Daemon) Break() { d.applyChange(func() { d.epoch++ }) }
 
-// Deny has requests of a kind answered with a status: list, networks, inspect, logs or
-// events. 0 allows them again.
+// Deny rejects requests of the given kind with status; 0 allows them again. The kinds are list,
+// networks, inspect, logs and events.
 func (d *Daemon) Deny(kind string, status int) { d.applyChange(func() { d.denied[kind] = status }) }
 
-// Asked returns how many requests of a kind there were.
+// Asked returns the number of requests of the given kind.
 func (d *Daemon) Asked(kind string) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.requests[kind]
 }
 
-// countRequests counts requests, and refuses those that are denied.
+// countRequests wraps f to count its requests and to apply Deny.
 func (d *Daemon) countRequests(kind string, f http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		d.mu.Lock()
@@ -163,7 +162,7 @@ func writeJSON(w http.ResponseWriter, v any) {
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// serveContainers answers with the containers that run.
+// serveContainers lists the running containers or, with the parameter all, every container.
 func (d *Daemon) serveContainers(w http.ResponseWriter, r *http.Request) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -198,7 +197,7 @@ func (d *Daemon) serveInspect(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// serveEvents answers with the events from now on that the request asks for.
+// serveEvents streams new events that match the filter of the request.
 func (d *Daemon) serveEvents(w http.ResponseWriter, r *http.Request) {
 	var filters map[string]map[string]bool
 	_ = json.Unmarshal([]byte(r.URL.Query().Get("filters")), &filters)
@@ -233,5 +232,5 @@ func (d *Daemon) serveEvents(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// isTorn reports whether an answer that breaks off ends in the middle of a line.
+// isTorn reports whether an aborted response ends in the middle of a line.
 func isTorn(id string, epoch int) bool { return (len(strings.TrimLeft(id, "0"))+epoch)%2 == 0 }

@@ -14,18 +14,18 @@ const (
 	Stderr = 2
 )
 
-// maxChunkBytes is after how many bytes a line is cut.
+// maxChunkBytes is the length at which a line is split.
 const maxChunkBytes = 16 << 10
 
-// A logChunk is a message in a log: a line or a part of one.
+// A logChunk is one message in a log: a line or a part of one.
 type logChunk struct {
 	stream int
 	time   int64 // Unix ns
 	text   string
 }
 
-// Write writes text to the log of a container, as read at that time. Text that ends a line
-// has a newline.
+// Write appends text to the log of a container, with the timestamp at in Unix nanoseconds. A
+// complete line must end with a newline.
 func (d *Daemon) Write(id string, stream int, at int64, text string) {
 	d.applyChange(func() {
 		c := d.containers[id]
@@ -37,7 +37,7 @@ func (d *Daemon) Write(id string, stream int, at int64, text string) {
 	})
 }
 
-// encode returns p as an answer has it.
+// encode returns the chunk in the format of a log response.
 func (p logChunk) encode(terminal bool) []byte {
 	text := time.Unix(0, p.time).UTC().Format("2006-01-02T15:04:05.000000000Z07:00") + " " + p.text
 	if terminal {
@@ -47,7 +47,8 @@ func (p logChunk) encode(terminal bool) []byte {
 	return append(head, text...)
 }
 
-// parseSince returns the time that a request begins at: seconds, and perhaps nanoseconds.
+// parseSince returns the parameter since in Unix nanoseconds. Its format is seconds with an
+// optional fraction.
 func parseSince(r *http.Request) int64 {
 	seconds, rest, _ := strings.Cut(r.URL.Query().Get("since"), ".")
 	s, _ := strconv.ParseInt(seconds, 10, 64)
@@ -55,7 +56,7 @@ func parseSince(r *http.Request) int64 {
 	return s*int64(time.Second) + n
 }
 
-// serveLogs answers with a log from a time on.
+// serveLogs streams the log of a container, starting at the parameter since.
 func (d *Daemon) serveLogs(w http.ResponseWriter, r *http.Request) {
 	id, from, follow := r.PathValue("id"), parseSince(r), r.URL.Query().Get("follow") == "1"
 	d.mu.Lock()

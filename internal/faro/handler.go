@@ -3,7 +3,7 @@
 //
 // Invariant: the status 202 means that the outputs have accepted the data.
 //
-// Limitation: a request that is repeated because its lines were not accepted doubles its spans.
+// Limitation: a request that is retried because its lines were not accepted duplicates its spans.
 package faro
 
 import (
@@ -95,7 +95,7 @@ func (h *Handler) Update(s Settings) {
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s := h.current.Load()
 	if r.Method == http.MethodOptions && (s.cors == nil || !s.cors.OriginAllowed(r)) {
-		// The browser sends no data after this response, so nothing else would show the loss.
+		// The browser sends no data after this response, so the loss is visible only here.
 		message := fmt.Sprintf("the origin %.100q is not in cors_allowed_origins", r.Header.Get("Origin"))
 		h.cfg.Ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: message})
 		http.Error(w, message, http.StatusForbidden)
@@ -139,7 +139,7 @@ func (h *Handler) acceptRequest(r *http.Request, s *handlerState) error {
 // maxRepeatedBytes bounds the copies of the metadata, which each line of a request repeats.
 const maxRepeatedBytes = 32 << 20
 
-// readPayload checks the key first, so that strangers cannot use up the rate limit.
+// readPayload checks the key first, so that unauthenticated clients cannot use up the rate limit.
 func (s *handlerState) readPayload(r *http.Request, reserved *memory.Reservation) (*payload, error) {
 	err := httpbody.CheckKey(r, "X-API-Key", s.APIKey)
 	if err == nil && !s.RateLimit.PerApp {
@@ -166,7 +166,8 @@ func (s *handlerState) readPayload(r *http.Request, reserved *memory.Reservation
 	return &p, err
 }
 
-// forwardTraces returns only an error that a retry can avoid, so that invalid spans cost no lines.
+// forwardTraces returns only retryable errors, so that invalid spans do not cause the loss of
+// lines.
 func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte) error {
 	if s.ConsumeTraces == nil || len(encoded) == 0 || string(encoded) == "null" {
 		return nil

@@ -18,7 +18,7 @@ type field struct {
 	value any // string or float64
 }
 
-// addPairs adds pairs of name and value, except those with an empty value.
+// addPairs adds pairs of name and value. It skips empty values.
 func (l *logLine) addPairs(prefix string, pairs ...lenientString) {
 	for pair := range slices.Chunk(pairs, 2) {
 		if pair[1] != "" {

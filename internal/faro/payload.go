@@ -84,7 +84,7 @@ type meta struct {
 	View    struct{ Name lenientString }
 }
 
-// The names, the order and the formats of the fields below are those that dashboards for Alloy expect.
+// Dashboards for Alloy depend on the names, the order and the formats of the fields below.
 
 func (c commonFields) startLine(kind lenientString) (l logLine) {
 	if t, err := time.Parse(time.RFC3339Nano, string(c.Timestamp)); err == nil {

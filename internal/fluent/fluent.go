@@ -30,7 +30,7 @@ var errTooLarge = fmt.Errorf("the message has more than %d MiB", maxBytes>>20)
 // A Message is a decoded message.
 type Message struct {
 	Logs  plog.Logs
-	Chunk string // the sender waits for an acknowledgement with it; empty: it does not
+	Chunk string // the ID to acknowledge; empty: the sender expects no acknowledgement
 }
 
 // EncodeAck returns the response to a message with a Chunk.
@@ -80,7 +80,7 @@ func (b *limitedBuffer) Write(p []byte) (n int, err error) {
 	return len(p), nil
 }
 
-// copyObject copies one object with all that it contains. It does not recurse.
+// copyObject copies one object, including its nested objects, without recursion.
 func copyObject(out io.Writer, in *msgp.Reader) error {
 	var header [5]byte
 	for pending := int64(1); pending > 0; pending-- {

@@ -18,7 +18,7 @@ type Script struct {
 	Exchanges []Exchange // the first match counts; a request without a match gets no response
 	Fixed     []Exchange // precede Exchanges, and are never replaced
 
-	// Frame adds the length or the ID of the request to a response. Nil adds nothing.
+	// Frame adds the length or the ID of the request to a response. It may be nil.
 	Frame func(request, response []byte) []byte
 }
 

@@ -36,7 +36,7 @@ type TracerSettings struct {
 	LoadsProbe       bool
 	SkipsKernelCheck bool
 	Verbose          bool
-	IsPaused         bool // nothing is loaded
+	IsPaused         bool // no programs are loaded
 }
 
 // Settings may change while a Profiler runs.

@@ -1,9 +1,9 @@
 // Package hostshare decides which Kubernetes nodes' pods a node of divvy watches when discovery is
 // shared. It does no I/O.
 //
-// While discovery is shared, owner.View places all pods of a host by the name of that host. A node
-// watches a host if it is the owner or the heir, now or at an announced date. So the node that
-// discovers a target also scrapes it, and nothing is forwarded.
+// While discovery is shared, owner.View assigns all pods of a host by the name of that host. A node
+// watches a host if it is the owner or the successor, now or at the effective time of an announced
+// change. The node that discovers a target therefore also scrapes it, and no targets are forwarded.
 //
 // Invariant: watching more hosts than necessary changes no owner.
 package hostshare
@@ -16,13 +16,14 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Node is the member of a cluster for which a discoverer works. Any goroutine may call its functions.
+// A Node is the cluster member on which a discoverer runs. Its functions are safe for concurrent
+// use.
 type Node struct {
 	Name string
 	View *cell.Cell[owner.View] // signals changes of Preview
 
 	// Preview returns the View with this node as a member, even before it joins. It reports false
-	// until the node knows its peers and its zone.
+	// until the node has discovered its peers and its zone.
 	Preview func() (owner.View, bool)
 
 	// Linger returns how long a host stays watched after its targets have moved away, so that
@@ -30,7 +31,7 @@ type Node struct {
 	Linger func() time.Duration
 }
 
-// horizon is the time up to which announced dates count.
+// horizon is how far ahead announced changes are considered.
 const horizon = time.Hour
 
 // A Selection is the result of Selector.Select.
@@ -39,7 +40,7 @@ type Selection struct {
 	Hosts    []string // in the order of the argument
 }
 
-// A Selector remembers when hosts were last needed. The zero value is ready to use.
+// A Selector tracks when hosts were last needed. The zero value is ready to use.
 type Selector struct {
 	needed   map[string]time.Time
 	unshared time.Time // when all pods were last needed
@@ -89,7 +90,7 @@ func needsHost(in Input, host string, instants []time.Time) bool {
 	return false
 }
 
-// A Status is the state of a shared discoverer. The zero value means that all is well.
+// A Status is the state of a shared discoverer. The zero value means healthy.
 type Status struct {
 	Err      error    // why pods may be missing, or why more than necessary are watched
 	IsUnfit  bool     // it could not list the pods of further hosts, so the node must not get any

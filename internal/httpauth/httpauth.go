@@ -35,7 +35,7 @@ type Source struct {
 	contents map[string]string // by path
 	buffer   bytes.Buffer
 	tls      *tls.Config  // nil: outdated
-	current  *Credentials // the same
+	current  *Credentials // nil: outdated
 }
 
 // New returns a Source, or nil if cfg needs net/http.

@@ -44,7 +44,7 @@ type Signer interface {
 
 // A Request is one POST.
 type Request struct {
-	Path, Query string  // are appended to those of the URL
+	Path, Query string  // appended to the path and query of the URL
 	Header      []Field // replaces fields of the same names in Config.Headers
 	Body        []byte
 	Buffer      *Buffer // replaces Body if it is not nil
@@ -70,7 +70,7 @@ type Client struct {
 	url     *url.URL     // nil: it is unusable
 	header  http.Header  // of every request
 	library *http.Client // with the Signer
-	pool    *http.Client // without it; signers do not pass CloseIdleConnections on
+	pool    *http.Client // without the Signer, which does not forward CloseIdleConnections
 	plain   *plainClient // nil: the endpoint needs net/http
 	renewal Renewal
 }

@@ -42,8 +42,7 @@ func (nopSigner) WrapTransport(next http.RoundTripper) (http.RoundTripper, error
 	return struct{ http.RoundTripper }{next}, nil
 }
 
-// The receiver cannot tell how a request was sent, nor the sender how it was
-// answered.
+// Both clients send the same requests and return the same replies.
 func TestPlainRequestsMatchNetHTTP(t *testing.T) {
 	testcert.RunWithBothSchemes(t, compareRequests)
 }
@@ -144,7 +143,7 @@ func TestUnsupportedConfigUsesNetHTTP(t *testing.T) {
 	f(Config{HTTP: config.HTTPClientConfig{ProxyConfig: config.ProxyConfig{ProxyURL: config.URL{URL: &url.URL{Host: "p"}}}}}, false)
 }
 
-// A receiver behind a redirect is asked as before, and only once the plain way.
+// After a redirect, the request is repeated with net/http, which also sends all later requests.
 func TestUnsupportedResponseFallsBackToNetHTTP(t *testing.T) {
 	var redirected, accepted atomic.Int32
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -162,12 +161,12 @@ func TestUnsupportedResponseFallsBackToNetHTTP(t *testing.T) {
 	for i := range int32(3) {
 		r := c.Post(t.Context(), Request{Body: []byte("abc")})
 		if r.Err != nil || r.Status != http.StatusOK || redirected.Load() != i+2 || accepted.Load() != i+1 {
-			t.Errorf("%+v after %d questions, %d taken", r, redirected.Load(), accepted.Load())
+			t.Errorf("%+v after %d redirects, %d accepted", r, redirected.Load(), accepted.Load())
 		}
 	}
 }
 
-// Nobody would notice any more that the server has closed them.
+// The connections are unused after the fallback, so a close by the server would go unnoticed.
 func TestFallbackClosesPlainConnections(t *testing.T) {
 	var both sync.WaitGroup
 	both.Add(2)
@@ -198,7 +197,7 @@ func TestFallbackClosesPlainConnections(t *testing.T) {
 	}
 	sent.Wait()
 	if _, ok := c.postPlain(t.Context(), Request{}); ok {
-		t.Error("an unusual answer is taken")
+		t.Error("the plain client accepted an unsupported response")
 	}
 	for range 2 {
 		select {
@@ -223,7 +222,7 @@ func TestPlainErrorsMatchNetHTTP(t *testing.T) {
 			t.Errorf("%q; want %q", got.Answer(deliver.Failed, 0).Text, want.Answer(deliver.Failed, 0).Text)
 		}
 	}
-	f(50 * time.Millisecond) // nobody accepts
+	f(50 * time.Millisecond) // the listener never accepts the connection
 	lis.Close()
 	f(10 * time.Second)
 }

@@ -43,7 +43,7 @@ func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
 			r.See([]byte(name), []byte(values[0]))
 		}
 	}
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // the status counts without it
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // the status is valid even if the body cannot be read
 	return deliver.Reply{
 		Status: resp.StatusCode, Text: shortenBody(body), RetryAfter: deliver.RetryAfter(resp.Header.Get("Retry-After"), time.Now()),
 	}

@@ -23,7 +23,7 @@ type plainClient struct {
 	*post.Client
 	credentials   *httpauth.Source
 	fields        []Field     // of every request
-	needsFallback atomic.Bool // the receiver responds in a way that is left to net/http
+	needsFallback atomic.Bool // the receiver has sent a response that only net/http supports
 }
 
 // newPlainClient returns nil if the endpoint needs net/http.

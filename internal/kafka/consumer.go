@@ -39,10 +39,10 @@ type Partition struct {
 }
 
 // A Handler stores records of one partition. It returns the number of leading records that are
-// stored or skipped for good. After an error it gets the others again.
+// stored or permanently skipped. After an error it is called again with the remaining records.
 type Handler func(context.Context, *Partition, []*kgo.Record) (int, error)
 
-// Config is the setting of a consumer.
+// Config configures a consumer.
 type Config struct {
 	Topics     []string // a name that begins with ^ is a regular expression
 	Group      string
@@ -51,7 +51,7 @@ type Config struct {
 	// LoadOptions returns the brokers, the login and further options. It is retried after an error.
 	LoadOptions func(context.Context) ([]kgo.Opt, error)
 	Handle      Handler
-	Report      func(error) // regularly gets the current problem, or nil
+	Report      func(error) // called regularly with the current problem, or nil
 	Memory      *memory.Account
 }
 
@@ -175,7 +175,7 @@ func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) (err err
 
 // storeRecords calls the handler until it has stored all records, or ctx is done.
 func (c *consumer) storeRecords(ctx context.Context, p *Partition, records []*kgo.Record) {
-	attemptCtx, cancel := extendContext(ctx, stopTimeout) // an interrupted attempt could double records
+	attemptCtx, cancel := extendContext(ctx, stopTimeout) // an interrupted attempt could duplicate records
 	defer cancel()
 	for retry := (backoff.Backoff{Min: 100 * time.Millisecond, Max: 2 * time.Second}); ctx.Err() == nil; retry.Wait(ctx) {
 		n, err := c.cfg.Handle(attemptCtx, p, records)

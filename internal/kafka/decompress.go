@@ -19,7 +19,8 @@ import (
 // maxBatchBytes bounds a decompressed batch of records. The client's own limit is 2 GiB.
 const maxBatchBytes = 128 << 20
 
-// A decompressor asks the memory budget. After an error the client fetches the batch again.
+// A decompressor reserves its buffers in the memory budget. After an error the client fetches the
+// batch again.
 type decompressor struct {
 	account *memory.Account
 	zstd    sync.Pool // of *zstd.Decoder

@@ -44,7 +44,7 @@ func (h *healthCheck) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration
 	}
 }
 
-// checkCommit notes the errors of a commit. One that fails during a rebalance is repeated.
+// checkCommit reports the errors of a commit. A commit that fails during a rebalance is retried.
 func (h *healthCheck) checkCommit(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {
 	if err == nil {
 		for _, t := range response.Topics {

@@ -29,7 +29,7 @@ func (c *consumer) markOffsets(client *kgo.Client) {
 	client.MarkCommitOffsets(offsets)
 }
 
-// commitRevoked commits before other members get the partitions, so that they repeat nothing.
+// commitRevoked commits before other members get the partitions, so that they read no record twice.
 func (c *consumer) commitRevoked(ctx context.Context, client *kgo.Client, revoked map[string][]int32) {
 	if err := client.CommitMarkedOffsets(ctx); err != nil {
 		c.health.reportError(fmt.Errorf("commit offsets: %w", err))

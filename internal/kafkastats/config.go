@@ -25,7 +25,7 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	Topics          Filter        // selects topics
-	Groups          Filter        // selects consumer groups, except those in ZooKeeper
+	Groups          Filter        // selects consumer groups; it does not apply to groups in ZooKeeper
 	AssignedOnly    bool          // of a group with members, only the partitions that they read are exported
 	RefreshInterval time.Duration // the maximum age of the metadata in a collection
 	TopicWorkers    int           // topics that are read concurrently; at least 1

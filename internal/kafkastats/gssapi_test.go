@@ -49,7 +49,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// A login plays two KDCs and a broker, without a network. The password of me@A is "hush".
+// A login simulates two KDCs and a broker, without a network. The password of me@A is "hush".
 type login struct {
 	replaced map[int][]byte // by step; a response over TCP includes its length
 	sent     [stepCount][]byte

@@ -39,7 +39,7 @@ var errReferrals = fmt.Errorf("more than %d referrals to other realms", maxRefer
 // goroutines that renew tickets.
 type kerberosClient struct {
 	sasl *SASL
-	user *krbclient.Client // holds the credentials and krb5.conf, and sends nothing
+	user *krbclient.Client // only holds the credentials and krb5.conf
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 

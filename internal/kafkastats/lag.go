@@ -67,7 +67,8 @@ func newLagTable(maxOffsets int) *lagTable {
 	return &lagTable{maxOffsets: maxOffsets, groups: map[string]map[partition]history{}}
 }
 
-// computeLimitLocked returns the number of samples that a history may have. It needs t.mu.
+// computeLimitLocked returns the number of samples that a history may have. The caller must hold
+// mu.
 func (t *lagTable) computeLimitLocked() int {
 	return max(2, min(t.maxOffsets, maxSamples/max(1, t.histories)))
 }

@@ -16,7 +16,7 @@ func newCounter(name, help string, labels ...string) metricFamily {
 	return metricFamily{prometheus.NewDesc("kafka_"+name, help, labels, nil), prometheus.CounterValue}
 }
 
-// The names, help texts and labels are those of grafana/kafka_exporter.
+// The names, help texts and labels match grafana/kafka_exporter.
 var (
 	byPartition      = []string{"topic", "partition"}
 	byGroupTopic     = []string{"consumergroup", "topic"}

@@ -1,12 +1,11 @@
-// Package kubefake is the part of a Kubernetes API server that informers see,
-// for tests that must be fast: lists, watches and single objects, in memory.
+// Package kubefake is an in-memory fake of the Kubernetes API server, for fast tests of informers.
+// It serves lists, watches and single objects.
 //
-// What it has is what a test has Set. It refuses what it is told to (Deny), is
-// gone when it is told to be (Down), forgets where watches were (Expire), and
-// counts what it was asked.
+// A test adds objects with Set. It can deny access to a resource (Deny), simulate an outage, expire
+// resource versions (Expire), and count requests.
 //
-// Selectors of labels are obeyed, those of fields are not. The rest of an API
-// server, and whether this one tells the truth, is internal/kubetest's.
+// Label selectors are supported; the only supported field selector is spec.nodeName. Tests that
+// need the behaviour of a real API server use internal/kubetest.
 package kubefake
 
 import (
@@ -34,29 +33,28 @@ import (
 	"github.com/divvy-collector/divvy/internal/memnet"
 )
 
-// A Server is a fake API server. Any number of goroutines may use it at the
-// same time.
+// A Server is a fake API server. It is safe for concurrent use.
 type Server struct {
 	t      testing.TB
-	config rest.Config // how clients connect
+	config rest.Config // for clients
 
 	mu       sync.Mutex // guards the fields below
 	version  int
 	objects  map[objectKey]runtime.Object
 	events   []watchEvent
-	epoch    int            // one more whenever watches are to end
+	epoch    int            // incremented to end all watches
 	changed  chan struct{}  // closed at every change
-	denied   map[string]int // resource: the status that it is answered with
+	denied   map[string]int // response status, by resource
 	down     bool
-	requests map[string]int // how often, by verb and resource
+	requests map[string]int // counts by verb and resource
 }
 
-// An objectKey names an object.
+// An objectKey identifies an object.
 type objectKey struct{ resource, namespace, name string }
 
 func (k objectKey) path() string { return k.namespace + "/" + k.name }
 
-// A watchEvent is what a watch tells.
+// A watchEvent is a change of one object.
 type watchEvent struct {
 	version int
 	kind    string // ADDED, MODIFIED or DELETED
@@ -64,7 +62,7 @@ type watchEvent struct {
 	object  runtime.Object
 }
 
-// Start returns a Server that ends with the test.
+// Start starts a Server that runs until the test ends.
 func Start(t testing.TB) *Server {
 	s := newServer(t)
 	server := httptest.NewServer(s)
@@ -73,8 +71,8 @@ func Start(t testing.TB) *Server {
 	return s
 }
 
-// StartIn returns a Server in a network in memory, for tests in virtual time. It ends with
-// stop.
+// StartIn starts a Server on an in-memory network, for tests in virtual time. It runs until stop is
+// called.
 func StartIn(t testing.TB, network *memnet.Net) (s *Server, stop func()) {
 	const host = "10.0.0.99:6443"
 	s = newServer(t)
@@ -92,10 +90,10 @@ func newServer(t testing.TB) *Server {
 	}
 }
 
-// Config returns how clients connect.
+// Config returns the configuration for a client.
 func (s *Server) Config() *rest.Config { return rest.CopyConfig(&s.config) }
 
-// Set creates or replaces an object of a resource, which is the plural.
+// Set creates or replaces an object. resource is a plural name, such as "pods".
 func (s *Server) Set(resource string, obj runtime.Object) {
 	s.t.Helper()
 	m, err := meta.Accessor(obj)
@@ -126,7 +124,8 @@ func (s *Server) Delete(resource, namespace, name string) {
 	}
 }
 
-// recordEventLocked notes a change and wakes the watches; mu is held.
+// recordEventLocked gives obj a new resource version, records the event and wakes the watches. The
+// caller must hold mu.
 func (s *Server) recordEventLocked(k objectKey, kind string, obj runtime.Object) {
 	s.version++
 	if m, err := meta.Accessor(obj); err == nil {
@@ -136,14 +135,14 @@ func (s *Server) recordEventLocked(k objectKey, kind string, obj runtime.Object)
 	s.wakeWatchesLocked()
 }
 
-// wakeWatchesLocked wakes the watches; mu is held.
+// wakeWatchesLocked signals a change to all watches. The caller must hold mu.
 func (s *Server) wakeWatchesLocked() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// Deny has questions for a resource answered with a status: forbidden, not found
-// or internal server error; 0 allows them.
+// Deny rejects requests for a resource with status, which is 403, 404 or 500. Status 0 allows them
+// again.
 func (s *Server) Deny(resource string, status int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,7 +151,7 @@ func (s *Server) Deny(resource string, status int) {
 	s.wakeWatchesLocked()
 }
 
-// Down makes the server refuse everything, or answer again.
+// Down starts or ends an outage, during which all requests fail with status 503.
 func (s *Server) Down(down bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,8 +160,7 @@ func (s *Server) Down(down bool) {
 	s.wakeWatchesLocked()
 }
 
-// Expire ends all watches and forgets where they were, so that clients have to
-// list again.
+// Expire ends all watches and discards the event history, so that clients have to list again.
 func (s *Server) Expire() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,27 +169,27 @@ func (s *Server) Expire() {
 	s.wakeWatchesLocked()
 }
 
-// Asked returns how often a verb (list, watch or get) was asked of a resource.
+// Asked returns the number of requests for a resource with a verb: list, watch or get.
 func (s *Server) Asked(verb, resource string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.requests[verb+" "+resource]
 }
 
-// An apiRequest is a request, read.
+// An apiRequest is a parsed request.
 type apiRequest struct {
 	verb string
 	objectKey
 	selector   labels.Selector
 	since      int
-	limit      int    // of a list; 0: none
-	after      string // where the page before ended
-	host       string // of pods; "": any
-	isMetadata bool   // the client wants only metadata
+	limit      int    // page size of a list; 0: unlimited
+	after      string // continue token: the last key of the previous page
+	host       string // selects pods by spec.nodeName; "": any
+	isMetadata bool   // only metadata is requested
 }
 
-// parseRequest reads a request: /api/v1 or /apis/group/version, then namespaces/x, the
-// resource and a name.
+// parseRequest parses the path and query of r. The path is /api/v1 or /apis/group/version, followed
+// by an optional namespaces/x, the resource and an optional name.
 func parseRequest(r *http.Request) (apiRequest, error) {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	if parts[0] == "api" {
@@ -223,7 +221,7 @@ func parseRequest(r *http.Request) (apiRequest, error) {
 	return req, err
 }
 
-// ServeHTTP answers a request.
+// ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	req, err := parseRequest(r)
 	if err != nil {
@@ -255,7 +253,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveGet answers with one object.
+// serveGet responds with one object.
 func (s *Server) serveGet(w http.ResponseWriter, req apiRequest) {
 	s.mu.Lock()
 	obj := s.objects[req.objectKey]
@@ -267,7 +265,7 @@ func (s *Server) serveGet(w http.ResponseWriter, req apiRequest) {
 	writeJSON(w, http.StatusOK, obj)
 }
 
-// matches reports whether q is about an object.
+// matches reports whether the request selects an object.
 func (req apiRequest) matches(k objectKey, obj runtime.Object) bool {
 	if pod, ok := obj.(*corev1.Pod); ok && req.host != "" && pod.Spec.NodeName != req.host {
 		return false
@@ -277,7 +275,7 @@ func (req apiRequest) matches(k objectKey, obj runtime.Object) bool {
 		req.selector.Matches(labels.Set(m.GetLabels()))
 }
 
-// convertObject returns an object of a watch in the form that q has requested.
+// convertObject returns the object of a watch event in the requested form.
 func (req apiRequest) convertObject(obj runtime.Object) runtime.Object {
 	m, err := meta.Accessor(obj)
 	if !req.isMetadata || err != nil {
@@ -288,7 +286,7 @@ func (req apiRequest) convertObject(obj runtime.Object) runtime.Object {
 	return partial
 }
 
-// serveList answers with the objects that q wants, in the order of their names.
+// serveList responds with one page of the matching objects, sorted by namespace and name.
 func (s *Server) serveList(w http.ResponseWriter, req apiRequest) {
 	s.mu.Lock()
 	items, last, next := []runtime.Object{}, "", ""
@@ -309,7 +307,7 @@ func (s *Server) serveList(w http.ResponseWriter, req apiRequest) {
 	})
 }
 
-// kindOf returns what an object of a resource is called.
+// kindOf returns the kind of a resource's objects.
 func kindOf(resource string) string {
 	return map[string]string{
 		"pods": "Pod", "services": "Service", "endpoints": "Endpoints", "nodes": "Node", "namespaces": "Namespace", "events": "Event",
@@ -319,7 +317,7 @@ func kindOf(resource string) string {
 	}[resource]
 }
 
-// versionOf returns the version of the API that has a resource.
+// versionOf returns the API group and version of a resource.
 func versionOf(resource string) string {
 	switch resource {
 	case "podmonitors", "servicemonitors", "probes", "prometheusrules":
@@ -334,7 +332,7 @@ func versionOf(resource string) string {
 	return "v1"
 }
 
-// serveWatch tells the changes that q wants until the client goes or watches end.
+// serveWatch streams the matching events until the client disconnects or the epoch changes.
 func (s *Server) serveWatch(w http.ResponseWriter, r *http.Request, req apiRequest) {
 	s.mu.Lock()
 	epoch := s.epoch
@@ -370,8 +368,8 @@ func (s *Server) serveWatch(w http.ResponseWriter, r *http.Request, req apiReque
 	}
 }
 
-// eventsSince returns the changes after the last one that q has seen, what tells of
-// the next, and whether watches have to end.
+// eventsSince returns the events after req.since, a channel that is closed at the next change, and
+// whether the watch must end.
 func (s *Server) eventsSince(req apiRequest, epoch int) ([]watchEvent, <-chan struct{}, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -384,14 +382,13 @@ func (s *Server) eventsSince(req apiRequest, epoch int) ([]watchEvent, <-chan st
 	return list, s.changed, s.epoch != epoch
 }
 
-// writeError answers with an error.
+// writeError responds with a Status object.
 func writeError(w http.ResponseWriter, err *apierrors.StatusError) {
 	status := err.Status()
 	status.TypeMeta = metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}
 	writeJSON(w, int(status.Code), status)
 }
 
-// writeJSON writes a JSON body.
 func writeJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)

@@ -34,7 +34,7 @@ var layouts = layoutCache{byType: map[reflect.Type]*layout{
 	reflect.TypeFor[resource.Quantity](): {isQuantity: true},
 }}
 
-// buildLocked returns the layout of t; mu is held.
+// buildLocked returns the layout of t. The caller must hold mu.
 func (c *layoutCache) buildLocked(t reflect.Type) *layout {
 	l, ok := c.byType[t]
 	if ok {
@@ -55,7 +55,8 @@ func (c *layoutCache) buildLocked(t reflect.Type) *layout {
 	return l
 }
 
-// buildStructLocked reads the tags `json:"NAME,…" protobuf:"bytes,NUMBER,…"`; mu is held.
+// buildStructLocked reads the tags `json:"NAME,…" protobuf:"bytes,NUMBER,…"`. The caller must hold
+// mu.
 func (c *layoutCache) buildStructLocked(t reflect.Type) *layout {
 	l := &layout{byName: map[string]*layout{}, byNumber: map[protowire.Number]*layout{}}
 	for field := range t.Fields() {

@@ -8,14 +8,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A Container is one of a pod's.
+// A Container is a container of a fake pod.
 type Container struct {
 	server    *Server
 	pod       *pod
 	name      string
-	instances []*instance // the last two can be read
+	instances []*instance // the logs of the last two can be read
 	running   bool
-	inBackoff bool // for its next start, after it has ended
+	inBackoff bool // it has exited and is waiting to be restarted
 	exitCode  int32
 }
 
@@ -24,17 +24,17 @@ type instance struct {
 	failure   string // sent in place of the log, unless it is empty
 	id        string
 	startedAt metav1.Time
-	file      *logFile // the present one
+	file      *logFile // the current log file
 	owner     *Container
 }
 
-// isRunning reports whether the instance is the last one, and has not ended.
+// isRunning reports whether the instance is the latest one and has not exited.
 func (i *instance) isRunning() bool {
 	c := i.owner
 	return c.running && c.instances[len(c.instances)-1] == i
 }
 
-// Start starts the container, again if it has run before.
+// Start starts or restarts the container.
 func (c *Container) Start() {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
@@ -45,7 +45,7 @@ func (c *Container) Start() {
 	c.server.wakeStreamsLocked()
 }
 
-// Exit ends the container.
+// Exit terminates the container with an exit code.
 func (c *Container) Exit(code int32) {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
@@ -53,7 +53,7 @@ func (c *Container) Exit(code int32) {
 	c.server.wakeStreamsLocked()
 }
 
-// BackOff says that the container, which has ended, waits before it starts again.
+// BackOff puts a terminated container into the state CrashLoopBackOff.
 func (c *Container) BackOff() {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
@@ -61,12 +61,12 @@ func (c *Container) BackOff() {
 	c.server.wakeStreamsLocked()
 }
 
-// Write has the container write a line now.
+// Write appends a line with the current time to the container's log.
 func (c *Container) Write(format string, args ...any) {
 	c.Put(Piece{At: time.Now(), Text: fmt.Sprintf(format, args...)})
 }
 
-// Put appends pieces to the container's file.
+// Put appends records to the container's log file.
 func (c *Container) Put(records ...Piece) {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
@@ -75,7 +75,7 @@ func (c *Container) Put(records ...Piece) {
 	c.server.wakeStreamsLocked()
 }
 
-// Rotate begins a new file. What is in the present one can be read by those who follow it.
+// Rotate starts a new log file. Only open streams can still read the old file.
 func (c *Container) Rotate() {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
@@ -100,7 +100,7 @@ func (c *Container) Annotate(annotations map[string]string) {
 	c.pod.object.Annotations = annotations
 }
 
-// findInstance returns whose log is asked for; nil: there is none.
+// findInstance returns the current or the previous instance, or nil if there is none.
 func (c *Container) findInstance(previous bool) *instance {
 	i := len(c.instances) - 1
 	if previous {
@@ -112,7 +112,7 @@ func (c *Container) findInstance(previous bool) *instance {
 	return c.instances[i]
 }
 
-// findContainer returns the container of a name, or the only one.
+// findContainer returns the named container, or the first one if name is empty.
 func (p *pod) findContainer(name string) *Container {
 	for _, c := range p.containers {
 		if c.name == name || name == "" {
@@ -122,14 +122,14 @@ func (p *pod) findContainer(name string) *Container {
 	return nil
 }
 
-// Pod returns the pod as the API server has it.
+// Pod returns the API object of the container's pod.
 func (c *Container) Pod() *corev1.Pod {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
 	return c.pod.buildObject()
 }
 
-// buildObject returns the pod with the state of its containers.
+// buildObject returns a copy of the API object with the statuses of its containers.
 func (p *pod) buildObject() *corev1.Pod {
 	out := p.object.DeepCopy()
 	for _, c := range p.containers {
@@ -138,7 +138,6 @@ func (p *pod) buildObject() *corev1.Pod {
 	return out
 }
 
-// buildStatus returns the state of a container.
 func (c *Container) buildStatus() corev1.ContainerStatus {
 	s := corev1.ContainerStatus{Name: c.name, RestartCount: int32(max(0, len(c.instances)-1))}
 	if len(c.instances) == 0 {

@@ -1,13 +1,12 @@
-// Package kubeletfake is an API server that knows pods and answers for the logs of their
-// containers as kubelets do, in memory and in the time of the test. It is plain: what is
-// asked for is looked for in a list of lines.
+// Package kubeletfake is an in-memory fake of an API server that serves pods, and the logs of their
+// containers as a kubelet does. It also works in virtual time. Each request scans a list of lines.
 //
-//	test ── Start, Write, Rotate, Exit ──► Container ◄── GET pods/NAME/log ── what is tested
+//	test ── Start, Write, Rotate, Exit ──► Container ◄── GET pods/NAME/log ── code under test
 //
-// The rules of kubelets that matter for who reads logs are obeyed: only the present file is
-// read; lines older than sinceTime are left out piece by piece; a reader that follows goes
-// on in the next file only if it had read the one before to its end (MissRotation); and
-// what goes wrong after the answer has begun stands in it as text (Fail).
+// The fake reproduces the kubelet behaviour that affects log readers. Only the current file is
+// read. sinceTime filters each record, even within a line. A stream with follow=true continues in
+// the next file only after it has read the previous one to its end (but see MissRotation). An error
+// after the start of a response appears as text in its body (Fail).
 package kubeletfake
 
 import (
@@ -15,28 +14,28 @@ import (
 	"time"
 )
 
-// A Piece is a line of the file that a container runtime writes.
+// A Piece is one record in the log file of a container runtime: a line or a part of one.
 type Piece struct {
 	At   time.Time
 	Text string
-	More bool // the line goes on in the next piece
+	More bool // the line continues in the next record
 }
 
-// A logFile is what a runtime writes until it is rotated.
+// A logFile holds the records that a runtime writes between two rotations.
 type logFile struct {
 	records []Piece
 	next    *logFile // after a rotation
 }
 
-// A cursor is how far one answer is in a file.
+// A cursor is the read position of one response.
 type cursor struct {
 	file    *logFile
 	index   int
-	midLine bool // of a line
+	midLine bool // the previous record was partial
 }
 
-// readRecord returns what comes next, or false at the end of the file. What is older than since
-// is left out.
+// readRecord returns the text of the next record, or false at the end of the file. The text is
+// empty if the record is older than since.
 func (c *cursor) readRecord(since time.Time) (text string, ok bool) {
 	if c.index == len(c.file.records) {
 		return "", false
@@ -59,7 +58,7 @@ func (c *cursor) readRecord(since time.Time) (text string, ok bool) {
 	return out.String(), true
 }
 
-// Answer returns what a kubelet answers for a file of pieces.
+// Answer returns the response body that a kubelet sends for a file with the given records.
 func Answer(records []Piece, since time.Time) []byte {
 	c := cursor{file: &logFile{records: records}}
 	var out []byte

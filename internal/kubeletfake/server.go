@@ -17,21 +17,21 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// A Server knows pods. It is an http.Handler, and a http.RoundTripper for tests that have a
-// time of their own. Any number of goroutines may use it.
+// A Server serves pods and their logs. It is an http.Handler and, for tests in virtual time, an
+// http.RoundTripper. It is safe for concurrent use.
 type Server struct {
-	mu             sync.Mutex // guards all below, and what containers and files hold
+	mu             sync.Mutex // guards the fields below, and all containers and files
 	pods           map[string]*pod
 	changed        chan struct{}  // closed at every change
-	aborted        chan struct{}  // closed when answers break off
+	aborted        chan struct{}  // closed to abort the open streams
 	denied         map[string]int // status by resource: pods or pods/log
-	requests       map[string]int // by the same
-	failure        string         // text that ends answers that follow; empty: none
-	missesRotation bool           // who follows stays in the file that was rotated
+	requests       map[string]int // counts by resource
+	failure        string         // error text that ends streams with follow=true; empty: none
+	missesRotation bool           // open streams stay in the rotated file
 	lastID         int
 }
 
-// A pod is one, with its containers in their order.
+// A pod is an API object with its containers, in the order of its spec.
 type pod struct {
 	object     corev1.Pod
 	containers []*Container
@@ -45,13 +45,13 @@ func New() *Server {
 	}
 }
 
-// wakeStreamsLocked wakes those who follow.
+// wakeStreamsLocked signals a change to the open log streams. The caller must hold mu.
 func (s *Server) wakeStreamsLocked() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// Add makes a pod whose containers have not started. Policy says when they start again.
+// Add creates a pod with the given restart policy. Its containers are not started.
 func (s *Server) Add(namespace, name string, policy corev1.RestartPolicy, containers ...string) []*Container {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,7 +84,7 @@ func (s *Server) Remove(namespace, name string) {
 	s.wakeStreamsLocked()
 }
 
-// Cut breaks all answers off, as a balancer does.
+// Cut aborts all open log streams, as a load balancer might.
 func (s *Server) Cut() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,35 +92,36 @@ func (s *Server) Cut() {
 	s.aborted = make(chan struct{})
 }
 
-// Deny has questions for pods or pods/log answered with a status; 0 allows them.
+// Deny rejects requests for pods or pods/log with status; 0 allows them again.
 func (s *Server) Deny(resource string, status int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.denied[resource] = status
 }
 
-// Fail ends each answer that would follow a log with a text; empty: no more.
+// Fail makes each stream with follow=true end with text instead of waiting for new lines. An empty
+// text restores the normal behaviour.
 func (s *Server) Fail(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failure = text
 }
 
-// MissRotation has those who follow stay in the file that was rotated.
+// MissRotation sets whether open streams stay in the old file after a rotation.
 func (s *Server) MissRotation(enabled bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.missesRotation = enabled
 }
 
-// Asked returns how often pods or pods/log were asked for.
+// Asked returns the number of requests for pods or pods/log.
 func (s *Server) Asked(resource string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.requests[resource]
 }
 
-// ServeHTTP answers GET /api/v1/namespaces/NS/pods/NAME and the same with /log.
+// ServeHTTP serves GET /api/v1/namespaces/NS/pods/NAME and its subresource /log.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	if len(parts) < 6 || parts[4] != "pods" {
@@ -157,7 +158,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// writeError answers with an error.
+// writeError responds with a Status object.
 func writeError(w http.ResponseWriter, err *apierrors.StatusError) {
 	status := err.Status()
 	status.TypeMeta = metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}
@@ -166,7 +167,7 @@ func writeError(w http.ResponseWriter, err *apierrors.StatusError) {
 	_ = json.NewEncoder(w).Encode(status)
 }
 
-// serveLog answers for the log of a container.
+// serveLog streams the log of a container.
 func (s *Server) serveLog(w http.ResponseWriter, r *http.Request, p *pod) {
 	q := r.URL.Query()
 	since, _ := time.Parse(time.RFC3339, q.Get("sinceTime"))
@@ -223,7 +224,7 @@ func (s *Server) serveLog(w http.ResponseWriter, r *http.Request, p *pod) {
 	}
 }
 
-// RoundTrip answers a request without a network.
+// RoundTrip serves a request without a network.
 func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, in := io.Pipe()
 	w := &responseWriter{out: in, header: http.Header{}, headerSent: make(chan struct{})}
@@ -253,7 +254,7 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// A pipeBody body tells the one who writes it that nobody reads.
+// A pipeBody is a response body whose Close makes the handler's writes fail.
 type pipeBody struct {
 	io.ReadCloser
 	stop func()
@@ -261,7 +262,7 @@ type pipeBody struct {
 
 func (e *pipeBody) Close() error { e.stop(); return nil }
 
-// A responseWriter is a http.ResponseWriter.
+// A responseWriter is an http.ResponseWriter that writes to a pipe.
 type responseWriter struct {
 	out        io.Writer
 	header     http.Header
@@ -281,5 +282,5 @@ func (a *responseWriter) Write(b []byte) (int, error) {
 	return a.out.Write(b)
 }
 
-// Flush has the header sent.
+// Flush sends the header.
 func (a *responseWriter) Flush() { a.WriteHeader(http.StatusOK) }

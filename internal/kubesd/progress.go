@@ -18,7 +18,7 @@ const (
 	SilenceTimeout = 5 * time.Second
 )
 
-// A Progress finds out when a discoverer has sent a group for each object of its first list.
+// A Progress detects when a discoverer has sent a group for each object of its first list.
 type Progress struct {
 	leases     []*watch.Lease
 	received   map[string]bool // keys of the objects whose groups came before the list was known

@@ -113,7 +113,7 @@ func (s Scope) NewDiscoverer(leases []*watch.Lease, log *slog.Logger, events *pr
 	case kubernetes.RoleNode:
 		return kubernetes.NewNode(log, leases[0], events)
 	case kubernetes.RoleEndpoint:
-		//lint:ignore SA1019 clusters whose configuration says endpoints still have them
+		//lint:ignore SA1019 configurations may still select the role endpoints
 		return kubernetes.NewEndpoints(log, podFollower{leases[0], leases[2]}, leases[1], leases[2], nodes, namespaces, nil, nil, false, false, false, events)
 	case kubernetes.RoleEndpointSlice:
 		return kubernetes.NewEndpointSlice(log, podFollower{leases[0], leases[2]}, leases[1], leases[2], nodes, namespaces, nil, nil, false, false, false, events)

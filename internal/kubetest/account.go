@@ -12,10 +12,10 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Config returns how the administrator connects. It has no limit of requests.
+// Config returns the administrator's client configuration, which has no rate limit.
 func (s *Server) Config() *rest.Config { return s.ConfigOf(adminToken) }
 
-// ConfigOf returns how the owner of a token connects.
+// ConfigOf returns a client configuration that authenticates with token.
 func (s *Server) ConfigOf(token string) *rest.Config {
 	return &rest.Config{
 		Host:            s.URL(),
@@ -26,23 +26,22 @@ func (s *Server) ConfigOf(token string) *rest.Config {
 	}
 }
 
-// caFile is the file of the certificate that the API server has made itself.
+// caFile returns the path of the API server's self-signed certificate.
 func (s *Server) caFile() string { return s.path("apiserver.crt") }
 
-// Token returns a token of a service account, which must exist. It is good for
-// an hour.
+// Token returns a token for an existing service account. It is valid for an hour.
 func (s *Server) Token(namespace, account string) string {
 	s.t.Helper()
 	hour := int64(3600)
 	request := &authentication.TokenRequest{Spec: authentication.TokenRequestSpec{ExpirationSeconds: &hour}}
 	got, err := s.client.CoreV1().ServiceAccounts(namespace).CreateToken(s.t.Context(), account, request, metav1.CreateOptions{})
 	if err != nil {
-		s.t.Fatal(fmt.Errorf("ask for a token of %s/%s: %w", namespace, account, err))
+		s.t.Fatal(fmt.Errorf("request a token for %s/%s: %w", namespace, account, err))
 	}
 	return got.Status.Token
 }
 
-// Mount writes the directory that a pod of a service account has as
+// Mount writes the directory that a pod with the service account would have mounted at
 // /var/run/secrets/kubernetes.io/serviceaccount, and returns its path.
 func (s *Server) Mount(namespace, account string) string {
 	s.t.Helper()
@@ -64,8 +63,8 @@ func (s *Server) Mount(namespace, account string) string {
 	return dir
 }
 
-// Kubeconfig writes a kubeconfig file for the owner of a token, or for the
-// administrator if it is empty, and returns its path.
+// Kubeconfig writes a kubeconfig file with a token, and returns its path. An empty token selects
+// the administrator.
 func (s *Server) Kubeconfig(token string) string {
 	s.t.Helper()
 	if token == "" {

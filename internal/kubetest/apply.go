@@ -35,7 +35,7 @@ func Parse(manifests []byte) ([]*unstructured.Unstructured, error) {
 	}
 }
 
-// Must returns the one object of a manifest that a test wrote.
+// Must parses a manifest, and panics unless it has exactly one object.
 func Must(manifest string) *unstructured.Unstructured {
 	all, err := Parse([]byte(manifest))
 	if err != nil || len(all) != 1 {
@@ -44,8 +44,8 @@ func Must(manifest string) *unstructured.Unstructured {
 	return all[0]
 }
 
-// Apply makes the objects of manifests what they say, as kubectl apply
-// --server-side does: fields that the server does not know are refused.
+// Apply creates or updates the objects in manifests, like kubectl apply --server-side. Unknown
+// fields are rejected.
 func (s *Server) Apply(manifests string) {
 	s.t.Helper()
 	all, err := Parse([]byte(manifests))
@@ -59,7 +59,7 @@ func (s *Server) Apply(manifests string) {
 	}
 }
 
-// Try applies one object and returns what the server says against it.
+// Try applies one object, and returns an error instead of failing the test.
 func (s *Server) Try(o *unstructured.Unstructured) error {
 	r, err := s.resourceClient(o)
 	if err != nil {
@@ -72,8 +72,7 @@ func (s *Server) Try(o *unstructured.Unstructured) error {
 	return nil
 }
 
-// Delete removes an object that Apply made. Of o only kind, namespace and name
-// count.
+// Delete removes an object. It uses only the type, namespace and name of o.
 func (s *Server) Delete(o *unstructured.Unstructured) {
 	s.t.Helper()
 	r, err := s.resourceClient(o)
@@ -85,7 +84,7 @@ func (s *Server) Delete(o *unstructured.Unstructured) {
 	}
 }
 
-// DeleteMonitor removes a monitor of one of the four kinds.
+// DeleteMonitor removes a PodMonitor, ServiceMonitor, Probe or ScrapeConfig.
 func (s *Server) DeleteMonitor(kind, namespace, name string) {
 	s.t.Helper()
 	version := "monitoring.coreos.com/v1"
@@ -100,8 +99,8 @@ func (s *Server) DeleteMonitor(kind, namespace, name string) {
 	s.Delete(o)
 }
 
-// resourceClient returns the client of the kind of o, in its namespace if it has one.
-// A plural is the kind and an s, or es, as for all kinds that are used here.
+// resourceClient returns a client for the kind of o, in its namespace if it has one. The resource
+// name is guessed by adding s or es, which works for the kinds used here.
 func (s *Server) resourceClient(o *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
 	gv, err := schema.ParseGroupVersion(o.GetAPIVersion())
 	if err != nil {
@@ -109,7 +108,7 @@ func (s *Server) resourceClient(o *unstructured.Unstructured) (dynamic.ResourceI
 	}
 	plural, _ := meta.UnsafeGuessKindToResource(gv.WithKind(o.GetKind()))
 	if o.GetKind() == "PodLogs" {
-		plural.Resource = "podlogs" // the only one that is a plural already
+		plural.Resource = "podlogs" // the only kind that is already a plural
 	}
 	if o.GetNamespace() == "" {
 		return s.dynamic.Resource(plural), nil
@@ -120,9 +119,8 @@ func (s *Server) resourceClient(o *unstructured.Unstructured) (dynamic.ResourceI
 // operatorResources are the resources of prometheus-operator that components read.
 var operatorResources = []string{"podmonitors", "servicemonitors", "probes", "scrapeconfigs", "prometheusrules", "alertmanagerconfigs"}
 
-// InstallMonitors makes the API server know PodMonitors, ServiceMonitors, Probes,
-// ScrapeConfigs, PrometheusRules and AlertmanagerConfigs, by the definitions of
-// prometheus-operator, and waits until it serves them.
+// InstallMonitors installs prometheus-operator's CRDs for PodMonitors, ServiceMonitors, Probes,
+// ScrapeConfigs, PrometheusRules and AlertmanagerConfigs, and waits until they are served.
 func (s *Server) InstallMonitors() {
 	s.t.Helper()
 	var text bytes.Buffer
@@ -149,7 +147,7 @@ func (s *Server) InstallMonitors() {
 	}
 }
 
-// podLogsCRD defines PodLogs objects as far as they matter here.
+// podLogsCRD is a minimal definition of PodLogs.
 const podLogsCRD = `
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -169,7 +167,7 @@ spec:
             spec: {type: object, x-kubernetes-preserve-unknown-fields: true}
 `
 
-// InstallPodLogs makes the API server know PodLogs objects, and waits until it serves them.
+// InstallPodLogs installs the CRD for PodLogs, and waits until it is served.
 func (s *Server) InstallPodLogs() {
 	s.t.Helper()
 	s.Apply(podLogsCRD)

@@ -15,9 +15,8 @@ func sourceRoot() string {
 	return filepath.Join(filepath.Dir(file), "..", "..")
 }
 
-// buildPrograms returns the directory that has apiserver and etcd, built now if they
-// are missing or older than what they are built from. Several tests that ask at
-// once build once.
+// buildPrograms builds the servers if they are missing or out of date, and returns their directory.
+// A file lock serialises the builds of concurrent tests.
 func buildPrograms(t testing.TB) string {
 	t.Helper()
 	dir := filepath.Join(sourceRoot(), "e2e", "kubeserver", ".cache")

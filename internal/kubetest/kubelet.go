@@ -17,8 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// A Kubelet is a node of the cluster whose containers write what a test says. The API server
-// asks it for their logs, and it reads the files with the code of real kubelets.
+// A Kubelet is a node whose container logs are written by the test. It serves them to the API
+// server with the log reader of the real kubelet.
 type Kubelet struct {
 	s    *Server
 	t    testing.TB
@@ -27,7 +27,7 @@ type Kubelet struct {
 	p    *process
 }
 
-// StartKubelet adds a node, which ends with the test.
+// StartKubelet adds a node that runs until the test ends.
 func (s *Server) StartKubelet(node string) *Kubelet {
 	s.t.Helper()
 	k := &Kubelet{s: s, t: s.t, node: node, root: s.t.TempDir()}
@@ -54,14 +54,14 @@ func (s *Server) StartKubelet(node string) *Kubelet {
 	return k
 }
 
-// CPU returns the processor time that reading logs has taken.
+// CPU returns the CPU time that the kubelet has used.
 func (k *Kubelet) CPU() time.Duration { return k.p.cpuTime() }
 
-// Root returns the directory that is /var/log/pods on a node.
+// Root returns the directory that stands in for /var/log/pods.
 func (k *Kubelet) Root() string { return k.root }
 
-// A Writer is a container that writes lines: the first of its pod, called app, or one that was
-// added by Debug. Any number of goroutines may use it.
+// A Writer writes the log of one container: the pod's main container, app, or one added by Debug.
+// It is safe for concurrent use.
 type Writer struct {
 	k    *Kubelet
 	pod  *core.Pod
@@ -71,7 +71,7 @@ type Writer struct {
 	mu         sync.Mutex
 	file       *os.File
 	restarts   int
-	terminated bool // it waits for its next start
+	terminated bool // the container is waiting to be restarted
 }
 
 // Run starts a pod.
@@ -97,7 +97,7 @@ func (k *Kubelet) newWriter(pod *core.Pod, name string) *Writer {
 	return w
 }
 
-// Labels returns what discovery.kubernetes says of the container, as far as clusters ask.
+// Labels returns the labels of discovery.kubernetes that identify the container.
 func (w *Writer) Labels() map[string]string {
 	return map[string]string{
 		"__meta_kubernetes_namespace": w.pod.Namespace, "__meta_kubernetes_pod_name": w.pod.Name,
@@ -124,19 +124,19 @@ func (w *Writer) Debug(name string) *Writer {
 	return w.k.newWriter(pod, name)
 }
 
-// instancePath returns the name of a file of the present instance.
+// instancePath returns the path of a file of the current instance.
 func (w *Writer) instancePath(suffix string) string {
 	return filepath.Join(w.dir, fmt.Sprint(w.restarts)+suffix)
 }
 
-// startInstance begins an instance and tells the API server. w.mu is held, or nobody else has w.
+// startInstance opens a log file and reports the container as running. The caller must hold mu,
+// unless the Writer is not shared yet.
 func (w *Writer) startInstance() {
 	w.k.t.Helper()
 	w.openLogFile()
 	w.patchStatus(core.ContainerState{Running: &core.ContainerStateRunning{StartedAt: metav1.Now()}})
 }
 
-// openLogFile begins a file.
 func (w *Writer) openLogFile() {
 	f, err := os.OpenFile(w.instancePath(".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -145,12 +145,12 @@ func (w *Writer) openLogFile() {
 	w.file = f
 }
 
-// containerID returns the container's ID in an instance.
+// containerID returns the container's ID after the given number of restarts.
 func (w *Writer) containerID(restarts int) string {
 	return fmt.Sprintf("test://%s-%s-%d", w.pod.UID, w.name, restarts)
 }
 
-// patchStatus has the API server know the state of the container.
+// patchStatus reports the state of the container to the API server.
 func (w *Writer) patchStatus(state core.ContainerState) {
 	w.k.t.Helper()
 	s := core.ContainerStatus{Name: w.name, ContainerID: w.containerID(w.restarts), RestartCount: int32(w.restarts), State: state}
@@ -173,7 +173,7 @@ func (w *Writer) patchStatus(state core.ContainerState) {
 	}
 }
 
-// UID returns that of the pod.
+// UID returns the UID of the pod.
 func (w *Writer) UID() string { return string(w.pod.UID) }
 
 // Write writes a line to stdout or stderr, as the container's runtime does.
@@ -181,7 +181,7 @@ func (w *Writer) Write(stream, format string, args ...any) {
 	w.WriteAt(time.Now(), stream, format, args...)
 }
 
-// WriteAt writes a line that was stamped at a time.
+// WriteAt is like Write, with the given timestamp.
 func (w *Writer) WriteAt(at time.Time, stream, format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -191,7 +191,7 @@ func (w *Writer) WriteAt(at time.Time, stream, format string, args ...any) {
 	}
 }
 
-// Rotate does what a kubelet does with a file that has grown too large.
+// Rotate renames the log file and opens a new one, as a kubelet does at the size limit.
 func (w *Writer) Rotate() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -202,7 +202,7 @@ func (w *Writer) Rotate() {
 	w.openLogFile()
 }
 
-// Crash ends the container, which then waits for Restart.
+// Crash terminates the container, which stays in CrashLoopBackOff until Restart.
 func (w *Writer) Crash() {
 	w.k.t.Helper()
 	w.mu.Lock()
@@ -211,7 +211,7 @@ func (w *Writer) Crash() {
 	w.patchStatus(core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: "CrashLoopBackOff"}})
 }
 
-// stopInstance ends an instance. w.mu is held.
+// stopInstance closes the log file and marks the instance as terminated. The caller must hold mu.
 func (w *Writer) stopInstance() {
 	w.k.t.Helper()
 	w.terminated = true
@@ -221,7 +221,7 @@ func (w *Writer) stopInstance() {
 	}
 }
 
-// Restart starts the container again, after it has ended it if it runs.
+// Restart stops the container if it is running, and starts a new instance.
 func (w *Writer) Restart() {
 	w.k.t.Helper()
 	w.mu.Lock()

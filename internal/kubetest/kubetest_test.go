@@ -15,8 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// What the tests of others stand on: objects, accounts that may do what their
-// roles say, and an outage.
+// The tests of other packages rely on these features.
 func TestServerSupportsObjectsRBACAndRestart(t *testing.T) {
 	start := time.Now()
 	s := kubetest.Start(t)
@@ -39,10 +38,10 @@ func TestServerSupportsObjectsRBACAndRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := c.CoreV1().Pods("shop").List(t.Context(), metav1.ListOptions{}); err != nil {
-		t.Errorf("what the role allows is refused: %v", err)
+		t.Errorf("a request that the role allows is rejected: %v", err)
 	}
 	if _, err := c.CoreV1().Secrets("shop").List(t.Context(), metav1.ListOptions{}); !apierrors.IsForbidden(err) {
-		t.Errorf("what no role allows gives %v", err)
+		t.Errorf("a request that no role allows returns %v", err)
 	}
 
 	s.Stop()
@@ -66,7 +65,7 @@ func TestServerSupportsObjectsRBACAndRestart(t *testing.T) {
 	}
 	s.DeleteNamespace("shop")
 	if _, err := s.Client().CoreV1().Namespaces().Get(t.Context(), "shop", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-		t.Errorf("a namespace that is gone gives %v", err)
+		t.Errorf("a deleted namespace returns %v", err)
 	}
 }
 

@@ -14,10 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// A Pod is one that runs, as far as the API server knows.
+// A Pod describes a pod that the API server reports as running.
 type Pod struct {
 	Namespace, Name string
-	IP              string           // empty: it has none yet
+	IP              string           // empty: not assigned yet
 	Ports           map[string]int32 // by name
 	Labels          map[string]string
 	Annotations     map[string]string
@@ -25,8 +25,7 @@ type Pod struct {
 	Unready         bool
 }
 
-// SetPod creates a pod, or changes the labels, annotations and status of the one
-// of its name.
+// SetPod creates a pod, or updates its labels, annotations and status if it exists.
 func (s *Server) SetPod(p Pod) {
 	s.t.Helper()
 	if err := s.setPod(s.t.Context(), p); err != nil {
@@ -34,7 +33,7 @@ func (s *Server) SetPod(p Pod) {
 	}
 }
 
-// SetPods is SetPod for many, several at a time.
+// SetPods is like SetPod for many pods, which it sets concurrently.
 func (s *Server) SetPods(all []Pod) {
 	s.t.Helper()
 	s.Each(len(all), func(i int) error { return s.setPod(s.t.Context(), all[i]) })
@@ -81,7 +80,7 @@ func (s *Server) setPod(ctx context.Context, p Pod) error {
 	return nil
 }
 
-// buildObject returns p with one container, which has all of its ports.
+// buildObject returns the API object for p, with one container that has all the ports.
 func (p Pod) buildObject() *core.Pod {
 	c := core.Container{Name: "app", Image: "example.org/app:1"}
 	for _, name := range slices.Sorted(maps.Keys(p.Ports)) {
@@ -91,14 +90,14 @@ func (p Pod) buildObject() *core.Pod {
 	if node == "" {
 		node = "n1"
 	}
-	grace := int64(0) // nobody is there to end it gracefully
+	grace := int64(0) // no kubelet would complete a graceful deletion
 	return &core.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, Labels: p.Labels, Annotations: p.Annotations},
 		Spec:       core.PodSpec{NodeName: node, Containers: []core.Container{c}, TerminationGracePeriodSeconds: &grace},
 	}
 }
 
-// buildStatus returns what a kubelet would say of p.
+// buildStatus returns the status that a kubelet would report for p.
 func (p Pod) buildStatus() core.PodStatus {
 	ready := core.ConditionTrue
 	if p.Unready {
@@ -125,8 +124,8 @@ func (s *Server) DeletePod(namespace, name string) {
 	}
 }
 
-// SetService creates a Service without a selector, and an EndpointSlice of its
-// name, in which the pods stand with their ports.
+// SetService creates a Service without a selector, and an EndpointSlice of the same name that lists
+// the pods and their ports.
 func (s *Server) SetService(namespace, name string, labels map[string]string, pods ...Pod) {
 	s.t.Helper()
 	service := &core.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}}
@@ -158,7 +157,7 @@ func (s *Server) SetService(namespace, name string, labels map[string]string, po
 	}
 }
 
-// SetSecret creates a Secret, or replaces what is in it.
+// SetSecret creates a Secret, or replaces its data.
 func (s *Server) SetSecret(namespace, name string, entries map[string]string) {
 	s.t.Helper()
 	secrets := s.client.CoreV1().Secrets(namespace)
@@ -181,9 +180,9 @@ func (s *Server) AddNamespace(name string, labels map[string]string) {
 	}
 }
 
-// DeleteNamespace removes a namespace and the pods, services, slices, secrets
-// and monitors in it, in the order in which the controller does that this server
-// has not: first the namespace is marked, then emptied, then gone.
+// DeleteNamespace removes a namespace with its pods, Secrets, ConfigMaps, EndpointSlices and
+// monitors. Like the namespace controller, it marks the namespace as terminating, empties it, and
+// then finalises it.
 func (s *Server) DeleteNamespace(name string) {
 	s.t.Helper()
 	ctx := s.t.Context()
@@ -204,11 +203,11 @@ func (s *Server) DeleteNamespace(name string) {
 		_, err = namespaces.Finalize(ctx, ns, metav1.UpdateOptions{})
 	}
 	if err != nil {
-		s.t.Fatal(fmt.Errorf("finish namespace %s: %w", name, err))
+		s.t.Fatal(fmt.Errorf("finalise namespace %s: %w", name, err))
 	}
 }
 
-// listNamespacedResources lists what tests put into namespaces.
+// listNamespacedResources returns the resources that DeleteNamespace deletes.
 func listNamespacedResources() []schema.GroupVersionResource {
 	out := []schema.GroupVersionResource{
 		{Version: "v1", Resource: "pods"}, {Version: "v1", Resource: "secrets"}, {Version: "v1", Resource: "configmaps"},

@@ -12,17 +12,16 @@ import (
 	"time"
 )
 
-// A process is one that runs, or has run.
+// A process is a child process, which may have exited.
 type process struct {
 	pid  int
-	done chan struct{} // closed when it has ended
+	done chan struct{} // closed when the process has exited
 }
 
-// startProcess runs a program until it ends or is killed, and appends what it says to
-// a file.
+// startProcess starts a program, and appends its output to the file at logPath.
 //
-// The kernel kills it should this process die first. It does so when the thread
-// ends that started it, so one thread stays for that.
+// The kernel kills the child if this process dies first. The signal is sent when the thread that
+// started the child exits, so that thread stays locked while the child runs.
 func startProcess(t testing.TB, logPath string, args ...string) *process {
 	t.Helper()
 	out, err := os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -52,7 +51,6 @@ func startProcess(t testing.TB, logPath string, args ...string) *process {
 	return p
 }
 
-// hasExited reports whether p runs no more.
 func (p *process) hasExited() bool {
 	select {
 	case <-p.done:
@@ -62,7 +60,7 @@ func (p *process) hasExited() bool {
 	}
 }
 
-// kill ends p and waits for that.
+// kill kills p and waits for it to exit.
 func (p *process) kill() {
 	if !p.hasExited() {
 		syscall.Kill(p.pid, syscall.SIGKILL)
@@ -70,7 +68,7 @@ func (p *process) kill() {
 	<-p.done
 }
 
-// cpuTime returns the processor time that p has used; 0 if it has ended.
+// cpuTime returns the CPU time that p has used, or 0 if it has exited.
 func (p *process) cpuTime() time.Duration {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.pid))
 	_, after, _ := strings.Cut(string(text), ") ")
@@ -80,5 +78,5 @@ func (p *process) cpuTime() time.Duration {
 	}
 	user, _ := strconv.Atoi(fields[11])
 	system, _ := strconv.Atoi(fields[12])
-	return time.Duration(user+system) * 10 * time.Millisecond // the kernel counts hundredths
+	return time.Duration(user+system) * 10 * time.Millisecond // a clock tick is 10 ms
 }

@@ -27,12 +27,11 @@ import (
 
 const (
 	adminToken   = "administrator"
-	readyTimeout = 90 * time.Second // on a machine that has much else to do
+	readyTimeout = 90 * time.Second // allows for a heavily loaded machine
 )
 
-// A Server is an API server and its store. Its methods fail the test rather than
-// return an error. They may be called from several goroutines, except Stop and
-// Restart.
+// A Server is an API server and its etcd. Its methods fail the test rather than return an error.
+// They are safe for concurrent use, except Stop and Restart.
 type Server struct {
 	t    testing.TB
 	dir  string // keys, certificates, data, logs
@@ -63,19 +62,18 @@ func Start(t testing.TB) *Server {
 	return s
 }
 
-// With returns s for a subtest, to fail with that one. It is stopped and
-// restarted by the test that started it.
+// With returns a copy of s that reports failures to the subtest t. Only the test that started the
+// server may stop or restart it.
 func (s *Server) With(t testing.TB) *Server {
 	sub := *s
 	sub.t = t
 	return &sub
 }
 
-// path returns the path of a file of s.
+// path returns the path of a file in the server's directory.
 func (s *Server) path(name string) string { return filepath.Join(s.dir, name) }
 
-// writeKeys makes what accounts' tokens are signed with, and the administrator's
-// token.
+// writeKeys writes the signing key for service account tokens, and the administrator's token.
 func (s *Server) writeKeys() {
 	s.t.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -94,8 +92,7 @@ func (s *Server) writeFile(name string, text []byte) {
 	}
 }
 
-// startEtcd runs etcd, which keeps nothing that a crash of the machine would
-// leave whole.
+// startEtcd starts etcd without fsync, because its data need not survive a crash of the machine.
 func (s *Server) startEtcd() {
 	s.t.Helper()
 	s.etcdURL = "http://" + testport.ReserveAddr(s.t)
@@ -106,8 +103,8 @@ func (s *Server) startEtcd() {
 		"--listen-peer-urls="+peers, "--initial-advertise-peer-urls="+peers, "--initial-cluster=default="+peers)
 }
 
-// startAPIServer runs the API server. The address that it advertises leads nowhere, so
-// that it looks for none.
+// startAPIServer starts the API server. It advertises an unroutable address, so that it does not
+// try to detect one.
 func (s *Server) startAPIServer() {
 	s.t.Helper()
 	s.api = startProcess(s.t, s.path("apiserver.log"), filepath.Join(s.bin, "apiserver"),
@@ -157,13 +154,13 @@ func (s *Server) checkReady() error {
 	return nil
 }
 
-// readLogTail returns the end of a log.
+// readLogTail returns the end of a log file.
 func (s *Server) readLogTail(name string) string {
 	text, _ := os.ReadFile(s.path(name))
 	return string(text[max(0, len(text)-4000):])
 }
 
-// createClients makes the administrator's clients.
+// createClients creates the administrator's clients.
 func (s *Server) createClients() {
 	s.t.Helper()
 	var err error
@@ -180,14 +177,14 @@ func (s *Server) createClients() {
 	s.t.Cleanup(hc.CloseIdleConnections) // clients of one configuration share them
 }
 
-// URL returns where the API server answers.
+// URL returns the base URL of the API server.
 func (s *Server) URL() string { return "https://127.0.0.1:" + s.port }
 
-// Client returns a client that may do everything, without a limit of its own.
+// Client returns the administrator's client, which has no rate limit.
 func (s *Server) Client() kubernetes.Interface { return s.client }
 
-// Asked returns how many lists and streams of changes of some resources the API
-// server was asked for since it was started, by anybody.
+// Asked returns the number of list and watch requests for the given resources, from all clients,
+// since the API server started.
 func (s *Server) Asked(resources ...string) (n int) {
 	s.t.Helper()
 	return s.countRequests(func(verb, resource string) bool {
@@ -195,14 +192,14 @@ func (s *Server) Asked(resources ...string) (n int) {
 	})
 }
 
-// Got returns how often the API server was asked for a single pod or the log of a container
-// since it was started, by anybody. A log that is followed counts when it ends.
+// Got returns the number of requests for a single pod or a container log, from all clients, since
+// the API server started. A log stream is counted when it ends.
 func (s *Server) Got() (n int) {
 	s.t.Helper()
 	return s.countRequests(func(verb, resource string) bool { return (verb == "GET" || verb == "CONNECT") && resource == "pods" })
 }
 
-// countRequests returns how many requests there were that ok wants.
+// countRequests sums the matching series of apiserver_request_total.
 func (s *Server) countRequests(matches func(verb, resource string) bool) (n int) {
 	s.t.Helper()
 	text, err := s.client.CoreV1().RESTClient().Get().AbsPath("/metrics").DoRaw(s.t.Context())
@@ -226,19 +223,18 @@ func (s *Server) countRequests(matches func(verb, resource string) bool) (n int)
 // CPU returns the processor time that the API server has used since it was started.
 func (s *Server) CPU() time.Duration { return s.api.cpuTime() }
 
-// Stop ends the API server as a crash does: connections break, then are refused.
-// What it has stored stays.
+// Stop kills the API server: open connections break, and new ones are refused. The data in etcd is
+// kept.
 func (s *Server) Stop() { s.api.kill() }
 
-// Restart starts the API server again where it was, with what it had stored, and
-// waits until it is ready.
+// Restart starts the API server again with the same port and data, and waits until it is ready.
 func (s *Server) Restart() {
 	s.t.Helper()
 	s.startAPIServer()
 	s.waitUntilReady()
 }
 
-// Until waits for ok to become true, and fails the test after limit.
+// Until waits for ok to return true, and fails the test after timeout.
 func (s *Server) Until(timeout time.Duration, description string, ok func() bool) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)

@@ -32,8 +32,8 @@ type Server interface {
 	Run(ctx context.Context)
 }
 
-// Follow runs each wanted server until it is no longer wanted or ctx is done, and then waits for
-// all. A new server starts while the one that it replaces still drains.
+// Follow runs each server in desired until it is removed or ctx is done, and then waits for all of
+// them. A new server starts while the one that it replaces still drains.
 func Follow[S Server](ctx context.Context, sockets *Sockets, desired *cell.Cell[[]S]) {
 	servers := supervise.NewGroup(ctx)
 	defer servers.Wait()

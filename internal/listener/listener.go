@@ -21,7 +21,7 @@ const (
 	connectionBytes       = 32 << 10 // reserved for the stack and first buffers of a connection
 	acceptBackoff         = 20 * time.Millisecond
 
-	// drainTimeout is how long a server that stops waits for bytes that are on their way.
+	// drainTimeout is how long a stopping server waits for bytes in flight.
 	drainTimeout = 200 * time.Millisecond
 )
 
@@ -30,7 +30,7 @@ type Config struct {
 	Address        Address
 	MaxConnections int                // further ones wait in the kernel; 0: 10,000
 	OneWay         bool               // the protocol has no responses, so a server that stops closes its direction at once
-	Memory         *memory.Account    // connections wait while it has no room; may be nil
+	Memory         *memory.Account    // connections wait while the budget is exhausted; may be nil
 	TLS            func() *tls.Config // called for each connection; nil, or a nil result: no TLS
 	Report         func(error)        // gets errors of Accept that are retried, and then nil; may be nil
 }
@@ -66,7 +66,7 @@ func (s *Sockets) Listen(ctx context.Context, cfg Config) (*Listener, error) {
 // Addr returns the address of the socket.
 func (l *Listener) Addr() net.Addr { return l.socket.Addr() }
 
-// ErrBusy says that a Listener has too many requests.
+// ErrBusy is returned when a Listener has too many concurrent requests.
 var ErrBusy = errors.New("too many requests at a time; retry later")
 
 // AdmitRequest returns the error of serve, or ErrBusy without calling it.

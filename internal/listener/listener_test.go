@@ -60,7 +60,7 @@ func runUntilStopped(t *testing.T, ctx context.Context, run func(context.Context
 	return stop
 }
 
-// A testServer answers on a socket with any port.
+// A testServer is a Server that calls a function.
 type testServer struct {
 	address Address
 	run     func(context.Context, *testServer)
@@ -155,7 +155,7 @@ func TestBusyPortNamesItsOwner(t *testing.T) {
 		t.Errorf("the port of another server of the component: %v", err)
 	}
 	l.Close()
-	listen(t, &own, Config{Address: same}) // a socket that is only retained gives way
+	listen(t, &own, Config{Address: same}) // a retained socket without a server is closed to free the port
 }
 
 func TestConnectionsWaitForASlotAndForMemory(t *testing.T) {
@@ -195,7 +195,7 @@ func TestConnectionsWaitForASlotAndForMemory(t *testing.T) {
 	heap.SetLive(0)
 	(<-accepted).Close()
 	if r := account.LoadRejections(); !strings.HasPrefix(r.Message, "connections wait") {
-		t.Errorf("the account says %q", r.Message)
+		t.Errorf("the rejection message is %q", r.Message)
 	}
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// countRequests counts the requests with data that next accepts or rejects. Those of other methods
-// come from health checks and browsers.
+// countRequests counts the POST and PUT requests that next accepts or rejects. Other methods come
+// from health checks and browsers.
 func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost && r.Method != http.MethodPut {
@@ -49,7 +49,7 @@ func CountHandshake(ledger *accounting.Ledger, from net.Addr, err error) {
 	ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: "TLS handshake: " + err.Error(), Example: fmt.Sprint("from ", from)})
 }
 
-// countClosed counts the handshake of a closed connection, which remembers its error.
+// countClosed counts a failed handshake of a closed connection. Handshake returns the cached error.
 func countClosed(ctx context.Context, c net.Conn) {
 	if secure, ok := c.(*tls.Conn); ok {
 		CountHandshake(accounting.FromContext(ctx), c.RemoteAddr(), secure.Handshake())

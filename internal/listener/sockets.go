@@ -38,7 +38,7 @@ func (a Address) isPath() bool { return strings.HasPrefix(a.Network, "unix") }
 
 func (a Address) port() string { return a.Address[strings.LastIndexByte(a.Address, ':')+1:] }
 
-// ErrOwnPort says that the component itself has a port, under another address.
+// ErrOwnPort is returned when the component itself holds the port, under another address.
 var ErrOwnPort = errors.New("the port is still in use by this component")
 
 // Sockets holds the open sockets of one component. The zero value is ready, and is safe for
@@ -98,7 +98,7 @@ func (s *Sockets) closeIfUnusedLocked(a Address) {
 	}
 }
 
-// A socketRef is one server's use of a socket.
+// A socketRef is one server's reference to a shared socket.
 type socketRef struct {
 	sockets *Sockets
 	address Address

@@ -62,7 +62,7 @@ func (h *Heroku) decodeRequest(b *logbatch.Batch, r *http.Request, body []byte, 
 			lastErr = err
 		}
 	}
-	if isAnyValid { // a retry would double the valid messages
+	if isAnyValid { // a retry would duplicate the valid messages
 		return nil
 	}
 	return lastErr
@@ -91,7 +91,7 @@ func addMessage(b *logbatch.Batch, frame []byte, parameters []string) error {
 	if len(fields) < 7 || !bytes.HasPrefix(frame, []byte("<")) {
 		return errHeader
 	}
-	sent, _ := time.Parse(time.RFC3339Nano, string(fields[1])) // the arrival replaces an invalid time
+	sent, _ := time.Parse(time.RFC3339Nano, string(fields[1])) // the arrival time replaces an invalid timestamp
 	b.SelectStream(append(parameters,
 		"__heroku_drain_host", string(fields[2]), "__heroku_drain_app", string(fields[3]),
 		"__heroku_drain_proc", string(fields[4]), "__heroku_drain_log_id", string(bytes.TrimSpace(fields[5])))...)

@@ -1,4 +1,5 @@
-// Package logsource has the loop that all sources of logs share: append, retry, count and show.
+// Package logsource provides the forwarding loop of all log sources. It appends lines with retries,
+// counts them, and shows them in live debugging.
 //
 //	source: read ─► Forwarder.Forward ─► logs.Sink
 //	source: move the cursor ◄──┘ nil
@@ -26,7 +27,7 @@ const (
 	maxBackoff = 2 * time.Second
 )
 
-// Config is the setting of a Forwarder. Only Sink is required.
+// Config configures a Forwarder. Only Sink is required.
 type Config struct {
 	Sink       func() logs.Sink   // is called for each attempt, so that a retry follows a reload
 	Log        *slog.Logger       // gets each new error of the sink
@@ -43,7 +44,7 @@ type Forwarder struct {
 	problem atomic.Pointer[string]
 }
 
-// NewForwarder returns a Forwarder that has forwarded nothing.
+// NewForwarder returns a Forwarder for cfg.
 func NewForwarder(cfg Config) *Forwarder { return &Forwarder{cfg: cfg} }
 
 // Forward appends entries until the sink accepts them. It returns the last error if ctx is done first.

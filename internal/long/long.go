@@ -17,8 +17,8 @@ func Pick[T any](quick, full T) T {
 	return quick
 }
 
-// Require skips a test outside make long. A shorter test of the same law must
-// stay in make test.
+// Require skips a test outside make long. A shorter test of the same property must stay in make
+// test.
 func Require(t testing.TB) {
 	t.Helper()
 	if Pick(true, false) {

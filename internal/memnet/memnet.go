@@ -1,10 +1,8 @@
-// Package memnet is a network in memory, for tests in synctest bubbles:
-// connections have addresses, take no time, are refused where nobody listens,
-// and can be cut.
+// Package memnet is an in-memory network for tests in synctest bubbles. Connections have addresses
+// and no latency, and are refused if the address has no listener. The network can be partitioned.
 //
-// A cut is felt as with TCP: what is written goes nowhere, and nobody is told.
-// Unlike TCP, a connection that lost bytes stays dead when the cut has healed;
-// whoever uses it has to find out.
+// As with TCP, writes across a partition are lost without an error. Unlike TCP, a connection that
+// has lost bytes stays dead after the partition heals, and its user has to detect that.
 package memnet
 
 import (
@@ -17,7 +15,7 @@ import (
 	"time"
 )
 
-// A Net is a network. Its methods may be called at the same time.
+// A Net is a network. It is safe for concurrent use.
 type Net struct {
 	mu        sync.Mutex
 	listeners map[string]*listener // by host:port
@@ -30,7 +28,8 @@ func New() *Net {
 	return &Net{listeners: map[string]*listener{}, cut: func(string, string) bool { return false }}
 }
 
-// Cut loses what host from sends to host to, where f says so; nil heals.
+// Cut partitions the network: traffic from one host to another is dropped if f returns true. A nil
+// f heals the partition.
 func (n *Net) Cut(f func(from, to string) bool) {
 	if f == nil {
 		f = func(string, string) bool { return false }
@@ -46,7 +45,7 @@ func (n *Net) isPartitioned(from, to string) bool {
 	return n.cut(from, to)
 }
 
-// Listen returns a listener at host:port. A second one takes its place.
+// Listen returns a listener at host:port. It replaces any earlier listener at that address.
 func (n *Net) Listen(addr string) net.Listener {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -62,7 +61,7 @@ func (n *Net) Dialer(host string) func(ctx context.Context, network, addr string
 
 func (n *Net) dial(ctx context.Context, host, addr string) (net.Conn, error) {
 	parsed, err := netip.ParseAddrPort(addr)
-	if err != nil { // nobody listens at a name
+	if err != nil { // host names are not resolved
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}
 	to := net.TCPAddrFromAddrPort(parsed)
@@ -97,7 +96,7 @@ func tcpAddr(addr string) *net.TCPAddr {
 	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))
 }
 
-// A listener accepts what is dialled at its address.
+// A listener implements net.Listener.
 type listener struct {
 	net    *Net
 	addr   *net.TCPAddr
@@ -134,13 +133,13 @@ type conn struct {
 	net.Conn
 	net           *Net
 	local, remote *net.TCPAddr
-	dead          *atomic.Bool // of both ends: bytes were lost
+	dead          *atomic.Bool // bytes were lost; shared by both ends
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.local }
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
-// Write loses p if the way is cut, or was once.
+// Write discards p during a partition, or if the connection has lost bytes before.
 func (c *conn) Write(p []byte) (int, error) {
 	if c.net.isPartitioned(c.local.IP.String(), c.remote.IP.String()) {
 		c.dead.Store(true)
@@ -151,11 +150,11 @@ func (c *conn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// Close closes this end. The other one hears of it, unless the way is cut.
+// Close closes this end. The peer reads EOF, unless the connection is partitioned or dead.
 func (c *conn) Close() error {
 	if c.dead.Load() || c.net.isPartitioned(c.local.IP.String(), c.remote.IP.String()) {
 		c.dead.Store(true)
-		return c.SetDeadline(time.Unix(1, 0)) // for this end only; the other one waits
+		return c.SetDeadline(time.Unix(1, 0)) // unblocks only this end; the peer keeps waiting
 	}
 	return c.Conn.Close()
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// An Error says that the budget has no room for an allocation.
+// An Error reports that an allocation does not fit in the budget.
 type Error struct {
 	Needed, Free int64 // bytes
 	TooLarge     bool  // a request needs more than it can ever get, so a retry is useless
@@ -29,7 +29,7 @@ func formatBytes(n int64) string {
 	return fmt.Sprintf("%d MiB", n>>20)
 }
 
-// IsExhausted reports whether err is an Error that may pass.
+// IsExhausted reports whether err is a temporary Error, after which a retry may succeed.
 func IsExhausted(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && !e.TooLarge
@@ -45,13 +45,13 @@ func IsTooLarge(err error) bool {
 // concurrent use. A nil Account admits everything.
 type Account struct {
 	budget *Budget
-	used   [forState + 1]atomic.Bool // by use
+	used   [forState + 1]atomic.Bool // by purpose
 
 	mu         sync.Mutex
 	rejections Rejections
 }
 
-// Rejections describes what a component has rejected for lack of memory.
+// Rejections counts the work that a component has rejected for lack of memory.
 type Rejections struct {
 	Requests, Scrapes, Series int64
 	Since, Last               time.Time // of the latest run of rejections
@@ -83,7 +83,7 @@ func (a *Account) Limit() int64 {
 	return a.budget.Limit()
 }
 
-// LoadRejections returns what the component has rejected so far.
+// LoadRejections returns the component's rejections so far.
 func (a *Account) LoadRejections() Rejections {
 	if a == nil {
 		return Rejections{}
@@ -157,7 +157,7 @@ func (a *Account) NoteRejectedSeries(err error) {
 	}
 }
 
-// Charge admits state that stays. A rejection is not counted.
+// Charge admits long-lived state. A rejection is not counted.
 func (a *Account) Charge(bytes int) error {
 	return a.admit(claim{purpose: forState, bytes: int64(bytes)})
 }

@@ -1,12 +1,12 @@
-// Package memory is the memory budget of the process. Code that allocates by the size of outside
-// data asks its Account first, and rejects the data if the budget is used up.
+// Package memory is the memory budget of the process. Code whose allocations depend on the size of
+// external data checks its Account first, and rejects the data if the budget is exhausted.
 //
 //	used = live heap at the last collection + charges since then + reservations
 //
-// A charge is for state that stays, such as a new series. It needs no refund, because the next
-// garbage collection measures it. A Reservation is for the time of one request or scrape. State
-// may fill less of the limit than reservations, so that known series can still be served when new
-// ones are rejected. A caller whose memory is still occupied by garbage waits for a collection.
+// A charge is for long-lived state, such as a new series. It needs no refund, because the next
+// garbage collection measures it. A Reservation lasts for one request or scrape. State may fill
+// less of the limit than reservations, so that known series can still be served when new ones are
+// rejected. A caller whose memory is still occupied by garbage waits for a collection.
 //
 // Invariant: the used memory grows beyond the limit's share only by Reservation.Force.
 //
@@ -35,7 +35,7 @@ const (
 // Unlimited is the Config.Limit of a process without a limit.
 const Unlimited = 1 << 60
 
-// Config is the setting of a Budget.
+// Config configures a Budget.
 type Config struct {
 	Limit int64 // bytes that the process may use
 	Soft  bool  // Limit is also the soft limit of the runtime
@@ -49,14 +49,14 @@ type Budget struct {
 
 	mu         sync.Mutex
 	usage      Usage
-	charged    int64           // since that collection
-	reserved   [forState]int64 // by use
+	charged    int64           // since the last garbage collection
+	reserved   [forState]int64 // by purpose
 	unmeasured int64           // bytes requested since the last reading of the heap
 	collected  time.Time
 	mapped     int64 // by which the runtime's limit is lowered
 }
 
-// A purpose is the purpose of an allocation. All before forState are reservations.
+// A purpose classifies an allocation. All values before forState are reservations.
 type purpose uint8
 
 const (
@@ -70,8 +70,8 @@ const (
 	forSmallTarget
 )
 
-// shares has the percentage of the limit up to which each use is admitted. The rest is for garbage,
-// stacks and the runtime.
+// shares holds the percentage of the limit up to which each purpose is admitted. The rest is for
+// garbage, stacks and the runtime.
 var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 50, forState: 55, forTarget: 65, forSmallTarget: 75}
 
 // NewBudget returns a Budget without reservations.
@@ -93,12 +93,12 @@ func (b *Budget) CountFree() int64 {
 	return b.countFreeLocked(claim{purpose: forTarget})
 }
 
-// A claim asks for more memory.
+// A claim is a request for more memory.
 type claim struct {
 	purpose purpose
 	bytes   int64
 	held    int64 // already reserved for the same purpose
-	dryRun  bool  // nothing is added
+	dryRun  bool  // only check whether the claim fits
 }
 
 // isSmallScrape reports whether a claim has priority over requests and pushed series. An overloaded

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// initialCapacity is the capacity with which ReadAll begins.
+// initialCapacity is the size of the first buffer of ReadAll, in bytes.
 const initialCapacity = 16 << 10
 
 // Enlarge returns a copy of b with the given capacity, which replaces that of b in the reservation.
@@ -52,8 +52,8 @@ func (r *Reservation) ReadInto(buffer []byte, in io.Reader, size int64) (b []byt
 	}
 }
 
-// LimitBody is http.MaxBytesReader for the body of r. If the announced length exceeds the limit, the
-// first read fails, so that the sender is not told to retry.
+// LimitBody is http.MaxBytesReader for the body of r. If the announced length exceeds the limit,
+// the first read fails, so that the sender does not get a retryable error.
 func LimitBody(w http.ResponseWriter, r *http.Request, limit int64) io.ReadCloser {
 	if r.ContentLength > limit {
 		return failingBody{&http.MaxBytesError{Limit: limit}}

@@ -21,15 +21,15 @@ func (a *Account) ReserveForRequest() Reservation { return a.reserve(forRequest,
 // ReserveForScrape returns an empty Reservation. Its user calls NoteFailedScrape.
 func (a *Account) ReserveForScrape() Reservation { return a.reserve(forScrape, forScrape) }
 
-// ReserveForArrival returns an empty Reservation for a request whose length is not known yet. Unlike
-// that of ReserveForRequest, it costs nothing without a memory limit.
+// ReserveForArrival returns an empty Reservation for a request whose length is not known yet.
+// Unlike ReserveForRequest, it is unrestricted without a memory limit.
 func (a *Account) ReserveForArrival() Reservation { return a.reserve(forArrival, forRequest) }
 
 // ReserveForConnection returns an empty Reservation for the buffers of a connection.
 func (a *Account) ReserveForConnection() Reservation { return a.reserve(forConnection, forRequest) }
 
 // ReserveForFlush returns an empty Reservation for the copy of all series that a component makes
-// now and then. Its rejections count as those of series.
+// periodically. Its rejections count as rejected series.
 func (a *Account) ReserveForFlush() Reservation { return a.reserve(forFlush, forState) }
 
 // reserve returns a Reservation whose rejections are counted under kind.
@@ -66,7 +66,7 @@ func (r *Reservation) tryGrow(bytes int) error {
 }
 
 // AdmitSeries charges the state of a new series, and adds the memory for its copy to r, which is
-// from ReserveForFlush. A rejected series costs nothing.
+// from ReserveForFlush. A rejected series is not charged.
 func (r *Reservation) AdmitSeries(stateBytes, copyBytes int) error {
 	if err := r.Grow(copyBytes); err != nil {
 		return err

@@ -24,7 +24,7 @@ func NewAccount(limit int64) (*memory.Account, *Heap) {
 	return memory.NewBudget(memory.Config{Limit: limit, Soft: true, Heap: h}).NewAccount(), h
 }
 
-// SetLive plays a garbage collection with the given result.
+// SetLive simulates a garbage collection with the given result.
 func (h *Heap) SetLive(bytes int64) {
 	h.live.Store(bytes)
 	h.cycle.Add(1)

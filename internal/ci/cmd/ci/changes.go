@@ -38,7 +38,7 @@ func listChangedFiles(commit string) ([]string, error) {
 	return files, nil
 }
 
-// findNestedModules returns the folders of the modules below the root that contain any of the files.
+// findNestedModules returns the directories of the nested modules that contain any of the files.
 func findNestedModules(files []string) (modules []string) {
 	for _, file := range files {
 		for dir := filepath.Dir(file); dir != "."; dir = filepath.Dir(dir) {
@@ -52,7 +52,7 @@ func findNestedModules(files []string) (modules []string) {
 	return slices.Compact(modules)
 }
 
-// listPackages returns the packages of the module by folder.
+// listPackages returns the packages of the module by directory.
 func listPackages() (map[string]ci.Package, error) {
 	out, err := readOutput(goCommand("list", "-e", "-json=ImportPath,Module,Imports,TestImports,XTestImports", "./..."))
 	if err != nil {

@@ -93,7 +93,7 @@ func checkImporters(importers []string, deadline time.Time) error {
 	return printProblems(run.Failures())
 }
 
-// toPatterns turns folders into arguments of the go tool.
+// toPatterns turns directories into package patterns for the go tool.
 func toPatterns(dirs []string) (patterns []string) {
 	for _, dir := range dirs {
 		patterns = append(patterns, "./"+dir)

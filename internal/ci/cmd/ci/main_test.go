@@ -16,15 +16,15 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asCommand) == "" {
 		os.Exit(m.Run())
 	}
-	// The tests of testdata/suite stop this process to play a stall.
+	// The tests of testdata/suite stop this process to simulate a stall.
 	if err := os.WriteFile(filepath.Join(os.Getenv("SUITE_STATE"), "pid"), fmt.Append(nil, os.Getpid()), 0o644); err != nil {
 		panic(err)
 	}
 	main()
 }
 
-// expectRun runs ci in a folder, and checks whether it passes and its output.
-// A wanted text that starts with ! must be absent.
+// expectRun runs ci in dir, and checks its exit status and output. A text in want that starts with
+// ! must be absent.
 func expectRun(t *testing.T, dir string, env, args []string, passes bool, want ...string) {
 	t.Helper()
 	if testing.Short() {

@@ -110,7 +110,7 @@ func (c testCommand) runOnce(more ...string) (run *ci.Run, stalls []ci.Stall, er
 func readTests(ctx context.Context, args []string, verbose bool) (*ci.Run, error) {
 	cmd := goCommand(args...)
 	cmd.Stdout = nil
-	// An own process group lets one signal reach the compilers and tests, too.
+	// A separate process group lets one signal reach the compilers and tests, too.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: ctx.Done() != nil}
 	events, err := cmd.StdoutPipe()
 	if err != nil {
