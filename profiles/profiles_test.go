@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// A stub takes profiles or fails.
-type stub struct {
+// A stubSink takes profiles or fails.
+type stubSink struct {
 	n    int
 	fail error
 }
 
-func (s *stub) Append(_ context.Context, list []Profile) error {
+func (s *stubSink) Append(_ context.Context, list []Profile) error {
 	if s.fail == nil {
 		s.n += len(list)
 	}
@@ -20,9 +20,9 @@ func (s *stub) Append(_ context.Context, list []Profile) error {
 }
 
 // A sink that fails keeps nothing from the others, and its error comes back.
-func TestFanoutReachesTheOthers(t *testing.T) {
-	broken := &stub{fail: errors.New("broken")}
-	a, b := &stub{}, &stub{}
+func TestFanoutContinuesAfterSinkError(t *testing.T) {
+	broken := &stubSink{fail: errors.New("broken")}
+	a, b := &stubSink{}, &stubSink{}
 	err := Fanout([]Sink{a, broken, b}).Append(t.Context(), make([]Profile, 3))
 	if !errors.Is(err, broken.fail) || a.n != 3 || b.n != 3 {
 		t.Errorf("%v; %d and %d profiles", err, a.n, b.n)

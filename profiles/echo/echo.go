@@ -27,8 +27,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// maxProfile bounds what is read of a profile, in bytes, inflated.
-const maxProfile = 64 << 20
+// maxProfileBytes bounds what is read of a profile, in bytes, inflated.
+const maxProfileBytes = 64 << 20
 
 // A Sink prints profiles. It is a profiles.Sink; any number of goroutines may
 // use it at the same time.
@@ -44,7 +44,7 @@ func New(w io.Writer) *Sink { return &Sink{w: w} }
 func (s *Sink) Append(_ context.Context, list []profiles.Profile) error {
 	var text strings.Builder
 	for _, p := range list {
-		text.WriteString(live.Visible(strings.ReplaceAll(line(p), "\n", `\n`)))
+		text.WriteString(live.Visible(strings.ReplaceAll(formatProfile(p), "\n", `\n`)))
 		text.WriteByte('\n')
 	}
 	s.mu.Lock()
@@ -55,36 +55,36 @@ func (s *Sink) Append(_ context.Context, list []profiles.Profile) error {
 	return nil
 }
 
-// line returns what p says.
-func line(p profiles.Profile) string {
+// formatProfile returns what p says.
+func formatProfile(p profiles.Profile) string {
 	at := p.At
 	if at.IsZero() {
 		at = time.Now()
 	}
 	head := fmt.Sprintf("%s %s %d bytes", at.UTC().Format(time.RFC3339), p.Labels, len(p.Raw))
 	if p.Ingest != nil {
-		return head + ", pushed to /ingest: format " + format(p.Ingest)
+		return head + ", pushed to /ingest: format " + ingestFormat(p.Ingest)
 	}
-	said, err := summary(p.Raw)
+	totals, err := summariseProfile(p.Raw)
 	if err != nil {
 		return fmt.Sprintf("%s, not a profile: %q", head, err)
 	}
-	return head + ", " + said
+	return head + ", " + totals
 }
 
-// format returns the parameter of that name; without it text is meant.
-func format(in *profiles.Ingest) string {
+// ingestFormat returns the parameter of that name; without it text is meant.
+func ingestFormat(in *profiles.Ingest) string {
 	if f := in.Query.Get("format"); f != "" {
 		return fmt.Sprintf("%q", f)
 	}
 	return "folded"
 }
 
-var errLarge = errors.New("too large to be printed")
+var errTooLarge = errors.New("too large to be printed")
 
-// summary returns the sums of a profile's values.
-func summary(raw []byte) (string, error) {
-	plain, err := inflate(raw)
+// summariseProfile returns the sums of a profile's values.
+func summariseProfile(raw []byte) (string, error) {
+	plain, err := maybeGunzip(raw)
 	if err != nil {
 		return "", err
 	}
@@ -108,8 +108,8 @@ func summary(raw []byte) (string, error) {
 	return fmt.Sprintf("%s, %d samples: %s", time.Duration(p.DurationNanos), len(p.Sample), strings.Join(values, ", ")), nil
 }
 
-// inflate returns raw without its gzip, if it has one.
-func inflate(raw []byte) ([]byte, error) {
+// maybeGunzip returns raw without its gzip, if it has one.
+func maybeGunzip(raw []byte) ([]byte, error) {
 	if !bytes.HasPrefix(raw, []byte{0x1f, 0x8b}) {
 		return raw, nil
 	}
@@ -117,9 +117,9 @@ func inflate(raw []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain, err := io.ReadAll(io.LimitReader(z, maxProfile+1))
-	if err == nil && len(plain) > maxProfile {
-		err = errLarge
+	plain, err := io.ReadAll(io.LimitReader(z, maxProfileBytes+1))
+	if err == nil && len(plain) > maxProfileBytes {
+		err = errTooLarge
 	}
 	return plain, err
 }

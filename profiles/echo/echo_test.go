@@ -14,7 +14,7 @@ import (
 )
 
 // Names in a profile steer no terminal, and begin no line.
-func TestNamesInAProfileStayText(t *testing.T) {
+func TestControlCharactersAreEscaped(t *testing.T) {
 	p := &profile.Profile{SampleType: []*profile.ValueType{{Type: "cpu\x1b[31m\nline", Unit: "count"}}}
 	var raw bytes.Buffer
 	if err := p.Write(&raw); err != nil {
@@ -29,7 +29,7 @@ func TestNamesInAProfileStayText(t *testing.T) {
 	}
 }
 
-func TestLineSumsUpAProfile(t *testing.T) {
+func TestLineSummarisesProfile(t *testing.T) {
 	p := &profile.Profile{
 		SampleType:    []*profile.ValueType{{Type: "samples", Unit: "count"}, {Type: "cpu", Unit: "nanoseconds"}},
 		DurationNanos: int64(15 * time.Second),

@@ -6,17 +6,17 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 )
 
-// maxBusy is how often a profile is sent that a server answers with 422 on /ingest:
+// ingest422Retries is how often a profile is sent that a server answers with 422 on /ingest:
 // it does so while its ingesters restart, too.
-const maxBusy = 10
+const ingest422Retries = 10
 
-// classify says what a reply means, and after how many replies like it the profile
+// classifyReply says what a reply means, and after how many replies like it the profile
 // is given up; 0: never. It is the whole policy.
 //
 // A status that speaks about the sender or the address, or that a gateway gives when
 // nobody is behind it, says nothing about the profile. A server that fails may do so
 // because of the profile.
-func classify(r deliver.Reply, kind uint8, e Endpoint) (o deliver.Outcome, tries int) {
+func classifyReply(r deliver.Reply, kind uint8, e Endpoint) (o deliver.Outcome, tries int) {
 	o = r.Outcome()
 	switch r.Status {
 	case http.StatusTooManyRequests:
@@ -28,7 +28,7 @@ func classify(r deliver.Reply, kind uint8, e Endpoint) (o deliver.Outcome, tries
 		return deliver.Failed, e.MaxRetries
 	case http.StatusUnprocessableEntity:
 		if kind == kindIngest {
-			return deliver.Failed, max(e.MaxRetries, maxBusy)
+			return deliver.Failed, max(e.MaxRetries, ingest422Retries)
 		}
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return deliver.Failed, 0

@@ -11,7 +11,7 @@ func TestClassify(t *testing.T) {
 	e := Endpoint{Retry429: true, MaxRetries: 5}
 	f := func(status int, kind uint8, want deliver.Outcome, tries int) {
 		t.Helper()
-		if got, n := classify(deliver.Reply{Status: status}, kind, e); got != want || n != tries {
+		if got, n := classifyReply(deliver.Reply{Status: status}, kind, e); got != want || n != tries {
 			t.Errorf("%d is %s, given up after %d; want %s, %d", status, got, n, want, tries)
 		}
 	}
@@ -32,11 +32,11 @@ func TestClassify(t *testing.T) {
 		f(503, kind, deliver.Failed, 0)
 	}
 	f(422, kindPush, deliver.Rejected, 0)
-	f(422, kindIngest, deliver.Failed, maxBusy)
-	if got, tries := classify(deliver.Reply{Err: http.ErrServerClosed}, kindPush, Endpoint{}); got != deliver.Failed || tries != 0 {
+	f(422, kindIngest, deliver.Failed, ingest422Retries)
+	if got, tries := classifyReply(deliver.Reply{Err: http.ErrServerClosed}, kindPush, Endpoint{}); got != deliver.Failed || tries != 0 {
 		t.Errorf("no answer is %s, given up after %d", got, tries)
 	}
-	if got, _ := classify(deliver.Reply{Status: 429}, kindPush, Endpoint{}); got != deliver.Rejected {
+	if got, _ := classifyReply(deliver.Reply{Status: 429}, kindPush, Endpoint{}); got != deliver.Rejected {
 		t.Errorf("429 is %s without retry_on_http_429", got)
 	}
 }

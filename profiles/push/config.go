@@ -67,8 +67,8 @@ func (e Endpoint) withDefaults() Endpoint {
 	return e
 }
 
-// place is where the endpoint is.
-func (e Endpoint) place() deliver.Place {
+// toPlace is where the endpoint is.
+func (e Endpoint) toPlace() deliver.Place {
 	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes, AllowDefects: e.AllowDefects}
 }
 
@@ -76,12 +76,12 @@ func (e Endpoint) place() deliver.Place {
 func (c Config) Validate() error {
 	var places []deliver.Place
 	for _, e := range c.Endpoints {
-		places = append(places, e.place())
+		places = append(places, e.toPlace())
 	}
 	errs := deliver.CheckPlaces(places)
 	for _, e := range c.Endpoints {
 		for _, err := range e.validate() {
-			errs = append(errs, fmt.Errorf("endpoint %q: %w", e.place().Title(), err))
+			errs = append(errs, fmt.Errorf("endpoint %q: %w", e.toPlace().Title(), err))
 		}
 	}
 	for name, value := range c.ExternalLabels {

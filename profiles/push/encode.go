@@ -38,11 +38,11 @@ const (
 	fieldSampleIdent = 2
 )
 
-// encode returns p as it is kept and sent. The record's lane is that of its
+// encodeRecord returns p as it is kept and sent. The record's lane is that of its
 // series.
-func encode(p profiles.Profile, external map[string]string) (queue.Record, error) {
-	lset := finish(p.Labels, external)
-	if err := check(lset, p.Ingest != nil); err != nil {
+func encodeRecord(p profiles.Profile, external map[string]string) (queue.Record, error) {
+	lset := finaliseLabels(p.Labels, external)
+	if err := checkLabels(lset, p.Ingest != nil); err != nil {
 		return queue.Record{}, fmt.Errorf("encode profile %s: %w: %w", lset, profiles.ErrLabels, err)
 	}
 	at := p.At
@@ -69,10 +69,10 @@ func laneOf(lset telemetry.Labels) uint16 {
 	return uint16(xxhash.Sum64String(lset.String()) % lanes)
 }
 
-// finish adds the external labels and takes out what is not for servers:
+// finaliseLabels adds the external labels and takes out what is not for servers:
 // labels that begin with two underscores, but for those that have a meaning
 // there.
-func finish(lset telemetry.Labels, external map[string]string) telemetry.Labels {
+func finaliseLabels(lset telemetry.Labels, external map[string]string) telemetry.Labels {
 	b := labels.NewBuilder(lset)
 	lset.Range(func(l labels.Label) {
 		switch l.Name {
@@ -89,9 +89,9 @@ func finish(lset telemetry.Labels, external map[string]string) telemetry.Labels 
 	return b.Labels()
 }
 
-// check reports labels that cannot be encoded. Which of the others it takes is
+// checkLabels reports labels that cannot be encoded. Which of the others it takes is
 // for the server to say.
-func check(lset telemetry.Labels, ingest bool) (err error) {
+func checkLabels(lset telemetry.Labels, ingest bool) (err error) {
 	if lset.IsEmpty() {
 		return errors.New("it has no labels")
 	}
@@ -126,14 +126,14 @@ func encodePush(p profiles.Profile, lset telemetry.Labels) []byte {
 	var pairs []byte
 	lset.Range(func(l labels.Label) {
 		pairs = protowire.AppendTag(pairs, fieldLabels, protowire.BytesType)
-		pairs = protowire.AppendVarint(pairs, uint64(sizeOf(fieldLabelName, len(l.Name))+sizeOf(fieldLabelValue, len(l.Value))))
+		pairs = protowire.AppendVarint(pairs, uint64(fieldSize(fieldLabelName, len(l.Name))+fieldSize(fieldLabelValue, len(l.Value))))
 		pairs = appendString(pairs, fieldLabelName, l.Name)
 		pairs = appendString(pairs, fieldLabelValue, l.Value)
 	})
-	sample := sizeOf(fieldRawProfile, len(p.Raw)) + sizeOf(fieldSampleIdent, len(p.ID))
-	series := len(pairs) + sizeOf(fieldSamples, sample)
+	sample := fieldSize(fieldRawProfile, len(p.Raw)) + fieldSize(fieldSampleIdent, len(p.ID))
+	series := len(pairs) + fieldSize(fieldSamples, sample)
 
-	b := make([]byte, 0, sizeOf(fieldSeries, series))
+	b := make([]byte, 0, fieldSize(fieldSeries, series))
 	b = protowire.AppendTag(b, fieldSeries, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(series))
 	b = append(b, pairs...)
@@ -144,8 +144,8 @@ func encodePush(p profiles.Profile, lset telemetry.Labels) []byte {
 	return appendString(b, fieldSampleIdent, p.ID)
 }
 
-// sizeOf returns the length of a field whose content has n bytes.
-func sizeOf(field protowire.Number, n int) int {
+// fieldSize returns the length of a field whose content has n bytes.
+func fieldSize(field protowire.Number, n int) int {
 	return protowire.SizeTag(field) + protowire.SizeBytes(n)
 }
 
@@ -185,35 +185,35 @@ func ingestName(lset telemetry.Labels) string {
 	return labelset.New(set).Normalized()
 }
 
-// An ingest is what encodeIngest wrote.
-type ingest struct {
+// An ingestRequest is what encodeIngest wrote.
+type ingestRequest struct {
 	query        string
 	contentTypes []string
 	body         []byte
 }
 
-var errCut = errors.New("it is cut short")
+var errTruncated = errors.New("it is cut short")
 
 // decodeIngest is the inverse of encodeIngest. The body is a part of b.
-func decodeIngest(b []byte) (in ingest, err error) {
-	text := func() string {
+func decodeIngest(b []byte) (in ingestRequest, err error) {
+	readString := func() string {
 		n, used := binary.Uvarint(b)
 		if used <= 0 || n > uint64(len(b)-used) {
-			err, b = errCut, nil
+			err, b = errTruncated, nil
 			return ""
 		}
 		s := string(b[used : used+int(n)])
 		b = b[used+int(n):]
 		return s
 	}
-	in.query = text()
+	in.query = readString()
 	count, used := binary.Uvarint(b)
 	if used <= 0 || count > uint64(len(b)) {
-		return in, errCut
+		return in, errTruncated
 	}
 	b = b[used:]
 	for range count {
-		in.contentTypes = append(in.contentTypes, text())
+		in.contentTypes = append(in.contentTypes, readString())
 	}
 	in.body = b
 	return in, err

@@ -19,7 +19,7 @@ import (
 )
 
 // The message is byte for byte what the library of the API makes.
-func TestPushIsTheMessageOfTheLibrary(t *testing.T) {
+func TestEncodePushMatchesGeneratedCode(t *testing.T) {
 	f := func(id, raw string, lset ...string) {
 		t.Helper()
 		set := labels.FromStrings(lset...)
@@ -46,27 +46,27 @@ func TestPushIsTheMessageOfTheLibrary(t *testing.T) {
 
 // Which label names are good is for the server to say: what can be encoded is
 // sent, and arrives as it was.
-func TestOnlyLabelsThatCannotBeEncodedAreRefused(t *testing.T) {
+func TestOnlyUnencodableLabelsAreRejected(t *testing.T) {
 	f := func(name, value, push, ingest string) {
 		t.Helper()
 		lset := labels.FromStrings("service_name", "shop", name, value)
-		for _, way := range []struct {
+		for _, api := range []struct {
 			ingest *profiles.Ingest
 			want   string
 		}{{nil, push}, {&profiles.Ingest{}, ingest}} {
-			r, err := encode(profiles.Profile{Labels: lset, Raw: []byte("raw"), Ingest: way.ingest}, nil)
-			if way.want != "" {
-				if !errors.Is(err, profiles.ErrLabels) || !strings.Contains(err.Error(), way.want) {
-					t.Errorf("%q=%q, ingest %v: got %v; want %q", name, value, way.ingest != nil, err, way.want)
+			r, err := encodeRecord(profiles.Profile{Labels: lset, Raw: []byte("raw"), Ingest: api.ingest}, nil)
+			if api.want != "" {
+				if !errors.Is(err, profiles.ErrLabels) || !strings.Contains(err.Error(), api.want) {
+					t.Errorf("%q=%q, ingest %v: got %v; want %q", name, value, api.ingest != nil, err, api.want)
 				}
 				continue
 			}
 			if err != nil {
-				t.Errorf("%q=%q, ingest %v: refused: %v", name, value, way.ingest != nil, err)
+				t.Errorf("%q=%q, ingest %v: refused: %v", name, value, api.ingest != nil, err)
 				continue
 			}
 			if got := labelsOf(t, r); got[name] != value {
-				t.Errorf("%q=%q, ingest %v: arrives as %q", name, value, way.ingest != nil, got)
+				t.Errorf("%q=%q, ingest %v: arrives as %q", name, value, api.ingest != nil, got)
 			}
 		}
 	}
@@ -129,7 +129,7 @@ func FuzzDecodeIngest(f *testing.F) {
 	})
 }
 
-func TestIngestIsReadBack(t *testing.T) {
+func TestIngestRoundTrip(t *testing.T) {
 	p := profiles.Profile{
 		Raw:    []byte("body"),
 		Ingest: &profiles.Ingest{Query: url.Values{"from": {"1"}}, ContentType: []string{"a/b", "c"}},
@@ -150,7 +150,7 @@ func TestIngestIsReadBack(t *testing.T) {
 }
 
 // Everything that is wrong is said, in the words of the configuration.
-func TestValidateSaysWhatIsWrong(t *testing.T) {
+func TestValidateReportsErrors(t *testing.T) {
 	f := func(want string, c Config) {
 		t.Helper()
 		err := c.Validate()
@@ -158,18 +158,18 @@ func TestValidateSaysWhatIsWrong(t *testing.T) {
 			t.Errorf("got %v; want %q", err, want)
 		}
 	}
-	one := func(e Endpoint) Config { return Config{Endpoints: []Endpoint{e}} }
-	f("", one(Endpoint{URL: "http://a"}))
-	f("", one(Endpoint{URL: "https://a/b/"}))
-	f("url must be", one(Endpoint{URL: "a:80"}))
+	withEndpoint := func(e Endpoint) Config { return Config{Endpoints: []Endpoint{e}} }
+	f("", withEndpoint(Endpoint{URL: "http://a"}))
+	f("", withEndpoint(Endpoint{URL: "https://a/b/"}))
+	f("url must be", withEndpoint(Endpoint{URL: "a:80"}))
 	f("there twice", Config{Endpoints: []Endpoint{{URL: "http://a"}, {URL: "http://a"}}})
 	f("", Config{Endpoints: []Endpoint{{URL: "http://a"}, {URL: "http://a", Name: "b"}}})
-	f("max_backoff_retries", one(Endpoint{URL: "http://a", MaxRetries: -1}))
-	f("min_backoff_period", one(Endpoint{URL: "http://a", MinBackoff: time.Hour}))
-	f("remote_timeout", one(Endpoint{URL: "http://a", Timeout: -1}))
-	f("headers must not set", one(Endpoint{URL: "http://a", Headers: map[string]string{"content-type": "x"}}))
-	f("cannot be sent", one(Endpoint{URL: "http://a", Headers: map[string]string{"X Scope": "x"}}))
-	f("cannot be sent", one(Endpoint{URL: "http://a", Headers: map[string]string{"X-Scope": "x\ny"}}))
+	f("max_backoff_retries", withEndpoint(Endpoint{URL: "http://a", MaxRetries: -1}))
+	f("min_backoff_period", withEndpoint(Endpoint{URL: "http://a", MinBackoff: time.Hour}))
+	f("remote_timeout", withEndpoint(Endpoint{URL: "http://a", Timeout: -1}))
+	f("headers must not set", withEndpoint(Endpoint{URL: "http://a", Headers: map[string]string{"content-type": "x"}}))
+	f("cannot be sent", withEndpoint(Endpoint{URL: "http://a", Headers: map[string]string{"X Scope": "x"}}))
+	f("cannot be sent", withEndpoint(Endpoint{URL: "http://a", Headers: map[string]string{"X-Scope": "x\ny"}}))
 	f("", Config{ExternalLabels: map[string]string{"größe": "c", "a-b": "c", "k8s.pod/name": "c"}})
 	f("external_labels", Config{ExternalLabels: map[string]string{"": "c"}})
 	f("not valid UTF-8", Config{ExternalLabels: map[string]string{"a\xff": "c"}})

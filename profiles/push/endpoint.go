@@ -28,7 +28,7 @@ const (
 type endpoint struct {
 	*writer.Endpoint
 	config  atomic.Pointer[Endpoint]
-	latency atomic.Pointer[latencies]
+	latency atomic.Pointer[latencyObservers]
 	metrics *metrics
 	counter writer.Counter
 }
@@ -36,7 +36,7 @@ type endpoint struct {
 // buildSettings returns the settings of the shared writer for c.
 func buildSettings(c Endpoint) writer.Settings {
 	return writer.Settings{
-		Place:       c.place(),
+		Place:       c.toPlace(),
 		Delivery:    deliver.Settings{Capacity: laneDepth, MaxItems: 1, MinBackoff: c.MinBackoff, MaxBackoff: c.MaxBackoff},
 		HTTP:        &httpsend.Config{Name: "pyroscope_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
 		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
@@ -51,13 +51,13 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 
 // Protocol implements writer.Handler.
 func (e *endpoint) Protocol() writer.Protocol {
-	return writer.Protocol{Signal: e, Queue: deliver.Config{MaxFlight: maxFlight}, Probe: e.probe, Totals: e.counter.Totals}
+	return writer.Protocol{Signal: e, Queue: deliver.Config{MaxFlight: maxFlight}, Probe: e.sendProbe, Totals: e.counter.Totals}
 }
 
 // Configure implements writer.Handler.
 func (e *endpoint) Configure(c Endpoint) {
 	e.config.Store(&c)
-	e.latency.Store(new(e.metrics.of(c.place().Redacted())))
+	e.latency.Store(new(e.metrics.newObservers(c.toPlace().Redacted())))
 }
 
 // Open rejects a record that this version cannot send.
@@ -89,26 +89,26 @@ func newRequest(rec queue.Record) (httpsend.Request, error) {
 
 // Post sends one profile.
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	rec, latency, begin := recs[0], e.latency.Load(), time.Now()
+	rec, latency, start := recs[0], e.latency.Load(), time.Now()
 	request, err := newRequest(rec)
 	if err != nil {
 		return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.UnreadableReason, Text: err.Error()}
 	}
 	request.Attempt = try.Before
 	reply := e.Client().Post(ctx, request)
-	latency.downstream(rec.Kind, time.Since(begin))
-	outcome, tries := classify(reply, rec.Kind, *e.config.Load())
+	latency.observeRequest(rec.Kind, time.Since(start))
+	outcome, tries := classifyReply(reply, rec.Kind, *e.config.Load())
 	if outcome == deliver.Taken {
 		e.counter.AddSent("", int(rec.Items), len(rec.Payload))
-		latency.endpoint(rec.Kind, time.Since(try.Since))
+		latency.observeDelivery(rec.Kind, time.Since(try.Since))
 	}
 	a := reply.Answer(outcome, deliver.Unnamed)
 	a.Tries, a.Size = tries, len(rec.Payload)
 	return a
 }
 
-// probe sends a request without profiles.
-func (e *endpoint) probe(ctx context.Context) deliver.Answer {
+// sendProbe sends a request without profiles.
+func (e *endpoint) sendProbe(ctx context.Context) deliver.Answer {
 	request, _ := newRequest(queue.Record{Kind: kindPush}) // this kind has no errors
 	reply := e.Client().Post(ctx, request)
 	return reply.Answer(reply.Outcome(), deliver.Unnamed)

@@ -35,13 +35,13 @@ func (m *metrics) register(registry prometheus.Registerer) {
 	}
 }
 
-// latencies observes the requests of one endpoint, by kind of record.
-type latencies struct{ whole, request map[uint8]prometheus.Observer }
+// latencyObservers observes the requests of one endpoint, by kind of record.
+type latencyObservers struct{ delivery, request map[uint8]prometheus.Observer }
 
-// of returns the observers of the endpoint at url.
-func (m *metrics) of(url string) latencies {
-	return latencies{
-		whole: map[uint8]prometheus.Observer{
+// newObservers returns the observers of the endpoint at url.
+func (m *metrics) newObservers(url string) latencyObservers {
+	return latencyObservers{
+		delivery: map[uint8]prometheus.Observer{
 			kindPush:   m.latency.WithLabelValues(url, "push_endpoint"),
 			kindIngest: m.latency.WithLabelValues(url, "ingest_endpoint"),
 		},
@@ -52,8 +52,8 @@ func (m *metrics) of(url string) latencies {
 	}
 }
 
-// total observes an Append.
-func (m *metrics) total(kind uint8, d time.Duration) {
+// observeAppend observes an Append.
+func (m *metrics) observeAppend(kind uint8, d time.Duration) {
 	name := "push_total"
 	if kind == kindIngest {
 		name = "ingest_total"
@@ -61,21 +61,25 @@ func (m *metrics) total(kind uint8, d time.Duration) {
 	m.latency.WithLabelValues("-", name).Observe(d.Seconds())
 }
 
-func (l latencies) endpoint(kind uint8, d time.Duration)   { l.whole[kind].Observe(d.Seconds()) }
-func (l latencies) downstream(kind uint8, d time.Duration) { l.request[kind].Observe(d.Seconds()) }
+func (l latencyObservers) observeDelivery(kind uint8, d time.Duration) {
+	l.delivery[kind].Observe(d.Seconds())
+}
+func (l latencyObservers) observeRequest(kind uint8, d time.Duration) {
+	l.request[kind].Observe(d.Seconds())
+}
 
 // What Collect tells of each URL, and of each endpoint.
 var (
-	sentProfiles = describe("pyroscope_write_sent_profiles_total", "Profiles that the server took.", "endpoint")
-	sentBytes    = describe("pyroscope_write_sent_bytes_total", "Bytes of profiles that the server took, as they were sent.", "endpoint")
-	lostProfiles = describe("pyroscope_write_dropped_profiles_total", "Profiles that were given up.", "endpoint")
-	lostBytes    = describe("pyroscope_write_dropped_bytes_total", "Bytes of profiles that were given up, those lost to the cap of the log aside.", "endpoint")
-	retries      = describe("pyroscope_write_retries_total", "Requests that failed and were made again.", "endpoint")
+	sentProfiles = newDesc("pyroscope_write_sent_profiles_total", "Profiles that the server took.", "endpoint")
+	sentBytes    = newDesc("pyroscope_write_sent_bytes_total", "Bytes of profiles that the server took, as they were sent.", "endpoint")
+	lostProfiles = newDesc("pyroscope_write_dropped_profiles_total", "Profiles that were given up.", "endpoint")
+	lostBytes    = newDesc("pyroscope_write_dropped_bytes_total", "Bytes of profiles that were given up, those lost to the cap of the log aside.", "endpoint")
+	retries      = newDesc("pyroscope_write_retries_total", "Requests that failed and were made again.", "endpoint")
 
 	backlog = writer.NewBacklogMetrics("divvy_pyroscope_write_", "profiles")
 )
 
-func describe(name, help string, labels ...string) *prometheus.Desc {
+func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, labels, nil)
 }
 

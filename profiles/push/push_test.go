@@ -24,9 +24,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A rig is a Writer that runs, and the server that it sends to. It lives in a
+// A fixture is a Writer that runs, and the server that it sends to. It lives in a
 // synctest bubble.
-type rig struct {
+type fixture struct {
 	*Writer
 	*profileserver.Server
 	t    *testing.T
@@ -35,90 +35,90 @@ type rig struct {
 	stop func()
 }
 
-// newRig runs a Writer with one endpoint, changed by edit.
-func newRig(t *testing.T, edit func(*Config)) *rig {
+// newFixture runs a Writer with one endpoint, changed by edit.
+func newFixture(t *testing.T, edit func(*Config)) *fixture {
 	t.Helper()
 	net := memnet.New()
-	g := &rig{t: t, Server: profileserver.New()}
-	g.http = &http.Server{Handler: g.Server}
+	fx := &fixture{t: t, Server: profileserver.New()}
+	fx.http = &http.Server{Handler: fx.Server}
 	listener := net.Listen("10.0.0.1:80")
-	go func() { _ = g.http.Serve(listener) }()
-	g.cfg = Config{
+	go func() { _ = fx.http.Serve(listener) }()
+	fx.cfg = Config{
 		Endpoints: []Endpoint{{URL: "http://10.0.0.1:80", Retry429: true, MaxRetries: 10}},
 		Dir:       "log", FS: vfs.NewMem(), Drain: time.Minute, Dial: net.Dialer("10.0.0.2"),
 	}
 	if edit != nil {
-		edit(&g.cfg)
+		edit(&fx.cfg)
 	}
-	g.start()
-	return g
+	fx.start()
+	return fx
 }
 
 // start runs a Writer on the rig's disk.
-func (g *rig) start() {
-	g.t.Helper()
-	w, err := New(g.cfg)
+func (fx *fixture) start() {
+	fx.t.Helper()
+	w, err := New(fx.cfg)
 	if err != nil {
-		g.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
-	g.Writer = w
+	fx.Writer = w
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		_ = w.Run(ctx)
 	}()
-	g.stop = func() {
+	fx.stop = func() {
 		cancel()
 		<-done
 	}
 }
 
-// end stops everything.
-func (g *rig) end() {
-	g.stop()
-	_ = g.http.Close()
+// close stops everything.
+func (fx *fixture) close() {
+	fx.stop()
+	_ = fx.http.Close()
 	synctest.Wait()
 }
 
-// append appends a profile with a text in place of bytes of pprof.
-func (g *rig) append(text string, lset ...string) {
-	g.t.Helper()
+// appendProfile appends a profile with a text in place of bytes of pprof.
+func (fx *fixture) appendProfile(text string, lset ...string) {
+	fx.t.Helper()
 	all := append([]string{"__name__", "memory", "service_name", "shop"}, lset...)
 	p := profiles.Profile{Labels: labels.FromStrings(all...), Raw: []byte(text)}
-	if err := g.Append(g.t.Context(), []profiles.Profile{p}); err != nil {
-		g.t.Errorf("append: %v", err)
+	if err := fx.Append(fx.t.Context(), []profiles.Profile{p}); err != nil {
+		fx.t.Errorf("append: %v", err)
 	}
 }
 
-// well checks what health says; empty: all is well.
-func (g *rig) well(want string) {
-	g.t.Helper()
-	since, err := g.Health()
+// checkHealth checks what health says; empty: all is well.
+func (fx *fixture) checkHealth(want string) {
+	fx.t.Helper()
+	since, err := fx.Health()
 	if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) || since.IsZero() {
-		g.t.Errorf("health %v since %s; want %q", err, since, want)
+		fx.t.Errorf("health %v since %s; want %q", err, since, want)
 	}
 }
 
-// texts returns what the server took.
-func (g *rig) texts() (list []string) {
-	for _, p := range g.Pushes() {
+// receivedTexts returns what the server took.
+func (fx *fixture) receivedTexts() (list []string) {
+	for _, p := range fx.Pushes() {
 		list = append(list, string(p.Raw))
 	}
 	return list
 }
 
 // A server of the push API reads what was appended.
-func TestServerReadsWhatWasAppended(t *testing.T) {
+func TestServerDecodesAppendedProfile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) {
+		fx := newFixture(t, func(c *Config) {
 			c.ExternalLabels = map[string]string{"cluster": "eu", "service_name": "renamed"}
 			c.Endpoints[0].Headers = map[string]string{"X-Scope-OrgID": "tenant"}
 		})
-		g.append("bytes", "__meta_pod", "x", "__delta__", "false", "cluster", "us")
-		g.stop()
-		defer g.end()
-		got := g.Pushes()
+		fx.appendProfile("bytes", "__meta_pod", "x", "__delta__", "false", "cluster", "us")
+		fx.stop()
+		defer fx.close()
+		got := fx.Pushes()
 		if len(got) != 1 {
 			t.Fatalf("%d profiles arrived", len(got))
 		}
@@ -134,13 +134,13 @@ func TestServerReadsWhatWasAppended(t *testing.T) {
 
 // What came by /ingest goes on by /ingest, with its parameters, and with the
 // labels that it has now.
-func TestIngestGoesOnAsItCame(t *testing.T) {
+func TestIngestIsForwardedToIngest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) {
+		fx := newFixture(t, func(c *Config) {
 			c.Endpoints[0].URL += "/base"
 			c.ExternalLabels = map[string]string{"cluster": "eu"}
 		})
-		g.Answer(func(r *http.Request) int { r.URL.Path = strings.TrimPrefix(r.URL.Path, "/base"); return 200 })
+		fx.Answer(func(r *http.Request) int { r.URL.Path = strings.TrimPrefix(r.URL.Path, "/base"); return 200 })
 		p := profiles.Profile{
 			Labels: labels.FromStrings("__name__", "app", "service_name", "shop", "zone", "a b"), Raw: []byte("a;b 3\n"),
 			Ingest: &profiles.Ingest{
@@ -148,12 +148,12 @@ func TestIngestGoesOnAsItCame(t *testing.T) {
 				ContentType: []string{"text/plain"},
 			},
 		}
-		if err := g.Append(t.Context(), []profiles.Profile{p}); err != nil {
+		if err := fx.Append(t.Context(), []profiles.Profile{p}); err != nil {
 			t.Fatal(err)
 		}
-		g.stop()
-		defer g.end()
-		got := g.Pushes()
+		fx.stop()
+		defer fx.close()
+		got := fx.Pushes()
 		if len(got) != 1 || string(got[0].Raw) != "a;b 3\n" || got[0].Header.Get("Content-Type") != "text/plain" {
 			t.Fatalf("got %+v", got)
 		}
@@ -168,27 +168,27 @@ func TestIngestGoesOnAsItCame(t *testing.T) {
 // An hour without a server, in any way, costs nothing, and each series stays in
 // order.
 func TestOutageLosesNothing(t *testing.T) {
-	f := func(name string, answer func(*http.Request) int) {
+	f := func(name string, respond func(*http.Request) int) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := newRig(t, nil)
+				fx := newFixture(t, nil)
 				n := 0
 				step := func(d time.Duration) {
 					for end := time.Now().Add(d); time.Now().Before(end); n++ {
 						for s := range 3 {
-							g.append(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s))
+							fx.appendProfile(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s))
 						}
 						time.Sleep(15 * time.Second)
 					}
 				}
 				step(time.Minute)
-				g.Answer(answer)
+				fx.Answer(respond)
 				step(time.Hour)
-				g.Answer(nil)
+				fx.Answer(nil)
 				step(10 * time.Minute)
-				g.end()
+				fx.close()
 				next := map[string]int{}
-				for _, text := range g.texts() {
+				for _, text := range fx.receivedTexts() {
 					series, number, _ := strings.Cut(text, " ")
 					if number != fmt.Sprint(next[series]) {
 						t.Fatalf("series %s: %s came where %d was to", series, number, next[series])
@@ -209,23 +209,23 @@ func TestOutageLosesNothing(t *testing.T) {
 
 // A process that ends while the server is away leaves its profiles to the next,
 // and they are the same, their IDs included.
-func TestNextProcessSendsWhatIsLeft(t *testing.T) {
+func TestBacklogIsSentAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) { c.Drain = 0 })
+		fx := newFixture(t, func(c *Config) { c.Drain = 0 })
 		var seen []string // of requests that were refused
-		g.Answer(func(*http.Request) int { return http.StatusBadGateway })
+		fx.Answer(func(*http.Request) int { return http.StatusBadGateway })
 		for n := range 20 {
-			g.append(fmt.Sprint(n), "pod", fmt.Sprint(n%4))
+			fx.appendProfile(fmt.Sprint(n), "pod", fmt.Sprint(n%4))
 		}
 		synctest.Wait()
-		g.stop()
-		g.Answer(nil)
-		g.start()
+		fx.stop()
+		fx.Answer(nil)
+		fx.start()
 		time.Sleep(time.Second)
-		g.end()
-		seen = g.texts()
+		fx.close()
+		seen = fx.receivedTexts()
 		slices.Sort(seen)
-		if len(slices.Compact(seen)) != 20 || len(g.Pushes()) != 20 {
+		if len(slices.Compact(seen)) != 20 || len(fx.Pushes()) != 20 {
 			t.Errorf("%v arrived", seen)
 		}
 	})
@@ -233,99 +233,99 @@ func TestNextProcessSendsWhatIsLeft(t *testing.T) {
 
 // A profile that the server cannot digest is given up after the retries that are
 // allowed, and counted; the others arrive.
-func TestProfileIsGivenUpAfterItsRetries(t *testing.T) {
+func TestProfileIsDroppedAfterMaxRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) { c.Endpoints[0].MaxRetries = 3 })
-		g.Answer(func(r *http.Request) int {
+		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxRetries = 3 })
+		fx.Answer(func(r *http.Request) int {
 			if r.ContentLength > 200 {
 				return http.StatusInternalServerError
 			}
 			return http.StatusOK
 		})
-		g.append("first", "pod", "a")
-		g.append(strings.Repeat("x", 200), "pod", "a")
-		g.append("last", "pod", "a")
+		fx.appendProfile("first", "pod", "a")
+		fx.appendProfile(strings.Repeat("x", 200), "pod", "a")
+		fx.appendProfile("last", "pod", "a")
 		time.Sleep(time.Minute)
-		if diff := cmp.Diff([]string{"first", "last"}, g.texts()); diff != "" {
+		if diff := cmp.Diff([]string{"first", "last"}, fx.receivedTexts()); diff != "" {
 			t.Error(diff)
 		}
-		s := g.Status()[0]
-		if g.Refused() != 4 || s.Dropped["http_500"] != 1 || s.Retried != 3 || s.Sent != 2 || s.Backlog != 0 {
-			t.Errorf("%d requests refused; status %+v", g.Refused(), s)
+		s := fx.Status()[0]
+		if fx.Refused() != 4 || s.Dropped["http_500"] != 1 || s.Retried != 3 || s.Sent != 2 || s.Backlog != 0 {
+			t.Errorf("%d requests refused; status %+v", fx.Refused(), s)
 		}
-		g.end()
+		fx.close()
 	})
 }
 
 // What a server refuses for good is dropped at once; labels that no server takes
 // are not even kept.
-func TestRefusalIsCounted(t *testing.T) {
+func TestRejectionIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
-		g.Answer(func(*http.Request) int { return http.StatusBadRequest })
-		g.append("x")
+		fx := newFixture(t, nil)
+		fx.Answer(func(*http.Request) int { return http.StatusBadRequest })
+		fx.appendProfile("x")
 		time.Sleep(time.Second)
-		if s := g.Status()[0]; s.Dropped["http_400"] != 1 || g.Refused() != 1 || !s.Refused {
+		if s := fx.Status()[0]; s.Dropped["http_400"] != 1 || fx.Refused() != 1 || !s.Refused {
 			t.Errorf("status %+v", s)
 		}
-		g.well("")
+		fx.checkHealth("")
 		time.Sleep(2 * time.Minute)
-		g.well("rejects profiles since")
-		g.Answer(nil)
-		g.append("y")
+		fx.checkHealth("rejects profiles since")
+		fx.Answer(nil)
+		fx.appendProfile("y")
 		time.Sleep(time.Second)
-		g.well("")
+		fx.checkHealth("")
 		for _, lset := range []labels.Labels{labels.EmptyLabels(), labels.FromStrings("a", "\xff")} {
-			if err := g.Append(t.Context(), []profiles.Profile{{Labels: lset}}); err == nil {
+			if err := fx.Append(t.Context(), []profiles.Profile{{Labels: lset}}); err == nil {
 				t.Errorf("%s was taken", lset)
 			}
 		}
-		g.end()
+		fx.close()
 	})
 }
 
 // The cap of the log holds: the oldest profiles go, and are counted.
-func TestCapDropsTheOldest(t *testing.T) {
+func TestFullQueueDropsOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) { c.Endpoints[0].MaxBytes = 1 << 20 })
-		g.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBytes = 1 << 20 })
+		fx.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
 		const n, size = 400, 10_000
 		for i := range n {
-			g.append(fmt.Sprintf("%04d", i)+strings.Repeat("x", size), "pod", "a")
+			fx.appendProfile(fmt.Sprintf("%04d", i)+strings.Repeat("x", size), "pod", "a")
 		}
 		time.Sleep(time.Minute)
-		g.Answer(nil)
+		fx.Answer(nil)
 		time.Sleep(10 * time.Minute)
-		s, got := g.Status()[0], g.texts()
+		s, got := fx.Status()[0], fx.receivedTexts()
 		if int64(len(got))+s.Dropped["log_full"] != n || s.Dropped["log_full"] < n/2 {
 			t.Errorf("%d arrived, %d dropped, of %d", len(got), s.Dropped["log_full"], n)
 		}
 		if last := got[len(got)-1][:4]; last != "0399" {
 			t.Errorf("the last that arrived is %s", last)
 		}
-		g.end()
+		fx.close()
 	})
 }
 
 // Each endpoint has its own pace: one that is away does not hold up the other.
-func TestEndpointsAreOnTheirOwn(t *testing.T) {
+func TestEndpointsAreIndependent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, func(c *Config) {
-			away := c.Endpoints[0]
-			away.URL = "http://10.0.0.9:80"
-			c.Endpoints = append(c.Endpoints, away)
+		fx := newFixture(t, func(c *Config) {
+			unreachable := c.Endpoints[0]
+			unreachable.URL = "http://10.0.0.9:80"
+			c.Endpoints = append(c.Endpoints, unreachable)
 			c.Drain = time.Second
 		})
 		for n := range 10 {
-			g.append(fmt.Sprint(n), "pod", fmt.Sprint(n))
+			fx.appendProfile(fmt.Sprint(n), "pod", fmt.Sprint(n))
 		}
 		time.Sleep(2 * time.Minute)
-		s := g.Status()
-		if len(g.texts()) != 10 || s[0].Backlog != 0 || s[1].Backlog != 10 || s[1].Err == "" {
-			t.Errorf("%d arrived; status %+v", len(g.texts()), s)
+		s := fx.Status()
+		if len(fx.receivedTexts()) != 10 || s[0].Backlog != 0 || s[1].Backlog != 10 || s[1].Err == "" {
+			t.Errorf("%d arrived; status %+v", len(fx.receivedTexts()), s)
 		}
-		g.well("has taken no profiles since")
-		g.end()
+		fx.checkHealth("has taken no profiles since")
+		fx.close()
 	})
 }
 
@@ -333,22 +333,22 @@ func TestEndpointsAreOnTheirOwn(t *testing.T) {
 // only changes how it is sent to.
 func TestUpdateLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
+		fx := newFixture(t, nil)
 		for n := range 30 {
-			cfg := g.cfg
+			cfg := fx.cfg
 			cfg.Endpoints = []Endpoint{cfg.Endpoints[0]}
 			cfg.Endpoints[0].Headers = map[string]string{"X-Turn": fmt.Sprint(n)}
 			if n%10 == 9 {
 				cfg.Endpoints[0].MaxBytes = int64(n) << 20 // another endpoint with the same log
 			}
-			if err := g.Update(cfg); err != nil {
+			if err := fx.Update(cfg); err != nil {
 				t.Fatal(err)
 			}
-			g.append(fmt.Sprint(n), "pod", "a")
+			fx.appendProfile(fmt.Sprint(n), "pod", "a")
 			time.Sleep(3 * time.Second)
 		}
-		g.end()
-		if got := g.texts(); len(got) != 30 {
+		fx.close()
+		if got := fx.receivedTexts(); len(got) != 30 {
 			t.Errorf("%d arrived: %v", len(got), got)
 		}
 	})
@@ -356,65 +356,65 @@ func TestUpdateLosesNothing(t *testing.T) {
 
 // When the process ends while the server fails, it does not wait for the whole
 // of the time that it has: what is left is on disk.
-func TestDrainEndsEarlyWhereTheServerFails(t *testing.T) {
+func TestDrainEndsEarlyIfServerFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, nil)
-		g.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx := newFixture(t, nil)
+		fx.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
 		for n := range 5 {
-			g.append(fmt.Sprint(n), "pod", fmt.Sprint(n))
+			fx.appendProfile(fmt.Sprint(n), "pod", fmt.Sprint(n))
 		}
 		time.Sleep(10 * time.Minute)
 		begin := time.Now()
-		g.stop()
+		fx.stop()
 		if took := time.Since(begin); took > 10*time.Second {
 			t.Errorf("it ended after %s", took)
 		}
-		if err := g.Append(t.Context(), []profiles.Profile{{Labels: labels.FromStrings("a", "b")}}); err == nil {
+		if err := fx.Append(t.Context(), []profiles.Profile{{Labels: labels.FromStrings("a", "b")}}); err == nil {
 			t.Error("a Writer that has stopped takes profiles")
 		}
-		g.Answer(nil)
-		g.start()
+		fx.Answer(nil)
+		fx.start()
 		time.Sleep(time.Second)
-		g.end()
-		if len(g.texts()) != 5 {
-			t.Errorf("%v arrived", g.texts())
+		fx.close()
+		if len(fx.receivedTexts()) != 5 {
+			t.Errorf("%v arrived", fx.receivedTexts())
 		}
 	})
 }
 
 // A disk that refuses costs nothing while memory lasts; then whoever appends is
 // told, and health says so all the time.
-func TestRefusingDiskIsTold(t *testing.T) {
+func TestDiskFailureIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		g := newRig(t, func(c *Config) { c.FS = disk })
+		fx := newFixture(t, func(c *Config) { c.FS = disk })
 		synctest.Wait()
-		g.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
 		disk.Intercept(func(op vfs.Op) error {
 			if op.Kind == vfs.Write {
 				return errors.New("no space left")
 			}
 			return nil
 		})
-		taken, size := 0, 1<<20
+		accepted, size := 0, 1<<20
 		for range 100 {
 			p := profiles.Profile{Labels: labels.FromStrings("a", "b"), Raw: make([]byte, size)}
-			if g.Append(t.Context(), []profiles.Profile{p}) != nil {
+			if fx.Append(t.Context(), []profiles.Profile{p}) != nil {
 				break
 			}
-			taken++
+			accepted++
 		}
-		g.well("no space left")
-		if taken < 20 || taken > 40 {
-			t.Errorf("%d MiB were taken without a disk", taken)
+		fx.checkHealth("no space left")
+		if accepted < 20 || accepted > 40 {
+			t.Errorf("%d MiB were taken without a disk", accepted)
 		}
 		disk.Intercept(nil)
-		g.Answer(nil)
+		fx.Answer(nil)
 		time.Sleep(10 * time.Minute)
-		if got := len(g.Pushes()); got != taken {
-			t.Errorf("%d of %d arrived", got, taken)
+		if got := len(fx.Pushes()); got != accepted {
+			t.Errorf("%d of %d arrived", got, accepted)
 		}
-		g.well("")
-		g.end()
+		fx.checkHealth("")
+		fx.close()
 	})
 }

@@ -84,7 +84,7 @@ func (w *Writer) Opened() bool { return w.set.IsOpen() }
 func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
 
 // ReceiveMessage receives a message from the Writer of another node. It does not block.
-func (w *Writer) ReceiveMessage(node string, note []byte) { w.set.ReceiveMessage(node, note) }
+func (w *Writer) ReceiveMessage(node string, message []byte) { w.set.ReceiveMessage(node, message) }
 
 // ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
 func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
@@ -96,26 +96,26 @@ func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
 // takes it drops it, counted. Profiles with labels that no server would take are
 // left out, and the error says so.
 func (w *Writer) Append(ctx context.Context, list []profiles.Profile) error {
-	begin := time.Now()
-	recs, wrong := w.encode(list)
-	if wrong != nil {
-		w.cfg.Flow.Ledger().AddFailed(accounting.Profiles, len(list)-len(recs), accounting.Failure{Error: wrong.Error()})
+	start := time.Now()
+	recs, encodeErr := w.encodeRecords(list)
+	if encodeErr != nil {
+		w.cfg.Flow.Ledger().AddFailed(accounting.Profiles, len(list)-len(recs), accounting.Failure{Error: encodeErr.Error()})
 	}
 	if len(recs) == 0 {
-		return wrong
+		return encodeErr
 	}
 	endpoints := w.set.Handlers()
 	errs := make([]error, len(endpoints))
-	refused := 0
+	failed := 0
 	for i, e := range endpoints {
 		if err := e.Append(ctx, recs...); err != nil {
-			errs[i] = fmt.Errorf("append to endpoint %q: %w", e.config.Load().place().Key(), err)
-			refused++
+			errs[i] = fmt.Errorf("append to endpoint %q: %w", e.config.Load().toPlace().Key(), err)
+			failed++
 		}
 	}
-	if refused > 0 && refused == len(endpoints) {
+	if failed > 0 && failed == len(endpoints) {
 		w.cfg.Flow.Ledger().AddReturned(accounting.Profiles, len(recs), errors.Join(errs...))
-		return errors.Join(append(errs, wrong)...)
+		return errors.Join(append(errs, encodeErr)...)
 	}
 	for i, e := range endpoints {
 		if errs[i] != nil {
@@ -123,24 +123,24 @@ func (w *Writer) Append(ctx context.Context, list []profiles.Profile) error {
 		}
 	}
 	w.cfg.Flow.Add(len(recs))
-	w.metrics.total(recs[0].Kind, time.Since(begin))
-	return wrong
+	w.metrics.observeAppend(recs[0].Kind, time.Since(start))
+	return encodeErr
 }
 
-// encode returns the records of list. The error is about those that have none.
-func (w *Writer) encode(list []profiles.Profile) ([]queue.Record, error) {
+// encodeRecords returns the records of list. The error is about those that have none.
+func (w *Writer) encodeRecords(list []profiles.Profile) ([]queue.Record, error) {
 	recs := make([]queue.Record, 0, len(list))
 	var errs []error
 	external := *w.external.Load()
 	for _, p := range list {
-		r, err := encode(p, external)
+		r, err := encodeRecord(p, external)
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		recs = append(recs, r)
 		w.cfg.Live.Say(func() string {
-			return fmt.Sprintf("profile: labels=%s, bytes=%d", finish(p.Labels, external), len(p.Raw))
+			return fmt.Sprintf("profile: labels=%s, bytes=%d", finaliseLabels(p.Labels, external), len(p.Raw))
 		})
 	}
 	return recs, errors.Join(errs...)

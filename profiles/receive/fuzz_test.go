@@ -21,11 +21,11 @@ func FuzzRequest(f *testing.F) {
 		{PathPush, "application/grpc", "Grpc-Encoding"},
 		{PathPush, "application/grpc-web+proto", "Grpc-Encoding"},
 	}
-	message, err := proto.Marshal(request())
+	message, err := proto.Marshal(newPushRequest())
 	if err != nil {
 		f.Fatal(err)
 	}
-	text, err := protojson.Marshal(request())
+	text, err := protojson.Marshal(newPushRequest())
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -26,7 +26,7 @@ func (jsonCodec) Marshal(any) ([]byte, error) { return []byte("{}"), nil }
 
 // Unmarshal reads a *pushRequest.
 func (jsonCodec) Unmarshal(b []byte, message any) error {
-	m := dynamicpb.NewMessage(pushMessage())
+	m := dynamicpb.NewMessage(pushDescriptor())
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, m); err != nil {
 		return fmt.Errorf("read JSON: %w", err)
 	}
@@ -37,17 +37,17 @@ func (jsonCodec) Unmarshal(b []byte, message any) error {
 	return protoCodec{}.Unmarshal(raw, message)
 }
 
-// pushMessage returns the description of push.v1.PushRequest and what is in it:
+// pushDescriptor returns the description of push.v1.PushRequest and what is in it:
 // push.proto without the generated code, which brings modules of its own.
-var pushMessage = sync.OnceValue(func() protoreflect.MessageDescriptor {
+var pushDescriptor = sync.OnceValue(func() protoreflect.MessageDescriptor {
 	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
 		Name: proto.String("push.proto"), Package: proto.String("push.v1"), Syntax: proto.String("proto3"),
 		MessageType: []*descriptorpb.DescriptorProto{
-			describe("PushRequest", list("series", "RawProfileSeries")),
-			describe("RawProfileSeries", list("labels", "LabelPair"), list("samples", "RawSample"), list("annotations", "ProfileAnnotation")),
-			describe("LabelPair", text("name"), text("value")),
-			describe("RawSample", one("raw_profile", descriptorpb.FieldDescriptorProto_TYPE_BYTES), text("ID")),
-			describe("ProfileAnnotation", text("key"), text("value")),
+			describeMessage("PushRequest", repeatedField("series", "RawProfileSeries")),
+			describeMessage("RawProfileSeries", repeatedField("labels", "LabelPair"), repeatedField("samples", "RawSample"), repeatedField("annotations", "ProfileAnnotation")),
+			describeMessage("LabelPair", stringField("name"), stringField("value")),
+			describeMessage("RawSample", singularField("raw_profile", descriptorpb.FieldDescriptorProto_TYPE_BYTES), stringField("ID")),
+			describeMessage("ProfileAnnotation", stringField("key"), stringField("value")),
 		},
 	}, nil)
 	if err != nil {
@@ -56,26 +56,26 @@ var pushMessage = sync.OnceValue(func() protoreflect.MessageDescriptor {
 	return file.Messages().ByName("PushRequest")
 })
 
-// describe returns a message whose fields are numbered from 1.
-func describe(name string, fields ...*descriptorpb.FieldDescriptorProto) *descriptorpb.DescriptorProto {
+// describeMessage returns a message whose fields are numbered from 1.
+func describeMessage(name string, fields ...*descriptorpb.FieldDescriptorProto) *descriptorpb.DescriptorProto {
 	for i, f := range fields {
 		f.Number = proto.Int32(int32(i + 1))
 	}
 	return &descriptorpb.DescriptorProto{Name: &name, Field: fields}
 }
 
-// one returns a field with one value.
-func one(name string, kind descriptorpb.FieldDescriptorProto_Type) *descriptorpb.FieldDescriptorProto {
+// singularField returns a field with one value.
+func singularField(name string, kind descriptorpb.FieldDescriptorProto_Type) *descriptorpb.FieldDescriptorProto {
 	return &descriptorpb.FieldDescriptorProto{Name: &name, Type: &kind, Label: descriptorpb.FieldDescriptorProto_LABEL_OPTIONAL.Enum()}
 }
 
-func text(name string) *descriptorpb.FieldDescriptorProto {
-	return one(name, descriptorpb.FieldDescriptorProto_TYPE_STRING)
+func stringField(name string) *descriptorpb.FieldDescriptorProto {
+	return singularField(name, descriptorpb.FieldDescriptorProto_TYPE_STRING)
 }
 
-// list returns a field with any number of messages.
-func list(name, message string) *descriptorpb.FieldDescriptorProto {
-	f := one(name, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE)
+// repeatedField returns a field with any number of messages.
+func repeatedField(name, message string) *descriptorpb.FieldDescriptorProto {
+	f := singularField(name, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE)
 	f.Label, f.TypeName = descriptorpb.FieldDescriptorProto_LABEL_REPEATED.Enum(), proto.String(".push.v1."+message)
 	return f
 }

@@ -12,7 +12,7 @@ import (
 
 // Every field of the push API's message is known by its number, its type and both
 // of its names.
-func TestPushMessageIsThatOfTheAPI(t *testing.T) {
+func TestPushDescriptorMatchesAPI(t *testing.T) {
 	var f func(got, want protoreflect.MessageDescriptor)
 	f = func(got, want protoreflect.MessageDescriptor) {
 		if got.Fields().Len() != want.Fields().Len() {
@@ -30,12 +30,12 @@ func TestPushMessageIsThatOfTheAPI(t *testing.T) {
 			}
 		}
 	}
-	f(pushMessage(), (&pushv1.PushRequest{}).ProtoReflect().Descriptor())
+	f(pushDescriptor(), (&pushv1.PushRequest{}).ProtoReflect().Descriptor())
 }
 
 // What a push in JSON means is what the API's own messages make of it, in every
 // spelling. A push without a profile is bad input.
-func TestPushInJSONMeansWhatItMeansToTheLibrary(t *testing.T) {
+func TestJSONPushMatchesGeneratedCode(t *testing.T) {
 	f := func(status int, body string) {
 		t.Helper()
 		next := &recorder{}

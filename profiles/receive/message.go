@@ -31,19 +31,19 @@ type sample struct {
 // pushResponse is the message push.v1.PushResponse, which is empty.
 type pushResponse struct{}
 
-// profiles returns what r pushes at a time. Without a profile in each sample, and
+// toProfiles returns what r pushes at a time. Without a profile in each sample, and
 // one at least, it is an error: a server would refuse it.
-func (r *pushRequest) profiles(at time.Time) (list []profiles.Profile, err error) {
+func (r *pushRequest) toProfiles(at time.Time) (list []profiles.Profile, err error) {
 	for i, s := range r.Series {
 		if err := s.checkLabels(); err != nil {
 			return nil, fmt.Errorf("series %d: %w", i, err)
 		}
-		lset := withService(s.labels())
-		for j, one := range s.Samples {
-			if len(one.RawProfile) == 0 {
+		lset := withService(s.buildLabels())
+		for j, smp := range s.Samples {
+			if len(smp.RawProfile) == 0 {
 				return nil, fmt.Errorf("series %d, sample %d has no profile: put it into raw_profile", i, j)
 			}
-			list = append(list, profiles.Profile{Labels: lset, Raw: one.RawProfile, ID: one.ID, At: at})
+			list = append(list, profiles.Profile{Labels: lset, Raw: smp.RawProfile, ID: smp.ID, At: at})
 		}
 	}
 	if len(list) == 0 {
@@ -71,9 +71,9 @@ func (s series) checkLabels() error {
 	return nil
 }
 
-// labels returns the labels of the series; of those with one name the last
+// buildLabels returns the labels of the series; of those with one name the last
 // counts.
-func (s series) labels() telemetry.Labels {
+func (s series) buildLabels() telemetry.Labels {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for _, l := range s.Labels {
 		b.Set(l.Name, l.Value)
@@ -97,7 +97,7 @@ func (protoCodec) Unmarshal(b []byte, message any) error {
 	if !ok {
 		return nil // an empty message
 	}
-	return fields(b, func(n protowire.Number, v []byte) error {
+	return forEachBytesField(b, func(n protowire.Number, v []byte) error {
 		if n != 1 {
 			return nil
 		}
@@ -108,17 +108,17 @@ func (protoCodec) Unmarshal(b []byte, message any) error {
 }
 
 func decodeSeries(b []byte) (s series, err error) {
-	err = fields(b, func(n protowire.Number, v []byte) error {
+	err = forEachBytesField(b, func(n protowire.Number, v []byte) error {
 		switch n {
 		case 1:
 			var l label
-			err := fields(v, l.set)
+			err := forEachBytesField(v, l.setField)
 			s.Labels = append(s.Labels, l)
 			return err
 		case 2:
-			var one sample
-			err := fields(v, one.set)
-			s.Samples = append(s.Samples, one)
+			var smp sample
+			err := forEachBytesField(v, smp.setField)
+			s.Samples = append(s.Samples, smp)
 			return err
 		}
 		return nil
@@ -126,7 +126,7 @@ func decodeSeries(b []byte) (s series, err error) {
 	return s, err
 }
 
-func (l *label) set(n protowire.Number, v []byte) error {
+func (l *label) setField(n protowire.Number, v []byte) error {
 	switch n {
 	case 1:
 		l.Name = string(v)
@@ -136,7 +136,7 @@ func (l *label) set(n protowire.Number, v []byte) error {
 	return nil
 }
 
-func (s *sample) set(n protowire.Number, v []byte) error {
+func (s *sample) setField(n protowire.Number, v []byte) error {
 	switch n {
 	case 1:
 		s.RawProfile = bytes.Clone(v) // v belongs to package connect
@@ -146,9 +146,9 @@ func (s *sample) set(n protowire.Number, v []byte) error {
 	return nil
 }
 
-// fields calls f with each field of a message that has a length. Others are
+// forEachBytesField calls f with each field of a message that has a length. Others are
 // stepped over.
-func fields(b []byte, f func(protowire.Number, []byte) error) error {
+func forEachBytesField(b []byte, f func(protowire.Number, []byte) error) error {
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {

@@ -20,11 +20,11 @@ func FuzzParseName(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, name string) {
 		want, err := labelset.Parse(name)
-		got, ours := parseName(name)
+		got, gotErr := parseName(name)
 		switch {
 		case err != nil || !utf8.ValidString(name):
-		case ours != nil:
-			t.Errorf("%q: the library reads it: %v", name, ours)
+		case gotErr != nil:
+			t.Errorf("%q: the library reads it: %v", name, gotErr)
 		case !labels.Equal(got, labels.FromMap(want.Labels())):
 			t.Errorf("%q: got %s; want %v", name, got, want.Labels())
 		}
@@ -32,7 +32,7 @@ func FuzzParseName(f *testing.F) {
 }
 
 // Label names in UTF-8 are passed on; what is not text is refused.
-func TestIngestTakesLabelNamesInUTF8(t *testing.T) {
+func TestIngestAcceptsUTF8LabelNames(t *testing.T) {
 	next := &recorder{}
 	if code := post(t, next, "/ingest?name=shop{gr%C3%B6%C3%9Fe=xl,k8s.pod/name=a-b}", []byte("a 1")); code != http.StatusOK || len(next.got) != 1 {
 		t.Fatalf("status %d, %d profiles", code, len(next.got))

@@ -75,9 +75,9 @@ func New(cfg Config) *Receiver {
 		r.log = slog.New(slog.DiscardHandler)
 	}
 	r.Update(cfg)
-	r.mux.Handle(PathPush, r.reserveBody(connect.NewUnaryHandler(PathPush, r.push, connect.WithReadMaxBytes(maxBody),
+	r.mux.Handle(PathPush, r.reserveBody(connect.NewUnaryHandler(PathPush, r.handlePush, connect.WithReadMaxBytes(maxBody),
 		connect.WithCodec(rawCodec{protoCodec{}, pushSizes.Estimate}), connect.WithCodec(rawCodec{jsonCodec{}, decodesize.EstimateJSON}))))
-	r.mux.HandleFunc("POST "+PathIngest, r.ingest)
+	r.mux.HandleFunc("POST "+PathIngest, r.handleIngest)
 	return r
 }
 
@@ -93,8 +93,8 @@ func (r *Receiver) Update(cfg Config) {
 // ServeHTTP takes a request.
 func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) { r.mux.ServeHTTP(w, req) }
 
-// append passes on what came in one request.
-func (r *Receiver) append(ctx context.Context, list []profiles.Profile) error {
+// forwardProfiles passes on what came in one request.
+func (r *Receiver) forwardProfiles(ctx context.Context, list []profiles.Profile) error {
 	err := (*r.next.Load()).Append(ctx, list)
 	if r.flow.AddForwarded(accounting.Profiles, len(list), err); err != nil {
 		r.log.Warn("cannot pass on profiles that were pushed", "profiles", len(list), "err", err)
@@ -106,17 +106,17 @@ func (r *Receiver) append(ctx context.Context, list []profiles.Profile) error {
 	return nil
 }
 
-// push answers a request of the push API.
-func (r *Receiver) push(ctx context.Context, req *connect.Request[rawRequest]) (*connect.Response[pushResponse], error) {
+// handlePush answers a request of the push API.
+func (r *Receiver) handlePush(ctx context.Context, req *connect.Request[rawRequest]) (*connect.Response[pushResponse], error) {
 	decoded, err := req.Msg.decode(ctx)
 	if err != nil {
 		return nil, convertError(err)
 	}
-	list, err := decoded.profiles(time.Now())
+	list, err := decoded.toProfiles(time.Now())
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	if err := r.append(ctx, list); err != nil {
+	if err := r.forwardProfiles(ctx, list); err != nil {
 		code := connect.CodeInternal
 		if errors.Is(err, profiles.ErrLabels) {
 			code = connect.CodeInvalidArgument
@@ -126,8 +126,8 @@ func (r *Receiver) push(ctx context.Context, req *connect.Request[rawRequest]) (
 	return connect.NewResponse(&pushResponse{}), nil
 }
 
-// ingest answers a request to /ingest.
-func (r *Receiver) ingest(w http.ResponseWriter, req *http.Request) {
+// handleIngest answers a request to /ingest.
+func (r *Receiver) handleIngest(w http.ResponseWriter, req *http.Request) {
 	reserved := r.memory.ReserveForRequest()
 	defer reserved.Release()
 	body, err := readBody(w, req, &reserved)
@@ -145,7 +145,7 @@ func (r *Receiver) ingest(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	err = r.append(req.Context(), []profiles.Profile{{
+	err = r.forwardProfiles(req.Context(), []profiles.Profile{{
 		Labels: withService(lset), Raw: body, At: time.Now(),
 		Ingest: &profiles.Ingest{Query: query, ContentType: req.Header.Values("Content-Type")},
 	}})

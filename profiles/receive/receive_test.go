@@ -34,8 +34,8 @@ func (r *recorder) Append(_ context.Context, list []profiles.Profile) error {
 	return r.fail
 }
 
-// request is what the library sends: two series, of one and two profiles.
-func request() *pushv1.PushRequest {
+// newPushRequest is what the library sends: two series, of one and two profiles.
+func newPushRequest() *pushv1.PushRequest {
 	pair := func(name, value string) *typesv1.LabelPair { return &typesv1.LabelPair{Name: name, Value: value} }
 	return &pushv1.PushRequest{Series: []*pushv1.RawProfileSeries{
 		{
@@ -51,7 +51,7 @@ func request() *pushv1.PushRequest {
 }
 
 // Clients of the push API are understood, whatever protocol they speak.
-func TestPushIsTakenInEveryProtocol(t *testing.T) {
+func TestPushIsAcceptedInEveryProtocol(t *testing.T) {
 	f := func(name string, opts ...connect.ClientOption) {
 		t.Run(name, func(t *testing.T) {
 			next := &recorder{}
@@ -60,7 +60,7 @@ func TestPushIsTakenInEveryProtocol(t *testing.T) {
 			srv.StartTLS()
 			defer srv.Close()
 			client := connect.NewClient[pushv1.PushRequest, pushv1.PushResponse](srv.Client(), srv.URL+PathPush, opts...)
-			if _, err := client.CallUnary(t.Context(), connect.NewRequest(request())); err != nil {
+			if _, err := client.CallUnary(t.Context(), connect.NewRequest(newPushRequest())); err != nil {
 				t.Fatal(err)
 			}
 			var got []string
@@ -75,11 +75,11 @@ func TestPushIsTakenInEveryProtocol(t *testing.T) {
 				t.Error(diff)
 			}
 			next.fail = errors.New("full")
-			if _, err := client.CallUnary(t.Context(), connect.NewRequest(request())); connect.CodeOf(err) != connect.CodeInternal {
+			if _, err := client.CallUnary(t.Context(), connect.NewRequest(newPushRequest())); connect.CodeOf(err) != connect.CodeInternal {
 				t.Errorf("got %v", err)
 			}
 			next.fail = profiles.ErrLabels
-			if _, err := client.CallUnary(t.Context(), connect.NewRequest(request())); connect.CodeOf(err) != connect.CodeInvalidArgument {
+			if _, err := client.CallUnary(t.Context(), connect.NewRequest(newPushRequest())); connect.CodeOf(err) != connect.CodeInvalidArgument {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -103,7 +103,7 @@ func post(t *testing.T, next profiles.Sink, target string, body []byte, headers 
 	return rec.Code
 }
 
-func TestIngestIsTakenAsItIs(t *testing.T) {
+func TestIngestIsForwardedUnchanged(t *testing.T) {
 	next := &recorder{}
 	code := post(t, next, "/ingest?name=shop.cart{zone=a,service_name=s}&from=1&until=11&sampleRate=100", []byte("a;b 3\n"), "Content-Type", "text/plain")
 	if code != http.StatusOK || len(next.got) != 1 {
@@ -118,7 +118,7 @@ func TestIngestIsTakenAsItIs(t *testing.T) {
 	}
 }
 
-func TestIngestRefusesWhatItCannotRead(t *testing.T) {
+func TestInvalidRequestsAreRejected(t *testing.T) {
 	f := func(want int, target string, body []byte, headers ...string) {
 		t.Helper()
 		if got := post(t, &recorder{}, target, body, headers...); got != want {
@@ -149,7 +149,7 @@ func TestIngestRefusesWhatItCannotRead(t *testing.T) {
 // The decoder reads what the library writes, and agrees with it about bytes that
 // nobody wrote.
 func FuzzDecodePush(f *testing.F) {
-	whole, err := proto.Marshal(request())
+	whole, err := proto.Marshal(newPushRequest())
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -14,39 +14,39 @@ const entryBytes = 4 << 10
 
 // A cache has the results of the rules, by the hash of the labels. It is safe for concurrent use.
 type cache struct {
-	mu    sync.Mutex
-	pairs *generic.Cache[uint64, pair]
+	mu      sync.Mutex
+	entries *generic.Cache[uint64, cacheEntry]
 }
 
-// A pair is labels before and after the rules; after is empty if they drop them.
-type pair struct {
+// A cacheEntry is labels before and after the rules; after is empty if they drop them.
+type cacheEntry struct {
 	before, after telemetry.Labels
 	rule          int // the last one that was applied
 }
 
 // newCache returns a cache of about size pairs.
 func newCache(size int) *cache {
-	return &cache{pairs: generic.New[uint64, pair](size, min(size, 1<<30)*entryBytes)}
+	return &cache{entries: generic.New[uint64, cacheEntry](size, min(size, 1<<30)*entryBytes)}
 }
 
 // get returns the result for lset.
-func (c *cache) get(lset telemetry.Labels) (pair, bool) {
+func (c *cache) get(lset telemetry.Labels) (cacheEntry, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p, known := c.pairs.Get(lset.Hash())
-	return p, known && labels.Equal(p.before, lset)
+	e, known := c.entries.Get(lset.Hash())
+	return e, known && labels.Equal(e.before, lset)
 }
 
 // put stores a result.
-func (c *cache) put(p pair) {
+func (c *cache) put(e cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pairs.Put(p.before.Hash(), p, int(p.before.ByteSize()+p.after.ByteSize()))
+	c.entries.Put(e.before.Hash(), e, int(e.before.ByteSize()+e.after.ByteSize()))
 }
 
 // size returns the number of pairs.
 func (c *cache) size() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.pairs.Len()
+	return c.entries.Len()
 }

@@ -40,12 +40,12 @@ type Rules struct {
 	metrics *metrics
 	live    *live.Feed
 	flow    *live.Flow
-	state   atomic.Pointer[state]
+	active  atomic.Pointer[activeConfig]
 }
 
-// A state is what Append works with. It is replaced, never changed, but for its
+// An activeConfig is what Append works with. It is replaced, never changed, but for its
 // cache.
-type state struct {
+type activeConfig struct {
 	rules []*relabel.Config
 	next  profiles.Sink
 	cache *cache
@@ -55,7 +55,7 @@ type state struct {
 // New returns the sink that cfg describes.
 func New(cfg Config) *Rules {
 	r := &Rules{live: cfg.Live, flow: cfg.Flow}
-	r.metrics = newMetrics(func() float64 { return float64(r.state.Load().cache.size()) })
+	r.metrics = newMetrics(func() float64 { return float64(r.active.Load().cache.size()) })
 	r.Update(cfg)
 	r.metrics.register(cfg.Registry)
 	return r
@@ -69,20 +69,20 @@ func (r *Rules) Update(cfg Config) {
 		next = profiles.Fanout(nil)
 	}
 	steps := r.flow.Ledger().SetSteps(accounting.Profiles, accounting.NameRules(cfg.Rules))
-	r.state.Store(&state{rules: cfg.Rules, steps: steps, next: next, cache: newCache(cfg.CacheSize)})
+	r.active.Store(&activeConfig{rules: cfg.Rules, steps: steps, next: next, cache: newCache(cfg.CacheSize)})
 }
 
 // Append passes on those of list that the rules keep. What it returns is what
 // the next sink does.
 func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
-	st := r.state.Load()
+	active := r.active.Load()
 	kept := make([]profiles.Profile, 0, len(list))
 	for _, p := range list {
-		result := r.applyRules(st, p.Labels)
+		result := r.applyRules(active, p.Labels)
 		lset, keep := result.after, !result.after.IsEmpty() || p.Labels.IsEmpty()
-		r.live.Say(func() string { return way(p.Labels, lset, keep) })
+		r.live.Say(func() string { return formatResult(p.Labels, lset, keep) })
 		if !keep {
-			st.steps.AddDropped(result.rule, 1)
+			active.steps.AddDropped(result.rule, 1)
 			continue
 		}
 		p.Labels = lset
@@ -93,18 +93,18 @@ func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
 	if len(kept) == 0 {
 		return nil
 	}
-	begin := time.Now()
-	err := st.next.Append(ctx, kept)
-	r.metrics.latency.Observe(time.Since(begin).Seconds())
-	if st.steps.AddForwarded(len(kept), err); err == nil {
+	start := time.Now()
+	err := active.next.Append(ctx, kept)
+	r.metrics.latency.Observe(time.Since(start).Seconds())
+	if active.steps.AddForwarded(len(kept), err); err == nil {
 		r.metrics.written.Add(float64(len(kept)))
 		r.flow.Add(len(kept))
 	}
 	return err
 }
 
-// way says what the rules make of labels.
-func way(before, after telemetry.Labels, keep bool) string {
+// formatResult says what the rules make of labels.
+func formatResult(before, after telemetry.Labels, keep bool) string {
 	if !keep {
 		return before.String() + " => dropped"
 	}
@@ -112,21 +112,21 @@ func way(before, after telemetry.Labels, keep bool) string {
 }
 
 // applyRules returns the result for lset. Rules do not apply to a profile without labels.
-func (r *Rules) applyRules(st *state, lset telemetry.Labels) pair {
-	if len(st.rules) == 0 || lset.IsEmpty() {
-		return pair{before: lset, after: lset}
+func (r *Rules) applyRules(active *activeConfig, lset telemetry.Labels) cacheEntry {
+	if len(active.rules) == 0 || lset.IsEmpty() {
+		return cacheEntry{before: lset, after: lset}
 	}
-	if known, ok := st.cache.get(lset); ok {
+	if cached, ok := active.cache.get(lset); ok {
 		r.metrics.hits.Inc()
-		return known
+		return cached
 	}
 	r.metrics.misses.Inc()
 	b := labels.NewBuilder(lset)
-	rule, keep := accounting.ApplyRules(b, st.rules)
-	result := pair{before: lset, rule: rule}
+	rule, keep := accounting.ApplyRules(b, active.rules)
+	result := cacheEntry{before: lset, rule: rule}
 	if keep {
 		result.after = b.Labels()
 	}
-	st.cache.put(result)
+	active.cache.put(result)
 	return result
 }

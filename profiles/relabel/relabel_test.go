@@ -34,7 +34,7 @@ func (r *recorder) Append(_ context.Context, list []profiles.Profile) error {
 	return r.fail
 }
 
-func rule(action promrelabel.Action, source, regex, target, replacement string) *promrelabel.Config {
+func newRule(action promrelabel.Action, source, regex, target, replacement string) *promrelabel.Config {
 	c := promrelabel.DefaultRelabelConfig
 	c.Action, c.Regex, c.TargetLabel, c.Replacement = action, promrelabel.MustNewRegexp(regex), target, replacement
 	c.NameValidationScheme = 2 // UTF-8
@@ -44,7 +44,7 @@ func rule(action promrelabel.Action, source, regex, target, replacement string) 
 	return &c
 }
 
-func list(values ...string) (out []profiles.Profile) {
+func newProfiles(values ...string) (out []profiles.Profile) {
 	for _, v := range values {
 		out = append(out, profiles.Profile{Labels: labels.FromStrings("a", v), Raw: []byte("raw")})
 	}
@@ -53,15 +53,15 @@ func list(values ...string) (out []profiles.Profile) {
 
 // Rules change labels and drop profiles; what is known of a series is used
 // again, and forgotten when the rules change.
-func TestRulesDecideOncePerSeries(t *testing.T) {
+func TestRulesAreAppliedOncePerSeries(t *testing.T) {
 	next := &recorder{}
 	reg := prometheus.NewRegistry()
 	cfg := relabel.Config{Next: next, CacheSize: 100, Registry: reg, Rules: []*promrelabel.Config{
-		rule(promrelabel.Drop, "a", "2", "", ""), rule(promrelabel.Replace, "a", "(.*)", "b", "x$1"),
+		newRule(promrelabel.Drop, "a", "2", "", ""), newRule(promrelabel.Replace, "a", "(.*)", "b", "x$1"),
 	}}
 	rules := relabel.New(cfg)
 	for range 3 {
-		if err := rules.Append(t.Context(), list("1", "2", "3")); err != nil {
+		if err := rules.Append(t.Context(), newProfiles("1", "2", "3")); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -69,7 +69,7 @@ func TestRulesDecideOncePerSeries(t *testing.T) {
 	if diff := cmp.Diff(append(append(want, want...), want...), next.got); diff != "" {
 		t.Error(diff)
 	}
-	value := func(name string, want float64) {
+	checkMetric := func(name string, want float64) {
 		t.Helper()
 		all, err := reg.Gather()
 		if err != nil {
@@ -81,32 +81,32 @@ func TestRulesDecideOncePerSeries(t *testing.T) {
 			}
 		}
 	}
-	value("pyroscope_relabel_profiles_processed", 9)
-	value("pyroscope_relabel_profiles_written", 6)
-	value("pyroscope_relabel_profiles_dropped", 3)
-	value("pyroscope_relabel_cache_misses", 3)
-	value("pyroscope_relabel_cache_hits", 6)
-	value("pyroscope_relabel_cache_size", 3)
+	checkMetric("pyroscope_relabel_profiles_processed", 9)
+	checkMetric("pyroscope_relabel_profiles_written", 6)
+	checkMetric("pyroscope_relabel_profiles_dropped", 3)
+	checkMetric("pyroscope_relabel_cache_misses", 3)
+	checkMetric("pyroscope_relabel_cache_hits", 6)
+	checkMetric("pyroscope_relabel_cache_size", 3)
 	if n, err := testutil.GatherAndCount(reg); err != nil || n != 7 {
 		t.Errorf("%d metrics, %v", n, err)
 	}
 	next.got, cfg.Rules = nil, nil
 	rules.Update(cfg)
-	if err := rules.Append(t.Context(), list("2")); err != nil || len(next.got) != 1 || next.got[0] != `{a="2"} raw` {
+	if err := rules.Append(t.Context(), newProfiles("2")); err != nil || len(next.got) != 1 || next.got[0] != `{a="2"} raw` {
 		t.Errorf("got %v, %v", next.got, err)
 	}
 }
 
 // The error of the next sink comes back; what is dropped never gets there.
-func TestErrorsComeBack(t *testing.T) {
+func TestNextSinkErrorIsReturned(t *testing.T) {
 	broken := errors.New("broken")
 	rules := relabel.New(relabel.Config{
-		Next: &recorder{fail: broken}, CacheSize: 1, Rules: []*promrelabel.Config{rule(promrelabel.Drop, "a", "2", "", "")},
+		Next: &recorder{fail: broken}, CacheSize: 1, Rules: []*promrelabel.Config{newRule(promrelabel.Drop, "a", "2", "", "")},
 	})
-	if err := rules.Append(t.Context(), list("1")); !errors.Is(err, broken) {
+	if err := rules.Append(t.Context(), newProfiles("1")); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
-	if err := rules.Append(t.Context(), list("2")); err != nil {
+	if err := rules.Append(t.Context(), newProfiles("2")); err != nil {
 		t.Errorf("got %v", err)
 	}
 }
@@ -116,11 +116,11 @@ func TestErrorsComeBack(t *testing.T) {
 func TestCacheIsBounded(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	rules := relabel.New(relabel.Config{
-		Next: &recorder{}, CacheSize: 100, Registry: reg, Rules: []*promrelabel.Config{rule(promrelabel.Replace, "a", "(.*)", "b", "x")},
+		Next: &recorder{}, CacheSize: 100, Registry: reg, Rules: []*promrelabel.Config{newRule(promrelabel.Replace, "a", "(.*)", "b", "x")},
 	})
 	const n = 1000
 	for i := range n {
-		if err := rules.Append(t.Context(), list("stays", fmt.Sprint(i))); err != nil {
+		if err := rules.Append(t.Context(), newProfiles("stays", fmt.Sprint(i))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -143,15 +143,15 @@ func TestCacheIsBounded(t *testing.T) {
 }
 
 // Updates and appends may come at the same time.
-func TestUpdateWhileProfilesPass(t *testing.T) {
+func TestConcurrentUpdateAndAppend(t *testing.T) {
 	next := &recorder{}
-	cfg := relabel.Config{Next: next, CacheSize: 10, Rules: []*promrelabel.Config{rule(promrelabel.Replace, "a", "(.*)", "b", "x")}}
+	cfg := relabel.Config{Next: next, CacheSize: 10, Rules: []*promrelabel.Config{newRule(promrelabel.Replace, "a", "(.*)", "b", "x")}}
 	rules := relabel.New(cfg)
 	var wg sync.WaitGroup
 	for i := range 4 {
 		wg.Go(func() {
 			for range 200 {
-				if err := rules.Append(context.Background(), list(fmt.Sprint(i))); err != nil {
+				if err := rules.Append(context.Background(), newProfiles(fmt.Sprint(i))); err != nil {
 					t.Error(err)
 				}
 			}
@@ -172,9 +172,9 @@ func TestWatchersSeeBeforeAndAfter(t *testing.T) {
 	w := feed.Watch(1)
 	defer w.Close()
 	rules := relabel.New(relabel.Config{Next: &recorder{}, CacheSize: 10, Live: feed, Rules: []*promrelabel.Config{
-		rule(promrelabel.Drop, "a", "2", "", ""), rule(promrelabel.Replace, "a", "(.*)", "b", "x$1"),
+		newRule(promrelabel.Drop, "a", "2", "", ""), newRule(promrelabel.Replace, "a", "(.*)", "b", "x$1"),
 	}})
-	if err := rules.Append(t.Context(), list("1", "2")); err != nil {
+	if err := rules.Append(t.Context(), newProfiles("1", "2")); err != nil {
 		t.Fatal(err)
 	}
 	got, _ := w.Take()
