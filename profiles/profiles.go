@@ -1,17 +1,16 @@
-// Package profiles holds the nouns of the profiles' path: Profile, and Sink,
-// the seam between those who get profiles and those who pass them on.
+// Package profiles defines the types of the profiles pipeline: Profile, and Sink, the interface
+// between its components.
 //
 //	scrape, receive ─► relabel ─► push ─► queue.Log ─► HTTP
 //
-// A profile is not decoded on its way: it is bytes with labels. Labels are what
-// rules work on. Some of them mean something to the server that the profile
-// goes to: __name__ is the kind of profile, such as process_cpu or memory;
-// service_name is whose it is; __delta__ is "false" where the server is not to
-// compute differences, since the values are those from one profile to the next.
+// The pipeline does not decode a profile: it is bytes with labels, and rules apply only to the
+// labels. The server interprets some labels: __name__ is the profile type, such as process_cpu or
+// memory; service_name is the profiled service; __delta__ is "false" if the values are already
+// deltas, so that the server must not compute them.
 //
-// Invariant: whoever has appended a profile may use its bytes again as soon as
-// Append has returned.
-// Invariant: this package starts nothing.
+// Invariant: the caller may reuse the bytes of a profile as soon as Append has returned.
+//
+// Invariant: this package starts no goroutines.
 package profiles
 
 import (
@@ -25,63 +24,57 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Names of labels that mean something to those who pass profiles on, or to the
-// servers that they end at.
+// Names of the labels that components or servers interpret.
 const (
-	LabelName    = "__name__"       // kind of profile
-	LabelService = "service_name"   // whose profile it is
-	LabelDelta   = "__delta__"      // "false": the server is not to compute differences
-	LabelSession = "__session_id__" // which process's series it is
+	LabelName    = "__name__"       // profile type
+	LabelService = "service_name"   // profiled service
+	LabelDelta   = "__delta__"      // "false": the server must not compute deltas
+	LabelSession = "__session_id__" // identifies the profiled process
 )
 
-// ErrLabels says that a profile has labels that no server would take. It would
-// be refused again.
-var ErrLabels = errors.New("labels that no server would take")
+// ErrLabels is returned for a profile whose labels no server would accept. A retry cannot succeed.
+var ErrLabels = errors.New("invalid labels")
 
-// A Profile is what one series says at one time.
+// A Profile is the profiling data of one series at one point in time.
 type Profile struct {
-	// Labels name the series. None of them is empty.
+	// Labels identify the series. No label is empty.
 	Labels telemetry.Labels
 
-	// Raw is a profile in the format of pprof, with or without gzip; or, with
-	// Ingest, what that says. It is not changed by anybody.
+	// Raw is a pprof profile, optionally compressed with gzip. If Ingest is set, Ingest determines
+	// the format. Raw must not be modified.
 	Raw []byte
 
-	// ID is the sender's name for this one profile; empty: none.
+	// ID is the sender's identifier for this profile. It may be empty.
 	ID string
 
 	// At is when the profile ended or arrived; zero: now.
 	At time.Time
 
-	// Ingest is set where the profile came by the older way of pushing, POST
-	// /ingest, and is to be sent on like that. Raw is the request's body then.
+	// Ingest is set if the profile arrived through the legacy API, POST /ingest, and must be
+	// forwarded through the same API. Raw is then the request body.
 	Ingest *Ingest
 }
 
-// Ingest is what a request to /ingest says beside its body. It is not changed
-// by anybody.
+// Ingest holds the metadata of a request to /ingest. It must not be modified.
 type Ingest struct {
-	// Query has the parameters: format, from, until, sampleRate, spyName, units,
-	// aggregationType and whatever else the sender knows. The name, which holds
-	// labels, is made from Profile.Labels when it is sent.
+	// Query holds the parameters: format, from, until, sampleRate, spyName, units, aggregationType
+	// and any others that the sender set. The name parameter, which encodes the labels, is rebuilt
+	// from Profile.Labels for sending.
 	Query url.Values
 
 	ContentType []string // values of that header
 }
 
-// A Sink takes profiles. Any number of goroutines may use it at the same time.
-// Sinks are compared by identity.
+// A Sink accepts profiles. It is safe for concurrent use. Sinks are compared by identity.
 type Sink interface {
-	// Append returns nil once the sink is responsible for all of list: what it
-	// cannot deliver then it counts. An error says that it has not taken some of
-	// them; whoever appends them again may double the others. The sink keeps
-	// neither list nor the bytes in it.
+	// Append returns nil once the sink is responsible for all of list; it counts any profile that
+	// it later fails to deliver. An error means that some profiles were not accepted, and a retry
+	// may duplicate the others. The sink retains neither list nor the bytes in it.
 	Append(ctx context.Context, list []Profile) error
 }
 
-// Fanout returns a sink that appends to each of sinks. One that refuses does
-// not keep the others from getting the profiles; the error then is that of all
-// that refused. Without any sink profiles are dropped.
+// Fanout returns a sink that appends to each of sinks. If some sinks fail, the others still receive
+// the profiles, and the errors are joined. With no sinks, profiles are dropped.
 func Fanout(sinks []Sink) Sink {
 	if len(sinks) == 1 {
 		return sinks[0]
@@ -91,8 +84,8 @@ func Fanout(sinks []Sink) Sink {
 
 type fanout struct{ sinks []Sink }
 
-// Append appends to each sink in turn: each of them writes to a disk, or to
-// another sink that does.
+// Append appends to the sinks sequentially: each one only writes to disk, directly or through
+// another sink.
 func (f *fanout) Append(ctx context.Context, list []Profile) error {
 	var errs []error
 	for i, s := range f.sinks {

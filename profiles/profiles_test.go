@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A stubSink takes profiles or fails.
+// A stubSink counts profiles or fails.
 type stubSink struct {
 	n    int
 	fail error
@@ -19,7 +19,7 @@ func (s *stubSink) Append(_ context.Context, list []Profile) error {
 	return s.fail
 }
 
-// A sink that fails keeps nothing from the others, and its error comes back.
+// A failing sink does not affect the others, and its error is returned.
 func TestFanoutContinuesAfterSinkError(t *testing.T) {
 	broken := &stubSink{fail: errors.New("broken")}
 	a, b := &stubSink{}, &stubSink{}

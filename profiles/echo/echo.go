@@ -1,13 +1,13 @@
-// Package echo prints what profiles say, for people who look for a mistake in
-// their configuration.
+// Package echo prints summaries of profiles, for debugging a configuration.
 //
-// A profile becomes one line: when it ended, its labels, its size, how long it
-// lasted, and the sum of each of its values:
+// Each profile is printed as one line, with its end time, labels, size, duration and the total of
+// each sample type:
 //
 //	2026-11-22T19:00:15Z {__name__="memory", service_name="shop"} 4096 bytes, 15s, 37 samples: alloc_objects=1200 count, alloc_space=65536 bytes
 //
-// Invariant: a profile is one line, and nothing in it steers a terminal.
-// Invariant: what cannot be read as a profile is said to be so, and is no error.
+// Invariant: a profile is one line, without terminal control sequences.
+//
+// Invariant: an unparsable profile is reported in its line and is not an error.
 package echo
 
 import (
@@ -27,11 +27,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// maxProfileBytes bounds what is read of a profile, in bytes, inflated.
+// maxProfileBytes is the maximum size of a decompressed profile.
 const maxProfileBytes = 64 << 20
 
-// A Sink prints profiles. It is a profiles.Sink; any number of goroutines may
-// use it at the same time.
+// A Sink is a profiles.Sink that prints profiles. It is safe for concurrent use.
 type Sink struct {
 	mu sync.Mutex
 	w  io.Writer
@@ -40,7 +39,7 @@ type Sink struct {
 // New returns a sink that prints to w.
 func New(w io.Writer) *Sink { return &Sink{w: w} }
 
-// Append prints list. An error is that of the writer.
+// Append prints list. It fails only if the writer does.
 func (s *Sink) Append(_ context.Context, list []profiles.Profile) error {
 	var text strings.Builder
 	for _, p := range list {
@@ -55,7 +54,7 @@ func (s *Sink) Append(_ context.Context, list []profiles.Profile) error {
 	return nil
 }
 
-// formatProfile returns what p says.
+// formatProfile returns the output line for p.
 func formatProfile(p profiles.Profile) string {
 	at := p.At
 	if at.IsZero() {
@@ -72,7 +71,7 @@ func formatProfile(p profiles.Profile) string {
 	return head + ", " + totals
 }
 
-// ingestFormat returns the parameter of that name; without it text is meant.
+// ingestFormat returns the format parameter, which defaults to folded text.
 func ingestFormat(in *profiles.Ingest) string {
 	if f := in.Query.Get("format"); f != "" {
 		return fmt.Sprintf("%q", f)
@@ -82,7 +81,7 @@ func ingestFormat(in *profiles.Ingest) string {
 
 var errTooLarge = errors.New("too large to be printed")
 
-// summariseProfile returns the sums of a profile's values.
+// summariseProfile formats the duration, the sample count and the total of each sample type.
 func summariseProfile(raw []byte) (string, error) {
 	plain, err := maybeGunzip(raw)
 	if err != nil {
@@ -108,7 +107,7 @@ func summariseProfile(raw []byte) (string, error) {
 	return fmt.Sprintf("%s, %d samples: %s", time.Duration(p.DurationNanos), len(p.Sample), strings.Join(values, ", ")), nil
 }
 
-// maybeGunzip returns raw without its gzip, if it has one.
+// maybeGunzip decompresses raw if it has a gzip header.
 func maybeGunzip(raw []byte) ([]byte, error) {
 	if !bytes.HasPrefix(raw, []byte{0x1f, 0x8b}) {
 		return raw, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/profiles"
 )
 
-// Names in a profile steer no terminal, and begin no line.
+// Names in a profile cannot control the terminal or start a new line.
 func TestControlCharactersAreEscaped(t *testing.T) {
 	p := &profile.Profile{SampleType: []*profile.ValueType{{Type: "cpu\x1b[31m\nline", Unit: "count"}}}
 	var raw bytes.Buffer

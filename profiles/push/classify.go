@@ -6,16 +6,15 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 )
 
-// ingest422Retries is how often a profile is sent that a server answers with 422 on /ingest:
-// it does so while its ingesters restart, too.
+// ingest422Retries is the minimum number of retries after status 422 from /ingest, which a server
+// also returns while its ingesters restart.
 const ingest422Retries = 10
 
-// classifyReply says what a reply means, and after how many replies like it the profile
-// is given up; 0: never. It is the whole policy.
+// classifyReply returns the outcome of a reply, and the number of such replies after which the
+// profile is dropped (0: never). It is the entire retry policy.
 //
-// A status that speaks about the sender or the address, or that a gateway gives when
-// nobody is behind it, says nothing about the profile. A server that fails may do so
-// because of the profile.
+// A status about the sender or the address, or from a gateway without a backend, is unrelated to
+// the profile. Other server errors may be caused by the profile.
 func classifyReply(r deliver.Reply, kind uint8, e Endpoint) (o deliver.Outcome, tries int) {
 	o = r.Outcome()
 	switch r.Status {

@@ -12,7 +12,7 @@ func TestClassify(t *testing.T) {
 	f := func(status int, kind uint8, want deliver.Outcome, tries int) {
 		t.Helper()
 		if got, n := classifyReply(deliver.Reply{Status: status}, kind, e); got != want || n != tries {
-			t.Errorf("%d is %s, given up after %d; want %s, %d", status, got, n, want, tries)
+			t.Errorf("%d is %s, dropped after %d; want %s, %d", status, got, n, want, tries)
 		}
 	}
 	for _, kind := range []uint8{kindPush, kindIngest} {
@@ -34,7 +34,7 @@ func TestClassify(t *testing.T) {
 	f(422, kindPush, deliver.Rejected, 0)
 	f(422, kindIngest, deliver.Failed, ingest422Retries)
 	if got, tries := classifyReply(deliver.Reply{Err: http.ErrServerClosed}, kindPush, Endpoint{}); got != deliver.Failed || tries != 0 {
-		t.Errorf("no answer is %s, given up after %d", got, tries)
+		t.Errorf("no response is %s, dropped after %d", got, tries)
 	}
 	if got, _ := classifyReply(deliver.Reply{Status: 429}, kindPush, Endpoint{}); got != deliver.Rejected {
 		t.Errorf("429 is %s without retry_on_http_429", got)

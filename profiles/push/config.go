@@ -17,34 +17,33 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Config says what a Writer sends, where to, and where it keeps what is not
-// sent yet. Update ignores the fields after Endpoints.
+// Config configures a Writer. Update ignores the fields after Endpoints.
 type Config struct {
 	ExternalLabels map[string]string // replace labels of the same name
 	Endpoints      []Endpoint        // none: every profile is dropped
 
-	Dir      string                // each endpoint has its log in a directory of its own below
+	Dir      string                // has a subdirectory for the queue of each endpoint
 	FS       vfs.FS                // nil: the disk
-	Log      *slog.Logger          // nil: silence
+	Log      *slog.Logger          // nil: no logging
 	Registry prometheus.Registerer // nil: no metrics
-	Drain    time.Duration         // how long Run delivers what is left after its ctx is done
-	Live     *live.Feed            // told of the profiles as they are sent; may be nil
-	Flow     *live.Flow            // how many there are; may be nil
+	Drain    time.Duration         // how long Run delivers the backlog after its ctx is done
+	Live     *live.Feed            // receives a line for each profile, with its final labels; may be nil
+	Flow     *live.Flow            // counts profiles; may be nil
 	Dial     func(ctx context.Context, network, addr string) (net.Conn, error)
 	Cluster  *writer.Cluster // nil: there are no other nodes
 }
 
 // An Endpoint is one server.
 type Endpoint struct {
-	Name       string            // of the log's directory; empty: a hash of URL
-	URL        string            // to which the paths of the API are added
+	Name       string            // of the queue's directory; empty: a hash of URL
+	URL        string            // base URL of the API
 	Timeout    time.Duration     // of one request; 0: 10 s
 	Headers    map[string]string // added to every request
-	MinBackoff time.Duration     // wait before the first retry, doubled with each; 0: 500 ms
-	MaxBackoff time.Duration     // longest wait; 0: 5 min
-	MaxRetries int               // of a profile that the server answers with an error; 0: no bound
-	Retry429   bool              // retry 429; else what was refused so is dropped
-	MaxBytes   int64             // cap of the log on disk; 0: the default of package queue
+	MinBackoff time.Duration     // delay before the first retry; doubles with each retry; 0: 500 ms
+	MaxBackoff time.Duration     // longest delay; 0: 5 min
+	MaxRetries int               // per profile, after error responses; 0: unlimited
+	Retry429   bool              // retry after status 429 instead of dropping the profile
+	MaxBytes   int64             // size limit of the queue; 0: the default of package queue
 	HTTP       config.HTTPClientConfig
 
 	// AllowDefects makes data wait on disk if the URL is unusable or a certificate file is
@@ -52,7 +51,7 @@ type Endpoint struct {
 	AllowDefects bool
 }
 
-// withDefaults returns e with every zero that stands for a default replaced.
+// withDefaults returns e with defaults in place of zero durations.
 func (e Endpoint) withDefaults() Endpoint {
 	for _, d := range []struct {
 		field *time.Duration
@@ -67,12 +66,12 @@ func (e Endpoint) withDefaults() Endpoint {
 	return e
 }
 
-// toPlace is where the endpoint is.
+// toPlace returns the settings that identify the endpoint and its queue.
 func (e Endpoint) toPlace() deliver.Place {
 	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes, AllowDefects: e.AllowDefects}
 }
 
-// Validate reports everything that is wrong with c, joined.
+// Validate returns all errors in c, joined.
 func (c Config) Validate() error {
 	var places []deliver.Place
 	for _, e := range c.Endpoints {
@@ -92,7 +91,7 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validate reports what is wrong with e in the words of the configuration.
+// validate returns the errors in e, using the argument names of the configuration.
 func (e Endpoint) validate() (errs []error) {
 	e = e.withDefaults()
 	if e.Timeout < 0 {
@@ -102,7 +101,7 @@ func (e Endpoint) validate() (errs []error) {
 		errs = append(errs, fmt.Errorf("min_backoff_period is %s and max_backoff_period %s: use min_backoff_period ≤ max_backoff_period", e.MinBackoff, e.MaxBackoff))
 	}
 	if e.MaxRetries < 0 {
-		errs = append(errs, errors.New("max_backoff_retries must not be negative; 0 is no bound"))
+		errs = append(errs, errors.New("max_backoff_retries must not be negative; 0 means unlimited"))
 	}
 	if err := deliver.CheckHeaders(e.Headers, reservedHeaders...); err != nil {
 		errs = append(errs, err)
@@ -110,7 +109,7 @@ func (e Endpoint) validate() (errs []error) {
 	return errs
 }
 
-// reservedHeaders are those that the API fixes.
+// reservedHeaders are set by the protocol and cannot be configured.
 var reservedHeaders = []string{
 	"Content-Type", "Content-Length", "Content-Encoding", "Connection", "User-Agent", "Connect-Protocol-Version",
 }

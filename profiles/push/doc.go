@@ -1,32 +1,30 @@
-// Package push sends profiles to servers that speak the push API of Pyroscope,
-// and keeps them on disk until the server has them.
+// Package push sends profiles to servers that implement the Pyroscope push API, and keeps them on
+// disk until they are delivered.
 //
-// The log is the wire. Append encodes each profile straight into the body of
-// the request that will carry it, and writes it to the log of every endpoint;
-// when it returns the profile survives the process. Senders read the log and
-// move its cursor when the server has answered.
+// The queue stores the wire format. Append encodes each profile directly as a request body and
+// writes it to the queue of every endpoint; once it returns, the profile survives a crash of the
+// process. Senders read the queue and advance its cursor when the server has responded.
 //
 //	Append ─► encode ─► queue.Log ─► dispatch ─► lanes ─► HTTP
 //
-// One request carries one profile. Several would have to be sent again, all of
-// them, where the server refuses one, and what it had taken would count twice.
-// The series decides the lane, so that its profiles stay in order; a lane has
-// one request on its way at a time.
+// Each request carries one profile. If the server rejected one of several, all would have to be
+// resent, and the accepted ones would count twice. The series determines the lane, so that its
+// profiles stay in order; a lane has one request in flight at a time.
 //
-// What the server answers decides what happens (classify). Where nobody
-// answers, or the answer speaks of the way or of who is sending, profiles wait
-// on disk for as long as it takes. Where it may speak of the profile, that one
-// is given up after max_backoff_retries.
+// The response determines the outcome (see classifyReply). If there is no response, or the error
+// concerns the route or the credentials, profiles wait on disk indefinitely. If the profile may
+// have caused the error, it is dropped after max_backoff_retries.
 //
-// Profiles are delivered at least once: what was on its way when the process
-// was killed, and what was answered in the second before, is sent again. It is
-// the same then to the byte, its ID and its times included.
+// Profiles are delivered at least once: requests that were in flight when the process was killed,
+// or were acknowledged in the second before, are resent. A resent profile is byte-identical,
+// including its ID and timestamps.
 //
-// Invariant: what Append took is dropped only by the server's answer or by the
-// cap of the log, and always counted.
-// Invariant: of what waits for a server, no more than maxFlight bytes, or a
-// single profile, is in memory for each endpoint.
+// Invariant: a profile that Append has accepted is dropped only because of the server's response or
+// the size limit of the queue, and is always counted.
 //
-// Limitations: external labels are those of the time when a profile was
-// appended. The cap counts bytes, so profiles are not dropped by age.
+// Invariant: each endpoint holds at most maxFlight bytes of its backlog, or a single profile, in
+// memory.
+//
+// Limitations: external labels are fixed when a profile is appended. The queue is limited by size,
+// so profiles are not dropped by age.
 package push

@@ -21,13 +21,13 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Kinds of records in the log.
+// Kinds of records in the queue.
 const (
 	kindPush   = 1 // the body of a request to push.v1.PusherService
 	kindIngest = 2 // a request to /ingest: see encodeIngest
 )
 
-// Fields of the messages of the push API, as push.proto numbers them.
+// Field numbers of the push API, from push.proto.
 const (
 	fieldSeries      = 1 // PushRequest
 	fieldLabels      = 1 // RawProfileSeries
@@ -38,8 +38,7 @@ const (
 	fieldSampleIdent = 2
 )
 
-// encodeRecord returns p as it is kept and sent. The record's lane is that of its
-// series.
+// encodeRecord returns the queue record for p, in the lane of its series.
 func encodeRecord(p profiles.Profile, external map[string]string) (queue.Record, error) {
 	lset := finaliseLabels(p.Labels, external)
 	if err := checkLabels(lset, p.Ingest != nil); err != nil {
@@ -64,14 +63,13 @@ func encodeRecord(p profiles.Profile, external map[string]string) (queue.Record,
 	return r, nil
 }
 
-// laneOf keeps a series in one lane.
+// laneOf returns the lane of a series.
 func laneOf(lset telemetry.Labels) uint16 {
 	return uint16(xxhash.Sum64String(lset.String()) % lanes)
 }
 
-// finaliseLabels adds the external labels and takes out what is not for servers:
-// labels that begin with two underscores, but for those that have a meaning
-// there.
+// finaliseLabels adds the external labels and removes the labels that start with two underscores,
+// except for the ones that servers interpret.
 func finaliseLabels(lset telemetry.Labels, external map[string]string) telemetry.Labels {
 	b := labels.NewBuilder(lset)
 	lset.Range(func(l labels.Label) {
@@ -89,8 +87,8 @@ func finaliseLabels(lset telemetry.Labels, external map[string]string) telemetry
 	return b.Labels()
 }
 
-// checkLabels reports labels that cannot be encoded. Which of the others it takes is
-// for the server to say.
+// checkLabels returns an error if the labels cannot be encoded. Further validation is left to the
+// server.
 func checkLabels(lset telemetry.Labels, ingest bool) (err error) {
 	if lset.IsEmpty() {
 		return errors.New("it has no labels")
@@ -107,8 +105,8 @@ func checkLabels(lset telemetry.Labels, ingest bool) (err error) {
 	return err
 }
 
-// checkLabel reports a label that has no name, or is not text in UTF-8: the
-// messages have room for nothing else.
+// checkLabel returns an error if a label has no name or is not valid UTF-8, which the protocol
+// requires.
 func checkLabel(name, value string) error {
 	switch {
 	case name == "":
@@ -144,7 +142,7 @@ func encodePush(p profiles.Profile, lset telemetry.Labels) []byte {
 	return appendString(b, fieldSampleIdent, p.ID)
 }
 
-// fieldSize returns the length of a field whose content has n bytes.
+// fieldSize returns the encoded size of a field with n bytes of content.
 func fieldSize(field protowire.Number, n int) int {
 	return protowire.SizeTag(field) + protowire.SizeBytes(n)
 }
@@ -157,7 +155,7 @@ func appendString(b []byte, field protowire.Number, s string) []byte {
 //
 //	| length uvarint | query | n uvarint | n times: length uvarint, content type | body |
 //
-// with the query as it stands in a URL.
+// where the query is URL-encoded.
 func encodeIngest(p profiles.Profile, lset telemetry.Labels) []byte {
 	query := url.Values{}
 	for name, values := range p.Ingest.Query {
@@ -175,8 +173,8 @@ func encodeIngest(p profiles.Profile, lset telemetry.Labels) []byte {
 	return append(b, p.Raw...)
 }
 
-// ingestName writes labels as the parameter name has them: the name of the
-// service first, the others in braces.
+// ingestName formats labels for the name parameter: the service name, then the other labels in
+// braces.
 func ingestName(lset telemetry.Labels) string {
 	set := lset.Map()
 	if service := set[profiles.LabelService]; service != "" {
@@ -185,16 +183,16 @@ func ingestName(lset telemetry.Labels) string {
 	return labelset.New(set).Normalized()
 }
 
-// An ingestRequest is what encodeIngest wrote.
+// An ingestRequest is a decoded record of kindIngest.
 type ingestRequest struct {
 	query        string
 	contentTypes []string
 	body         []byte
 }
 
-var errTruncated = errors.New("it is cut short")
+var errTruncated = errors.New("record is truncated")
 
-// decodeIngest is the inverse of encodeIngest. The body is a part of b.
+// decodeIngest is the inverse of encodeIngest. The body aliases b.
 func decodeIngest(b []byte) (in ingestRequest, err error) {
 	readString := func() string {
 		n, used := binary.Uvarint(b)

@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// The message is byte for byte what the library of the API makes.
+// The message is byte-identical to the output of the API's generated code.
 func TestEncodePushMatchesGeneratedCode(t *testing.T) {
 	f := func(id, raw string, lset ...string) {
 		t.Helper()
@@ -36,7 +36,7 @@ func TestEncodePushMatchesGeneratedCode(t *testing.T) {
 			t.Errorf("%s: got %.200x; want %.200x", set, got, want)
 		}
 		if len(got) != cap(got) {
-			t.Errorf("%d bytes were set aside for %d", cap(got), len(got))
+			t.Errorf("%d bytes were allocated for %d", cap(got), len(got))
 		}
 	}
 	f("id", "raw", "a", "b")
@@ -44,8 +44,7 @@ func TestEncodePushMatchesGeneratedCode(t *testing.T) {
 	f(strings.Repeat("i", 200), "r", "a", strings.Repeat("v", 300))
 }
 
-// Which label names are good is for the server to say: what can be encoded is
-// sent, and arrives as it was.
+// The server validates label names, so every label that can be encoded arrives unchanged.
 func TestOnlyUnencodableLabelsAreRejected(t *testing.T) {
 	f := func(name, value, push, ingest string) {
 		t.Helper()
@@ -62,7 +61,7 @@ func TestOnlyUnencodableLabelsAreRejected(t *testing.T) {
 				continue
 			}
 			if err != nil {
-				t.Errorf("%q=%q, ingest %v: refused: %v", name, value, api.ingest != nil, err)
+				t.Errorf("%q=%q, ingest %v: rejected: %v", name, value, api.ingest != nil, err)
 				continue
 			}
 			if got := labelsOf(t, r); got[name] != value {
@@ -81,7 +80,7 @@ func TestOnlyUnencodableLabelsAreRejected(t *testing.T) {
 	f("a", "\xff", "not valid UTF-8", "not valid UTF-8")
 }
 
-// labelsOf returns the labels that a server reads out of a record.
+// labelsOf returns the labels that a server would decode from a record.
 func labelsOf(t *testing.T, r queue.Record) map[string]string {
 	t.Helper()
 	got := map[string]string{}
@@ -111,8 +110,7 @@ func labelsOf(t *testing.T, r queue.Record) map[string]string {
 	return got
 }
 
-// The log's record of a request to /ingest is read back as it was, and cutting
-// it short, or anything else in its place, is no harm.
+// decodeIngest handles truncated and arbitrary records safely.
 func FuzzDecodeIngest(f *testing.F) {
 	p := profiles.Profile{
 		Raw:    []byte("body"),
@@ -144,12 +142,12 @@ func TestIngestRoundTrip(t *testing.T) {
 	}
 	for cut := range len(b) - len("body") {
 		if _, err := decodeIngest(b[:cut]); err == nil {
-			t.Errorf("cut at %d it is read as a whole", cut)
+			t.Errorf("no error for a record truncated at %d", cut)
 		}
 	}
 }
 
-// Everything that is wrong is said, in the words of the configuration.
+// Errors use the argument names of the configuration.
 func TestValidateReportsErrors(t *testing.T) {
 	f := func(want string, c Config) {
 		t.Helper()

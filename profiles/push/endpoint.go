@@ -84,7 +84,7 @@ func newRequest(rec queue.Record) (httpsend.Request, error) {
 		}
 		return r, nil
 	}
-	return httpsend.Request{}, fmt.Errorf("read a record: its kind is %d", rec.Kind)
+	return httpsend.Request{}, fmt.Errorf("read a record: unknown kind %d", rec.Kind)
 }
 
 // Post sends one profile.

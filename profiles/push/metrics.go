@@ -8,9 +8,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/writer"
 )
 
-// metrics are those of a Writer, under the names that dashboards know where
-// there are such. They are read from the endpoints when they are scraped;
-// endpoints of one URL are counted together, but in our own.
+// metrics holds the metrics of a Writer, under the names that existing dashboards use where
+// possible. Values are read from the endpoints at scrape time. Endpoints with the same URL are
+// summed, except in the divvy_ metrics.
 type metrics struct {
 	writer  *Writer
 	latency *prometheus.HistogramVec
@@ -19,18 +19,18 @@ type metrics struct {
 func newMetrics(w *Writer) *metrics {
 	return &metrics{writer: w, latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "pyroscope_write_latency",
-		Help:    "Seconds that writing profiles takes: push_total until they are in the logs, push_endpoint until one is delivered, push_downstream one request.",
+		Help:    "Write latency in seconds: push_total until profiles are queued, push_endpoint until one is delivered, push_downstream for one request.",
 		Buckets: prometheus.DefBuckets,
 	}, []string{"endpoint", "type"})}
 }
 
-// register adds them to a registry; nil is none.
+// register registers the metrics, unless registry is nil.
 func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
 	for _, c := range []prometheus.Collector{m, m.latency} {
-		// Where another instance has put its own there, those stay.
+		// Collectors that another instance has already registered stay in place.
 		_ = registry.Register(c)
 	}
 }
@@ -52,7 +52,7 @@ func (m *metrics) newObservers(url string) latencyObservers {
 	}
 }
 
-// observeAppend observes an Append.
+// observeAppend records the duration of an Append.
 func (m *metrics) observeAppend(kind uint8, d time.Duration) {
 	name := "push_total"
 	if kind == kindIngest {
@@ -68,13 +68,13 @@ func (l latencyObservers) observeRequest(kind uint8, d time.Duration) {
 	l.request[kind].Observe(d.Seconds())
 }
 
-// What Collect tells of each URL, and of each endpoint.
+// The metrics that Collect reports per URL and per endpoint.
 var (
-	sentProfiles = newDesc("pyroscope_write_sent_profiles_total", "Profiles that the server took.", "endpoint")
-	sentBytes    = newDesc("pyroscope_write_sent_bytes_total", "Bytes of profiles that the server took, as they were sent.", "endpoint")
-	lostProfiles = newDesc("pyroscope_write_dropped_profiles_total", "Profiles that were given up.", "endpoint")
-	lostBytes    = newDesc("pyroscope_write_dropped_bytes_total", "Bytes of profiles that were given up, those lost to the cap of the log aside.", "endpoint")
-	retries      = newDesc("pyroscope_write_retries_total", "Requests that failed and were made again.", "endpoint")
+	sentProfiles = newDesc("pyroscope_write_sent_profiles_total", "Profiles that the server accepted.", "endpoint")
+	sentBytes    = newDesc("pyroscope_write_sent_bytes_total", "Bytes of profiles that the server accepted, as they were sent.", "endpoint")
+	lostProfiles = newDesc("pyroscope_write_dropped_profiles_total", "Profiles that were dropped.", "endpoint")
+	lostBytes    = newDesc("pyroscope_write_dropped_bytes_total", "Bytes of profiles that were dropped, excluding drops from a full queue.", "endpoint")
+	retries      = newDesc("pyroscope_write_retries_total", "Requests that failed and were retried.", "endpoint")
 
 	backlog = writer.NewBacklogMetrics("divvy_pyroscope_write_", "profiles")
 )
@@ -83,7 +83,7 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, labels, nil)
 }
 
-// Describe sends nothing but what there always is.
+// Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{sentProfiles, sentBytes, lostProfiles, lostBytes, retries} {
 		ch <- d
@@ -91,7 +91,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	backlog.Describe(ch)
 }
 
-// Collect reads the endpoints.
+// Collect implements prometheus.Collector.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	type sums struct {
 		sent, lost writer.Amount

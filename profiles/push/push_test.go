@@ -24,8 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A fixture is a Writer that runs, and the server that it sends to. It lives in a
-// synctest bubble.
+// A fixture is a running Writer and its server. It must be used in a synctest bubble.
 type fixture struct {
 	*Writer
 	*profileserver.Server
@@ -54,7 +53,7 @@ func newFixture(t *testing.T, edit func(*Config)) *fixture {
 	return fx
 }
 
-// start runs a Writer on the rig's disk.
+// start runs a Writer on the fixture's disk.
 func (fx *fixture) start() {
 	fx.t.Helper()
 	w, err := New(fx.cfg)
@@ -74,14 +73,14 @@ func (fx *fixture) start() {
 	}
 }
 
-// close stops everything.
+// close stops the Writer and the server.
 func (fx *fixture) close() {
 	fx.stop()
 	_ = fx.http.Close()
 	synctest.Wait()
 }
 
-// appendProfile appends a profile with a text in place of bytes of pprof.
+// appendProfile appends a profile with text in place of pprof data.
 func (fx *fixture) appendProfile(text string, lset ...string) {
 	fx.t.Helper()
 	all := append([]string{"__name__", "memory", "service_name", "shop"}, lset...)
@@ -91,7 +90,7 @@ func (fx *fixture) appendProfile(text string, lset ...string) {
 	}
 }
 
-// checkHealth checks what health says; empty: all is well.
+// checkHealth checks that the health error contains want, or is nil if want is empty.
 func (fx *fixture) checkHealth(want string) {
 	fx.t.Helper()
 	since, err := fx.Health()
@@ -100,7 +99,7 @@ func (fx *fixture) checkHealth(want string) {
 	}
 }
 
-// receivedTexts returns what the server took.
+// receivedTexts returns the contents of the profiles that the server has accepted.
 func (fx *fixture) receivedTexts() (list []string) {
 	for _, p := range fx.Pushes() {
 		list = append(list, string(p.Raw))
@@ -108,7 +107,6 @@ func (fx *fixture) receivedTexts() (list []string) {
 	return list
 }
 
-// A server of the push API reads what was appended.
 func TestServerDecodesAppendedProfile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) {
@@ -132,8 +130,7 @@ func TestServerDecodesAppendedProfile(t *testing.T) {
 	})
 }
 
-// What came by /ingest goes on by /ingest, with its parameters, and with the
-// labels that it has now.
+// A profile from /ingest is sent to /ingest, with its original parameters and its current labels.
 func TestIngestIsForwardedToIngest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) {
@@ -165,8 +162,7 @@ func TestIngestIsForwardedToIngest(t *testing.T) {
 	})
 }
 
-// An hour without a server, in any way, costs nothing, and each series stays in
-// order.
+// A one-hour outage of any kind loses no profiles, and each series stays in order.
 func TestOutageLosesNothing(t *testing.T) {
 	f := func(name string, respond func(*http.Request) int) {
 		t.Run(name, func(t *testing.T) {
@@ -191,7 +187,7 @@ func TestOutageLosesNothing(t *testing.T) {
 				for _, text := range fx.receivedTexts() {
 					series, number, _ := strings.Cut(text, " ")
 					if number != fmt.Sprint(next[series]) {
-						t.Fatalf("series %s: %s came where %d was to", series, number, next[series])
+						t.Fatalf("series %s: got %s; want %d", series, number, next[series])
 					}
 					next[series]++
 				}
@@ -207,12 +203,11 @@ func TestOutageLosesNothing(t *testing.T) {
 	f("hangs", func(*http.Request) int { time.Sleep(45 * time.Second); return http.StatusServiceUnavailable })
 }
 
-// A process that ends while the server is away leaves its profiles to the next,
-// and they are the same, their IDs included.
+// If the process stops while the server is down, the next process sends each queued profile once.
 func TestBacklogIsSentAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Drain = 0 })
-		var seen []string // of requests that were refused
+		var seen []string
 		fx.Answer(func(*http.Request) int { return http.StatusBadGateway })
 		for n := range 20 {
 			fx.appendProfile(fmt.Sprint(n), "pod", fmt.Sprint(n%4))
@@ -231,8 +226,7 @@ func TestBacklogIsSentAfterRestart(t *testing.T) {
 	})
 }
 
-// A profile that the server cannot digest is given up after the retries that are
-// allowed, and counted; the others arrive.
+// A profile that makes the server fail is dropped after MaxRetries and counted; the others arrive.
 func TestProfileIsDroppedAfterMaxRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxRetries = 3 })
@@ -251,14 +245,14 @@ func TestProfileIsDroppedAfterMaxRetries(t *testing.T) {
 		}
 		s := fx.Status()[0]
 		if fx.Refused() != 4 || s.Dropped["http_500"] != 1 || s.Retried != 3 || s.Sent != 2 || s.Backlog != 0 {
-			t.Errorf("%d requests refused; status %+v", fx.Refused(), s)
+			t.Errorf("%d requests rejected; status %+v", fx.Refused(), s)
 		}
 		fx.close()
 	})
 }
 
-// What a server refuses for good is dropped at once; labels that no server takes
-// are not even kept.
+// A permanently rejected profile is dropped immediately. A profile with invalid labels is not
+// queued.
 func TestRejectionIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -277,14 +271,14 @@ func TestRejectionIsCounted(t *testing.T) {
 		fx.checkHealth("")
 		for _, lset := range []labels.Labels{labels.EmptyLabels(), labels.FromStrings("a", "\xff")} {
 			if err := fx.Append(t.Context(), []profiles.Profile{{Labels: lset}}); err == nil {
-				t.Errorf("%s was taken", lset)
+				t.Errorf("%s was accepted", lset)
 			}
 		}
 		fx.close()
 	})
 }
 
-// The cap of the log holds: the oldest profiles go, and are counted.
+// At the size limit of the queue, the oldest profiles are dropped and counted.
 func TestFullQueueDropsOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBytes = 1 << 20 })
@@ -307,7 +301,7 @@ func TestFullQueueDropsOldest(t *testing.T) {
 	})
 }
 
-// Each endpoint has its own pace: one that is away does not hold up the other.
+// An unreachable endpoint does not delay the other.
 func TestEndpointsAreIndependent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) {
@@ -329,8 +323,8 @@ func TestEndpointsAreIndependent(t *testing.T) {
 	})
 }
 
-// Updates while profiles come lose none, and keep the log of an endpoint that
-// only changes how it is sent to.
+// Updates between appends lose no profiles. An endpoint keeps its queue when only its settings
+// change.
 func TestUpdateLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -339,7 +333,7 @@ func TestUpdateLosesNothing(t *testing.T) {
 			cfg.Endpoints = []Endpoint{cfg.Endpoints[0]}
 			cfg.Endpoints[0].Headers = map[string]string{"X-Turn": fmt.Sprint(n)}
 			if n%10 == 9 {
-				cfg.Endpoints[0].MaxBytes = int64(n) << 20 // another endpoint with the same log
+				cfg.Endpoints[0].MaxBytes = int64(n) << 20 // a new endpoint with the same queue
 			}
 			if err := fx.Update(cfg); err != nil {
 				t.Fatal(err)
@@ -354,8 +348,8 @@ func TestUpdateLosesNothing(t *testing.T) {
 	})
 }
 
-// When the process ends while the server fails, it does not wait for the whole
-// of the time that it has: what is left is on disk.
+// If the server is failing, shutdown does not wait for the full drain timeout, because the backlog
+// is on disk.
 func TestDrainEndsEarlyIfServerFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
@@ -370,7 +364,7 @@ func TestDrainEndsEarlyIfServerFails(t *testing.T) {
 			t.Errorf("it ended after %s", took)
 		}
 		if err := fx.Append(t.Context(), []profiles.Profile{{Labels: labels.FromStrings("a", "b")}}); err == nil {
-			t.Error("a Writer that has stopped takes profiles")
+			t.Error("a Writer that has stopped accepts profiles")
 		}
 		fx.Answer(nil)
 		fx.start()
@@ -382,8 +376,8 @@ func TestDrainEndsEarlyIfServerFails(t *testing.T) {
 	})
 }
 
-// A disk that refuses costs nothing while memory lasts; then whoever appends is
-// told, and health says so all the time.
+// While disk writes fail, profiles are buffered in memory up to a limit, after which Append fails.
+// Health reports the failure throughout.
 func TestDiskFailureIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -406,7 +400,7 @@ func TestDiskFailureIsReported(t *testing.T) {
 		}
 		fx.checkHealth("no space left")
 		if accepted < 20 || accepted > 40 {
-			t.Errorf("%d MiB were taken without a disk", accepted)
+			t.Errorf("%d MiB were accepted without a disk", accepted)
 		}
 		disk.Intercept(nil)
 		fx.Answer(nil)

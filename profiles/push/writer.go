@@ -16,9 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A Writer sends profiles to the endpoints of its Config. It is a
-// profiles.Sink. Any number of goroutines may use it at the same time, but for
-// Update and Run: see there.
+// A Writer is a profiles.Sink that sends profiles to the endpoints of its Config. It is safe for
+// concurrent use, except as noted for Update and Run.
 type Writer struct {
 	cfg      Config
 	metrics  *metrics
@@ -28,8 +27,8 @@ type Writer struct {
 
 var _ profiles.Sink = (*Writer)(nil)
 
-// New returns a Writer. It reads no more than the certificates that cfg names;
-// logs are opened by Run, and Append waits for that.
+// New returns a Writer. It reads only the certificates that cfg names; Run opens the queues, and
+// Append waits until they are open.
 func New(cfg Config) (*Writer, error) {
 	w := &Writer{cfg: cfg}
 	w.metrics = newMetrics(w)
@@ -43,9 +42,10 @@ func New(cfg Config) (*Writer, error) {
 	return w, nil
 }
 
-// Update replaces external labels and endpoints. An endpoint with the same name, or with the same
-// URL and no name, keeps running with its queue. A removed one is drained, and the rest stays on
-// disk. After an error nothing has changed. Update must not be called concurrently with itself.
+// Update replaces the external labels and the endpoints. An endpoint with the same name, or with
+// the same URL and no name, keeps running with its queue. A removed one is drained, and the rest
+// stays on disk. On error the Writer is unchanged. Update must not be called concurrently with
+// itself.
 func (w *Writer) Update(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -80,7 +80,8 @@ func (w *Writer) History(name string) []status.Point { return w.set.History(name
 // Opened reports whether appended profiles survive a crash. Run opens the queues.
 func (w *Writer) Opened() bool { return w.set.IsOpen() }
 
-// Health returns why the Writer does not do its work, or nil, and since when that is so.
+// Health returns the reason why the Writer is unhealthy, or nil, and the time when that state
+// began.
 func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
 
 // ReceiveMessage receives a message from the Writer of another node. It does not block.
@@ -91,10 +92,9 @@ func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
 	return w.set.ReceiveBacklog(ctx, request)
 }
 
-// Append returns nil once list is in a log: it survives the process then, if
-// the disk does its part. An endpoint whose log refuses it while that of another
-// takes it drops it, counted. Profiles with labels that no server would take are
-// left out, and the error says so.
+// Append returns nil once list is in a queue, where it survives a crash of the process unless the
+// disk fails. If the queue of one endpoint rejects list while another accepts it, the former counts
+// it as dropped. Profiles with invalid labels are skipped and reported in the error.
 func (w *Writer) Append(ctx context.Context, list []profiles.Profile) error {
 	start := time.Now()
 	recs, encodeErr := w.encodeRecords(list)
@@ -127,7 +127,8 @@ func (w *Writer) Append(ctx context.Context, list []profiles.Profile) error {
 	return encodeErr
 }
 
-// encodeRecords returns the records of list. The error is about those that have none.
+// encodeRecords returns the records for list. The error reports the profiles that cannot be
+// encoded.
 func (w *Writer) encodeRecords(list []profiles.Profile) ([]queue.Record, error) {
 	recs := make([]queue.Record, 0, len(list))
 	var errs []error

@@ -33,7 +33,7 @@ func readBody(w http.ResponseWriter, req *http.Request, reserved *memory.Reserva
 	return body, nil
 }
 
-// chooseCodes returns the HTTP status and the code of connect for a request that cannot be read.
+// chooseCodes returns the HTTP status and the Connect code for a request that cannot be read.
 func chooseCodes(err error) (int, connect.Code) {
 	switch _, tooLarge := errors.AsType[*http.MaxBytesError](err); {
 	case tooLarge || memory.IsTooLarge(err):
@@ -54,7 +54,8 @@ type reservationKey struct{}
 // maxGzipRatio is the largest factor by which gzip shrinks data.
 const maxGzipRatio = 1032
 
-// reserveBody reads the body before next does, because package connect would allocate it unasked.
+// reserveBody reads the body before next does, because package connect would allocate it without a
+// reservation.
 func (r *Receiver) reserveBody(next http.Handler) http.HandlerFunc {
 	errorWriter := connect.NewErrorWriter()
 	return func(w http.ResponseWriter, req *http.Request) {
@@ -98,10 +99,10 @@ func (c rawCodec) Unmarshal(b []byte, message any) error {
 	return nil
 }
 
-// pushSizes is the memory of the elements of a pushRequest.
+// pushSizes gives the decoded sizes of the elements of a pushRequest.
 var pushSizes = &decodesize.Message{1: {Bytes: 128, Inner: &decodesize.Message{1: {Bytes: 64}, 2: {Bytes: 256}}}}
 
-// maxElementBytes is the limit of that memory, which is about a million profiles.
+// maxElementBytes limits the total of these sizes. It allows about a million profiles.
 const maxElementBytes = 256 << 20
 
 // decode reserves the memory of the decoded request, and then decodes it.

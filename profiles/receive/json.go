@@ -12,19 +12,19 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// jsonCodec reads requests in JSON, as people write them for curl. What that may
-// look like is for protobuf to say: each field has two names, bytes may be in
-// either alphabet of base64, and unknown fields are stepped over. So its library
-// reads them, and protoCodec what it makes of them.
+// jsonCodec decodes JSON requests, such as hand-written ones sent with curl. It follows the
+// protobuf JSON mapping: each field has two names, bytes may use either base64 alphabet, and
+// unknown fields are skipped. So package protojson parses the request, and protoCodec decodes the
+// re-encoded result.
 type jsonCodec struct{}
 
-// Name is that in the content type.
+// Name returns the name of the codec in the content type.
 func (jsonCodec) Name() string { return "json" }
 
-// Marshal returns the empty message, and the only one that is sent.
+// Marshal returns the empty message, which is the only response.
 func (jsonCodec) Marshal(any) ([]byte, error) { return []byte("{}"), nil }
 
-// Unmarshal reads a *pushRequest.
+// Unmarshal decodes b into a *pushRequest.
 func (jsonCodec) Unmarshal(b []byte, message any) error {
 	m := dynamicpb.NewMessage(pushDescriptor())
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, m); err != nil {
@@ -32,13 +32,13 @@ func (jsonCodec) Unmarshal(b []byte, message any) error {
 	}
 	raw, err := proto.Marshal(m)
 	if err != nil {
-		return fmt.Errorf("encode what was read from JSON: %w", err)
+		return fmt.Errorf("convert JSON to protobuf: %w", err)
 	}
 	return protoCodec{}.Unmarshal(raw, message)
 }
 
-// pushDescriptor returns the description of push.v1.PushRequest and what is in it:
-// push.proto without the generated code, which brings modules of its own.
+// pushDescriptor returns the descriptor of push.v1.PushRequest and its nested messages. It replaces
+// the code generated from push.proto, which would add module dependencies.
 var pushDescriptor = sync.OnceValue(func() protoreflect.MessageDescriptor {
 	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
 		Name: proto.String("push.proto"), Package: proto.String("push.v1"), Syntax: proto.String("proto3"),
@@ -56,7 +56,7 @@ var pushDescriptor = sync.OnceValue(func() protoreflect.MessageDescriptor {
 	return file.Messages().ByName("PushRequest")
 })
 
-// describeMessage returns a message whose fields are numbered from 1.
+// describeMessage returns the descriptor of a message whose fields are numbered from 1.
 func describeMessage(name string, fields ...*descriptorpb.FieldDescriptorProto) *descriptorpb.DescriptorProto {
 	for i, f := range fields {
 		f.Number = proto.Int32(int32(i + 1))
@@ -64,7 +64,6 @@ func describeMessage(name string, fields ...*descriptorpb.FieldDescriptorProto) 
 	return &descriptorpb.DescriptorProto{Name: &name, Field: fields}
 }
 
-// singularField returns a field with one value.
 func singularField(name string, kind descriptorpb.FieldDescriptorProto_Type) *descriptorpb.FieldDescriptorProto {
 	return &descriptorpb.FieldDescriptorProto{Name: &name, Type: &kind, Label: descriptorpb.FieldDescriptorProto_LABEL_OPTIONAL.Enum()}
 }
@@ -73,7 +72,7 @@ func stringField(name string) *descriptorpb.FieldDescriptorProto {
 	return singularField(name, descriptorpb.FieldDescriptorProto_TYPE_STRING)
 }
 
-// repeatedField returns a field with any number of messages.
+// repeatedField returns the descriptor of a repeated message field.
 func repeatedField(name, message string) *descriptorpb.FieldDescriptorProto {
 	f := singularField(name, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE)
 	f.Label, f.TypeName = descriptorpb.FieldDescriptorProto_LABEL_REPEATED.Enum(), proto.String(".push.v1."+message)

@@ -10,8 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Every field of the push API's message is known by its number, its type and both
-// of its names.
+// Every field has the same number, type and both names as in the push API.
 func TestPushDescriptorMatchesAPI(t *testing.T) {
 	var f func(got, want protoreflect.MessageDescriptor)
 	f = func(got, want protoreflect.MessageDescriptor) {
@@ -33,8 +32,8 @@ func TestPushDescriptorMatchesAPI(t *testing.T) {
 	f(pushDescriptor(), (&pushv1.PushRequest{}).ProtoReflect().Descriptor())
 }
 
-// What a push in JSON means is what the API's own messages make of it, in every
-// spelling. A push without a profile is bad input.
+// A JSON push is decoded as the API's generated code decodes it, in every notation. A push without
+// a profile is invalid.
 func TestJSONPushMatchesGeneratedCode(t *testing.T) {
 	f := func(status int, body string) {
 		t.Helper()
@@ -46,7 +45,7 @@ func TestJSONPushMatchesGeneratedCode(t *testing.T) {
 		var m pushv1.PushRequest
 		err := protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal([]byte(body), &m)
 		if status == http.StatusOK && err != nil {
-			t.Fatalf("%s: the library refuses it: %v", body, err)
+			t.Fatalf("%s: the library rejects it: %v", body, err)
 		}
 		if status == http.StatusOK {
 			for _, s := range m.Series {
@@ -72,18 +71,18 @@ func TestJSONPushMatchesGeneratedCode(t *testing.T) {
 	f(http.StatusOK, push(`{"rawProfile": "b25l", "ID": "1"}`))
 	f(http.StatusOK, push(`{"raw_profile": "b25l", "ID": "1"}`))
 	f(http.StatusOK, push(`{"raw_profile": "b25l"}, {"rawProfile": "dHdv"}`))
-	f(http.StatusOK, push(`{"raw_profile": "-_8"}`)) // the alphabet of URLs, without padding
+	f(http.StatusOK, push(`{"raw_profile": "-_8"}`)) // URL-safe alphabet, without padding
 	f(http.StatusOK, push(`{"raw_profile": "+/8="}`))
 	f(http.StatusOK, push(`{"raw_profile": "b25l", "ID": null, "unknown": {"a": [1]}}`))
 	f(http.StatusOK, `{"unknown": 1, "series": [{"labels": [{"name": "größe", "value": "x", "b": 1}], "annotations": [{"key": "k", "value": "v"}], "samples": [{"raw_profile": "b25l"}]}]}`)
 
 	f(http.StatusBadRequest, push(`{"ID": "1"}`))
 	f(http.StatusBadRequest, push(`{"raw_profile": ""}`))
-	f(http.StatusBadRequest, push(`{"raw_profile": "b25l"}, {"RAWPROFILE": "b25l"}`)) // names have one case
+	f(http.StatusBadRequest, push(`{"raw_profile": "b25l"}, {"RAWPROFILE": "b25l"}`)) // names are case-sensitive
 	f(http.StatusBadRequest, push(``))
 	f(http.StatusBadRequest, `{}`)
 	f(http.StatusBadRequest, ``)
-	f(http.StatusBadRequest, push(`{"raw_profile": "b25l", "rawProfile": "b25l"}`)) // twice
+	f(http.StatusBadRequest, push(`{"raw_profile": "b25l", "rawProfile": "b25l"}`)) // duplicate field
 	f(http.StatusBadRequest, push(`{"raw_profile": "?"}`))
 	f(http.StatusBadRequest, push(`{"raw_profile": "b25l", "ID": 1}`))
 }

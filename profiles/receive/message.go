@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// pushRequest is the message push.v1.PushRequest, as far as it is read.
+// pushRequest holds the fields of push.v1.PushRequest that this package uses.
 type pushRequest struct{ Series []series }
 
 type series struct {
@@ -31,8 +31,8 @@ type sample struct {
 // pushResponse is the message push.v1.PushResponse, which is empty.
 type pushResponse struct{}
 
-// toProfiles returns what r pushes at a time. Without a profile in each sample, and
-// one at least, it is an error: a server would refuse it.
+// toProfiles returns the profiles of r with the timestamp at. It fails if there are no samples or a
+// sample has no profile, because a server would reject such a request.
 func (r *pushRequest) toProfiles(at time.Time) (list []profiles.Profile, err error) {
 	for i, s := range r.Series {
 		if err := s.checkLabels(); err != nil {
@@ -71,8 +71,7 @@ func (s series) checkLabels() error {
 	return nil
 }
 
-// buildLabels returns the labels of the series; of those with one name the last
-// counts.
+// buildLabels returns the labels of the series. If a name is repeated, the last value wins.
 func (s series) buildLabels() telemetry.Labels {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for _, l := range s.Labels {
@@ -81,17 +80,17 @@ func (s series) buildLabels() telemetry.Labels {
 	return b.Labels()
 }
 
-// protoCodec reads requests in protobuf, as package connect asks. The message
-// has four levels; each is a func of its fields.
+// protoCodec is the connect.Codec for protobuf requests. It decodes each of the four message types
+// field by field.
 type protoCodec struct{}
 
-// Name is that in the content type.
+// Name returns the name of the codec in the content type.
 func (protoCodec) Name() string { return "proto" }
 
-// Marshal returns the empty message, and the only one that is sent.
+// Marshal returns the empty message, which is the only response.
 func (protoCodec) Marshal(any) ([]byte, error) { return []byte{}, nil }
 
-// Unmarshal reads a *pushRequest, which keeps nothing of b.
+// Unmarshal decodes b into a *pushRequest. It does not retain b.
 func (protoCodec) Unmarshal(b []byte, message any) error {
 	req, ok := message.(*pushRequest)
 	if !ok {
@@ -146,8 +145,7 @@ func (s *sample) setField(n protowire.Number, v []byte) error {
 	return nil
 }
 
-// forEachBytesField calls f with each field of a message that has a length. Others are
-// stepped over.
+// forEachBytesField calls f for each length-delimited field of a message, and skips other fields.
 func forEachBytesField(b []byte, f func(protowire.Number, []byte) error) error {
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)

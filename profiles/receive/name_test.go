@@ -9,8 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// Names of /ingest mean what the library of the API reads in them, wherever it
-// takes them.
+// parseName agrees with labelset.Parse on every name that the latter accepts.
 func FuzzParseName(f *testing.F) {
 	for _, name := range []string{
 		"app", "app{}", "app{a=b}", " app { a = b , c=d }", "app{a=b", "app{a=b}c=d}", "app{a=b,}", "app{=b}", "app{a,b=c}",
@@ -31,7 +30,7 @@ func FuzzParseName(f *testing.F) {
 	})
 }
 
-// Label names in UTF-8 are passed on; what is not text is refused.
+// UTF-8 label names are forwarded; invalid UTF-8 is rejected.
 func TestIngestAcceptsUTF8LabelNames(t *testing.T) {
 	next := &recorder{}
 	if code := post(t, next, "/ingest?name=shop{gr%C3%B6%C3%9Fe=xl,k8s.pod/name=a-b}", []byte("a 1")); code != http.StatusOK || len(next.got) != 1 {

@@ -1,16 +1,15 @@
-// Package receive takes profiles that others push: by the push API of
-// Pyroscope, over the protocols of connect and gRPC, and by the older POST
-// /ingest.
+// Package receive accepts pushed profiles. It serves the Pyroscope push API, over the Connect and
+// gRPC protocols, and the legacy POST /ingest.
 //
 //	POST /push.v1.PusherService/Push ─► decode ─► profiles ─┐
 //	POST /ingest?name=app{tag=value} ─► body as it is ──────┴─► Sink
 //
-// A request is answered when the sink has taken everything in it. What /ingest
-// is sent goes on as it came, its parameters included; only its labels may
-// change on the way.
+// The response is sent once the sink has accepted the whole request. A request to /ingest is
+// forwarded as it is, including its parameters; only its labels may change.
 //
-// Invariant: nothing of a request is kept in memory after its answer.
-// Invariant: no request takes more than maxBody bytes, inflated.
+// Invariant: no part of a request stays in memory after the response.
+//
+// Invariant: a decompressed request is at most maxBody bytes.
 package receive
 
 import (
@@ -36,22 +35,22 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Paths that a Receiver answers.
+// Paths that a Receiver serves.
 const (
 	PathPush   = "/push.v1.PusherService/Push"
 	PathIngest = "/ingest"
 )
 
-// maxBody is how large a request may be, in bytes, inflated.
+// maxBody is the maximum size of a decompressed request, in bytes.
 const maxBody = 64 << 20
 
-// Config says where profiles go.
+// Config configures a Receiver.
 type Config struct {
-	Next profiles.Sink // nil: they are dropped
-	Log  *slog.Logger  // nil: silence; Update ignores it
+	Next profiles.Sink // nil: profiles are dropped
+	Log  *slog.Logger  // nil: no logging; Update ignores it
 
-	// Live is told of the profiles that came, Flow how many did. Both may be nil;
-	// Update ignores them.
+	// Live receives a line for each profile, and Flow counts the profiles. Both may be nil; Update
+	// ignores them.
 	Live *live.Feed
 	Flow *live.Flow
 
@@ -81,7 +80,7 @@ func New(cfg Config) *Receiver {
 	return r
 }
 
-// Update replaces where profiles go.
+// Update replaces the next sink.
 func (r *Receiver) Update(cfg Config) {
 	next := cfg.Next
 	if next == nil {
@@ -90,14 +89,14 @@ func (r *Receiver) Update(cfg Config) {
 	r.next.Store(&next)
 }
 
-// ServeHTTP takes a request.
+// ServeHTTP implements http.Handler.
 func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) { r.mux.ServeHTTP(w, req) }
 
-// forwardProfiles passes on what came in one request.
+// forwardProfiles appends the profiles of one request to the next sink.
 func (r *Receiver) forwardProfiles(ctx context.Context, list []profiles.Profile) error {
 	err := (*r.next.Load()).Append(ctx, list)
 	if r.flow.AddForwarded(accounting.Profiles, len(list), err); err != nil {
-		r.log.Warn("cannot pass on profiles that were pushed", "profiles", len(list), "err", err)
+		r.log.Warn("cannot forward pushed profiles", "profiles", len(list), "err", err)
 		return err
 	}
 	for _, p := range list {
@@ -106,7 +105,7 @@ func (r *Receiver) forwardProfiles(ctx context.Context, list []profiles.Profile)
 	return nil
 }
 
-// handlePush answers a request of the push API.
+// handlePush serves a request to the push API.
 func (r *Receiver) handlePush(ctx context.Context, req *connect.Request[rawRequest]) (*connect.Response[pushResponse], error) {
 	decoded, err := req.Msg.decode(ctx)
 	if err != nil {
@@ -126,7 +125,7 @@ func (r *Receiver) handlePush(ctx context.Context, req *connect.Request[rawReque
 	return connect.NewResponse(&pushResponse{}), nil
 }
 
-// handleIngest answers a request to /ingest.
+// handleIngest serves a request to /ingest.
 func (r *Receiver) handleIngest(w http.ResponseWriter, req *http.Request) {
 	reserved := r.memory.ReserveForRequest()
 	defer reserved.Release()
@@ -157,9 +156,8 @@ func (r *Receiver) handleIngest(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// parseName returns the labels in the parameter name, as in app{tag=value,…}. It
-// reads them as labelset.Parse does, but takes names in UTF-8: whether those are
-// good is for the server to say.
+// parseName returns the labels in the name parameter, as in app{tag=value,…}. It works like
+// labelset.Parse, but accepts UTF-8 names and leaves their validation to the server.
 func parseName(name string) (telemetry.Labels, error) {
 	none := labels.EmptyLabels()
 	app, rest, _ := strings.Cut(name, "{")
@@ -184,7 +182,7 @@ func parseName(name string) (telemetry.Labels, error) {
 		label, after := strings.TrimSpace(rest[:equals]), rest[equals+1:]
 		end := strings.IndexAny(after, ",}")
 		if end < 0 {
-			return labels.FromMap(set), nil // it is cut short, and the last label left out
+			return labels.FromMap(set), nil // truncated: the last label is omitted
 		}
 		if label == "" {
 			return none, fmt.Errorf("parse parameter name: a label of %q has no name", name)
@@ -193,8 +191,8 @@ func parseName(name string) (telemetry.Labels, error) {
 	}
 }
 
-// withService returns lset with the label service_name. Where there is none, the
-// name is what senders call the service; else it is kept as app_name.
+// withService returns lset with a service_name label. If the label is missing, it is set to
+// __name__, which senders use for the service. Otherwise __name__ is copied to app_name.
 func withService(lset telemetry.Labels) telemetry.Labels {
 	b := labels.NewBuilder(lset)
 	name := lset.Get(profiles.LabelName)

@@ -20,7 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/profiles"
 )
 
-// A recorder is a sink that keeps what it was given.
+// A recorder is a sink that stores the appended profiles.
 type recorder struct {
 	mu   sync.Mutex
 	got  []profiles.Profile
@@ -34,7 +34,7 @@ func (r *recorder) Append(_ context.Context, list []profiles.Profile) error {
 	return r.fail
 }
 
-// newPushRequest is what the library sends: two series, of one and two profiles.
+// newPushRequest returns a request with two series, of one and two profiles.
 func newPushRequest() *pushv1.PushRequest {
 	pair := func(name, value string) *typesv1.LabelPair { return &typesv1.LabelPair{Name: name, Value: value} }
 	return &pushv1.PushRequest{Series: []*pushv1.RawProfileSeries{
@@ -50,7 +50,6 @@ func newPushRequest() *pushv1.PushRequest {
 	}}
 }
 
-// Clients of the push API are understood, whatever protocol they speak.
 func TestPushIsAcceptedInEveryProtocol(t *testing.T) {
 	f := func(name string, opts ...connect.ClientOption) {
 		t.Run(name, func(t *testing.T) {
@@ -139,15 +138,14 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 	f(http.StatusUnsupportedMediaType, PathPush, nil, "Content-Type", "text/plain")
 	f(http.StatusBadRequest, PathPush, []byte("\x0a\xff"), "Content-Type", "application/proto")
 	if got := post(t, &recorder{fail: profiles.ErrLabels}, "/ingest?name=a", nil); got != http.StatusBadRequest {
-		t.Errorf("labels that nobody takes: status %d", got)
+		t.Errorf("invalid labels: status %d", got)
 	}
 	if got := post(t, &recorder{fail: errors.New("full")}, "/ingest?name=a", nil); got != http.StatusInternalServerError {
-		t.Errorf("a full log: status %d", got)
+		t.Errorf("full queue: status %d", got)
 	}
 }
 
-// The decoder reads what the library writes, and agrees with it about bytes that
-// nobody wrote.
+// The decoder agrees with the generated code on every input that the latter accepts.
 func FuzzDecodePush(f *testing.F) {
 	whole, err := proto.Marshal(newPushRequest())
 	if err != nil {
@@ -161,7 +159,7 @@ func FuzzDecodePush(f *testing.F) {
 		var theirs pushv1.PushRequest
 		err, oracle := protoCodec{}.Unmarshal(b, &ours), proto.Unmarshal(b, &theirs)
 		if oracle != nil {
-			return // ours does not look into what it does not need
+			return // our decoder does not validate the fields that it skips
 		}
 		if err != nil {
 			t.Fatalf("the library reads it: %v", err)

@@ -9,22 +9,23 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// entryBytes is the average size that the cache allows for the labels of a pair.
+// entryBytes is the average size that the cache allows for the labels of an entry.
 const entryBytes = 4 << 10
 
-// A cache has the results of the rules, by the hash of the labels. It is safe for concurrent use.
+// A cache stores the results of the rules by label hash. It is safe for concurrent use.
 type cache struct {
 	mu      sync.Mutex
 	entries *generic.Cache[uint64, cacheEntry]
 }
 
-// A cacheEntry is labels before and after the rules; after is empty if they drop them.
+// A cacheEntry holds the labels before and after the rules; after is empty if the series is
+// dropped.
 type cacheEntry struct {
 	before, after telemetry.Labels
-	rule          int // the last one that was applied
+	rule          int // index of the last rule applied
 }
 
-// newCache returns a cache of about size pairs.
+// newCache returns a cache of about size entries.
 func newCache(size int) *cache {
 	return &cache{entries: generic.New[uint64, cacheEntry](size, min(size, 1<<30)*entryBytes)}
 }
@@ -44,7 +45,7 @@ func (c *cache) put(e cacheEntry) {
 	c.entries.Put(e.before.Hash(), e, int(e.before.ByteSize()+e.after.ByteSize()))
 }
 
-// size returns the number of pairs.
+// size returns the number of entries.
 func (c *cache) size() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,7 +2,7 @@ package relabel
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics are those that dashboards know.
+// metrics holds the metrics, under the names that existing dashboards use.
 type metrics struct {
 	all                         []prometheus.Collector
 	processed, written, dropped prometheus.Counter
@@ -10,8 +10,7 @@ type metrics struct {
 	latency                     prometheus.Histogram
 }
 
-// newMetrics returns metrics that are not registered yet. size is that of the
-// cache.
+// newMetrics returns unregistered metrics. size returns the size of the cache.
 func newMetrics(size func() float64) *metrics {
 	m := &metrics{}
 	counter := func(name, help string) prometheus.Counter {
@@ -35,13 +34,13 @@ func newMetrics(size func() float64) *metrics {
 	return m
 }
 
-// register adds them to a registry; nil is none.
+// register registers the metrics, unless registry is nil.
 func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
 	for _, c := range m.all {
-		// Where another instance has put its own there, those stay.
+		// Collectors that another instance has already registered stay in place.
 		_ = registry.Register(c)
 	}
 }

@@ -1,9 +1,9 @@
 // Package relabel rewrites, keeps and drops profiles by rules on their labels.
 //
-// Labels are worked out once for each series: a cache of bounded size knows what
-// became of them. Profiles pass as they are.
+// The rules are applied once per series, and a bounded cache stores the result. The profile data is
+// not changed.
 //
-// Invariant: a profile that the rules drop is counted, and is no error.
+// Invariant: a profile that the rules drop is counted, and is not an error.
 package relabel
 
 import (
@@ -21,21 +21,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Config says what is done to profiles and where they go then.
+// Config holds the rules and the next sink.
 type Config struct {
 	Rules     []*relabel.Config     // applied in order; valid
 	Next      profiles.Sink         // nil: every profile is dropped
-	CacheSize int                   // series whose labels are remembered, about; at least 1
+	CacheSize int                   // approximate number of cached series; at least 1
 	Registry  prometheus.Registerer // nil: no metrics; Update ignores it
 
-	// Live is told of the profiles that pass, Flow how many do. Both may be nil;
-	// Update ignores them.
+	// Live receives a line for each profile, and Flow counts the forwarded profiles. Both may be
+	// nil; Update ignores them.
 	Live *live.Feed
 	Flow *live.Flow
 }
 
-// Rules is a profiles.Sink. Any number of goroutines may use it at the same
-// time.
+// Rules is a profiles.Sink. It is safe for concurrent use.
 type Rules struct {
 	metrics *metrics
 	live    *live.Feed
@@ -43,8 +42,8 @@ type Rules struct {
 	active  atomic.Pointer[activeConfig]
 }
 
-// An activeConfig is what Append works with. It is replaced, never changed, but for its
-// cache.
+// An activeConfig is the configuration that Append uses. It is immutable except for its cache;
+// Update replaces it.
 type activeConfig struct {
 	rules []*relabel.Config
 	next  profiles.Sink
@@ -61,8 +60,7 @@ func New(cfg Config) *Rules {
 	return r
 }
 
-// Update replaces rules and next sink, and forgets what the rules before made
-// of labels.
+// Update replaces the rules and the next sink, and clears the cache.
 func (r *Rules) Update(cfg Config) {
 	next := cfg.Next
 	if next == nil {
@@ -72,8 +70,7 @@ func (r *Rules) Update(cfg Config) {
 	r.active.Store(&activeConfig{rules: cfg.Rules, steps: steps, next: next, cache: newCache(cfg.CacheSize)})
 }
 
-// Append passes on those of list that the rules keep. What it returns is what
-// the next sink does.
+// Append forwards the profiles that the rules keep, and returns the error of the next sink.
 func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
 	active := r.active.Load()
 	kept := make([]profiles.Profile, 0, len(list))
@@ -103,7 +100,7 @@ func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
 	return err
 }
 
-// formatResult says what the rules make of labels.
+// formatResult returns the live debugging line for one profile.
 func formatResult(before, after telemetry.Labels, keep bool) string {
 	if !keep {
 		return before.String() + " => dropped"

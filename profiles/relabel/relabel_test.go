@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A recorder is a sink that remembers the labels it was given.
+// A recorder is a sink that stores the appended profiles as text.
 type recorder struct {
 	mu   sync.Mutex
 	got  []string
@@ -51,8 +51,7 @@ func newProfiles(values ...string) (out []profiles.Profile) {
 	return out
 }
 
-// Rules change labels and drop profiles; what is known of a series is used
-// again, and forgotten when the rules change.
+// Rules change labels and drop profiles. The result for a series is cached until the rules change.
 func TestRulesAreAppliedOncePerSeries(t *testing.T) {
 	next := &recorder{}
 	reg := prometheus.NewRegistry()
@@ -97,7 +96,7 @@ func TestRulesAreAppliedOncePerSeries(t *testing.T) {
 	}
 }
 
-// The error of the next sink comes back; what is dropped never gets there.
+// The error of the next sink is returned, but dropped profiles never reach that sink.
 func TestNextSinkErrorIsReturned(t *testing.T) {
 	broken := errors.New("broken")
 	rules := relabel.New(relabel.Config{
@@ -111,8 +110,7 @@ func TestNextSinkErrorIsReturned(t *testing.T) {
 	}
 }
 
-// The cache stays within its bounds, and a series that goes on stays in it,
-// whatever else comes.
+// The cache stays within its limit, and an active series is not evicted by other series.
 func TestCacheIsBounded(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	rules := relabel.New(relabel.Config{
@@ -142,7 +140,6 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 }
 
-// Updates and appends may come at the same time.
 func TestConcurrentUpdateAndAppend(t *testing.T) {
 	next := &recorder{}
 	cfg := relabel.Config{Next: next, CacheSize: 10, Rules: []*promrelabel.Config{newRule(promrelabel.Replace, "a", "(.*)", "b", "x")}}
@@ -166,7 +163,7 @@ func TestConcurrentUpdateAndAppend(t *testing.T) {
 	}
 }
 
-// Who watches sees each profile before and after the rules.
+// A watcher sees the labels of each profile before and after the rules.
 func TestWatchersSeeBeforeAndAfter(t *testing.T) {
 	feed := new(live.Feed)
 	w := feed.Watch(1)
