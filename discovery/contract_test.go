@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/discovery/sdtest"
 )
 
-// groupOf is one target group in the JSON of file and HTTP discovery.
-func groupOf(addresses []string) []byte {
+// encodeGroup is one target group in the JSON of file and HTTP discovery.
+func encodeGroup(addresses []string) []byte {
 	if len(addresses) == 0 {
 		return []byte(`[]`)
 	}
@@ -29,7 +29,7 @@ func groupOf(addresses []string) []byte {
 	return text
 }
 
-func TestFileKeepsTheContract(t *testing.T) {
+func TestFileProviderContract(t *testing.T) {
 	sdtest.TestProvider(t, func(t *testing.T) sdtest.Source {
 		path := filepath.Join(t.TempDir(), "targets.json")
 		return sdtest.Source{
@@ -37,7 +37,7 @@ func TestFileKeepsTheContract(t *testing.T) {
 			Set: func(t *testing.T, addresses ...string) {
 				t.Helper()
 				next := path + ".next"
-				if err := os.WriteFile(next, groupOf(addresses), 0o600); err != nil {
+				if err := os.WriteFile(next, encodeGroup(addresses), 0o600); err != nil {
 					t.Fatal(err)
 				}
 				if err := os.Rename(next, path); err != nil {
@@ -48,10 +48,10 @@ func TestFileKeepsTheContract(t *testing.T) {
 	})
 }
 
-func TestHTTPKeepsTheContract(t *testing.T) {
+func TestHTTPProviderContract(t *testing.T) {
 	sdtest.TestProvider(t, func(t *testing.T) sdtest.Source {
 		var body atomic.Value
-		body.Store(groupOf(nil))
+		body.Store(encodeGroup(nil))
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			w.Header().Set("Connection", "close")
@@ -60,7 +60,7 @@ func TestHTTPKeepsTheContract(t *testing.T) {
 		t.Cleanup(srv.Close)
 		return sdtest.Source{
 			Config: &lists.Server{URL: srv.URL, Every: 20 * time.Millisecond, HTTP: config.DefaultHTTPClientConfig},
-			Set:    func(_ *testing.T, addresses ...string) { body.Store(groupOf(addresses)) },
+			Set:    func(_ *testing.T, addresses ...string) { body.Store(encodeGroup(addresses)) },
 		}
 	})
 }

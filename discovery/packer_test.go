@@ -17,16 +17,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A packer is a configuration and its targetlist.Discoverer, which sends what it receives.
-type packer struct {
+// A fakePackedDiscoverer is a configuration and its targetlist.Discoverer, which sends what it receives.
+type fakePackedDiscoverer struct {
 	sd.StaticConfig
 	sd.Discoverer
 	groups chan []targetlist.Group
 }
 
-func (p packer) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) { return p, nil }
+func (p fakePackedDiscoverer) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) {
+	return p, nil
+}
 
-func (p packer) RunPacked(ctx context.Context, out chan<- []targetlist.Group) {
+func (p fakePackedDiscoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Group) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -41,7 +43,7 @@ func TestPackedGroupsArePublishedWhenTheyAreCompleteOrUrgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var sizes []int
-		source := packer{groups: make(chan []targetlist.Group)}
+		source := fakePackedDiscoverer{groups: make(chan []targetlist.Group)}
 		p, err := New(Config{Source: source, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Publish: func(list []telemetry.Target) {
 			mu.Lock()
 			defer mu.Unlock()

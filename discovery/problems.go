@@ -16,54 +16,54 @@ type Problems struct {
 	Since time.Time // when the first of them was noticed, or the last one ended; zero: no attempt has ended
 }
 
-// A listener is the log of the discoverers. These say what goes wrong there and
+// A problemHandler is the log of the discoverers. These say what goes wrong there and
 // nowhere else, and they say it again at each attempt. The listener passes on what
 // is new and keeps what still holds.
 //
 // An attempt ends when groups are sent, or with the message refreshFailed. What
 // was logged as an error during the last one are the problems.
-type listener struct {
+type problemHandler struct {
 	slog.Handler
-	*journal
+	*problemTracker
 }
 
 // refreshFailed is what the library logs when an attempt ends without groups.
 const refreshFailed = "Unable to refresh target groups"
 
-// A journal is what listeners share that differ in their attributes.
-type journal struct {
-	mu      sync.Mutex
-	last    []string // logged during the last attempt that has ended, as keys
-	current []string // during this one
-	errors  []string // the errors of this one
-	now     Problems
-	waiting bool // now is but that there was no answer yet, which nobody was told
+// A problemTracker is what listeners share that differ in their attributes.
+type problemTracker struct {
+	mu               sync.Mutex
+	last             []string // logged during the last attempt that has ended, as keys
+	current          []string // during this one
+	errors           []string // the errors of this one
+	state            Problems
+	awaitingResponse bool // now is but that there was no answer yet, which nobody was told
 }
 
 // WithAttrs returns a listener with the same journal.
-func (l listener) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return listener{l.Handler.WithAttrs(attrs), l.journal}
+func (l problemHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return problemHandler{l.Handler.WithAttrs(attrs), l.problemTracker}
 }
 
 // WithGroup returns a listener with the same journal.
-func (l listener) WithGroup(name string) slog.Handler {
-	return listener{l.Handler.WithGroup(name), l.journal}
+func (l problemHandler) WithGroup(name string) slog.Handler {
+	return problemHandler{l.Handler.WithGroup(name), l.problemTracker}
 }
 
 // Handle passes a record on, unless it is a warning or an error that was logged
 // during the last attempt or this one.
-func (l listener) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level >= slog.LevelWarn && !l.note(&r) {
+func (l problemHandler) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level >= slog.LevelWarn && !l.addRecord(&r) {
 		return nil
 	}
 	return l.Handler.Handle(ctx, r)
 }
 
-// port matches the local port of a connection, another one at each attempt.
-var port = regexp.MustCompile(`:\d+->`)
+// localPortPattern matches the local port of a connection, another one at each attempt.
+var localPortPattern = regexp.MustCompile(`:\d+->`)
 
-// note takes a record into the journal and reports whether it is news.
-func (j *journal) note(r *slog.Record) bool {
+// addRecord takes a record into the journal and reports whether it is news.
+func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 	text := r.Message
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "err" {
@@ -71,65 +71,65 @@ func (j *journal) note(r *slog.Record) bool {
 		}
 		return a.Key != "err"
 	})
-	key := port.ReplaceAllString(r.Message+text, ":->")
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	isNew := !slices.Contains(j.last, key) && !slices.Contains(j.current, key)
-	if !slices.Contains(j.current, key) {
-		j.current = append(j.current, key)
+	key := localPortPattern.ReplaceAllString(r.Message+text, ":->")
+	tracker.mu.Lock()
+	defer tracker.mu.Unlock()
+	isNew := !slices.Contains(tracker.last, key) && !slices.Contains(tracker.current, key)
+	if !slices.Contains(tracker.current, key) {
+		tracker.current = append(tracker.current, key)
 		if r.Level >= slog.LevelError {
-			j.errors = append(j.errors, text)
+			tracker.errors = append(tracker.errors, text)
 		}
 	}
 	if r.Message == refreshFailed {
-		j.endLocked(r.Time)
+		tracker.endAttemptLocked(r.Time)
 	}
 	return isNew
 }
 
-// end ends an attempt. It reports whether it was the first without a problem that
+// endAttempt ends an attempt. It reports whether it was the first without a problem that
 // was logged.
-func (j *journal) end(now time.Time) (recovered bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	had := len(j.now.List) > 0 && !j.waiting
-	j.endLocked(now)
-	return had && len(j.now.List) == 0
+func (tracker *problemTracker) endAttempt(now time.Time) (recovered bool) {
+	tracker.mu.Lock()
+	defer tracker.mu.Unlock()
+	had := len(tracker.state.List) > 0 && !tracker.awaitingResponse
+	tracker.endAttemptLocked(now)
+	return had && len(tracker.state.List) == 0
 }
 
-// endLocked makes the errors of this attempt the problems. It needs mu.
-func (j *journal) endLocked(now time.Time) {
-	if had, has := len(j.now.List) > 0, len(j.errors) > 0; had == has && !j.now.Since.IsZero() {
-		now = j.now.Since
+// endAttemptLocked makes the errors of this attempt the problems. It needs mu.
+func (tracker *problemTracker) endAttemptLocked(now time.Time) {
+	if had, has := len(tracker.state.List) > 0, len(tracker.errors) > 0; had == has && !tracker.state.Since.IsZero() {
+		now = tracker.state.Since
 	}
-	j.now, j.waiting = Problems{List: j.errors, Since: now}, false
-	j.last, j.current, j.errors = j.current, nil, nil
+	tracker.state, tracker.awaitingResponse = Problems{List: tracker.errors, Since: now}, false
+	tracker.last, tracker.current, tracker.errors = tracker.current, nil, nil
 }
 
-// silent notes that there was no answer at all yet, if nothing is known to be wrong.
-func (j *journal) silent(now time.Time) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if len(j.now.List) == 0 {
-		j.now, j.waiting = Problems{List: []string{"no answer yet"}, Since: now}, true
+// markNoResponse notes that there was no answer at all yet, if nothing is known to be wrong.
+func (tracker *problemTracker) markNoResponse(now time.Time) {
+	tracker.mu.Lock()
+	defer tracker.mu.Unlock()
+	if len(tracker.state.List) == 0 {
+		tracker.state, tracker.awaitingResponse = Problems{List: []string{"no answer yet"}, Since: now}, true
 	}
 }
 
 // problems returns what still holds.
-func (j *journal) problems() Problems {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.waiting && len(j.errors) > 0 { // Consul and Kuma retry within one attempt
-		return Problems{List: slices.Clone(j.errors), Since: j.now.Since}
+func (tracker *problemTracker) problems() Problems {
+	tracker.mu.Lock()
+	defer tracker.mu.Unlock()
+	if tracker.awaitingResponse && len(tracker.errors) > 0 { // Consul and Kuma retry within one attempt
+		return Problems{List: slices.Clone(tracker.errors), Since: tracker.state.Since}
 	}
-	return j.now
+	return tracker.state
 }
 
 // String returns the problems in one line; the first of many.
 func (p Problems) String() string {
-	const most = 3
-	if n := len(p.List); n > most {
-		return strings.Join(p.List[:most], "; ") + "; and more"
+	const maxShown = 3
+	if n := len(p.List); n > maxShown {
+		return strings.Join(p.List[:maxShown], "; ") + "; and more"
 	}
 	return strings.Join(p.List, "; ")
 }

@@ -59,13 +59,13 @@ type Config struct {
 const (
 	defaultEvery = 5 * time.Second
 
-	// settle is how long a discoverer may take to send its first groups one
+	// settleDelay is how long a discoverer may take to send its first groups one
 	// by one before the first list is published.
-	settle = 250 * time.Millisecond
+	settleDelay = 250 * time.Millisecond
 
-	// calm is how long the groups must have been the same before targets are
+	// removalDelay is how long the groups must have been the same before targets are
 	// dropped, if no change is older than Config.Every.
-	calm = 2500 * time.Millisecond
+	removalDelay = 2500 * time.Millisecond
 )
 
 // A Provider runs one discoverer after another and publishes what they find.
@@ -73,14 +73,14 @@ type Provider struct {
 	conf    Config
 	metrics sd.DiscovererMetrics
 	current *cell.Cell[sd.Discoverer]
-	journal *journal
+	tracker *problemTracker
 	log     *slog.Logger // of the discoverers
 
 	hasAnswered atomic.Bool
 
 	// Run's own.
-	last targetlist.Index // the last list that was published
-	sent time.Time        // when that was; zero before
+	last        targetlist.Index // the last list that was published
+	publishedAt time.Time        // when that was; zero before
 }
 
 // New returns a Provider with its metrics registered, or an error that says
@@ -97,12 +97,12 @@ func New(cfg Config) (*Provider, error) {
 	if err := metrics.Register(); err != nil {
 		return nil, fmt.Errorf("register discovery metrics: %w", err)
 	}
-	j := &journal{}
-	p := &Provider{conf: cfg, metrics: metrics, journal: j, log: slog.New(listener{cfg.Log.Handler(), j})}
-	if err := cfg.Registry.Register(p.gauge()); err != nil {
+	tracker := &problemTracker{}
+	p := &Provider{conf: cfg, metrics: metrics, tracker: tracker, log: slog.New(problemHandler{cfg.Log.Handler(), tracker})}
+	if err := cfg.Registry.Register(p.newProblemsGauge()); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	d, err := p.discoverer(cfg.Source)
+	d, err := p.newDiscoverer(cfg.Source)
 	if err != nil {
 		return nil, err
 	}
@@ -110,8 +110,8 @@ func New(cfg Config) (*Provider, error) {
 	return p, nil
 }
 
-// discoverer sets a discoverer up; it does nothing until it is run.
-func (p *Provider) discoverer(source sd.Config) (sd.Discoverer, error) {
+// newDiscoverer sets a discoverer up; it does nothing until it is run.
+func (p *Provider) newDiscoverer(source sd.Config) (sd.Discoverer, error) {
 	d, err := sdguard.NewDiscoverer(source, sd.DiscovererOptions{
 		Logger:  p.log,
 		Metrics: p.metrics,
@@ -123,8 +123,8 @@ func (p *Provider) discoverer(source sd.Config) (sd.Discoverer, error) {
 	return d, nil
 }
 
-// gauge returns the metric of the problems.
-func (p *Provider) gauge() prometheus.Collector {
+// newProblemsGauge returns the metric of the problems.
+func (p *Provider) newProblemsGauge() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "divvy_discovery_problems",
 		Help: "Problems that keep the component from finding all targets; its health names them.",
@@ -134,7 +134,7 @@ func (p *Provider) gauge() prometheus.Collector {
 // Problems returns what keeps p from finding all targets. Any number of goroutines
 // may ask.
 func (p *Provider) Problems() Problems {
-	all := p.journal.problems()
+	all := p.tracker.problems()
 	if p.conf.Access == nil {
 		return all
 	}
@@ -153,7 +153,7 @@ func (p *Provider) HasAnswered() bool { return p.hasAnswered.Load() }
 // Update replaces the discoverer by one for source, which is of the same kind.
 // An error has changed nothing.
 func (p *Provider) Update(source sd.Config) error {
-	d, err := p.discoverer(source)
+	d, err := p.newDiscoverer(source)
 	if err != nil {
 		return err
 	}
@@ -165,12 +165,12 @@ func (p *Provider) Update(source sd.Config) error {
 func (p *Provider) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		d, replaced := p.current.Get()
-		p.follow(ctx, d, replaced)
+		p.runDiscoverer(ctx, d, replaced)
 	}
 }
 
-// follow runs d until ctx is done or d is replaced, and has joined it then.
-func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan struct{}) {
+// runDiscoverer runs d until ctx is done or d is replaced, and has joined it then.
+func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
@@ -183,12 +183,12 @@ func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan 
 		wg.Go(func() { d.Run(ctx, updates) })
 	}
 
-	found, changes := targetlist.Groups{}, changes{patience: time.Now().Add(p.patience())}
-	due := time.NewTimer(p.patience())
+	found, changes := targetlist.Groups{}, pendingChanges{graceDeadline: time.Now().Add(p.firstResponseTimeout())}
+	due := time.NewTimer(p.firstResponseTimeout())
 	defer due.Stop()
 	first, armed := true, true
 	receive := func(list []targetlist.Group) {
-		if p.journal.end(time.Now()) {
+		if p.tracker.endAttempt(time.Now()) {
 			p.conf.Log.Info("discovery works again")
 		}
 		if found.Merge(list) {
@@ -197,12 +197,12 @@ func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan 
 		switch {
 		case changes.isUrgent:
 		case first:
-			due.Reset(min(settle, p.conf.Every))
+			due.Reset(min(settleDelay, p.conf.Every))
 		case slices.ContainsFunc(list, func(g targetlist.Group) bool { return g.IsUrgent }):
 			changes.isUrgent = true
-			due.Reset(min(settle, p.conf.Every))
+			due.Reset(min(settleDelay, p.conf.Every))
 		case !armed:
-			due.Reset(max(settle, p.conf.Every-time.Since(p.sent)))
+			due.Reset(max(settleDelay, p.conf.Every-time.Since(p.publishedAt)))
 		}
 		first, armed = false, true
 	}
@@ -221,61 +221,61 @@ func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan 
 				updates = nil
 			}
 		case <-due.C:
-			if first && isPacker && !p.sent.IsZero() {
+			if first && isPacker && !p.publishedAt.IsZero() {
 				continue
 			}
 			if first && p.conf.Access == nil {
-				p.journal.silent(time.Now())
+				p.tracker.markNoResponse(time.Now())
 			}
-			if rest := p.publish(&found, changes); rest > 0 {
-				due.Reset(rest)
+			if delay := p.publishTargets(&found, changes); delay > 0 {
+				due.Reset(delay)
 				continue
 			}
-			armed, changes.first, changes.patience, changes.isUrgent = false, time.Time{}, time.Time{}, false
+			armed, changes.first, changes.graceDeadline, changes.isUrgent = false, time.Time{}, time.Time{}, false
 			p.hasAnswered.CompareAndSwap(false, !first)
 		}
 	}
 }
 
-// changes are when the groups changed for the first and the last time since the
+// pendingChanges are when the groups changed for the first and the last time since the
 // last list. Before the first list of a discoverer patience is until when it may
 // have problems without being taken at its word.
-type changes struct {
-	first, last, patience time.Time
-	isUrgent              bool
+type pendingChanges struct {
+	first, last, graceDeadline time.Time
+	isUrgent                   bool
 }
 
-func (c *changes) add(now time.Time) {
+func (c *pendingChanges) add(now time.Time) {
 	if c.last = now; c.first.IsZero() {
 		c.first = now
 	}
 }
 
-// rest returns for how much longer a list that lacks targets of the last one must
+// remainingRemovalDelay returns for how much longer a list that lacks targets of the last one must
 // wait: until the groups are calm, or, where they never are, until they
 // have settled for a moment, for twice Every at most.
-func (p *Provider) rest(c changes) time.Duration {
+func (p *Provider) remainingRemovalDelay(c pendingChanges) time.Duration {
 	now := time.Now()
-	isFirst, fails := !c.patience.IsZero(), len(p.Problems().List) > 0
+	isFirst, hasProblems := !c.graceDeadline.IsZero(), len(p.Problems().List) > 0
 	switch {
-	case c.isUrgent, isFirst && !fails:
+	case c.isUrgent, isFirst && !hasProblems:
 		return 0
 	case isFirst:
-		return c.patience.Sub(now)
+		return c.graceDeadline.Sub(now)
 	}
-	need := min(calm, p.conf.Every/2)
+	quietPeriod := min(removalDelay, p.conf.Every/2)
 	switch age := now.Sub(c.first); {
 	case age >= 2*p.conf.Every:
 		return 0
 	case age >= p.conf.Every:
-		need = min(settle, need)
+		quietPeriod = min(settleDelay, quietPeriod)
 	}
-	return need - now.Sub(c.last)
+	return quietPeriod - now.Sub(c.last)
 }
 
 // compareLists reports whether a list lacks targets of its predecessor, which has the given length,
 // and whether it equals it. positions is the result of targetlist.Index.Match.
-func compareLists(length int, positions []int32) (lacks, isEqual bool) {
+func compareLists(length int, positions []int32) (hasRemovals, isEqual bool) {
 	isKept, isEqual := make([]bool, length), len(positions) == length
 	for i, at := range positions {
 		if isEqual = isEqual && int(at) == i; at >= 0 {
@@ -285,32 +285,32 @@ func compareLists(length int, positions []int32) (lacks, isEqual bool) {
 	return slices.Contains(isKept, false), isEqual
 }
 
-// patience is how long a discoverer may take for its first groups before it has
+// firstResponseTimeout is how long a discoverer may take for its first groups before it has
 // found nothing.
-func (p *Provider) patience() time.Duration {
-	if p.sent.IsZero() {
+func (p *Provider) firstResponseTimeout() time.Duration {
+	if p.publishedAt.IsZero() {
 		return p.conf.Every
 	}
 	return 6 * p.conf.Every
 }
 
-// publish passes the targets on if they are the first ones or have changed. It returns a positive
+// publishTargets passes the targets on if they are the first ones or have changed. It returns a positive
 // duration if they have to wait for that long.
-func (p *Provider) publish(found *targetlist.Groups, c changes) (rest time.Duration) {
-	if c.first.IsZero() && c.patience.IsZero() { // no group has changed
-		p.sent = time.Now()
+func (p *Provider) publishTargets(found *targetlist.Groups, c pendingChanges) (delay time.Duration) {
+	if c.first.IsZero() && c.graceDeadline.IsZero() { // no group has changed
+		p.publishedAt = time.Now()
 		return 0
 	}
 	list := found.List()
 	positions := p.last.Match(list)
-	lacks, isEqual := compareLists(p.last.Len(), positions)
-	if rest := p.rest(c); lacks && rest > 0 {
-		return rest
+	hasRemovals, isEqual := compareLists(p.last.Len(), positions)
+	if delay := p.remainingRemovalDelay(c); hasRemovals && delay > 0 {
+		return delay
 	}
-	if p.sent.IsZero() || !isEqual {
+	if p.publishedAt.IsZero() || !isEqual {
 		p.conf.Publish(list)
 	}
 	p.last.Replace(list, positions)
-	p.sent = time.Now()
+	p.publishedAt = time.Now()
 	return 0
 }

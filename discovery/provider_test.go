@@ -24,23 +24,23 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A script is a discoverer that does what the test says.
-type script func(ctx context.Context, up chan<- []*targetgroup.Group)
+// A discovererFunc is a discoverer that does what the test says.
+type discovererFunc func(ctx context.Context, up chan<- []*targetgroup.Group)
 
-func (script) Name() string { return "script" }
+func (discovererFunc) Name() string { return "script" }
 
-func (s script) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) { return s, nil }
+func (s discovererFunc) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) { return s, nil }
 
-func (script) NewDiscovererMetrics(prometheus.Registerer, sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
+func (discovererFunc) NewDiscovererMetrics(prometheus.Registerer, sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	return &sd.NoopDiscovererMetrics{}
 }
 
-func (s script) Run(ctx context.Context, up chan<- []*targetgroup.Group) { s(ctx, up) }
+func (s discovererFunc) Run(ctx context.Context, up chan<- []*targetgroup.Group) { s(ctx, up) }
 
-// silent finds nothing, ever.
-func silent(ctx context.Context, _ chan<- []*targetgroup.Group) { <-ctx.Done() }
+// sendNoGroups finds nothing, ever.
+func sendNoGroups(ctx context.Context, _ chan<- []*targetgroup.Group) { <-ctx.Done() }
 
-func groupAt(source string, addresses ...string) *targetgroup.Group {
+func newGroup(source string, addresses ...string) *targetgroup.Group {
 	tg := &targetgroup.Group{Source: source}
 	for _, a := range addresses {
 		tg.Targets = append(tg.Targets, model.LabelSet{"__address__": model.LabelValue(a)})
@@ -48,17 +48,17 @@ func groupAt(source string, addresses ...string) *targetgroup.Group {
 	return tg
 }
 
-// A list is one publication.
-type list struct {
+// A publishedList is one publication.
+type publishedList struct {
 	At        time.Duration // since the start
 	Addresses []string
 }
 
-// follow runs a provider of s for two minutes of a bubble and returns what it
+// runProvider runs a provider of s for two minutes of a bubble and returns what it
 // published. during is called once Run runs.
-func follow(t *testing.T, s sd.Config, during func(p *Provider)) []list {
+func runProvider(t *testing.T, s sd.Config, during func(p *Provider)) []publishedList {
 	t.Helper()
-	var out []list
+	var out []publishedList
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		p, err := New(Config{
@@ -66,7 +66,7 @@ func follow(t *testing.T, s sd.Config, during func(p *Provider)) []list {
 			Log:      slog.New(slog.DiscardHandler),
 			Registry: prometheus.NewRegistry(),
 			Publish: func(targets []telemetry.Target) {
-				l := list{At: time.Since(begin)}
+				l := publishedList{At: time.Since(begin)}
 				for _, target := range targets {
 					l.Addresses = append(l.Addresses, target.Get("__address__"))
 				}
@@ -85,23 +85,23 @@ func follow(t *testing.T, s sd.Config, during func(p *Provider)) []list {
 	return out
 }
 
-func nothing(*Provider) {}
+func noAction(*Provider) {}
 
-func TestNothingFoundIsSaidOnceAfterFiveSeconds(t *testing.T) {
-	got := follow(t, script(silent), nothing)
-	if diff := cmp.Diff([]list{{At: 5 * time.Second}}, got); diff != "" {
+func TestEmptyListIsPublishedOnceAfterFiveSeconds(t *testing.T) {
+	got := runProvider(t, discovererFunc(sendNoGroups), noAction)
+	if diff := cmp.Diff([]publishedList{{At: 5 * time.Second}}, got); diff != "" {
 		t.Error(diff)
 	}
 }
 
 // A discoverer that finds nothing has not answered, unless something else says
 // whether it may look: a watch of nothing is silent for good.
-func TestSilenceIsAProblemWhereNothingElseSaysSo(t *testing.T) {
+func TestNoResponseIsAProblemWithoutAccessCheck(t *testing.T) {
 	f := func(access func() error, want ...string) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			p, err := New(Config{
-				Source: script(silent), Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
+				Source: discovererFunc(sendNoGroups), Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
 				Publish: func([]telemetry.Target) {}, Access: access,
 			})
 			if err != nil {
@@ -121,14 +121,14 @@ func TestSilenceIsAProblemWhereNothingElseSaysSo(t *testing.T) {
 }
 
 func TestListsAreFiveSecondsApart(t *testing.T) {
-	got := follow(t, script(func(ctx context.Context, up chan<- []*targetgroup.Group) {
+	got := runProvider(t, discovererFunc(func(ctx context.Context, up chan<- []*targetgroup.Group) {
 		for i := range 10 { // one group a second
-			up <- []*targetgroup.Group{groupAt(string(rune('a'+i)), string(rune('a'+i)))}
+			up <- []*targetgroup.Group{newGroup(string(rune('a'+i)), string(rune('a'+i)))}
 			time.Sleep(time.Second)
 		}
 		<-ctx.Done()
-	}), nothing)
-	want := []list{
+	}), noAction)
+	want := []publishedList{
 		{At: 250 * time.Millisecond, Addresses: []string{"a"}},
 		{At: 5250 * time.Millisecond, Addresses: []string{"a", "b", "c", "d", "e", "f"}},
 		{At: 10250 * time.Millisecond, Addresses: []string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"}},
@@ -139,27 +139,27 @@ func TestListsAreFiveSecondsApart(t *testing.T) {
 }
 
 func TestFirstGroupsSettleIntoOneList(t *testing.T) {
-	got := follow(t, script(func(ctx context.Context, up chan<- []*targetgroup.Group) {
-		up <- []*targetgroup.Group{groupAt("b", "b:1")}
-		up <- []*targetgroup.Group{nil, groupAt("a", "a:1", "a:0")}
+	got := runProvider(t, discovererFunc(func(ctx context.Context, up chan<- []*targetgroup.Group) {
+		up <- []*targetgroup.Group{newGroup("b", "b:1")}
+		up <- []*targetgroup.Group{nil, newGroup("a", "a:1", "a:0")}
 		close(up) // some do, against the contract
 		<-ctx.Done()
-	}), nothing)
-	if diff := cmp.Diff([]list{{At: settle, Addresses: []string{"a:1", "a:0", "b:1"}}}, got); diff != "" {
+	}), noAction)
+	if diff := cmp.Diff([]publishedList{{At: settleDelay, Addresses: []string{"a:1", "a:0", "b:1"}}}, got); diff != "" {
 		t.Error(diff)
 	}
 }
 
-func TestSameTargetsAreNoNews(t *testing.T) {
-	got := follow(t, script(func(ctx context.Context, up chan<- []*targetgroup.Group) {
+func TestUnchangedTargetsAreNotRepublished(t *testing.T) {
+	got := runProvider(t, discovererFunc(func(ctx context.Context, up chan<- []*targetgroup.Group) {
 		for ctx.Err() == nil {
 			select {
-			case up <- []*targetgroup.Group{groupAt("a", "a:1")}:
+			case up <- []*targetgroup.Group{newGroup("a", "a:1")}:
 			case <-ctx.Done():
 			}
 			time.Sleep(3 * time.Second)
 		}
-	}), nothing)
+	}), noAction)
 	if len(got) != 1 {
 		t.Errorf("published %v; want one list", got)
 	}
@@ -167,25 +167,25 @@ func TestSameTargetsAreNoNews(t *testing.T) {
 
 // The old list stays until the new discoverer has answered.
 func TestUpdateKeepsTheOldListUntilThereIsANewOne(t *testing.T) {
-	static := func(address string, after time.Duration) script {
+	static := func(address string, after time.Duration) discovererFunc {
 		return func(ctx context.Context, up chan<- []*targetgroup.Group) {
 			time.Sleep(after)
 			select {
-			case up <- []*targetgroup.Group{groupAt("s", address)}:
+			case up <- []*targetgroup.Group{newGroup("s", address)}:
 			case <-ctx.Done():
 			}
 			<-ctx.Done()
 		}
 	}
-	got := follow(t, static("old", 0), func(p *Provider) {
+	got := runProvider(t, static("old", 0), func(p *Provider) {
 		time.Sleep(20 * time.Second)
 		_ = p.Update(static("new", 2*time.Second))
 		time.Sleep(20 * time.Second)
-		_ = p.Update(script(silent))
+		_ = p.Update(discovererFunc(sendNoGroups))
 	})
-	want := []list{
-		{At: settle, Addresses: []string{"old"}},
-		{At: 22*time.Second + settle, Addresses: []string{"new"}},
+	want := []publishedList{
+		{At: settleDelay, Addresses: []string{"old"}},
+		{At: 22*time.Second + settleDelay, Addresses: []string{"new"}},
 		{At: 70 * time.Second},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -195,14 +195,14 @@ func TestUpdateKeepsTheOldListUntilThereIsANewOne(t *testing.T) {
 
 // Whatever the order in which groups come, the list is the same.
 func TestOrderOfGroupsDoesNotMatter(t *testing.T) {
-	list := []*targetgroup.Group{groupAt("a", "1", "2"), groupAt("b", "3"), groupAt("c", "5", "4"), groupAt("d")}
+	list := []*targetgroup.Group{newGroup("a", "1", "2"), newGroup("b", "3"), newGroup("c", "5", "4"), newGroup("d")}
 	list[1].Labels = model.LabelSet{"env": "prod", "__address__": "overridden"}
 	in := targetlist.Groups{}
 	in.Merge(targetlist.PackGroups(list))
 	want := in.List()
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 50 {
-		r.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+		r.Shuffle(len(list), func(i, tracker int) { list[i], list[tracker] = list[tracker], list[i] })
 		g := targetlist.Groups{}
 		for _, tg := range list {
 			g.Merge(targetlist.PackGroups([]*targetgroup.Group{tg}))
@@ -219,20 +219,20 @@ func TestOrderOfGroupsDoesNotMatter(t *testing.T) {
 // A host that moves from one group to another is in none for a moment, and in
 // every list all the same. One that is gone is dropped soon.
 func TestMovingTargetIsNotDropped(t *testing.T) {
-	got := follow(t, script(func(ctx context.Context, up chan<- []*targetgroup.Group) {
-		up <- []*targetgroup.Group{groupAt("a", "a:1", "moves:1"), groupAt("b", "b:1")}
+	got := runProvider(t, discovererFunc(func(ctx context.Context, up chan<- []*targetgroup.Group) {
+		up <- []*targetgroup.Group{newGroup("a", "a:1", "moves:1"), newGroup("b", "b:1")}
 		time.Sleep(20 * time.Second)
-		up <- []*targetgroup.Group{groupAt("a", "a:1")}
+		up <- []*targetgroup.Group{newGroup("a", "a:1")}
 		time.Sleep(2 * time.Second)
-		up <- []*targetgroup.Group{groupAt("b", "b:1", "moves:1")}
+		up <- []*targetgroup.Group{newGroup("b", "b:1", "moves:1")}
 		time.Sleep(20 * time.Second)
-		up <- []*targetgroup.Group{groupAt("a")}
+		up <- []*targetgroup.Group{newGroup("a")}
 		<-ctx.Done()
-	}), nothing)
-	want := []list{
-		{At: settle, Addresses: []string{"a:1", "moves:1", "b:1"}},
-		{At: 20*time.Second + calm, Addresses: []string{"a:1", "b:1", "moves:1"}},
-		{At: 42*time.Second + calm, Addresses: []string{"b:1", "moves:1"}},
+	}), noAction)
+	want := []publishedList{
+		{At: settleDelay, Addresses: []string{"a:1", "moves:1", "b:1"}},
+		{At: 20*time.Second + removalDelay, Addresses: []string{"a:1", "b:1", "moves:1"}},
+		{At: 42*time.Second + removalDelay, Addresses: []string{"b:1", "moves:1"}},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
@@ -240,19 +240,19 @@ func TestMovingTargetIsNotDropped(t *testing.T) {
 }
 
 // Where groups change all the time, targets that are gone are dropped too.
-func TestRestlessGroupsAreDroppedAsWell(t *testing.T) {
-	got := follow(t, script(func(ctx context.Context, up chan<- []*targetgroup.Group) {
-		up <- []*targetgroup.Group{groupAt("a", "gone:1"), groupAt("b", "b:1")}
+func TestTargetsAreRemovedDuringConstantChurn(t *testing.T) {
+	got := runProvider(t, discovererFunc(func(ctx context.Context, up chan<- []*targetgroup.Group) {
+		up <- []*targetgroup.Group{newGroup("a", "gone:1"), newGroup("b", "b:1")}
 		time.Sleep(20 * time.Second)
-		up <- []*targetgroup.Group{groupAt("a")}
+		up <- []*targetgroup.Group{newGroup("a")}
 		for i := 0; ctx.Err() == nil; i++ {
 			select {
-			case up <- []*targetgroup.Group{groupAt("b", "b:1", string(rune('c'+i%2))+":1")}:
+			case up <- []*targetgroup.Group{newGroup("b", "b:1", string(rune('c'+i%2))+":1")}:
 			case <-ctx.Done():
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
-	}), nothing)
+	}), noAction)
 	if len(got) < 2 || got[1].At > 31*time.Second || slices.Contains(got[1].Addresses, "gone:1") {
 		t.Errorf("published %v", got[:min(2, len(got))])
 	}
@@ -260,13 +260,13 @@ func TestRestlessGroupsAreDroppedAsWell(t *testing.T) {
 
 // What a discoverer logs again and again is logged once, and is a problem until
 // it has answered without it.
-func TestProblemsAreSaidOnceAndHold(t *testing.T) {
+func TestProblemsAreLoggedOnceAndPersist(t *testing.T) {
 	var log bytes.Buffer
-	j := &journal{}
-	l := slog.New(listener{slog.NewTextHandler(&log, nil), j}).With("component", "c")
+	tracker := &problemTracker{}
+	l := slog.New(problemHandler{slog.NewTextHandler(&log, nil), tracker}).With("component", "c")
 	f := func(list ...string) {
 		t.Helper()
-		if got := j.problems().List; !slices.Equal(got, list) {
+		if got := tracker.problems().List; !slices.Equal(got, list) {
 			t.Errorf("problems are %q; want %q", got, list)
 		}
 	}
@@ -278,12 +278,12 @@ func TestProblemsAreSaidOnceAndHold(t *testing.T) {
 		t.Errorf("logged %d times:\n%s", n, log.String())
 	}
 	l.Error("cannot read", "err", "file a")
-	j.end(time.Now())
+	tracker.endAttempt(time.Now())
 	f("file a")
 	l.Error("cannot read", "err", "file a")
-	j.end(time.Now())
+	tracker.endAttempt(time.Now())
 	f("file a")
-	if !j.end(time.Now()) {
+	if !tracker.endAttempt(time.Now()) {
 		t.Error("the end of the problem is not noticed")
 	}
 	f()
@@ -294,9 +294,9 @@ func TestProblemsAreSaidOnceAndHold(t *testing.T) {
 
 // Problems have the date of their beginning, and no problems that of the end of the
 // last one, however often the discoverer answers.
-func TestProblemsAndTheirEndAreDated(t *testing.T) {
-	j, now := &journal{}, time.Date(2026, 11, 22, 14, 0, 0, 0, time.UTC)
-	l := slog.New(listener{slog.NewTextHandler(io.Discard, nil), j})
+func TestProblemsSinceIsTimeOfLastTransition(t *testing.T) {
+	tracker, now := &problemTracker{}, time.Date(2026, 11, 22, 14, 0, 0, 0, time.UTC)
+	l := slog.New(problemHandler{slog.NewTextHandler(io.Discard, nil), tracker})
 	f := func(fails bool) {
 		t.Helper()
 		now = now.Add(time.Minute)
@@ -305,10 +305,10 @@ func TestProblemsAndTheirEndAreDated(t *testing.T) {
 			if fails {
 				l.Error("cannot read", "err", "file a")
 			}
-			j.end(now)
+			tracker.endAttempt(now)
 			now = now.Add(time.Second)
 		}
-		if p := j.problems(); !p.Since.Equal(began) || len(p.List) > 0 != fails {
+		if p := tracker.problems(); !p.Since.Equal(began) || len(p.List) > 0 != fails {
 			t.Errorf("%q since %s; want since %s", p.List, p.Since, began)
 		}
 	}
@@ -318,10 +318,10 @@ func TestProblemsAndTheirEndAreDated(t *testing.T) {
 }
 
 func TestErrorOfADiscovererThatKeepsRetryingIsReported(t *testing.T) {
-	j := &journal{}
-	j.silent(time.Now())
-	slog.New(listener{slog.NewTextHandler(io.Discard, nil), j}).Error("Error retrieving datacenter name", "err", "401 Unauthorized")
-	if got := j.problems().String(); got != "401 Unauthorized" {
+	tracker := &problemTracker{}
+	tracker.markNoResponse(time.Now())
+	slog.New(problemHandler{slog.NewTextHandler(io.Discard, nil), tracker}).Error("Error retrieving datacenter name", "err", "401 Unauthorized")
+	if got := tracker.problems().String(); got != "401 Unauthorized" {
 		t.Errorf("the problem is %q", got)
 	}
 }

@@ -39,8 +39,8 @@ type Config struct {
 // Name returns the name of the mechanism.
 func (*Config) Name() string { return "consulagent" }
 
-// calls are the metrics that Alloy has.
-type calls struct {
+// rpcMetrics are the metrics that Alloy has.
+type rpcMetrics struct {
 	reg      prometheus.Registerer
 	duration *prometheus.SummaryVec
 	failures prometheus.Counter
@@ -48,7 +48,7 @@ type calls struct {
 
 // NewDiscovererMetrics returns the metrics of the calls.
 func (*Config) NewDiscovererMetrics(reg prometheus.Registerer, _ sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
-	return &calls{
+	return &rpcMetrics{
 		reg: reg,
 		duration: prometheus.NewSummaryVec(prometheus.SummaryOpts{
 			Name: "discovery_consulagent_rpc_duration_seconds", Help: "The duration of a Consul Agent RPC call in seconds.",
@@ -61,7 +61,7 @@ func (*Config) NewDiscovererMetrics(reg prometheus.Registerer, _ sd.RefreshMetri
 }
 
 // Register makes the metrics visible.
-func (c *calls) Register() error {
+func (c *rpcMetrics) Register() error {
 	if err := c.reg.Register(c.duration); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (c *calls) Register() error {
 }
 
 // Unregister undoes Register.
-func (c *calls) Unregister() {
+func (c *rpcMetrics) Unregister() {
 	c.reg.Unregister(c.duration)
 	c.reg.Unregister(c.failures)
 }
@@ -81,27 +81,27 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}
 	client.Timeout = 30 * time.Second
-	return &finder{conf: *c, client: client, log: opts.Logger, calls: opts.Metrics.(*calls)}, nil
+	return &agentDiscoverer{conf: *c, client: client, log: opts.Logger, metrics: opts.Metrics.(*rpcMetrics)}, nil
 }
 
-// A finder asks one agent.
-type finder struct {
-	conf   Config
-	client *http.Client
-	log    *slog.Logger
-	calls  *calls
-	node   node // that the agent is; zero: it has not said
+// An agentDiscoverer asks one agent.
+type agentDiscoverer struct {
+	conf    Config
+	client  *http.Client
+	log     *slog.Logger
+	metrics *rpcMetrics
+	node    nodeInfo // that the agent is; zero: it has not said
 }
 
-// A node is what an agent says of itself.
-type node struct {
+// A nodeInfo is what an agent says of itself.
+type nodeInfo struct {
 	Config struct{ Datacenter, NodeName string }
 	Member struct{ Addr string }
 	Meta   map[string]string
 }
 
-// A service is one that the agent knows, with its health.
-type service struct {
+// A healthEntry is one that the agent knows, with its health.
+type healthEntry struct {
 	AggregatedStatus string
 	Service          struct {
 		ID, Service, Address string
@@ -116,11 +116,11 @@ type service struct {
 }
 
 // Run sends the services now and then, until ctx is done.
-func (f *finder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (f *agentDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	tick := time.NewTicker(f.conf.Every)
 	defer tick.Stop()
 	for {
-		list, err := f.find(ctx)
+		list, err := f.listTargets(ctx)
 		if err != nil {
 			f.log.Error("cannot list services of the Consul agent", "err", err)
 		} else {
@@ -138,15 +138,15 @@ func (f *finder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	}
 }
 
-// find returns the services that are wanted.
-func (f *finder) find(ctx context.Context) (list []model.LabelSet, err error) {
+// listTargets returns the services that are wanted.
+func (f *agentDiscoverer) listTargets(ctx context.Context) (list []model.LabelSet, err error) {
 	if f.node.Config.NodeName == "" {
-		if err := f.ask(ctx, "/v1/agent/self", &f.node); err != nil {
+		if err := f.getJSON(ctx, "/v1/agent/self", &f.node); err != nil {
 			return nil, err
 		}
 	}
 	var all map[string]struct{ Service string }
-	if err := f.ask(ctx, "/v1/agent/services", &all); err != nil {
+	if err := f.getJSON(ctx, "/v1/agent/services", &all); err != nil {
 		return nil, err
 	}
 	names := map[string]bool{}
@@ -157,27 +157,27 @@ func (f *finder) find(ctx context.Context) (list []model.LabelSet, err error) {
 		if !names[name] {
 			continue
 		}
-		var found []service
-		if err := f.ask(ctx, "/v1/agent/health/service/name/"+name, &found); err != nil {
+		var found []healthEntry
+		if err := f.getJSON(ctx, "/v1/agent/health/service/name/"+name, &found); err != nil {
 			return nil, err
 		}
 		for _, s := range found {
 			if !slices.ContainsFunc(f.conf.Tags, func(tag string) bool { return !slices.Contains(s.Service.Tags, tag) }) {
-				list = append(list, f.labels(s))
+				list = append(list, f.buildLabels(s))
 			}
 		}
 	}
 	return list, nil
 }
 
-// ask gets an answer of the agent. Its address for health says 429 or 503 where a service
+// getJSON gets an answer of the agent. Its address for health says 429 or 503 where a service
 // is not well, and lists it all the same.
-func (f *finder) ask(ctx context.Context, path string, to any) (err error) {
-	began := time.Now()
+func (f *agentDiscoverer) getJSON(ctx context.Context, path string, to any) (err error) {
+	start := time.Now()
 	defer func() {
-		f.calls.duration.WithLabelValues("agent", strings.Split(path, "/")[3]).Observe(time.Since(began).Seconds())
+		f.metrics.duration.WithLabelValues("agent", strings.Split(path, "/")[3]).Observe(time.Since(start).Seconds())
 		if err != nil {
-			f.calls.failures.Inc()
+			f.metrics.failures.Inc()
 		}
 	}()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, f.conf.URL+path, nil)
@@ -216,8 +216,8 @@ func (f *finder) ask(ctx context.Context, path string, to any) (err error) {
 	return nil
 }
 
-// labels returns the target that a service is.
-func (f *finder) labels(s service) model.LabelSet {
+// buildLabels returns the target that a service is.
+func (f *agentDiscoverer) buildLabels(s healthEntry) model.LabelSet {
 	const prefix = model.MetaLabelPrefix + "consulagent_"
 	sep := f.conf.Separator
 	address := s.Service.Address

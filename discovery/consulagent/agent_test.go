@@ -14,8 +14,8 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 )
 
-// agent answers as Consul's agent does: for a service that is not well with 503.
-func agent(w http.ResponseWriter, r *http.Request) {
+// serveFakeAgent answers as Consul's agent does: for a service that is not well with 503.
+func serveFakeAgent(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("X-Consul-Token") != "secret" {
 		http.Error(w, "ACL not found", http.StatusForbidden)
 		return
@@ -36,9 +36,9 @@ func agent(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func find(t *testing.T, c Config) ([]model.LabelSet, error) {
+func discoverTargets(t *testing.T, c Config) ([]model.LabelSet, error) {
 	t.Helper()
-	srv := httptest.NewServer(http.HandlerFunc(agent))
+	srv := httptest.NewServer(http.HandlerFunc(serveFakeAgent))
 	defer srv.Close()
 	c.URL, c.Separator, c.Every = srv.URL, ",", time.Minute
 	metrics := c.NewDiscovererMetrics(prometheus.NewRegistry(), nil)
@@ -46,11 +46,11 @@ func find(t *testing.T, c Config) ([]model.LabelSet, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return d.(*finder).find(t.Context())
+	return d.(*agentDiscoverer).listTargets(t.Context())
 }
 
 func TestServicesOfTheAgentAreFound(t *testing.T) {
-	got, err := find(t, Config{Token: "secret", Tags: []string{"b"}})
+	got, err := discoverTargets(t, Config{Token: "secret", Tags: []string{"b"}})
 	want := []model.LabelSet{{
 		"__address__": "10.0.0.1:80", "__meta_consulagent_address": "10.0.0.1", "__meta_consulagent_dc": "dc1",
 		"__meta_consulagent_health": "critical", "__meta_consulagent_metadata_rack_no": "3", "__meta_consulagent_node": "n1",
@@ -61,11 +61,11 @@ func TestServicesOfTheAgentAreFound(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Error(err, diff)
 	}
-	got, err = find(t, Config{Token: "secret", Services: []string{"db"}})
+	got, err = discoverTargets(t, Config{Token: "secret", Services: []string{"db"}})
 	if err != nil || len(got) != 1 || got[0]["__address__"] != "[::1]:5432" {
 		t.Errorf("got %v %v", got, err)
 	}
-	if _, err := find(t, Config{}); err == nil {
+	if _, err := discoverTargets(t, Config{}); err == nil {
 		t.Error("a wrong token is no error")
 	}
 }

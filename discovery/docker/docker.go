@@ -30,7 +30,7 @@ type Config struct{ *moby.DockerSDConfig }
 // NewDiscoverer returns a discoverer that has not asked yet, or an error that says what of
 // c cannot be used.
 func (c Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
-	watching, err := dockerd.New(c.Host, c.HTTPClientConfig)
+	eventClient, err := dockerd.New(c.Host, c.HTTPClientConfig)
 	if err != nil {
 		return nil, err
 	}
@@ -38,30 +38,30 @@ func (c Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &finder{lists: d, client: watching}, nil
+	return &eventDiscoverer{lister: d, client: eventClient}, nil
 }
 
 const (
-	// rest is the least time between two lists.
-	rest = 50 * time.Millisecond
+	// minListInterval is the least time between two lists.
+	minListInterval = 50 * time.Millisecond
 
-	// mostWait is how long events wait for a list that was asked for before them. It may
+	// maxListWait is how long events wait for a list that was asked for before them. It may
 	// fail, which is only logged.
-	mostWait = 2 * time.Second
+	maxListWait = 2 * time.Second
 )
 
-// A finder runs Prometheus' discoverer.
-type finder struct {
-	lists  sd.Discoverer
+// An eventDiscoverer runs Prometheus' discoverer.
+type eventDiscoverer struct {
+	lister sd.Discoverer
 	client *client.Client // for events
 }
 
 // Run sends a group whenever it has changed, until ctx is done.
-func (f *finder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
-	news := make(chan struct{}, 1)
+func (f *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+	changes := make(chan struct{}, 1)
 	changed := func() {
 		select {
-		case news <- struct{}{}:
+		case changes <- struct{}{}:
 		default:
 		}
 	}
@@ -71,52 +71,52 @@ func (f *finder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 		dockerd.Watch(ctx, f.client, dockerd.Watcher{
 			Actions:  []events.Action{events.ActionStart, events.ActionDie},
 			Happened: func(string, events.Action) { changed() },
-			Listening: func(is bool) {
-				if is { // who knows what has happened before
+			Listening: func(isListening bool) {
+				if isListening { // who knows what has happened before
 					changed()
 				}
 			},
 		})
 	})
-	k := keeper{}
+	cache := containerCache{}
 	for ctx.Err() == nil {
-		f.follow(ctx, news, k, up)
+		f.runUntilEvent(ctx, changes, cache, up)
 		select {
-		case <-time.After(rest):
+		case <-time.After(minListInterval):
 		case <-ctx.Done():
 		}
 	}
 	_ = f.client.Close()
 }
 
-// follow runs the discoverer until ctx is done, or a container has started or stopped since
+// runUntilEvent runs the discoverer until ctx is done, or a container has started or stopped since
 // the last list.
-func (f *finder) follow(ctx context.Context, news <-chan struct{}, k keeper, up chan<- []*targetgroup.Group) {
+func (f *eventDiscoverer) runUntilEvent(ctx context.Context, changes <-chan struct{}, cache containerCache, up chan<- []*targetgroup.Group) {
 	ctx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	found := make(chan []*targetgroup.Group)
-	wg.Go(func() { f.lists.Run(ctx, found) })
+	wg.Go(func() { f.lister.Run(ctx, found) })
 
 	var list []*targetgroup.Group
 	var outdated <-chan struct{}
 	var due <-chan time.Time
-	patience := time.After(mostWait)
+	timeout := time.After(maxListWait)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-outdated:
 			return
-		case <-patience:
-			outdated = news
+		case <-timeout:
+			outdated = changes
 			continue
 		case list = <-found:
-			outdated = news
+			outdated = changes
 		case <-due:
 		}
-		out, wait := k.merge(list, time.Now())
+		out, wait := cache.retainShortLived(list, time.Now())
 		due = nil
 		if wait > 0 {
 			due = time.After(wait)

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func configOf(d *dockerfake.Daemon) Config {
+func newConfig(d *dockerfake.Daemon) Config {
 	c := moby.DefaultDockerSDConfig
 	c.Host = d.Host
 	c.RefreshInterval = model.Duration(time.Hour)
@@ -29,11 +29,11 @@ func configOf(d *dockerfake.Daemon) Config {
 
 // A container is listed once it has started, though the interval is an hour, and also if it
 // has stopped a moment later.
-func TestContainerThatLivesForAMomentIsFound(t *testing.T) {
+func TestShortLivedContainerIsFound(t *testing.T) {
 	d := dockerfake.Start(t)
 	lists := make(chan []telemetry.Target, 100)
 	p, err := discovery.New(discovery.Config{
-		Source: configOf(d), Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
+		Source: newConfig(d), Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
 		Publish: func(list []telemetry.Target) { lists <- list }, Every: time.Second,
 	})
 	if err != nil {
@@ -59,8 +59,8 @@ func TestContainerThatLivesForAMomentIsFound(t *testing.T) {
 	}
 }
 
-func TestTargetsStayForAWhile(t *testing.T) {
-	k, begin := keeper{}, time.Unix(0, 0)
+func TestTargetsStayForMinimumLifetime(t *testing.T) {
+	cache, begin := containerCache{}, time.Unix(0, 0)
 	list := func(ids ...string) []*targetgroup.Group {
 		g := &targetgroup.Group{Source: "Docker"}
 		for _, id := range ids {
@@ -70,7 +70,7 @@ func TestTargetsStayForAWhile(t *testing.T) {
 	}
 	f := func(after time.Duration, listed []*targetgroup.Group, wait time.Duration, gone ...string) {
 		t.Helper()
-		got, gotWait := k.merge(listed, begin.Add(after))
+		got, gotWait := cache.retainShortLived(listed, begin.Add(after))
 		want := list(gone...)
 		want[0].Source = "gone"
 		if diff := cmp.Diff(append(listed, want...), got); diff != "" || gotWait != wait {
@@ -83,7 +83,7 @@ func TestTargetsStayForAWhile(t *testing.T) {
 	f(7*time.Second, list("a"), 7*time.Second, "b")
 	f(12*time.Second, list(), 2*time.Second, "b")
 	f(14*time.Second, list(), 0)
-	if len(k) != 0 {
-		t.Errorf("%d containers are still known", len(k))
+	if len(cache) != 0 {
+		t.Errorf("%d containers are still known", len(cache))
 	}
 }

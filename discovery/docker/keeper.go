@@ -9,24 +9,24 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// stay is how long a container is a target at least.
-const stay = 10 * time.Second
+// minTargetLifetime is how long a container is a target at least.
+const minTargetLifetime = 10 * time.Second
 
 // labelID names a container.
 const labelID = "__meta_docker_container_id"
 
-// A keeper knows the containers that were listed, by ID.
-type keeper map[model.LabelValue]*container
+// A containerCache knows the containers that were listed, by ID.
+type containerCache map[model.LabelValue]*cachedContainer
 
-// A container has a target for each port and network.
-type container struct {
-	since   time.Time // when it was listed first
-	targets []model.LabelSet
+// A cachedContainer has a target for each port and network.
+type cachedContainer struct {
+	firstSeen time.Time // when it was listed first
+	targets   []model.LabelSet
 }
 
-// merge returns list with the targets of containers that are gone already, though they were
+// retainShortLived returns list with the targets of containers that are gone already, though they were
 // there for a moment only, and for how long that holds; 0: until there is another list.
-func (k keeper) merge(list []*targetgroup.Group, now time.Time) ([]*targetgroup.Group, time.Duration) {
+func (k containerCache) retainShortLived(list []*targetgroup.Group, now time.Time) ([]*targetgroup.Group, time.Duration) {
 	listed := map[model.LabelValue][]model.LabelSet{}
 	for _, g := range list {
 		for _, t := range g.Targets {
@@ -35,7 +35,7 @@ func (k keeper) merge(list []*targetgroup.Group, now time.Time) ([]*targetgroup.
 	}
 	for id, targets := range listed {
 		if k[id] == nil {
-			k[id] = &container{since: now}
+			k[id] = &cachedContainer{firstSeen: now}
 		}
 		k[id].targets = targets
 	}
@@ -45,7 +45,7 @@ func (k keeper) merge(list []*targetgroup.Group, now time.Time) ([]*targetgroup.
 		if listed[id] != nil {
 			continue
 		}
-		left := stay - now.Sub(c.since)
+		left := minTargetLifetime - now.Sub(c.firstSeen)
 		if left <= 0 {
 			delete(k, id)
 			continue

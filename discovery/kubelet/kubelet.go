@@ -47,19 +47,19 @@ func (*Config) Name() string { return "kubelet" }
 
 // NewDiscovererMetrics returns the metrics of refreshes; there are no others.
 func (*Config) NewDiscovererMetrics(_ prometheus.Registerer, r sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
-	return metrics{r}
+	return refreshMetrics{r}
 }
 
-// metrics lend the metrics of refreshes, which are registered already.
-type metrics struct{ sd.RefreshMetricsInstantiator }
+// refreshMetrics lend the metrics of refreshes, which are registered already.
+type refreshMetrics struct{ sd.RefreshMetricsInstantiator }
 
-func (metrics) Register() error { return nil }
-func (metrics) Unregister()     {}
+func (refreshMetrics) Register() error { return nil }
+func (refreshMetrics) Unregister()     {}
 
 // NewDiscoverer returns a discoverer that has not asked yet, or an error that
 // says what of c cannot be used.
 func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
-	m, ok := opts.Metrics.(metrics)
+	m, ok := opts.Metrics.(refreshMetrics)
 	if !ok {
 		panic(fmt.Sprintf("BUG: metrics of %T are not those of a kubelet", opts.Metrics))
 	}
@@ -71,8 +71,8 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}
-	client.Timeout = c.timeout()
-	s := source{client: client, pods: pods, namespaces: c.Namespaces}
+	client.Timeout = c.requestTimeout()
+	s := podSource{client: client, podsURL: pods, namespaces: c.Namespaces}
 	return refresh.NewDiscovery(refresh.Options{
 		Logger:              opts.Logger,
 		Mech:                c.Name(),
@@ -83,27 +83,27 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	}), nil
 }
 
-// leastWait is what a kubelet has to answer. One with hundreds of pods, on a node
+// minTimeout is what a kubelet has to answer. One with hundreds of pods, on a node
 // that is busy, takes longer than the usual interval.
-const leastWait = 30 * time.Second
+const minTimeout = 30 * time.Second
 
-// timeout returns how long a request may take.
-func (c *Config) timeout() time.Duration { return max(c.Every, leastWait) }
+// requestTimeout returns how long a request may take.
+func (c *Config) requestTimeout() time.Duration { return max(c.Every, minTimeout) }
 
-// A source asks one kubelet.
-type source struct {
+// A podSource asks one kubelet.
+type podSource struct {
 	client     *http.Client
-	pods       string // URL
+	podsURL    string // URL
 	namespaces []string
 }
 
 // refresh returns the targets of all pods of the node, as one group.
-func (s source) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
-	list, err := s.ask(ctx)
+func (s podSource) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
+	list, err := s.fetchPods(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("ask kubelet for pods: %w", err)
 	}
-	g := &targetgroup.Group{Source: s.pods}
+	g := &targetgroup.Group{Source: s.podsURL}
 	for i := range list {
 		if pod := &list[i]; len(s.namespaces) == 0 || slices.Contains(s.namespaces, pod.Namespace) {
 			g.Targets = append(g.Targets, podtargets.Build(pod)...)
@@ -115,9 +115,9 @@ func (s source) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
 // maxBytes bounds an answer; a pod is some ten kilobytes.
 const maxBytes = 64 << 20
 
-// ask returns the pods in the order of their names.
-func (s source) ask(ctx context.Context) ([]corev1.Pod, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.pods, http.NoBody)
+// fetchPods returns the pods in the order of their names.
+func (s podSource) fetchPods(ctx context.Context) ([]corev1.Pod, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.podsURL, http.NoBody)
 	if err != nil {
 		return nil, fmt.Errorf("make request: %w", err)
 	}
@@ -138,21 +138,21 @@ func (s source) ask(ctx context.Context) ([]corev1.Pod, error) {
 	case len(body) > maxBytes:
 		return nil, fmt.Errorf("answer is longer than %d bytes", maxBytes)
 	}
-	return decode(body)
+	return decodePods(body)
 }
 
-// decode returns the pods of a list in JSON, in the order of their names: a
+// decodePods returns the pods of a list in JSON, in the order of their names: a
 // kubelet has them in none.
-func decode(body []byte) ([]corev1.Pod, error) {
+func decodePods(body []byte) ([]corev1.Pod, error) {
 	var list corev1.PodList
 	if err := json.Unmarshal(body, &list); err != nil {
 		return nil, fmt.Errorf("decode list of pods: %w", err)
 	}
-	slices.SortFunc(list.Items, byName)
+	slices.SortFunc(list.Items, compareByName)
 	return list.Items, nil
 }
 
-// byName orders pods by namespace and name.
-func byName(a, b corev1.Pod) int {
+// compareByName orders pods by namespace and name.
+func compareByName(a, b corev1.Pod) int {
 	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 }

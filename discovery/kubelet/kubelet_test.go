@@ -31,32 +31,32 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// An informer is one of the Kubernetes client that holds a fixed set of pods.
-type informer struct {
+// A fakeInformer is one of the Kubernetes client that holds a fixed set of pods.
+type fakeInformer struct {
 	cache.SharedIndexInformer
-	store cache.Indexer
-	tell  cache.ResourceEventHandler
+	store   cache.Indexer
+	handler cache.ResourceEventHandler
 }
 
-func (i *informer) GetStore() cache.Store     { return i.store }
-func (i *informer) GetIndexer() cache.Indexer { return i.store }
-func (i *informer) HasSynced() bool           { return true }
+func (i *fakeInformer) GetStore() cache.Store     { return i.store }
+func (i *fakeInformer) GetIndexer() cache.Indexer { return i.store }
+func (i *fakeInformer) HasSynced() bool           { return true }
 
-func (i *informer) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEventHandlerRegistration, error) {
-	i.tell = h
+func (i *fakeInformer) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEventHandlerRegistration, error) {
+	i.handler = h
 	return nil, nil
 }
 
-// judge returns the targets of a pod as Prometheus' own discoverer has them.
-func judge(t *testing.T, pod *corev1.Pod) []model.LabelSet {
+// discoverWithPrometheus returns the targets of a pod as Prometheus' own discoverer has them.
+func discoverWithPrometheus(t *testing.T, pod *corev1.Pod) []model.LabelSet {
 	t.Helper()
-	in := &informer{store: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{})}
+	in := &fakeInformer{store: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{})}
 	count := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "n"}, []string{"role", "event"})
 	d := kubernetes.NewPod(nil, in, nil, nil, nil, nil, false, false, false, count)
 	if err := in.store.Add(pod); err != nil {
 		t.Fatal(err)
 	}
-	in.tell.OnAdd(pod, true)
+	in.handler.OnAdd(pod, true)
 	ctx, cancel := context.WithCancel(context.Background())
 	groups, done := make(chan []*targetgroup.Group), make(chan struct{})
 	go func() { d.Run(ctx, groups); close(done) }()
@@ -129,18 +129,18 @@ func randomPod(r *rand.Rand) *corev1.Pod {
 	return pod
 }
 
-func TestTargetsAreThoseOfPrometheusRolePod(t *testing.T) {
+func TestTargetsMatchPrometheusPodRole(t *testing.T) {
 	for seed := range uint64(300) {
 		pod := randomPod(rand.New(rand.NewPCG(seed, 1)))
-		if diff := cmp.Diff(judge(t, pod), podtargets.Build(pod)); diff != "" {
+		if diff := cmp.Diff(discoverWithPrometheus(t, pod), podtargets.Build(pod)); diff != "" {
 			t.Fatalf("seed %d: Prometheus (-) and divvy (+) differ:\n%s", seed, diff)
 		}
 	}
 }
 
-// podsOf returns a kubelet's answer: a pod of the namespace shop for each
+// encodePodList returns a kubelet's answer: a pod of the namespace shop for each
 // address host:port, named in their order.
-func podsOf(addresses ...string) []byte {
+func encodePodList(addresses ...string) []byte {
 	list := corev1.PodList{}
 	for i, a := range addresses {
 		host, port, _ := strings.Cut(a, ":")
@@ -159,10 +159,10 @@ func podsOf(addresses ...string) []byte {
 	return text
 }
 
-func TestKubeletKeepsTheContract(t *testing.T) {
+func TestKubeletProviderContract(t *testing.T) {
 	sdtest.TestProvider(t, func(t *testing.T) sdtest.Source {
 		var body atomic.Value
-		body.Store(podsOf())
+		body.Store(encodePodList())
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Connection", "close")
 			_, _ = w.Write(body.Load().([]byte))
@@ -170,13 +170,13 @@ func TestKubeletKeepsTheContract(t *testing.T) {
 		t.Cleanup(srv.Close)
 		return sdtest.Source{
 			Config: &Config{URL: srv.URL, Every: 20 * time.Millisecond, HTTP: config.DefaultHTTPClientConfig},
-			Set:    func(_ *testing.T, addresses ...string) { body.Store(podsOf(addresses...)) },
+			Set:    func(_ *testing.T, addresses ...string) { body.Store(encodePodList(addresses...)) },
 		}
 	})
 }
 
-// ask returns what a source finds at a server that answers like that.
-func ask(t *testing.T, namespaces []string, status int, body []byte) (string, error) {
+// discoverAddresses returns what a source finds at a server that answers like that.
+func discoverAddresses(t *testing.T, namespaces []string, status int, body []byte) (string, error) {
 	t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.URL.Path != "/pods" {
@@ -201,7 +201,7 @@ func ask(t *testing.T, namespaces []string, status int, body []byte) (string, er
 func TestOnlyPodsOfTheNamespacesAreTargets(t *testing.T) {
 	f := func(namespaces []string, want string) {
 		t.Helper()
-		got, err := ask(t, namespaces, http.StatusOK, podsOf("10.0.0.1:80", "10.0.0.2:80"))
+		got, err := discoverAddresses(t, namespaces, http.StatusOK, encodePodList("10.0.0.1:80", "10.0.0.2:80"))
 		if err != nil || got != want {
 			t.Errorf("namespaces %v: %q, %v; want %q", namespaces, got, err, want)
 		}
@@ -211,10 +211,10 @@ func TestOnlyPodsOfTheNamespacesAreTargets(t *testing.T) {
 	f([]string{"other"}, "")
 }
 
-func TestRefusalsSayWhy(t *testing.T) {
+func TestRequestErrorsIncludeTheCause(t *testing.T) {
 	f := func(status int, body, want string) {
 		t.Helper()
-		if _, err := ask(t, nil, status, []byte(body)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := discoverAddresses(t, nil, status, []byte(body)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("status %d gives %v; want %q", status, err, want)
 		}
 	}
@@ -225,7 +225,7 @@ func TestRefusalsSayWhy(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(podsOf("10.0.0.1:80"))
+	f.Add(encodePodList("10.0.0.1:80"))
 	f.Add([]byte(`{"items":[{"status":{"podIP":"x"},"spec":{"containers":[{"ports":[{"containerPort":-1}]}]}}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		list, err := decode(body)
@@ -243,7 +243,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 // A kubelet has half a minute, however often it is asked.
-func TestKubeletHasTimeToAnswer(t *testing.T) {
+func TestRequestTimeoutHasAMinimum(t *testing.T) {
 	f := func(every, want time.Duration) {
 		t.Helper()
 		if got := (&Config{Every: every}).timeout(); got != want {

@@ -28,10 +28,10 @@ type Files struct {
 	Every time.Duration // read all files this often in any case
 }
 
-// lookEvery is how often files are looked at for changes that nobody tells of:
+// pollInterval is how often files are looked at for changes that nobody tells of:
 // those on network file systems, and all where the kernel has no inotify instance
 // left. It costs a call to the system for each file.
-const lookEvery = 5 * time.Second
+const pollInterval = 5 * time.Second
 
 // Name returns the name of the mechanism.
 func (*Files) Name() string { return "file" }
@@ -47,20 +47,20 @@ func (f *Files) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) 
 	if !ok {
 		panic(fmt.Sprintf("BUG: metrics of %T are not those of files", opts.Metrics))
 	}
-	return &reader{conf: *f, log: opts.Logger, metrics: m, files: map[string]*file{}}, nil
+	return &fileDiscoverer{conf: *f, log: opts.Logger, metrics: m, files: map[string]*fileState{}}, nil
 }
 
-// A reader follows the files. Its fields are Run's own.
-type reader struct {
-	conf    Files
-	log     *slog.Logger
-	metrics *fileMetrics
-	files   map[string]*file // that were there at the last look, by path
-	all     time.Time        // when all were read last
+// A fileDiscoverer follows the files. Its fields are Run's own.
+type fileDiscoverer struct {
+	conf         Files
+	log          *slog.Logger
+	metrics      *fileMetrics
+	files        map[string]*fileState // that were there at the last look, by path
+	lastFullRead time.Time             // when all were read last
 }
 
-// A file is what is remembered of one.
-type file struct {
+// A fileState is what is remembered of one.
+type fileState struct {
 	size     int64
 	modified time.Time
 	digest   uint64 // of the content whose groups were sent; 0: none were
@@ -69,23 +69,23 @@ type file struct {
 }
 
 // Run sends the groups of all files, and those that change, until ctx is done.
-func (r *reader) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
-	defer r.metrics.forget()
-	look := func() { r.look(ctx, up) }
-	look()
+func (r *fileDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+	defer r.metrics.resetModTimes()
+	scan := func() { r.scanFiles(ctx, up) }
+	scan()
 	local.Watch(ctx, local.Config{
-		Patterns: r.conf.Paths, Every: min(r.conf.Every, lookEvery), Log: r.log,
+		Patterns: r.conf.Paths, Every: min(r.conf.Every, pollInterval), Log: r.log,
 		Fault: func(error) { r.metrics.watchErrors.Inc() },
-	}, look)
+	}, scan)
 }
 
-// look reads the files that have changed, sends their groups, and logs all that
+// scanFiles reads the files that have changed, sends their groups, and logs all that
 // is wrong. It sends even if there is nothing to send: that ends the look.
-func (r *reader) look(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (r *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup.Group) {
 	start := time.Now()
-	again := r.all.IsZero() || start.Sub(r.all) >= r.conf.Every
-	if again {
-		r.all = start
+	force := r.lastFullRead.IsZero() || start.Sub(r.lastFullRead) >= r.conf.Every
+	if force {
+		r.lastFullRead = start
 	}
 	groups := []*targetgroup.Group{}
 	present := map[string]bool{}
@@ -101,7 +101,7 @@ func (r *reader) look(ctx context.Context, up chan<- []*targetgroup.Group) {
 		for _, path := range paths {
 			if !present[path] {
 				present[path] = true
-				groups = append(groups, r.read(path, again)...)
+				groups = append(groups, r.readFile(path, force)...)
 			}
 		}
 	}
@@ -112,9 +112,9 @@ func (r *reader) look(ctx context.Context, up chan<- []*targetgroup.Group) {
 	}
 	for _, path := range slices.Sorted(maps.Keys(r.files)) {
 		if !present[path] {
-			groups = append(groups, withdrawn(path, 0, r.files[path].groups)...)
+			groups = append(groups, makeEmptyGroups(path, 0, r.files[path].groups)...)
 			delete(r.files, path)
-			r.metrics.written(path, time.Time{})
+			r.metrics.setModTime(path, time.Time{})
 		}
 	}
 	r.metrics.scans.Observe(time.Since(start).Seconds())
@@ -124,47 +124,47 @@ func (r *reader) look(ctx context.Context, up chan<- []*targetgroup.Group) {
 	}
 }
 
-// read returns the groups of a file whose content has changed, and empty ones for those that it has
+// readFile returns the groups of a file whose content has changed, and empty ones for those that it has
 // no more. Without again it reads only a file with another size or time.
-func (r *reader) read(path string, again bool) []*targetgroup.Group {
+func (r *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group {
 	f := r.files[path]
 	if f == nil {
-		f = &file{}
+		f = &fileState{}
 		r.files[path] = f
 	}
-	about, err := os.Stat(path)
-	if err == nil && !again && f.size == about.Size() && f.modified.Equal(about.ModTime()) {
-		r.complain(path, f.err)
+	info, err := os.Stat(path)
+	if err == nil && !force && f.size == info.Size() && f.modified.Equal(info.ModTime()) {
+		r.logReadError(path, f.err)
 		return nil
 	}
 	var groups []*targetgroup.Group
 	var content []byte
 	if err == nil {
-		f.size, f.modified = about.Size(), about.ModTime()
+		f.size, f.modified = info.Size(), info.ModTime()
 		content, err = text.ReadFile(path)
 	}
 	digest := xxhash.Sum64(content)
 	if err == nil && digest != f.digest {
 		isYAML := !strings.EqualFold(filepath.Ext(path), ".json")
-		groups, err = parse(content, isYAML, model.MetaLabelPrefix+"filepath", text.Printable(path))
+		groups, err = parseGroups(content, isYAML, model.MetaLabelPrefix+"filepath", text.Printable(path))
 	}
 	f.err = err
 	if err != nil {
 		r.metrics.readErrors.Inc()
-		r.complain(path, err)
+		r.logReadError(path, err)
 		return nil
 	}
-	r.metrics.written(path, about.ModTime())
+	r.metrics.setModTime(path, info.ModTime())
 	if digest == f.digest {
 		return nil
 	}
 	before := f.groups
 	f.groups, f.digest = len(groups), digest
-	return append(groups, withdrawn(path, len(groups), before)...)
+	return append(groups, makeEmptyGroups(path, len(groups), before)...)
 }
 
-// complain logs why a file could not be read, if it could not.
-func (r *reader) complain(path string, err error) {
+// logReadError logs why a file could not be read, if it could not.
+func (r *fileDiscoverer) logReadError(path string, err error) {
 	if err != nil {
 		var pathErr *os.PathError
 		if errors.As(err, &pathErr) {
@@ -174,10 +174,10 @@ func (r *reader) complain(path string, err error) {
 	}
 }
 
-// withdrawn returns empty groups in place of the from-th up to the to-th.
-func withdrawn(path string, from, to int) (list []*targetgroup.Group) {
+// makeEmptyGroups returns empty groups in place of the from-th up to the to-th.
+func makeEmptyGroups(path string, from, to int) (list []*targetgroup.Group) {
 	for i := from; i < to; i++ {
-		list = append(list, &targetgroup.Group{Source: source(text.Printable(path), i)})
+		list = append(list, &targetgroup.Group{Source: formatSource(text.Printable(path), i)})
 	}
 	return list
 }
@@ -187,7 +187,7 @@ type fileMetrics struct {
 	sd.MetricRegisterer
 	readErrors, watchErrors prometheus.Counter
 	scans                   prometheus.Summary
-	times                   *prometheus.GaugeVec
+	modTimes                *prometheus.GaugeVec
 }
 
 func newFileMetrics(r prometheus.Registerer) *fileMetrics {
@@ -198,11 +198,11 @@ func newFileMetrics(r prometheus.Registerer) *fileMetrics {
 			Name: "prometheus_sd_file_scan_duration_seconds", Help: "The duration of the File-SD scan in seconds.",
 			Objectives: map[float64]float64{0.5: 0.05, 0.9: 0.01, 0.99: 0.001},
 		}),
-		times: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		modTimes: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "prometheus_sd_file_mtime_seconds", Help: "Timestamp (mtime) of files read by FileSD. Timestamp is set at read time.",
 		}, []string{"filename"}),
 	}
-	m.MetricRegisterer = sd.NewMetricRegisterer(r, []prometheus.Collector{m.readErrors, m.watchErrors, m.scans, m.times})
+	m.MetricRegisterer = sd.NewMetricRegisterer(r, []prometheus.Collector{m.readErrors, m.watchErrors, m.scans, m.modTimes})
 	return m
 }
 
@@ -212,14 +212,14 @@ func (m *fileMetrics) Register() error { return m.RegisterMetrics() }
 // Unregister removes them.
 func (m *fileMetrics) Unregister() { m.UnregisterMetrics() }
 
-// written notes when a file was written; zero: it is gone.
-func (m *fileMetrics) written(path string, at time.Time) {
+// setModTime notes when a file was written; zero: it is gone.
+func (m *fileMetrics) setModTime(path string, at time.Time) {
 	if path = text.Printable(path); at.IsZero() {
-		m.times.DeleteLabelValues(path)
+		m.modTimes.DeleteLabelValues(path)
 		return
 	}
-	m.times.WithLabelValues(path).Set(float64(at.Unix()))
+	m.modTimes.WithLabelValues(path).Set(float64(at.Unix()))
 }
 
-// forget removes the times of all files.
-func (m *fileMetrics) forget() { m.times.Reset() }
+// resetModTimes removes the times of all files.
+func (m *fileMetrics) resetModTimes() { m.modTimes.Reset() }

@@ -15,11 +15,11 @@ func FuzzServerResponse(f *testing.F) {
 	f.Add("application/json", []byte("[\n{\"targets\":[null],\"labels\":null},null]"))
 	f.Fuzz(func(t *testing.T, contentType string, body []byte) {
 		const url = "http://127.0.0.1/targets"
-		a := &asker{conf: Server{URL: url}, client: &http.Client{Transport: fuzztest.Response{Status: http.StatusOK, ContentType: contentType, Body: body}}}
+		src := &httpSource{conf: Server{URL: url}, client: &http.Client{Transport: fuzztest.Response{Status: http.StatusOK, ContentType: contentType, Body: body}}}
 		fuzztest.CheckAllocation(t, len(body), func() {
-			groups, _ := a.refresh(t.Context())
+			groups, _ := src.refresh(t.Context())
 			for i, g := range groups {
-				if g.Source != source(url, i) || g.Labels[model.MetaLabelPrefix+"url"] != url {
+				if g.Source != formatSource(url, i) || g.Labels[model.MetaLabelPrefix+"url"] != url {
 					t.Errorf("group %d has the source %q and the labels %s", i, g.Source, g.Labels)
 				}
 			}

@@ -23,9 +23,9 @@ import (
 	"github.com/divvy-collector/divvy/local/text"
 )
 
-// parse returns the groups of a list. Each gets the label, with the name of where
+// parseGroups returns the groups of a list. Each gets the label, with the name of where
 // the list is from, and a source of its own.
-func parse(list []byte, isYAML bool, label model.LabelName, from string) ([]*targetgroup.Group, error) {
+func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) ([]*targetgroup.Group, error) {
 	list, err := text.Decode(list)
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func parse(list []byte, isYAML bool, label model.LabelName, from string) ([]*tar
 		if g == nil {
 			return nil, fmt.Errorf("group %d is null: remove it", i+1)
 		}
-		g.Source = source(from, i)
+		g.Source = formatSource(from, i)
 		if g.Labels == nil {
 			g.Labels = model.LabelSet{}
 		}
@@ -58,8 +58,8 @@ func parse(list []byte, isYAML bool, label model.LabelName, from string) ([]*tar
 	return groups, nil
 }
 
-// source names the i-th group of a list.
-func source(from string, i int) string { return fmt.Sprintf("%s:%d", from, i) }
+// formatSource names the i-th group of a list.
+func formatSource(from string, i int) string { return fmt.Sprintf("%s:%d", from, i) }
 
 // parseJSON is json.Unmarshal with the line in its errors.
 func parseJSON(list []byte, groups *[]*targetgroup.Group) error {

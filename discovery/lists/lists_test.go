@@ -16,13 +16,13 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-const list = "[\r\n  {\"targets\": [\"a:1\"], \"labels\": {\"site\": \"Zürich\"}}\r\n]"
+const sampleList = "[\r\n  {\"targets\": [\"a:1\"], \"labels\": {\"site\": \"Zürich\"}}\r\n]"
 
 // A list is the same however it was saved, or is refused with the reason.
-func TestListsAreReadAsPeopleSaveThem(t *testing.T) {
+func TestParseHandlesEncodingsAndSyntaxErrors(t *testing.T) {
 	f := func(content string, isYAML bool, reason string) {
 		t.Helper()
-		groups, err := parse([]byte(content), isYAML, "__meta_filepath", "f")
+		groups, err := parseGroups([]byte(content), isYAML, "__meta_filepath", "f")
 		if reason != "" {
 			if err == nil || !strings.Contains(err.Error(), reason) {
 				t.Errorf("%q gives %v; want an error with %q", content, err, reason)
@@ -33,14 +33,14 @@ func TestListsAreReadAsPeopleSaveThem(t *testing.T) {
 			t.Errorf("%q gives %v, %v", content, groups, err)
 		}
 	}
-	f(list, false, "")
-	f(list, true, "")
+	f(sampleList, false, "")
+	f(sampleList, true, "")
 	f("- targets: ['a:1']\r\n  labels: {site: Zürich}", true, "")
-	f("\xef\xbb\xbf"+list, false, "")
-	f("\xef\xbb\xbf"+list, true, "")
-	f(strings.ReplaceAll(list, "ü", "\xfc"), false, "line 2 has the byte 0xFC, which is not UTF-8")
-	f(strings.ReplaceAll(list, "ü", "\xfc"), true, "not UTF-8")
-	f(strings.ReplaceAll(list, "a:1", " a:1\u00a0"), false, "")
+	f("\xef\xbb\xbf"+sampleList, false, "")
+	f("\xef\xbb\xbf"+sampleList, true, "")
+	f(strings.ReplaceAll(sampleList, "ü", "\xfc"), false, "line 2 has the byte 0xFC, which is not UTF-8")
+	f(strings.ReplaceAll(sampleList, "ü", "\xfc"), true, "not UTF-8")
+	f(strings.ReplaceAll(sampleList, "a:1", " a:1\u00a0"), false, "")
 	f("", false, "it is empty")
 	f("\r\n", true, "it is empty")
 	f("[\n {\"targets\": [“a:1”]}]", false, "line 2 is not valid JSON")
@@ -71,11 +71,11 @@ func TestFilesThatCannotBeReadKeepTheirTargets(t *testing.T) {
 		t.Fatal(err)
 	}
 	found := map[string]int{}
-	look := func(want int, message string) {
+	scan := func(want int, message string) {
 		t.Helper()
 		up := make(chan []*targetgroup.Group, 1)
 		log.Reset()
-		d.(*reader).look(t.Context(), up)
+		d.(*fileDiscoverer).scanFiles(t.Context(), up)
 		for _, g := range <-up {
 			found[g.Source] = len(g.Targets)
 		}
@@ -90,17 +90,17 @@ func TestFilesThatCannotBeReadKeepTheirTargets(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	look(0, "*.json")
+	scan(0, "*.json")
 	write(`[{"targets": ["a:1"]}, {"targets": ["b:1", "c:1"]}]`)
-	look(3, "")
+	scan(3, "")
 	write(`[{"targets": ["a:1"]}`)
-	look(3, "rich.json: line 1 is not valid JSON")
+	scan(3, "rich.json: line 1 is not valid JSON")
 	write(`[{"targets": ["a:1"]}]`)
-	look(1, "")
+	scan(1, "")
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	look(0, "*.json")
+	scan(0, "*.json")
 }
 
 // Of patterns for several kinds of lists, one may match nothing.
@@ -118,7 +118,7 @@ func TestPatternsNeedNotAllMatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.(*reader).look(t.Context(), make(chan []*targetgroup.Group, 1))
+		d.(*fileDiscoverer).scanFiles(t.Context(), make(chan []*targetgroup.Group, 1))
 		if got := strings.Contains(log.String(), "no file matches"); got != want {
 			t.Errorf("%s: a problem: %t; want %t", patterns, got, want)
 		}
@@ -133,14 +133,14 @@ func TestPatternsNeedNotAllMatch(t *testing.T) {
 }
 
 // The answer of a server is refused beyond the limit, and where it has no end.
-func TestServersAreBounded(t *testing.T) {
-	f := func(reason string, answer http.HandlerFunc) {
+func TestInvalidAndOversizedResponsesAreRejected(t *testing.T) {
+	f := func(reason string, handler http.HandlerFunc) {
 		t.Helper()
-		srv := httptest.NewServer(answer)
+		srv := httptest.NewServer(handler)
 		defer srv.Close()
-		a := &asker{conf: Server{URL: srv.URL, Every: time.Second}, client: &http.Client{Timeout: time.Minute}}
-		defer a.client.CloseIdleConnections()
-		groups, err := a.refresh(t.Context())
+		src := &httpSource{conf: Server{URL: srv.URL, Every: time.Second}, client: &http.Client{Timeout: time.Minute}}
+		defer src.client.CloseIdleConnections()
+		groups, err := src.refresh(t.Context())
 		if reason == "" && (err != nil || len(groups) != 1) || reason != "" && (err == nil || !strings.Contains(err.Error(), reason)) {
 			t.Errorf("got %d groups, %v; want %q", len(groups), err, reason)
 		}
@@ -148,7 +148,7 @@ func TestServersAreBounded(t *testing.T) {
 	json := func(w http.ResponseWriter) { w.Header().Set("Content-Type", `application/json; charset="UTF-8"`) }
 	f("", func(w http.ResponseWriter, _ *http.Request) {
 		json(w)
-		_, _ = w.Write([]byte("\xef\xbb\xbf" + list))
+		_, _ = w.Write([]byte("\xef\xbb\xbf" + sampleList))
 	})
 	f("longer than the limit of 64 MiB", func(w http.ResponseWriter, _ *http.Request) {
 		json(w)
@@ -166,7 +166,7 @@ func TestServersAreBounded(t *testing.T) {
 func TestRequestsHaveADeadline(t *testing.T) {
 	f := func(every, want time.Duration) {
 		t.Helper()
-		if got := (&Server{Every: every}).deadline(); got != want {
+		if got := (&Server{Every: every}).requestTimeout(); got != want {
 			t.Errorf("every %s: %s; want %s", every, got, want)
 		}
 	}

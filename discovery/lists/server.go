@@ -31,8 +31,8 @@ const (
 	// maxBytes bounds an answer. A URL may be that of a log or a download.
 	maxBytes = 64 << 20
 
-	// maxWait bounds a request, whose answer is also to come before the next one.
-	maxWait = time.Minute
+	// maxTimeout bounds a request, whose answer is also to come before the next one.
+	maxTimeout = time.Minute
 )
 
 // Name returns the name of the mechanism.
@@ -71,12 +71,12 @@ func (s *Server) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}
-	client.Timeout = s.deadline()
-	a := &asker{conf: *s, client: client}
+	client.Timeout = s.requestTimeout()
+	src := &httpSource{conf: *s, client: client}
 	return refresh.NewDiscovery(refresh.Options{
 		Logger: opts.Logger, Mech: s.Name(), SetName: opts.SetName, Interval: s.Every, MetricsInstantiator: m,
 		RefreshF: func(ctx context.Context) ([]*targetgroup.Group, error) {
-			groups, err := a.refresh(ctx)
+			groups, err := src.refresh(ctx)
 			if err != nil {
 				m.failures.Inc()
 			}
@@ -85,11 +85,11 @@ func (s *Server) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	}), nil
 }
 
-// deadline returns how long a request may take.
-func (s *Server) deadline() time.Duration { return min(s.Every, maxWait) }
+// requestTimeout returns how long a request may take.
+func (s *Server) requestTimeout() time.Duration { return min(s.Every, maxTimeout) }
 
-// An asker asks one server. It is used by one goroutine at a time.
-type asker struct {
+// A httpSource asks one server. It is used by one goroutine at a time.
+type httpSource struct {
 	conf   Server
 	client *http.Client
 	groups int // of the last answer
@@ -97,33 +97,33 @@ type asker struct {
 
 // refresh returns the groups of the list, and empty ones for those that it has no
 // more.
-func (a *asker) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
-	body, err := a.ask(ctx)
+func (src *httpSource) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
+	body, err := src.fetchList(ctx)
 	if err != nil {
 		return nil, err
 	}
-	groups, err := parse(body, false, model.MetaLabelPrefix+"url", a.conf.URL)
+	groups, err := parseGroups(body, false, model.MetaLabelPrefix+"url", src.conf.URL)
 	if err != nil {
 		return nil, fmt.Errorf("read the answer of the server: %w", err)
 	}
-	before := a.groups
-	a.groups = len(groups)
-	for i := a.groups; i < before; i++ {
-		groups = append(groups, &targetgroup.Group{Source: source(a.conf.URL, i)})
+	before := src.groups
+	src.groups = len(groups)
+	for i := src.groups; i < before; i++ {
+		groups = append(groups, &targetgroup.Group{Source: formatSource(src.conf.URL, i)})
 	}
 	return groups, nil
 }
 
-// ask returns the body of an answer that may be a list.
-func (a *asker) ask(ctx context.Context) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.conf.URL, http.NoBody)
+// fetchList returns the body of an answer that may be a list.
+func (src *httpSource) fetchList(ctx context.Context) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, src.conf.URL, http.NoBody)
 	if err != nil {
 		return nil, fmt.Errorf("make request: %w", err)
 	}
 	req.Header.Set("Accept", "application/json")
 	req.Header.Set("User-Agent", version.PrometheusUserAgent())
-	req.Header.Set("X-Prometheus-Refresh-Interval-Seconds", strconv.FormatFloat(a.conf.Every.Seconds(), 'f', -1, 64))
-	resp, err := a.client.Do(req)
+	req.Header.Set("X-Prometheus-Refresh-Interval-Seconds", strconv.FormatFloat(src.conf.Every.Seconds(), 'f', -1, 64))
+	resp, err := src.client.Do(req)
 	if err != nil {
 		return nil, err
 	}

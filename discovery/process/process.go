@@ -52,27 +52,27 @@ func (noMetrics) Unregister()     {}
 
 // NewDiscoverer returns a discoverer that has not looked yet.
 func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
-	f := &finder{conf: *c, log: opts.Logger, names: map[uint32]string{}}
+	f := &procDiscoverer{conf: *c, log: opts.Logger, usernames: map[uint32]string{}}
 	if f.conf.Root == "" {
 		f.conf.Root = "/proc"
 	}
 	return f, nil
 }
 
-// A finder lists processes. Its fields are Run's own.
-type finder struct {
-	conf    Config
-	log     *slog.Logger
-	names   map[uint32]string // of users
-	refused int               // processes that could not be read the last time
+// A procDiscoverer lists processes. Its fields are Run's own.
+type procDiscoverer struct {
+	conf      Config
+	log       *slog.Logger
+	usernames map[uint32]string // of users
+	denied    int               // processes that could not be read the last time
 }
 
 // Run sends all processes now and then, until ctx is done.
-func (f *finder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (f *procDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	tick := time.NewTicker(f.conf.Every)
 	defer tick.Stop()
 	for {
-		list, err := f.find()
+		list, err := f.listTargets()
 		if err != nil {
 			f.log.Error("cannot list processes", "err", err)
 		} else {
@@ -90,28 +90,28 @@ func (f *finder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	}
 }
 
-// find returns the processes, then the targets that were joined.
-func (f *finder) find() (list []model.LabelSet, err error) {
+// listTargets returns the processes, then the targets that were joined.
+func (f *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
 	entries, err := os.ReadDir(f.conf.Root)
 	if err != nil {
 		return nil, err
 	}
 	containers := map[string][]model.LabelSet{}
 	for _, t := range f.conf.Join {
-		set := labelSet(t)
-		if id := containerOf(set); id != "" {
+		set := toLabelSet(t)
+		if id := findContainerID(set); id != "" {
 			containers[id] = append(containers[id], set)
 		}
 	}
-	refused := 0
+	denied := 0
 	for _, e := range entries {
 		if _, err := strconv.Atoi(e.Name()); err != nil {
 			continue
 		}
-		p, err := f.read(e.Name())
+		p, err := f.readProcess(e.Name())
 		switch {
 		case errors.Is(err, fs.ErrPermission):
-			refused++
+			denied++
 			continue
 		case err != nil:
 			continue
@@ -124,12 +124,12 @@ func (f *finder) find() (list []model.LabelSet, err error) {
 			list = append(list, c.Merge(p))
 		}
 	}
-	if refused != f.refused && refused > 0 {
-		f.log.Warn("some processes are left out: this user may not read them", "processes", refused)
+	if denied != f.denied && denied > 0 {
+		f.log.Warn("some processes are left out: this user may not read them", "processes", denied)
 	}
-	f.refused = refused
+	f.denied = denied
 	for _, t := range f.conf.Join {
-		list = append(list, labelSet(t))
+		list = append(list, toLabelSet(t))
 	}
 	return list, nil
 }
@@ -140,12 +140,12 @@ const (
 	labelPrefix    = model.MetaLabelPrefix + "process_"
 )
 
-// read returns the labels of a process. What is empty is left out.
-func (f *finder) read(pid string) (model.LabelSet, error) {
+// readProcess returns the labels of a process. What is empty is left out.
+func (f *procDiscoverer) readProcess(pid string) (model.LabelSet, error) {
 	dir := path.Join(f.conf.Root, pid)
 	set := model.LabelSet{labelPID: model.LabelValue(pid)}
-	put := func(wanted bool, name, value string) {
-		if wanted && value != "" {
+	put := func(enabled bool, name, value string) {
+		if enabled && value != "" {
 			set[model.LabelName(name)] = model.LabelValue(telemetry.Text(value))
 		}
 	}
@@ -167,51 +167,51 @@ func (f *finder) read(pid string) (model.LabelSet, error) {
 	if info, err := os.Stat(dir); err == nil {
 		if st, ok := info.Sys().(*syscall.Stat_t); ok {
 			put(f.conf.UID, labelPrefix+"uid", strconv.Itoa(int(st.Uid)))
-			put(f.conf.User, labelPrefix+"username", f.user(st.Uid))
+			put(f.conf.User, labelPrefix+"username", f.lookupUsername(st.Uid))
 		}
 	}
 	cgroup, err := os.ReadFile(path.Join(dir, "cgroup"))
 	if err != nil {
 		return nil, err
 	}
-	id, where := container(string(cgroup))
+	id, cgroupPath := parseCgroup(string(cgroup))
 	put(f.conf.Container, labelContainer, id)
-	put(f.conf.CGroup, labelPrefix+"cgroup_path", where)
+	put(f.conf.CGroup, labelPrefix+"cgroup_path", cgroupPath)
 	return set, nil
 }
 
-// user returns the name of a user; "": nobody knows it.
-func (f *finder) user(uid uint32) string {
-	name, known := f.names[uid]
+// lookupUsername returns the name of a user; "": nobody knows it.
+func (f *procDiscoverer) lookupUsername(uid uint32) string {
+	name, known := f.usernames[uid]
 	if !known {
 		if u, err := user.LookupId(strconv.Itoa(int(uid))); err == nil {
 			name = u.Username
 		}
-		f.names[uid] = name
+		f.usernames[uid] = name
 	}
 	return name
 }
 
-var endsInID = regexp.MustCompile(`(?:^|[^0-9a-f])([0-9a-f]{64})(?:\.scope)?$`)
+var containerIDPattern = regexp.MustCompile(`(?:^|[^0-9a-f])([0-9a-f]{64})(?:\.scope)?$`)
 
-// container returns the ID of the container that a file /proc/PID/cgroup names, and the
+// parseCgroup returns the ID of the container that a file /proc/PID/cgroup names, and the
 // path of the group; of several groups the first that names one, or the last.
-func container(file string) (id, where string) {
+func parseCgroup(file string) (id, cgroupPath string) {
 	for line := range strings.Lines(file) {
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(parts) < 3 {
 			continue
 		}
-		where = parts[2]
-		if m := endsInID.FindStringSubmatch(where); m != nil {
-			return m[1], where
+		cgroupPath = parts[2]
+		if m := containerIDPattern.FindStringSubmatch(cgroupPath); m != nil {
+			return m[1], cgroupPath
 		}
 	}
-	return "", where
+	return "", cgroupPath
 }
 
-// containerOf returns the ID of the container that a target of another discovery is.
-func containerOf(set model.LabelSet) string {
+// findContainerID returns the ID of the container that a target of another discovery is.
+func findContainerID(set model.LabelSet) string {
 	for _, name := range []model.LabelName{labelContainer, "__meta_kubernetes_pod_container_id", "__meta_docker_container_id"} {
 		if id := string(set[name]); id != "" {
 			return id[strings.LastIndexByte(id, '/')+1:] // containerd://ID
@@ -220,7 +220,7 @@ func containerOf(set model.LabelSet) string {
 	return ""
 }
 
-func labelSet(t telemetry.Target) model.LabelSet {
+func toLabelSet(t telemetry.Target) model.LabelSet {
 	set := model.LabelSet{}
 	t.Range(func(l labels.Label) { set[model.LabelName(l.Name)] = model.LabelValue(l.Value) })
 	return set

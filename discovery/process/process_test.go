@@ -17,9 +17,9 @@ import (
 
 var id = strings.Repeat("0123456789abcdef", 4)
 
-// machine writes a process table: an application in a container, a shell, and a kernel
+// writeFakeProc writes a process table: an application in a container, a shell, and a kernel
 // thread.
-func machine(t *testing.T) string {
+func writeFakeProc(t *testing.T) string {
 	root := t.TempDir()
 	add := func(pid, exe, line, cgroup string) {
 		dir := filepath.Join(root, pid)
@@ -45,13 +45,13 @@ func machine(t *testing.T) string {
 	return root
 }
 
-func find(t *testing.T, c Config) []model.LabelSet {
+func discoverTargets(t *testing.T, c Config) []model.LabelSet {
 	t.Helper()
 	d, err := c.NewDiscoverer(sd.DiscovererOptions{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, err := d.(*finder).find()
+	list, err := d.(*procDiscoverer).listTargets()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestProcessesAreFoundWithTheirContainers(t *testing.T) {
 		{labelPID: "7", labelContainer: model.LabelValue(id), "__meta_process_exe": "/bin/app", "__meta_process_cwd": "/srv", "__meta_process_commandline": "app -v"},
 		{labelPID: "8", "__meta_process_exe": "/bin/sh", "__meta_process_cwd": "/srv", "__meta_process_commandline": "sh"},
 	}
-	if diff := cmp.Diff(want, find(t, Config{Root: machine(t), Container: true, Executable: true, Dir: true, CommandLine: true})); diff != "" {
+	if diff := cmp.Diff(want, discoverTargets(t, Config{Root: writeFakeProc(t), Container: true, Executable: true, Dir: true, CommandLine: true})); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -76,15 +76,15 @@ func TestTargetsJoinTheProcessesOfTheirContainer(t *testing.T) {
 		{labelPID: "8"},
 		joined,
 	}
-	if diff := cmp.Diff(want, find(t, Config{Root: machine(t), Container: true, Join: []telemetry.Target{pod}})); diff != "" {
+	if diff := cmp.Diff(want, discoverTargets(t, Config{Root: writeFakeProc(t), Container: true, Join: []telemetry.Target{pod}})); diff != "" {
 		t.Error(diff)
 	}
 }
 
-func TestContainersAreReadFromGroups(t *testing.T) {
+func TestContainerIDIsParsedFromCgroup(t *testing.T) {
 	f := func(file, want string) {
 		t.Helper()
-		if got, _ := container(file); got != want {
+		if got, _ := parseCgroup(file); got != want {
 			t.Errorf("%q: got %q", file, got)
 		}
 	}

@@ -45,36 +45,36 @@ func Find(ctx context.Context, profile string) (string, error) {
 
 // Late returns c, or if its region is Unknown a configuration that finds it when it runs.
 func Late(c sd.Config) sd.Config {
-	if text(c, "Region") != Unknown {
+	if getStringField(c, "Region") != Unknown {
 		return c
 	}
-	return late{c}
+	return lazyConfig{c}
 }
 
-type late struct{ sd.Config }
+type lazyConfig struct{ sd.Config }
 
 // NewDiscoverer returns a discoverer that first looks for the region.
-func (l late) NewDiscoverer(o sd.DiscovererOptions) (sd.Discoverer, error) {
-	return &seeker{config: l.Config, options: o}, nil
+func (l lazyConfig) NewDiscoverer(o sd.DiscovererOptions) (sd.Discoverer, error) {
+	return &lazyDiscoverer{config: l.Config, options: o}, nil
 }
 
-type seeker struct {
+type lazyDiscoverer struct {
 	config  sd.Config
 	options sd.DiscovererOptions
 }
 
 const (
-	patience = 10 * time.Second // with one look
-	pause    = 30 * time.Second // after one that failed
+	lookupTimeout = 10 * time.Second // with one look
+	retryInterval = 30 * time.Second // after one that failed
 )
 
 // Run finds the region, then targets, until ctx is done.
-func (s *seeker) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (s *lazyDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	for ctx.Err() == nil {
-		region, err := s.find(ctx)
+		region, err := s.findRegion(ctx)
 		if err == nil {
 			var d sd.Discoverer
-			if d, err = with(s.config, region).NewDiscoverer(s.options); err == nil {
+			if d, err = withRegion(s.config, region).NewDiscoverer(s.options); err == nil {
 				cloudguard.Install(d)
 				d.Run(ctx, up)
 				return
@@ -84,19 +84,19 @@ func (s *seeker) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 		s.options.Logger.Error("Unable to refresh target groups", "err", fmt.Errorf("find the AWS region: %w; set region, or AWS_REGION in the environment", err))
 		select {
 		case <-ctx.Done():
-		case <-time.After(pause):
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
-func (s *seeker) find(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (s *lazyDiscoverer) findRegion(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	return Find(ctx, text(s.config, "Profile"))
+	return Find(ctx, getStringField(s.config, "Profile"))
 }
 
-// text returns a field of a configuration; "" if it has none.
-func text(c sd.Config, field string) string {
+// getStringField returns a field of a configuration; "" if it has none.
+func getStringField(c sd.Config, field string) string {
 	v := reflect.Indirect(reflect.ValueOf(c))
 	if v.Kind() != reflect.Struct {
 		return ""
@@ -107,13 +107,13 @@ func text(c sd.Config, field string) string {
 	return ""
 }
 
-// with returns a copy of c for a region. The configuration for several services has those of
+// withRegion returns a copy of c for a region. The configuration for several services has those of
 // the single ones in it.
-func with(c sd.Config, region string) sd.Config {
-	return copyFor(reflect.ValueOf(c), region).Interface().(sd.Config)
+func withRegion(c sd.Config, region string) sd.Config {
+	return copyWithRegion(reflect.ValueOf(c), region).Interface().(sd.Config)
 }
 
-func copyFor(from reflect.Value, region string) reflect.Value {
+func copyWithRegion(from reflect.Value, region string) reflect.Value {
 	to := reflect.New(from.Type().Elem())
 	to.Elem().Set(from.Elem())
 	for i := range to.Elem().NumField() {
@@ -122,7 +122,7 @@ func copyFor(from reflect.Value, region string) reflect.Value {
 		case to.Elem().Type().Field(i).Name == "Region":
 			f.SetString(region)
 		case to.Elem().Type().Field(i).Anonymous && f.Kind() == reflect.Pointer && !f.IsNil():
-			f.Set(copyFor(f, region))
+			f.Set(copyWithRegion(f, region))
 		}
 	}
 	return to

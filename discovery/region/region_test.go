@@ -20,22 +20,24 @@ func (*Lake) NewDiscovererMetrics(prometheus.Registerer, sd.RefreshMetricsInstan
 	return nil
 }
 
-func (s *Lake) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) { return finder(*s), nil }
+func (s *Lake) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) {
+	return fakeDiscoverer(*s), nil
+}
 
-// both is one for several services, which has that of one in it.
-type both struct {
+// combinedConfig is one for several services, which has that of one in it.
+type combinedConfig struct {
 	*Lake
 	Region string
 }
 
-func (b *both) NewDiscoverer(o sd.DiscovererOptions) (sd.Discoverer, error) {
+func (b *combinedConfig) NewDiscoverer(o sd.DiscovererOptions) (sd.Discoverer, error) {
 	return b.Lake.NewDiscoverer(o)
 }
 
-// A finder finds its region.
-type finder Lake
+// A fakeDiscoverer finds its region.
+type fakeDiscoverer Lake
 
-func (f finder) Run(_ context.Context, up chan<- []*targetgroup.Group) {
+func (f fakeDiscoverer) Run(_ context.Context, up chan<- []*targetgroup.Group) {
 	up <- []*targetgroup.Group{{Source: f.Region}}
 }
 
@@ -61,7 +63,7 @@ func TestRegionIsFoundWhenDiscoveryRuns(t *testing.T) {
 	f(&Lake{Region: "said"}, "said")
 	unknown := &Lake{Region: Unknown}
 	f(unknown, "of-environment")
-	f(&both{Region: Unknown, Lake: unknown}, "of-environment")
+	f(&combinedConfig{Region: Unknown, Lake: unknown}, "of-environment")
 	if unknown.Region != Unknown {
 		t.Error("the configuration itself was changed")
 	}

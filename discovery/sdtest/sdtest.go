@@ -23,8 +23,8 @@ type Source struct {
 	Set    func(t *testing.T, addresses ...string) // replaces the targets by these
 }
 
-// patience bounds how long a list may take; a test that passes never waits it.
-const patience = 20 * time.Second
+// waitTimeout bounds how long a list may take; a test that passes never waits it.
+const waitTimeout = 20 * time.Second
 
 // TestProvider runs the contract against what open returns. Each subtest
 // opens a source of its own, without targets.
@@ -32,46 +32,46 @@ func TestProvider(t *testing.T, open func(t *testing.T) Source) {
 	t.Run("PublishesWhatIsThere", func(t *testing.T) {
 		s := open(t)
 		s.Set(t, "b:1", "a:1")
-		r := start(t, s)
-		r.await("b:1", "a:1")
+		r := startProvider(t, s)
+		r.awaitAddresses("b:1", "a:1")
 	})
 	t.Run("FollowsChanges", func(t *testing.T) {
 		s := open(t)
 		s.Set(t, "a:1")
-		r := start(t, s)
-		r.await("a:1")
+		r := startProvider(t, s)
+		r.awaitAddresses("a:1")
 		s.Set(t, "a:1", "c:3")
-		r.await("a:1", "c:3")
+		r.awaitAddresses("a:1", "c:3")
 	})
 	t.Run("WithdrawsWhatIsGone", func(t *testing.T) {
 		s := open(t)
 		s.Set(t, "a:1", "b:1")
-		r := start(t, s)
-		r.await("a:1", "b:1")
+		r := startProvider(t, s)
+		r.awaitAddresses("a:1", "b:1")
 		s.Set(t)
-		r.await()
+		r.awaitAddresses()
 	})
 	t.Run("SaysWhenNothingIsThere", func(t *testing.T) {
 		s := open(t)
 		s.Set(t)
-		start(t, s).await()
+		startProvider(t, s).awaitAddresses()
 	})
 	t.Run("FollowsAnUpdate", func(t *testing.T) {
 		s := open(t)
 		s.Set(t, "a:1")
-		r := start(t, s)
-		r.await("a:1")
+		r := startProvider(t, s)
+		r.awaitAddresses("a:1")
 		if err := r.provider.Update(s.Config); err != nil {
 			t.Fatal(err)
 		}
 		s.Set(t, "a:1", "b:1")
-		r.await("a:1", "b:1")
+		r.awaitAddresses("a:1", "b:1")
 	})
 	t.Run("EmptiesItsRegistry", func(t *testing.T) {
 		reg := prometheus.NewRegistry()
 		for range 2 { // a name registered twice is an error
 			inner := prometheus.NewRegistry()
-			if _, err := discovery.New(config(open(t), inner, nil)); err != nil {
+			if _, err := discovery.New(newConfig(open(t), inner, nil)); err != nil {
 				t.Fatal(err)
 			}
 			if err := reg.Register(inner); err != nil {
@@ -84,19 +84,19 @@ func TestProvider(t *testing.T, open func(t *testing.T) Source) {
 	})
 }
 
-// A running is a provider under test.
-type running struct {
+// A runningProvider is a provider under test.
+type runningProvider struct {
 	t        *testing.T
 	provider *discovery.Provider
 	lists    chan []telemetry.Target
 	seen     [][]telemetry.Target
 }
 
-// start runs a provider for s until the test ends; then Run must return.
-func start(t *testing.T, s Source) *running {
+// startProvider runs a provider for s until the test ends; then Run must return.
+func startProvider(t *testing.T, s Source) *runningProvider {
 	t.Helper()
-	r := &running{t: t, lists: make(chan []telemetry.Target, 1024)}
-	p, err := discovery.New(config(s, prometheus.NewRegistry(), func(list []telemetry.Target) { r.lists <- list }))
+	r := &runningProvider{t: t, lists: make(chan []telemetry.Target, 1024)}
+	p, err := discovery.New(newConfig(s, prometheus.NewRegistry(), func(list []telemetry.Target) { r.lists <- list }))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,14 +108,14 @@ func start(t *testing.T, s Source) *running {
 		cancel()
 		select {
 		case <-done:
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Error("Run does not return when its context is cancelled")
 		}
 	})
 	return r
 }
 
-func config(s Source, reg prometheus.Registerer, publish func([]telemetry.Target)) discovery.Config {
+func newConfig(s Source, reg prometheus.Registerer, publish func([]telemetry.Target)) discovery.Config {
 	return discovery.Config{
 		Source:   s.Config,
 		Name:     "discovery.test.default",
@@ -126,10 +126,10 @@ func config(s Source, reg prometheus.Registerer, publish func([]telemetry.Target
 	}
 }
 
-// await reads lists until one has exactly these addresses, in this order.
-func (r *running) await(want ...string) {
+// awaitAddresses reads lists until one has exactly these addresses, in this order.
+func (r *runningProvider) awaitAddresses(want ...string) {
 	r.t.Helper()
-	timeout := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		select {
 		case list := <-r.lists:
