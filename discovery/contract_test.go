@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/discovery/sdtest"
 )
 
-// encodeGroup is one target group in the JSON of file and HTTP discovery.
+// encodeGroup returns one target group in the JSON format of file and HTTP discovery.
 func encodeGroup(addresses []string) []byte {
 	if len(addresses) == 0 {
 		return []byte(`[]`)

@@ -17,7 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A fakePackedDiscoverer is a configuration and its targetlist.Discoverer, which sends what it receives.
+// A fakePackedDiscoverer is both a configuration and its targetlist.Discoverer. It forwards the
+// groups that the test sends.
 type fakePackedDiscoverer struct {
 	sd.StaticConfig
 	sd.Discoverer

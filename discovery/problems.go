@@ -10,48 +10,47 @@ import (
 	"time"
 )
 
-// Problems is what keeps a component from finding all of its targets.
+// Problems lists the errors that prevent a component from finding all of its targets.
 type Problems struct {
-	List  []string  // one sentence each; none: all is well
-	Since time.Time // when the first of them was noticed, or the last one ended; zero: no attempt has ended
+	List  []string  // one sentence each; empty if healthy
+	Since time.Time // when the first problem appeared, or the last one ended; zero if no attempt has ended
 }
 
-// A problemHandler is the log of the discoverers. These say what goes wrong there and
-// nowhere else, and they say it again at each attempt. The listener passes on what
-// is new and keeps what still holds.
+// A problemHandler is the log handler of the discoverers, which report errors only by logging them
+// and repeat them at each attempt. It suppresses the repetitions and tracks the current errors.
 //
-// An attempt ends when groups are sent, or with the message refreshFailed. What
-// was logged as an error during the last one are the problems.
+// An attempt ends when groups are sent, or with the message refreshFailed. The errors logged during
+// the last attempt are the current problems.
 type problemHandler struct {
 	slog.Handler
 	*problemTracker
 }
 
-// refreshFailed is what the library logs when an attempt ends without groups.
+// refreshFailed is the message that the library logs when an attempt ends without groups.
 const refreshFailed = "Unable to refresh target groups"
 
-// A problemTracker is what listeners share that differ in their attributes.
+// A problemTracker is the state shared by a problemHandler and the handlers derived from it.
 type problemTracker struct {
 	mu               sync.Mutex
-	last             []string // logged during the last attempt that has ended, as keys
-	current          []string // during this one
-	errors           []string // the errors of this one
+	last             []string // keys of the records logged during the previous attempt
+	current          []string // keys of the records logged during the current attempt
+	errors           []string // errors of the current attempt
 	state            Problems
-	awaitingResponse bool // now is but that there was no answer yet, which nobody was told
+	awaitingResponse bool // state only reports a missing first response, which is not logged
 }
 
-// WithAttrs returns a listener with the same journal.
+// WithAttrs returns a handler that shares the tracker.
 func (l problemHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return problemHandler{l.Handler.WithAttrs(attrs), l.problemTracker}
 }
 
-// WithGroup returns a listener with the same journal.
+// WithGroup returns a handler that shares the tracker.
 func (l problemHandler) WithGroup(name string) slog.Handler {
 	return problemHandler{l.Handler.WithGroup(name), l.problemTracker}
 }
 
-// Handle passes a record on, unless it is a warning or an error that was logged
-// during the last attempt or this one.
+// Handle forwards a record, unless it is a warning or an error that was already logged during the
+// previous or the current attempt.
 func (l problemHandler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelWarn && !l.addRecord(&r) {
 		return nil
@@ -59,10 +58,10 @@ func (l problemHandler) Handle(ctx context.Context, r slog.Record) error {
 	return l.Handler.Handle(ctx, r)
 }
 
-// localPortPattern matches the local port of a connection, another one at each attempt.
+// localPortPattern matches the local port of a connection, which changes with each attempt.
 var localPortPattern = regexp.MustCompile(`:\d+->`)
 
-// addRecord takes a record into the journal and reports whether it is news.
+// addRecord adds r to the current attempt and reports whether it is new.
 func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 	text := r.Message
 	r.Attrs(func(a slog.Attr) bool {
@@ -87,8 +86,8 @@ func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 	return isNew
 }
 
-// endAttempt ends an attempt. It reports whether it was the first without a problem that
-// was logged.
+// endAttempt ends the current attempt. It reports whether discovery has recovered from a logged
+// error.
 func (tracker *problemTracker) endAttempt(now time.Time) (recovered bool) {
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
@@ -97,7 +96,8 @@ func (tracker *problemTracker) endAttempt(now time.Time) (recovered bool) {
 	return had && len(tracker.state.List) == 0
 }
 
-// endAttemptLocked makes the errors of this attempt the problems. It needs mu.
+// endAttemptLocked replaces the problems with the errors of the current attempt. The caller must
+// hold mu.
 func (tracker *problemTracker) endAttemptLocked(now time.Time) {
 	if had, has := len(tracker.state.List) > 0, len(tracker.errors) > 0; had == has && !tracker.state.Since.IsZero() {
 		now = tracker.state.Since
@@ -106,7 +106,8 @@ func (tracker *problemTracker) endAttemptLocked(now time.Time) {
 	tracker.last, tracker.current, tracker.errors = tracker.current, nil, nil
 }
 
-// markNoResponse notes that there was no answer at all yet, if nothing is known to be wrong.
+// markNoResponse records that the discoverer has not responded yet, unless there is another
+// problem.
 func (tracker *problemTracker) markNoResponse(now time.Time) {
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
@@ -115,7 +116,7 @@ func (tracker *problemTracker) markNoResponse(now time.Time) {
 	}
 }
 
-// problems returns what still holds.
+// problems returns the current problems.
 func (tracker *problemTracker) problems() Problems {
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
@@ -125,7 +126,7 @@ func (tracker *problemTracker) problems() Problems {
 	return tracker.state
 }
 
-// String returns the problems in one line; the first of many.
+// String formats the first three problems as one line.
 func (p Problems) String() string {
 	const maxShown = 3
 	if n := len(p.List); n > maxShown {

@@ -1,25 +1,23 @@
-// Package discovery tells where targets come from. It runs the discoverers of
-// the Prometheus libraries, one Provider for each discovery component, and
-// turns the target groups that they send into lists of targets.
+// Package discovery finds targets. It runs the discoverers of the Prometheus libraries, one
+// Provider for each discovery component, and converts their target groups into lists of targets.
 //
 //	discoverer ─► groups by source ─► list of targets, at most every 5 s ─► Publish
 //
-// A discoverer sends groups as it learns of them; a group without targets
-// withdraws the one with the same source. A list is published when it differs
-// from the last one, and once, possibly empty, when nothing was found by the
-// time that the first list is due. A list that lacks targets of the last one
-// waits until the groups have settled: a host that moves from one file to another
-// is in neither for a moment, and must not be dropped for it.
+// A discoverer sends groups as it finds them; a group without targets removes the group with the
+// same source. A list is published when it differs from the previous one. The first list is
+// published when it is due, even if it is empty. A list that removes targets is delayed until the
+// groups have settled: a host that moves from one file to another is briefly in neither, and must
+// not be dropped.
 //
-// After an Update the old list stays until the new discoverer has answered: an
-// answer that takes long must not end the series of targets that are still there.
-// If it is silent for six times that long, it has found nothing, unless it is a
-// targetlist.Discoverer, which always sends a first batch. Urgent groups are published at once.
+// After an Update the old list stays until the new discoverer responds, because a slow response
+// must not end the series of targets that still exist. After six times Config.Every without a
+// response the list becomes empty, except with a targetlist.Discoverer, which always sends a first
+// batch. Urgent groups are published at once.
 //
-// Invariant: a list is a function of the groups: sorted by source, then in the
-// order of the group. The same groups in another order are no news.
-// Invariant: Publish is called by one goroutine at a time, never after Run has
-// returned.
+// Invariant: a list depends only on the groups, not on their order of arrival. It is sorted by
+// source, then in the order of the group.
+//
+// Invariant: Publish is called by one goroutine at a time, never after Run has returned.
 package discovery
 
 import (
@@ -41,50 +39,49 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Config says what a Provider follows.
+// Config configures a Provider.
 type Config struct {
-	Source   sd.Config // which discoverer, and how it is set up
+	Source   sd.Config // configuration of the discoverer
 	Name     string    // label "config" of the refresh metrics
 	Log      *slog.Logger
 	Registry prometheus.Registerer      // the caller empties it after Run
-	Publish  func(t []telemetry.Target) // takes each list; it must not change it
-	Every    time.Duration              // least time between two lists; 0: 5 s
+	Publish  func(t []telemetry.Target) // receives each list and must not modify it
+	Every    time.Duration              // minimum time between two lists; 0 means 5 s
 
-	// Access says why the discoverer may find nothing, for those that log no such
-	// thing. With it a discoverer that sends no groups has none: without it, it has
-	// not answered. It returns at once.
+	// Access returns the access error, if any, for a discoverer that does not log such errors. It
+	// must not block. If Access is set, a discoverer that sends no groups is assumed to have none;
+	// otherwise it is reported as not responding.
 	Access func() error
 }
 
 const (
 	defaultEvery = 5 * time.Second
 
-	// settleDelay is how long a discoverer may take to send its first groups one
-	// by one before the first list is published.
+	// settleDelay is how long a discoverer may take to send its first groups one by one before the
+	// first list is published.
 	settleDelay = 250 * time.Millisecond
 
-	// removalDelay is how long the groups must have been the same before targets are
-	// dropped, if no change is older than Config.Every.
+	// removalDelay is how long the groups must be unchanged before targets are dropped, if no
+	// pending change is older than Config.Every.
 	removalDelay = 2500 * time.Millisecond
 )
 
-// A Provider runs one discoverer after another and publishes what they find.
+// A Provider runs one discoverer at a time and publishes its targets.
 type Provider struct {
 	conf    Config
 	metrics sd.DiscovererMetrics
 	current *cell.Cell[sd.Discoverer]
 	tracker *problemTracker
-	log     *slog.Logger // of the discoverers
+	log     *slog.Logger // passed to the discoverers
 
 	hasAnswered atomic.Bool
 
-	// Run's own.
+	// Accessed only by Run.
 	last        targetlist.Index // the last list that was published
-	publishedAt time.Time        // when that was; zero before
+	publishedAt time.Time        // zero before the first list
 }
 
-// New returns a Provider with its metrics registered, or an error that says
-// what of Source cannot be used.
+// New returns a Provider with its metrics registered. It returns an error if cfg.Source is invalid.
 func New(cfg Config) (*Provider, error) {
 	if cfg.Every == 0 {
 		cfg.Every = defaultEvery
@@ -110,7 +107,7 @@ func New(cfg Config) (*Provider, error) {
 	return p, nil
 }
 
-// newDiscoverer sets a discoverer up; it does nothing until it is run.
+// newDiscoverer creates a discoverer without starting it.
 func (p *Provider) newDiscoverer(source sd.Config) (sd.Discoverer, error) {
 	d, err := sdguard.NewDiscoverer(source, sd.DiscovererOptions{
 		Logger:  p.log,
@@ -123,7 +120,6 @@ func (p *Provider) newDiscoverer(source sd.Config) (sd.Discoverer, error) {
 	return d, nil
 }
 
-// newProblemsGauge returns the metric of the problems.
 func (p *Provider) newProblemsGauge() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "divvy_discovery_problems",
@@ -131,8 +127,8 @@ func (p *Provider) newProblemsGauge() prometheus.Collector {
 	}, func() float64 { return float64(len(p.Problems().List)) })
 }
 
-// Problems returns what keeps p from finding all targets. Any number of goroutines
-// may ask.
+// Problems returns the errors that prevent p from finding all targets. It is safe for concurrent
+// use.
 func (p *Provider) Problems() Problems {
 	all := p.tracker.problems()
 	if p.conf.Access == nil {
@@ -140,18 +136,18 @@ func (p *Provider) Problems() Problems {
 	}
 	if err := p.conf.Access(); err != nil {
 		if len(all.List) == 0 {
-			all.Since = time.Time{} // that was since when all is well
+			all.Since = time.Time{} // it was the start of the healthy period
 		}
 		all.List = append(all.List[:len(all.List):len(all.List)], err.Error())
 	}
 	return all
 }
 
-// HasAnswered reports whether a list has been published that a discoverer has sent.
+// HasAnswered reports whether a list based on a discoverer's response has been published.
 func (p *Provider) HasAnswered() bool { return p.hasAnswered.Load() }
 
-// Update replaces the discoverer by one for source, which is of the same kind.
-// An error has changed nothing.
+// Update replaces the discoverer with one for source, which must be of the same type. On error, p
+// is unchanged.
 func (p *Provider) Update(source sd.Config) error {
 	d, err := p.newDiscoverer(source)
 	if err != nil {
@@ -161,7 +157,7 @@ func (p *Provider) Update(source sd.Config) error {
 	return nil
 }
 
-// Run follows the latest discoverer until ctx is done.
+// Run runs the latest discoverer until ctx is done.
 func (p *Provider) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		d, replaced := p.current.Get()
@@ -169,7 +165,7 @@ func (p *Provider) Run(ctx context.Context) {
 	}
 }
 
-// runDiscoverer runs d until ctx is done or d is replaced, and has joined it then.
+// runDiscoverer runs d until ctx is done or d is replaced, and waits for it to stop.
 func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
@@ -217,7 +213,7 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 		case list, open := <-updates:
 			if open {
 				receive(targetlist.PackGroups(list))
-			} else { // some discoverers say so that they are done
+			} else { // some discoverers close the channel when they finish
 				updates = nil
 			}
 		case <-due.C:
@@ -237,9 +233,9 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 	}
 }
 
-// pendingChanges are when the groups changed for the first and the last time since the
-// last list. Before the first list of a discoverer patience is until when it may
-// have problems without being taken at its word.
+// pendingChanges holds the times of the first and last change to the groups since the last list.
+// graceDeadline is set only before a discoverer's first list: until that time, a discoverer with
+// problems cannot remove targets.
 type pendingChanges struct {
 	first, last, graceDeadline time.Time
 	isUrgent                   bool
@@ -251,9 +247,9 @@ func (c *pendingChanges) add(now time.Time) {
 	}
 }
 
-// remainingRemovalDelay returns for how much longer a list that lacks targets of the last one must
-// wait: until the groups are calm, or, where they never are, until they
-// have settled for a moment, for twice Every at most.
+// remainingRemovalDelay returns how much longer a list that removes targets must wait. The groups
+// must be unchanged for removalDelay, or for settleDelay once the first change is older than
+// Config.Every. The total wait is at most twice Config.Every.
 func (p *Provider) remainingRemovalDelay(c pendingChanges) time.Duration {
 	now := time.Now()
 	isFirst, hasProblems := !c.graceDeadline.IsZero(), len(p.Problems().List) > 0
@@ -285,8 +281,8 @@ func compareLists(length int, positions []int32) (hasRemovals, isEqual bool) {
 	return slices.Contains(isKept, false), isEqual
 }
 
-// firstResponseTimeout is how long a discoverer may take for its first groups before it has
-// found nothing.
+// firstResponseTimeout returns how long to wait for a discoverer's first groups before assuming
+// that it has none.
 func (p *Provider) firstResponseTimeout() time.Duration {
 	if p.publishedAt.IsZero() {
 		return p.conf.Every
@@ -294,8 +290,8 @@ func (p *Provider) firstResponseTimeout() time.Duration {
 	return 6 * p.conf.Every
 }
 
-// publishTargets passes the targets on if they are the first ones or have changed. It returns a positive
-// duration if they have to wait for that long.
+// publishTargets publishes the list if it is the first one or has changed. If the list must wait,
+// it returns the remaining delay instead.
 func (p *Provider) publishTargets(found *targetlist.Groups, c pendingChanges) (delay time.Duration) {
 	if c.first.IsZero() && c.graceDeadline.IsZero() { // no group has changed
 		p.publishedAt = time.Now()

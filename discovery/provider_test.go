@@ -24,7 +24,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A discovererFunc is a discoverer that does what the test says.
+// A discovererFunc adapts a function to sd.Config and sd.Discoverer.
 type discovererFunc func(ctx context.Context, up chan<- []*targetgroup.Group)
 
 func (discovererFunc) Name() string { return "script" }
@@ -37,7 +37,6 @@ func (discovererFunc) NewDiscovererMetrics(prometheus.Registerer, sd.RefreshMetr
 
 func (s discovererFunc) Run(ctx context.Context, up chan<- []*targetgroup.Group) { s(ctx, up) }
 
-// sendNoGroups finds nothing, ever.
 func sendNoGroups(ctx context.Context, _ chan<- []*targetgroup.Group) { <-ctx.Done() }
 
 func newGroup(source string, addresses ...string) *targetgroup.Group {
@@ -48,14 +47,14 @@ func newGroup(source string, addresses ...string) *targetgroup.Group {
 	return tg
 }
 
-// A publishedList is one publication.
+// A publishedList records one call of Publish.
 type publishedList struct {
 	At        time.Duration // since the start
 	Addresses []string
 }
 
-// runProvider runs a provider of s for two minutes of a bubble and returns what it
-// published. during is called once Run runs.
+// runProvider runs a provider of s for two minutes of fake time and returns the published lists.
+// during runs concurrently with Run.
 func runProvider(t *testing.T, s sd.Config, during func(p *Provider)) []publishedList {
 	t.Helper()
 	var out []publishedList
@@ -76,7 +75,7 @@ func runProvider(t *testing.T, s sd.Config, during func(p *Provider)) []publishe
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer time.Sleep(time.Hour) // a script that ignores its context outlives Run
+		defer time.Sleep(time.Hour) // a discoverer that ignores its context outlives Run
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		go during(p)
@@ -94,8 +93,8 @@ func TestEmptyListIsPublishedOnceAfterFiveSeconds(t *testing.T) {
 	}
 }
 
-// A discoverer that finds nothing has not answered, unless something else says
-// whether it may look: a watch of nothing is silent for good.
+// A discoverer that sends no groups is reported as not responding, unless Access is set: a watch
+// without matching objects never sends any.
 func TestNoResponseIsAProblemWithoutAccessCheck(t *testing.T) {
 	f := func(access func() error, want ...string) {
 		t.Helper()
@@ -142,7 +141,7 @@ func TestFirstGroupsSettleIntoOneList(t *testing.T) {
 	got := runProvider(t, discovererFunc(func(ctx context.Context, up chan<- []*targetgroup.Group) {
 		up <- []*targetgroup.Group{newGroup("b", "b:1")}
 		up <- []*targetgroup.Group{nil, newGroup("a", "a:1", "a:0")}
-		close(up) // some do, against the contract
+		close(up) // some discoverers do this, against the contract
 		<-ctx.Done()
 	}), noAction)
 	if diff := cmp.Diff([]publishedList{{At: settleDelay, Addresses: []string{"a:1", "a:0", "b:1"}}}, got); diff != "" {
@@ -165,7 +164,6 @@ func TestUnchangedTargetsAreNotRepublished(t *testing.T) {
 	}
 }
 
-// The old list stays until the new discoverer has answered.
 func TestUpdateKeepsTheOldListUntilThereIsANewOne(t *testing.T) {
 	static := func(address string, after time.Duration) discovererFunc {
 		return func(ctx context.Context, up chan<- []*targetgroup.Group) {
@@ -193,7 +191,6 @@ func TestUpdateKeepsTheOldListUntilThereIsANewOne(t *testing.T) {
 	}
 }
 
-// Whatever the order in which groups come, the list is the same.
 func TestOrderOfGroupsDoesNotMatter(t *testing.T) {
 	list := []*targetgroup.Group{newGroup("a", "1", "2"), newGroup("b", "3"), newGroup("c", "5", "4"), newGroup("d")}
 	list[1].Labels = model.LabelSet{"env": "prod", "__address__": "overridden"}
@@ -216,8 +213,8 @@ func TestOrderOfGroupsDoesNotMatter(t *testing.T) {
 	}
 }
 
-// A host that moves from one group to another is in none for a moment, and in
-// every list all the same. One that is gone is dropped soon.
+// A host that moves between groups is briefly in neither, but stays in every list. A removed host
+// is dropped soon.
 func TestMovingTargetIsNotDropped(t *testing.T) {
 	got := runProvider(t, discovererFunc(func(ctx context.Context, up chan<- []*targetgroup.Group) {
 		up <- []*targetgroup.Group{newGroup("a", "a:1", "moves:1"), newGroup("b", "b:1")}
@@ -239,7 +236,6 @@ func TestMovingTargetIsNotDropped(t *testing.T) {
 	}
 }
 
-// Where groups change all the time, targets that are gone are dropped too.
 func TestTargetsAreRemovedDuringConstantChurn(t *testing.T) {
 	got := runProvider(t, discovererFunc(func(ctx context.Context, up chan<- []*targetgroup.Group) {
 		up <- []*targetgroup.Group{newGroup("a", "gone:1"), newGroup("b", "b:1")}
@@ -258,8 +254,7 @@ func TestTargetsAreRemovedDuringConstantChurn(t *testing.T) {
 	}
 }
 
-// What a discoverer logs again and again is logged once, and is a problem until
-// it has answered without it.
+// A repeated error is logged once, and remains a problem until an attempt ends without it.
 func TestProblemsAreLoggedOnceAndPersist(t *testing.T) {
 	var log bytes.Buffer
 	tracker := &problemTracker{}
@@ -292,8 +287,7 @@ func TestProblemsAreLoggedOnceAndPersist(t *testing.T) {
 	}
 }
 
-// Problems have the date of their beginning, and no problems that of the end of the
-// last one, however often the discoverer answers.
+// Since is the time at which the problems started or ended; later attempts do not change it.
 func TestProblemsSinceIsTimeOfLastTransition(t *testing.T) {
 	tracker, now := &problemTracker{}, time.Date(2026, 11, 22, 14, 0, 0, 0, time.UTC)
 	l := slog.New(problemHandler{slog.NewTextHandler(io.Discard, nil), tracker})

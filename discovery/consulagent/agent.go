@@ -1,5 +1,5 @@
-// Package consulagent finds the services that are registered with one Consul agent. It
-// asks that agent only: in a large cluster the catalog takes long to list.
+// Package consulagent discovers the services that are registered with one Consul agent. It queries
+// only that agent, because listing the catalog of a large cluster is slow.
 package consulagent
 
 import (
@@ -24,14 +24,14 @@ import (
 	"github.com/prometheus/prometheus/util/strutil"
 )
 
-// Config says which agent is asked, and for what.
+// Config selects the agent and its services.
 type Config struct {
 	URL        string // such as http://localhost:8500
 	Datacenter string // "": the agent's own
 	Token      string
 	Separator  string // between the tags of a service
 	Services   []string
-	Tags       []string // which a service must have, all of them
+	Tags       []string // a service must have all of these tags
 	Every      time.Duration
 	HTTP       config.HTTPClientConfig
 }
@@ -39,14 +39,14 @@ type Config struct {
 // Name returns the name of the mechanism.
 func (*Config) Name() string { return "consulagent" }
 
-// rpcMetrics are the metrics that Alloy has.
+// rpcMetrics are the same metrics as in Alloy.
 type rpcMetrics struct {
 	reg      prometheus.Registerer
 	duration *prometheus.SummaryVec
 	failures prometheus.Counter
 }
 
-// NewDiscovererMetrics returns the metrics of the calls.
+// NewDiscovererMetrics returns the RPC metrics.
 func (*Config) NewDiscovererMetrics(reg prometheus.Registerer, _ sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	return &rpcMetrics{
 		reg: reg,
@@ -60,7 +60,7 @@ func (*Config) NewDiscovererMetrics(reg prometheus.Registerer, _ sd.RefreshMetri
 	}
 }
 
-// Register makes the metrics visible.
+// Register registers the metrics.
 func (c *rpcMetrics) Register() error {
 	if err := c.reg.Register(c.duration); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (c *rpcMetrics) Unregister() {
 	c.reg.Unregister(c.failures)
 }
 
-// NewDiscoverer returns a discoverer that has not asked yet.
+// NewDiscoverer returns a discoverer without contacting the agent.
 func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
 	client, err := config.NewClientFromConfig(c.HTTP, "consulagent")
 	if err != nil {
@@ -84,23 +84,23 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	return &agentDiscoverer{conf: *c, client: client, log: opts.Logger, metrics: opts.Metrics.(*rpcMetrics)}, nil
 }
 
-// An agentDiscoverer asks one agent.
+// An agentDiscoverer polls one agent.
 type agentDiscoverer struct {
 	conf    Config
 	client  *http.Client
 	log     *slog.Logger
 	metrics *rpcMetrics
-	node    nodeInfo // that the agent is; zero: it has not said
+	node    nodeInfo // the agent's node; zero until it is fetched
 }
 
-// A nodeInfo is what an agent says of itself.
+// A nodeInfo is the response of /v1/agent/self.
 type nodeInfo struct {
 	Config struct{ Datacenter, NodeName string }
 	Member struct{ Addr string }
 	Meta   map[string]string
 }
 
-// A healthEntry is one that the agent knows, with its health.
+// A healthEntry is a service instance with its health status.
 type healthEntry struct {
 	AggregatedStatus string
 	Service          struct {
@@ -115,7 +115,7 @@ type healthEntry struct {
 	}
 }
 
-// Run sends the services now and then, until ctx is done.
+// Run sends the services periodically until ctx is done.
 func (f *agentDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	tick := time.NewTicker(f.conf.Every)
 	defer tick.Stop()
@@ -138,7 +138,7 @@ func (f *agentDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 	}
 }
 
-// listTargets returns the services that are wanted.
+// listTargets returns a target for each selected service instance.
 func (f *agentDiscoverer) listTargets(ctx context.Context) (list []model.LabelSet, err error) {
 	if f.node.Config.NodeName == "" {
 		if err := f.getJSON(ctx, "/v1/agent/self", &f.node); err != nil {
@@ -170,8 +170,8 @@ func (f *agentDiscoverer) listTargets(ctx context.Context) (list []model.LabelSe
 	return list, nil
 }
 
-// getJSON gets an answer of the agent. Its address for health says 429 or 503 where a service
-// is not well, and lists it all the same.
+// getJSON requests path from the agent and decodes the response. The health endpoint returns 429 or
+// 503 for an unhealthy service, but still lists it.
 func (f *agentDiscoverer) getJSON(ctx context.Context, path string, to any) (err error) {
 	start := time.Now()
 	defer func() {
@@ -201,22 +201,22 @@ func (f *agentDiscoverer) getJSON(ctx context.Context, path string, to any) (err
 	}
 	if strings.Contains(path, "/health/") {
 		switch resp.StatusCode {
-		case http.StatusNotFound: // it was removed since it was listed
+		case http.StatusNotFound: // the service was removed after it was listed
 			return nil
 		case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 			resp.StatusCode = http.StatusOK
 		}
 	}
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %d: %.200s", path, resp.StatusCode, body)
+		return fmt.Errorf("%s returned status %d: %.200s", path, resp.StatusCode, body)
 	}
 	if err := json.Unmarshal(body, to); err != nil {
-		return fmt.Errorf("read answer to %s: %w", path, err)
+		return fmt.Errorf("decode response of %s: %w", path, err)
 	}
 	return nil
 }
 
-// buildLabels returns the target that a service is.
+// buildLabels returns the target labels of a service instance.
 func (f *agentDiscoverer) buildLabels(s healthEntry) model.LabelSet {
 	const prefix = model.MetaLabelPrefix + "consulagent_"
 	sep := f.conf.Separator

@@ -14,7 +14,7 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 )
 
-// serveFakeAgent answers as Consul's agent does: for a service that is not well with 503.
+// serveFakeAgent responds like a Consul agent, including status 503 for an unhealthy service.
 func serveFakeAgent(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("X-Consul-Token") != "secret" {
 		http.Error(w, "ACL not found", http.StatusForbidden)
@@ -66,6 +66,6 @@ func TestServicesOfTheAgentAreFound(t *testing.T) {
 		t.Errorf("got %v %v", got, err)
 	}
 	if _, err := discoverTargets(t, Config{}); err == nil {
-		t.Error("a wrong token is no error")
+		t.Error("got no error for an invalid token")
 	}
 }

@@ -1,13 +1,13 @@
 // Package docker finds the containers of a Docker daemon.
 //
-// Prometheus' discoverer lists them every so often, and makes targets of them. Here it is
-// run anew when the daemon says that a container has started or stopped, so that one which
-// lives for a moment is found, too:
+// Prometheus' discoverer lists them periodically and converts them to targets. This package
+// restarts it whenever the daemon reports that a container has started or stopped, so that
+// short-lived containers are found too:
 //
-//	events ─► Prometheus' discoverer ─► group ─► keeper ─► groups
+//	events ─► Prometheus' discoverer ─► group ─► containerCache ─► groups
 //
-// Invariant: a container that was listed once is a target for some seconds at least, so
-// that those who read its log hear of it: a list of targets is published every five.
+// Invariant: a listed container stays a target for at least minTargetLifetime. Target lists are
+// published only every five seconds, so log readers could otherwise miss it.
 package docker
 
 import (
@@ -24,11 +24,11 @@ import (
 	"github.com/divvy-collector/divvy/local/dockerd"
 )
 
-// Config is the set-up of a discoverer: that of Prometheus.
+// Config wraps the configuration of Prometheus' Docker discovery.
 type Config struct{ *moby.DockerSDConfig }
 
-// NewDiscoverer returns a discoverer that has not asked yet, or an error that says what of
-// c cannot be used.
+// NewDiscoverer returns a discoverer without contacting the daemon. It returns an error if c is
+// invalid.
 func (c Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
 	eventClient, err := dockerd.New(c.Host, c.HTTPClientConfig)
 	if err != nil {
@@ -42,15 +42,15 @@ func (c Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) 
 }
 
 const (
-	// minListInterval is the least time between two lists.
+	// minListInterval is the minimum time between two list requests.
 	minListInterval = 50 * time.Millisecond
 
-	// maxListWait is how long events wait for a list that was asked for before them. It may
-	// fail, which is only logged.
+	// maxListWait limits how long events wait for an earlier list request, whose failure would only
+	// be logged.
 	maxListWait = 2 * time.Second
 )
 
-// An eventDiscoverer runs Prometheus' discoverer.
+// An eventDiscoverer runs Prometheus' discoverer and restarts it on container events.
 type eventDiscoverer struct {
 	lister sd.Discoverer
 	client *client.Client // for events
@@ -72,7 +72,7 @@ func (f *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 			Actions:  []events.Action{events.ActionStart, events.ActionDie},
 			Happened: func(string, events.Action) { changed() },
 			Listening: func(isListening bool) {
-				if isListening { // who knows what has happened before
+				if isListening { // events may have been missed while disconnected
 					changed()
 				}
 			},

@@ -49,7 +49,7 @@ func TestShortLivedContainerIsFound(t *testing.T) {
 	d.Create("short", false, map[string]string{"com.example/app": "x"})
 	d.Run("short")
 	before := d.Asked("list")
-	for d.Asked("networks") <= before { // which are asked for after the list
+	for d.Asked("networks") <= before { // networks are requested after the container list
 		<-time.After(time.Millisecond)
 	}
 	d.Stop("short")

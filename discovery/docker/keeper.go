@@ -9,23 +9,24 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// minTargetLifetime is how long a container is a target at least.
+// minTargetLifetime is the minimum time for which a container stays a target.
 const minTargetLifetime = 10 * time.Second
 
-// labelID names a container.
+// labelID is the label that identifies a container.
 const labelID = "__meta_docker_container_id"
 
-// A containerCache knows the containers that were listed, by ID.
+// A containerCache holds the listed containers by ID.
 type containerCache map[model.LabelValue]*cachedContainer
 
 // A cachedContainer has a target for each port and network.
 type cachedContainer struct {
-	firstSeen time.Time // when it was listed first
+	firstSeen time.Time
 	targets   []model.LabelSet
 }
 
-// retainShortLived returns list with the targets of containers that are gone already, though they were
-// there for a moment only, and for how long that holds; 0: until there is another list.
+// retainShortLived returns list plus the targets of stopped containers that have not reached
+// minTargetLifetime. It also returns the time until the first of these expires, or 0 if there are
+// none.
 func (k containerCache) retainShortLived(list []*targetgroup.Group, now time.Time) ([]*targetgroup.Group, time.Duration) {
 	listed := map[model.LabelValue][]model.LabelSet{}
 	for _, g := range list {

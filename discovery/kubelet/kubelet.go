@@ -1,15 +1,14 @@
-// Package kubelet is a discoverer for the pods of one Kubernetes node. It asks
-// the node's kubelet, so the API server has no load from it however many nodes
-// there are, and it needs no account there.
+// Package kubelet discovers the pods of one Kubernetes node. It queries the node's kubelet, so it
+// puts no load on the API server, regardless of the number of nodes, and needs no account there.
 //
 //	GET <URL>/pods ─► PodList in JSON ─► targets (pure) ─► one group
 //
-// A target is a port of a container, with the labels that Prometheus' role pod
-// gives it, so that rules written for discovery by the API server fit. A
-// container without ports is one target without a port.
+// A target is a port of a container. It has the labels of Prometheus' pod role, so rules written
+// for discovery through the API server work unchanged. A container without ports is one target
+// without a port.
 //
-// Invariant: the group is the whole answer, so a pod that is gone is gone with
-// the next one. While the kubelet does not answer, the last one stands.
+// Invariant: the group holds the whole response, so a deleted pod disappears with the next
+// response. While the kubelet does not respond, the last group is kept.
 package kubelet
 
 import (
@@ -33,31 +32,30 @@ import (
 	"github.com/divvy-collector/divvy/internal/podtargets"
 )
 
-// Config is the set-up of a discoverer. It implements the Config of Prometheus'
-// discovery.
+// Config configures a discoverer. It implements the Config interface of Prometheus' discovery.
 type Config struct {
 	URL        string                  // of the kubelet; /pods is added
-	Every      time.Duration           // between two requests
+	Every      time.Duration           // refresh interval
 	HTTP       config.HTTPClientConfig // how to connect and authenticate
-	Namespaces []string                // whose pods become targets; none: all
+	Namespaces []string                // namespaces of the pods to discover; empty means all
 }
 
 // Name returns the name of the mechanism.
 func (*Config) Name() string { return "kubelet" }
 
-// NewDiscovererMetrics returns the metrics of refreshes; there are no others.
+// NewDiscovererMetrics returns only the refresh metrics.
 func (*Config) NewDiscovererMetrics(_ prometheus.Registerer, r sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	return refreshMetrics{r}
 }
 
-// refreshMetrics lend the metrics of refreshes, which are registered already.
+// refreshMetrics provides the refresh metrics, which are already registered.
 type refreshMetrics struct{ sd.RefreshMetricsInstantiator }
 
 func (refreshMetrics) Register() error { return nil }
 func (refreshMetrics) Unregister()     {}
 
-// NewDiscoverer returns a discoverer that has not asked yet, or an error that
-// says what of c cannot be used.
+// NewDiscoverer returns a discoverer without contacting the kubelet. It returns an error if c is
+// invalid.
 func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
 	m, ok := opts.Metrics.(refreshMetrics)
 	if !ok {
@@ -83,17 +81,16 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	}), nil
 }
 
-// minTimeout is what a kubelet has to answer. One with hundreds of pods, on a node
-// that is busy, takes longer than the usual interval.
+// minTimeout is the minimum request timeout. A kubelet with hundreds of pods on a busy node takes
+// longer to respond than the usual interval.
 const minTimeout = 30 * time.Second
 
-// requestTimeout returns how long a request may take.
 func (c *Config) requestTimeout() time.Duration { return max(c.Every, minTimeout) }
 
-// A podSource asks one kubelet.
+// A podSource queries one kubelet.
 type podSource struct {
 	client     *http.Client
-	podsURL    string // URL
+	podsURL    string
 	namespaces []string
 }
 
@@ -101,7 +98,7 @@ type podSource struct {
 func (s podSource) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
 	list, err := s.fetchPods(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("ask kubelet for pods: %w", err)
+		return nil, fmt.Errorf("list pods from the kubelet: %w", err)
 	}
 	g := &targetgroup.Group{Source: s.podsURL}
 	for i := range list {
@@ -112,10 +109,10 @@ func (s podSource) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
 	return []*targetgroup.Group{g}, nil
 }
 
-// maxBytes bounds an answer; a pod is some ten kilobytes.
+// maxBytes limits the size of a response. A pod takes about ten kilobytes.
 const maxBytes = 64 << 20
 
-// fetchPods returns the pods in the order of their names.
+// fetchPods returns the pods, sorted by namespace and name.
 func (s podSource) fetchPods(ctx context.Context) ([]corev1.Pod, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.podsURL, http.NoBody)
 	if err != nil {
@@ -136,13 +133,12 @@ func (s podSource) fetchPods(ctx context.Context) ([]corev1.Pod, error) {
 	case err != nil:
 		return nil, err
 	case len(body) > maxBytes:
-		return nil, fmt.Errorf("answer is longer than %d bytes", maxBytes)
+		return nil, fmt.Errorf("response is longer than %d bytes", maxBytes)
 	}
 	return decodePods(body)
 }
 
-// decodePods returns the pods of a list in JSON, in the order of their names: a
-// kubelet has them in none.
+// decodePods decodes a JSON PodList and sorts it, because the kubelet's order is arbitrary.
 func decodePods(body []byte) ([]corev1.Pod, error) {
 	var list corev1.PodList
 	if err := json.Unmarshal(body, &list); err != nil {

@@ -31,7 +31,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A fakeInformer is one of the Kubernetes client that holds a fixed set of pods.
+// A fakeInformer holds a fixed set of pods.
 type fakeInformer struct {
 	cache.SharedIndexInformer
 	store   cache.Indexer
@@ -47,7 +47,7 @@ func (i *fakeInformer) AddEventHandler(h cache.ResourceEventHandler) (cache.Reso
 	return nil, nil
 }
 
-// discoverWithPrometheus returns the targets of a pod as Prometheus' own discoverer has them.
+// discoverWithPrometheus returns the targets that Prometheus' own discoverer builds for a pod.
 func discoverWithPrometheus(t *testing.T, pod *corev1.Pod) []model.LabelSet {
 	t.Helper()
 	in := &fakeInformer{store: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{})}
@@ -73,7 +73,7 @@ func discoverWithPrometheus(t *testing.T, pod *corev1.Pod) []model.LabelSet {
 // pick returns one of the values.
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
-// randomPod returns a pod with anything that can be missing missing at times.
+// randomPod returns a pod whose optional fields are randomly omitted.
 func randomPod(r *rand.Rand) *corev1.Pod {
 	entries := func() map[string]string {
 		out := map[string]string{}
@@ -138,8 +138,8 @@ func TestTargetsMatchPrometheusPodRole(t *testing.T) {
 	}
 }
 
-// encodePodList returns a kubelet's answer: a pod of the namespace shop for each
-// address host:port, named in their order.
+// encodePodList returns a kubelet response with one pod in the namespace shop for each host:port.
+// The pod names sort in the order of the addresses.
 func encodePodList(addresses ...string) []byte {
 	list := corev1.PodList{}
 	for i, a := range addresses {
@@ -151,7 +151,7 @@ func encodePodList(addresses ...string) []byte {
 		pod.Spec.Containers = []corev1.Container{{Name: "c", Ports: []corev1.ContainerPort{{ContainerPort: number}}}}
 		list.Items = append(list.Items, pod)
 	}
-	slices.Reverse(list.Items) // a kubelet's are in no order
+	slices.Reverse(list.Items) // a kubelet does not sort its pods
 	text, err := json.Marshal(list)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: marshal pods: %v", err))
@@ -175,12 +175,13 @@ func TestKubeletProviderContract(t *testing.T) {
 	})
 }
 
-// discoverAddresses returns what a source finds at a server that answers like that.
+// discoverAddresses returns the addresses that a podSource finds at a server with the given
+// response.
 func discoverAddresses(t *testing.T, namespaces []string, status int, body []byte) (string, error) {
 	t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.URL.Path != "/pods" {
-			t.Errorf("asked for %s", req.URL)
+			t.Errorf("unexpected request for %s", req.URL)
 		}
 		w.WriteHeader(status)
 		_, _ = w.Write(body)
@@ -242,7 +243,6 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// A kubelet has half a minute, however often it is asked.
 func TestRequestTimeoutHasAMinimum(t *testing.T) {
 	f := func(every, want time.Duration) {
 		t.Helper()

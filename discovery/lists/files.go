@@ -22,26 +22,26 @@ import (
 	"github.com/divvy-collector/divvy/local/text"
 )
 
-// Files is the set-up of a discoverer for lists in files.
+// Files configures a discoverer for target lists in files.
 type Files struct {
-	Paths []string      // or patterns, as in package filepath
-	Every time.Duration // read all files this often in any case
+	Paths []string      // paths or patterns, as in package filepath
+	Every time.Duration // interval at which all files are read, even if unchanged
 }
 
-// pollInterval is how often files are looked at for changes that nobody tells of:
-// those on network file systems, and all where the kernel has no inotify instance
-// left. It costs a call to the system for each file.
+// pollInterval is how often files are checked for changes that raise no notification, as on network
+// file systems or when the kernel has no inotify instance left. A poll costs one system call per
+// file.
 const pollInterval = 5 * time.Second
 
 // Name returns the name of the mechanism.
 func (*Files) Name() string { return "file" }
 
-// NewDiscovererMetrics returns the metrics that Prometheus has for such files.
+// NewDiscovererMetrics returns the metrics of Prometheus' file discovery.
 func (*Files) NewDiscovererMetrics(r prometheus.Registerer, _ sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	return newFileMetrics(r)
 }
 
-// NewDiscoverer returns a discoverer that has not read anything yet.
+// NewDiscoverer returns a discoverer without reading any file.
 func (f *Files) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
 	m, ok := opts.Metrics.(*fileMetrics)
 	if !ok {
@@ -50,25 +50,25 @@ func (f *Files) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) 
 	return &fileDiscoverer{conf: *f, log: opts.Logger, metrics: m, files: map[string]*fileState{}}, nil
 }
 
-// A fileDiscoverer follows the files. Its fields are Run's own.
+// A fileDiscoverer watches the files. Only Run accesses its fields.
 type fileDiscoverer struct {
 	conf         Files
 	log          *slog.Logger
 	metrics      *fileMetrics
-	files        map[string]*fileState // that were there at the last look, by path
-	lastFullRead time.Time             // when all were read last
+	files        map[string]*fileState // files found by the last scan, by path
+	lastFullRead time.Time
 }
 
-// A fileState is what is remembered of one.
+// A fileState is the result of the last read of a file.
 type fileState struct {
 	size     int64
 	modified time.Time
-	digest   uint64 // of the content whose groups were sent; 0: none were
-	groups   int    // that were sent
-	err      error  // why it could not be read; nil: it was
+	digest   uint64 // hash of the content whose groups were sent; 0 if none were
+	groups   int    // number of groups sent
+	err      error  // error of the last read
 }
 
-// Run sends the groups of all files, and those that change, until ctx is done.
+// Run sends the groups of all files, then those of changed files, until ctx is done.
 func (r *fileDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	defer r.metrics.resetModTimes()
 	scan := func() { r.scanFiles(ctx, up) }
@@ -79,8 +79,8 @@ func (r *fileDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group
 	}, scan)
 }
 
-// scanFiles reads the files that have changed, sends their groups, and logs all that
-// is wrong. It sends even if there is nothing to send: that ends the look.
+// scanFiles reads the changed files, sends their groups and logs all errors. It sends even an empty
+// batch, because that marks the end of the attempt.
 func (r *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup.Group) {
 	start := time.Now()
 	force := r.lastFullRead.IsZero() || start.Sub(r.lastFullRead) >= r.conf.Every
@@ -89,12 +89,12 @@ func (r *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 	}
 	groups := []*targetgroup.Group{}
 	present := map[string]bool{}
-	var empty []string // patterns that match nothing
+	var empty []string // patterns without a match
 	for _, pattern := range r.conf.Paths {
 		paths, err := filepath.Glob(pattern)
 		switch {
 		case err != nil:
-			r.log.Error("cannot look for target lists", "err", fmt.Errorf("pattern %s: %w", pattern, err))
+			r.log.Error("cannot search for target lists", "err", fmt.Errorf("pattern %s: %w", pattern, err))
 		case len(paths) == 0:
 			empty = append(empty, pattern)
 		}
@@ -106,7 +106,7 @@ func (r *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 		}
 	}
 	for _, pattern := range empty {
-		if len(present) == 0 || !strings.ContainsAny(pattern, `*?[`) { // else the lists may all be of another kind
+		if len(present) == 0 || !strings.ContainsAny(pattern, `*?[`) { // otherwise the lists may all have another extension
 			r.log.Error("cannot find target list", "err", fmt.Errorf("no file matches %s", pattern))
 		}
 	}
@@ -124,8 +124,8 @@ func (r *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 	}
 }
 
-// readFile returns the groups of a file whose content has changed, and empty ones for those that it has
-// no more. Without again it reads only a file with another size or time.
+// readFile returns the groups of a file whose content has changed, plus an empty group for each
+// removed one. Unless force is set, it skips a file with unchanged size and modification time.
 func (r *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group {
 	f := r.files[path]
 	if f == nil {
@@ -163,18 +163,18 @@ func (r *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group 
 	return append(groups, makeEmptyGroups(path, len(groups), before)...)
 }
 
-// logReadError logs why a file could not be read, if it could not.
+// logReadError logs err unless it is nil.
 func (r *fileDiscoverer) logReadError(path string, err error) {
 	if err != nil {
 		var pathErr *os.PathError
 		if errors.As(err, &pathErr) {
-			err = pathErr.Err // the path is named already
+			err = pathErr.Err // the message already includes the path
 		}
 		r.log.Error("cannot read target list; its last targets are kept", "err", fmt.Errorf("read %s: %w", text.Printable(path), err))
 	}
 }
 
-// makeEmptyGroups returns empty groups in place of the from-th up to the to-th.
+// makeEmptyGroups returns empty groups that remove the file's groups with indexes in [from, to).
 func makeEmptyGroups(path string, from, to int) (list []*targetgroup.Group) {
 	for i := from; i < to; i++ {
 		list = append(list, &targetgroup.Group{Source: formatSource(text.Printable(path), i)})
@@ -209,10 +209,10 @@ func newFileMetrics(r prometheus.Registerer) *fileMetrics {
 // Register registers the metrics.
 func (m *fileMetrics) Register() error { return m.RegisterMetrics() }
 
-// Unregister removes them.
+// Unregister unregisters the metrics.
 func (m *fileMetrics) Unregister() { m.UnregisterMetrics() }
 
-// setModTime notes when a file was written; zero: it is gone.
+// setModTime exports the modification time of a file. A zero time deletes the series.
 func (m *fileMetrics) setModTime(path string, at time.Time) {
 	if path = text.Printable(path); at.IsZero() {
 		m.modTimes.DeleteLabelValues(path)
@@ -221,5 +221,4 @@ func (m *fileMetrics) setModTime(path string, at time.Time) {
 	m.modTimes.WithLabelValues(path).Set(float64(at.Unix()))
 }
 
-// resetModTimes removes the times of all files.
 func (m *fileMetrics) resetModTimes() { m.modTimes.Reset() }

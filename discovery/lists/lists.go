@@ -1,12 +1,11 @@
-// Package lists has the discoverers that read target lists: groups of targets in
-// JSON or YAML, from files that are watched (Files) or from an HTTP server that is
-// asked again and again (Server). Format and metrics are those of Prometheus.
+// Package lists implements the discoverers that read target lists: groups of targets in JSON or
+// YAML, from watched files (Files) or from a polled HTTP server (Server). The format and the
+// metrics are the same as in Prometheus.
 //
 //	[{"targets": ["10.0.0.1:9100"], "labels": {"site": "Zürich"}}]
 //
-// A list that cannot be read changes nothing: its last targets stay. Whatever is
-// wrong is logged as an error at each look; package discovery says it once, and
-// shows it for as long as it holds.
+// A list that cannot be read keeps its last targets. Errors are logged at each attempt; package
+// discovery suppresses the repetitions and reports each error for as long as it persists.
 package lists
 
 import (
@@ -23,8 +22,8 @@ import (
 	"github.com/divvy-collector/divvy/local/text"
 )
 
-// parseGroups returns the groups of a list. Each gets the label, with the name of where
-// the list is from, and a source of its own.
+// parseGroups returns the groups of a list. Each group gets a unique source, and label is set to
+// from, the path or URL of the list.
 func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) ([]*targetgroup.Group, error) {
 	list, err := text.Decode(list)
 	if err != nil {
@@ -32,7 +31,7 @@ func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) (
 	}
 	var groups []*targetgroup.Group
 	switch {
-	case len(bytes.TrimSpace(list)) == 0: // as a script leaves it that fails
+	case len(bytes.TrimSpace(list)) == 0: // typically left by a failed script
 		err = errors.New("it is empty: a list without targets is []")
 	case isYAML:
 		err = yaml.UnmarshalStrict(list, &groups)
@@ -58,10 +57,10 @@ func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) (
 	return groups, nil
 }
 
-// formatSource names the i-th group of a list.
+// formatSource returns the source name of the i-th group of a list.
 func formatSource(from string, i int) string { return fmt.Sprintf("%s:%d", from, i) }
 
-// parseJSON is json.Unmarshal with the line in its errors.
+// parseJSON is like json.Unmarshal, but adds the line number to syntax errors.
 func parseJSON(list []byte, groups *[]*targetgroup.Group) error {
 	err := json.Unmarshal(list, groups)
 	var syntax *json.SyntaxError

@@ -18,7 +18,7 @@ import (
 
 const sampleList = "[\r\n  {\"targets\": [\"a:1\"], \"labels\": {\"site\": \"Zürich\"}}\r\n]"
 
-// A list is the same however it was saved, or is refused with the reason.
+// A list parses to the same groups however an editor saved it, or is rejected with a reason.
 func TestParseHandlesEncodingsAndSyntaxErrors(t *testing.T) {
 	f := func(content string, isYAML bool, reason string) {
 		t.Helper()
@@ -49,8 +49,8 @@ func TestParseHandlesEncodingsAndSyntaxErrors(t *testing.T) {
 	f("[null]", false, "group 1 is null")
 }
 
-// A list that cannot be read keeps its last targets, one that is gone loses them,
-// and a path that matches nothing is named.
+// An unreadable list keeps its last targets, a deleted list loses them, and a path without a match
+// is logged.
 func TestFilesThatCannotBeReadKeepTheirTargets(t *testing.T) {
 	dir := t.TempDir()
 	path, absent := filepath.Join(dir, "z\xfcrich.json"), filepath.Join(dir, "no.yml")
@@ -103,7 +103,7 @@ func TestFilesThatCannotBeReadKeepTheirTargets(t *testing.T) {
 	scan(0, "*.json")
 }
 
-// Of patterns for several kinds of lists, one may match nothing.
+// With patterns for several file extensions, one match is enough.
 func TestPatternsNeedNotAllMatch(t *testing.T) {
 	dir := t.TempDir()
 	f := func(want bool, patterns ...string) {
@@ -132,7 +132,6 @@ func TestPatternsNeedNotAllMatch(t *testing.T) {
 	f(true, "*.yml")
 }
 
-// The answer of a server is refused beyond the limit, and where it has no end.
 func TestInvalidAndOversizedResponsesAreRejected(t *testing.T) {
 	f := func(reason string, handler http.HandlerFunc) {
 		t.Helper()
@@ -162,7 +161,7 @@ func TestInvalidAndOversizedResponsesAreRejected(t *testing.T) {
 	f("404", http.NotFound)
 }
 
-// A request ends before the next one, and after a minute however rare they are.
+// A request times out before the next one is due, and after a minute at most.
 func TestRequestsHaveADeadline(t *testing.T) {
 	f := func(every, want time.Duration) {
 		t.Helper()

@@ -20,25 +20,25 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// Server is the set-up of a discoverer for a list that an HTTP server answers with.
+// Server configures a discoverer for a target list served over HTTP.
 type Server struct {
 	URL   string                  // absolute; becomes the label __meta_url
-	Every time.Duration           // between two requests; the server is told
+	Every time.Duration           // refresh interval; sent to the server in a header
 	HTTP  config.HTTPClientConfig // how to connect and authenticate
 }
 
 const (
-	// maxBytes bounds an answer. A URL may be that of a log or a download.
+	// maxBytes limits the size of a response, in case the URL points to a log or a download.
 	maxBytes = 64 << 20
 
-	// maxTimeout bounds a request, whose answer is also to come before the next one.
+	// maxTimeout limits the request timeout, which otherwise equals the refresh interval.
 	maxTimeout = time.Minute
 )
 
 // Name returns the name of the mechanism.
 func (*Server) Name() string { return "http" }
 
-// NewDiscovererMetrics returns the metrics that Prometheus has for such servers.
+// NewDiscovererMetrics returns the metrics of Prometheus' HTTP discovery.
 func (*Server) NewDiscovererMetrics(r prometheus.Registerer, m sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	s := &serverMetrics{RefreshMetricsInstantiator: m, failures: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "prometheus_sd_http_failures_total", Help: "Number of HTTP service discovery refresh failures.",
@@ -57,11 +57,11 @@ type serverMetrics struct {
 // Register registers the metrics.
 func (m *serverMetrics) Register() error { return m.RegisterMetrics() }
 
-// Unregister removes them.
+// Unregister unregisters the metrics.
 func (m *serverMetrics) Unregister() { m.UnregisterMetrics() }
 
-// NewDiscoverer returns a discoverer that has not asked yet, or an error that says
-// what of s cannot be used.
+// NewDiscoverer returns a discoverer without contacting the server. It returns an error if s is
+// invalid.
 func (s *Server) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
 	m, ok := opts.Metrics.(*serverMetrics)
 	if !ok {
@@ -85,18 +85,16 @@ func (s *Server) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	}), nil
 }
 
-// requestTimeout returns how long a request may take.
 func (s *Server) requestTimeout() time.Duration { return min(s.Every, maxTimeout) }
 
-// A httpSource asks one server. It is used by one goroutine at a time.
+// An httpSource queries one server. It is not safe for concurrent use.
 type httpSource struct {
 	conf   Server
 	client *http.Client
-	groups int // of the last answer
+	groups int // number of groups in the last response
 }
 
-// refresh returns the groups of the list, and empty ones for those that it has no
-// more.
+// refresh returns the groups of the list, plus an empty group for each removed one.
 func (src *httpSource) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
 	body, err := src.fetchList(ctx)
 	if err != nil {
@@ -104,7 +102,7 @@ func (src *httpSource) refresh(ctx context.Context) ([]*targetgroup.Group, error
 	}
 	groups, err := parseGroups(body, false, model.MetaLabelPrefix+"url", src.conf.URL)
 	if err != nil {
-		return nil, fmt.Errorf("read the answer of the server: %w", err)
+		return nil, fmt.Errorf("parse the response of the server: %w", err)
 	}
 	before := src.groups
 	src.groups = len(groups)
@@ -114,7 +112,7 @@ func (src *httpSource) refresh(ctx context.Context) ([]*targetgroup.Group, error
 	return groups, nil
 }
 
-// fetchList returns the body of an answer that may be a list.
+// fetchList returns the response body after checking its status, content type and size.
 func (src *httpSource) fetchList(ctx context.Context) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, src.conf.URL, http.NoBody)
 	if err != nil {
@@ -133,7 +131,7 @@ func (src *httpSource) fetchList(ctx context.Context) ([]byte, error) {
 	case resp.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("server returned HTTP status %s", resp.Status)
 	case !isJSON(contentType):
-		return nil, fmt.Errorf("server answered with content type %q: a target list needs application/json", contentType)
+		return nil, fmt.Errorf("server returned content type %q: a target list needs application/json", contentType)
 	case resp.ContentLength > maxBytes:
 		return nil, errTooLong
 	}
@@ -144,7 +142,7 @@ func (src *httpSource) fetchList(ctx context.Context) ([]byte, error) {
 	return body, err
 }
 
-var errTooLong = errors.New("answer is longer than the limit of 64 MiB: check that the URL is that of a target list")
+var errTooLong = errors.New("response is longer than the limit of 64 MiB: check that the URL is that of a target list")
 
 // isJSON reports whether a content type is that of JSON in UTF-8.
 func isJSON(contentType string) bool {

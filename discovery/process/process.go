@@ -1,8 +1,8 @@
 // Package process finds the processes of this machine, with the container that each one
 // runs in. In a container it sees the processes of its own PID namespace.
 //
-// A process that ends while it is read, and a kernel thread, is left out without a word.
-// One that may not be read is left out, too, and how many there are is logged.
+// Kernel threads and processes that exit while being read are skipped silently. Processes that
+// cannot be read for lack of permission are skipped too, and their number is logged.
 package process
 
 import (
@@ -28,11 +28,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Config says what is told about processes.
+// Config configures a discoverer and selects the labels of its targets.
 type Config struct {
 	Root  string             // "": /proc
-	Every time.Duration      // how often they are listed
-	Join  []telemetry.Target // whose labels are added to the processes of the same container
+	Every time.Duration      // refresh interval
+	Join  []telemetry.Target // targets whose labels are added to the processes of the same container
 
 	Dir, Executable, CommandLine, User, UID, Container, CGroup bool
 }
@@ -40,7 +40,7 @@ type Config struct {
 // Name returns the name of the mechanism.
 func (*Config) Name() string { return "process" }
 
-// NewDiscovererMetrics returns that there are none.
+// NewDiscovererMetrics returns an empty set of metrics.
 func (*Config) NewDiscovererMetrics(prometheus.Registerer, sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	return noMetrics{}
 }
@@ -50,7 +50,7 @@ type noMetrics struct{}
 func (noMetrics) Register() error { return nil }
 func (noMetrics) Unregister()     {}
 
-// NewDiscoverer returns a discoverer that has not looked yet.
+// NewDiscoverer returns a discoverer without reading any process.
 func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
 	f := &procDiscoverer{conf: *c, log: opts.Logger, usernames: map[uint32]string{}}
 	if f.conf.Root == "" {
@@ -59,15 +59,15 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	return f, nil
 }
 
-// A procDiscoverer lists processes. Its fields are Run's own.
+// A procDiscoverer lists processes. Only Run accesses its fields.
 type procDiscoverer struct {
 	conf      Config
 	log       *slog.Logger
-	usernames map[uint32]string // of users
-	denied    int               // processes that could not be read the last time
+	usernames map[uint32]string // by UID
+	denied    int               // number of permission errors in the last scan
 }
 
-// Run sends all processes now and then, until ctx is done.
+// Run sends all processes periodically until ctx is done.
 func (f *procDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	tick := time.NewTicker(f.conf.Every)
 	defer tick.Stop()
@@ -90,7 +90,7 @@ func (f *procDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group
 	}
 }
 
-// listTargets returns the processes, then the targets that were joined.
+// listTargets returns the processes, followed by the targets of Config.Join.
 func (f *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
 	entries, err := os.ReadDir(f.conf.Root)
 	if err != nil {
@@ -140,7 +140,7 @@ const (
 	labelPrefix    = model.MetaLabelPrefix + "process_"
 )
 
-// readProcess returns the labels of a process. What is empty is left out.
+// readProcess returns the non-empty labels of a process.
 func (f *procDiscoverer) readProcess(pid string) (model.LabelSet, error) {
 	dir := path.Join(f.conf.Root, pid)
 	set := model.LabelSet{labelPID: model.LabelValue(pid)}
@@ -180,7 +180,7 @@ func (f *procDiscoverer) readProcess(pid string) (model.LabelSet, error) {
 	return set, nil
 }
 
-// lookupUsername returns the name of a user; "": nobody knows it.
+// lookupUsername returns the name of a user, or "" if it is unknown.
 func (f *procDiscoverer) lookupUsername(uid uint32) string {
 	name, known := f.usernames[uid]
 	if !known {
@@ -194,8 +194,8 @@ func (f *procDiscoverer) lookupUsername(uid uint32) string {
 
 var containerIDPattern = regexp.MustCompile(`(?:^|[^0-9a-f])([0-9a-f]{64})(?:\.scope)?$`)
 
-// parseCgroup returns the ID of the container that a file /proc/PID/cgroup names, and the
-// path of the group; of several groups the first that names one, or the last.
+// parseCgroup returns the container ID and the cgroup path from the content of /proc/PID/cgroup. It
+// uses the first cgroup with a container ID, or else the last one.
 func parseCgroup(file string) (id, cgroupPath string) {
 	for line := range strings.Lines(file) {
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -210,7 +210,7 @@ func parseCgroup(file string) (id, cgroupPath string) {
 	return "", cgroupPath
 }
 
-// findContainerID returns the ID of the container that a target of another discovery is.
+// findContainerID returns the container ID of a target from another discovery mechanism, or "".
 func findContainerID(set model.LabelSet) string {
 	for _, name := range []model.LabelName{labelContainer, "__meta_kubernetes_pod_container_id", "__meta_docker_container_id"} {
 		if id := string(set[name]); id != "" {

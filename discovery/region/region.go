@@ -1,11 +1,11 @@
-// Package region looks up in which of Amazon's regions this machine is.
+// Package region looks up the AWS region of this machine.
 //
-// Prometheus' discovery in AWS asks for the region while its configuration is read, which may
-// be on a machine that only checks it. So configurations are read with the region Unknown, and
-// Late makes them find it when they run.
+// Prometheus' AWS discovery looks up the region while its configuration is parsed, which may happen
+// on a machine that only validates it. Configurations are therefore parsed with the region Unknown,
+// and Late defers the lookup until they run.
 //
-// It does not import the packages of that discovery, which are large: it knows their
-// configurations by the field Region.
+// To avoid importing the large AWS discovery packages, this package accesses the Region field of
+// their configurations by reflection.
 package region
 
 import (
@@ -22,12 +22,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/cloudguard"
 )
 
-// Unknown is the region of a configuration that does not say it.
+// Unknown is the placeholder for a configuration that sets no region.
 const Unknown = "looked up when discovery runs"
 
-// Find returns the region that the AWS SDK finds for a profile of the shared configuration
-// file; empty: the default one. The metadata of the machine is asked last, for it may take
-// until ctx is done to learn that there is none.
+// Find returns the region that the AWS SDK finds for a profile of the shared configuration file; an
+// empty profile means the default. The instance metadata is queried last, because outside AWS the
+// query may block until ctx is done.
 func Find(ctx context.Context, profile string) (string, error) {
 	settings, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithSharedConfigProfile(profile))
 	if err != nil || settings.Region != "" {
@@ -43,7 +43,8 @@ func Find(ctx context.Context, profile string) (string, error) {
 	return settings.Region, nil
 }
 
-// Late returns c, or if its region is Unknown a configuration that finds it when it runs.
+// Late returns a configuration that looks up its region at run time if the region of c is Unknown.
+// Otherwise it returns c.
 func Late(c sd.Config) sd.Config {
 	if getStringField(c, "Region") != Unknown {
 		return c
@@ -53,7 +54,7 @@ func Late(c sd.Config) sd.Config {
 
 type lazyConfig struct{ sd.Config }
 
-// NewDiscoverer returns a discoverer that first looks for the region.
+// NewDiscoverer returns a discoverer that first looks up the region.
 func (l lazyConfig) NewDiscoverer(o sd.DiscovererOptions) (sd.Discoverer, error) {
 	return &lazyDiscoverer{config: l.Config, options: o}, nil
 }
@@ -64,8 +65,8 @@ type lazyDiscoverer struct {
 }
 
 const (
-	lookupTimeout = 10 * time.Second // with one look
-	retryInterval = 30 * time.Second // after one that failed
+	lookupTimeout = 10 * time.Second
+	retryInterval = 30 * time.Second // after a failed lookup
 )
 
 // Run finds the region, then targets, until ctx is done.
@@ -80,7 +81,8 @@ func (s *lazyDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group
 				return
 			}
 		}
-		// The message is the one of all discoverers, by which problems are known.
+		// All discoverers log this message, and package discovery recognises a failed attempt by
+		// it.
 		s.options.Logger.Error("Unable to refresh target groups", "err", fmt.Errorf("find the AWS region: %w; set region, or AWS_REGION in the environment", err))
 		select {
 		case <-ctx.Done():
@@ -95,7 +97,7 @@ func (s *lazyDiscoverer) findRegion(ctx context.Context) (string, error) {
 	return Find(ctx, getStringField(s.config, "Profile"))
 }
 
-// getStringField returns a field of a configuration; "" if it has none.
+// getStringField returns a field of a configuration, or "" if there is no such field.
 func getStringField(c sd.Config, field string) string {
 	v := reflect.Indirect(reflect.ValueOf(c))
 	if v.Kind() != reflect.Struct {
@@ -107,8 +109,8 @@ func getStringField(c sd.Config, field string) string {
 	return ""
 }
 
-// withRegion returns a copy of c for a region. The configuration for several services has those of
-// the single ones in it.
+// withRegion returns a copy of c with the region set, also in the per-service configurations that a
+// multi-service configuration embeds.
 func withRegion(c sd.Config, region string) sd.Config {
 	return copyWithRegion(reflect.ValueOf(c), region).Interface().(sd.Config)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// Lake is a configuration as those of AWS are.
+// Lake has the same fields as an AWS discovery configuration.
 type Lake struct{ Region, Profile string }
 
 func (*Lake) Name() string { return "service" }
@@ -24,7 +24,7 @@ func (s *Lake) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) {
 	return fakeDiscoverer(*s), nil
 }
 
-// combinedConfig is one for several services, which has that of one in it.
+// A combinedConfig is a multi-service configuration that embeds a per-service one.
 type combinedConfig struct {
 	*Lake
 	Region string
@@ -34,14 +34,14 @@ func (b *combinedConfig) NewDiscoverer(o sd.DiscovererOptions) (sd.Discoverer, e
 	return b.Lake.NewDiscoverer(o)
 }
 
-// A fakeDiscoverer finds its region.
+// A fakeDiscoverer sends its region as the source of a group.
 type fakeDiscoverer Lake
 
 func (f fakeDiscoverer) Run(_ context.Context, up chan<- []*targetgroup.Group) {
 	up <- []*targetgroup.Group{{Source: f.Region}}
 }
 
-// What says no region finds it when it runs, and not before. Nobody is asked.
+// A missing region is looked up at run time, not earlier. The test makes no network requests.
 func TestRegionIsFoundWhenDiscoveryRuns(t *testing.T) {
 	none := filepath.Join(t.TempDir(), "none")
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")

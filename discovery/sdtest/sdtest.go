@@ -1,6 +1,6 @@
-// Package sdtest is the contract of a discovery provider as a test. Each kind
-// of discovery that a test can drive passes it: what is there is published,
-// what goes away is withdrawn, and nothing is left behind.
+// Package sdtest is the contract test for discovery providers. Every mechanism that a test can
+// control must pass it: existing targets are published, deleted targets are removed, and no
+// resources leak.
 package sdtest
 
 import (
@@ -17,19 +17,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Source is something that a provider watches and a test can change.
+// A Source is a set of targets that a provider watches and a test can change.
 type Source struct {
 	Config sd.Config
-	Set    func(t *testing.T, addresses ...string) // replaces the targets by these
+	Set    func(t *testing.T, addresses ...string) // replaces all targets
 }
 
-// waitTimeout bounds how long a list may take; a test that passes never waits it.
+// waitTimeout limits the wait for a list. Only a failing test waits that long.
 const waitTimeout = 20 * time.Second
 
-// TestProvider runs the contract against what open returns. Each subtest
-// opens a source of its own, without targets.
+// TestProvider runs the contract tests. Each subtest calls open for a new source without targets.
 func TestProvider(t *testing.T, open func(t *testing.T) Source) {
-	t.Run("PublishesWhatIsThere", func(t *testing.T) {
+	t.Run("PublishesExistingTargets", func(t *testing.T) {
 		s := open(t)
 		s.Set(t, "b:1", "a:1")
 		r := startProvider(t, s)
@@ -43,7 +42,7 @@ func TestProvider(t *testing.T, open func(t *testing.T) Source) {
 		s.Set(t, "a:1", "c:3")
 		r.awaitAddresses("a:1", "c:3")
 	})
-	t.Run("WithdrawsWhatIsGone", func(t *testing.T) {
+	t.Run("RemovesDeletedTargets", func(t *testing.T) {
 		s := open(t)
 		s.Set(t, "a:1", "b:1")
 		r := startProvider(t, s)
@@ -51,7 +50,7 @@ func TestProvider(t *testing.T, open func(t *testing.T) Source) {
 		s.Set(t)
 		r.awaitAddresses()
 	})
-	t.Run("SaysWhenNothingIsThere", func(t *testing.T) {
+	t.Run("PublishesEmptyList", func(t *testing.T) {
 		s := open(t)
 		s.Set(t)
 		startProvider(t, s).awaitAddresses()
