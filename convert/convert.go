@@ -63,8 +63,8 @@ type Source struct {
 	omitted []omission
 }
 
-// folder returns the absolute path of the folder that a file is in; "": it is not known.
-func (s Source) folder(name string) string {
+// resolveDir returns the absolute path of the folder that a file is in; "": it is not known.
+func (s Source) resolveDir(name string) string {
 	switch {
 	case s.Dir == "" || name == "-":
 		return ""
@@ -79,15 +79,15 @@ var (
 	errNoSettings = errors.New("this is no configuration: it has no settings")
 )
 
-// settings reads YAML whose root is a mapping.
-func settings(name string, text []byte) (*yaml.Node, error) {
+// parseYAML reads YAML whose root is a mapping.
+func parseYAML(name string, text []byte) (*yaml.Node, error) {
 	var root yaml.Node
 	if err := yaml.Unmarshal(text, &root); err != nil {
-		return nil, unreadable(name, text, err)
+		return nil, convertYAMLError(name, text, err)
 	}
 	// This finds keys that are there twice, and aliases that would fill the memory.
 	if err := root.Decode(new(any)); err != nil {
-		return nil, unreadable(name, text, err)
+		return nil, convertYAMLError(name, text, err)
 	}
 	if len(root.Content) == 0 {
 		return nil, errEmpty
@@ -95,13 +95,13 @@ func settings(name string, text []byte) (*yaml.Node, error) {
 	if root.Content[0].Kind != yaml.MappingNode {
 		return nil, errNoSettings
 	}
-	resolve(root.Content[0], map[*yaml.Node]bool{})
+	resolveAliases(root.Content[0], map[*yaml.Node]bool{})
 	return root.Content[0], nil
 }
 
-// resolve puts in the place of each alias what it stands for, and into each mapping what is
+// resolveAliases puts in the place of each alias what it stands for, and into each mapping what is
 // merged into it. It changes n, and leaves out comments.
-func resolve(n *yaml.Node, done map[*yaml.Node]bool) {
+func resolveAliases(n *yaml.Node, done map[*yaml.Node]bool) {
 	if done[n] {
 		return
 	}
@@ -112,17 +112,17 @@ func resolve(n *yaml.Node, done map[*yaml.Node]bool) {
 			inner = inner.Alias
 			n.Content[i] = inner
 		}
-		resolve(inner, done)
+		resolveAliases(inner, done)
 	}
 	if n.Kind == yaml.MappingNode {
-		merge(n)
+		expandMergeKeys(n)
 	}
 }
 
-// merge replaces <<, which adds settings of other mappings that n does not have itself.
-func merge(n *yaml.Node) {
+// expandMergeKeys replaces <<, which adds settings of other mappings that n does not have itself.
+func expandMergeKeys(n *yaml.Node) {
 	var own, merged []*yaml.Node
-	for key, value := range pairs(n) {
+	for key, value := range mappingPairs(n) {
 		if key.Tag == "!!merge" {
 			merged = append(merged, listOf(value)...)
 		} else {
@@ -131,7 +131,7 @@ func merge(n *yaml.Node) {
 	}
 	n.Content = own
 	for _, from := range merged {
-		for key, value := range pairs(from) {
+		for key, value := range mappingPairs(from) {
 			if get(n, key.Value) == nil {
 				n.Content = append(n.Content, key, value)
 			}
@@ -141,7 +141,7 @@ func merge(n *yaml.Node) {
 
 // Format returns the format of a configuration: "otelcol", "promtail" or "prometheus".
 func Format(text []byte) string {
-	root, err := settings("", text)
+	root, err := parseYAML("", text)
 	if get(root, "service") != nil || get(root, "exporters") != nil {
 		return "otelcol"
 	}
@@ -164,62 +164,62 @@ type Result struct {
 
 // A writer writes components into one file.
 type writer struct {
-	kinds    map[string]reflect.Type // of arguments, by the name of the kind
-	out      bytes.Buffer            // with marks: see mark
-	marked   []*yaml.Node
-	lines    lines // of the source
-	notes    []Note
-	mistakes diag.Diagnostics
-	labels   map[string]bool          // of components, by kind and label
-	quote    func(text string) string // writes a text as an expression
+	kinds  map[string]reflect.Type // of arguments, by the name of the kind
+	out    bytes.Buffer            // with marks: see mark
+	marked []*yaml.Node
+	lines  sourceLines // of the source
+	notes  []Note
+	errs   diag.Diagnostics
+	labels map[string]bool          // of components, by kind and label
+	quote  func(text string) string // writes a text as an expression
 
 	validated bool // the original program's own code reports misspelled settings
 }
 
 func newWriter(from Source, kinds []component.Kind) *writer {
 	w := &writer{kinds: map[string]reflect.Type{}, labels: map[string]bool{}, quote: strconv.Quote}
-	w.lines.add(file{name: from.Name, dir: from.folder(from.Name)}, from.Text)
+	w.lines.addFile(sourceFile{name: from.Name, dir: from.resolveDir(from.Name)}, from.Text)
 	for _, k := range kinds {
 		w.kinds[k.Name] = k.Arguments()
 	}
 	return w
 }
 
-func (w *writer) note(n *yaml.Node, format string, args ...any) {
+func (w *writer) addNote(n *yaml.Node, format string, args ...any) {
 	w.notes = append(w.notes, Note{Line: n.Line, Text: fmt.Sprintf(format, args...)})
 }
 
 // unsupportedSettings are valid settings whose names resemble those of supported ones.
 var unsupportedSettings = []string{"max_version", "username_file", "username_ref", "password_ref", "credentials_ref", "client_secret_ref", "ca_ref", "cert_ref", "key_ref"}
 
-// unknown notes a setting that has no counterpart. A misspelling of a known one is a mistake.
-func (w *writer) unknown(key *yaml.Node, known []string, format string, args ...any) {
+// reportUnknown notes a setting that has no counterpart. A misspelling of a known one is a mistake.
+func (w *writer) reportUnknown(key *yaml.Node, known []string, format string, args ...any) {
 	if !w.validated && !slices.Contains(known, key.Value) && !slices.Contains(unsupportedSettings, key.Value) {
-		if meant := graph.DidYouMean(key.Value, known); meant != "" {
-			w.mistake(key, "unknown setting %q%s", key.Value, meant)
+		if suggestion := graph.DidYouMean(key.Value, known); suggestion != "" {
+			w.addError(key, "unknown setting %q%s", key.Value, suggestion)
 			return
 		}
 	}
-	w.note(key, format, args...)
+	w.addNote(key, format, args...)
 }
 
-// mistake reports what the program that the source is for refuses, too.
-func (w *writer) mistake(n *yaml.Node, format string, args ...any) {
-	w.mistakes = append(w.mistakes, w.lines.mistake(n, format, args...))
+// addError reports what the program that the source is for refuses, too.
+func (w *writer) addError(n *yaml.Node, format string, args ...any) {
+	w.errs = append(w.errs, w.lines.newError(n, format, args...))
 }
 
-// only reports the settings of n that are not known: the others are read one by one.
-func (w *writer) only(n *yaml.Node, known ...string) {
-	for key := range pairs(n) {
+// checkKeys reports the settings of n that are not known: the others are read one by one.
+func (w *writer) checkKeys(n *yaml.Node, known ...string) {
+	for key := range mappingPairs(n) {
 		if !slices.Contains(known, key.Value) {
-			w.unknown(key, known, "%s has no counterpart and is left out", key.Value)
+			w.reportUnknown(key, known, "%s has no counterpart and is left out", key.Value)
 		}
 	}
 }
 
 // finish returns the file in its canonical form.
 func (w *writer) finish() (Result, error) {
-	text, origins := w.unmark()
+	text, origins := w.extractOrigins()
 	file, err := parser.ParseFile("converted", text)
 	if err != nil {
 		return Result{}, fmt.Errorf("BUG: the converted file cannot be read: %w\n%s", err, text)
@@ -230,24 +230,24 @@ func (w *writer) finish() (Result, error) {
 	}
 	slices.SortStableFunc(w.notes, func(a, b Note) int { return cmp.Compare(a.Line, b.Line) })
 	for i, n := range w.notes {
-		if f, line := w.lines.file(n.Line); f.from > 0 {
-			w.notes[i] = Note{Line: f.from, Text: fmt.Sprintf("%s, line %d: %s", f.name, line, n.Text)}
+		if f, line := w.lines.findFile(n.Line); f.includeLine > 0 {
+			w.notes[i] = Note{Line: f.includeLine, Text: fmt.Sprintf("%s, line %d: %s", f.name, line, n.Text)}
 		}
 	}
 	return Result{
 		name:     w.lines.files[0].name,
 		Text:     append(bytes.TrimRight(out.Bytes(), "\n"), '\n'),
 		Notes:    slices.Compact(w.notes), // several jobs can report the same global setting
-		Mistakes: graph.Sort(w.mistakes),
+		Mistakes: graph.Sort(w.errs),
 		origins:  origins,
 	}, nil
 }
 
-var notInLabels = regexp.MustCompile(`[^A-Za-z0-9_]+`)
+var invalidLabelChars = regexp.MustCompile(`[^A-Za-z0-9_]+`)
 
-// label returns a label for a component that no other of the kind has.
-func (w *writer) label(kind, wish string) string {
-	name := notInLabels.ReplaceAllString(wish, "_")
+// allocateLabel returns a label for a component that no other of the kind has.
+func (w *writer) allocateLabel(kind, preferred string) string {
+	name := invalidLabelChars.ReplaceAllString(preferred, "_")
 	if name == "" || name[0] >= '0' && name[0] <= '9' || slices.Contains([]string{"null", "true", "false"}, name) {
 		name = "_" + name
 	}
@@ -288,8 +288,8 @@ func fieldsOf(t reflect.Type) map[string]field {
 	return out
 }
 
-// renamed are settings that have another name in the language.
-var renamed = map[string]string{
+// renamedSettings are settings that have another name in the language.
+var renamedSettings = map[string]string{
 	"always_scrape_classic_histograms": "scrape_classic_histograms",
 	"extra_scrape_metrics":             "extra_metrics",
 	"fallback_scrape_protocol":         "scrape_fallback_protocol",
@@ -298,8 +298,8 @@ var renamed = map[string]string{
 	"key":                              "key_pem",
 }
 
-// pairs returns the keys and values of a mapping.
-func pairs(n *yaml.Node) func(yield func(key, value *yaml.Node) bool) {
+// mappingPairs returns the keys and values of a mapping.
+func mappingPairs(n *yaml.Node) func(yield func(key, value *yaml.Node) bool) {
 	return func(yield func(key, value *yaml.Node) bool) {
 		if n == nil || n.Kind != yaml.MappingNode {
 			return
@@ -314,7 +314,7 @@ func pairs(n *yaml.Node) func(yield func(key, value *yaml.Node) bool) {
 
 // get returns a value of a mapping, or nil.
 func get(n *yaml.Node, name string) *yaml.Node {
-	for key, value := range pairs(n) {
+	for key, value := range mappingPairs(n) {
 		if key.Value == name {
 			return value
 		}
@@ -322,62 +322,62 @@ func get(n *yaml.Node, name string) *yaml.Node {
 	return nil
 }
 
-// body writes the settings of n that the arguments of type t have, but for those in done,
+// writeBody writes the settings of n that the arguments of type t have, but for those in done,
 // which the caller has written or means to.
-func (w *writer) body(n *yaml.Node, t reflect.Type, done ...string) {
+func (w *writer) writeBody(n *yaml.Node, t reflect.Type, done ...string) {
 	fields := fieldsOf(t)
-	for key, value := range pairs(n) {
+	for key, value := range mappingPairs(n) {
 		if slices.Contains(done, key.Value) || value.Tag == "!!null" {
 			continue
 		}
-		w.out.WriteString(w.mark(key))
-		name := cmp.Or(renamed[key.Value], key.Value)
+		w.out.WriteString(w.markOrigin(key))
+		name := cmp.Or(renamedSettings[key.Value], key.Value)
 		f, known := fields[name]
 		if !known {
 			f, known = fields[strings.TrimSuffix(name, "s")] // write_relabel_configs: a block each
 		}
 		switch {
 		case !known:
-			w.unknown(key, slices.AppendSeq(slices.Clone(done), maps.Keys(fields)), "%s has no counterpart and is left out", key.Value)
+			w.reportUnknown(key, slices.AppendSeq(slices.Clone(done), maps.Keys(fields)), "%s has no counterpart and is left out", key.Value)
 		case f.block:
-			w.blocks(f, value)
+			w.writeFieldBlocks(f, value)
 		case f.name == "http_headers":
-			w.headers(value)
+			w.writeHeaders(value)
 		case f.name == "files" || strings.HasSuffix(f.name, "_file"):
-			fmt.Fprintf(&w.out, "%s = %s\n", f.name, w.paths(value, f.t))
+			fmt.Fprintf(&w.out, "%s = %s\n", f.name, w.formatPaths(value, f.t))
 		default:
-			fmt.Fprintf(&w.out, "%s = %s\n", f.name, w.literal(value, f.t))
+			fmt.Fprintf(&w.out, "%s = %s\n", f.name, w.formatValue(value, f.t))
 		}
-		w.out.WriteString(w.mark(n))
+		w.out.WriteString(w.markOrigin(n))
 	}
 }
 
-// blocks writes a block, or one for each item of a list.
-func (w *writer) blocks(f field, n *yaml.Node) {
+// writeFieldBlocks writes a block, or one for each item of a list.
+func (w *writer) writeFieldBlocks(f field, n *yaml.Node) {
 	items := []*yaml.Node{n}
 	if n.Kind == yaml.SequenceNode {
 		items = n.Content
 	}
 	for _, item := range items {
-		w.out.WriteString(w.mark(item) + f.name + " {\n")
-		w.body(withoutZero(item, "token_file_path"), f.t)
+		w.out.WriteString(w.markOrigin(item) + f.name + " {\n")
+		w.writeBody(withoutZero(item, "token_file_path"), f.t)
 		w.writeMissingArguments(f, item)
 		w.out.WriteString("}\n")
 	}
 }
 
-// headers writes http_headers, whose values are listed by how secret they are.
-func (w *writer) headers(n *yaml.Node) {
+// writeHeaders writes http_headers, whose values are listed by how secret they are.
+func (w *writer) writeHeaders(n *yaml.Node) {
 	w.out.WriteString("http_headers = {\n")
-	for name, header := range pairs(n) {
+	for name, header := range mappingPairs(n) {
 		var values []string
 		if files := get(header, "files"); len(listOf(files)) > 0 {
-			w.note(files, "http_headers > %s > files has no counterpart: use local.file", name.Value)
+			w.addNote(files, "http_headers > %s > files has no counterpart: use local.file", name.Value)
 		}
 		for _, v := range listOf(get(header, "values"), get(header, "secrets")) { // in the order of the request
-			values = append(values, w.text(v))
+			values = append(values, w.formatString(v))
 		}
-		w.only(header, "values", "secrets", "files")
+		w.checkKeys(header, "values", "secrets", "files")
 		fmt.Fprintf(&w.out, "%q = [%s],\n", name.Value, strings.Join(values, ", "))
 	}
 	w.out.WriteString("}\n")
@@ -385,18 +385,18 @@ func (w *writer) headers(n *yaml.Node) {
 
 var textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
 
-// text returns a value as a string.
-func (w *writer) text(n *yaml.Node) string { return w.mark(n) + w.quote(n.Value) }
+// formatString returns a value as a string.
+func (w *writer) formatString(n *yaml.Node) string { return w.markOrigin(n) + w.quote(n.Value) }
 
-// literal returns a value as an argument of type t takes it.
-func (w *writer) literal(n *yaml.Node, t reflect.Type) string {
-	return w.mark(n) + w.plain(n, t)
+// formatValue returns a value as an argument of type t takes it.
+func (w *writer) formatValue(n *yaml.Node, t reflect.Type) string {
+	return w.markOrigin(n) + w.formatUnmarked(n, t)
 }
 
-// paths returns one or more paths as literal does. They work from wherever the result runs.
-func (w *writer) paths(n *yaml.Node, t reflect.Type) string {
+// formatPaths returns one or more paths as literal does. They work from wherever the result runs.
+func (w *writer) formatPaths(n *yaml.Node, t reflect.Type) string {
 	quote := w.quote
-	f, _ := w.lines.file(n.Line)
+	f, _ := w.lines.findFile(n.Line)
 	defer func() { w.quote = quote }()
 	w.quote = func(path string) string {
 		if f.dir != "" && path != "" && !filepath.IsAbs(path) {
@@ -404,16 +404,16 @@ func (w *writer) paths(n *yaml.Node, t reflect.Type) string {
 		}
 		return quote(path)
 	}
-	return w.literal(n, t)
+	return w.formatValue(n, t)
 }
 
-func (w *writer) plain(n *yaml.Node, t reflect.Type) string {
+func (w *writer) formatUnmarked(n *yaml.Node, t reflect.Type) string {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	switch {
 	case t == reflect.TypeFor[time.Duration]():
-		return w.quote(duration(n.Value))
+		return w.quote(formatDuration(n.Value))
 	case reflect.PointerTo(t).Implements(textUnmarshaler):
 		return w.quote(n.Value)
 	}
@@ -425,19 +425,19 @@ func (w *writer) plain(n *yaml.Node, t reflect.Type) string {
 		}
 		var list []string
 		for _, item := range items {
-			list = append(list, w.literal(item, t.Elem()))
+			list = append(list, w.formatValue(item, t.Elem()))
 		}
 		return "[" + strings.Join(list, ", ") + "]"
 	case reflect.Map:
 		var list strings.Builder
-		for key, value := range pairs(n) {
-			fmt.Fprintf(&list, "%q = %s, ", key.Value, w.literal(value, t.Elem()))
+		for key, value := range mappingPairs(n) {
+			fmt.Fprintf(&list, "%q = %s, ", key.Value, w.formatValue(value, t.Elem()))
 		}
 		return "{" + strings.TrimSuffix(list.String(), ", ") + "}"
 	case reflect.Bool:
-		var yes bool // YAML has several words for it
-		if n.Decode(&yes) == nil {
-			return strconv.FormatBool(yes)
+		var value bool // YAML has several words for it
+		if n.Decode(&value) == nil {
+			return strconv.FormatBool(value)
 		}
 		if quoted, err := strconv.ParseBool(n.Value); err == nil { // stages of Promtail accept strings
 			return strconv.FormatBool(quoted)
@@ -457,8 +457,8 @@ func (w *writer) plain(n *yaml.Node, t reflect.Type) string {
 	return w.quote(n.Value)
 }
 
-// duration returns a duration as the language has it, which knows no days.
-func duration(text string) string {
+// formatDuration returns a duration as the language has it, which knows no days.
+func formatDuration(text string) string {
 	d, err := model.ParseDuration(text)
 	if err != nil {
 		return text

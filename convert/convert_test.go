@@ -28,24 +28,24 @@ func TestConvertedFiles(t *testing.T) {
 				"prometheus": convert.Prometheus, "promtail": convert.Promtail, "otelcol": convert.Collector,
 			}
 			r, err := from[c.Words[0]](convert.Source{Text: []byte(c.Input)}, components.All())
-			var unreadable diag.Diagnostics
-			if err != nil && !errors.As(err, &unreadable) {
+			var syntaxErrors diag.Diagnostics
+			if err != nil && !errors.As(err, &syntaxErrors) {
 				return "error: " + err.Error() + "\n"
 			}
-			mistakes := append(unreadable, r.Mistakes...)
+			errs := append(syntaxErrors, r.Mistakes...)
 			if c.Words[0] == "prometheus" {
-				if _, err := config.Load(c.Input, slog.New(slog.DiscardHandler)); (err != nil) != (len(mistakes) > 0) {
-					t.Errorf("Prometheus says %v, divvy %v, of\n%s", err, mistakes, c.Input)
+				if _, err := config.Load(c.Input, slog.New(slog.DiscardHandler)); (err != nil) != (len(errs) > 0) {
+					t.Errorf("Prometheus says %v, divvy %v, of\n%s", err, errs, c.Input)
 				}
 			}
-			if len(mistakes) > 0 {
-				return places(mistakes)
+			if len(errs) > 0 {
+				return formatErrors(errs)
 			}
 			cfg := pipeline.Config{Kinds: components.All(), Level: component.Experimental}
 			cfg.Blocks = []pipeline.Block{pipeline.BlockOf("logging", func(loggingArguments) error { return nil })}
 			if _, err := pipeline.Check(cfg, map[string][]byte{"x.alloy": r.Text}); err != nil {
-				errors.As(err, &mistakes)
-				return "later:\n" + places(r.Locate(mistakes))
+				errors.As(err, &errs)
+				return "later:\n" + formatErrors(r.Locate(errs))
 			}
 			var text strings.Builder
 			for _, n := range r.Notes {
@@ -62,8 +62,8 @@ func TestConvertedFiles(t *testing.T) {
 	})
 }
 
-// places returns a line for each mistake, with where it is.
-func places(ds diag.Diagnostics) string {
+// formatErrors returns a line for each mistake, with where it is.
+func formatErrors(ds diag.Diagnostics) string {
 	var text strings.Builder
 	for _, d := range ds {
 		fmt.Fprintf(&text, "%d:%d-%d: %s\n", d.StartPos.Line, d.StartPos.Column, d.EndPos.Column, d.Message)
@@ -92,7 +92,7 @@ func TestDiscoveryIsConverted(t *testing.T) {
 
 // A path in a configuration of Prometheus starts from the folder of its file; one of Promtail's, or
 // in a text without a name, stays as it is.
-func TestPathsStartFromTheFile(t *testing.T) {
+func TestPathsAreRelativeToConfigFile(t *testing.T) {
 	const job = "scrape_configs: [{job_name: x, file_sd_configs: [{files: ['sd/*.json', /abs.json]}]"
 	text := job + ", basic_auth: {username: u, password_file: p}, tls_config: {ca_file: ../ca}, static_configs: [{targets: [x], labels: {log_file: a/b}}]}]"
 	f := func(name, dir string, want ...string) {
@@ -115,7 +115,7 @@ func TestPathsStartFromTheFile(t *testing.T) {
 }
 
 // No note is without a line, and none of the words that only Prometheus has is silent.
-func TestNothingIsLeftOutSilently(t *testing.T) {
+func TestOmittedSettingsHaveNotes(t *testing.T) {
 	r, err := convert.Prometheus(convert.Source{Text: []byte("rule_files: [a]\nfoo: 1\nglobal: {evaluation_interval: 1m}\nscrape_configs: [{job_name: x, vultr_sd_configs: [{region: eu}], bar: 2}]\n")}, components.All())
 	got := map[int]bool{}
 	for _, n := range r.Notes {
@@ -128,8 +128,8 @@ func TestNothingIsLeftOutSilently(t *testing.T) {
 
 // What is left out for a mistake is a whole rule or block, or a setting of a job, and the rest is
 // valid.
-func TestRestWithoutMistakesIsValid(t *testing.T) {
-	f := func(from func(convert.Source, []component.Kind) (convert.Result, error), text string, gone string, notes ...string) {
+func TestResultIsValidAfterOmittingErrors(t *testing.T) {
+	f := func(from func(convert.Source, []component.Kind) (convert.Result, error), text string, omitted string, notes ...string) {
 		t.Helper()
 		source := convert.Source{Text: []byte(text)}
 		for range 9 {
@@ -137,21 +137,21 @@ func TestRestWithoutMistakesIsValid(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			mistakes := r.Mistakes
-			if mistakes == nil {
+			errs := r.Mistakes
+			if errs == nil {
 				_, err := pipeline.Check(pipeline.Config{Kinds: components.All(), Level: component.Experimental}, map[string][]byte{"": r.Text})
-				errors.As(err, &mistakes)
-				mistakes = r.Locate(mistakes)
+				errors.As(err, &errs)
+				errs = r.Locate(errs)
 			}
-			if len(mistakes) > 0 {
-				source.Omit(mistakes)
+			if len(errs) > 0 {
+				source.Omit(errs)
 				continue
 			}
 			var got []string
 			for _, n := range r.Notes {
 				got = append(got, n.String())
 			}
-			if !slices.Equal(got, notes) || strings.Contains(string(r.Text), gone) || !strings.Contains(string(r.Text), "stays") {
+			if !slices.Equal(got, notes) || strings.Contains(string(r.Text), omitted) || !strings.Contains(string(r.Text), "stays") {
 				t.Errorf("%s\nnotes: %q\n%s", text, got, r.Text)
 			}
 			return
@@ -181,7 +181,7 @@ func TestRestWithoutMistakesIsValid(t *testing.T) {
 
 // The jobs of other files are converted along, each with paths from its own folder, and mistakes
 // are shown where they are.
-func TestOtherFilesAreConvertedAlong(t *testing.T) {
+func TestIncludedFilesAreConverted(t *testing.T) {
 	f := func(included string) (convert.Result, error) {
 		return convert.Prometheus(convert.Source{
 			Text: []byte("remote_write: [{url: http://r/}]\nglobal: {scrape_interval: 7s}\nscrape_config_files: [jobs/*.yml]\nscrape_configs: [{job_name: a}]\n"),
@@ -201,7 +201,7 @@ func TestOtherFilesAreConvertedAlong(t *testing.T) {
 	if want := "line 3: sub/jobs/b.yml, line 4: vultr_sd_configs is left out: divvy has no discovery.vultr"; fmt.Sprint(r.Notes) != "["+want+"]" {
 		t.Errorf("notes: %v; want %s", r.Notes, want)
 	}
-	wrong := func(included, want string) {
+	expectError := func(included, want string) {
 		t.Helper()
 		r, err := f(included)
 		errors.As(err, &r.Mistakes)
@@ -209,9 +209,9 @@ func TestOtherFilesAreConvertedAlong(t *testing.T) {
 			t.Errorf("%s\n%s; want %s", included, got, want)
 		}
 	}
-	wrong("scrape_configs:\n- job_name: a\n", `sub/jobs/b.yml:2:13: job_name "a" is used before, in sub/p.yml, line 4; give each its own`)
-	wrong("global: {}\n", `sub/jobs/b.yml:1:1: unknown setting "global": a file that scrape_config_files names has only scrape_configs`)
-	wrong("scrape_configs:\n  a: b: c\n", `sub/jobs/b.yml:2:3: mapping values are not allowed in this context`)
+	expectError("scrape_configs:\n- job_name: a\n", `sub/jobs/b.yml:2:13: job_name "a" is used before, in sub/p.yml, line 4; give each its own`)
+	expectError("global: {}\n", `sub/jobs/b.yml:1:1: unknown setting "global": a file that scrape_config_files names has only scrape_configs`)
+	expectError("scrape_configs:\n  a: b: c\n", `sub/jobs/b.yml:2:3: mapping values are not allowed in this context`)
 }
 
 // Whatever text there is, the result can be read.

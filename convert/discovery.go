@@ -36,8 +36,8 @@ func getDiscoveryKind(name string) string {
 // for its targets.
 func (w *writer) writeDiscovery(name, job string, item *yaml.Node) string {
 	kind := getDiscoveryKind(name)
-	label := w.label(kind, job)
-	fmt.Fprintf(&w.out, "%s%s %q {\n", w.mark(item), kind, label)
+	label := w.allocateLabel(kind, job)
+	fmt.Fprintf(&w.out, "%s%s %q {\n", w.markOrigin(item), kind, label)
 	item = w.dropZero(item, "refresh_interval")
 	switch {
 	case name == "azure":
@@ -45,14 +45,14 @@ func (w *writer) writeDiscovery(name, job string, item *yaml.Node) string {
 	case name == "docker":
 		item = w.dropZero(item, "port")
 	case slices.Contains(awsRoles, name):
-		item = withSetting(w.dropZero(item, "port", "request_concurrency"), "role", scalar(name, item))
+		item = withSetting(w.dropZero(item, "port", "request_concurrency"), "role", newScalar(name, item))
 	}
 	for _, d := range discoveryDefaults[name] {
 		if get(item, d.name) == nil {
-			item = withSetting(item, d.name, scalar(d.value, item))
+			item = withSetting(item, d.name, newScalar(d.value, item))
 		}
 	}
-	w.body(item, w.kinds[kind])
+	w.writeBody(item, w.kinds[kind])
 	w.out.WriteString("}\n\n")
 	return kind + "." + label + ".targets"
 }
@@ -62,7 +62,7 @@ func groupAzureCredentials(n *yaml.Node) *yaml.Node {
 	credentials := &yaml.Node{Kind: yaml.MappingNode, Line: n.Line, Column: n.Column}
 	out := &yaml.Node{Kind: yaml.MappingNode, Line: n.Line, Column: n.Column}
 	block := "oauth"
-	for key, value := range pairs(n) {
+	for key, value := range mappingPairs(n) {
 		switch key.Value {
 		case "tenant_id", "client_id", "client_secret":
 			credentials.Content = append(credentials.Content, key, value)
@@ -75,7 +75,7 @@ func groupAzureCredentials(n *yaml.Node) *yaml.Node {
 			out.Content = append(out.Content, key, value)
 		}
 	}
-	out.Content = append(out.Content, scalar(block, n), credentials)
+	out.Content = append(out.Content, newScalar(block, n), credentials)
 	return out
 }
 
@@ -87,7 +87,7 @@ func fillRegions(n *yaml.Node, t reflect.Type) {
 		for _, item := range listOf(list) {
 			region := get(item, "region")
 			if item.Kind == yaml.MappingNode && (region == nil || region.Tag == "!!null" || region.Kind == yaml.ScalarNode && region.Value == "") {
-				item.Content = withSetting(item, "region", scalar("placeholder", item)).Content
+				item.Content = withSetting(item, "region", newScalar("placeholder", item)).Content
 			}
 		}
 	}
@@ -98,7 +98,7 @@ func fillRegions(n *yaml.Node, t reflect.Type) {
 		fill(n)
 	}
 	walkNodes(n, map[*yaml.Node]bool{}, func(n *yaml.Node) {
-		for key, value := range pairs(n) {
+		for key, value := range mappingPairs(n) {
 			if name, ok := strings.CutSuffix(key.Value, "_sd_configs"); ok && slices.Contains(awsTypes, name) {
 				fill(value)
 			}

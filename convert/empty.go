@@ -22,7 +22,7 @@ func isZero(n *yaml.Node) bool {
 func withoutZero(n *yaml.Node, names ...string) *yaml.Node {
 	for _, name := range names {
 		if isZero(get(n, name)) {
-			n = without(n, name)
+			n = withoutKeys(n, name)
 		}
 	}
 	return n
@@ -32,7 +32,7 @@ func withoutZero(n *yaml.Node, names ...string) *yaml.Node {
 func (w *writer) dropZero(n *yaml.Node, names ...string) *yaml.Node {
 	for _, name := range names {
 		if value := get(n, name); isZero(value) {
-			w.note(value, "%s is zero or empty, which is not usable: the result uses the default", name)
+			w.addNote(value, "%s is zero or empty, which is not usable: the result uses the default", name)
 		}
 	}
 	return withoutZero(n, names...)

@@ -163,7 +163,7 @@ func TestPrometheusFieldsKeepTheirMeaning(t *testing.T) {
 }
 
 // Prometheus' own loader provides the expected values.
-func TestValuesEqualThoseOfPrometheus(t *testing.T) {
+func TestValuesMatchPrometheusLoader(t *testing.T) {
 	t.Setenv("A", "x")
 	t.Setenv("A.B", "y")
 	load := func(text string) *config.Config {

@@ -16,9 +16,9 @@ type File struct {
 	Err  error // why it cannot be read
 }
 
-// include adds the jobs of other files, which scrape_config_files names, to those of the
+// includeFiles adds the jobs of other files, which scrape_config_files names, to those of the
 // configuration.
-func (p *prometheus) include(from Source) error {
+func (p *prometheusConverter) includeFiles(from Source) error {
 	var jobs []*yaml.Node
 	for _, pattern := range listOf(get(p.root, "scrape_config_files")) {
 		path := pattern.Value
@@ -30,14 +30,14 @@ func (p *prometheus) include(from Source) error {
 		}
 		files := from.Files(path)
 		if len(files) == 0 {
-			p.note(pattern, "scrape_config_files: there is no file %s", path)
+			p.addNote(pattern, "scrape_config_files: there is no file %s", path)
 		}
 		for _, f := range files {
 			if f.Err != nil {
-				p.mistake(pattern, "cannot %v", f.Err)
+				p.addError(pattern, "cannot %v", f.Err)
 				continue
 			}
-			more, err := p.jobs(f, from, pattern)
+			more, err := p.parseIncludedJobs(f, from, pattern)
 			if err != nil {
 				return err
 			}
@@ -50,7 +50,7 @@ func (p *prometheus) include(from Source) error {
 	list := get(p.root, "scrape_configs")
 	if list == nil {
 		list = &yaml.Node{Kind: yaml.SequenceNode}
-		p.root.Content = append(p.root.Content, scalar("scrape_configs", p.root), list)
+		p.root.Content = append(p.root.Content, newScalar("scrape_configs", p.root), list)
 	} else if list.Tag == "!!null" {
 		*list = yaml.Node{Kind: yaml.SequenceNode, Line: list.Line, Column: list.Column}
 	}
@@ -58,43 +58,43 @@ func (p *prometheus) include(from Source) error {
 	return nil
 }
 
-// jobs returns the jobs of a file that pattern names.
-func (p *prometheus) jobs(f File, from Source, pattern *yaml.Node) (jobs []*yaml.Node, err error) {
-	root, err := settings(f.Name, f.Text)
-	var unreadable diag.Diagnostics
+// parseIncludedJobs returns the jobs of a file that pattern names.
+func (p *prometheusConverter) parseIncludedJobs(f File, from Source, pattern *yaml.Node) (jobs []*yaml.Node, err error) {
+	root, err := parseYAML(f.Name, f.Text)
+	var syntaxErrors diag.Diagnostics
 	switch {
 	case errors.Is(err, errEmpty):
 		return nil, nil
-	case errors.As(err, &unreadable):
+	case errors.As(err, &syntaxErrors):
 		return nil, err
 	case err != nil:
-		p.mistake(pattern, "%s: %v", f.Name, err)
+		p.addError(pattern, "%s: %v", f.Name, err)
 		return nil, nil
 	}
-	move(root, len(p.lines.text), map[*yaml.Node]bool{})
-	p.lines.add(file{name: f.Name, dir: from.folder(f.Name), from: pattern.Line}, f.Text)
-	p.omit(root, from.omitted)
-	for key, value := range pairs(root) {
+	shiftLines(root, len(p.lines.text), map[*yaml.Node]bool{})
+	p.lines.addFile(sourceFile{name: f.Name, dir: from.resolveDir(f.Name), includeLine: pattern.Line}, f.Text)
+	p.applyOmissions(root, from.omitted)
+	for key, value := range mappingPairs(root) {
 		switch {
 		case key.Value != "scrape_configs":
-			p.mistake(key, "unknown setting %q: a file that scrape_config_files names has only scrape_configs", key.Value)
+			p.addError(key, "unknown setting %q: a file that scrape_config_files names has only scrape_configs", key.Value)
 		case value.Kind == yaml.SequenceNode:
 			jobs = append(jobs, value.Content...)
 		case value.Tag != "!!null":
-			p.mistake(value, "scrape_configs must be a list")
+			p.addError(value, "scrape_configs must be a list")
 		}
 	}
 	return jobs, nil
 }
 
-// move adds to the line of each node.
-func move(n *yaml.Node, lines int, done map[*yaml.Node]bool) {
+// shiftLines adds to the line of each node.
+func shiftLines(n *yaml.Node, lines int, done map[*yaml.Node]bool) {
 	if done[n] {
 		return
 	}
 	done[n] = true
 	n.Line += lines
 	for _, inner := range n.Content {
-		move(inner, lines, done)
+		shiftLines(inner, lines, done)
 	}
 }

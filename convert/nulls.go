@@ -57,25 +57,25 @@ func (r nullResolver) resolveSetting(n *yaml.Node, name string, inStage bool) {
 				r.resolveSetting(item, name, inStage)
 				kept = append(kept, item)
 			} else if name == "source_labels" { // the separator remains
-				kept = append(kept, scalar("", item))
+				kept = append(kept, newScalar("", item))
 			}
 		}
 	}
-	for key, value := range pairs(n) {
+	for key, value := range mappingPairs(n) {
 		zero, hasZero := zeroValues[key.Value]
 		switch {
 		case value.Tag != "!!null":
 			r.resolveSetting(value, key.Value, inStage || isStage)
 			kept = append(kept, key, value)
 		case isStage || slices.Contains(userMaps, name):
-			empty := scalar("", value)
+			empty := newScalar("", value)
 			empty.Tag = "!!null"
 			kept = append(kept, key, empty)
 		case inStage, name == "": // the sections of a file have no defaults of their own
 		case hasZero:
-			kept = append(kept, key, scalar(zero, value))
+			kept = append(kept, key, newScalar(zero, value))
 		case slices.Contains(defaultedSettings, key.Value):
-			r.note(key, "%s has no value: the result uses the default, where the original uses zero or an empty value", key.Value)
+			r.addNote(key, "%s has no value: the result uses the default, where the original uses zero or an empty value", key.Value)
 		}
 	}
 	n.Content = kept

@@ -13,65 +13,65 @@ import (
 // receiver, or else the rule or block that the mistake is in. Half a rule would mean something
 // else.
 type omission struct {
-	place   token.Position
+	pos     token.Position
 	message string
-	parts   int // more than 1: so many, each around the one before
+	levels  int // more than 1: so many, each around the one before
 }
 
 // Omit has the next conversion leave out what mistakes of this one are about, with a note for
 // each. If a place is blamed once more, then also what is around it.
-func (s *Source) Omit(mistakes diag.Diagnostics) {
-	blamed := map[token.Position]bool{}
-	for _, d := range mistakes {
-		if blamed[d.StartPos] {
+func (s *Source) Omit(errs diag.Diagnostics) {
+	seen := map[token.Position]bool{}
+	for _, d := range errs {
+		if seen[d.StartPos] {
 			continue
 		}
-		blamed[d.StartPos] = true
-		i := slices.IndexFunc(s.omitted, func(o omission) bool { return o.place == d.StartPos })
+		seen[d.StartPos] = true
+		i := slices.IndexFunc(s.omitted, func(o omission) bool { return o.pos == d.StartPos })
 		if i < 0 {
-			s.omitted = append(s.omitted, omission{place: d.StartPos, message: d.Message, parts: 1})
+			s.omitted = append(s.omitted, omission{pos: d.StartPos, message: d.Message, levels: 1})
 		} else {
-			s.omitted[i].parts++
+			s.omitted[i].levels++
 		}
 	}
 }
 
-// omit takes out of a file what is to be left out.
-func (w *writer) omit(root *yaml.Node, all []omission) {
-	file, _ := w.lines.file(root.Line)
+// applyOmissions takes out of a file what is to be left out.
+func (w *writer) applyOmissions(root *yaml.Node, all []omission) {
+	file, _ := w.lines.findFile(root.Line)
 	for _, o := range all {
-		if o.place.Filename != file.name {
+		if o.pos.Filename != file.name {
 			continue
 		}
-		c := cutter{omission: o, lines: w.lines, more: map[*yaml.Node]int{}}
-		c.cut(root, "", 0)
-		if c.what != "" {
-			o.message += "; left out: " + c.what
+		c := pruner{omission: o, lines: w.lines, results: map[*yaml.Node]int{}}
+		c.pruneNode(root, "", 0)
+		if c.removed != "" {
+			o.message += "; left out: " + c.removed
 		}
-		w.notes = append(w.notes, Note{Line: file.before + o.place.Line, Text: o.message})
+		w.notes = append(w.notes, Note{Line: file.lineOffset + o.pos.Line, Text: o.message})
 	}
 }
 
-// A cutter takes one omission out of a tree.
-type cutter struct {
+// A pruner takes one omission out of a tree.
+type pruner struct {
 	omission
-	lines lines
-	more  map[*yaml.Node]int // what cut returned, since merged settings are there several times
-	what  string             // was taken out
+	lines   sourceLines
+	results map[*yaml.Node]int // what cut returned, since merged settings are there several times
+	removed string             // was taken out
 }
 
 // Mappings whose names are not settings: each can go by itself. And settings without which what
 // they are in means nothing.
 var (
-	freeNames = []string{"external_labels", "labels", "params", "headers", "receivers", "processors", "exporters"}
-	essential = []string{"job_name", "url"}
+	freeFormSettings  = []string{"external_labels", "labels", "params", "headers", "receivers", "processors", "exporters"}
+	essentialSettings = []string{"job_name", "url"}
 )
 
-// cut takes the omission out of n, which is the value of the setting called name, and below so
+// pruneNode takes the omission out of n, which is the value of the setting called name, and below so
 // many mappings. It returns how many parts around n have to go, too.
-func (c *cutter) cut(n *yaml.Node, name string, depth int) (more int) {
-	if more, done := c.more[n]; done {
-		return more
+func (c *pruner) pruneNode(n *yaml.Node, name string, depth int) (outerLevels int) {
+	if outerLevels, done := c.results[n]; done {
+		return outerLevels
 	}
 	size := 1
 	if n.Kind == yaml.MappingNode {
@@ -80,40 +80,40 @@ func (c *cutter) cut(n *yaml.Node, name string, depth int) (more int) {
 	var rest []*yaml.Node
 	for part := range slices.Chunk(n.Content, size) {
 		key, value := part[0], part[len(part)-1]
-		what, below := fmt.Sprintf("an item of %s", name), depth
+		description, below := fmt.Sprintf("an item of %s", name), depth
 		if size == 2 {
-			what, name = key.Value, key.Value
+			description, name = key.Value, key.Value
 		}
-		if slices.Contains(freeNames, name) {
+		if slices.Contains(freeFormSettings, name) {
 			below = 0
 		}
-		parts := c.cut(value, name, below)
-		if parts == 0 && (c.at(key) || c.at(value)) {
-			parts = c.parts + blockAround(n, key, depth)
+		levels := c.pruneNode(value, name, below)
+		if levels == 0 && (c.isErrorNode(key) || c.isErrorNode(value)) {
+			levels = c.levels + countLevelsToBlock(n, key, depth)
 		}
-		if parts == 1 {
-			c.what = what
+		if levels == 1 {
+			c.removed = description
 			continue
 		}
 		rest = append(rest, part...)
-		more = max(more, parts-1)
+		outerLevels = max(outerLevels, levels-1)
 	}
 	n.Content = rest
-	c.more[n] = more
-	return more
+	c.results[n] = outerLevels
+	return outerLevels
 }
 
-// at reports whether the mistake is at n, which has no parts.
-func (c *cutter) at(n *yaml.Node) bool {
-	from, _ := c.lines.span(n)
-	return len(n.Content) == 0 && from == c.place
+// isErrorNode reports whether the mistake is at n, which has no parts.
+func (c *pruner) isErrorNode(n *yaml.Node) bool {
+	from, _ := c.lines.locateNode(n)
+	return len(n.Content) == 0 && from == c.pos
 }
 
-// blockAround returns how many parts there are from a part of n, which begins with first, to the
+// countLevelsToBlock returns how many parts there are from a part of n, which begins with first, to the
 // rule or block that it is in.
-func blockAround(n, first *yaml.Node, depth int) int {
+func countLevelsToBlock(n, first *yaml.Node, depth int) int {
 	switch {
-	case n.Kind == yaml.MappingNode && (depth > 2 || depth == 2 && slices.Contains(essential, first.Value)):
+	case n.Kind == yaml.MappingNode && (depth > 2 || depth == 2 && slices.Contains(essentialSettings, first.Value)):
 		return 1
 	case n.Kind == yaml.SequenceNode && depth > 2 && first.Kind == yaml.ScalarNode:
 		return 2

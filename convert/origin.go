@@ -25,9 +25,9 @@ type origin struct {
 // isKept reports whether the printer neither adds nor removes c.
 func isKept(c byte) bool { return c > ' ' && c != ',' }
 
-// mark returns what to write before text that comes of n. Texts have no zero bytes, since they
+// markOrigin returns what to write before text that comes of n. Texts have no zero bytes, since they
 // are quoted.
-func (w *writer) mark(n *yaml.Node) string {
+func (w *writer) markOrigin(n *yaml.Node) string {
 	if n.Line == 0 { // made by the converter
 		return ""
 	}
@@ -35,13 +35,13 @@ func (w *writer) mark(n *yaml.Node) string {
 	return fmt.Sprintf("\x00%d\x00", len(w.marked)-1)
 }
 
-// unmark returns what was written without marks, and what they said.
-func (w *writer) unmark() (text []byte, origins []origin) {
+// extractOrigins returns what was written without marks, and what they said.
+func (w *writer) extractOrigins() (text []byte, origins []origin) {
 	kept := 0
 	for i, part := range bytes.Split(w.out.Bytes(), []byte{0}) {
 		if i%2 == 1 {
 			number, _ := strconv.Atoi(string(part))
-			from, to := w.lines.span(w.marked[number])
+			from, to := w.lines.locateNode(w.marked[number])
 			origins = append(origins, origin{kept, from, to})
 			continue
 		}
@@ -86,60 +86,60 @@ func (r Result) Locate(ds diag.Diagnostics) diag.Diagnostics {
 	return out
 }
 
-// lines are those of a source, to find columns in: YAML counts letters, and positions bytes. The
+// sourceLines are those of a source, to find columns in: YAML counts letters, and positions bytes. The
 // files of a source follow each other, and the lines of nodes count through all of them.
-type lines struct {
+type sourceLines struct {
 	text  []string
-	files []file
+	files []sourceFile
 }
 
-// A file is a part of lines.
-type file struct {
-	name, dir string // dir is what its relative paths start from; "": leave them
-	from      int    // line that names the file; 0: it is the first
-	before    int    // lines of earlier files
+// A sourceFile is a part of lines.
+type sourceFile struct {
+	name, dir   string // dir is what its relative paths start from; "": leave them
+	includeLine int    // line that names the file; 0: it is the first
+	lineOffset  int    // lines of earlier files
 }
 
-// add puts a file behind the others.
-func (l *lines) add(f file, text []byte) {
-	f.before = len(l.text)
+// addFile puts a file behind the others.
+func (l *sourceLines) addFile(f sourceFile, text []byte) {
+	f.lineOffset = len(l.text)
 	l.files = append(l.files, f)
 	l.text = append(l.text, strings.Split(string(text), "\n")...)
 }
 
-// file returns which file a line is of, and its number there.
-func (l lines) file(line int) (file, int) {
+// findFile returns which file a line is of, and its number there.
+func (l sourceLines) findFile(line int) (sourceFile, int) {
 	f := l.files[0]
 	for _, next := range l.files {
-		if line > next.before {
+		if line > next.lineOffset {
 			f = next
 		}
 	}
-	return f, line - f.before
+	return f, line - f.lineOffset
 }
 
-// where returns the place of a line for a message at another one.
-func (l lines) where(line, reader int) string {
-	f, number := l.file(line)
-	if other, _ := l.file(reader); f != other {
+// formatLocation returns the place of a line for a message at another one.
+func (l sourceLines) formatLocation(line, messageLine int) string {
+	f, number := l.findFile(line)
+	if other, _ := l.findFile(messageLine); f != other {
 		return fmt.Sprintf("%s, line %d", f.name, number)
 	}
 	return fmt.Sprintf("line %d", number)
 }
 
-// span returns where n is: a scalar as far as it reaches on its line, or else the first key or
+// locateNode returns where n is: a scalar as far as it reaches on its line, or else the first key or
 // item.
-func (l lines) span(n *yaml.Node) (from, to token.Position) {
+func (l sourceLines) locateNode(n *yaml.Node) (from, to token.Position) {
 	for n.Kind != yaml.ScalarNode && len(n.Content) > 0 && n.Content[0].Line == n.Line {
 		n = n.Content[0]
 	}
-	f, number := l.file(n.Line)
+	f, number := l.findFile(n.Line)
 	if n.Line < 1 || n.Line > len(l.text) {
 		return token.Position{Filename: f.name}, token.Position{Filename: f.name}
 	}
 	line := l.text[n.Line-1]
-	letters := []rune(line)
-	start := len(string(letters[:min(max(n.Column-1, 0), len(letters))]))
+	runes := []rune(line)
+	start := len(string(runes[:min(max(n.Column-1, 0), len(runes))]))
 	length := len(n.Value)
 	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
 		length += 2
@@ -149,19 +149,19 @@ func (l lines) span(n *yaml.Node) (from, to token.Position) {
 	return from, to
 }
 
-// mistake returns a mistake in n.
-func (l lines) mistake(n *yaml.Node, format string, args ...any) diag.Diagnostic {
-	from, to := l.span(n)
+// newError returns a mistake in n.
+func (l sourceLines) newError(n *yaml.Node, format string, args ...any) diag.Diagnostic {
+	from, to := l.locateNode(n)
 	return diag.Diagnostic{Severity: diag.SeverityLevelError, StartPos: from, EndPos: to, Message: fmt.Sprintf(format, args...)}
 }
 
-// inLine is how the library for YAML tells where a mistake is.
-var inLine = regexp.MustCompile(`(?m)^(?:yaml: | *)line (\d+): (.*)$`)
+// yamlErrorLine is how the library for YAML tells where a mistake is.
+var yamlErrorLine = regexp.MustCompile(`(?m)^(?:yaml: | *)line (\d+): (.*)$`)
 
-// unreadable returns why text is not YAML, each mistake with its line.
-func unreadable(name string, text []byte, err error) error {
+// convertYAMLError returns why text is not YAML, each mistake with its line.
+func convertYAMLError(name string, text []byte, err error) error {
 	var ds diag.Diagnostics
-	for _, m := range inLine.FindAllStringSubmatch(err.Error(), -1) {
+	for _, m := range yamlErrorLine.FindAllStringSubmatch(err.Error(), -1) {
 		number, _ := strconv.Atoi(m[1])
 		line := ""
 		if l := strings.Split(string(text), "\n"); number >= 1 && number <= len(l) {

@@ -16,22 +16,22 @@ import (
 // Collector converts a configuration of the OpenTelemetry Collector. As there, receivers, exporters
 // and connectors exist once, processors once for each pipeline, and unused components not at all.
 func Collector(from Source, kinds []component.Kind) (Result, error) {
-	root, err := settings(from.Name, from.Text)
+	root, err := parseYAML(from.Name, from.Text)
 	if err != nil {
 		return Result{}, err
 	}
-	c := &collector{writer: newWriter(from, kinds), root: root, available: kinds, byKey: map[string]*instance{}}
+	c := &otelcolConverter{writer: newWriter(from, kinds), root: root, available: kinds, byKey: map[string]*instance{}}
 	c.quote = c.quoteText
-	c.omit(root, from.omitted)
+	c.applyOmissions(root, from.omitted)
 	c.checkProviders(root)
 	expandKeys(root)
 	service := cmp.Or(get(root, "service"), root)
-	c.only(root, "receivers", "processors", "exporters", "connectors", "extensions", "service")
-	c.only(get(root, "service"), "pipelines", "extensions", "telemetry")
+	c.checkKeys(root, "receivers", "processors", "exporters", "connectors", "extensions", "service")
+	c.checkKeys(get(root, "service"), "pipelines", "extensions", "telemetry")
 	if pipelines := get(service, "pipelines"); pipelines == nil || pipelines.Kind != yaml.MappingNode || len(pipelines.Content) == 0 {
-		c.mistake(service, "service has no pipelines, so nothing would run")
+		c.addError(service, "service has no pipelines, so nothing would run")
 	}
-	for name, pipeline := range pairs(get(service, "pipelines")) {
+	for name, pipeline := range mappingPairs(get(service, "pipelines")) {
 		c.connectPipeline(name, pipeline)
 	}
 	c.writeLogging(get(service, "telemetry"))
@@ -43,8 +43,8 @@ func Collector(from Source, kinds []component.Kind) (Result, error) {
 	return c.finish()
 }
 
-// A collector is one conversion.
-type collector struct {
+// An otelcolConverter is one conversion.
+type otelcolConverter struct {
 	*writer
 	root      *yaml.Node
 	available []component.Kind
@@ -99,7 +99,7 @@ var replacements = map[string]string{
 }
 
 // findKind returns the kind for a type in a section such as "receivers", or "".
-func (c *collector) findKind(section, typ string) string {
+func (c *otelcolConverter) findKind(section, typ string) string {
 	name := strings.TrimSuffix(section, "s") + "." + strings.ReplaceAll(typ, "_", "")
 	if kind, ok := collectorKinds[name]; ok {
 		return kind
@@ -114,7 +114,7 @@ func (c *collector) findKind(section, typ string) string {
 
 // findInstance returns the component that a reference names, or nil after reporting a mistake.
 // Processors have their pipeline as a scope.
-func (c *collector) findInstance(section string, reference *yaml.Node, scope string) *instance {
+func (c *otelcolConverter) findInstance(section string, reference *yaml.Node, scope string) *instance {
 	if (section == "receivers" || section == "exporters") && get(get(c.root, "connectors"), reference.Value) != nil {
 		section = "connectors"
 	}
@@ -125,19 +125,19 @@ func (c *collector) findInstance(section string, reference *yaml.Node, scope str
 	typ, name, _ := strings.Cut(reference.Value, "/")
 	in := &instance{kind: c.findKind(section, typ), outputs: map[string][]*instance{}}
 	var defined []string
-	for id, settings := range pairs(get(c.root, section)) {
+	for id, settings := range mappingPairs(get(c.root, section)) {
 		if defined = append(defined, id.Value); id.Value == reference.Value {
 			in.id, in.settings = id, settings
 		}
 	}
 	switch {
 	case in.id == nil:
-		c.mistake(reference, "%q is not defined in %s%s", reference.Value, section, graph.DidYouMean(reference.Value, defined))
+		c.addError(reference, "%q is not defined in %s%s", reference.Value, section, graph.DidYouMean(reference.Value, defined))
 	case in.kind == "":
-		c.mistake(reference, "divvy has no %s %s; %s", strings.TrimSuffix(section, "s"), typ,
+		c.addError(reference, "divvy has no %s %s; %s", strings.TrimSuffix(section, "s"), typ,
 			cmp.Or(replacements[section+" "+strings.ReplaceAll(typ, "_", "")], "remove it, or keep it in a Collector that exchanges OTLP with divvy"))
 	default:
-		in.label = c.label(in.kind, cmp.Or(strings.Trim(scope+"_"+name, "_"), "default"))
+		in.label = c.allocateLabel(in.kind, cmp.Or(strings.Trim(scope+"_"+name, "_"), "default"))
 		c.byKey[key], c.instances = in, append(c.instances, in)
 		return in
 	}
@@ -147,23 +147,23 @@ func (c *collector) findInstance(section string, reference *yaml.Node, scope str
 var signals = []string{"metrics", "logs", "traces"}
 
 // connectPipeline sets the outputs of the receivers and processors of a pipeline.
-func (c *collector) connectPipeline(name, pipeline *yaml.Node) {
+func (c *otelcolConverter) connectPipeline(name, pipeline *yaml.Node) {
 	signal, _, _ := strings.Cut(name.Value, "/")
 	if !slices.Contains(signals, signal) {
-		c.mistake(name, "the name of a pipeline must be metrics, logs or traces, optionally followed by /NAME")
+		c.addError(name, "the name of a pipeline must be metrics, logs or traces, optionally followed by /NAME")
 		return
 	}
-	c.only(pipeline, "receivers", "processors", "exporters")
+	c.checkKeys(pipeline, "receivers", "processors", "exporters")
 	listInstances := func(section, scope string) (list []*instance) {
 		references := listOf(get(pipeline, section))
 		if len(references) == 0 && section != "processors" {
-			c.mistake(name, "the pipeline %s has no %s", name.Value, section)
+			c.addError(name, "the pipeline %s has no %s", name.Value, section)
 		}
 		for _, reference := range references {
 			if in := c.findInstance(section, reference, scope); slices.Contains(list, in) {
-				c.mistake(reference, "the pipeline %s lists %s twice", name.Value, reference.Value)
+				c.addError(reference, "the pipeline %s lists %s twice", name.Value, reference.Value)
 			} else if in != nil && !c.supportsSignal(in.kind, section, signal) {
-				c.mistake(reference, "%s does not support %s; move it to another pipeline", reference.Value, signal)
+				c.addError(reference, "%s does not support %s; move it to another pipeline", reference.Value, signal)
 			} else if in != nil && in.kind != nopKind {
 				list = append(list, in)
 			}
@@ -180,7 +180,7 @@ func (c *collector) connectPipeline(name, pipeline *yaml.Node) {
 }
 
 // supportsSignal reports whether a kind may be in a section of a pipeline for a signal.
-func (c *collector) supportsSignal(kind, section, signal string) bool {
+func (c *otelcolConverter) supportsSignal(kind, section, signal string) bool {
 	if section != "receivers" {
 		i := slices.IndexFunc(c.available, func(k component.Kind) bool { return k.Name == kind })
 		return i < 0 || c.available[i].Signals == nil || slices.Contains(c.available[i].Signals, signal)
@@ -198,13 +198,13 @@ func (c *collector) supportsSignal(kind, section, signal string) bool {
 
 // listInputs returns the expressions for the outputs of the last instance of a path, with each
 // forward connector replaced by its own outputs.
-func (c *collector) listInputs(signal string, path ...*instance) (inputs []string) {
+func (c *otelcolConverter) listInputs(signal string, path ...*instance) (inputs []string) {
 	for _, to := range path[len(path)-1].outputs[signal] {
 		switch {
 		case to.kind != forwardKind:
 			inputs = append(inputs, to.kind+"."+to.label+".input")
 		case slices.Contains(path, to) || len(to.outputs[signal]) == 0:
-			c.mistake(to.id, "the connector %s must be the receiver of a pipeline for %s that does not lead back to it", to.id.Value, signal)
+			c.addError(to.id, "the connector %s must be the receiver of a pipeline for %s that does not lead back to it", to.id.Value, signal)
 		default:
 			inputs = append(inputs, c.listInputs(signal, append(path, to)...)...)
 		}
@@ -212,7 +212,7 @@ func (c *collector) listInputs(signal string, path ...*instance) (inputs []strin
 	return inputs
 }
 
-func (c *collector) writeInstance(in *instance) {
+func (c *otelcolConverter) writeInstance(in *instance) {
 	settings := in.settings
 	switch in.kind {
 	case forwardKind, nopKind:
@@ -222,19 +222,19 @@ func (c *collector) writeInstance(in *instance) {
 		return
 	case scrapeKind:
 		c.writeScrapes(in)
-		settings = without(settings, "config")
+		settings = withoutKeys(settings, "config")
 	}
 	if strings.HasPrefix(in.kind, "otelcol.connector.") && len(in.outputs) == 0 {
-		c.mistake(in.id, "the connector %s is the receiver of no pipeline", in.id.Value)
+		c.addError(in.id, "the connector %s is the receiver of no pipeline", in.id.Value)
 	}
-	fmt.Fprintf(&c.out, "%s%s %q {\n", c.mark(in.id), in.kind, in.label)
+	fmt.Fprintf(&c.out, "%s%s %q {\n", c.markOrigin(in.id), in.kind, in.label)
 	if in.kind == transformKind && strings.HasPrefix(in.id.Value, "resource") {
 		c.writeResourceActions(in)
 	} else {
 		c.writeSettings(settings, c.kinds[in.kind], strings.TrimPrefix(in.kind, "otelcol."))
 	}
 	if fieldsOf(c.kinds[in.kind])["output"].block {
-		c.out.WriteString(c.mark(in.id) + "output {\n")
+		c.out.WriteString(c.markOrigin(in.id) + "output {\n")
 		for _, signal := range signals {
 			if inputs := c.listInputs(signal, in); len(inputs) > 0 {
 				fmt.Fprintf(&c.out, "%s = [%s]\n", signal, strings.Join(inputs, ", "))
@@ -246,30 +246,30 @@ func (c *collector) writeInstance(in *instance) {
 }
 
 // noteExtensions reports the enabled extensions to which no component refers.
-func (c *collector) noteExtensions(enabled *yaml.Node) {
+func (c *otelcolConverter) noteExtensions(enabled *yaml.Node) {
 	routes := map[string]string{"health_check": "/-/ready and /-/healthy", "pprof": "/debug/pprof", "zpages": "its own pages"}
 	for _, id := range listOf(enabled) {
 		if typ, _, _ := strings.Cut(id.Value, "/"); routes[typ] != "" {
-			c.note(id, "the extension %s is left out: divvy serves %s at --server.http.listen-addr", id.Value, routes[typ])
+			c.addNote(id, "the extension %s is left out: divvy serves %s at --server.http.listen-addr", id.Value, routes[typ])
 		} else if c.byKey["extensions "+id.Value+" "] == nil {
-			c.note(id, "the extension %s is left out: no component uses it", id.Value)
+			c.addNote(id, "the extension %s is left out: no component uses it", id.Value)
 		}
 	}
 }
 
 // writeLogging converts the Collector's own telemetry, of which the level of its log is kept.
-func (c *collector) writeLogging(telemetry *yaml.Node) {
-	for key := range pairs(telemetry) {
+func (c *otelcolConverter) writeLogging(telemetry *yaml.Node) {
+	for key := range mappingPairs(telemetry) {
 		if key.Value != "logs" {
-			c.note(key, "telemetry > %s is left out: divvy serves its own metrics at /metrics of --server.http.listen-addr, not on port 8888", key.Value)
+			c.addNote(key, "telemetry > %s is left out: divvy serves its own metrics at /metrics of --server.http.listen-addr, not on port 8888", key.Value)
 		}
 	}
-	c.only(get(telemetry, "logs"), "level")
+	c.checkKeys(get(telemetry, "logs"), "level")
 	if level := get(get(telemetry, "logs"), "level"); level != nil {
 		value := strconv.Quote(strings.ToLower(level.Value))
 		if strings.Contains(level.Value, "$") {
 			value = "string.to_lower(" + c.quote(level.Value) + ")"
 		}
-		fmt.Fprintf(&c.out, "%slogging {\nlevel = %s\n}\n\n", c.mark(level), value)
+		fmt.Fprintf(&c.out, "%slogging {\nlevel = %s\n}\n\n", c.markOrigin(level), value)
 	}
 }

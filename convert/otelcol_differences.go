@@ -42,29 +42,29 @@ var collectorKeys = map[string]map[string]string{
 // adaptSettings returns a copy of a mapping with the keys, values and defaults that the block at path needs.
 func adaptSettings(n *yaml.Node, path string) *yaml.Node {
 	out, keys := &yaml.Node{Kind: yaml.MappingNode}, collectorKeys[path]
-	for key, value := range pairs(n) {
+	for key, value := range mappingPairs(n) {
 		name := cmp.Or(keys[key.Value], key.Value)
 		switch path + " " + name {
 		case "receiver.otlp protocols":
-			for protocol, settings := range pairs(value) {
-				out.Content = append(out.Content, scalar("protocols::"+protocol.Value, protocol), settings)
+			for protocol, settings := range mappingPairs(value) {
+				out.Content = append(out.Content, newScalar("protocols::"+protocol.Value, protocol), settings)
 			}
 			continue
 		case "processor.k8sattributes filter node_from_env_var":
-			name, value = "node", scalar("${env:"+value.Value+"}", value)
+			name, value = "node", newScalar("${env:"+value.Value+"}", value)
 		case "processor.resourcedetection detectors":
 			for _, item := range value.Content {
 				item.Value = cmp.Or(keys[item.Value], item.Value)
 			}
 		case "exporter.kafka producer required_acks":
-			value = scalar(strings.Replace(value.Value, "all", "-1", 1), value)
+			value = newScalar(strings.Replace(value.Value, "all", "-1", 1), value)
 		case "exporter.kafka record_partitioner round_robin", "exporter.kafka record_partitioner least_backup":
-			value = scalar("true", value)
+			value = newScalar("true", value)
 		}
-		out.Content = append(out.Content, scalar(name, key), value)
+		out.Content = append(out.Content, newScalar(name, key), value)
 	}
-	defaults, _ := settings("", []byte(collectorDefaults[path])) // nil if there are none
-	for key, value := range pairs(defaults) {
+	defaults, _ := parseYAML("", []byte(collectorDefaults[path])) // nil if there are none
+	for key, value := range mappingPairs(defaults) {
 		if given := get(out, key.Value); given == nil || given.Tag == "!!null" {
 			value.Line = 0 // it is not in the source
 			out = withSetting(out, key.Value, value)
@@ -82,7 +82,7 @@ func isEnabledByNull(path string) bool {
 // listBlockItems returns a mapping for each of the blocks at path.
 func listBlockItems(n *yaml.Node, path string) (items []*yaml.Node) {
 	if strings.HasPrefix(path, "connector.count ") && n.Kind == yaml.MappingNode {
-		for name, settings := range pairs(n) {
+		for name, settings := range mappingPairs(n) {
 			items = append(items, withSetting(settings, "name", name))
 		}
 		return items
@@ -97,14 +97,14 @@ func listBlockItems(n *yaml.Node, path string) (items []*yaml.Node) {
 
 // expandKeys turns each key such as "tls::insecure" into nested mappings.
 func expandKeys(n *yaml.Node) {
-	for key, value := range pairs(without(n)) {
+	for key, value := range mappingPairs(withoutKeys(n)) {
 		if outer, inner, ok := strings.Cut(key.Value, "::"); ok {
-			parent := without(cmp.Or(get(n, outer), key))
-			parent.Content = append(parent.Content, scalar(inner, key), value)
-			n.Content = withSetting(without(n, key.Value), outer, parent).Content
+			parent := withoutKeys(cmp.Or(get(n, outer), key))
+			parent.Content = append(parent.Content, newScalar(inner, key), value)
+			n.Content = withSetting(withoutKeys(n, key.Value), outer, parent).Content
 		}
 	}
-	for _, value := range pairs(n) {
+	for _, value := range mappingPairs(n) {
 		expandKeys(value)
 	}
 }

@@ -11,11 +11,11 @@ import (
 )
 
 // writeResourceActions writes the processor resource as the body of otelcol.processor.transform.
-func (c *collector) writeResourceActions(in *instance) {
-	c.only(in.settings, "attributes")
+func (c *otelcolConverter) writeResourceActions(in *instance) {
+	c.checkKeys(in.settings, "attributes")
 	var statements []string
 	for _, action := range listOf(get(in.settings, "attributes")) {
-		statements = append(statements, c.mark(action)+c.convertAction(action))
+		statements = append(statements, c.markOrigin(action)+c.convertAction(action))
 	}
 	for signal := range in.outputs { // a processor has one
 		fmt.Fprintf(&c.out, "%s_statements {\ncontext = \"resource\"\nstatements = [%s]\n}\n", strings.TrimSuffix(signal, "s"), joinElements(statements))
@@ -23,7 +23,7 @@ func (c *collector) writeResourceActions(in *instance) {
 }
 
 // convertAction returns the expression for the OTTL statement that equals an action.
-func (c *collector) convertAction(n *yaml.Node) string {
+func (c *otelcolConverter) convertAction(n *yaml.Node) string {
 	key, value, source := get(n, "key"), get(n, "value"), get(n, "from_attribute")
 	action := strings.ToLower(getText(n, "action", ""))
 	condition, sets := map[string]string{
@@ -32,7 +32,7 @@ func (c *collector) convertAction(n *yaml.Node) string {
 	switch pattern := get(n, "pattern"); {
 	case action == "delete" && key == nil && pattern != nil:
 		return c.formatStatement("delete_matching_keys(resource.attributes, %q)", pattern)
-	case key == nil || len(without(n, "key", "action", "value", "from_attribute").Content) > 0:
+	case key == nil || len(withoutKeys(n, "key", "action", "value", "from_attribute").Content) > 0:
 	case action == "delete":
 		return c.formatStatement("delete_key(resource.attributes, %q)", key)
 	case sets && source != nil:
@@ -43,12 +43,12 @@ func (c *collector) convertAction(n *yaml.Node) string {
 	case sets && value != nil && value.Kind == yaml.ScalarNode:
 		return c.formatStatement("set(resource.attributes[%[1]q], %[2]q)"+condition, key, value)
 	}
-	c.mistake(n, "divvy converts the actions delete, and insert, update and upsert with value or from_attribute; use the processor transform for others")
+	c.addError(n, "divvy converts the actions delete, and insert, update and upsert with value or from_attribute; use the processor transform for others")
 	return `""`
 }
 
 // formatStatement returns an expression for fmt.Sprintf with texts that may refer to variables.
-func (c *collector) formatStatement(format string, texts ...*yaml.Node) string {
+func (c *otelcolConverter) formatStatement(format string, texts ...*yaml.Node) string {
 	expressions, literals := []string{strconv.Quote(format)}, []any{}
 	for _, n := range texts {
 		expression := c.quote(n.Value)

@@ -40,20 +40,20 @@ func listArguments(t reflect.Type) (list []argument) {
 
 // writeSettings writes a mapping as the body of a block of type t. path names the component and
 // the enclosing blocks.
-func (c *collector) writeSettings(n *yaml.Node, t reflect.Type, path string) {
+func (c *otelcolConverter) writeSettings(n *yaml.Node, t reflect.Type, path string) {
 	if n.Kind != yaml.MappingNode && n.Tag != "!!null" {
-		c.mistake(n, "the settings of %s must be a mapping", strings.ReplaceAll(path, " ", " > "))
+		c.addError(n, "the settings of %s must be a mapping", strings.ReplaceAll(path, " ", " > "))
 		return
 	}
 	rest, known := c.writeArguments(adaptSettings(n, path), t, path)
 	kind, _, _ := strings.Cut(path, " ")
-	for key := range pairs(rest) {
+	for key := range mappingPairs(rest) {
 		// Such a setting may be the authentication or TLS, which must not vanish.
 		if hasKey(c.kinds["otelcol."+kind], key.Value) {
-			c.mistake(key, "%s belongs to another level of this component; check its indentation", key.Value)
+			c.addError(key, "%s belongs to another level of this component; check its indentation", key.Value)
 			continue
 		}
-		c.unknown(key, known, "%s has no counterpart in otelcol.%s and is left out", key.Value, strings.ReplaceAll(path, " ", " > "))
+		c.reportUnknown(key, known, "%s has no counterpart in otelcol.%s and is left out", key.Value, strings.ReplaceAll(path, " ", " > "))
 	}
 }
 
@@ -65,13 +65,13 @@ func hasKey(t reflect.Type, key string) bool {
 }
 
 // writeArguments returns the settings that t does not have, and the keys that it has.
-func (c *collector) writeArguments(n *yaml.Node, t reflect.Type, path string) (rest *yaml.Node, known []string) {
+func (c *otelcolConverter) writeArguments(n *yaml.Node, t reflect.Type, path string) (rest *yaml.Node, known []string) {
 	arguments := listArguments(t)
 	findArgument := func(key string) int {
 		return slices.IndexFunc(arguments, func(a argument) bool { return a.key == key })
 	}
 	rest = &yaml.Node{Kind: yaml.MappingNode}
-	for key, value := range pairs(n) {
+	for key, value := range mappingPairs(n) {
 		i := findArgument(key.Value)
 		if i < 0 {
 			rest.Content = append(rest.Content, key, value)
@@ -81,7 +81,7 @@ func (c *collector) writeArguments(n *yaml.Node, t reflect.Type, path string) (r
 		case a.block:
 			c.writeBlocks(a, key, value, path+" "+a.name)
 		case value.Tag != "!!null":
-			fmt.Fprintf(&c.out, "%s%s = %s\n", c.mark(key), a.name, c.convertArgument(a, value))
+			fmt.Fprintf(&c.out, "%s%s = %s\n", c.markOrigin(key), a.name, c.convertArgument(a, value))
 		}
 	}
 	if i := findArgument(""); i >= 0 {
@@ -96,7 +96,7 @@ func (c *collector) writeArguments(n *yaml.Node, t reflect.Type, path string) (r
 }
 
 // writeBlocks writes one block, or one for each item of a list.
-func (c *collector) writeBlocks(a argument, key, value *yaml.Node, path string) {
+func (c *otelcolConverter) writeBlocks(a argument, key, value *yaml.Node, path string) {
 	items := []*yaml.Node{value}
 	if a.t.Kind() == reflect.Slice {
 		items = listBlockItems(value, path)
@@ -104,27 +104,27 @@ func (c *collector) writeBlocks(a argument, key, value *yaml.Node, path string) 
 		return
 	}
 	for _, item := range items {
-		c.out.WriteString(c.mark(key) + a.name + " {\n")
+		c.out.WriteString(c.markOrigin(key) + a.name + " {\n")
 		c.writeSettings(item, a.t, path)
 		c.out.WriteString("}\n")
 	}
 }
 
 // convertArgument returns the expression for the value of an attribute.
-func (c *collector) convertArgument(a argument, n *yaml.Node) string {
+func (c *otelcolConverter) convertArgument(a argument, n *yaml.Node) string {
 	t := a.t
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	switch isText := t.Kind() == reflect.String && n.Kind == yaml.ScalarNode; {
 	case t.Name() == "Handler":
-		c.only(n, "authenticator")
+		c.checkKeys(n, "authenticator")
 		if in := c.findInstance("extensions", cmp.Or(get(n, "authenticator"), n), ""); in != nil {
 			return in.kind + "." + in.label + ".handler"
 		}
 		return "null"
 	case t.Kind() == reflect.Interface && len(n.Value) > 2 && collectorReference.FindString(n.Value) == n.Value:
-		c.note(n, "%s is always text here; for a number or a boolean, wrap it in encoding.from_yaml", a.key)
+		c.addNote(n, "%s is always text here; for a number or a boolean, wrap it in encoding.from_yaml", a.key)
 	case isText && strings.HasSuffix(a.key, "_mib"):
 		return c.quote(n.Value + "MiB")
 	case isText && strings.HasSuffix(a.key, "_size") && (n.Tag == "!!int" || strings.HasSuffix(n.Value, "}")):
@@ -134,7 +134,7 @@ func (c *collector) convertArgument(a argument, n *yaml.Node) string {
 }
 
 // convertValue returns the expression for a value of type t. The language reports a wrong type.
-func (c *collector) convertValue(n *yaml.Node, t reflect.Type) string {
+func (c *otelcolConverter) convertValue(n *yaml.Node, t reflect.Type) string {
 	element := reflect.TypeFor[any]()
 	if t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		element = t.Elem()
@@ -142,9 +142,9 @@ func (c *collector) convertValue(n *yaml.Node, t reflect.Type) string {
 	var parts []string
 	switch {
 	case n.Kind == yaml.ScalarNode:
-		return c.mark(n) + c.convertScalar(n, t)
+		return c.markOrigin(n) + c.convertScalar(n, t)
 	case n.Kind == yaml.MappingNode:
-		for key, value := range pairs(n) {
+		for key, value := range mappingPairs(n) {
 			parts = append(parts, fmt.Sprintf("%q = %s", key.Value, c.convertValue(value, element)))
 		}
 	case t.Kind() == reflect.Map: // headers may be a list
@@ -168,7 +168,7 @@ func joinElements(parts []string) string {
 	return "\n" + strings.Join(parts, ",\n") + ",\n"
 }
 
-func (c *collector) convertScalar(n *yaml.Node, t reflect.Type) string {
+func (c *otelcolConverter) convertScalar(n *yaml.Node, t reflect.Type) string {
 	isDuration := t == reflect.TypeFor[time.Duration]()
 	var value any
 	_ = n.Decode(&value) // an invalid scalar stays text
@@ -193,7 +193,7 @@ func (c *collector) convertScalar(n *yaml.Node, t reflect.Type) string {
 		if v == math.Trunc(v) && !math.IsInf(v, 0) {
 			return strconv.FormatFloat(v, 'f', 1, 64)
 		}
-		return c.plain(n, reflect.TypeFor[float64]())
+		return c.formatUnmarked(n, reflect.TypeFor[float64]())
 	}
 	return c.quote(n.Value)
 }

@@ -13,7 +13,7 @@ import (
 var collectorReference = regexp.MustCompile(`\$\$|\$\{(?:([A-Za-z][\w+.-]+):([^-}][^}]*)|([A-Za-z_]\w*(?::-[^}]*)?))\}`)
 
 // quoteText returns an expression that expands references as the Collector does.
-func (c *collector) quoteText(text string) string {
+func (c *otelcolConverter) quoteText(text string) string {
 	var out concatenation
 	for _, m := range collectorReference.FindAllStringSubmatch(text, -1) {
 		before, after, _ := strings.Cut(text, m[0])
@@ -37,17 +37,17 @@ func (c *collector) quoteText(text string) string {
 }
 
 // writeFiles writes a component for each file that a value refers to.
-func (c *collector) writeFiles() {
+func (c *otelcolConverter) writeFiles() {
 	for i, name := range c.files {
 		fmt.Fprintf(&c.out, "local.file \"value_%d\" {\nfilename = %q\n}\n\n", i+1, name)
 	}
 }
 
 // checkProviders reports the references that quoteText cannot convert.
-func (c *collector) checkProviders(n *yaml.Node) {
+func (c *otelcolConverter) checkProviders(n *yaml.Node) {
 	for _, m := range collectorReference.FindAllStringSubmatch(n.Value, -1) {
 		if m[1] != "" && m[1] != "env" && m[1] != "file" || strings.Contains(m[0][1:], "${") {
-			c.mistake(n, "divvy expands only ${env:NAME}, ${env:NAME:-default} and ${file:PATH}, without nesting")
+			c.addError(n, "divvy expands only ${env:NAME}, ${env:NAME:-default} and ${file:PATH}, without nesting")
 		}
 	}
 	for _, child := range n.Content {

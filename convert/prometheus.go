@@ -16,8 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// elsewhere says who does what a collector does not.
-var elsewhere = map[string]string{
+// prometheusOmissionReasons says who does what a collector does not.
+var prometheusOmissionReasons = map[string]string{
 	"alerting":    "alerts are sent by whoever evaluates the rules, such as Mimir's ruler",
 	"rule_files":  "rules are evaluated by a ruler, such as Mimir's: see mimir.rules.kubernetes",
 	"remote_read": "a collector answers no queries",
@@ -30,17 +30,17 @@ var elsewhere = map[string]string{
 // Prometheus converts a configuration of Prometheus, or of its agent. Its scrapes are
 // clustered: nodes of one cluster share the targets. kinds are the components there are.
 func Prometheus(from Source, kinds []component.Kind) (Result, error) {
-	root, err := settings(from.Name, from.Text)
+	root, err := parseYAML(from.Name, from.Text)
 	if err != nil {
 		return Result{}, err
 	}
-	p := prometheus{writer: newWriter(from, kinds), root: root}
+	p := prometheusConverter{writer: newWriter(from, kinds), root: root}
 	p.validated = true
-	p.omit(root, from.omitted)
-	if err := p.include(from); err != nil {
+	p.applyOmissions(root, from.omitted)
+	if err := p.includeFiles(from); err != nil {
 		return Result{}, err
 	}
-	refused := graph.Sort(append(p.mistakes, refusals(root, p.lines)...)) // before anything is changed
+	errs := graph.Sort(append(p.errs, validatePrometheus(root, p.lines)...)) // before anything is changed
 	p.resolveNulls(root)
 	for _, n := range listOf(get(root, "global"), get(root, "scrape_configs")) {
 		removeUnset(n)
@@ -51,36 +51,36 @@ func Prometheus(from Source, kinds []component.Kind) (Result, error) {
 	}
 	writes := get(p.root, "remote_write")
 	if writes == nil || len(writes.Content) == 0 {
-		p.note(p.root, "there is no remote_write: nothing receives the samples")
+		p.addNote(p.root, "there is no remote_write: nothing receives the samples")
 	} else {
 		p.sink = "prometheus.remote_write.default.receiver"
 	}
-	for key, value := range pairs(p.root) {
+	for key, value := range mappingPairs(p.root) {
 		switch key.Value {
 		case "global", "remote_write", "scrape_config_files":
 		case "scrape_configs":
 			for _, s := range value.Content {
-				p.scrape(s)
+				p.writeJob(s)
 			}
 		default:
-			if why := elsewhere[key.Value]; why != "" {
-				p.note(key, "%s is left out: %s", key.Value, why)
+			if reason := prometheusOmissionReasons[key.Value]; reason != "" {
+				p.addNote(key, "%s is left out: %s", key.Value, reason)
 			} else {
-				p.note(key, "%s is unknown and left out", key.Value)
+				p.addNote(key, "%s is unknown and left out", key.Value)
 			}
 		}
 	}
-	p.globals()
+	p.noteUnsupportedGlobals()
 	if p.sink != "" {
-		p.remoteWrite(writes)
+		p.writeRemoteWrite(writes)
 	}
 	r, err := p.finish()
-	r.Mistakes = refused
+	r.Mistakes = errs
 	return r, err
 }
 
-// prometheus is a conversion.
-type prometheus struct {
+// prometheusConverter is a conversion.
+type prometheusConverter struct {
 	*writer
 	root, global *yaml.Node
 	sink         string // where samples go; "": nowhere
@@ -98,105 +98,105 @@ func removeUnset(n *yaml.Node) {
 	n.Content = withoutZero(n, inheritedIfZero...).Content
 }
 
-// globals notes settings for all jobs that scrapes do not have.
-func (p *prometheus) globals() {
+// noteUnsupportedGlobals notes settings for all jobs that scrapes do not have.
+func (p *prometheusConverter) noteUnsupportedGlobals() {
 	known := fieldsOf(p.kinds["prometheus.scrape"])
-	for key := range pairs(p.global) {
+	for key := range mappingPairs(p.global) {
 		name := key.Value
-		if name == "external_labels" || known[name].name != "" || known[renamed[name]].name != "" {
+		if name == "external_labels" || known[name].name != "" || known[renamedSettings[name]].name != "" {
 			continue
 		}
-		p.note(key, "global > %s has no counterpart and is left out", name)
+		p.addNote(key, "global > %s has no counterpart and is left out", name)
 	}
 }
 
-// remoteWrite writes all receivers.
-func (p *prometheus) remoteWrite(list *yaml.Node) {
+// writeRemoteWrite writes all receivers.
+func (p *prometheusConverter) writeRemoteWrite(list *yaml.Node) {
 	kind := "prometheus.remote_write"
-	p.out.WriteString(p.mark(list) + kind + " \"default\" {\n")
+	p.out.WriteString(p.markOrigin(list) + kind + " \"default\" {\n")
 	if labels := get(p.global, "external_labels"); labels != nil && len(labels.Content) > 0 {
 		p.out.WriteString("external_labels = {\n")
-		for key, value := range pairs(labels) {
-			fmt.Fprintf(&p.out, "%q = %s%s,\n", key.Value, p.mark(value), quoteExternalLabel(value.Value))
+		for key, value := range mappingPairs(labels) {
+			fmt.Fprintf(&p.out, "%q = %s%s,\n", key.Value, p.markOrigin(value), quoteExternalLabel(value.Value))
 		}
 		p.out.WriteString("}\n")
 	}
 	endpoint := fieldsOf(p.kinds[kind])["endpoint"]
 	for _, e := range list.Content {
-		p.out.WriteString(p.mark(e) + "endpoint {\n")
+		p.out.WriteString(p.markOrigin(e) + "endpoint {\n")
 		if get(e, "send_exemplars") == nil {
 			p.out.WriteString("send_exemplars = false\n")
 		}
 		if queue := get(e, "queue_config"); queue == nil || get(queue, "retry_on_http_429") == nil {
 			p.out.WriteString("// Unlike Prometheus, divvy retries samples after a 429 response.\n")
 		}
-		p.body(e, endpoint.t)
+		p.writeBody(e, endpoint.t)
 		p.out.WriteString("}\n")
 	}
 	p.out.WriteString("}\n\n")
 }
 
-// scrape writes one job: what finds its targets, the rules, and the scrape.
-func (p *prometheus) scrape(s *yaml.Node) {
+// writeJob writes one job: what finds its targets, the rules, and the scrape.
+func (p *prometheusConverter) writeJob(s *yaml.Node) {
 	job := ""
 	if n := get(s, "job_name"); n != nil {
 		job = n.Value
 	}
 	s = p.dropZero(s, "scheme")
-	p.out.WriteString(p.mark(s))
+	p.out.WriteString(p.markOrigin(s))
 	kind := "prometheus.scrape"
-	label := p.label(kind, job)
-	targets := p.targets(s, label)
+	label := p.allocateLabel(kind, job)
+	targets := p.writeTargets(s, label)
 	if rules := get(s, "relabel_configs"); rules != nil && len(rules.Content) > 0 {
-		p.shards(rules)
-		targets = p.targetRules(s, rules, label, job, targets)
+		p.noteManualSharding(rules)
+		targets = p.writeTargetRules(s, rules, label, job, targets)
 	}
 	forward := p.sink
 	if rules := get(s, "metric_relabel_configs"); rules != nil && len(rules.Content) > 0 {
-		fmt.Fprintf(&p.out, "%sprometheus.relabel %q {\nforward_to = [%s]\n", p.mark(rules), label, forward)
-		p.rules(rules)
+		fmt.Fprintf(&p.out, "%sprometheus.relabel %q {\nforward_to = [%s]\n", p.markOrigin(rules), label, forward)
+		p.writeRules(rules)
 		p.out.WriteString("}\n\n")
 		forward = "prometheus.relabel." + label + ".receiver"
 	}
-	fmt.Fprintf(&p.out, "%s%s %q {\ntargets = %s\n%[1]sforward_to = [%[5]s]\n", p.mark(s), kind, label, targets, forward)
+	fmt.Fprintf(&p.out, "%s%s %q {\ntargets = %s\n%[1]sforward_to = [%[5]s]\n", p.markOrigin(s), kind, label, targets, forward)
 	done := []string{"static_configs", "relabel_configs", "metric_relabel_configs", "scrape_interval", "scrape_timeout"}
-	for key := range pairs(s) {
+	for key := range mappingPairs(s) {
 		if strings.HasSuffix(key.Value, "_sd_configs") {
 			done = append(done, key.Value)
 		}
 	}
-	interval, timeout := p.times(s)
+	interval, timeout := p.getIntervalAndTimeout(s)
 	fmt.Fprintf(&p.out, "%sscrape_interval = %s\n%sscrape_timeout = %s\n%s",
-		p.markSetting(s, "scrape_interval"), p.quote(duration(interval)), p.markSetting(s, "scrape_timeout"), p.quote(duration(timeout)), p.mark(s))
-	if p.setting(s, "metric_name_validation_scheme") == "" {
+		p.markSetting(s, "scrape_interval"), p.quote(formatDuration(interval)), p.markSetting(s, "scrape_timeout"), p.quote(formatDuration(timeout)), p.markOrigin(s))
+	if p.getSetting(s, "metric_name_validation_scheme") == "" {
 		p.out.WriteString("metric_name_validation_scheme = \"utf8\"\n")
 	}
-	if p.setting(s, "fallback_scrape_protocol") == "" {
+	if p.getSetting(s, "fallback_scrape_protocol") == "" {
 		p.out.WriteString("scrape_fallback_protocol = \"\"\n")
 	}
-	p.body(s, p.kinds[kind], done...)
-	p.inherited(s, done)
+	p.writeBody(s, p.kinds[kind], done...)
+	p.writeInheritedSettings(s, done)
 	p.out.WriteString("clustering {\nenabled = true\n}\n}\n\n")
 }
 
-// inherited writes the settings for all jobs that the job does not have itself.
-func (p *prometheus) inherited(s *yaml.Node, done []string) {
+// writeInheritedSettings writes the settings for all jobs that the job does not have itself.
+func (p *prometheusConverter) writeInheritedSettings(s *yaml.Node, done []string) {
 	known := fieldsOf(p.kinds["prometheus.scrape"])
 	if get(s, "metric_name_validation_scheme") != nil { // the job's scheme determines the escaping
 		done = append(slices.Clone(done), "metric_name_escaping_scheme")
 	}
 	rest := &yaml.Node{Kind: yaml.MappingNode}
-	for key, value := range pairs(p.global) {
+	for key, value := range mappingPairs(p.global) {
 		_, has := known[key.Value]
-		if has = has || known[renamed[key.Value]].name != ""; has && get(s, key.Value) == nil {
+		if has = has || known[renamedSettings[key.Value]].name != ""; has && get(s, key.Value) == nil {
 			rest.Content = append(rest.Content, key, value)
 		}
 	}
-	p.body(rest, p.kinds["prometheus.scrape"], done...)
+	p.writeBody(rest, p.kinds["prometheus.scrape"], done...)
 }
 
-// setting returns a setting of a job, or of all; "": neither.
-func (p *prometheus) setting(s *yaml.Node, name string) string {
+// getSetting returns a setting of a job, or of all; "": neither.
+func (p *prometheusConverter) getSetting(s *yaml.Node, name string) string {
 	if v := cmp.Or(get(s, name), get(p.global, name)); v != nil {
 		return v.Value
 	}
@@ -204,17 +204,17 @@ func (p *prometheus) setting(s *yaml.Node, name string) string {
 }
 
 // markSetting marks that what follows comes of that setting, or else of the job.
-func (p *prometheus) markSetting(s *yaml.Node, name string) string {
-	return p.mark(cmp.Or(get(s, name), get(p.global, name), s))
+func (p *prometheusConverter) markSetting(s *yaml.Node, name string) string {
+	return p.markOrigin(cmp.Or(get(s, name), get(p.global, name), s))
 }
 
-// times returns interval and timeout of a job. A timeout that is not set for the job is no
+// getIntervalAndTimeout returns interval and timeout of a job. A timeout that is not set for the job is no
 // longer than the interval.
-func (p *prometheus) times(s *yaml.Node) (interval, timeout string) {
-	if interval = p.setting(s, "scrape_interval"); interval == "" {
+func (p *prometheusConverter) getIntervalAndTimeout(s *yaml.Node) (interval, timeout string) {
+	if interval = p.getSetting(s, "scrape_interval"); interval == "" {
 		interval = "1m"
 	}
-	if timeout = p.setting(s, "scrape_timeout"); timeout == "" {
+	if timeout = p.getSetting(s, "scrape_timeout"); timeout == "" {
 		timeout = "10s" // or the global interval, if that is shorter
 		if d, err := model.ParseDuration(getText(p.global, "scrape_interval", "1m")); err == nil && time.Duration(d) < 10*time.Second {
 			timeout = d.String()
@@ -228,18 +228,18 @@ func (p *prometheus) times(s *yaml.Node) (interval, timeout string) {
 	return interval, timeout
 }
 
-// targetRules writes the rules for targets, and returns the expression for what they keep.
+// writeTargetRules writes the rules for targets, and returns the expression for what they keep.
 // Prometheus gives targets some labels before it applies the rules, and prometheus.scrape
 // does so after them: those that the rules look at are set first.
-func (p *prometheus) targetRules(s, rules *yaml.Node, label, job, targets string) string {
-	fmt.Fprintf(&p.out, "%sdiscovery.relabel %q {\ntargets = %s\n", p.mark(rules), label, targets)
-	interval, timeout := p.times(s)
+func (p *prometheusConverter) writeTargetRules(s, rules *yaml.Node, label, job, targets string) string {
+	fmt.Fprintf(&p.out, "%sdiscovery.relabel %q {\ntargets = %s\n", p.markOrigin(rules), label, targets)
+	interval, timeout := p.getIntervalAndTimeout(s)
 	given := map[string]string{
 		"job": job, "__scheme__": getText(s, "scheme", "http"), "__metrics_path__": getText(s, "metrics_path", "/metrics"),
 		"__scrape_interval__": interval, "__scrape_timeout__": timeout,
 	}
 	if params := get(s, "params"); params != nil {
-		for key, value := range pairs(params) {
+		for key, value := range mappingPairs(params) {
 			if len(value.Content) > 0 {
 				given["__param_"+key.Value] = value.Content[0].Value
 			}
@@ -250,13 +250,13 @@ func (p *prometheus) targetRules(s, rules *yaml.Node, label, job, targets string
 			fmt.Fprintf(&p.out, "rule {\nsource_labels = [%q]\nregex = \"\"\ntarget_label = %[1]q\nreplacement = %q\n}\n", name, strings.ReplaceAll(value, "$", "$$"))
 		}
 	}
-	p.rules(rules)
+	p.writeRules(rules)
 	p.out.WriteString("}\n\n")
 	return "discovery.relabel." + label + ".output"
 }
 
-// shards notes rules that keep the part of the targets that one of several servers scrapes.
-func (p *prometheus) shards(rules *yaml.Node) {
+// noteManualSharding notes rules that keep the part of the targets that one of several servers scrapes.
+func (p *prometheusConverter) noteManualSharding(rules *yaml.Node) {
 	hashes := map[string]int{} // lines of the rules that make them, by label
 	for _, r := range rules.Content {
 		switch action := strings.ToLower(getText(r, "action", "replace")); action {
@@ -265,7 +265,7 @@ func (p *prometheus) shards(rules *yaml.Node) {
 		case "keep", "drop", "keepequal", "dropequal":
 			for _, label := range listOf(get(r, "source_labels")) {
 				if line := hashes[label.Value]; line > 0 {
-					p.note(r, "this %s and the hashmod in %s leave targets to other servers: remove both rules, since the nodes of a cluster share all targets", action, p.lines.where(line, r.Line))
+					p.addNote(r, "this %s and the hashmod in %s leave targets to other servers: remove both rules, since the nodes of a cluster share all targets", action, p.lines.formatLocation(line, r.Line))
 				}
 			}
 		}
@@ -273,11 +273,11 @@ func (p *prometheus) shards(rules *yaml.Node) {
 }
 
 // getText returns the value of a setting, or otherwise if it is absent.
-func getText(s *yaml.Node, name, otherwise string) string {
+func getText(s *yaml.Node, name, fallback string) string {
 	if v := get(s, name); v != nil {
 		return v.Value
 	}
-	return otherwise
+	return fallback
 }
 
 // listReadLabels returns the labels among candidates that rules read, each once.

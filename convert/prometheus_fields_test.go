@@ -126,7 +126,7 @@ func TestEveryPrometheusSettingIsConvertedOrReported(t *testing.T) {
 	}
 	for name, s := range sections {
 		t.Run(name, func(t *testing.T) {
-			c := s.check(t, "", parseSettings(s.required))
+			c := s.checkSettings(t, "", parseSettings(s.required))
 			if c == nil {
 				t.Fatalf("Prometheus rejects %s", s.required)
 			}
@@ -173,12 +173,12 @@ func (s section) checkBlock(t *testing.T, path string, block reflect.Type, base 
 			return wrap(settings)
 		}
 		values, empty := listSampleValues(field.Type)
-		s.check(t, inner, set(nil, "-"+name+": "))
-		s.check(t, inner, set(nil, ""))
-		s.check(t, inner, set(parseValue(empty), ""))
+		s.checkSettings(t, inner, set(nil, "-"+name+": "))
+		s.checkSettings(t, inner, set(nil, ""))
+		s.checkSettings(t, inner, set(parseValue(empty), ""))
 		if name == "oauth2" && strings.HasPrefix(s.kind, "discovery.") && s.kind != "discovery.http" {
 			// All types of discovery share this large block, so one of them varies its settings.
-			s.check(t, inner, set(parseSettings(requiredBlockSettings[name]), ""))
+			s.checkSettings(t, inner, set(parseSettings(requiredBlockSettings[name]), ""))
 			continue
 		}
 		if values == nil {
@@ -192,8 +192,8 @@ func (s section) checkBlock(t *testing.T, path string, block reflect.Type, base 
 		}
 		accepted := false
 		try := func(value string) {
-			ok := s.check(t, inner, set(parseValue(value), "")) != nil ||
-				s.check(t, inner, set(parseValue(value), cmp.Or(companions[inner], companions[name]))) != nil
+			ok := s.checkSettings(t, inner, set(parseValue(value), "")) != nil ||
+				s.checkSettings(t, inner, set(parseValue(value), cmp.Or(companions[inner], companions[name]))) != nil
 			accepted = accepted || ok
 		}
 		for _, value := range sampleValues[name] {
@@ -243,9 +243,9 @@ func listSampleValues(t reflect.Type) (values []string, empty string) {
 	return []string{"7"}, "0"
 }
 
-// check converts the section with these settings, of which the one at path is varied. It returns
+// checkSettings converts the section with these settings, of which the one at path is varied. It returns
 // the configuration that Prometheus loads, or nil if Prometheus rejects it.
-func (s section) check(t *testing.T, path string, settings map[string]any) *config.Config {
+func (s section) checkSettings(t *testing.T, path string, settings map[string]any) *config.Config {
 	shown := formatSettings(t, settings)
 	text := strings.Replace(s.template, "@", shown, 1)
 	c, rejection := config.Load(text, slog.New(slog.DiscardHandler))
@@ -323,7 +323,7 @@ func TestAWSRegionIsNotLookedUp(t *testing.T) {
 func TestErrorInAWSDiscoveryIsLocated(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	r, err := convert.Prometheus(convert.Source{Text: []byte(prometheusHead + "aws_sd_configs: [{role: ec2, prot: 1}]")}, listKinds())
-	if got, want := places(r.Mistakes), "4:32-35: unknown setting \"prot\"; did you mean \"port\"?\n"; err != nil || got != want {
+	if got, want := formatErrors(r.Mistakes), "4:32-35: unknown setting \"prot\"; did you mean \"port\"?\n"; err != nil || got != want {
 		t.Errorf("got %v and %s, want %s", err, got, want)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// promtailElsewhere says what becomes of settings that no component has.
-var promtailElsewhere = map[string]string{
+// promtailOmissionReasons says what becomes of settings that no component has.
+var promtailOmissionReasons = map[string]string{
 	"server":  "flags of divvy run set the address and the level of its log",
 	"tracing": "divvy sends no traces of itself",
 	"options": "divvy has none",
@@ -37,7 +37,7 @@ var (
 // stopped. Relative paths start from the working directory, as with Promtail. kinds are the
 // components there are.
 func Promtail(from Source, kinds []component.Kind) (Result, error) {
-	root, err := settings(from.Name, from.Text)
+	root, err := parseYAML(from.Name, from.Text)
 	if err != nil {
 		return Result{}, err
 	}
@@ -45,8 +45,8 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 		return Result{}, errors.New("this is no configuration of Promtail: it has neither scrape_configs nor clients")
 	}
 	from.Dir = ""
-	p := promtail{writer: newWriter(from, kinds), root: root, positions: "/var/log/positions.yaml"}
-	p.omit(root, from.omitted)
+	p := promtailConverter{writer: newWriter(from, kinds), root: root, positions: "/var/log/positions.yaml"}
+	p.applyOmissions(root, from.omitted)
 	p.resolveNulls(root)
 	p.configureExpansion()
 	if saved := get(get(root, "positions"), "filename"); saved != nil {
@@ -57,34 +57,34 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 		clients = append(listOf(client), clients...)
 	}
 	if len(clients) == 0 {
-		p.note(root, "there are no clients: nothing receives the lines")
+		p.addNote(root, "there are no clients: nothing receives the lines")
 	}
 	for range clients {
-		p.sinks = append(p.sinks, "loki.write."+p.label("loki.write", "default")+".receiver")
+		p.sinks = append(p.sinks, "loki.write."+p.allocateLabel("loki.write", "default")+".receiver")
 	}
-	for key, value := range pairs(root) {
+	for key, value := range mappingPairs(root) {
 		switch key.Value {
 		case "client", "clients", "positions", "target_config", "global":
 		case "limits_config":
-			p.limits(value)
+			p.noteLimits(value)
 		case "scrape_configs":
 			for _, s := range value.Content {
-				p.scrape(s)
+				p.writeJob(s)
 			}
 		default:
-			if why := promtailElsewhere[key.Value]; why != "" {
-				p.note(key, "%s is left out: %s", key.Value, why)
+			if reason := promtailOmissionReasons[key.Value]; reason != "" {
+				p.addNote(key, "%s is left out: %s", key.Value, reason)
 			} else {
-				p.unknown(key, promtailSettings, "%s is unknown and left out", key.Value)
+				p.reportUnknown(key, promtailSettings, "%s is unknown and left out", key.Value)
 			}
 		}
 	}
-	p.only(get(root, "positions"), "filename", "sync_period", "ignore_invalid_yaml")
-	p.only(get(root, "target_config"), "sync_period", "stdin")
+	p.checkKeys(get(root, "positions"), "filename", "sync_period", "ignore_invalid_yaml")
+	p.checkKeys(get(root, "target_config"), "sync_period", "stdin")
 	p.noteIgnoredSettings()
-	p.only(get(root, "global"), "file_watch_config")
+	p.checkKeys(get(root, "global"), "file_watch_config")
 	for i, c := range clients {
-		p.client(c, strings.Split(p.sinks[i], ".")[2])
+		p.writeClient(c, strings.Split(p.sinks[i], ".")[2])
 	}
 	return p.finish()
 }
@@ -103,8 +103,8 @@ func listOf(nodes ...*yaml.Node) (all []*yaml.Node) {
 	return all
 }
 
-// promtail is a conversion.
-type promtail struct {
+// promtailConverter is a conversion.
+type promtailConverter struct {
 	*writer
 	root      *yaml.Node
 	sinks     []string // receivers of all clients
@@ -112,14 +112,14 @@ type promtail struct {
 }
 
 // noteIgnoredSettings reports valid settings of positions and target_config that have no effect.
-func (p *promtail) noteIgnoredSettings() {
-	for key := range pairs(get(p.root, "positions")) {
+func (p *promtailConverter) noteIgnoredSettings() {
+	for key := range mappingPairs(get(p.root, "positions")) {
 		if key.Value == "sync_period" || key.Value == "ignore_invalid_yaml" {
-			p.note(key, "positions > %s is left out: divvy saves positions in its own storage", key.Value)
+			p.addNote(key, "positions > %s is left out: divvy saves positions in its own storage", key.Value)
 		}
 	}
 	if stdin := get(get(p.root, "target_config"), "stdin"); !isFalse(stdin) {
-		p.note(stdin, "target_config > stdin is left out: divvy does not read logs from standard input")
+		p.addNote(stdin, "target_config > stdin is left out: divvy does not read logs from standard input")
 	}
 }
 
@@ -129,52 +129,52 @@ func isFalse(n *yaml.Node) bool {
 	return n == nil || n.Decode(&value) == nil && !value
 }
 
-// limits notes limits that components have one by one.
-func (p *promtail) limits(n *yaml.Node) {
-	for key := range pairs(n) {
+// noteLimits notes limits that components have one by one.
+func (p *promtailConverter) noteLimits(n *yaml.Node) {
+	for key := range mappingPairs(n) {
 		if use := promtailLimits[key.Value]; use != "" {
-			p.note(key, "limits_config > %s is left out: use %s", key.Value, use)
+			p.addNote(key, "limits_config > %s is left out: use %s", key.Value, use)
 		} else {
-			p.unknown(key, slices.Collect(maps.Keys(promtailLimits)), "limits_config > %s is unknown and left out", key.Value)
+			p.reportUnknown(key, slices.Collect(maps.Keys(promtailLimits)), "limits_config > %s is unknown and left out", key.Value)
 		}
 	}
 }
 
-// client writes one receiver. Each may have labels of its own.
-func (p *promtail) client(n *yaml.Node, label string) {
+// writeClient writes one receiver. Each may have labels of its own.
+func (p *promtailConverter) writeClient(n *yaml.Node, label string) {
 	n = p.dropZero(n, "batchwait", "batchsize", "timeout")
 	kind := p.kinds["loki.write"]
-	fmt.Fprintf(&p.out, "%sloki.write %q {\nendpoint {\n", p.mark(n), label)
+	fmt.Fprintf(&p.out, "%sloki.write %q {\nendpoint {\n", p.markOrigin(n), label)
 	endpoint := fieldsOf(kind)["endpoint"].t
-	p.body(n, endpoint, "external_labels", "batchwait", "batchsize", "timeout", "backoff_config", "drop_rate_limited_batches")
-	p.named(n, endpoint, map[string]string{"batchwait": "batch_wait", "timeout": "remote_timeout"})
+	p.writeBody(n, endpoint, "external_labels", "batchwait", "batchsize", "timeout", "backoff_config", "drop_rate_limited_batches")
+	p.writeRenamed(n, endpoint, map[string]string{"batchwait": "batch_wait", "timeout": "remote_timeout"})
 	backoff := p.dropZero(get(n, "backoff_config"), "min_period", "max_period")
-	p.named(backoff, endpoint, map[string]string{"min_period": "min_backoff_period", "max_period": "max_backoff_period", "max_retries": "max_backoff_retries"})
-	p.only(backoff, "min_period", "max_period", "max_retries")
+	p.writeRenamed(backoff, endpoint, map[string]string{"min_period": "min_backoff_period", "max_period": "max_backoff_period", "max_retries": "max_backoff_retries"})
+	p.checkKeys(backoff, "min_period", "max_period", "max_retries")
 	if size := get(n, "batchsize"); size != nil {
-		fmt.Fprintf(&p.out, "%sbatch_size = %s\n", p.mark(size), p.quote(size.Value+"B"))
+		fmt.Fprintf(&p.out, "%sbatch_size = %s\n", p.markOrigin(size), p.quote(size.Value+"B"))
 	}
 	if drop := get(n, "drop_rate_limited_batches"); !isFalse(drop) {
-		retry := "!" + p.plain(drop, reflect.TypeFor[bool]())
+		retry := "!" + p.formatUnmarked(drop, reflect.TypeFor[bool]())
 		if retry == "!true" {
 			retry = "false"
 		}
-		fmt.Fprintf(&p.out, "%sretry_on_http_429 = %s\n", p.mark(drop), retry)
+		fmt.Fprintf(&p.out, "%sretry_on_http_429 = %s\n", p.markOrigin(drop), retry)
 	}
 	p.out.WriteString("}\n")
 	if labels := get(n, "external_labels"); labels != nil {
-		fmt.Fprintf(&p.out, "external_labels = %s\n", p.literal(labels, fieldsOf(kind)["external_labels"].t))
+		fmt.Fprintf(&p.out, "external_labels = %s\n", p.formatValue(labels, fieldsOf(kind)["external_labels"].t))
 	}
 	p.out.WriteString("}\n\n")
 }
 
-// named writes settings of n that the arguments of type t have under other names.
-func (p *promtail) named(n *yaml.Node, t reflect.Type, names map[string]string) {
+// writeRenamed writes settings of n that the arguments of type t have under other names.
+func (p *promtailConverter) writeRenamed(n *yaml.Node, t reflect.Type, names map[string]string) {
 	renamed := &yaml.Node{Kind: yaml.MappingNode}
-	for key, value := range pairs(n) {
+	for key, value := range mappingPairs(n) {
 		if name := names[key.Value]; name != "" {
-			renamed.Content = append(renamed.Content, scalar(name, key), value)
+			renamed.Content = append(renamed.Content, newScalar(name, key), value)
 		}
 	}
-	p.body(renamed, t)
+	p.writeBody(renamed, t)
 }

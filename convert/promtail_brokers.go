@@ -8,29 +8,29 @@ import (
 
 // writeKafka writes a source that reads topics of Kafka or Event Hubs. It keeps Promtail's default
 // group, and with it the committed offsets.
-func (p *promtail) writeKafka(s *yaml.Node, name, job, forward string) {
+func (p *promtailConverter) writeKafka(s *yaml.Node, name, job, forward string) {
 	kind, n := "loki.source."+name, withoutZero(get(s, name), "group_id", "assignor", "version")
 	p.openWithRules(s, kind, job, forward)
 	if get(n, "group_id") == nil {
 		p.out.WriteString("group_id = \"promtail\"\n")
 	}
 	if login := get(get(n, "authentication"), "sasl_config"); login != nil { // Promtail has the TLS settings inline
-		secure := without(login, "mechanism", "user", "password", "use_tls", "oauth_config", "tls_config")
-		for key := range pairs(secure) {
-			login.Content = withSetting(without(login, key.Value), "tls_config", secure).Content
+		secure := withoutKeys(login, "mechanism", "user", "password", "use_tls", "oauth_config", "tls_config")
+		for key := range mappingPairs(secure) {
+			login.Content = withSetting(withoutKeys(login, key.Value), "tls_config", secure).Content
 		}
 	}
-	p.body(n, p.kinds[kind], "connection_string")
+	p.writeBody(n, p.kinds[kind], "connection_string")
 	if secret := get(n, "connection_string"); secret != nil {
-		fmt.Fprintf(&p.out, "authentication {\nmechanism = \"connection_string\"\nconnection_string = %s\n}\n", p.text(secret))
+		fmt.Fprintf(&p.out, "authentication {\nmechanism = \"connection_string\"\nconnection_string = %s\n}\n", p.formatString(secret))
 	}
 	p.out.WriteString("}\n\n")
 }
 
 // writeHeroku writes a source for Heroku's log drains.
-func (p *promtail) writeHeroku(s, n *yaml.Node, job, forward string) {
+func (p *promtailConverter) writeHeroku(s, n *yaml.Node, job, forward string) {
 	const kind = "loki.source.heroku"
 	p.openWithRules(s, kind, job, forward)
-	p.body(n, p.kinds[kind], "server")
+	p.writeBody(n, p.kinds[kind], "server")
 	p.writeServer(n, p.kinds[kind], "heroku_drain")
 }

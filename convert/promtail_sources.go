@@ -11,50 +11,50 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// scrape writes one job: its sources, and the stages behind them.
-func (p *promtail) scrape(s *yaml.Node) {
+// writeJob writes one job: its sources, and the stages behind them.
+func (p *promtailConverter) writeJob(s *yaml.Node) {
 	job := "job"
 	if n := get(s, "job_name"); n != nil {
 		job = n.Value
 	}
 	forward := "[" + strings.Join(p.sinks, ", ") + "]"
 	if stages := get(s, "pipeline_stages"); stages != nil && len(stages.Content) > 0 {
-		label := p.label("loki.process", job)
-		fmt.Fprintf(&p.out, "%sloki.process %q {\nforward_to = %s\n", p.mark(stages), label, forward)
-		p.stages(stages)
+		label := p.allocateLabel("loki.process", job)
+		fmt.Fprintf(&p.out, "%sloki.process %q {\nforward_to = %s\n", p.markOrigin(stages), label, forward)
+		p.writeStages(stages)
 		p.out.WriteString("}\n\n")
 		forward = "[loki.process." + label + ".receiver]"
 	}
-	p.out.WriteString(p.mark(s))
+	p.out.WriteString(p.markOrigin(s))
 	p.noteExtraSources(s)
 	files := false
-	for key, value := range pairs(s) {
+	for key, value := range mappingPairs(s) {
 		switch name := key.Value; {
 		case name == "job_name", name == "pipeline_stages", name == "relabel_configs", name == "encoding", name == "decompression":
 		case name == "docker_sd_configs":
 			for _, item := range value.Content {
-				p.docker(s, item, job, forward)
+				p.writeDocker(s, item, job, forward)
 			}
 		case name == "static_configs", strings.HasSuffix(name, "_sd_configs"):
 			files = true
 		case name == "journal":
-			p.journal(s, value, job, forward)
+			p.writeJournal(s, value, job, forward)
 		case name == "syslog":
-			p.syslog(s, value, job, forward)
+			p.writeSyslog(s, value, job, forward)
 		case name == "loki_push_api":
-			p.pushAPI(s, value, job, forward)
+			p.writePushAPI(s, value, job, forward)
 		case name == "kafka", name == "azure_event_hubs":
 			p.writeKafka(s, name, job, forward)
 		case name == "heroku_drain":
 			p.writeHeroku(s, value, job, forward)
 		case name == "gelf":
-			p.gelf(s, value, job, forward)
+			p.writeGELF(s, value, job, forward)
 		default:
-			p.unknown(key, append(p.discoveries(), promtailJob...), "%s has no counterpart and is left out", name)
+			p.reportUnknown(key, append(p.listDiscoverySettings(), promtailJob...), "%s has no counterpart and is left out", name)
 		}
 	}
 	if files {
-		p.files(s, job, forward)
+		p.writeFileSource(s, job, forward)
 	}
 }
 
@@ -63,9 +63,9 @@ var sourcePrecedence = []string{"journal", "syslog", "loki_push_api", "gelf", "d
 
 // noteExtraSources reports the sources of a job that Promtail ignores. It reads one type of source
 // for each job, and prefers files.
-func (p *promtail) noteExtraSources(s *yaml.Node) {
+func (p *promtailConverter) noteExtraSources(s *yaml.Node) {
 	first := ""
-	for key, value := range pairs(s) {
+	for key, value := range mappingPairs(s) {
 		isFiles := key.Value == "static_configs" || strings.HasSuffix(key.Value, "_sd_configs") && key.Value != "docker_sd_configs"
 		if isFiles && len(value.Content) > 0 {
 			first = cmp.Or(first, key.Value)
@@ -77,92 +77,92 @@ func (p *promtail) noteExtraSources(s *yaml.Node) {
 		case first == "":
 			first = name
 		default:
-			p.note(source, "%s is read here, but Promtail reads only %s in this job: remove it unless you want its lines", name, first)
+			p.addNote(source, "%s is read here, but Promtail reads only %s in this job: remove it unless you want its lines", name, first)
 		}
 	}
 }
 
-// files writes a source of files.
-func (p *promtail) files(s *yaml.Node, job, forward string) {
-	found := without(s, "docker_sd_configs")
-	for _, g := range listOf(get(found, "static_configs")) {
+// writeFileSource writes a source of files.
+func (p *promtailConverter) writeFileSource(s *yaml.Node, job, forward string) {
+	discovery := withoutKeys(s, "docker_sd_configs")
+	for _, g := range listOf(get(discovery, "static_configs")) {
 		if len(listOf(get(g, "targets"))) == 0 { // Promtail defaults to localhost
-			g.Content = withSetting(g, "targets", scalar("localhost", g)).Content
+			g.Content = withSetting(g, "targets", newScalar("localhost", g)).Content
 		}
 	}
-	targets := p.relabelTargets(s, job, p.targets(found, job))
-	match := p.label("local.file_match", job)
+	targets := p.relabelTargets(s, job, p.writeTargets(discovery, job))
+	match := p.allocateLabel("local.file_match", job)
 	fmt.Fprintf(&p.out, "local.file_match %q {\npath_targets = %s\n", match, targets)
 	if period := get(p.dropZero(get(p.root, "target_config"), "sync_period"), "sync_period"); period != nil {
-		fmt.Fprintf(&p.out, "%ssync_period = %s\n", p.mark(period), p.quote(duration(period.Value)))
+		fmt.Fprintf(&p.out, "%ssync_period = %s\n", p.markOrigin(period), p.quote(formatDuration(period.Value)))
 	}
 	p.out.WriteString("}\n\n")
-	p.open("loki.source.file", job, forward)
+	p.openSource("loki.source.file", job, forward)
 	fmt.Fprintf(&p.out, "targets = local.file_match.%s.targets\nlegacy_positions_file = %s\n", match, p.quote(p.positions))
 	own := &yaml.Node{Kind: yaml.MappingNode}
-	for key, value := range pairs(s) {
+	for key, value := range mappingPairs(s) {
 		if key.Value == "encoding" || key.Value == "decompression" && !isFalse(get(value, "enabled")) {
 			own.Content = append(own.Content, key, value)
 		}
 	}
-	p.body(own, p.kinds["loki.source.file"])
+	p.writeBody(own, p.kinds["loki.source.file"])
 	if watch := get(get(p.root, "global"), "file_watch_config"); watch != nil {
-		p.blocks(fieldsOf(p.kinds["loki.source.file"])["file_watch"], p.dropZero(watch, "min_poll_frequency", "max_poll_frequency"))
+		p.writeFieldBlocks(fieldsOf(p.kinds["loki.source.file"])["file_watch"], p.dropZero(watch, "min_poll_frequency", "max_poll_frequency"))
 	}
 	p.out.WriteString("}\n\n")
 }
 
-// docker writes a source of container logs. The source applies the rules itself, because only it
+// writeDocker writes a source of container logs. The source applies the rules itself, because only it
 // sets __meta_docker_container_log_stream.
-func (p *promtail) docker(s, found *yaml.Node, job, forward string) {
-	targets := p.writeDiscovery("docker", job, found)
-	rules := p.ruleSet(s, job, "")
-	p.open("loki.source.docker", job, forward)
+func (p *promtailConverter) writeDocker(s, discovery *yaml.Node, job, forward string) {
+	targets := p.writeDiscovery("docker", job, discovery)
+	rules := p.writeRuleSet(s, job, "")
+	p.openSource("loki.source.docker", job, forward)
 	fmt.Fprintf(&p.out, "targets = %s\n", targets)
 	if rules != "" {
 		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
 	}
-	if host := get(found, "host"); host != nil {
-		fmt.Fprintf(&p.out, "host = %s\n", p.text(host))
+	if host := get(discovery, "host"); host != nil {
+		fmt.Fprintf(&p.out, "host = %s\n", p.formatString(host))
 	}
 	block := fieldsOf(p.kinds["loki.source.docker"])["http_client_config"]
 	client, known := &yaml.Node{Kind: yaml.MappingNode}, fieldsOf(block.t)
-	for key, value := range pairs(found) {
+	for key, value := range mappingPairs(discovery) {
 		if _, ok := known[key.Value]; ok {
 			client.Content = append(client.Content, key, value)
 		}
 	}
 	if len(client.Content) > 0 {
 		notes := p.notes // discovery.docker has reported the same settings
-		p.blocks(block, client)
+		p.writeFieldBlocks(block, client)
 		p.notes = notes
 	}
 	p.out.WriteString("}\n\n")
 }
 
-// journal writes a source of systemd's journal. divvy labels its lines with the component as
+// writeJournal writes a source of systemd's journal. divvy labels its lines with the component as
 // their job, so rules put back what Promtail has.
-func (p *promtail) journal(s, n *yaml.Node, job, forward string) {
+func (p *promtailConverter) writeJournal(s, n *yaml.Node, job, forward string) {
 	name := &yaml.Node{Kind: yaml.MappingNode}
 	if label := get(get(n, "labels"), "job"); label != nil {
-		name.Content = []*yaml.Node{scalar("job", label), label}
+		name.Content = []*yaml.Node{newScalar("job", label), label}
 	}
-	rules := p.ruleSet(s, job, p.labels(name))
-	p.open("loki.source.journal", job, forward)
+	rules := p.writeRuleSet(s, job, p.formatLabelRules(name))
+	p.openSource("loki.source.journal", job, forward)
 	fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
 	n = withoutZero(n, "max_age")
-	p.named(n, p.kinds["loki.source.journal"], map[string]string{"json": "format_as_json", "max_age": "max_age", "path": "path", "matches": "matches", "labels": "labels"})
-	p.only(n, "json", "max_age", "path", "matches", "labels")
+	p.writeRenamed(n, p.kinds["loki.source.journal"], map[string]string{"json": "format_as_json", "max_age": "max_age", "path": "path", "matches": "matches", "labels": "labels"})
+	p.checkKeys(n, "json", "max_age", "path", "matches", "labels")
 	fmt.Fprintf(&p.out, "legacy_position {\nfile = %s\nname = %s\n}\n}\n\n", p.quote(p.positions), p.quote(job))
 }
 
-// labels returns rules that give lines these labels, and none of divvy's own.
-func (p *promtail) labels(list *yaml.Node) string {
+// formatLabelRules returns rules that give lines these labels, and none of divvy's own.
+func (p *promtailConverter) formatLabelRules(list *yaml.Node) string {
 	var out strings.Builder
 	if get(list, "job") == nil {
 		out.WriteString("rule {\naction = \"labeldrop\"\nregex = \"job\"\n}\n")
 	}
-	for name, value := range pairs(list) {
+	for name, value := range mappingPairs(list) {
 		replacement := p.quote(value.Value)
 		if _, err := strconv.Unquote(replacement); err == nil {
 			replacement = strings.ReplaceAll(replacement, "$", "$$")
@@ -174,23 +174,23 @@ func (p *promtail) labels(list *yaml.Node) string {
 	return out.String()
 }
 
-// gelf writes a source that listens for messages of Graylog's format.
-func (p *promtail) gelf(s, n *yaml.Node, job, forward string) {
-	rules := p.ruleSet(s, job, p.labels(get(n, "labels")))
-	p.open("loki.source.gelf", job, forward)
+// writeGELF writes a source that listens for messages of Graylog's format.
+func (p *promtailConverter) writeGELF(s, n *yaml.Node, job, forward string) {
+	rules := p.writeRuleSet(s, job, p.formatLabelRules(get(n, "labels")))
+	p.openSource("loki.source.gelf", job, forward)
 	fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
-	p.body(without(withoutZero(n, "listen_address"), "labels"), p.kinds["loki.source.gelf"])
+	p.writeBody(withoutKeys(withoutZero(n, "listen_address"), "labels"), p.kinds["loki.source.gelf"])
 	p.out.WriteString("}\n\n")
 }
 
-// syslog writes a source that listens for syslog.
-func (p *promtail) syslog(s, n *yaml.Node, job, forward string) {
+// writeSyslog writes a source that listens for syslog.
+func (p *promtailConverter) writeSyslog(s, n *yaml.Node, job, forward string) {
 	p.openWithRules(s, "loki.source.syslog", job, forward)
 	n = withoutUnusedTLS(withoutZero(n, "listen_protocol", "idle_timeout", "syslog_format"), "tls_config")
 	listener := fieldsOf(p.kinds["loki.source.syslog"])["listener"].t
 	p.out.WriteString("listener {\n")
-	p.named(n, listener, map[string]string{"listen_address": "address", "listen_protocol": "protocol"})
-	p.body(without(n, "listen_address", "listen_protocol"), listener)
+	p.writeRenamed(n, listener, map[string]string{"listen_address": "address", "listen_protocol": "protocol"})
+	p.writeBody(withoutKeys(n, "listen_address", "listen_protocol"), listener)
 	p.out.WriteString("}\n}\n\n")
 }
 
@@ -202,55 +202,55 @@ func withoutUnusedTLS(n *yaml.Node, name string) *yaml.Node {
 			return n
 		}
 	}
-	return without(n, name)
+	return withoutKeys(n, name)
 }
 
 // serverNames are HTTP server settings that have another name in the language.
 var serverNames = map[string]string{"tls_config": "tls", "listen_conn_limit": "conn_limit"}
 
-// pushAPI writes a source that others push to.
-func (p *promtail) pushAPI(s, n *yaml.Node, job, forward string) {
+// writePushAPI writes a source that others push to.
+func (p *promtailConverter) writePushAPI(s, n *yaml.Node, job, forward string) {
 	kind := p.kinds["loki.source.api"]
 	p.openWithRules(s, "loki.source.api", job, forward)
-	p.body(n, kind, "server", "max_send_msg_size")
+	p.writeBody(n, kind, "server", "max_send_msg_size")
 	if size := get(n, "max_send_msg_size"); size != nil && !isZero(size) {
-		fmt.Fprintf(&p.out, "%smax_send_message_size = %s\n", p.mark(size), p.quote(size.Value+"B"))
+		fmt.Fprintf(&p.out, "%smax_send_message_size = %s\n", p.markOrigin(size), p.quote(size.Value+"B"))
 	}
 	p.writeServer(n, kind, "loki_push_api")
 }
 
 // writeServer writes the setting server of the source with the given name, and ends the source.
-func (p *promtail) writeServer(n *yaml.Node, kind reflect.Type, source string) {
+func (p *promtailConverter) writeServer(n *yaml.Node, kind reflect.Type, source string) {
 	server := withoutZero(withoutUnusedTLS(cmp.Or(get(n, "server"), &yaml.Node{}), "http_tls_config"),
 		"graceful_shutdown_timeout", "http_server_read_timeout", "http_server_write_timeout", "http_server_idle_timeout")
-	p.named(server, kind, map[string]string{"graceful_shutdown_timeout": "graceful_shutdown_timeout"})
+	p.writeRenamed(server, kind, map[string]string{"graceful_shutdown_timeout": "graceful_shutdown_timeout"})
 	http := &yaml.Node{Kind: yaml.MappingNode}
-	for key, value := range pairs(without(server, "graceful_shutdown_timeout")) {
+	for key, value := range mappingPairs(withoutKeys(server, "graceful_shutdown_timeout")) {
 		if key.Value == "http_path_prefix" {
-			p.note(key, "server > http_path_prefix is left out: remove the prefix from the URLs of senders")
+			p.addNote(key, "server > http_path_prefix is left out: remove the prefix from the URLs of senders")
 		} else if name, ok := strings.CutPrefix(key.Value, "http_"); ok {
-			http.Content = append(http.Content, scalar(cmp.Or(serverNames[name], name), key), value)
+			http.Content = append(http.Content, newScalar(cmp.Or(serverNames[name], name), key), value)
 		} else {
-			p.note(key, "server > %s is left out: lines come over HTTP", key.Value)
+			p.addNote(key, "server > %s is left out: lines come over HTTP", key.Value)
 		}
 	}
 	if get(http, "listen_port") == nil {
-		p.note(n, "%s has no http_listen_port: divvy listens on port 8080, which is not Promtail's default", source)
+		p.addNote(n, "%s has no http_listen_port: divvy listens on port 8080, which is not Promtail's default", source)
 	}
 	p.out.WriteString("http {\n")
-	p.body(http, fieldsOf(kind)["http"].t)
+	p.writeBody(http, fieldsOf(kind)["http"].t)
 	p.out.WriteString("}\n}\n\n")
 }
 
-// open begins a source.
-func (p *promtail) open(kind, job, forward string) {
-	fmt.Fprintf(&p.out, "%s %q {\nforward_to = %s\n", kind, p.label(kind, job), forward)
+// openSource begins a source.
+func (p *promtailConverter) openSource(kind, job, forward string) {
+	fmt.Fprintf(&p.out, "%s %q {\nforward_to = %s\n", kind, p.allocateLabel(kind, job), forward)
 }
 
 // openWithRules begins a source that applies the rules of its job itself.
-func (p *promtail) openWithRules(s *yaml.Node, kind, job, forward string) {
-	rules := p.ruleSet(s, job, "")
-	if p.open(kind, job, forward); rules != "" {
+func (p *promtailConverter) openWithRules(s *yaml.Node, kind, job, forward string) {
+	rules := p.writeRuleSet(s, job, "")
+	if p.openSource(kind, job, forward); rules != "" {
 		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
 	}
 }
@@ -266,7 +266,7 @@ action = "keep"
 // needsHostRule reports whether the file targets of a job can have the label __host__.
 // Kubernetes jobs get a note instead: the host name of a pod is not the name of its node, so
 // the rule would drop every target unless HOSTNAME is overridden.
-func (p *promtail) needsHostRule(s *yaml.Node) bool {
+func (p *promtailConverter) needsHostRule(s *yaml.Node) bool {
 	var mention *yaml.Node
 	for _, n := range listOf(get(s, "static_configs"), get(s, "relabel_configs")) {
 		mention = cmp.Or(mention, get(get(n, "labels"), "__host__"))
@@ -278,62 +278,62 @@ func (p *promtail) needsHostRule(s *yaml.Node) bool {
 		return mention != nil || len(listOf(get(s, "file_sd_configs"), get(s, "http_sd_configs"))) > 0
 	}
 	if mention != nil {
-		p.note(mention, "__host__ has no effect in a Kubernetes job: divvy reads the files that exist on its node; to watch only that node's pods, add a selector for spec.nodeName")
+		p.addNote(mention, "__host__ has no effect in a Kubernetes job: divvy reads the files that exist on its node; to watch only that node's pods, add a selector for spec.nodeName")
 	}
 	return false
 }
 
 // relabelTargets writes the rules of a job, and returns the expression for the file targets that
 // they keep.
-func (p *promtail) relabelTargets(s *yaml.Node, job, targets string) string {
+func (p *promtailConverter) relabelTargets(s *yaml.Node, job, targets string) string {
 	rules, byHost := listOf(get(s, "relabel_configs")), p.needsHostRule(s)
 	if len(rules) == 0 && !byHost {
 		return targets
 	}
-	label := p.label("discovery.relabel", job)
+	label := p.allocateLabel("discovery.relabel", job)
 	fmt.Fprintf(&p.out, "discovery.relabel %q {\ntargets = %s\n", label, targets)
 	for _, rule := range rules {
-		p.rules(rule)
+		p.writeRules(rule)
 	}
 	if byHost {
-		p.out.WriteString(p.mark(s) + hostRule)
+		p.out.WriteString(p.markOrigin(s) + hostRule)
 	}
 	p.out.WriteString("}\n\n")
 	return "discovery.relabel." + label + ".output"
 }
 
-// ruleSet writes the rules of a job behind first, for a source that applies them to lines, and
+// writeRuleSet writes the rules of a job behind first, for a source that applies them to lines, and
 // returns the expression for them; "": there are none.
-func (p *promtail) ruleSet(s *yaml.Node, job, first string) string {
+func (p *promtailConverter) writeRuleSet(s *yaml.Node, job, first string) string {
 	rules := get(s, "relabel_configs")
 	if rules == nil && first == "" {
 		return ""
 	}
-	label := p.label("loki.relabel", job)
+	label := p.allocateLabel("loki.relabel", job)
 	fmt.Fprintf(&p.out, "loki.relabel %q {\nforward_to = []\n%s", label, first)
 	if rules != nil {
-		p.rules(rules)
+		p.writeRules(rules)
 	}
 	p.out.WriteString("}\n\n")
 	return "loki.relabel." + label + ".rules"
 }
 
-// scalar returns a text in the place of another node.
-func scalar(text string, of *yaml.Node) *yaml.Node {
-	return &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: of.Line, Column: of.Column}
+// newScalar returns a text in the place of another node.
+func newScalar(text string, at *yaml.Node) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: at.Line, Column: at.Column}
 }
 
 // withSetting returns a copy of a mapping in which name has the given value.
 func withSetting(n *yaml.Node, name string, value *yaml.Node) *yaml.Node {
-	out := without(n, name)
-	out.Content = append(out.Content, scalar(name, value), value)
+	out := withoutKeys(n, name)
+	out.Content = append(out.Content, newScalar(name, value), value)
 	return out
 }
 
-// without returns a mapping without some of its settings.
-func without(n *yaml.Node, names ...string) *yaml.Node {
+// withoutKeys returns a mapping without some of its settings.
+func withoutKeys(n *yaml.Node, names ...string) *yaml.Node {
 	out := &yaml.Node{Kind: yaml.MappingNode, Line: n.Line, Column: n.Column}
-	for key, value := range pairs(n) {
+	for key, value := range mappingPairs(n) {
 		if !slices.Contains(names, key.Value) {
 			out.Content = append(out.Content, key, value)
 		}

@@ -18,47 +18,47 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// refusals returns everything for which Prometheus refuses a configuration. Its own code
+// validatePrometheus returns everything for which Prometheus refuses a configuration. Its own code
 // decides. But that stops at the first mistake and rarely knows the place, so it is given the
 // parts one by one.
-func refusals(root *yaml.Node, l lines) diag.Diagnostics {
-	root = withoutForeign(root)
+func validatePrometheus(root *yaml.Node, l sourceLines) diag.Diagnostics {
+	root = withoutUnsupportedDiscovery(root)
 	c := checker{l}
 	whole := reflect.TypeFor[config.Config]()
-	if decode(root, whole) == nil {
+	if tryDecode(root, whole) == nil {
 		return nil
 	}
-	found := append(c.parts("", root, whole), c.repeated(root, "scrape_configs", "job_name")...)
-	found = append(found, c.repeated(root, "remote_write", "name")...)
-	found = append(found, c.together(root, "scrape_configs", reflect.TypeFor[config.ScrapeConfig]())...)
-	found = append(found, c.together(root, "remote_write", reflect.TypeFor[config.RemoteWriteConfig]())...)
+	found := append(c.checkChildren("", root, whole), c.checkUniqueNames(root, "scrape_configs", "job_name")...)
+	found = append(found, c.checkUniqueNames(root, "remote_write", "name")...)
+	found = append(found, c.checkWithGlobals(root, "scrape_configs", reflect.TypeFor[config.ScrapeConfig]())...)
+	found = append(found, c.checkWithGlobals(root, "remote_write", reflect.TypeFor[config.RemoteWriteConfig]())...)
 	if found == nil {
-		found = diag.Diagnostics{c.blame("", root, func() error { return decode(root, whole) })}
+		found = diag.Diagnostics{c.locateError("", root, func() error { return tryDecode(root, whole) })}
 	}
 	return graph.Sort(found)
 }
 
-// withoutForeign returns root without what this build cannot judge: ways of discovery that it
+// withoutUnsupportedDiscovery returns root without what this build cannot judge: ways of discovery that it
 // does not have.
-func withoutForeign(root *yaml.Node) *yaml.Node {
+func withoutUnsupportedDiscovery(root *yaml.Node) *yaml.Node {
 	known := settingsOf(reflect.TypeFor[config.ScrapeConfig]())
-	out := without(root, "scrape_configs")
-	for key, value := range pairs(root) {
+	out := withoutKeys(root, "scrape_configs")
+	for key, value := range mappingPairs(root) {
 		if key.Value != "scrape_configs" {
 			continue
 		}
 		jobs := *value
 		jobs.Content = nil
 		for _, job := range value.Content {
-			var foreign []string
-			for key := range pairs(job) {
+			var unsupported []string
+			for key := range mappingPairs(job) {
 				_, has := known[key.Value]
 				if !has && strings.HasSuffix(key.Value, "_sd_configs") && graph.DidYouMean(key.Value, slices.Collect(maps.Keys(known))) == "" {
-					foreign = append(foreign, key.Value)
+					unsupported = append(unsupported, key.Value)
 				}
 			}
-			if len(foreign) > 0 {
-				job = without(job, foreign...)
+			if len(unsupported) > 0 {
+				job = withoutKeys(job, unsupported...)
 			}
 			jobs.Content = append(jobs.Content, job)
 		}
@@ -67,8 +67,8 @@ func withoutForeign(root *yaml.Node) *yaml.Node {
 	return out
 }
 
-// decode returns why Prometheus does not accept n as a value of type t.
-func decode(n *yaml.Node, t reflect.Type) error {
+// tryDecode returns why Prometheus does not accept n as a value of type t.
+func tryDecode(n *yaml.Node, t reflect.Type) error {
 	n = withExplicitNulls(n)
 	fillRegions(n, t)
 	text, err := yaml.Marshal(n)
@@ -124,78 +124,78 @@ func settingsOf(t reflect.Type) map[string]reflect.Type {
 }
 
 // A checker finds the places of mistakes.
-type checker struct{ lines lines }
+type checker struct{ lines sourceLines }
 
-// examine returns what is wrong with n, which is the setting called name or a part of it, as a
+// checkValue returns what is wrong with n, which is the setting called name or a part of it, as a
 // value of type t: its smallest parts that are refused.
-func (c checker) examine(name string, n *yaml.Node, t reflect.Type) diag.Diagnostics {
-	if decode(n, t) == nil {
+func (c checker) checkValue(name string, n *yaml.Node, t reflect.Type) diag.Diagnostics {
+	if tryDecode(n, t) == nil {
 		return nil
 	}
-	if found := c.parts(name, n, t); found != nil {
+	if found := c.checkChildren(name, n, t); found != nil {
 		return found
 	}
-	return diag.Diagnostics{c.blame(name, n, func() error { return decode(n, t) })}
+	return diag.Diagnostics{c.locateError(name, n, func() error { return tryDecode(n, t) })}
 }
 
-// parts examines each setting or item of n.
-func (c checker) parts(name string, n *yaml.Node, t reflect.Type) (found diag.Diagnostics) {
+// checkChildren examines each setting or item of n.
+func (c checker) checkChildren(name string, n *yaml.Node, t reflect.Type) (found diag.Diagnostics) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	switch {
 	case n.Kind == yaml.SequenceNode && t.Kind() == reflect.Slice:
 		for _, item := range n.Content {
-			found = append(found, c.examine(name, item, t.Elem())...)
+			found = append(found, c.checkValue(name, item, t.Elem())...)
 		}
 	case n.Kind == yaml.MappingNode && t.Kind() == reflect.Map:
-		for key, value := range pairs(n) {
-			found = append(found, c.examine(key.Value, value, t.Elem())...)
+		for key, value := range mappingPairs(n) {
+			found = append(found, c.checkValue(key.Value, value, t.Elem())...)
 		}
 	case n.Kind == yaml.MappingNode && t.Kind() == reflect.Struct:
 		known := settingsOf(t)
 		if len(known) == 0 {
 			return nil
 		}
-		for key, value := range pairs(n) {
+		for key, value := range mappingPairs(n) {
 			if inner, ok := known[key.Value]; ok {
-				found = append(found, c.examine(key.Value, value, inner)...)
+				found = append(found, c.checkValue(key.Value, value, inner)...)
 			} else {
-				meant := graph.DidYouMean(key.Value, slices.Collect(maps.Keys(known)))
-				found = append(found, c.lines.mistake(key, "unknown setting %q%s", key.Value, meant))
+				suggestion := graph.DidYouMean(key.Value, slices.Collect(maps.Keys(known)))
+				found = append(found, c.lines.newError(key, "unknown setting %q%s", key.Value, suggestion))
 			}
 		}
 	}
 	return found
 }
 
-// together examines the items of a list with the global settings, without which none is
+// checkWithGlobals examines the items of a list with the global settings, without which none is
 // complete. What is wrong by itself is left to examine.
-func (c checker) together(root *yaml.Node, list string, t reflect.Type) (found diag.Diagnostics) {
+func (c checker) checkWithGlobals(root *yaml.Node, list string, t reflect.Type) (found diag.Diagnostics) {
 	var global []*yaml.Node
-	if n := get(root, "global"); n != nil && decode(n, reflect.TypeFor[config.GlobalConfig]()) == nil {
-		global = []*yaml.Node{scalar("global", n), n}
+	if n := get(root, "global"); n != nil && tryDecode(n, reflect.TypeFor[config.GlobalConfig]()) == nil {
+		global = []*yaml.Node{newScalar("global", n), n}
 	}
 	for _, item := range listOf(get(root, list)) {
 		one := &yaml.Node{Kind: yaml.MappingNode, Content: slices.Concat(global, []*yaml.Node{
-			scalar(list, item), {Kind: yaml.SequenceNode, Content: []*yaml.Node{item}},
+			newScalar(list, item), {Kind: yaml.SequenceNode, Content: []*yaml.Node{item}},
 		})}
-		refused := func() error { return decode(one, reflect.TypeFor[config.Config]()) }
-		if decode(item, t) == nil && refused() != nil {
-			found = append(found, c.blame(list, item, refused))
+		validate := func() error { return tryDecode(one, reflect.TypeFor[config.Config]()) }
+		if tryDecode(item, t) == nil && validate() != nil {
+			found = append(found, c.locateError(list, item, validate))
 		}
 	}
 	return found
 }
 
-// repeated returns a mistake for each item of a list whose name an earlier one has.
-func (c checker) repeated(root *yaml.Node, list, name string) (found diag.Diagnostics) {
+// checkUniqueNames returns a mistake for each item of a list whose name an earlier one has.
+func (c checker) checkUniqueNames(root *yaml.Node, list, name string) (found diag.Diagnostics) {
 	first := map[string]int{}
 	for _, item := range listOf(get(root, list)) {
 		switch n := get(item, name); {
 		case n == nil || n.Value == "":
 		case first[n.Value] > 0:
-			found = append(found, c.lines.mistake(n, "%s %q is used before, in %s; give each its own", name, n.Value, c.lines.where(first[n.Value], n.Line)))
+			found = append(found, c.lines.newError(n, "%s %q is used before, in %s; give each its own", name, n.Value, c.lines.formatLocation(first[n.Value], n.Line)))
 		default:
 			first[n.Value] = n.Line
 		}
@@ -203,10 +203,10 @@ func (c checker) repeated(root *yaml.Node, list, name string) (found diag.Diagno
 	return found
 }
 
-// blame returns what refused says as a mistake of n, or of the smallest part of n without which
+// locateError returns what refused says as a mistake of n, or of the smallest part of n without which
 // it has nothing to say.
-func (c checker) blame(name string, n *yaml.Node, refused func() error) diag.Diagnostic {
-	message := plainly(name, refused())
+func (c checker) locateError(name string, n *yaml.Node, validate func() error) diag.Diagnostic {
+	message := simplifyError(name, validate())
 	at := n
 	for next := n; next != nil; {
 		at, next = next, nil
@@ -217,49 +217,49 @@ func (c checker) blame(name string, n *yaml.Node, refused func() error) diag.Dia
 		for i := len(at.Content) - step; i >= 0; i -= step {
 			all := at.Content
 			at.Content = slices.Concat(all[:i], all[i+step:])
-			innocent := refused() != nil
+			stillFails := validate() != nil
 			at.Content = all
-			if innocent {
+			if stillFails {
 				continue
 			}
 			if next = all[i+step-1]; next.Kind == yaml.ScalarNode {
-				return c.lines.mistake(all[i], "%s", message)
+				return c.lines.newError(all[i], "%s", message)
 			}
 			break
 		}
 	}
-	return c.lines.mistake(at, "%s", message)
+	return c.lines.newError(at, "%s", message)
 }
 
 // Words of the library for YAML, and of Go, in messages.
 var (
-	wrongType = regexp.MustCompile("^cannot unmarshal !!\\w+(?: `(.*)`)? into (.+)$")
-	typeWords = []struct{ prefix, word string }{
+	wrongType        = regexp.MustCompile("^cannot unmarshal !!\\w+(?: `(.*)`)? into (.+)$")
+	typeDescriptions = []struct{ prefix, word string }{
 		{"[]", "a list"}, {"slice", "a list"}, {"int", "a whole number"}, {"uint", "a whole number that is not negative"},
 		{"float", "a number"}, {"bool", "true or false"}, {"string", "text"},
 	}
 )
 
-// plainly returns what err says about the setting called name in words of a configuration.
-func plainly(name string, err error) string {
+// simplifyError returns what err says about the setting called name in words of a configuration.
+func simplifyError(name string, err error) string {
 	text := strings.TrimPrefix(err.Error(), "yaml: unmarshal errors:\n")
 	text, _, _ = strings.Cut(strings.TrimPrefix(text, "yaml: "), "\n")
-	if m := inLine.FindStringSubmatch(text); m != nil {
+	if m := yamlErrorLine.FindStringSubmatch(text); m != nil {
 		text = m[2]
 	}
 	m := wrongType.FindStringSubmatch(text)
 	if m == nil {
 		return text
 	}
-	due := "a mapping, with a name and a colon before each value"
-	for _, t := range typeWords {
+	expected := "a mapping, with a name and a colon before each value"
+	for _, t := range typeDescriptions {
 		if strings.HasPrefix(m[2], t.prefix) {
-			due = t.word
+			expected = t.word
 			break
 		}
 	}
 	if m[1] != "" {
-		due += fmt.Sprintf(", not %q", m[1])
+		expected += fmt.Sprintf(", not %q", m[1])
 	}
-	return fmt.Sprintf("%s must be %s", name, due)
+	return fmt.Sprintf("%s must be %s", name, expected)
 }

@@ -129,7 +129,7 @@ func convertReference(reference string) (expr string, ok bool) {
 
 // configureExpansion determines whether the file is written for -config.expand-env, which is
 // assumed if it refers to an environment variable or has an escaped reference, $${…}.
-func (p *promtail) configureExpansion() {
+func (p *promtailConverter) configureExpansion() {
 	escaped := map[*yaml.Node]string{} // values with references to capture groups, which are no variables
 	var scalars []*yaml.Node
 	keys := map[*yaml.Node]bool{}
@@ -137,7 +137,7 @@ func (p *promtail) configureExpansion() {
 		if n.Kind == yaml.ScalarNode {
 			scalars = append(scalars, n)
 		}
-		for key, value := range pairs(n) {
+		for key, value := range mappingPairs(n) {
 			keys[key] = true
 			if key.Value == "replacement" || key.Value == "target_label" {
 				escaped[value] = escapeGroups(value.Value, get(n, "regex"))
@@ -159,20 +159,20 @@ func (p *promtail) configureExpansion() {
 	}
 	for _, n := range scalars {
 		if text, ok := escaped[n]; ok && text != n.Value {
-			p.note(n, "%s refers to a capture group here; Promtail with -config.expand-env reads an environment variable instead", n.Value)
+			p.addNote(n, "%s refers to a capture group here; Promtail with -config.expand-env reads an environment variable instead", n.Value)
 			n.Value = text
 		}
 		if strings.Contains(n.Value, `\\`) {
-			p.note(n, "double backslashes become single ones, as in Promtail with -config.expand-env")
+			p.addNote(n, "double backslashes become single ones, as in Promtail with -config.expand-env")
 			n.Value = strings.ReplaceAll(n.Value, `\\`, `\`)
 		}
 		if keys[n] && hasVariable(n.Value) {
-			p.note(n, "%s is not expanded: a name cannot contain a variable", n.Value)
+			p.addNote(n, "%s is not expanded: a name cannot contain a variable", n.Value)
 			continue
 		}
 		_, unsupported := quotePromtailText(n.Value)
 		for _, reference := range unsupported {
-			p.note(n, "%s is not expanded: this form of variable has no equivalent", reference)
+			p.addNote(n, "%s is not expanded: this form of variable has no equivalent", reference)
 		}
 	}
 }
