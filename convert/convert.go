@@ -1,17 +1,18 @@
-// Package convert writes configurations of other programs in divvy's language.
+// Package convert translates configurations of other programs to divvy's language.
 //
-//	YAML ─► nodes ─► what the arguments of each component take, by their names ─► text
+//	YAML ─► nodes ─► component arguments, matched by name ─► text
 //
-// Grafana's components took their arguments' names from Prometheus. So one writer serves all
-// of them: it goes through a part of the source together with the type of a component's
-// arguments, and writes what both have. The rest is a Note, with its line.
+// Alloy's components use the argument names of Prometheus, so one writer handles all of them. It
+// walks a part of the source together with a component's argument type, and writes the settings
+// that both have. Every other setting gets a Note with its line number.
 //
-// Invariant: what is converted makes the same series. A setting whose default differs is
-// written out.
-// Invariant: nothing is left out without a Note.
+// Invariant: the result produces the same series as the source. A setting whose default differs is
+// written explicitly.
 //
-// A converted file remembers what each part of it was made from, so that a mistake in it
-// can be shown in the file that its author knows.
+// Invariant: every omitted setting has a Note.
+//
+// A Result maps each part of its text to a source position, so that errors can be shown in the
+// original file.
 package convert
 
 import (
@@ -40,30 +41,31 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// A Note is something that the result does not have, or has in another way.
+// A Note describes a setting that the result omits or handles differently.
 type Note struct {
 	Line int // of the source
 	Text string
 }
 
-// String returns the note for people.
+// String returns the line number and the text.
 func (n Note) String() string { return fmt.Sprintf("line %d: %s", n.Line, n.Text) }
 
 // A Source is a configuration that is to be converted.
 type Source struct {
 	Text []byte
-	Name string // of its file; "-": it has none
-	// Dir is the absolute path of the folder that Name starts from if it is relative. A path in
-	// a configuration of Prometheus starts from the folder of the file that it is in, and is
-	// absolute in the result. "" leaves paths as they are.
+	Name string // file name; "-" if there is none
+	// Dir is the absolute directory against which a relative Name is resolved. Paths in a
+	// Prometheus configuration are relative to the directory of their file, and become absolute in
+	// the result. If Dir is "", paths are unchanged.
 	Dir string
-	// Files returns the files that match a pattern, in order. Nil: others are not read.
+	// Files returns the files that match a pattern, in order. If it is nil, included files are not
+	// read.
 	Files func(pattern string) []File
 
 	omitted []omission
 }
 
-// resolveDir returns the absolute path of the folder that a file is in; "": it is not known.
+// resolveDir returns the absolute directory of a file, or "" if it is unknown.
 func (s Source) resolveDir(name string) string {
 	switch {
 	case s.Dir == "" || name == "-":
@@ -75,17 +77,17 @@ func (s Source) resolveDir(name string) string {
 }
 
 var (
-	errEmpty      = errors.New("this is no configuration: it is empty")
-	errNoSettings = errors.New("this is no configuration: it has no settings")
+	errEmpty      = errors.New("this is not a configuration: it is empty")
+	errNoSettings = errors.New("this is not a configuration: it has no settings")
 )
 
-// parseYAML reads YAML whose root is a mapping.
+// parseYAML parses a document whose root is a mapping, and resolves its aliases.
 func parseYAML(name string, text []byte) (*yaml.Node, error) {
 	var root yaml.Node
 	if err := yaml.Unmarshal(text, &root); err != nil {
 		return nil, convertYAMLError(name, text, err)
 	}
-	// This finds keys that are there twice, and aliases that would fill the memory.
+	// Decoding detects duplicate keys, and aliases whose expansion would exhaust memory.
 	if err := root.Decode(new(any)); err != nil {
 		return nil, convertYAMLError(name, text, err)
 	}
@@ -99,8 +101,8 @@ func parseYAML(name string, text []byte) (*yaml.Node, error) {
 	return root.Content[0], nil
 }
 
-// resolveAliases puts in the place of each alias what it stands for, and into each mapping what is
-// merged into it. It changes n, and leaves out comments.
+// resolveAliases replaces aliases with their targets, expands merge keys and removes comments. It
+// modifies n.
 func resolveAliases(n *yaml.Node, done map[*yaml.Node]bool) {
 	if done[n] {
 		return
@@ -119,7 +121,7 @@ func resolveAliases(n *yaml.Node, done map[*yaml.Node]bool) {
 	}
 }
 
-// expandMergeKeys replaces <<, which adds settings of other mappings that n does not have itself.
+// expandMergeKeys replaces each << key with the merged settings that n does not set itself.
 func expandMergeKeys(n *yaml.Node) {
 	var own, merged []*yaml.Node
 	for key, value := range mappingPairs(n) {
@@ -151,11 +153,11 @@ func Format(text []byte) string {
 	return "prometheus"
 }
 
-// A Result is what comes of a configuration.
+// A Result is a converted configuration.
 type Result struct {
 	Text  []byte
 	Notes []Note
-	// Mistakes are those for which the program that the configuration is for refuses it.
+	// Mistakes lists the errors for which the original program would reject the source.
 	Mistakes diag.Diagnostics
 
 	name    string // of the source
@@ -164,14 +166,14 @@ type Result struct {
 
 // A writer writes components into one file.
 type writer struct {
-	kinds  map[string]reflect.Type // of arguments, by the name of the kind
-	out    bytes.Buffer            // with marks: see mark
+	kinds  map[string]reflect.Type // argument types by component name
+	out    bytes.Buffer            // contains markers: see markOrigin
 	marked []*yaml.Node
 	lines  sourceLines // of the source
 	notes  []Note
 	errs   diag.Diagnostics
-	labels map[string]bool          // of components, by kind and label
-	quote  func(text string) string // writes a text as an expression
+	labels map[string]bool          // labels in use, keyed by component type and label
+	quote  func(text string) string // converts a string to an expression
 
 	validated bool // the original program's own code reports misspelled settings
 }
@@ -192,7 +194,8 @@ func (w *writer) addNote(n *yaml.Node, format string, args ...any) {
 // unsupportedSettings are valid settings whose names resemble those of supported ones.
 var unsupportedSettings = []string{"max_version", "username_file", "username_ref", "password_ref", "credentials_ref", "client_secret_ref", "ca_ref", "cert_ref", "key_ref"}
 
-// reportUnknown notes a setting that has no counterpart. A misspelling of a known one is a mistake.
+// reportUnknown adds a note for an unsupported setting, or an error if it is a misspelling of a
+// known one.
 func (w *writer) reportUnknown(key *yaml.Node, known []string, format string, args ...any) {
 	if !w.validated && !slices.Contains(known, key.Value) && !slices.Contains(unsupportedSettings, key.Value) {
 		if suggestion := graph.DidYouMean(key.Value, known); suggestion != "" {
@@ -203,12 +206,12 @@ func (w *writer) reportUnknown(key *yaml.Node, known []string, format string, ar
 	w.addNote(key, format, args...)
 }
 
-// addError reports what the program that the source is for refuses, too.
+// addError records an error at n.
 func (w *writer) addError(n *yaml.Node, format string, args ...any) {
 	w.errs = append(w.errs, w.lines.newError(n, format, args...))
 }
 
-// checkKeys reports the settings of n that are not known: the others are read one by one.
+// checkKeys reports the keys of n that are not in known. The caller converts the known ones.
 func (w *writer) checkKeys(n *yaml.Node, known ...string) {
 	for key := range mappingPairs(n) {
 		if !slices.Contains(known, key.Value) {
@@ -245,7 +248,7 @@ func (w *writer) finish() (Result, error) {
 
 var invalidLabelChars = regexp.MustCompile(`[^A-Za-z0-9_]+`)
 
-// allocateLabel returns a label for a component that no other of the kind has.
+// allocateLabel returns a valid label that is unique for the component type.
 func (w *writer) allocateLabel(kind, preferred string) string {
 	name := invalidLabelChars.ReplaceAllString(preferred, "_")
 	if name == "" || name[0] >= '0' && name[0] <= '9' || slices.Contains([]string{"null", "true", "false"}, name) {
@@ -261,7 +264,7 @@ func (w *writer) allocateLabel(kind, preferred string) string {
 
 // A field is an argument or a block of a type.
 type field struct {
-	name     string // in the language
+	name     string // in divvy's language
 	block    bool
 	required bool
 	t        reflect.Type
@@ -288,7 +291,7 @@ func fieldsOf(t reflect.Type) map[string]field {
 	return out
 }
 
-// renamedSettings are settings that have another name in the language.
+// renamedSettings maps settings to their argument names where the two differ.
 var renamedSettings = map[string]string{
 	"always_scrape_classic_histograms": "scrape_classic_histograms",
 	"extra_scrape_metrics":             "extra_metrics",
@@ -298,7 +301,7 @@ var renamedSettings = map[string]string{
 	"key":                              "key_pem",
 }
 
-// mappingPairs returns the keys and values of a mapping.
+// mappingPairs iterates over the keys and values of a mapping. It is empty for other nodes and nil.
 func mappingPairs(n *yaml.Node) func(yield func(key, value *yaml.Node) bool) {
 	return func(yield func(key, value *yaml.Node) bool) {
 		if n == nil || n.Kind != yaml.MappingNode {
@@ -322,8 +325,8 @@ func get(n *yaml.Node, name string) *yaml.Node {
 	return nil
 }
 
-// writeBody writes the settings of n that the arguments of type t have, but for those in done,
-// which the caller has written or means to.
+// writeBody writes the settings of n as arguments of type t. It skips the settings in done, which
+// the caller handles.
 func (w *writer) writeBody(n *yaml.Node, t reflect.Type, done ...string) {
 	fields := fieldsOf(t)
 	for key, value := range mappingPairs(n) {
@@ -334,7 +337,7 @@ func (w *writer) writeBody(n *yaml.Node, t reflect.Type, done ...string) {
 		name := cmp.Or(renamedSettings[key.Value], key.Value)
 		f, known := fields[name]
 		if !known {
-			f, known = fields[strings.TrimSuffix(name, "s")] // write_relabel_configs: a block each
+			f, known = fields[strings.TrimSuffix(name, "s")] // write_relabel_configs becomes one block per item
 		}
 		switch {
 		case !known:
@@ -366,7 +369,7 @@ func (w *writer) writeFieldBlocks(f field, n *yaml.Node) {
 	}
 }
 
-// writeHeaders writes http_headers, whose values are listed by how secret they are.
+// writeHeaders writes http_headers, merging the plain and secret values of each header.
 func (w *writer) writeHeaders(n *yaml.Node) {
 	w.out.WriteString("http_headers = {\n")
 	for name, header := range mappingPairs(n) {
@@ -385,15 +388,16 @@ func (w *writer) writeHeaders(n *yaml.Node) {
 
 var textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
 
-// formatString returns a value as a string.
+// formatString returns a scalar as a string expression with an origin marker.
 func (w *writer) formatString(n *yaml.Node) string { return w.markOrigin(n) + w.quote(n.Value) }
 
-// formatValue returns a value as an argument of type t takes it.
+// formatValue returns n as an expression of type t with an origin marker.
 func (w *writer) formatValue(n *yaml.Node, t reflect.Type) string {
 	return w.markOrigin(n) + w.formatUnmarked(n, t)
 }
 
-// formatPaths returns one or more paths as literal does. They work from wherever the result runs.
+// formatPaths is like formatValue, but makes paths absolute, so that they do not depend on the
+// working directory.
 func (w *writer) formatPaths(n *yaml.Node, t reflect.Type) string {
 	quote := w.quote
 	f, _ := w.lines.findFile(n.Line)
@@ -435,7 +439,7 @@ func (w *writer) formatUnmarked(n *yaml.Node, t reflect.Type) string {
 		}
 		return "{" + strings.TrimSuffix(list.String(), ", ") + "}"
 	case reflect.Bool:
-		var value bool // YAML has several words for it
+		var value bool // YAML has several spellings
 		if n.Decode(&value) == nil {
 			return strconv.FormatBool(value)
 		}
@@ -457,7 +461,7 @@ func (w *writer) formatUnmarked(n *yaml.Node, t reflect.Type) string {
 	return w.quote(n.Value)
 }
 
-// formatDuration returns a duration as the language has it, which knows no days.
+// formatDuration converts a Prometheus duration to Go's syntax, which has no unit for days.
 func formatDuration(text string) string {
 	d, err := model.ParseDuration(text)
 	if err != nil {

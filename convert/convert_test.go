@@ -19,8 +19,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// What is converted is valid, and is what the files say. Prometheus refuses what divvy refuses,
-// and nothing else.
+// The results are valid and match the golden files. divvy rejects a Prometheus configuration
+// exactly if Prometheus does.
 func TestConvertedFiles(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
 		return func(c script.Command) string {
@@ -35,7 +35,7 @@ func TestConvertedFiles(t *testing.T) {
 			errs := append(syntaxErrors, r.Mistakes...)
 			if c.Words[0] == "prometheus" {
 				if _, err := config.Load(c.Input, slog.New(slog.DiscardHandler)); (err != nil) != (len(errs) > 0) {
-					t.Errorf("Prometheus says %v, divvy %v, of\n%s", err, errs, c.Input)
+					t.Errorf("Prometheus reports %v, but divvy reports %v, for\n%s", err, errs, c.Input)
 				}
 			}
 			if len(errs) > 0 {
@@ -62,7 +62,7 @@ func TestConvertedFiles(t *testing.T) {
 	})
 }
 
-// formatErrors returns a line for each mistake, with where it is.
+// formatErrors returns one line for each error, with its position.
 func formatErrors(ds diag.Diagnostics) string {
 	var text strings.Builder
 	for _, d := range ds {
@@ -71,8 +71,7 @@ func formatErrors(ds diag.Diagnostics) string {
 	return text.String()
 }
 
-// Every kind of discovery that Prometheus has, and divvy too, is converted with all settings
-// that both know.
+// Discovery configurations are converted with all settings that both Prometheus and divvy support.
 func TestDiscoveryIsConverted(t *testing.T) {
 	f := func(config, want string) {
 		t.Helper()
@@ -90,8 +89,8 @@ func TestDiscoveryIsConverted(t *testing.T) {
 	f(`http_sd_configs: [{url: "http://h/", http_headers: {X-Key: {secrets: [s], values: [v]}}}]`, `"X-Key" = ["v", "s"]`)
 }
 
-// A path in a configuration of Prometheus starts from the folder of its file; one of Promtail's, or
-// in a text without a name, stays as it is.
+// Prometheus paths are resolved against the directory of the file. Promtail paths, and paths in an
+// unnamed source, are unchanged.
 func TestPathsAreRelativeToConfigFile(t *testing.T) {
 	const job = "scrape_configs: [{job_name: x, file_sd_configs: [{files: ['sd/*.json', /abs.json]}]"
 	text := job + ", basic_auth: {username: u, password_file: p}, tls_config: {ca_file: ../ca}, static_configs: [{targets: [x], labels: {log_file: a/b}}]}]"
@@ -114,7 +113,7 @@ func TestPathsAreRelativeToConfigFile(t *testing.T) {
 	}
 }
 
-// No note is without a line, and none of the words that only Prometheus has is silent.
+// Every unsupported setting gets a note with a line number.
 func TestOmittedSettingsHaveNotes(t *testing.T) {
 	r, err := convert.Prometheus(convert.Source{Text: []byte("rule_files: [a]\nfoo: 1\nglobal: {evaluation_interval: 1m}\nscrape_configs: [{job_name: x, vultr_sd_configs: [{region: eu}], bar: 2}]\n")}, components.All())
 	got := map[int]bool{}
@@ -126,8 +125,7 @@ func TestOmittedSettingsHaveNotes(t *testing.T) {
 	}
 }
 
-// What is left out for a mistake is a whole rule or block, or a setting of a job, and the rest is
-// valid.
+// Omit removes a whole rule or block, or one setting of a job, and the remainder is valid.
 func TestResultIsValidAfterOmittingErrors(t *testing.T) {
 	f := func(from func(convert.Source, []component.Kind) (convert.Result, error), text string, omitted string, notes ...string) {
 		t.Helper()
@@ -156,7 +154,7 @@ func TestResultIsValidAfterOmittingErrors(t *testing.T) {
 			}
 			return
 		}
-		t.Errorf("%s\nstill has mistakes", text)
+		t.Errorf("%s\nstill has errors", text)
 	}
 	const write = "remote_write: [{url: http://stays/}]\nscrape_configs:\n"
 	f(convert.Prometheus, write+"- job_name: a\n  relabel_configs:\n  - {regex: stays, action: labeldrop}\n  - source_labels: [gone]\n    tagret_label: b", "gone",
@@ -164,7 +162,7 @@ func TestResultIsValidAfterOmittingErrors(t *testing.T) {
 	f(convert.Prometheus, write+"- {job_name: a, scrape_timeout: 2m}", "2m",
 		`line 3: scrape timeout greater than scrape interval for scrape config with job name "a"; left out: scrape_timeout`)
 	f(convert.Prometheus, write+"- {job_name: a}\n- job_name: a\n  scrape_interval: 7s", "7s",
-		`line 4: job_name "a" is used before, in line 3; give each its own; left out: an item of scrape_configs`)
+		`line 4: job_name "a" is already used in line 3; choose a unique name; left out: an item of scrape_configs`)
 	f(convert.Prometheus, write+"- {job_name: a, tls_config: {ca_fiel: /gone}}\n- {job_name: b, relabel_configs: [{source_labels: gone, target_label: c}]}", "gone",
 		`line 3: unknown setting "ca_fiel"; did you mean "ca_file"?; left out: tls_config`,
 		`line 4: source_labels must be a list, not "gone"; left out: an item of relabel_configs`)
@@ -179,8 +177,7 @@ func TestResultIsValidAfterOmittingErrors(t *testing.T) {
 		`line 5: selector: "gone" is not a label: a name has letters, digits and underscores, and no digit at its beginning; left out: match`)
 }
 
-// The jobs of other files are converted along, each with paths from its own folder, and mistakes
-// are shown where they are.
+// Paths in an included file are relative to its own directory, and errors refer to that file.
 func TestIncludedFilesAreConverted(t *testing.T) {
 	f := func(included string) (convert.Result, error) {
 		return convert.Prometheus(convert.Source{
@@ -188,7 +185,7 @@ func TestIncludedFilesAreConverted(t *testing.T) {
 			Name: "sub/p.yml", Dir: "/home",
 			Files: func(pattern string) []convert.File {
 				if pattern != "sub/jobs/*.yml" {
-					t.Errorf("asked for %s", pattern)
+					t.Errorf("unexpected pattern %s", pattern)
 				}
 				return []convert.File{{Name: "sub/jobs/none.yml", Text: []byte("# none yet\n")}, {Name: "sub/jobs/b.yml", Text: []byte(included)}}
 			},
@@ -209,12 +206,12 @@ func TestIncludedFilesAreConverted(t *testing.T) {
 			t.Errorf("%s\n%s; want %s", included, got, want)
 		}
 	}
-	expectError("scrape_configs:\n- job_name: a\n", `sub/jobs/b.yml:2:13: job_name "a" is used before, in sub/p.yml, line 4; give each its own`)
+	expectError("scrape_configs:\n- job_name: a\n", `sub/jobs/b.yml:2:13: job_name "a" is already used in sub/p.yml, line 4; choose a unique name`)
 	expectError("global: {}\n", `sub/jobs/b.yml:1:1: unknown setting "global": a file that scrape_config_files names has only scrape_configs`)
 	expectError("scrape_configs:\n  a: b: c\n", `sub/jobs/b.yml:2:3: mapping values are not allowed in this context`)
 }
 
-// Whatever text there is, the result can be read.
+// The result parses for any input.
 func FuzzPromtail(f *testing.F) {
 	f.Add("client: {url: u, batchsize: x}\nscrape_configs: [{job_name: \"a b\", static_configs: [{labels: {a: \"${B:-c}\"}}], pipeline_stages: [{labels: {a: }}, {drop: {source: [a]}}]}]")
 	f.Add("clients: []\nscrape_configs: [{journal: {max_age: 1d}, syslog: {}, loki_push_api: {server: {http_listen_port: q}}, docker_sd_configs: [{}]}]")
@@ -226,7 +223,7 @@ func FuzzPromtail(f *testing.F) {
 	})
 }
 
-// Whatever text there is, the result can be read.
+// The result parses for any input.
 func FuzzPrometheus(f *testing.F) {
 	f.Add("scrape_configs: [{job_name: \"a b\", static_configs: [{targets: [x], labels: {\"a\\nb\": \"${HOME}\"}}], relabel_configs: [{source_labels: [job]}]}]")
 	f.Add("scrape_config_files: [a]\nscrape_configs: [&a {job_name: a, foo: [b, {}]}, {<<: *a, relabel_configs: [{source_labels: b}, {}]}]")

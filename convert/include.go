@@ -9,15 +9,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// A File is one that a configuration names.
+// A File is a file that a configuration includes.
 type File struct {
 	Name string
 	Text []byte
-	Err  error // why it cannot be read
+	Err  error // read error, if any
 }
 
-// includeFiles adds the jobs of other files, which scrape_config_files names, to those of the
-// configuration.
+// includeFiles appends the jobs from scrape_config_files to scrape_configs.
 func (p *prometheusConverter) includeFiles(from Source) error {
 	var jobs []*yaml.Node
 	for _, pattern := range listOf(get(p.root, "scrape_config_files")) {
@@ -58,7 +57,7 @@ func (p *prometheusConverter) includeFiles(from Source) error {
 	return nil
 }
 
-// parseIncludedJobs returns the jobs of a file that pattern names.
+// parseIncludedJobs returns the jobs of a file that matches pattern.
 func (p *prometheusConverter) parseIncludedJobs(f File, from Source, pattern *yaml.Node) (jobs []*yaml.Node, err error) {
 	root, err := parseYAML(f.Name, f.Text)
 	var syntaxErrors diag.Diagnostics
@@ -87,7 +86,7 @@ func (p *prometheusConverter) parseIncludedJobs(f File, from Source, pattern *ya
 	return jobs, nil
 }
 
-// shiftLines adds to the line of each node.
+// shiftLines adds an offset to the line numbers of n and its descendants.
 func shiftLines(n *yaml.Node, lines int, done map[*yaml.Node]bool) {
 	if done[n] {
 		return

@@ -9,17 +9,17 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// An omission is what a mistake is about: a setting of the whole file, of a job or of a
-// receiver, or else the rule or block that the mistake is in. Half a rule would mean something
-// else.
+// An omission is a part of the source to remove because of an error: a setting of the file, a job
+// or an endpoint, or else the whole rule or block that contains the error. A partial rule would
+// have a different meaning.
 type omission struct {
 	pos     token.Position
 	message string
-	levels  int // more than 1: so many, each around the one before
+	levels  int // number of nested elements to remove, from the innermost outwards
 }
 
-// Omit has the next conversion leave out what mistakes of this one are about, with a note for
-// each. If a place is blamed once more, then also what is around it.
+// Omit makes the next conversion omit the settings that errs refer to, with a note for each. If a
+// position is reported again, the enclosing element is omitted too.
 func (s *Source) Omit(errs diag.Diagnostics) {
 	seen := map[token.Position]bool{}
 	for _, d := range errs {
@@ -36,7 +36,7 @@ func (s *Source) Omit(errs diag.Diagnostics) {
 	}
 }
 
-// applyOmissions takes out of a file what is to be left out.
+// applyOmissions removes the omitted settings from the file with the given root.
 func (w *writer) applyOmissions(root *yaml.Node, all []omission) {
 	file, _ := w.lines.findFile(root.Line)
 	for _, o := range all {
@@ -52,23 +52,23 @@ func (w *writer) applyOmissions(root *yaml.Node, all []omission) {
 	}
 }
 
-// A pruner takes one omission out of a tree.
+// A pruner removes one omission from a YAML tree.
 type pruner struct {
 	omission
 	lines   sourceLines
-	results map[*yaml.Node]int // what cut returned, since merged settings are there several times
-	removed string             // was taken out
+	results map[*yaml.Node]int // cached results of pruneNode, because merged nodes occur several times
+	removed string             // description of the removed element
 }
 
-// Mappings whose names are not settings: each can go by itself. And settings without which what
-// they are in means nothing.
+// The entries of freeFormSettings have user-defined names, and can be removed individually.
+// Removing one of essentialSettings also removes its parent, which is meaningless without it.
 var (
 	freeFormSettings  = []string{"external_labels", "labels", "params", "headers", "receivers", "processors", "exporters"}
 	essentialSettings = []string{"job_name", "url"}
 )
 
-// pruneNode takes the omission out of n, which is the value of the setting called name, and below so
-// many mappings. It returns how many parts around n have to go, too.
+// pruneNode removes the omission from n, the value of the setting name, which is nested in depth
+// mappings. It returns the number of enclosing elements that must be removed too.
 func (c *pruner) pruneNode(n *yaml.Node, name string, depth int) (outerLevels int) {
 	if outerLevels, done := c.results[n]; done {
 		return outerLevels
@@ -103,14 +103,14 @@ func (c *pruner) pruneNode(n *yaml.Node, name string, depth int) (outerLevels in
 	return outerLevels
 }
 
-// isErrorNode reports whether the mistake is at n, which has no parts.
+// isErrorNode reports whether n is the leaf at the position of the error.
 func (c *pruner) isErrorNode(n *yaml.Node) bool {
 	from, _ := c.lines.locateNode(n)
 	return len(n.Content) == 0 && from == c.pos
 }
 
-// countLevelsToBlock returns how many parts there are from a part of n, which begins with first, to the
-// rule or block that it is in.
+// countLevelsToBlock returns the number of levels from the element of n that starts with first to
+// its enclosing rule or block.
 func countLevelsToBlock(n, first *yaml.Node, depth int) int {
 	switch {
 	case n.Kind == yaml.MappingNode && (depth > 2 || depth == 2 && slices.Contains(essentialSettings, first.Value)):

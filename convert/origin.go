@@ -14,9 +14,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// An origin says where in the source a part of the result comes from. The part goes on to the
-// next origin. Its place is counted in characters that the printer keeps, so that it is the same
-// before and after the file is brought into its canonical form.
+// An origin maps a part of the result, up to the next origin, to a range in the source. Its offset
+// counts only characters that the printer keeps, so formatting does not change it.
 type origin struct {
 	kept     int
 	from, to token.Position
@@ -25,8 +24,8 @@ type origin struct {
 // isKept reports whether the printer neither adds nor removes c.
 func isKept(c byte) bool { return c > ' ' && c != ',' }
 
-// markOrigin returns what to write before text that comes of n. Texts have no zero bytes, since they
-// are quoted.
+// markOrigin returns a marker to write before the text generated from n. Markers are delimited by
+// NUL bytes, which cannot occur in quoted text.
 func (w *writer) markOrigin(n *yaml.Node) string {
 	if n.Line == 0 { // made by the converter
 		return ""
@@ -35,7 +34,7 @@ func (w *writer) markOrigin(n *yaml.Node) string {
 	return fmt.Sprintf("\x00%d\x00", len(w.marked)-1)
 }
 
-// extractOrigins returns what was written without marks, and what they said.
+// extractOrigins returns the output without markers, and the origins that they encode.
 func (w *writer) extractOrigins() (text []byte, origins []origin) {
 	kept := 0
 	for i, part := range bytes.Split(w.out.Bytes(), []byte{0}) {
@@ -60,7 +59,7 @@ func countKept(text []byte) (n int) {
 	return n
 }
 
-// Locate returns ds, which are about r.Text, with their places in the source.
+// Locate returns a copy of ds with the positions in r.Text mapped to the source.
 func (r Result) Locate(ds diag.Diagnostics) diag.Diagnostics {
 	before := []int{0} // kept characters before each line
 	text := bytes.SplitAfter(r.Text, []byte("\n"))
@@ -86,28 +85,27 @@ func (r Result) Locate(ds diag.Diagnostics) diag.Diagnostics {
 	return out
 }
 
-// sourceLines are those of a source, to find columns in: YAML counts letters, and positions bytes. The
-// files of a source follow each other, and the lines of nodes count through all of them.
+// sourceLines holds the lines of a source, to convert YAML's rune columns to byte columns. Included
+// files are appended, and the line numbers of nodes continue across files.
 type sourceLines struct {
 	text  []string
 	files []sourceFile
 }
 
-// A sourceFile is a part of lines.
+// A sourceFile is one file in sourceLines.
 type sourceFile struct {
-	name, dir   string // dir is what its relative paths start from; "": leave them
-	includeLine int    // line that names the file; 0: it is the first
+	name, dir   string // dir is the base of relative paths; "" leaves them unchanged
+	includeLine int    // 0 for the main file
 	lineOffset  int    // lines of earlier files
 }
 
-// addFile puts a file behind the others.
 func (l *sourceLines) addFile(f sourceFile, text []byte) {
 	f.lineOffset = len(l.text)
 	l.files = append(l.files, f)
 	l.text = append(l.text, strings.Split(string(text), "\n")...)
 }
 
-// findFile returns which file a line is of, and its number there.
+// findFile returns the file that contains a line, and the line's number within that file.
 func (l sourceLines) findFile(line int) (sourceFile, int) {
 	f := l.files[0]
 	for _, next := range l.files {
@@ -118,7 +116,8 @@ func (l sourceLines) findFile(line int) (sourceFile, int) {
 	return f, line - f.lineOffset
 }
 
-// formatLocation returns the place of a line for a message at another one.
+// formatLocation describes line for a message at messageLine. It names the file if the two are in
+// different files.
 func (l sourceLines) formatLocation(line, messageLine int) string {
 	f, number := l.findFile(line)
 	if other, _ := l.findFile(messageLine); f != other {
@@ -127,7 +126,7 @@ func (l sourceLines) formatLocation(line, messageLine int) string {
 	return fmt.Sprintf("line %d", number)
 }
 
-// locateNode returns where n is: a scalar as far as it reaches on its line, or else the first key or
+// locateNode returns the range of a scalar on its first line, or of a collection's first key or
 // item.
 func (l sourceLines) locateNode(n *yaml.Node) (from, to token.Position) {
 	for n.Kind != yaml.ScalarNode && len(n.Content) > 0 && n.Content[0].Line == n.Line {
@@ -149,16 +148,16 @@ func (l sourceLines) locateNode(n *yaml.Node) (from, to token.Position) {
 	return from, to
 }
 
-// newError returns a mistake in n.
+// newError returns a diagnostic at n.
 func (l sourceLines) newError(n *yaml.Node, format string, args ...any) diag.Diagnostic {
 	from, to := l.locateNode(n)
 	return diag.Diagnostic{Severity: diag.SeverityLevelError, StartPos: from, EndPos: to, Message: fmt.Sprintf(format, args...)}
 }
 
-// yamlErrorLine is how the library for YAML tells where a mistake is.
+// yamlErrorLine matches the line number and message in an error of the YAML library.
 var yamlErrorLine = regexp.MustCompile(`(?m)^(?:yaml: | *)line (\d+): (.*)$`)
 
-// convertYAMLError returns why text is not YAML, each mistake with its line.
+// convertYAMLError converts a YAML error to diagnostics. It returns err if err has no line numbers.
 func convertYAMLError(name string, text []byte, err error) error {
 	var ds diag.Diagnostics
 	for _, m := range yamlErrorLine.FindAllStringSubmatch(err.Error(), -1) {

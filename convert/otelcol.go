@@ -13,8 +13,9 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// Collector converts a configuration of the OpenTelemetry Collector. As there, receivers, exporters
-// and connectors exist once, processors once for each pipeline, and unused components not at all.
+// Collector converts an OpenTelemetry Collector configuration. As in the Collector, receivers,
+// exporters and connectors are shared, each pipeline has its own processors, and unused components
+// are not created.
 func Collector(from Source, kinds []component.Kind) (Result, error) {
 	root, err := parseYAML(from.Name, from.Text)
 	if err != nil {
@@ -43,7 +44,7 @@ func Collector(from Source, kinds []component.Kind) (Result, error) {
 	return c.finish()
 }
 
-// An otelcolConverter is one conversion.
+// An otelcolConverter holds the state of one Collector conversion.
 type otelcolConverter struct {
 	*writer
 	root      *yaml.Node
@@ -76,7 +77,7 @@ var collectorKinds = map[string]string{
 	"exporter.logging":               "otelcol.exporter.debug",
 	"exporter.otlpgrpc":              "otelcol.exporter.otlp",
 	"exporter.prometheusremotewrite": remoteWriteKind,
-	"exporter.prometheus":            "", // it serves a page, unlike divvy's
+	"exporter.prometheus":            "", // it serves a scrape endpoint, unlike divvy's
 	"exporter.loki":                  "", // these two use the network, unlike divvy's
 	"receiver.loki":                  "",
 	"connector.forward":              forwardKind,
@@ -89,7 +90,7 @@ var collectorKinds = map[string]string{
 	"extension.filestorage":          "otelcol.storage.file",
 }
 
-// replacements are the remedies for common components that divvy lacks.
+// replacements suggests alternatives to common components that divvy lacks.
 var replacements = map[string]string{
 	"receivers hostmetrics":  "convert without it, and scrape prometheus.exporter.unix, whose metrics have other names",
 	"receivers kubeletstats": "scrape the kubelet with the receiver prometheus, which gives other metrics",
@@ -112,8 +113,8 @@ func (c *otelcolConverter) findKind(section, typ string) string {
 	return ""
 }
 
-// findInstance returns the component that a reference names, or nil after reporting a mistake.
-// Processors have their pipeline as a scope.
+// findInstance returns the component that a reference names, or nil after reporting an error. The
+// scope of a processor is its pipeline.
 func (c *otelcolConverter) findInstance(section string, reference *yaml.Node, scope string) *instance {
 	if (section == "receivers" || section == "exporters") && get(get(c.root, "connectors"), reference.Value) != nil {
 		section = "connectors"
@@ -257,7 +258,7 @@ func (c *otelcolConverter) noteExtensions(enabled *yaml.Node) {
 	}
 }
 
-// writeLogging converts the Collector's own telemetry, of which the level of its log is kept.
+// writeLogging converts the Collector's own telemetry. Only the log level is kept.
 func (c *otelcolConverter) writeLogging(telemetry *yaml.Node) {
 	for key := range mappingPairs(telemetry) {
 		if key.Value != "logs" {

@@ -87,7 +87,7 @@ func listBlockItems(n *yaml.Node, path string) (items []*yaml.Node) {
 		}
 		return items
 	}
-	// Statements and conditions of OTTL may stand without a group.
+	// OTTL statements and conditions may appear without a group.
 	if group := path[strings.LastIndex(path, "_")+1:]; (group == "statements" || group == "conditions") &&
 		n.Kind == yaml.SequenceNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.ScalarNode {
 		return []*yaml.Node{withSetting(&yaml.Node{}, group, n)}

@@ -48,7 +48,7 @@ func (c *otelcolConverter) writeSettings(n *yaml.Node, t reflect.Type, path stri
 	rest, known := c.writeArguments(adaptSettings(n, path), t, path)
 	kind, _, _ := strings.Cut(path, " ")
 	for key := range mappingPairs(rest) {
-		// Such a setting may be the authentication or TLS, which must not vanish.
+		// A misplaced setting may configure authentication or TLS, so it must not be dropped.
 		if hasKey(c.kinds["otelcol."+kind], key.Value) {
 			c.addError(key, "%s belongs to another level of this component; check its indentation", key.Value)
 			continue

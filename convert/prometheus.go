@@ -16,19 +16,20 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// prometheusOmissionReasons says who does what a collector does not.
+// prometheusOmissionReasons explains the top-level sections that are not converted.
 var prometheusOmissionReasons = map[string]string{
-	"alerting":    "alerts are sent by whoever evaluates the rules, such as Mimir's ruler",
+	"alerting":    "alerts are sent by the ruler that evaluates the rules, such as Mimir's",
 	"rule_files":  "rules are evaluated by a ruler, such as Mimir's: see mimir.rules.kubernetes",
-	"remote_read": "a collector answers no queries",
-	"storage":     "a collector stores only what waits for a receiver",
-	"tracing":     "divvy sends no traces of itself",
+	"remote_read": "a collector does not serve queries",
+	"storage":     "a collector stores only its delivery queue",
+	"tracing":     "divvy does not trace its own operations",
 	"otlp":        "to receive OTLP, add otelcol.receiver.otlp and otelcol.exporter.prometheus",
 	"runtime":     "Go's own variables GOGC and GOMEMLIMIT set this",
 }
 
-// Prometheus converts a configuration of Prometheus, or of its agent. Its scrapes are
-// clustered: nodes of one cluster share the targets. kinds are the components there are.
+// Prometheus converts the configuration of a Prometheus server or agent. The resulting scrapes have
+// clustering enabled, so the nodes of a cluster share the targets. kinds lists the available
+// component types.
 func Prometheus(from Source, kinds []component.Kind) (Result, error) {
 	root, err := parseYAML(from.Name, from.Text)
 	if err != nil {
@@ -40,7 +41,7 @@ func Prometheus(from Source, kinds []component.Kind) (Result, error) {
 	if err := p.includeFiles(from); err != nil {
 		return Result{}, err
 	}
-	errs := graph.Sort(append(p.errs, validatePrometheus(root, p.lines)...)) // before anything is changed
+	errs := graph.Sort(append(p.errs, validatePrometheus(root, p.lines)...)) // before root is modified
 	p.resolveNulls(root)
 	for _, n := range listOf(get(root, "global"), get(root, "scrape_configs")) {
 		removeUnset(n)
@@ -79,11 +80,11 @@ func Prometheus(from Source, kinds []component.Kind) (Result, error) {
 	return r, err
 }
 
-// prometheusConverter is a conversion.
+// A prometheusConverter holds the state of one Prometheus conversion.
 type prometheusConverter struct {
 	*writer
 	root, global *yaml.Node
-	sink         string // where samples go; "": nowhere
+	sink         string // expression for the receiver of samples; "" if there is none
 }
 
 // inheritedIfZero are settings for which zero or "" selects the global value or the default.
@@ -98,7 +99,7 @@ func removeUnset(n *yaml.Node) {
 	n.Content = withoutZero(n, inheritedIfZero...).Content
 }
 
-// noteUnsupportedGlobals notes settings for all jobs that scrapes do not have.
+// noteUnsupportedGlobals reports the global settings that prometheus.scrape does not have.
 func (p *prometheusConverter) noteUnsupportedGlobals() {
 	known := fieldsOf(p.kinds["prometheus.scrape"])
 	for key := range mappingPairs(p.global) {
@@ -110,7 +111,7 @@ func (p *prometheusConverter) noteUnsupportedGlobals() {
 	}
 }
 
-// writeRemoteWrite writes all receivers.
+// writeRemoteWrite writes one component with all remote write endpoints.
 func (p *prometheusConverter) writeRemoteWrite(list *yaml.Node) {
 	kind := "prometheus.remote_write"
 	p.out.WriteString(p.markOrigin(list) + kind + " \"default\" {\n")
@@ -136,7 +137,7 @@ func (p *prometheusConverter) writeRemoteWrite(list *yaml.Node) {
 	p.out.WriteString("}\n\n")
 }
 
-// writeJob writes one job: what finds its targets, the rules, and the scrape.
+// writeJob writes the discovery, relabelling and scrape components of one job.
 func (p *prometheusConverter) writeJob(s *yaml.Node) {
 	job := ""
 	if n := get(s, "job_name"); n != nil {
@@ -179,7 +180,7 @@ func (p *prometheusConverter) writeJob(s *yaml.Node) {
 	p.out.WriteString("clustering {\nenabled = true\n}\n}\n\n")
 }
 
-// writeInheritedSettings writes the settings for all jobs that the job does not have itself.
+// writeInheritedSettings writes the global settings that the job does not override.
 func (p *prometheusConverter) writeInheritedSettings(s *yaml.Node, done []string) {
 	known := fieldsOf(p.kinds["prometheus.scrape"])
 	if get(s, "metric_name_validation_scheme") != nil { // the job's scheme determines the escaping
@@ -195,7 +196,7 @@ func (p *prometheusConverter) writeInheritedSettings(s *yaml.Node, done []string
 	p.writeBody(rest, p.kinds["prometheus.scrape"], done...)
 }
 
-// getSetting returns a setting of a job, or of all; "": neither.
+// getSetting returns a setting of the job, or else its global value, or "".
 func (p *prometheusConverter) getSetting(s *yaml.Node, name string) string {
 	if v := cmp.Or(get(s, name), get(p.global, name)); v != nil {
 		return v.Value
@@ -203,13 +204,13 @@ func (p *prometheusConverter) getSetting(s *yaml.Node, name string) string {
 	return ""
 }
 
-// markSetting marks that what follows comes of that setting, or else of the job.
+// markSetting returns the origin marker of a job's or global setting, or of the job if it is unset.
 func (p *prometheusConverter) markSetting(s *yaml.Node, name string) string {
 	return p.markOrigin(cmp.Or(get(s, name), get(p.global, name), s))
 }
 
-// getIntervalAndTimeout returns interval and timeout of a job. A timeout that is not set for the job is no
-// longer than the interval.
+// getIntervalAndTimeout returns a job's effective values. An inherited timeout is capped at the
+// interval.
 func (p *prometheusConverter) getIntervalAndTimeout(s *yaml.Node) (interval, timeout string) {
 	if interval = p.getSetting(s, "scrape_interval"); interval == "" {
 		interval = "1m"
@@ -228,9 +229,9 @@ func (p *prometheusConverter) getIntervalAndTimeout(s *yaml.Node) (interval, tim
 	return interval, timeout
 }
 
-// writeTargetRules writes the rules for targets, and returns the expression for what they keep.
-// Prometheus gives targets some labels before it applies the rules, and prometheus.scrape
-// does so after them: those that the rules look at are set first.
+// writeTargetRules writes the relabelling rules for targets, and returns the expression for their
+// output. Prometheus sets some target labels before relabelling, but prometheus.scrape sets them
+// afterwards, so extra rules first set the labels that the job's rules read.
 func (p *prometheusConverter) writeTargetRules(s, rules *yaml.Node, label, job, targets string) string {
 	fmt.Fprintf(&p.out, "%sdiscovery.relabel %q {\ntargets = %s\n", p.markOrigin(rules), label, targets)
 	interval, timeout := p.getIntervalAndTimeout(s)
@@ -255,9 +256,9 @@ func (p *prometheusConverter) writeTargetRules(s, rules *yaml.Node, label, job, 
 	return "discovery.relabel." + label + ".output"
 }
 
-// noteManualSharding notes rules that keep the part of the targets that one of several servers scrapes.
+// noteManualSharding reports hashmod rules that divide the targets among several servers.
 func (p *prometheusConverter) noteManualSharding(rules *yaml.Node) {
-	hashes := map[string]int{} // lines of the rules that make them, by label
+	hashes := map[string]int{} // lines of hashmod rules, by target label
 	for _, r := range rules.Content {
 		switch action := strings.ToLower(getText(r, "action", "replace")); action {
 		case "hashmod":
@@ -272,7 +273,7 @@ func (p *prometheusConverter) noteManualSharding(rules *yaml.Node) {
 	}
 }
 
-// getText returns the value of a setting, or otherwise if it is absent.
+// getText returns the value of a setting, or fallback if it is absent.
 func getText(s *yaml.Node, name, fallback string) string {
 	if v := get(s, name); v != nil {
 		return v.Value

@@ -21,7 +21,7 @@ import (
 // A section is a part of a configuration of Prometheus that becomes one component or block.
 type section struct {
 	template string // @ marks the section
-	required string // the least settings that Prometheus accepts
+	required string // the minimal settings that Prometheus accepts
 	kind     string // of the component
 	prefix   string // path of the block in the component
 	// source returns the struct that has the section's settings, and effective the struct in which
@@ -29,7 +29,7 @@ type section struct {
 	source, effective func(*config.Config) any
 }
 
-// requiredDiscoverySettings holds the least valid settings for each type of discovery.
+// requiredDiscoverySettings holds the minimal valid settings for each type of discovery.
 var requiredDiscoverySettings = map[string]string{
 	"aws": "role: ec2, region: r", "ec2": "region: r", "lightsail": "region: r",
 	"ecs": "region: r", "msk": "region: r", "rds": "region: r", "elasticache": "region: r",
@@ -73,7 +73,7 @@ var companions = map[string]string{
 	"username": "password: p", "password": "username: u",
 }
 
-// requiredBlockSettings holds the least valid settings of blocks.
+// requiredBlockSettings holds the minimal valid settings of blocks.
 var requiredBlockSettings = map[string]string{
 	"oauth2": "client_id: c, token_url: 'http://t/'", "selectors": "role: pod", "filters": "name: n, values: [v]",
 	"write_relabel_configs": "target_label: t", "sigv4": "region: r",

@@ -13,14 +13,14 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// promtailOmissionReasons says what becomes of settings that no component has.
+// promtailOmissionReasons explains the top-level sections that are not converted.
 var promtailOmissionReasons = map[string]string{
 	"server":  "flags of divvy run set the address and the level of its log",
-	"tracing": "divvy sends no traces of itself",
+	"tracing": "divvy does not trace its own operations",
 	"options": "divvy has none",
 }
 
-// Settings of Promtail that are read one by one. Each list is that of its documentation.
+// Promtail settings that are handled individually. The lists follow Promtail's documentation.
 var (
 	promtailSettings = []string{"global", "server", "client", "clients", "positions", "scrape_configs", "limits_config", "target_config", "options", "tracing"}
 	promtailJob      = []string{
@@ -33,16 +33,16 @@ var (
 	}
 )
 
-// Promtail converts a configuration of Promtail. Files and the journal go on where Promtail
-// stopped. Relative paths start from the working directory, as with Promtail. kinds are the
-// components there are.
+// Promtail converts a Promtail configuration. File and journal sources resume from Promtail's
+// positions. Paths stay relative to the working directory, as in Promtail. kinds lists the
+// available component types.
 func Promtail(from Source, kinds []component.Kind) (Result, error) {
 	root, err := parseYAML(from.Name, from.Text)
 	if err != nil {
 		return Result{}, err
 	}
 	if get(root, "scrape_configs") == nil && get(root, "clients") == nil {
-		return Result{}, errors.New("this is no configuration of Promtail: it has neither scrape_configs nor clients")
+		return Result{}, errors.New("this is not a Promtail configuration: it has neither scrape_configs nor clients")
 	}
 	from.Dir = ""
 	p := promtailConverter{writer: newWriter(from, kinds), root: root, positions: "/var/log/positions.yaml"}
@@ -89,7 +89,7 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 	return p.finish()
 }
 
-// listOf returns what stands alone, or in a list.
+// listOf returns nodes with each sequence replaced by its items. It skips nil nodes.
 func listOf(nodes ...*yaml.Node) (all []*yaml.Node) {
 	for _, n := range nodes {
 		switch {
@@ -103,12 +103,12 @@ func listOf(nodes ...*yaml.Node) (all []*yaml.Node) {
 	return all
 }
 
-// promtailConverter is a conversion.
+// A promtailConverter holds the state of one Promtail conversion.
 type promtailConverter struct {
 	*writer
 	root      *yaml.Node
 	sinks     []string // receivers of all clients
-	positions string   // Promtail's file
+	positions string   // path of Promtail's positions file
 }
 
 // noteIgnoredSettings reports valid settings of positions and target_config that have no effect.
@@ -129,7 +129,7 @@ func isFalse(n *yaml.Node) bool {
 	return n == nil || n.Decode(&value) == nil && !value
 }
 
-// noteLimits notes limits that components have one by one.
+// noteLimits reports the replacement for each setting of limits_config.
 func (p *promtailConverter) noteLimits(n *yaml.Node) {
 	for key := range mappingPairs(n) {
 		if use := promtailLimits[key.Value]; use != "" {
@@ -140,7 +140,7 @@ func (p *promtailConverter) noteLimits(n *yaml.Node) {
 	}
 }
 
-// writeClient writes one receiver. Each may have labels of its own.
+// writeClient writes a separate loki.write for a client, because each has its own external labels.
 func (p *promtailConverter) writeClient(n *yaml.Node, label string) {
 	n = p.dropZero(n, "batchwait", "batchsize", "timeout")
 	kind := p.kinds["loki.write"]
@@ -168,7 +168,7 @@ func (p *promtailConverter) writeClient(n *yaml.Node, label string) {
 	p.out.WriteString("}\n\n")
 }
 
-// writeRenamed writes settings of n that the arguments of type t have under other names.
+// writeRenamed writes the settings of n that are in names, as the mapped arguments of type t.
 func (p *promtailConverter) writeRenamed(n *yaml.Node, t reflect.Type, names map[string]string) {
 	renamed := &yaml.Node{Kind: yaml.MappingNode}
 	for key, value := range mappingPairs(n) {

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// writeJob writes one job: its sources, and the stages behind them.
+// writeJob writes the sources and pipeline stages of one job.
 func (p *promtailConverter) writeJob(s *yaml.Node) {
 	job := "job"
 	if n := get(s, "job_name"); n != nil {
@@ -82,7 +82,7 @@ func (p *promtailConverter) noteExtraSources(s *yaml.Node) {
 	}
 }
 
-// writeFileSource writes a source of files.
+// writeFileSource writes the components that discover and tail a job's files.
 func (p *promtailConverter) writeFileSource(s *yaml.Node, job, forward string) {
 	discovery := withoutKeys(s, "docker_sd_configs")
 	for _, g := range listOf(get(discovery, "static_configs")) {
@@ -140,8 +140,8 @@ func (p *promtailConverter) writeDocker(s, discovery *yaml.Node, job, forward st
 	p.out.WriteString("}\n\n")
 }
 
-// writeJournal writes a source of systemd's journal. divvy labels its lines with the component as
-// their job, so rules put back what Promtail has.
+// writeJournal writes a systemd journal source. divvy sets the job label to the component ID, so
+// rules restore Promtail's value.
 func (p *promtailConverter) writeJournal(s, n *yaml.Node, job, forward string) {
 	name := &yaml.Node{Kind: yaml.MappingNode}
 	if label := get(get(n, "labels"), "job"); label != nil {
@@ -156,7 +156,7 @@ func (p *promtailConverter) writeJournal(s, n *yaml.Node, job, forward string) {
 	fmt.Fprintf(&p.out, "legacy_position {\nfile = %s\nname = %s\n}\n}\n\n", p.quote(p.positions), p.quote(job))
 }
 
-// formatLabelRules returns rules that give lines these labels, and none of divvy's own.
+// formatLabelRules returns rules that set the given labels and drop divvy's default job label.
 func (p *promtailConverter) formatLabelRules(list *yaml.Node) string {
 	var out strings.Builder
 	if get(list, "job") == nil {
@@ -174,7 +174,7 @@ func (p *promtailConverter) formatLabelRules(list *yaml.Node) string {
 	return out.String()
 }
 
-// writeGELF writes a source that listens for messages of Graylog's format.
+// writeGELF writes a source that listens for GELF messages.
 func (p *promtailConverter) writeGELF(s, n *yaml.Node, job, forward string) {
 	rules := p.writeRuleSet(s, job, p.formatLabelRules(get(n, "labels")))
 	p.openSource("loki.source.gelf", job, forward)
@@ -208,7 +208,7 @@ func withoutUnusedTLS(n *yaml.Node, name string) *yaml.Node {
 // serverNames are HTTP server settings that have another name in the language.
 var serverNames = map[string]string{"tls_config": "tls", "listen_conn_limit": "conn_limit"}
 
-// writePushAPI writes a source that others push to.
+// writePushAPI writes a source that serves Loki's push API.
 func (p *promtailConverter) writePushAPI(s, n *yaml.Node, job, forward string) {
 	kind := p.kinds["loki.source.api"]
 	p.openWithRules(s, "loki.source.api", job, forward)
@@ -231,7 +231,7 @@ func (p *promtailConverter) writeServer(n *yaml.Node, kind reflect.Type, source 
 		} else if name, ok := strings.CutPrefix(key.Value, "http_"); ok {
 			http.Content = append(http.Content, newScalar(cmp.Or(serverNames[name], name), key), value)
 		} else {
-			p.addNote(key, "server > %s is left out: lines come over HTTP", key.Value)
+			p.addNote(key, "server > %s is left out: logs are received only over HTTP", key.Value)
 		}
 	}
 	if get(http, "listen_port") == nil {
@@ -242,12 +242,12 @@ func (p *promtailConverter) writeServer(n *yaml.Node, kind reflect.Type, source 
 	p.out.WriteString("}\n}\n\n")
 }
 
-// openSource begins a source.
+// openSource writes the start of a source block. The caller closes the block.
 func (p *promtailConverter) openSource(kind, job, forward string) {
 	fmt.Fprintf(&p.out, "%s %q {\nforward_to = %s\n", kind, p.allocateLabel(kind, job), forward)
 }
 
-// openWithRules begins a source that applies the rules of its job itself.
+// openWithRules is like openSource for a source that applies the job's relabelling rules itself.
 func (p *promtailConverter) openWithRules(s *yaml.Node, kind, job, forward string) {
 	rules := p.writeRuleSet(s, job, "")
 	if p.openSource(kind, job, forward); rules != "" {
@@ -302,8 +302,8 @@ func (p *promtailConverter) relabelTargets(s *yaml.Node, job, targets string) st
 	return "discovery.relabel." + label + ".output"
 }
 
-// writeRuleSet writes the rules of a job behind first, for a source that applies them to lines, and
-// returns the expression for them; "": there are none.
+// writeRuleSet writes first and then the job's rules, for a source that applies them to log lines.
+// It returns the expression for the rules, or "" if there are none.
 func (p *promtailConverter) writeRuleSet(s *yaml.Node, job, first string) string {
 	rules := get(s, "relabel_configs")
 	if rules == nil && first == "" {
@@ -318,7 +318,7 @@ func (p *promtailConverter) writeRuleSet(s *yaml.Node, job, first string) string
 	return "loki.relabel." + label + ".rules"
 }
 
-// newScalar returns a text in the place of another node.
+// newScalar returns a scalar node with the position of at.
 func newScalar(text string, at *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: at.Line, Column: at.Column}
 }
@@ -330,7 +330,7 @@ func withSetting(n *yaml.Node, name string, value *yaml.Node) *yaml.Node {
 	return out
 }
 
-// withoutKeys returns a mapping without some of its settings.
+// withoutKeys returns a copy of a mapping without the named keys.
 func withoutKeys(n *yaml.Node, names ...string) *yaml.Node {
 	out := &yaml.Node{Kind: yaml.MappingNode, Line: n.Line, Column: n.Column}
 	for key, value := range mappingPairs(n) {

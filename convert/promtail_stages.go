@@ -15,7 +15,7 @@ import (
 // stageNames are stages that have another name in the language.
 var stageNames = map[string]string{"labeldrop": "label_drop", "labelallow": "label_keep"}
 
-// valuesOnlyStages consist of values alone.
+// valuesOnlyStages lists the stages whose whole configuration becomes the values argument.
 var valuesOnlyStages = map[string]bool{"labels": true, "label_drop": true, "label_keep": true, "static_labels": true, "structured_metadata": true}
 
 // writeStages writes a block for each stage of a list.

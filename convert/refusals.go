@@ -18,9 +18,9 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// validatePrometheus returns everything for which Prometheus refuses a configuration. Its own code
-// decides. But that stops at the first mistake and rarely knows the place, so it is given the
-// parts one by one.
+// validatePrometheus returns all errors for which Prometheus rejects a configuration. It uses
+// Prometheus' own loader, which stops at the first error and rarely reports a position, so each
+// part is loaded separately.
 func validatePrometheus(root *yaml.Node, l sourceLines) diag.Diagnostics {
 	root = withoutUnsupportedDiscovery(root)
 	c := checker{l}
@@ -38,8 +38,8 @@ func validatePrometheus(root *yaml.Node, l sourceLines) diag.Diagnostics {
 	return graph.Sort(found)
 }
 
-// withoutUnsupportedDiscovery returns root without what this build cannot judge: ways of discovery that it
-// does not have.
+// withoutUnsupportedDiscovery returns root without the discovery types that this build lacks and
+// therefore cannot validate.
 func withoutUnsupportedDiscovery(root *yaml.Node) *yaml.Node {
 	known := settingsOf(reflect.TypeFor[config.ScrapeConfig]())
 	out := withoutKeys(root, "scrape_configs")
@@ -67,7 +67,7 @@ func withoutUnsupportedDiscovery(root *yaml.Node) *yaml.Node {
 	return out
 }
 
-// tryDecode returns why Prometheus does not accept n as a value of type t.
+// tryDecode decodes n as type t like Prometheus, and returns only the error.
 func tryDecode(n *yaml.Node, t reflect.Type) error {
 	n = withExplicitNulls(n)
 	fillRegions(n, t)
@@ -79,7 +79,7 @@ func tryDecode(n *yaml.Node, t reflect.Type) error {
 	if err == nil || t.Name() == "" {
 		return err
 	}
-	return errors.New(strings.ReplaceAll(err.Error(), "into "+t.String(), "into "+t.Kind().String())) // see plainly
+	return errors.New(strings.ReplaceAll(err.Error(), "into "+t.String(), "into "+t.Kind().String())) // see simplifyError
 }
 
 // withExplicitNulls returns a copy of n in which nulls are spelled out, because the encoder
@@ -123,11 +123,11 @@ func settingsOf(t reflect.Type) map[string]reflect.Type {
 	return out
 }
 
-// A checker finds the places of mistakes.
+// A checker locates the errors in a Prometheus configuration.
 type checker struct{ lines sourceLines }
 
-// checkValue returns what is wrong with n, which is the setting called name or a part of it, as a
-// value of type t: its smallest parts that are refused.
+// checkValue returns an error for each of the smallest invalid parts of n as type t. n is the
+// setting name or a part of it.
 func (c checker) checkValue(name string, n *yaml.Node, t reflect.Type) diag.Diagnostics {
 	if tryDecode(n, t) == nil {
 		return nil
@@ -138,7 +138,7 @@ func (c checker) checkValue(name string, n *yaml.Node, t reflect.Type) diag.Diag
 	return diag.Diagnostics{c.locateError(name, n, func() error { return tryDecode(n, t) })}
 }
 
-// checkChildren examines each setting or item of n.
+// checkChildren checks each setting or item of n.
 func (c checker) checkChildren(name string, n *yaml.Node, t reflect.Type) (found diag.Diagnostics) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -169,8 +169,8 @@ func (c checker) checkChildren(name string, n *yaml.Node, t reflect.Type) (found
 	return found
 }
 
-// checkWithGlobals examines the items of a list with the global settings, without which none is
-// complete. What is wrong by itself is left to examine.
+// checkWithGlobals checks each item of a list together with the global settings that it inherits.
+// Items that are invalid on their own are left to checkValue.
 func (c checker) checkWithGlobals(root *yaml.Node, list string, t reflect.Type) (found diag.Diagnostics) {
 	var global []*yaml.Node
 	if n := get(root, "global"); n != nil && tryDecode(n, reflect.TypeFor[config.GlobalConfig]()) == nil {
@@ -188,14 +188,14 @@ func (c checker) checkWithGlobals(root *yaml.Node, list string, t reflect.Type) 
 	return found
 }
 
-// checkUniqueNames returns a mistake for each item of a list whose name an earlier one has.
+// checkUniqueNames returns an error for each item of a list with a duplicate name.
 func (c checker) checkUniqueNames(root *yaml.Node, list, name string) (found diag.Diagnostics) {
 	first := map[string]int{}
 	for _, item := range listOf(get(root, list)) {
 		switch n := get(item, name); {
 		case n == nil || n.Value == "":
 		case first[n.Value] > 0:
-			found = append(found, c.lines.newError(n, "%s %q is used before, in %s; give each its own", name, n.Value, c.lines.formatLocation(first[n.Value], n.Line)))
+			found = append(found, c.lines.newError(n, "%s %q is already used in %s; choose a unique name", name, n.Value, c.lines.formatLocation(first[n.Value], n.Line)))
 		default:
 			first[n.Value] = n.Line
 		}
@@ -203,8 +203,8 @@ func (c checker) checkUniqueNames(root *yaml.Node, list, name string) (found dia
 	return found
 }
 
-// locateError returns what refused says as a mistake of n, or of the smallest part of n without which
-// it has nothing to say.
+// locateError returns the error of validate at the smallest part of n whose removal fixes it, or
+// else at n.
 func (c checker) locateError(name string, n *yaml.Node, validate func() error) diag.Diagnostic {
 	message := simplifyError(name, validate())
 	at := n
@@ -231,7 +231,7 @@ func (c checker) locateError(name string, n *yaml.Node, validate func() error) d
 	return c.lines.newError(at, "%s", message)
 }
 
-// Words of the library for YAML, and of Go, in messages.
+// Type errors of the YAML library, and descriptions of the Go types in them.
 var (
 	wrongType        = regexp.MustCompile("^cannot unmarshal !!\\w+(?: `(.*)`)? into (.+)$")
 	typeDescriptions = []struct{ prefix, word string }{
@@ -240,7 +240,7 @@ var (
 	}
 )
 
-// simplifyError returns what err says about the setting called name in words of a configuration.
+// simplifyError rewrites a decoding error for the setting name without Go's type names.
 func simplifyError(name string, err error) string {
 	text := strings.TrimPrefix(err.Error(), "yaml: unmarshal errors:\n")
 	text, _, _ = strings.Cut(strings.TrimPrefix(text, "yaml: "), "\n")

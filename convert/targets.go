@@ -7,7 +7,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// writeTargets writes what finds the targets of a job, and returns the expression for them.
+// writeTargets writes the discovery components of a job, and returns the expression for its
+// targets.
 func (w *writer) writeTargets(s *yaml.Node, label string) string {
 	var lists []string
 	if static := get(s, "static_configs"); static != nil {
@@ -35,7 +36,7 @@ func (w *writer) writeTargets(s *yaml.Node, label string) string {
 	return "concat(" + strings.Join(lists, ", ") + ")"
 }
 
-// listDiscoverySettings returns the settings for all ways to find targets.
+// listDiscoverySettings returns the *_sd_configs name for each discovery component.
 func (w *writer) listDiscoverySettings() (names []string) {
 	for kind := range w.kinds {
 		if name, ok := strings.CutPrefix(kind, "discovery."); ok {

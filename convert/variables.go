@@ -130,7 +130,7 @@ func convertReference(reference string) (expr string, ok bool) {
 // configureExpansion determines whether the file is written for -config.expand-env, which is
 // assumed if it refers to an environment variable or has an escaped reference, $${…}.
 func (p *promtailConverter) configureExpansion() {
-	escaped := map[*yaml.Node]string{} // values with references to capture groups, which are no variables
+	escaped := map[*yaml.Node]string{} // values that may refer to capture groups, which are not variables
 	var scalars []*yaml.Node
 	keys := map[*yaml.Node]bool{}
 	walkNodes(p.root, map[*yaml.Node]bool{}, func(n *yaml.Node) {
