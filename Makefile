@@ -1,16 +1,16 @@
-# divvy: make help lists what there is.
+# divvy: make help lists the targets.
 SHELL := /bin/bash
 
 export GO ?= go
 VERSION ?= $(shell ./.ci/version)
 COMMIT  ?= $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 DATE    ?= $(shell TZ=UTC git show -s --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null)
-# The second version is for libraries that read theirs before main does anything.
+# The second version is for libraries that read it before main runs.
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT) -X main.date=$(DATE) \
   -X github.com/prometheus/common/version.Version=$(VERSION)
 export CGO_ENABLED ?= 0
 
-# A released binary names no folder of the machine that built it. Tests and the demo
+# A released binary contains no paths of the machine that built it. Tests and the demo
 # leave the flag out, since with it every dependency is compiled a second time.
 TRIM ?= -trimpath
 
@@ -24,7 +24,7 @@ NO_DWARF = -gcflags=all=-dwarf=false
 export GOFLAGS := $(filter-out $(NO_DWARF),$(shell $(GO) env GOFLAGS)) $(NO_DWARF)
 
 # GOFMT runs gofmt on all Go files, also where there is no git, as in an unpacked
-# archive. Folders such as .cache are left out.
+# archive. Directories such as .cache are skipped.
 GOFMT = find . -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt
 
 .DEFAULT_GOAL := help
@@ -53,11 +53,11 @@ TEST   = '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
 check: .cache/ci format ## the quick loop: changed packages and their importers; see CONTRIBUTING.md
 	@'$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/arch
 
-test: .cache/ci ## what CI runs; needs root
+test: .cache/ci ## all steps of CI; needs root
 	@./.ci/install
 	@'$(RUNNER)' steps programs lint api unit race mixin package slots e2e kube ui
 
-long: .cache/ci ## what takes too long for make test; needs root; ALLOY= names Alloy's program
+long: .cache/ci ## the steps that take too long for make test; needs root; ALLOY= names Alloy's program
 	@./.ci/install
 	@'$(RUNNER)' steps typecheck tagged faro lint-heavy race-rest seeds cortex debian soak-slots soak fuzz
 
@@ -72,7 +72,7 @@ DIST     ?= dist
 RELEASED  = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The full variant also has the exporters for CloudWatch and MongoDB.
 FULL = $(filter linux/%,$(RELEASED))
-# All packed files get the time of the commit, so that packing them again gives the same bytes.
+# All packaged files get the time of the commit, so that packages are reproducible.
 PACK = cd packaging && $(GO) run . -version '$(VERSION)' -time $(shell git show -s --format=%ct 2>/dev/null || echo 0) -source .. -native ../divvy
 
 release: build ## packages, archives and the image of all platforms in dist; see docs/install.md
@@ -95,7 +95,7 @@ package: build .cache/ci ## the same for this machine only; make e2e then runs t
 	$(PACK) -out .cache/dist $$($(GO) env GOOS)/$$($(GO) env GOARCH)=../divvy
 	cd packaging && $(TEST) -- -count=1 ./...
 
-bench: ## divvy beside vmagent and Prometheus: one fleet, one sink, one table; BENCH= takes flags (-list, -scenario)
+bench: ## compare divvy with vmagent and Prometheus on the same targets and receiver; BENCH= takes flags (-list, -scenario)
 	./bench/run.sh $(BENCH)
 
 update: ## rewrite golden files; read the diff before committing it
@@ -111,5 +111,5 @@ hooks: ## run make check before every commit
 fmt: ## format the code
 	$(GOFMT) -w
 
-clean: ## remove what was built
+clean: ## remove build outputs
 	rm -rf divvy dist cover.out cover.html .cache bench/.cache e2e/kubeserver/.cache packaging/.cache

@@ -7,7 +7,7 @@ programs: build kubeserver $(addprefix .cache/,prometheus promtool victoria-logs
 
 kubeserver: $(addprefix $(KUBESERVER)/,apiserver etcd kubelet)
 
-# BUILD writes the target, from any folder.
+# BUILD writes the target, from any directory.
 BUILD = $(COMPILE) build -ldflags '-s -w' -o '$(CURDIR)/$@'
 
 $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go

@@ -1,10 +1,10 @@
 # The steps of make test and make long. Each one also runs alone.
 
-# PACKAGES are all but the tests over real processes.
+# PACKAGES are all packages except the end-to-end tests.
 PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
 
 # make race covers the packages that use goroutines, locks or HTTP, and otel. It leaves
-# the others to make long, and also those that link the clients of Kubernetes or of clouds,
+# the others to make long, as well as the packages that link Kubernetes or cloud clients,
 # because the detector needs every dependency compiled again.
 HEAVY = cmd/divvy cmd/divvy/fleet components $(addprefix components/,exporter finders kubernetes loki otelcol) convert examples \
   discovery/kubelet fleet/lookup fleet/lookup/kube logs/kube logs/kubeevents logs/podlogs otel/detect otel/members rules \
@@ -54,7 +54,7 @@ race: .cache/ci ## short tests under the race detector; RACED= names the package
 
 MIXIN = deploy/mixin
 
-mixin: .cache/promtool ## alerts, each both ways
+mixin: .cache/promtool ## test each alert, both firing and not firing
 	.cache/promtool check rules $(MIXIN)/alerts.yaml $(MIXIN)/rules.yaml
 	.cache/promtool test rules $(MIXIN)/alerts_test.yaml
 
@@ -74,7 +74,7 @@ e2e: .cache/ci programs ## the other tests of the built binary; needs make packa
 kube: .cache/ci programs ## the other tests with a real Kubernetes API server
 	@$(E2E) -run Kubernetes -skip Slot -timeout 20m -at-once 12
 
-ui: .cache/ci build ## the pages of real nodes in Chromium; pictures in e2e/ui/screenshots
+ui: .cache/ci build ## the pages of real nodes in Chromium; screenshots in e2e/ui/screenshots
 	@cd e2e/ui && $(TEST) -v -repeat-after-stall -- . -count=1 -binary=../../divvy
 
 # Steps of make long.
@@ -125,5 +125,5 @@ soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten 
 	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
 	@$(LONG_E2E) -run Kubernetes -skip Slot -at-once 12 -long-trouble
 
-fuzz: ## fuzz every parser of outside data for T each (default 30s); WITHOUT= names folders to leave out
+fuzz: ## fuzz every parser of external data for T each (default 30s); WITHOUT= names directories to skip
 	@./.ci/fuzz $(or $(T),30s) $(WITHOUT)
