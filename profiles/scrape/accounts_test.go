@@ -11,13 +11,13 @@ import (
 
 func TestBalanceCountsTheForwardedProfiles(t *testing.T) {
 	flow := live.NewFlow()
-	perform(t, 4, func(cfg *Config) { cfg.Flow = flow }, func(b *band) {
-		b.leave("a")
-		pass(time.Minute)
+	runClusterWith(t, 4, func(cfg *Config) { cfg.Flow = flow }, func(tc *testCluster) {
+		tc.leave("a")
+		advanceTime(time.Minute)
 		synctest.Wait()
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		want := accounting.Counts{Out: int64(len(b.pushes))}
+		tc.mu.Lock()
+		defer tc.mu.Unlock()
+		want := accounting.Counts{Out: int64(len(tc.received))}
 		if got := flow.Ledger().CountAdded(accounting.Profiles); got != want || got.Out == 0 {
 			t.Errorf("got %+v, want %+v", got, want)
 		}

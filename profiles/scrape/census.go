@@ -8,20 +8,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// census is which targets a pool has, in short. It belongs to Pool.mu.
-type census struct {
+// targetDigest is which targets a pool has, in short. It belongs to Pool.mu.
+type targetDigest struct {
 	digest  owner.SetDigest
 	changed time.Time // when digest changed last
 }
 
-// countLocked takes the census anew. It needs mu.
-func (p *Pool) countLocked(now time.Time) {
+// updateDigestLocked takes the census anew. It needs mu.
+func (p *Pool) updateDigestLocked(now time.Time) {
 	var digest owner.SetDigest
 	for _, key := range p.order {
 		digest = digest.Add(key)
 	}
-	if digest != p.census.digest || p.census.changed.IsZero() {
-		p.census = census{digest: digest, changed: now}
+	if digest != p.targetSet.digest || p.targetSet.changed.IsZero() {
+		p.targetSet = targetDigest{digest: digest, changed: now}
 	}
 }
 
@@ -31,7 +31,7 @@ func (p *Pool) Census() status.Census {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return status.Census{
-		Count: len(p.order), Digest: p.census.digest, Interval: p.set.cfg.Interval, Changed: p.census.changed,
+		Count: len(p.order), Digest: p.targetSet.digest, Interval: p.set.cfg.Interval, Changed: p.targetSet.changed,
 	}
 }
 
@@ -46,10 +46,10 @@ func (p *Pool) Discovered(key owner.Key) (telemetry.Labels, bool) {
 // without what is secret in them.
 func (p *Pool) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	p.mu.Lock()
-	found := p.found
+	discovered := p.discovered
 	p.mu.Unlock()
 	origins := map[owner.Key]telemetry.Labels{}
-	for _, f := range found {
+	for _, f := range discovered {
 		if key := owner.TargetKey(f); wanted(key) {
 			origins[key] = status.HideLabels(f)
 		}

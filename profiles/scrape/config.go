@@ -53,13 +53,13 @@ type Config struct {
 
 	// SendMessage sends a note to the pool of the same name on another node, which
 	// gets it by ReceiveMessage, or not. It returns at once. Nil: there is nobody.
-	SendMessage func(node string, note []byte)
+	SendMessage func(node string, message []byte)
 
 	// Reaches reports whether notes to a node may arrive. Nil: none may.
 	Reaches func(node string) bool
 
 	// Deprecated: Use SendMessage.
-	Tell func(node string, note []byte)
+	Tell func(node string, message []byte)
 }
 
 // A Type is one sort of profile.
@@ -76,8 +76,8 @@ type Limits struct {
 }
 
 const (
-	defaultBody    = 16 << 20
-	defaultProfile = 64 << 20
+	defaultBodyLimit    = 16 << 20
+	defaultProfileLimit = 64 << 20
 )
 
 // Validate reports everything that is wrong with c, joined. It changes nothing.
@@ -99,36 +99,36 @@ func (c *Config) Validate() error {
 			fail("type of profile %q has no name, or that of another one", t.Name)
 		}
 		seen[t.Name] = true
-		if t.Lasts && c.seconds() < 1 {
-			fail("profile %s cannot last %s: it takes whole seconds, and must end before the next one", t.Name, c.lasting())
+		if t.Lasts && c.profileSeconds() < 1 {
+			fail("profile %s cannot last %s: it takes whole seconds, and must end before the next one", t.Name, c.profileDuration())
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// lasting returns how long profiles last that do.
-func (c *Config) lasting() time.Duration {
+// profileDuration returns how long profiles last that do.
+func (c *Config) profileDuration() time.Duration {
 	if c.Lasting > 0 {
 		return c.Lasting
 	}
 	return c.Interval - time.Second
 }
 
-// seconds returns the same as a number, which is all that targets understand.
-func (c *Config) seconds() int { return int(c.lasting() / time.Second) }
+// profileSeconds returns the same as a number, which is all that targets understand.
+func (c *Config) profileSeconds() int { return int(c.profileDuration() / time.Second) }
 
-// body returns the limit on the bytes of an answer.
-func (l *Limits) body() int64 {
+// maxBodyBytes returns the limit on the bytes of an answer.
+func (l *Limits) maxBodyBytes() int64 {
 	if l.Body > 0 {
 		return l.Body
 	}
-	return defaultBody
+	return defaultBodyLimit
 }
 
-// profile returns the limit on the bytes of a profile.
-func (l *Limits) profile() int64 {
+// maxProfileBytes returns the limit on the bytes of a profile.
+func (l *Limits) maxProfileBytes() int64 {
 	if l.Profile > 0 {
 		return l.Profile
 	}
-	return defaultProfile
+	return defaultProfileLimit
 }

@@ -12,14 +12,14 @@ import (
 	"sync"
 )
 
-// fetch asks a target for a profile and returns the answer's body, which is to
+// fetchProfile asks a target for a profile and returns the answer's body, which is to
 // be given back after use. ctx bounds the whole answer, so that one that drips
 // does not outlast it.
-func (s *settings) fetch(ctx context.Context, address, shown string) (*body, error) {
+func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL string) (*responseBody, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
 	if err != nil {
 		// The parser's own error quotes parts of the URL, passwords among them.
-		return nil, fmt.Errorf("parse URL %q: it has an invalid address or scheme", shown)
+		return nil, fmt.Errorf("parse URL %q: it has an invalid address or scheme", redactedURL)
 	}
 	req.Header = http.Header{"Accept-Encoding": {"identity"}, "User-Agent": {userAgent}}
 	resp, err := s.client.Do(req)
@@ -31,19 +31,19 @@ func (s *settings) fetch(ctx context.Context, address, shown string) (*body, err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
-		return nil, refusal(resp)
+		return nil, newStatusError(resp)
 	}
 	b := s.bodies.get()
-	if err := b.read(ctx, resp.Body, s.cfg.Limits.body()); err != nil {
+	if err := b.readAll(ctx, resp.Body, s.cfg.Limits.maxBodyBytes()); err != nil {
 		s.bodies.put(b)
 		return nil, err
 	}
 	return b, nil
 }
 
-// refusal says what a target answered instead of a profile. Targets say in a
+// newStatusError says what a target answered instead of a profile. Targets say in a
 // line why they refuse, such as that another profile is being taken.
-func refusal(resp *http.Response) error {
+func newStatusError(resp *http.Response) error {
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
 	line, _, _ := strings.Cut(strings.TrimSpace(string(text)), "\n")
 	if len(line) > 120 || strings.HasPrefix(line, "<") || strings.HasPrefix(line, strconv.Itoa(resp.StatusCode)) {
@@ -58,29 +58,29 @@ func refusal(resp *http.Response) error {
 // largeBytes is the size beyond which a body needs one of few places. So a
 // hundred targets with endless bodies take as much memory as a few.
 const (
-	largeBytes  = 1 << 20
-	largePlaces = 4
+	largeBytes     = 1 << 20
+	maxLargeBodies = 4
 )
 
 var errBodyLimit = errors.New("answer is larger than allowed")
 
-// A body is an answer's bytes.
-type body struct {
-	bytes []byte
-	large chan struct{} // the places of large bodies
-	taken bool          // it has one of them
+// A responseBody is an answer's bytes.
+type responseBody struct {
+	bytes     []byte
+	permits   chan struct{} // the places of large bodies
+	hasPermit bool          // it has one of them
 }
 
-// read reads r to its end. If that becomes large it waits for a place.
-func (b *body) read(ctx context.Context, r io.Reader, limit int64) error {
+// readAll reads r to its end. If that becomes large it waits for a place.
+func (b *responseBody) readAll(ctx context.Context, r io.Reader, limit int64) error {
 	done, err := b.readUpTo(r, min(limit, largeBytes))
 	if done || err != nil {
 		return err
 	}
 	if limit > largeBytes {
 		select {
-		case b.large <- struct{}{}:
-			b.taken = true
+		case b.permits <- struct{}{}:
+			b.hasPermit = true
 		case <-ctx.Done():
 			return fmt.Errorf("wait for room for a large profile: %w", ctx.Err())
 		}
@@ -92,7 +92,7 @@ func (b *body) read(ctx context.Context, r io.Reader, limit int64) error {
 }
 
 // readUpTo reads until the end of r, or until there are limit bytes.
-func (b *body) readUpTo(r io.Reader, limit int64) (done bool, err error) {
+func (b *responseBody) readUpTo(r io.Reader, limit int64) (done bool, err error) {
 	for int64(len(b.bytes)) < limit {
 		if len(b.bytes) == cap(b.bytes) {
 			b.bytes = append(b.bytes, 0)[:len(b.bytes)]
@@ -109,26 +109,26 @@ func (b *body) readUpTo(r io.Reader, limit int64) (done bool, err error) {
 	return false, nil
 }
 
-// bodies lends the memory of bodies, which is used again.
-type bodies struct {
-	free  sync.Pool
-	large chan struct{}
+// bodyPool lends the memory of bodies, which is used again.
+type bodyPool struct {
+	free    sync.Pool
+	permits chan struct{}
 }
 
-func newBodies() *bodies { return &bodies{large: make(chan struct{}, largePlaces)} }
+func newBodyPool() *bodyPool { return &bodyPool{permits: make(chan struct{}, maxLargeBodies)} }
 
-func (p *bodies) get() *body {
-	if b, ok := p.free.Get().(*body); ok {
+func (p *bodyPool) get() *responseBody {
+	if b, ok := p.free.Get().(*responseBody); ok {
 		return b
 	}
-	return &body{bytes: make([]byte, 0, 16<<10), large: p.large}
+	return &responseBody{bytes: make([]byte, 0, 16<<10), permits: p.permits}
 }
 
-func (p *bodies) put(b *body) {
-	if b.taken {
-		<-b.large
+func (p *bodyPool) put(b *responseBody) {
+	if b.hasPermit {
+		<-b.permits
 	}
-	if b.taken = false; cap(b.bytes) > largeBytes {
+	if b.hasPermit = false; cap(b.bytes) > largeBytes {
 		return
 	}
 	b.bytes = b.bytes[:0]

@@ -10,34 +10,34 @@ import (
 	"github.com/divvy-collector/divvy/profiles/scrape/wire"
 )
 
-// An item is the unit of a handover: one source of a target.
-type item struct {
+// A handoverItem is the unit of a handover: one source of a target.
+type handoverItem struct {
 	t *target
-	s *source
+	s *profileSource
 }
 
 // newDriver returns the driver of p, which is guarded by mu. It has no timeout because a job limits
 // its own wait, which begins when the profile has been fetched.
-func (p *Pool) newDriver(cfg Config) *ownership.Driver[item, inheritance] {
-	return ownership.NewDriver(ownership.Config[inheritance]{
+func (p *Pool) newDriver(cfg Config) *ownership.Driver[handoverItem, deltaState] {
+	return ownership.NewDriver(ownership.Config[deltaState]{
 		Self: cfg.Self, Reaches: cfg.Reaches, Send: p.outbox.Say,
-		Encode: func(x inheritance) ([]byte, string) { return x.base, x.gap }, Decode: decodeInheritance,
-	}, func(x item) ownership.Item[inheritance] {
-		return ownership.Item[inheritance]{Custody: &x.s.custody, Spot: x.t.id.spot(), Part: x.s.req.name, Interval: p.set.cfg.Interval}
-	}, p.applyLocked)
+		Encode: func(x deltaState) ([]byte, string) { return x.base, x.gapComment }, Decode: decodeDeltaState,
+	}, func(x handoverItem) ownership.Item[deltaState] {
+		return ownership.Item[deltaState]{Custody: &x.s.custody, Spot: x.t.id.spot(), Part: x.s.req.name, Interval: p.set.cfg.Interval}
+	}, p.applyStepLocked)
 }
 
-func decodeInheritance(m handover.Message) (inheritance, error) {
+func decodeDeltaState(m handover.Message) (deltaState, error) {
 	base, err := wire.ParseBaseline(bytes.Clone(m.State))
-	return inheritance{base: base, gap: m.Remark}, err
+	return deltaState{base: base, gapComment: m.Remark}, err
 }
 
-// applyLocked performs a step of the custody of a source. It needs mu.
-func (p *Pool) applyLocked(x item, step handover.Step[inheritance]) {
+// applyStepLocked performs a step of the custody of a source. It needs mu.
+func (p *Pool) applyStepLocked(x handoverItem, step handover.Step[deltaState]) {
 	switch step.Do {
 	case handover.Wait:
 		x.s.endWait()
-		x.s.arrived = make(chan struct{})
+		x.s.baselineReady = make(chan struct{})
 	case handover.Start:
 		x.s.endWait()
 	case handover.Finish: // a profile in flight is discarded: the new owner's delta contains it
@@ -71,21 +71,21 @@ func (p *Pool) driveLocked(f func()) {
 }
 
 // markLostLocked records that t is no longer this node's. It needs mu.
-func (p *Pool) markLostLocked(t *target, hasHeir bool) {
-	if t.mine && hasHeir {
+func (p *Pool) markLostLocked(t *target, hasSuccessor bool) {
+	if t.isOwned && hasSuccessor {
 		p.set.metrics.moved.Inc()
 	}
-	t.mine = false
+	t.isOwned = false
 }
 
-// leave sends all baselines to the next owners. No slot is served any more.
-func (p *Pool) leave() {
+// handOverAll sends all baselines to the next owners. No slot is served any more.
+func (p *Pool) handOverAll() {
 	p.mu.Lock()
 	p.driveLocked(func() {
 		p.driver.Close()
 		for _, t := range p.targets {
 			for _, s := range t.sources {
-				if p.driver.Leave(item{t, s}) {
+				if p.driver.Leave(handoverItem{t, s}) {
 					p.markLostLocked(t, true)
 				}
 			}
@@ -96,13 +96,13 @@ func (p *Pool) leave() {
 }
 
 // ReceiveMessage handles messages from another node's pool of the same name. It returns at once.
-func (p *Pool) ReceiveMessage(from string, note []byte) {
+func (p *Pool) ReceiveMessage(from string, message []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.deaf {
+	if p.closed {
 		return
 	}
-	messages := post.Decode(p.set.log, from, note)
+	messages := post.Decode(p.set.log, from, message)
 	p.clock.Align(handover.FindScheduled(messages))
 	p.driveLocked(func() {
 		for _, m := range messages {
@@ -118,10 +118,10 @@ func (p *Pool) receiveLocked(from string, m handover.Message) {
 		return
 	}
 	for _, s := range t.sources {
-		if s.req.name != m.Part || s.req.counters == nil || !p.driver.Validate(item{t, s}, from, m) {
+		if s.req.name != m.Part || s.req.counters == nil || !p.driver.Validate(handoverItem{t, s}, from, m) {
 			continue
 		}
-		if accepted, err := p.driver.Receive(item{t, s}, m); err != nil {
+		if accepted, err := p.driver.Receive(handoverItem{t, s}, m); err != nil {
 			p.set.log.Warn("cannot decode baseline from peer", "peer", from, "err", err)
 		} else if accepted && len(m.State) > 0 {
 			p.set.metrics.received.Inc()

@@ -13,15 +13,15 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-func TestSettledFleetTakesEveryProfileOnce(t *testing.T) {
-	play(t, 30, func(b *band) {
+func TestStableClusterScrapesEveryProfileOnce(t *testing.T) {
+	runCluster(t, 30, func(tc *testCluster) {
 		start := time.Now()
-		pass(10 * interval)
-		b.expectWhole(start, time.Now().Add(-interval), nil)
-		if n := b.metric("divvy_profile_targets"); n != 30 {
+		advanceTime(10 * interval)
+		tc.checkComplete(start, time.Now().Add(-interval), nil)
+		if n := tc.sumMetric("divvy_profile_targets"); n != 30 {
 			t.Errorf("%v targets owned", n)
 		}
-		if n := b.metric("divvy_profile_slots_missed_total") + b.metric("divvy_profiles_failed_total"); n > 0 {
+		if n := tc.sumMetric("divvy_profile_slots_missed_total") + tc.sumMetric("divvy_profiles_failed_total"); n > 0 {
 			t.Errorf("%v slots missed or profiles failed", n)
 		}
 	})
@@ -30,43 +30,43 @@ func TestSettledFleetTakesEveryProfileOnce(t *testing.T) {
 // Moves by plan lose nothing and count nothing twice: baselines go along, and
 // profiles of the CPU in flight are finished by the node that began them.
 func TestPlannedMovesKeepEveryDelta(t *testing.T) {
-	play(t, 40, func(b *band) {
+	runCluster(t, 40, func(tc *testCluster) {
 		start := time.Now()
-		b.join("d")
-		pass(22 * time.Second)
-		b.leave("a")
-		pass(3 * time.Second)
-		b.join("e")
-		b.leave("d")
-		pass(4 * time.Second)
-		b.join("a") // again
-		b.leave("b")
-		pass(70 * time.Second)
-		b.expectWhole(start, time.Now().Add(-interval), nil)
-		received := b.metric("divvy_profile_baselines_received_total")
-		if moved := b.metric("divvy_profile_targets_moved_total"); moved < 15 || received < moved {
+		tc.join("d")
+		advanceTime(22 * time.Second)
+		tc.leave("a")
+		advanceTime(3 * time.Second)
+		tc.join("e")
+		tc.leave("d")
+		advanceTime(4 * time.Second)
+		tc.join("a") // again
+		tc.leave("b")
+		advanceTime(70 * time.Second)
+		tc.checkComplete(start, time.Now().Add(-interval), nil)
+		received := tc.sumMetric("divvy_profile_baselines_received_total")
+		if moved := tc.sumMetric("divvy_profile_targets_moved_total"); moved < 15 || received < moved {
 			t.Errorf("%v targets moved, %v baselines received", moved, received)
 		}
-		if n := b.metric("divvy_profile_slots_missed_total") + b.metric("divvy_profiles_failed_total"); n > 0 {
+		if n := tc.sumMetric("divvy_profile_slots_missed_total") + tc.sumMetric("divvy_profiles_failed_total"); n > 0 {
 			t.Errorf("%v slots missed or profiles failed", n)
 		}
-		if n := b.metric("divvy_profile_deltas_begun_total"); n != 40 {
+		if n := tc.sumMetric("divvy_profile_deltas_begun_total"); n != 40 {
 			t.Errorf("%v deltas begun; want 40", n)
 		}
 	})
 }
 
-func TestStandingAsideKeepsEveryDelta(t *testing.T) {
-	play(t, 20, func(b *band) {
+func TestRejoinWithoutRestartKeepsEveryDelta(t *testing.T) {
+	runCluster(t, 20, func(tc *testCluster) {
 		start := time.Now()
-		b.members["b"] = owner.Member{Name: "b", Until: start.Round(0).Add(lead)}
-		b.agree()
-		pass(2 * time.Minute)
-		b.members["b again"] = owner.Member{Name: "b", From: time.Now().Round(0).Add(lead)}
-		b.agree()
-		pass(4 * interval)
-		b.expectWhole(start, time.Now().Add(-interval), nil)
-		if moved, begun := b.metric("divvy_profile_targets_moved_total"), b.metric("divvy_profile_deltas_begun_total"); moved == 0 || begun != 20 {
+		tc.members["b"] = owner.Member{Name: "b", Until: start.Round(0).Add(lead)}
+		tc.publishView()
+		advanceTime(2 * time.Minute)
+		tc.members["b again"] = owner.Member{Name: "b", From: time.Now().Round(0).Add(lead)}
+		tc.publishView()
+		advanceTime(4 * interval)
+		tc.checkComplete(start, time.Now().Add(-interval), nil)
+		if moved, begun := tc.sumMetric("divvy_profile_targets_moved_total"), tc.sumMetric("divvy_profile_deltas_begun_total"); moved == 0 || begun != 20 {
 			t.Errorf("%v targets moved, %v deltas begun", moved, begun)
 		}
 	})
@@ -75,26 +75,26 @@ func TestStandingAsideKeepsEveryDelta(t *testing.T) {
 // A node leaves right after it has got a target from another one that leaves, before the
 // baseline has arrived: that goes on to the third.
 func TestBaselineFollowsATargetThatMovesTwice(t *testing.T) {
-	play(t, 40, func(b *band) {
+	runCluster(t, 40, func(tc *testCluster) {
 		start := time.Now()
-		rest := owner.NewView(b.members["b"], b.members["c"])
-		for _, h := range b.hosts {
+		rest := owner.NewView(tc.members["b"], tc.members["c"])
+		for _, h := range tc.hosts {
 			key := owner.TargetKey(labels.FromStrings("__address__", h))
 			slot := owner.NextSlot(key, interval, start.Round(0).Add(lead))
-			if heir, _ := rest.Owner(key, slot); b.owner(h) != "a" || heir.Name != "b" {
+			if successor, _ := rest.Owner(key, slot); tc.ownerOf(h) != "a" || successor.Name != "b" {
 				continue
 			}
-			b.members["a"] = owner.Member{Name: "a", Until: slot.Add(-10 * time.Millisecond)}
-			b.members["b"] = owner.Member{Name: "b", Until: slot.Add(10 * time.Millisecond)}
-			b.agree()
-			pass(time.Until(b.members["a"].Until))
-			b.stop("a")
-			pass(time.Until(b.members["b"].Until))
-			b.stop("b")
-			pass(5 * interval)
-			list := b.of(h, "memory")
+			tc.members["a"] = owner.Member{Name: "a", Until: slot.Add(-10 * time.Millisecond)}
+			tc.members["b"] = owner.Member{Name: "b", Until: slot.Add(10 * time.Millisecond)}
+			tc.publishView()
+			advanceTime(time.Until(tc.members["a"].Until))
+			tc.stop("a")
+			advanceTime(time.Until(tc.members["b"].Until))
+			tc.stop("b")
+			advanceTime(5 * interval)
+			list := tc.profilesOf(h, "memory")
 			for i, u := range list[1:] { // the delta after the moves contains that of the slot between them
-				if gap := u.at.Add(-u.took).Sub(list[i].at); gap != 0 || u.value != u.took.Milliseconds() {
+				if gap := u.at.Add(-u.duration).Sub(list[i].at); gap != 0 || u.value != u.duration.Milliseconds() {
 					t.Errorf("%s: a hole of %s before %+v", h, gap, u)
 				}
 			}
@@ -108,27 +108,27 @@ func TestBaselineFollowsATargetThatMovesTwice(t *testing.T) {
 }
 
 // Random histories of planned changes.
-func TestPlannedHistoriesKeepEveryDelta(t *testing.T) {
+func TestRandomPlannedChangesKeepEveryDelta(t *testing.T) {
 	for seed := range uint64(3) {
-		play(t, 20, func(b *band) {
+		runCluster(t, 20, func(tc *testCluster) {
 			r := rand.New(rand.NewPCG(seed, 5))
 			start := time.Now()
 			for serial := range 10 {
 				names := []string{}
-				for name := range b.players {
+				for name := range tc.nodes {
 					names = append(names, name)
 				}
 				slices.Sort(names)
 				if len(names) < 2 || len(names) < 6 && r.IntN(2) == 0 {
-					b.join(fmt.Sprintf("n%d", serial))
+					tc.join(fmt.Sprintf("n%d", serial))
 				} else {
-					b.leave(names[r.IntN(len(names))])
+					tc.leave(names[r.IntN(len(names))])
 				}
-				pass(time.Duration(r.IntN(20000)) * time.Millisecond)
+				advanceTime(time.Duration(r.IntN(20000)) * time.Millisecond)
 			}
-			pass(60 * time.Second)
-			b.expectWhole(start, time.Now().Add(-interval), nil)
-			if b.t.Failed() {
+			advanceTime(60 * time.Second)
+			tc.checkComplete(start, time.Now().Add(-interval), nil)
+			if tc.t.Failed() {
 				t.Errorf("seed %d", seed)
 			}
 		})
@@ -137,67 +137,67 @@ func TestPlannedHistoriesKeepEveryDelta(t *testing.T) {
 
 // A crash loses what was counted since the last delta of its targets, and the
 // delta after that says so. Nothing is invented, and nothing comes twice.
-func TestCrashIsMarkedAndNotInvented(t *testing.T) {
-	play(t, 40, func(b *band) {
+func TestCrashLeavesMarkedGap(t *testing.T) {
+	runCluster(t, 40, func(tc *testCluster) {
 		orphans := map[string]bool{}
-		for _, h := range b.hosts {
-			orphans[h] = b.owner(h) == "b"
+		for _, h := range tc.hosts {
+			orphans[h] = tc.ownerOf(h) == "b"
 		}
-		b.crash("b", 4*time.Second)
-		pass(6 * interval)
-		for _, h := range b.hosts {
+		tc.crash("b", 4*time.Second)
+		advanceTime(6 * interval)
+		for _, h := range tc.hosts {
 			marked := 0
-			list := b.of(h, "memory")
+			list := tc.profilesOf(h, "memory")
 			for i, u := range list[1:] {
-				gap := u.at.Add(-u.took).Sub(list[i].at)
+				gap := u.at.Add(-u.duration).Sub(list[i].at)
 				if len(u.comments) > 0 {
 					marked++
 				}
-				if gap < 0 || gap > 0 && (len(u.comments) == 0 || gap > interval+5*time.Second) || u.value != u.took.Milliseconds() {
+				if gap < 0 || gap > 0 && (len(u.comments) == 0 || gap > interval+5*time.Second) || u.value != u.duration.Milliseconds() {
 					t.Errorf("%s: a hole of %s before %+v", h, gap, u)
 				}
 			}
 			if want := map[bool]int{true: 1}[orphans[h]]; marked != want {
 				t.Errorf("%s: %d deltas are marked; want %d", h, marked, want)
 			}
-			cpu := b.of(h, "process_cpu")
+			cpu := tc.profilesOf(h, "process_cpu")
 			for i, u := range cpu[1:] {
-				if hole := u.at.Add(-u.took).Sub(cpu[i].at); hole < 0 || hole > interval+interval+5*time.Second {
-					t.Errorf("%s: %s between profiles of the CPU", h, hole)
+				if gap := u.at.Add(-u.duration).Sub(cpu[i].at); gap < 0 || gap > interval+interval+5*time.Second {
+					t.Errorf("%s: %s between profiles of the CPU", h, gap)
 				}
 			}
 		}
-		if n := b.metric("divvy_profile_slots_caught_up_total"); n == 0 {
+		if n := tc.sumMetric("divvy_profile_slots_caught_up_total"); n == 0 {
 			t.Error("no slot was caught up")
 		}
 	})
 }
 
 // A note that is lost makes a hole, which is marked; not a delta too much.
-func TestLostNoteIsMarked(t *testing.T) {
-	play(t, 40, func(b *band) {
-		b.mu.Lock()
-		b.lose = true
-		b.mu.Unlock()
+func TestLostMessageLeavesMarkedGap(t *testing.T) {
+	runCluster(t, 40, func(tc *testCluster) {
+		tc.mu.Lock()
+		tc.dropMessages = true
+		tc.mu.Unlock()
 		before := map[string]string{}
-		for _, h := range b.hosts {
-			before[h] = b.owner(h)
+		for _, h := range tc.hosts {
+			before[h] = tc.ownerOf(h)
 		}
-		b.join("d")
-		pass(6 * interval)
+		tc.join("d")
+		advanceTime(6 * interval)
 		gaps := map[string]bool{}
-		for _, h := range b.hosts {
-			if b.owner(h) != before[h] {
+		for _, h := range tc.hosts {
+			if tc.ownerOf(h) != before[h] {
 				gaps[h] = true
 			}
 		}
 		if len(gaps) == 0 {
 			t.Fatal("nothing moved")
 		}
-		for _, h := range b.hosts {
-			list := b.of(h, "memory")
+		for _, h := range tc.hosts {
+			list := tc.profilesOf(h, "memory")
 			for i, u := range list[1:] {
-				gap := u.at.Add(-u.took).Sub(list[i].at)
+				gap := u.at.Add(-u.duration).Sub(list[i].at)
 				if gap < 0 || (gap > 0) != (len(u.comments) > 0) || gap > 0 && !gaps[h] {
 					t.Errorf("%s: a hole of %s before %+v", h, gap, u)
 				}
@@ -207,16 +207,16 @@ func TestLostNoteIsMarked(t *testing.T) {
 }
 
 // What a pool is told when it has ended begins nothing: nobody would wait for it.
-func TestPoolThatHasEndedTakesNoBaselines(t *testing.T) {
-	play(t, 20, func(b *band) {
-		pool := b.players["a"].pool
-		b.kill("a")
+func TestStoppedPoolIgnoresBaselines(t *testing.T) {
+	runCluster(t, 20, func(tc *testCluster) {
+		pool := tc.nodes["a"].pool
+		tc.stopAndWait("a")
 		offered := 0
 		for key, target := range pool.targets {
 			slot := owner.NextSlot(key, interval, time.Now().Round(0))
 			for _, s := range target.sources {
 				x, _ := s.custody.Take(s.custody.Term())
-				if x.base == nil || !pool.set.owns(owner.Spot{Key: key}, slot) {
+				if x.base == nil || !pool.set.ownsSlot(owner.Spot{Key: key}, slot) {
 					continue
 				}
 				offered++

@@ -27,31 +27,31 @@ const (
 // secondsParam is the parameter that makes a profile last.
 const secondsParam = "seconds"
 
-// An identity is what a target is after the defaults of the configuration were
+// A targetIdentity is what a target is after the defaults of the configuration were
 // applied to it. It is immutable; a change of the configuration makes another
 // one for the same target.
-type identity struct {
-	key      owner.Key
-	fetch    owner.Key // as in owner.Spot
-	place    owner.Place
-	url      string           // where its profiles are, as it may be shown
-	job      string           // label job
-	shown    telemetry.Labels // its public labels, without passwords
-	requests []*request
+type targetIdentity struct {
+	key           owner.Key
+	fetch         owner.Key // as in owner.Spot
+	place         owner.Place
+	url           string           // where its profiles are, as it may be shown
+	job           string           // label job
+	displayLabels telemetry.Labels // its public labels, without passwords
+	requests      []*profileRequest
 }
 
-func (id *identity) spot() owner.Spot {
+func (id *targetIdentity) spot() owner.Spot {
 	return owner.Spot{Key: id.key, Fetch: id.fetch, Place: id.place}
 }
 
-// A request is one type of profile of one target. It is immutable.
-type request struct {
-	name     string // of the type, in the configuration
-	url      string
-	shownURL string           // without its password
-	labels   telemetry.Labels // of the series, those for rules included
-	seconds  int              // how long the profile lasts; 0: it is taken at once
-	counters []string         // values that count from the start of the process; nil: none
+// A profileRequest is one type of profile of one target. It is immutable.
+type profileRequest struct {
+	name        string // of the type, in the configuration
+	url         string
+	redactedURL string           // without its password
+	labels      telemetry.Labels // of the series, those for rules included
+	seconds     int              // how long the profile lasts; 0: it is taken at once
+	counters    []string         // values that count from the start of the process; nil: none
 }
 
 // countersOf returns the values that count from the start of the process, by the kind
@@ -66,11 +66,11 @@ func countersOf(kind string) []string {
 	return nil
 }
 
-// identify applies cfg to a discovered target. The labels that decide the key
+// newIdentity applies cfg to a discovered target. The labels that decide the key
 // are the discovered ones, so that the key, and with it the owner and the slots,
 // does not change with a default.
-func identify(cfg *Config, found telemetry.Target) (*identity, error) {
-	lb := labels.NewBuilder(found)
+func newIdentity(cfg *Config, discovered telemetry.Target) (*targetIdentity, error) {
+	lb := labels.NewBuilder(discovered)
 	setDefault(lb, model.JobLabel, cfg.JobName)
 	setDefault(lb, model.SchemeLabel, cfg.Scheme)
 	setDefault(lb, prefixLabel, cfg.PathPrefix)
@@ -83,19 +83,19 @@ func identify(cfg *Config, found telemetry.Target) (*identity, error) {
 		return nil, err
 	}
 	setDefault(lb, model.InstanceLabel, lb.Get(model.AddressLabel))
-	setDefault(lb, profiles.LabelService, inferService(found))
+	setDefault(lb, profiles.LabelService, inferService(discovered))
 	all := lb.Labels()
-	if err := all.Validate(validValue); err != nil {
+	if err := all.Validate(checkLabelValue); err != nil {
 		return nil, err
 	}
-	id := &identity{key: owner.TargetKey(found), fetch: owner.FetchKey(found), job: all.Get(model.JobLabel), shown: status.HideLabels(public(all))}
-	id.place = owner.PlaceOf(found)
+	id := &targetIdentity{key: owner.TargetKey(discovered), fetch: owner.FetchKey(discovered), job: all.Get(model.JobLabel), displayLabels: status.HideLabels(publicLabels(all))}
+	id.place = owner.PlaceOf(discovered)
 	id.url = status.HidePasswords(targetURL(cfg, all, "", 0))
-	id.request(cfg, all)
+	id.addRequests(cfg, all)
 	return id, nil
 }
 
-func validValue(l labels.Label) error {
+func checkLabelValue(l labels.Label) error {
 	if !model.LabelValue(l.Value).IsValid() {
 		return fmt.Errorf("label %s has an invalid value %q", l.Name, l.Value)
 	}
@@ -133,25 +133,25 @@ func completeAddress(lb *labels.Builder) error {
 
 // inferService returns the name of the service that a target is part of, by what
 // its discovery knows.
-func inferService(found telemetry.Target) string {
+func inferService(discovered telemetry.Target) string {
 	const meta = model.MetaLabelPrefix
-	if name := found.Get(meta + "kubernetes_pod_annotation_pyroscope_io_service_name"); name != "" {
+	if name := discovered.Get(meta + "kubernetes_pod_annotation_pyroscope_io_service_name"); name != "" {
 		return name
 	}
-	namespace, container := found.Get(meta+"kubernetes_namespace"), found.Get(meta+"kubernetes_pod_container_name")
+	namespace, container := discovered.Get(meta+"kubernetes_namespace"), discovered.Get(meta+"kubernetes_pod_container_name")
 	if namespace != "" && container != "" {
 		return namespace + "/" + container
 	}
 	for _, label := range []string{"docker_container_name", "dockerswarm_container_label_service_name", "dockerswarm_service_name"} {
-		if name := found.Get(meta + label); name != "" {
+		if name := discovered.Get(meta + label); name != "" {
 			return name
 		}
 	}
 	return "unspecified"
 }
 
-// public returns the labels that do not begin with two underscores.
-func public(all telemetry.Labels) telemetry.Labels {
+// publicLabels returns the labels that do not begin with two underscores.
+func publicLabels(all telemetry.Labels) telemetry.Labels {
 	lb := labels.NewBuilder(labels.EmptyLabels())
 	all.Range(func(l labels.Label) {
 		if !strings.HasPrefix(l.Name, model.ReservedLabelPrefix) {
@@ -161,9 +161,9 @@ func public(all telemetry.Labels) telemetry.Labels {
 	return lb.Labels()
 }
 
-// request adds what is asked of the target: a request for each type, but for
+// addRequests adds what is asked of the target: a request for each type, but for
 // those that a label of the target makes the same.
-func (id *identity) request(cfg *Config, all telemetry.Labels) {
+func (id *targetIdentity) addRequests(cfg *Config, all telemetry.Labels) {
 	seen := map[string]bool{}
 	for _, t := range cfg.Types {
 		r := newRequest(cfg, all, t)
@@ -176,24 +176,24 @@ func (id *identity) request(cfg *Config, all telemetry.Labels) {
 
 // newRequest makes the request for one type. A target that names its profile
 // decides by that name how it is taken.
-func newRequest(cfg *Config, all telemetry.Labels, t Type) *request {
+func newRequest(cfg *Config, all telemetry.Labels, t Type) *profileRequest {
 	lb := labels.NewBuilder(all)
 	setDefault(lb, profiles.LabelName, t.Name)
 	setDefault(lb, pathLabel, t.Path)
-	named := lb.Get(profiles.LabelName)
-	kind, byTarget := strings.CutPrefix(named, "godeltaprof_")
+	name := lb.Get(profiles.LabelName)
+	kind, isDelta := strings.CutPrefix(name, "godeltaprof_")
 	lb.Set(profiles.LabelName, kind)
 	seconds := 0
 	for _, other := range cfg.Types {
-		if other.Name == named && other.Lasts {
-			seconds = cfg.seconds()
+		if other.Name == name && other.Lasts {
+			seconds = cfg.profileSeconds()
 		}
 	}
-	r := &request{name: t.Name, url: targetURL(cfg, all, lb.Get(pathLabel), seconds)}
-	r.shownURL, r.seconds = status.HidePasswords(r.url), secondsOf(r.url)
+	r := &profileRequest{name: t.Name, url: targetURL(cfg, all, lb.Get(pathLabel), seconds)}
+	r.redactedURL, r.seconds = status.HidePasswords(r.url), secondsOf(r.url)
 	if counters := countersOf(kind); counters != nil {
 		lb.Set(profiles.LabelDelta, "false")
-		if !byTarget && r.seconds == 0 {
+		if !isDelta && r.seconds == 0 {
 			r.counters = counters
 		}
 	}
@@ -238,8 +238,8 @@ func secondsOf(text string) int {
 	return max(seconds, 0)
 }
 
-// shortened returns the URL of the same profile, lasting less.
-func (r *request) shortened(seconds int) string {
+// urlWithSeconds returns the URL of the same profile, lasting less.
+func (r *profileRequest) urlWithSeconds(seconds int) string {
 	u, err := url.Parse(r.url)
 	if err != nil || seconds == r.seconds {
 		return r.url
@@ -250,9 +250,9 @@ func (r *request) shortened(seconds int) string {
 	return u.String()
 }
 
-// lasts returns how long the profile lasts if it begins late by that much; false
+// fitDuration returns how long the profile lasts if it begins late by that much; false
 // if it would not end before the next slot. A second is left for the answer.
-func (r *request) lasts(late, interval time.Duration) (seconds int, ok bool) {
+func (r *profileRequest) fitDuration(late, interval time.Duration) (seconds int, ok bool) {
 	if r.seconds == 0 || late <= owner.Tick(interval) {
 		return r.seconds, true
 	}

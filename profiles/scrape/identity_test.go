@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// defaults is a configuration with the usual types.
-func defaults() *Config {
+// defaultConfig is a configuration with the usual types.
+func defaultConfig() *Config {
 	return &Config{
 		JobName: "j", Interval: 15 * time.Second, Timeout: time.Second, Scheme: "http",
 		Types: []Type{
@@ -22,13 +22,13 @@ func defaults() *Config {
 }
 
 func TestRequestsFollowConfigurationAndLabels(t *testing.T) {
-	f := func(change func(*Config), found []string, want ...string) {
+	f := func(change func(*Config), discovered []string, want ...string) {
 		t.Helper()
-		cfg := defaults()
+		cfg := defaultConfig()
 		if change != nil {
 			change(cfg)
 		}
-		id, err := identify(cfg, labels.FromStrings(found...))
+		id, err := newIdentity(cfg, labels.FromStrings(discovered...))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,12 +54,12 @@ func TestRequestsFollowConfigurationAndLabels(t *testing.T) {
 		"memory http://a:1/debug/pprof/allocs?seconds=3&x=9&x=2", "process_cpu http://a:1/debug/pprof/profile?seconds=3&x=9&x=2")
 }
 
-func TestDeltasAreMadeWhereTargetsDoNot(t *testing.T) {
-	f := func(found []string, types Type, counters bool, delta string) {
+func TestDeltasAreComputedOnlyForCumulativeProfiles(t *testing.T) {
+	f := func(discovered []string, types Type, counters bool, delta string) {
 		t.Helper()
-		cfg := defaults()
+		cfg := defaultConfig()
 		cfg.Types = []Type{types}
-		id, err := identify(cfg, labels.FromStrings(append(found, "__address__", "a:1")...))
+		id, err := newIdentity(cfg, labels.FromStrings(append(discovered, "__address__", "a:1")...))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -77,15 +77,15 @@ func TestDeltasAreMadeWhereTargetsDoNot(t *testing.T) {
 }
 
 func TestLabelsOfProfiles(t *testing.T) {
-	f := func(found []string, want ...string) {
+	f := func(discovered []string, want ...string) {
 		t.Helper()
-		id, err := identify(defaults(), labels.FromStrings(append(found, "__address__", "a:1")...))
+		id, err := newIdentity(defaultConfig(), labels.FromStrings(append(discovered, "__address__", "a:1")...))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for i := 0; i < len(want); i += 2 {
 			if got := id.requests[0].labels.Get(want[i]); got != want[i+1] {
-				t.Errorf("%v: %s is %q; want %q", found, want[i], got, want[i+1])
+				t.Errorf("%v: %s is %q; want %q", discovered, want[i], got, want[i+1])
 			}
 		}
 	}
@@ -98,12 +98,12 @@ func TestLabelsOfProfiles(t *testing.T) {
 	f([]string{"__meta_dockerswarm_service_name", "w"}, "service_name", "w")
 }
 
-func TestTargetsThatCannotBeAreRefused(t *testing.T) {
-	f := func(want string, found ...string) {
+func TestInvalidTargetsAreRejected(t *testing.T) {
+	f := func(want string, discovered ...string) {
 		t.Helper()
-		id, err := identify(defaults(), labels.FromStrings(found...))
+		id, err := newIdentity(defaultConfig(), labels.FromStrings(discovered...))
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v gives %+v, %v; want %q", found, id, err, want)
+			t.Errorf("%v gives %+v, %v; want %q", discovered, id, err, want)
 		}
 	}
 	f("no address", "job", "x")
@@ -118,8 +118,8 @@ func TestTargetsThatCannotBeAreRefused(t *testing.T) {
 func TestLateProfilesAreShorter(t *testing.T) {
 	f := func(seconds int, late, interval time.Duration, want int, ok bool) {
 		t.Helper()
-		r := &request{url: "http://a/p?seconds=14&x=1", seconds: seconds}
-		if got, fits := r.lasts(late, interval); got != want || fits != ok {
+		r := &profileRequest{url: "http://a/p?seconds=14&x=1", seconds: seconds}
+		if got, fits := r.fitDuration(late, interval); got != want || fits != ok {
 			t.Errorf("%d s, %s late: %d, %t; want %d, %t", seconds, late, got, fits, want, ok)
 		}
 	}
@@ -130,8 +130,8 @@ func TestLateProfilesAreShorter(t *testing.T) {
 	f(14, 13500*time.Millisecond, 15*time.Second, 0, false)
 	f(0, 14*time.Second, 15*time.Second, 0, true)
 	f(5, 3*time.Second, 15*time.Second, 5, true)
-	r := &request{url: "http://a/p?seconds=14&x=1", seconds: 14}
-	if got := r.shortened(3); got != "http://a/p?seconds=3&x=1" {
+	r := &profileRequest{url: "http://a/p?seconds=14&x=1", seconds: 14}
+	if got := r.urlWithSeconds(3); got != "http://a/p?seconds=3&x=1" {
 		t.Error(got)
 	}
 }

@@ -25,34 +25,34 @@ import (
 // mu guards what configuration and discovery decide. A profile that begins takes
 // a copy of that as a job; no sink and no network is waited for under mu.
 type Pool struct {
-	clock    *schedule.Clock
-	benches  chan *bench // as many as there are processors
-	wg       supervise.Group
-	outbox   *post.Outbox
-	root     context.Context // of every request; cancelled when Run can wait no more
-	cut      context.CancelFunc
-	stopping chan struct{} // closed when no slot is served any more
+	clock          *schedule.Clock
+	workspaces     chan *workspace // as many as there are processors
+	wg             supervise.Group
+	outbox         *post.Outbox
+	requestCtx     context.Context // of every request; cancelled when Run can wait no more
+	cancelRequests context.CancelFunc
+	stopping       chan struct{} // closed when no slot is served any more
 
-	mu      sync.Mutex
-	set     *settings
-	sink    profiles.Sink
-	found   []telemetry.Target
-	targets map[owner.Key]*target
-	order   []owner.Key
-	census  census // of order
-	deaf    bool   // messages come too late
-	driver  *ownership.Driver[item, inheritance]
-	timer   *time.Timer // advances driver; nil: it was never needed
+	mu         sync.Mutex
+	set        *poolSettings
+	sink       profiles.Sink
+	discovered []telemetry.Target
+	targets    map[owner.Key]*target
+	order      []owner.Key
+	targetSet  targetDigest // of order
+	closed     bool         // messages come too late
+	driver     *ownership.Driver[handoverItem, deltaState]
+	timer      *time.Timer // advances driver; nil: it was never needed
 }
 
 // A target is one thing to take profiles of.
 type target struct {
-	id      *identity // guarded by the pool's mu, as the others below
-	sources []*source // of id.requests, in their order
-	mine    bool      // the last slot was ours
+	id      *targetIdentity  // guarded by the pool's mu, as the others below
+	sources []*profileSource // of id.requests, in their order
+	isOwned bool             // the last slot was ours
 
-	pastMu sync.Mutex // guards past
-	past   status.Past
+	historyMu sync.Mutex // guards past
+	history   status.Past
 }
 
 // New returns a pool without targets and with a sink that drops everything.
@@ -71,20 +71,20 @@ func New(cfg Config) (*Pool, error) {
 		outbox: post.New(cfg.SendMessage), stopping: make(chan struct{}),
 	}
 	p.driver = p.newDriver(cfg)
-	if set.metrics, err = newMetrics(cfg.Registry, p.owned); err != nil {
+	if set.metrics, err = newMetrics(cfg.Registry, p.countOwned); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	p.root, p.cut = context.WithCancel(context.Background())
+	p.requestCtx, p.cancelRequests = context.WithCancel(context.Background())
 	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serveLocked, Lock: &p.mu})
-	p.benches = make(chan *bench, runtime.GOMAXPROCS(0))
-	for range cap(p.benches) {
-		p.benches <- newBench()
+	p.workspaces = make(chan *workspace, runtime.GOMAXPROCS(0))
+	for range cap(p.workspaces) {
+		p.workspaces <- newWorkspace()
 	}
 	return p, nil
 }
 
-// owned counts the targets whose slots are ours now.
-func (p *Pool) owned() float64 {
+// countOwned counts the targets whose slots are ours now.
+func (p *Pool) countOwned() float64 {
 	p.mu.Lock()
 	spots, view, self := make([]owner.Spot, len(p.order)), p.set.cfg.View.Load(), p.set.cfg.Self
 	for i, key := range p.order {
@@ -117,7 +117,7 @@ func (p *Pool) Update(cfg Config) error {
 	if set.client != before.client {
 		before.client.CloseIdleConnections()
 	}
-	p.syncLocked()
+	p.syncTargetsLocked()
 	return nil
 }
 
@@ -130,26 +130,26 @@ func (p *Pool) SetSink(s profiles.Sink) {
 
 // SetTargets replaces the targets. Those with equal keys are one. Of a target
 // that stays what is remembered stays.
-func (p *Pool) SetTargets(found []telemetry.Target) {
+func (p *Pool) SetTargets(discovered []telemetry.Target) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.found = found
-	p.syncLocked()
+	p.discovered = discovered
+	p.syncTargetsLocked()
 }
 
-// syncLocked brings the targets in line with what was found and with the
+// syncTargetsLocked brings the targets in line with what was found and with the
 // configuration. It needs mu.
-func (p *Pool) syncLocked() {
+func (p *Pool) syncTargetsLocked() {
 	before := p.targets
-	p.targets = make(map[owner.Key]*target, len(p.found))
+	p.targets = make(map[owner.Key]*target, len(p.discovered))
 	p.order = p.order[:0]
-	entries := make([]schedule.Entry, 0, len(p.found))
-	for _, f := range p.found {
+	entries := make([]schedule.Entry, 0, len(p.discovered))
+	for _, f := range p.discovered {
 		key := owner.TargetKey(f)
 		if p.targets[key] != nil {
 			continue // a duplicate
 		}
-		id, err := identify(&p.set.cfg, f)
+		id, err := newIdentity(&p.set.cfg, f)
 		if err != nil {
 			p.set.log.Error("target is left out", "target", status.HideLabels(f).String(), "err", err)
 			continue
@@ -158,25 +158,25 @@ func (p *Pool) syncLocked() {
 		if t == nil {
 			t = &target{}
 		}
-		t.become(id)
+		t.setIdentity(id)
 		p.targets[key] = t
 		p.order = append(p.order, key)
-		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Place: id.place, Labels: id.shown, Interval: p.set.cfg.Interval, Continuous: true})
+		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Place: id.place, Labels: id.displayLabels, Interval: p.set.cfg.Interval, Continuous: true})
 	}
 	p.clock.Set(entries)
-	p.countLocked(time.Now())
+	p.updateDigestLocked(time.Now())
 }
 
-// become gives a target its new identity. A source whose request asks for the
+// setIdentity gives a target its new identity. A source whose request asks for the
 // same stays.
-func (t *target) become(id *identity) {
-	sources := make([]*source, len(id.requests))
+func (t *target) setIdentity(id *targetIdentity) {
+	sources := make([]*profileSource, len(id.requests))
 	for i, r := range id.requests {
-		at := slices.IndexFunc(t.sources, func(s *source) bool { return s.req.name == r.name && s.req.url == r.url })
+		at := slices.IndexFunc(t.sources, func(s *profileSource) bool { return s.req.name == r.name && s.req.url == r.url })
 		if at >= 0 {
 			sources[i] = t.sources[at]
 		} else {
-			sources[i] = &source{}
+			sources[i] = &profileSource{}
 		}
 		sources[i].req = r
 	}
@@ -191,17 +191,17 @@ func (p *Pool) Run(ctx context.Context) error {
 	p.outbox.Attach(ctx)
 	p.clock.Run(ctx)
 	close(p.stopping)
-	p.leave()
+	p.handOverAll()
 	p.mu.Lock()
 	set := p.set
 	p.mu.Unlock()
 	if set.cfg.Drain > 0 {
-		defer time.AfterFunc(set.cfg.Drain, p.cut).Stop()
+		defer time.AfterFunc(set.cfg.Drain, p.cancelRequests).Stop()
 	}
 	p.wg.Wait()
-	p.cut()
+	p.cancelRequests()
 	p.mu.Lock()
-	p.deaf = true
+	p.closed = true
 	p.mu.Unlock()
 	p.outbox.Flush() // what was passed on since leave
 	set.client.CloseIdleConnections()
@@ -215,14 +215,14 @@ func (p *Pool) serveLocked(r schedule.Round) {
 	p.driveLocked(func() {
 		for _, d := range r.Due {
 			if t := p.targets[d.Key]; t != nil {
-				p.startLocked(t, d)
+				p.startSlotLocked(t, d)
 			}
 		}
 		for _, l := range r.Lost {
 			if t := p.targets[l.Key]; t != nil && l.Slots == 1 {
 				p.markLostLocked(t, l.Owner != "")
 				for _, s := range t.sources {
-					p.driver.Release(item{t, s}, l.Slot, l.Owner, false)
+					p.driver.Release(handoverItem{t, s}, l.Slot, l.Owner, false)
 				}
 			}
 		}
@@ -230,98 +230,98 @@ func (p *Pool) serveLocked(r schedule.Round) {
 	})
 }
 
-// startLocked starts the profiles of a slot. It needs mu.
-func (p *Pool) startLocked(t *target, d schedule.Due) {
-	t.mine = true
-	tn := &turn{
-		slot: d.Slot, began: time.Now(), requests: t.id.requests,
-		results: make([]result, len(t.sources)), left: len(t.sources),
+// startSlotLocked starts the profiles of a slot. It needs mu.
+func (p *Pool) startSlotLocked(t *target, d schedule.Due) {
+	t.isOwned = true
+	scrape := &slotScrape{
+		slot: d.Slot, started: time.Now(), requests: t.id.requests,
+		results: make([]jobResult, len(t.sources)), remaining: len(t.sources),
 	}
 	for i, s := range t.sources {
 		if s.req.counters != nil {
-			p.driver.Acquire(item{t, s}, d.Slot, d.From)
+			p.driver.Acquire(handoverItem{t, s}, d.Slot, d.From)
 		}
 		j := &job{
-			set: p.set, sink: p.sink, t: t, s: s, req: s.req, turn: tn, at: i,
-			key: d.Key, spot: t.id.spot(), slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp, made: tn.began,
-			term: s.custody.Term(), arrived: s.arrived,
+			set: p.set, sink: p.sink, t: t, s: s, req: s.req, scrape: scrape, index: i,
+			key: d.Key, spot: t.id.spot(), slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp, started: scrape.started,
+			term: s.custody.Term(), baselineReady: s.baselineReady,
 		}
 		switch {
-		case s.working >= maxWorking:
-			p.settleLocked(j, result{err: errStuck, lost: true})
+		case s.pending >= maxPending:
+			p.finishJobLocked(j, jobResult{err: errSinkBlocked, missed: true})
 		case !s.busy:
-			p.beginLocked(j)
+			p.startJobLocked(j)
 		case s.next == nil:
 			s.next = j
 		default:
-			p.settleLocked(j, result{err: errBusy, lost: true})
+			p.finishJobLocked(j, jobResult{err: errBusy, missed: true})
 		}
 	}
 }
 
-// maxWorking is how many profiles of one source may wait for the receivers.
-const maxWorking = 2
+// maxPending is how many profiles of one source may wait for the receivers.
+const maxPending = 2
 
-// beginLocked starts a job, unless it would run into the next slot. It needs mu.
-func (p *Pool) beginLocked(j *job) {
+// startJobLocked starts a job, unless it would run into the next slot. It needs mu.
+func (p *Pool) startJobLocked(j *job) {
 	var fits bool
-	if j.seconds, fits = j.req.lasts(j.late, j.set.cfg.Interval); !fits {
-		p.settleLocked(j, result{err: errShort, lost: true})
+	if j.seconds, fits = j.req.fitDuration(j.late, j.set.cfg.Interval); !fits {
+		p.finishJobLocked(j, jobResult{err: errTooLate, missed: true})
 		return
 	}
 	j.s.busy = true
 	p.wg.Go(func() {
-		r := p.take(j)
+		r := p.runJob(j)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.settleLocked(j, r)
-		if j.answered {
-			j.s.working--
+		p.finishJobLocked(j, r)
+		if j.isFetched {
+			j.s.pending--
 		} else {
-			p.freeLocked(j.s)
+			p.releaseSourceLocked(j.s)
 		}
 	})
 }
 
-// answered lets the next profile of a source begin, though the receivers do not
+// markFetched lets the next profile of a source begin, though the receivers do not
 // have this one yet: they may be slow, and a target must not be asked late
 // because of that. Deltas follow one another, so they wait.
-func (p *Pool) answered(j *job) {
+func (p *Pool) markFetched(j *job) {
 	if j.req.counters != nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	j.answered = true
-	j.s.working++
-	p.freeLocked(j.s)
+	j.isFetched = true
+	j.s.pending++
+	p.releaseSourceLocked(j.s)
 }
 
-// freeLocked lets the next profile of a source begin. It needs mu.
-func (p *Pool) freeLocked(s *source) {
+// releaseSourceLocked lets the next profile of a source begin. It needs mu.
+func (p *Pool) releaseSourceLocked(s *profileSource) {
 	s.busy = false
-	p.nextLocked(s)
+	p.startNextLocked(s)
 }
 
-// nextLocked starts the job that has waited for the one before, if that was not
+// startNextLocked starts the job that has waited for the one before, if that was not
 // for long: targets take a moment more than their profiles last. It needs mu.
-func (p *Pool) nextLocked(s *source) {
+func (p *Pool) startNextLocked(s *profileSource) {
 	j := s.next
 	s.next = nil
 	switch {
 	case j == nil:
 		return
-	case time.Since(j.made) > j.set.cfg.Interval/5 || p.ended():
-		p.settleLocked(j, result{err: errBusy, lost: true})
+	case time.Since(j.started) > j.set.cfg.Interval/5 || p.isStopping():
+		p.finishJobLocked(j, jobResult{err: errBusy, missed: true})
 	default:
-		j.late += time.Since(j.made)
-		j.made = time.Now()
-		p.beginLocked(j)
+		j.late += time.Since(j.started)
+		j.started = time.Now()
+		p.startJobLocked(j)
 	}
 }
 
-// ended reports whether no slot is served any more.
-func (p *Pool) ended() bool {
+// isStopping reports whether no slot is served any more.
+func (p *Pool) isStopping() bool {
 	select {
 	case <-p.stopping:
 		return true

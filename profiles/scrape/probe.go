@@ -19,10 +19,10 @@ func (p *Pool) NewProbe(key owner.Key) *probe.Target {
 	if t == nil || len(t.id.requests) == 0 {
 		return nil
 	}
-	r := slices.MinFunc(t.id.requests, func(a, b *request) int { return cmp.Compare(a.seconds, b.seconds) })
+	r := slices.MinFunc(t.id.requests, func(a, b *profileRequest) int { return cmp.Compare(a.seconds, b.seconds) })
 	proxy := set.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
 	return &probe.Target{
-		URL: r.shortened(min(r.seconds, 1)), Header: http.Header{"User-Agent": {userAgent}}, Timeout: set.cfg.Timeout + time.Second,
+		URL: r.urlWithSeconds(min(r.seconds, 1)), Header: http.Header{"User-Agent": {userAgent}}, Timeout: set.cfg.Timeout + time.Second,
 		Client: set.client, Dial: set.cfg.Dial, Proxy: proxy.Proxy(),
 	}
 }

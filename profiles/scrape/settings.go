@@ -10,27 +10,27 @@ import (
 	"github.com/prometheus/common/config"
 )
 
-// settings are a Config with what is made of it once. They are immutable, but
+// poolSettings are a Config with what is made of it once. They are immutable, but
 // for what they point to; a profile is taken by those that were in force when it
 // began.
-type settings struct {
+type poolSettings struct {
 	cfg     Config
 	client  *http.Client
 	log     *slog.Logger
-	metrics *metrics
-	bodies  *bodies
+	metrics *poolMetrics
+	bodies  *bodyPool
 }
 
 // newSettings makes the settings that follow before, or the first ones.
-func newSettings(cfg Config, before *settings) (*settings, error) {
+func newSettings(cfg Config, before *poolSettings) (*poolSettings, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &settings{cfg: cfg, log: cfg.Log}
+	s := &poolSettings{cfg: cfg, log: cfg.Log}
 	if before != nil {
 		s.metrics, s.bodies = before.metrics, before.bodies
 	} else {
-		s.bodies = newBodies()
+		s.bodies = newBodyPool()
 	}
 	if before != nil && reflect.DeepEqual(before.cfg.HTTP, cfg.HTTP) {
 		s.client = before.client

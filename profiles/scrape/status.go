@@ -22,29 +22,29 @@ type Profile struct {
 	Duration time.Duration
 }
 
-// A turn is one slot of a target: it is over when all its profiles are. It
+// A slotScrape is one slot of a target: it is over when all its profiles are. It
 // belongs to Pool.mu.
-type turn struct {
-	slot, began time.Time
-	requests    []*request
-	results     []result // by source
-	left        int      // that are not there yet
+type slotScrape struct {
+	slot, started time.Time
+	requests      []*profileRequest
+	results       []jobResult // by source
+	remaining     int         // that are not there yet
 }
 
-// settleLocked takes notice of how a job went. It needs mu.
-func (p *Pool) settleLocked(j *job, r result) {
-	j.count(r)
-	j.s.remember(j, r)
-	j.turn.results[j.at] = r
-	if j.turn.left--; j.turn.left == 0 {
-		j.t.pastMu.Lock()
-		j.t.past.Add(j.turn.summary())
-		j.t.pastMu.Unlock()
+// finishJobLocked takes notice of how a job went. It needs mu.
+func (p *Pool) finishJobLocked(j *job, r jobResult) {
+	j.updateMetrics(r)
+	j.s.recordResult(j, r)
+	j.scrape.results[j.index] = r
+	if j.scrape.remaining--; j.scrape.remaining == 0 {
+		j.t.historyMu.Lock()
+		j.t.history.Add(j.scrape.summariseResults())
+		j.t.historyMu.Unlock()
 	}
 	if feed := j.set.cfg.Live; feed.Watched() {
 		feed.Say(func() string {
 			line := fmt.Sprintf("profile: type=%s, target=%s, samples=%d, kept=%d, bytes=%d, took=%s",
-				j.req.name, j.req.shownURL, r.samples, r.kept, r.bytes, r.took)
+				j.req.name, j.req.redactedURL, r.samples, r.kept, r.bytes, r.duration)
 			if r.err != nil {
 				line += fmt.Sprintf(", err=%q", status.HidePasswords(r.err.Error()))
 			}
@@ -53,10 +53,10 @@ func (p *Pool) settleLocked(j *job, r result) {
 	}
 }
 
-// count counts a job.
-func (j *job) count(r result) {
+// updateMetrics counts a job.
+func (j *job) updateMetrics(r jobResult) {
 	m := j.set.metrics
-	if r.lost {
+	if r.missed {
 		m.missed.Inc()
 	} else {
 		m.served.Inc()
@@ -71,41 +71,41 @@ func (j *job) count(r result) {
 		}
 	}
 	if r.err != nil {
-		j.set.log.Debug("profile was not taken", "target", j.req.shownURL, "err", r.err)
+		j.set.log.Debug("profile was not taken", "target", j.req.redactedURL, "err", r.err)
 	}
 }
 
-// remember keeps how the last profile of a source went. It needs the pool's mu.
-func (s *source) remember(j *job, r result) {
-	last := Profile{At: j.made.Round(0), Duration: r.took, Health: status.Up}
+// recordResult keeps how the last profile of a source went. It needs the pool's mu.
+func (s *profileSource) recordResult(j *job, r jobResult) {
+	last := Profile{At: j.started.Round(0), Duration: r.duration, Health: status.Up}
 	if r.err != nil {
 		last.Health, last.Err = status.Down, status.HidePasswords(r.err.Error())
 	}
 	s.last = last
 }
 
-// summary adds up the profiles of a slot. Those that failed say so by their
+// summariseResults adds up the profiles of a slot. Those that failed say so by their
 // names, together if it was for the same reason.
-func (tn *turn) summary() status.Scrape {
-	sum := status.Scrape{Slot: tn.slot, At: tn.began.Round(0)}
+func (tn *slotScrape) summariseResults() status.Scrape {
+	sum := status.Scrape{Slot: tn.slot, At: tn.started.Round(0)}
 	var reasons []string
 	failed := map[string][]string{} // names by reason
 	for i, r := range tn.results {
 		sum.Bytes += r.bytes
 		sum.Samples += r.samples
 		sum.Kept += r.kept
-		sum.Duration = max(sum.Duration, r.took)
+		sum.Duration = max(sum.Duration, r.duration)
 		if r.err == nil {
 			continue
 		}
-		why := status.HidePasswords(r.err.Error())
-		if failed[why] == nil {
-			reasons = append(reasons, why)
+		reason := status.HidePasswords(r.err.Error())
+		if failed[reason] == nil {
+			reasons = append(reasons, reason)
 		}
-		failed[why] = append(failed[why], tn.requests[i].name)
+		failed[reason] = append(failed[reason], tn.requests[i].name)
 	}
-	for i, why := range reasons {
-		reasons[i] = strings.Join(failed[why], ", ") + ": " + why
+	for i, reason := range reasons {
+		reasons[i] = strings.Join(failed[reason], ", ") + ": " + reason
 	}
 	sum.Err = strings.Join(reasons, "; ")
 	return sum
@@ -121,12 +121,12 @@ func (p *Pool) Targets() []status.Target {
 	for _, key := range p.order {
 		t := p.targets[key]
 		s := status.Target{
-			Key: key, Fetch: t.id.fetch, Place: t.id.place, Job: t.id.job, URL: t.id.url, Labels: t.id.shown, Interval: p.set.cfg.Interval,
+			Key: key, Fetch: t.id.fetch, Place: t.id.place, Job: t.id.job, URL: t.id.url, Labels: t.id.displayLabels, Interval: p.set.cfg.Interval,
 			Health: status.Unknown,
 		}
-		t.pastMu.Lock()
-		s.Scrape = t.past.Last()
-		t.pastMu.Unlock()
+		t.historyMu.Lock()
+		s.Scrape = t.history.Last()
+		t.historyMu.Unlock()
 		s.WireBytes = s.Bytes
 		if !s.At.IsZero() {
 			s.Health = healthOf(s.Err)
@@ -145,8 +145,8 @@ func healthOf(err string) string {
 
 // What profiles cost by their bytes, as measured: docs/profiles.md says how.
 const (
-	byteMemory = 1     // bytes for each byte of a slot
-	byteCPU    = 80e-9 // seconds: 2.2 ms for a profile of 28 kB
+	memoryPerByte = 1     // bytes for each byte of a slot
+	cpuPerByte    = 80e-9 // seconds: 2.2 ms for a profile of 28 kB
 )
 
 // Costs returns what the targets cost that this pool has asked for profiles. Shared is left
@@ -157,11 +157,11 @@ func (p *Pool) Costs() []status.Cost {
 	var costs []status.Cost
 	for _, key := range p.order {
 		t := p.targets[key]
-		t.pastMu.Lock()
-		bytes := float64(t.past.Weight())
-		t.pastMu.Unlock()
+		t.historyMu.Lock()
+		bytes := float64(t.history.Weight())
+		t.historyMu.Unlock()
 		if bytes > 0 {
-			costs = append(costs, status.Cost{Key: key, Fetch: t.id.fetch, Place: t.id.place, Memory: byteMemory * bytes, CPU: byteCPU * bytes / p.set.cfg.Interval.Seconds()})
+			costs = append(costs, status.Cost{Key: key, Fetch: t.id.fetch, Place: t.id.place, Memory: memoryPerByte * bytes, CPU: cpuPerByte * bytes / p.set.cfg.Interval.Seconds()})
 		}
 	}
 	return costs
@@ -175,12 +175,12 @@ func (p *Pool) Profiles() []Profile {
 	var out []Profile
 	for _, key := range p.order {
 		t := p.targets[key]
-		if !t.mine {
+		if !t.isOwned {
 			continue
 		}
 		for _, s := range t.sources {
 			last := s.last
-			last.Job, last.Type, last.URL, last.Labels = t.id.job, s.req.name, s.req.shownURL, status.HideLabels(s.req.labels)
+			last.Job, last.Type, last.URL, last.Labels = t.id.job, s.req.name, s.req.redactedURL, status.HideLabels(s.req.labels)
 			if last.At.IsZero() {
 				last.Health = status.Unknown
 			}
@@ -199,7 +199,7 @@ func (p *Pool) Scrapes(key owner.Key) []status.Scrape {
 	if t == nil {
 		return nil
 	}
-	t.pastMu.Lock()
-	defer t.pastMu.Unlock()
-	return t.past.List()
+	t.historyMu.Lock()
+	defer t.historyMu.Unlock()
+	return t.history.List()
 }

@@ -16,42 +16,42 @@ import (
 )
 
 var (
-	errOverdue = errors.New("profile ended too late to count: this process was stopped meanwhile")
-	errBusy    = errors.New("slot was left out: the profile before was not done, so it is slower than its interval")
-	errShort   = errors.New("slot was left out: it began so late that its profile would run into the next one")
-	errStuck   = errors.New("slot was left out: the receivers have not taken the profiles before")
-	errSink    = errors.New("profile was lost: the receivers did not take it")
+	errOverdue     = errors.New("profile ended too late to count: this process was stopped meanwhile")
+	errBusy        = errors.New("slot was left out: the profile before was not done, so it is slower than its interval")
+	errTooLate     = errors.New("slot was left out: it began so late that its profile would run into the next one")
+	errSinkBlocked = errors.New("slot was left out: the receivers have not taken the profiles before")
+	errSink        = errors.New("profile was lost: the receivers did not take it")
 )
 
 const (
-	// grace is how long after its timeout a profile may end and still count.
-	grace = time.Second
+	// overdueGrace is how long after its timeout a profile may end and still count.
+	overdueGrace = time.Second
 
-	// patience is how long the former owner of a target is waited for, at most:
+	// baselineTimeout is how long the former owner of a target is waited for, at most:
 	// a third of the interval where that is shorter.
-	patience = 5 * time.Second
+	baselineTimeout = 5 * time.Second
 )
 
 // A job is one profile that is being taken.
 type job struct {
-	set  *settings
-	sink profiles.Sink
-	t    *target
-	s    *source
-	req  *request
-	turn *turn
-	at   int // place in the turn
+	set    *poolSettings
+	sink   profiles.Sink
+	t      *target
+	s      *profileSource
+	req    *profileRequest
+	scrape *slotScrape
+	index  int // place in the turn
 
-	key      owner.Key
-	spot     owner.Spot
-	slot     time.Time
-	late     time.Duration
-	caughtUp bool
-	made     time.Time // when the clock called, by the monotonic clock
-	seconds  int
-	term     handover.Term // of the source, when the job began
-	arrived  chan struct{} // closed when the baseline comes; nil: nothing is waited for
-	answered bool          // the next profile of the source may begin; guarded by the pool's mu
+	key           owner.Key
+	spot          owner.Spot
+	slot          time.Time
+	late          time.Duration
+	caughtUp      bool
+	started       time.Time // when the clock called, by the monotonic clock
+	seconds       int
+	term          handover.Term // of the source, when the job began
+	baselineReady chan struct{} // closed when the baseline comes; nil: nothing is waited for
+	isFetched     bool          // the next profile of the source may begin; guarded by the pool's mu
 }
 
 // timeout returns how long the answer may take.
@@ -59,109 +59,109 @@ func (j *job) timeout() time.Duration {
 	return time.Duration(j.seconds)*time.Second + j.set.cfg.Timeout
 }
 
-// overdue reports whether the job ends so long after it began that the process
+// isOverdue reports whether the job ends so long after it began that the process
 // must have been stopped meanwhile. Then another node may have served the slot.
-func (j *job) overdue() bool {
-	wall := time.Now().Round(0).Sub(j.made.Round(0)) // goes on while a machine sleeps
+func (j *job) isOverdue() bool {
+	wall := time.Now().Round(0).Sub(j.started.Round(0)) // goes on while a machine sleeps
 	shared := len(j.set.cfg.View.Load().Members()) > 1
-	return shared && max(wall, time.Since(j.made)) > j.timeout()+patience+grace
+	return shared && max(wall, time.Since(j.started)) > j.timeout()+baselineTimeout+overdueGrace
 }
 
-// ours reports whether no other node can have made a delta of the series since
+// isStillOwned reports whether no other node can have made a delta of the series since
 // the job began: this process was not stopped, and no slot has come that is
 // another node's.
-func (j *job) ours() bool {
+func (j *job) isStillOwned() bool {
 	now := time.Now()
 	latest := j.slot.Add(now.Round(0).Sub(j.slot).Truncate(j.set.cfg.Interval))
-	return !j.set.cfg.Lease.Lapsed(now) && j.set.owns(j.spot, latest)
+	return !j.set.cfg.Lease.Lapsed(now) && j.set.ownsSlot(j.spot, latest)
 }
 
-// owns reports whether a slot of a target is this node's.
-func (s *settings) owns(spot owner.Spot, slot time.Time) bool {
+// ownsSlot reports whether a slot of a target is this node's.
+func (s *poolSettings) ownsSlot(spot owner.Spot, slot time.Time) bool {
 	m, ok := s.cfg.View.Load().OwnerOf(spot, slot)
 	return ok && m.Name == s.cfg.Self && !m.Peer
 }
 
-// A result is what became of a job.
-type result struct {
-	err     error
-	bytes   int // inflated
-	samples int
-	kept    int // samples that the sink took
-	took    time.Duration
-	lost    bool // the slot was not served: nothing of it reached the sink, through no fault of the target
+// A jobResult is what became of a job.
+type jobResult struct {
+	err      error
+	bytes    int // inflated
+	samples  int
+	kept     int // samples that the sink took
+	duration time.Duration
+	missed   bool // the slot was not served: nothing of it reached the sink, through no fault of the target
 }
 
-// take takes a profile and hands it to the sink.
-func (p *Pool) take(j *job) (r result) {
+// runJob takes a profile and hands it to the sink.
+func (p *Pool) runJob(j *job) (r jobResult) {
 	start := time.Now()
-	defer func() { r.took = time.Since(start) }()
-	ctx, cancel := context.WithTimeout(p.root, j.timeout())
+	defer func() { r.duration = time.Since(start) }()
+	ctx, cancel := context.WithTimeout(p.requestCtx, j.timeout())
 	defer cancel()
 	url := j.req.url
 	if j.seconds != j.req.seconds {
-		url = j.req.shortened(j.seconds)
+		url = j.req.urlWithSeconds(j.seconds)
 	}
-	b, err := j.set.fetch(ctx, url, j.req.shownURL)
+	b, err := j.set.fetchProfile(ctx, url, j.req.redactedURL)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("not done within %s, which is scrape_timeout and the time that the profile lasts: %w", j.timeout(), err)
 	}
 	if err != nil {
-		return result{err: err, lost: p.root.Err() != nil}
+		return jobResult{err: err, missed: p.requestCtx.Err() != nil}
 	}
 	defer j.set.bodies.put(b)
-	p.answered(j)
-	p.await(j)
-	w := <-p.benches
-	defer func() { w.release(); p.benches <- w }()
-	if j.overdue() {
+	p.markFetched(j)
+	p.awaitBaseline(j)
+	w := <-p.workspaces
+	defer func() { w.trimBuffers(); p.workspaces <- w }()
+	if j.isOverdue() {
 		j.set.metrics.discarded.Inc()
-		return result{err: errOverdue, lost: true}
+		return jobResult{err: errOverdue, missed: true}
 	}
-	limit, raw := j.set.cfg.Limits.profile(), b.bytes
+	limit, raw := j.set.cfg.Limits.maxProfileBytes(), b.bytes
 	if j.req.counters == nil {
-		r.samples, r.bytes, r.err = w.check(raw, limit)
+		r.samples, r.bytes, r.err = w.checkProfile(raw, limit)
 		r.kept = r.samples
 	} else {
-		raw = p.diff(j, w, raw, &r)
+		raw = p.computeDelta(j, w, raw, &r)
 	}
 	if r.err != nil || raw == nil {
 		return r
 	}
-	if err := p.append(j, raw); err != nil {
-		r.err, r.kept, r.lost = fmt.Errorf("%w: %w", errSink, err), 0, true
+	if err := p.appendProfile(j, raw); err != nil {
+		r.err, r.kept, r.missed = fmt.Errorf("%w: %w", errSink, err), 0, true
 	}
 	return r
 }
 
-// await waits for the baseline, if a former owner is about to send it. That is so also
+// awaitBaseline waits for the baseline, if a former owner is about to send it. That is so also
 // where the target has moved on and its new owner is to get it from here.
-func (p *Pool) await(j *job) {
-	if j.arrived == nil {
+func (p *Pool) awaitBaseline(j *job) {
+	if j.baselineReady == nil {
 		return
 	}
-	timer := time.NewTimer(min(patience, j.set.cfg.Interval/3))
+	timer := time.NewTimer(min(baselineTimeout, j.set.cfg.Interval/3))
 	defer timer.Stop()
 	select {
-	case <-j.arrived:
+	case <-j.baselineReady:
 	case <-timer.C:
-	case <-p.root.Done():
+	case <-p.requestCtx.Done():
 	}
 }
 
-// diff returns the delta of raw, or nil if there is none: of the first profile,
+// computeDelta returns the delta of raw, or nil if there is none: of the first profile,
 // and of one whose target was given away, for the new owner's delta has what
 // this one would have. The baseline moves on even if the sink does not take the
 // delta: one that is lost is counted, one that comes twice would not be.
-func (p *Pool) diff(j *job, w *bench, raw []byte, r *result) []byte {
+func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []byte {
 	p.mu.Lock()
 	from, ok := j.s.custody.Take(j.term)
 	p.mu.Unlock()
-	if !ok || !j.ours() {
+	if !ok || !j.isStillOwned() {
 		return nil
 	}
-	d := diffing{counters: j.req.counters, comment: from.gap}
-	delta, size, err := w.diff(raw, j.set.cfg.Limits.profile(), from.base, d)
+	d := diffOptions{counters: j.req.counters, comment: from.gapComment}
+	delta, size, err := w.diffProfile(raw, j.set.cfg.Limits.maxProfileBytes(), from.base, d)
 	r.samples, r.kept, r.bytes, r.err = delta.Samples, delta.Kept, size, err
 	switch {
 	case err != nil:
@@ -169,10 +169,10 @@ func (p *Pool) diff(j *job, w *bench, raw []byte, r *result) []byte {
 	case !delta.Counts:
 		return raw
 	}
-	to := inheritance{base: delta.Baseline}
+	to := deltaState{base: delta.Baseline}
 	if delta.Profile == nil {
 		r.kept = 0
-		to.gap = "no delta before this one: its counters were first read by this node at " + time.Now().UTC().Format(time.RFC3339)
+		to.gapComment = "no delta before this one: its counters were first read by this node at " + time.Now().UTC().Format(time.RFC3339)
 	}
 	p.mu.Lock()
 	ok = j.s.custody.Put(j.term, to)
@@ -181,25 +181,25 @@ func (p *Pool) diff(j *job, w *bench, raw []byte, r *result) []byte {
 		return nil
 	}
 	if delta.Profile == nil {
-		j.set.metrics.firsts.Inc()
+		j.set.metrics.deltasBegun.Inc()
 	}
 	if delta.Restart {
-		j.set.log.Debug("process began anew: counters are from zero", "target", j.req.shownURL)
+		j.set.log.Debug("process began anew: counters are from zero", "target", j.req.redactedURL)
 	}
 	return delta.Profile
 }
 
-// append hands a profile to the sink. It is not cut short when the collector
+// appendProfile hands a profile to the sink. It is not cut short when the collector
 // stops: sinks stop after us.
-func (p *Pool) append(j *job, raw []byte) error {
+func (p *Pool) appendProfile(j *job, raw []byte) error {
 	start := time.Now()
-	err := j.sink.Append(context.WithoutCancel(p.root), []profiles.Profile{{
+	err := j.sink.Append(context.WithoutCancel(p.requestCtx), []profiles.Profile{{
 		Labels: j.req.labels, Raw: raw, ID: profileID(j.key, j.req.name, j.slot), At: start.Round(0),
 	}})
 	m := j.set.metrics
 	m.latency.Observe(time.Since(start).Seconds())
 	if err != nil {
-		j.set.cfg.Flow.Ledger().AddFailed(accounting.Profiles, 1, accounting.Failure{Error: err.Error(), Example: j.req.shownURL})
+		j.set.cfg.Flow.Ledger().AddFailed(accounting.Profiles, 1, accounting.Failure{Error: err.Error(), Example: j.req.redactedURL})
 		return err
 	}
 	m.forwarded.Inc()

@@ -22,14 +22,14 @@ func Check(r *bufio.Reader) (samples, bytes int, err error) {
 	if len(head) == 0 && err != nil && !errors.Is(err, io.EOF) {
 		return 0, 0, err
 	}
-	if err := refuseText(head); err != nil {
+	if err := rejectText(head); err != nil {
 		return 0, 0, err
 	}
 	c := checker{r: r}
 	for {
-		switch err := c.field(); {
+		switch err := c.readField(); {
 		case errors.Is(err, io.EOF):
-			return c.samples, c.bytes, c.whole()
+			return c.samples, c.bytes, c.checkRequiredFields()
 		case errors.Is(err, io.ErrUnexpectedEOF):
 			return c.samples, c.bytes, errTruncated
 		case err != nil:
@@ -41,10 +41,10 @@ func Check(r *bufio.Reader) (samples, bytes int, err error) {
 // headBytes is how much of an answer tells whether it is text.
 const headBytes = 48
 
-// refuseText says what there is instead of a profile that begins with head, if
+// rejectText says what there is instead of a profile that begins with head, if
 // people can read it: a page that says what is wrong, or the same profile with
 // debug=1.
-func refuseText(head []byte) error {
+func rejectText(head []byte) error {
 	if len(head) == 0 {
 		return errors.New("profile is empty")
 	}
@@ -66,9 +66,9 @@ type checker struct {
 	types, samples, strings int
 }
 
-// field reads one field. It returns io.EOF where a field may begin.
-func (c *checker) field() error {
-	tag, err := c.varint()
+// readField reads one field. It returns io.EOF where a field may begin.
+func (c *checker) readField() error {
+	tag, err := c.readVarint()
 	if err != nil {
 		return err
 	}
@@ -79,10 +79,10 @@ func (c *checker) field() error {
 	skip := uint64(0)
 	switch typ {
 	case protowire.VarintType:
-		_, err = c.varint()
+		_, err = c.readVarint()
 	case protowire.BytesType:
-		c.count(number)
-		skip, err = c.varint()
+		c.countField(number)
+		skip, err = c.readVarint()
 	case protowire.Fixed32Type:
 		skip = 4
 	case protowire.Fixed64Type:
@@ -91,7 +91,7 @@ func (c *checker) field() error {
 		return errNotProfile
 	}
 	if err == nil {
-		err = c.skip(skip)
+		err = c.skipBytes(skip)
 	}
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
@@ -99,7 +99,7 @@ func (c *checker) field() error {
 	return err
 }
 
-func (c *checker) count(number protowire.Number) {
+func (c *checker) countField(number protowire.Number) {
 	switch number {
 	case fieldSampleType:
 		c.types++
@@ -110,7 +110,7 @@ func (c *checker) count(number protowire.Number) {
 	}
 }
 
-func (c *checker) varint() (uint64, error) {
+func (c *checker) readVarint() (uint64, error) {
 	v, err := binary.ReadUvarint(c.r)
 	if err == nil {
 		c.bytes += protowire.SizeVarint(v)
@@ -118,12 +118,12 @@ func (c *checker) varint() (uint64, error) {
 	return v, err
 }
 
-// skip passes n bytes.
-func (c *checker) skip(n uint64) error {
+// skipBytes passes n bytes.
+func (c *checker) skipBytes(n uint64) error {
 	for n > 0 {
-		some, err := c.r.Discard(int(min(n, 1<<30)))
-		c.bytes += some
-		n -= uint64(some)
+		skipped, err := c.r.Discard(int(min(n, 1<<30)))
+		c.bytes += skipped
+		n -= uint64(skipped)
 		if err != nil {
 			return err
 		}
@@ -131,8 +131,8 @@ func (c *checker) skip(n uint64) error {
 	return nil
 }
 
-// whole reports what every profile has and this one has not.
-func (c *checker) whole() error {
+// checkRequiredFields reports what every profile has and this one has not.
+func (c *checker) checkRequiredFields() error {
 	if c.types == 0 || c.strings == 0 {
 		return errNotProfile
 	}

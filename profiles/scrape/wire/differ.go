@@ -16,21 +16,21 @@ const maxTypes = 8
 type Differ struct {
 	body []byte // the profile that is being worked on
 
-	types     []valueType
-	counters  []int // which values of a sample are counters
-	strings   [][]byte
-	functions [][]byte
-	locations []location
-	samples   []sample
-	functionN numbering
-	locationN numbering
-	time      int64 // of the profile, Unix ns
+	types       []valueType
+	counters    []int // which values of a sample are counters
+	strings     [][]byte
+	functions   [][]byte
+	locations   []location
+	samples     []sample
+	functionIDs idIndex
+	locationIDs idIndex
+	time        int64 // of the profile, Unix ns
 
-	stacks  map[uint64]int // place in sums, in stacks
-	order   []uint64       // hashes of stacks
-	sums    []int64        // counters of each stack, then what they add since the baseline
-	past    []int64        // counters of each stack by the baseline
-	emitted []bool
+	stacks   map[uint64]int // place in sums, in stacks
+	order    []uint64       // hashes of stacks
+	sums     []int64        // counters of each stack, then what they add since the baseline
+	previous []int64        // counters of each stack by the baseline
+	emitted  []bool
 
 	usedLocation, usedFunction, usedString []bool
 
@@ -66,12 +66,12 @@ type Delta struct {
 // functions and strings that nothing refers to. comment is added to the delta;
 // empty: none. On an error nothing has changed, and base stays good.
 func (d *Differ) Diff(profile []byte, base Baseline, counters []string, comment string) (Delta, error) {
-	if err := refuseText(profile[:min(len(profile), headBytes)]); err != nil {
+	if err := rejectText(profile[:min(len(profile), headBytes)]); err != nil {
 		return Delta{}, err
 	}
 	d.reset(profile)
-	defer d.shrink()
-	if err := d.read(counters); err != nil {
+	defer d.trimBuffers()
+	if err := d.indexProfile(counters); err != nil {
 		return Delta{}, err
 	}
 	out := Delta{Samples: len(d.samples), Counts: len(d.counters) > 0}
@@ -79,21 +79,21 @@ func (d *Differ) Diff(profile []byte, base Baseline, counters []string, comment 
 		out.Kept = out.Samples
 		return out, nil
 	}
-	if err := d.sum(); err != nil {
+	if err := d.sumCounters(); err != nil {
 		return Delta{}, err
 	}
 	out.Baseline = newBaseline(len(d.counters), d.time, len(d.order))
 	for i, hash := range d.order {
-		out.Baseline = out.Baseline.add(hash, d.sums[i*len(d.counters):][:len(d.counters)])
+		out.Baseline = out.Baseline.appendStack(hash, d.sums[i*len(d.counters):][:len(d.counters)])
 	}
-	if base.counters() != len(d.counters) {
+	if base.numCounters() != len(d.counters) {
 		return out, nil
 	}
 	var err error
-	if out.Restart, err = d.subtract(base); err != nil {
+	if out.Restart, err = d.subtractBaseline(base); err != nil {
 		return Delta{}, err
 	}
-	if out.Kept, err = d.emit(base, comment); err != nil {
+	if out.Kept, err = d.emitDelta(base, comment); err != nil {
 		return Delta{}, err
 	}
 	out.Profile = d.out
@@ -106,8 +106,8 @@ func (d *Differ) reset(profile []byte) {
 	d.types, d.counters = d.types[:0], d.counters[:0]
 	d.strings, d.functions = d.strings[:0], d.functions[:0]
 	d.locations, d.samples = d.locations[:0], d.samples[:0]
-	d.functionN.reset()
-	d.locationN.reset()
+	d.functionIDs.reset()
+	d.locationIDs.reset()
 	if d.stacks == nil {
 		d.stacks = map[uint64]int{}
 	}
@@ -116,14 +116,14 @@ func (d *Differ) reset(profile []byte) {
 	d.out = d.out[:0]
 }
 
-// keptItems is up to how many samples the memory for them is kept.
-const keptItems = 1 << 15
+// maxRetainedItems is up to how many samples the memory for them is kept.
+const maxRetainedItems = 1 << 15
 
-// shrink forgets the profile's bytes, and gives up what an unusually large one
+// trimBuffers forgets the profile's bytes, and gives up what an unusually large one
 // has left.
-func (d *Differ) shrink() {
+func (d *Differ) trimBuffers() {
 	d.body = nil
-	if max(cap(d.strings), cap(d.samples), cap(d.locations), cap(d.functions), len(d.order)) > keptItems {
+	if max(cap(d.strings), cap(d.samples), cap(d.locations), cap(d.functions), len(d.order)) > maxRetainedItems {
 		*d = Differ{out: d.out}
 		return
 	}
@@ -133,9 +133,9 @@ func (d *Differ) shrink() {
 	clear(d.samples)
 }
 
-// read finds the parts of the profile.
-func (d *Differ) read(counters []string) error {
-	if err := each(d.body, d.see); err != nil {
+// indexProfile finds the parts of the profile.
+func (d *Differ) indexProfile(counters []string) error {
+	if err := forEachField(d.body, d.indexField); err != nil {
 		return err
 	}
 	if len(d.types) == 0 || len(d.strings) == 0 {
@@ -152,10 +152,10 @@ func (d *Differ) read(counters []string) error {
 	return nil
 }
 
-// see takes notice of a field.
-func (d *Differ) see(f field) error {
+// indexField takes notice of a field.
+func (d *Differ) indexField(f field) error {
 	if max(len(d.strings), len(d.samples), len(d.locations), len(d.functions)) >= maxItems {
-		return errItems
+		return errTooManyItems
 	}
 	switch f.number {
 	case fieldSampleType:
@@ -166,12 +166,12 @@ func (d *Differ) see(f field) error {
 		d.samples = append(d.samples, sample{bytes: f.bytes})
 	case fieldLocation:
 		p, err := readPair(f.bytes)
-		d.locationN.set(p[0], len(d.locations))
+		d.locationIDs.set(p[0], len(d.locations))
 		d.locations = append(d.locations, location{bytes: f.bytes})
 		return err
 	case fieldFunction:
 		p, err := readPair(f.bytes)
-		d.functionN.set(p[0], len(d.functions))
+		d.functionIDs.set(p[0], len(d.functions))
 		d.functions = append(d.functions, f.bytes)
 		return err
 	case fieldString:
@@ -185,7 +185,7 @@ func (d *Differ) see(f field) error {
 // readPair returns the fields 1 and 2 of a message, if they are numbers: type
 // and unit, the number and the name of a function, or the number of a location.
 func readPair(b []byte) (pair [2]uint64, err error) {
-	err = each(b, func(f field) error {
+	err = forEachField(b, func(f field) error {
 		if f.number <= 2 && f.bytes == nil {
 			pair[f.number-1] = f.value
 		}
@@ -194,17 +194,17 @@ func readPair(b []byte) (pair [2]uint64, err error) {
 	return pair, err
 }
 
-// mix adds v to a hash. The result is the same on every machine.
-func mix(h, v uint64) uint64 {
+// mixHash adds v to a hash. The result is the same on every machine.
+func mixHash(h, v uint64) uint64 {
 	h = bits.RotateLeft64(h, 25) ^ v
 	h *= 0x9E3779B97F4A7C15
 	return h ^ h>>29
 }
 
-// text returns a string of the profile; empty if there is none at that place.
-func (d *Differ) text(place uint64) []byte {
-	if place < uint64(len(d.strings)) {
-		return d.strings[place]
+// lookupString returns a string of the profile; empty if there is none at that place.
+func (d *Differ) lookupString(index uint64) []byte {
+	if index < uint64(len(d.strings)) {
+		return d.strings[index]
 	}
 	return nil
 }
@@ -212,23 +212,23 @@ func (d *Differ) text(place uint64) []byte {
 // hashLocation returns what a location is: its address, and the functions and
 // lines there, the inlined ones included.
 func (d *Differ) hashLocation(b []byte) (h uint64, err error) {
-	err = each(b, func(f field) error {
+	err = forEachField(b, func(f field) error {
 		switch {
 		case f.number == 3:
-			h = mix(h, f.value)
+			h = mixHash(h, f.value)
 		case f.number == 4:
 			line, err := readPair(f.bytes)
 			if err != nil {
 				return err
 			}
-			if at := d.functionN.find(line[0]); at >= 0 {
+			if at := d.functionIDs.find(line[0]); at >= 0 {
 				name, err := readPair(d.functions[at])
 				if err != nil {
 					return err
 				}
-				h = mix(h, xxhash.Sum64(d.text(name[1])))
+				h = mixHash(h, xxhash.Sum64(d.lookupString(name[1])))
 			}
-			h = mix(h, line[1])
+			h = mixHash(h, line[1])
 		}
 		return nil
 	})
@@ -237,20 +237,20 @@ func (d *Differ) hashLocation(b []byte) (h uint64, err error) {
 
 // hashLabel returns what a label of a sample is.
 func (d *Differ) hashLabel(b []byte) (h uint64, err error) {
-	err = each(b, func(f field) error {
+	err = forEachField(b, func(f field) error {
 		v := f.value
 		if f.number != 3 {
-			v = xxhash.Sum64(d.text(v))
+			v = xxhash.Sum64(d.lookupString(v))
 		}
-		h = mix(mix(h, uint64(f.number)), v)
+		h = mixHash(mixHash(h, uint64(f.number)), v)
 		return nil
 	})
 	return h, err
 }
 
-// sum adds up the counters of each stack. One stack may have several samples:
+// sumCounters adds up the counters of each stack. One stack may have several samples:
 // those which differ in what the profile does not show.
-func (d *Differ) sum() error {
+func (d *Differ) sumCounters() error {
 	for i := range d.locations {
 		var err error
 		if d.locations[i].hash, err = d.hashLocation(d.locations[i].bytes); err != nil {
@@ -283,18 +283,18 @@ func (d *Differ) sum() error {
 // readSample reads the values of a sample and returns what its stack is.
 func (d *Differ) readSample(s *sample) (hash uint64, err error) {
 	n := 0
-	err = each(s.bytes, func(f field) error {
+	err = forEachField(s.bytes, func(f field) error {
 		switch f.number {
 		case 1:
-			return numbers(f, func(v uint64) {
-				at, h := d.locationN.find(v), v
+			return forEachVarint(f, func(v uint64) {
+				at, h := d.locationIDs.find(v), v
 				if at >= 0 {
 					h = d.locations[at].hash
 				}
-				hash = mix(hash, h)
+				hash = mixHash(hash, h)
 			})
 		case 2:
-			return numbers(f, func(v uint64) {
+			return forEachVarint(f, func(v uint64) {
 				if n < maxTypes {
 					s.values[n] = int64(v)
 				}
@@ -302,7 +302,7 @@ func (d *Differ) readSample(s *sample) (hash uint64, err error) {
 			})
 		case 3:
 			h, err := d.hashLabel(f.bytes)
-			hash = mix(hash, h)
+			hash = mixHash(hash, h)
 			return err
 		}
 		return nil
@@ -313,25 +313,25 @@ func (d *Differ) readSample(s *sample) (hash uint64, err error) {
 	return hash, err
 }
 
-// subtract takes the baseline's counters from the sums, unless one of them has
+// subtractBaseline takes the baseline's counters from the sums, unless one of them has
 // fallen: then the process began anew.
-func (d *Differ) subtract(base Baseline) (restart bool, err error) {
+func (d *Differ) subtractBaseline(base Baseline) (restart bool, err error) {
 	n := len(d.counters)
-	d.past = append(d.past[:0], make([]int64, len(d.sums))...)
-	err = base.each(func(hash uint64, counters []int64) {
+	d.previous = append(d.previous[:0], make([]int64, len(d.sums))...)
+	err = base.forEachStack(func(hash uint64, counters []int64) {
 		at, known := d.stacks[hash]
 		if !known {
 			return
 		}
 		for j, v := range counters {
-			d.past[at*n+j] = v
+			d.previous[at*n+j] = v
 			restart = restart || v > d.sums[at*n+j]
 		}
 	})
 	if err != nil || restart {
 		return restart, err
 	}
-	for i, v := range d.past {
+	for i, v := range d.previous {
 		d.sums[i] -= v
 	}
 	return false, nil

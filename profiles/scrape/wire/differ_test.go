@@ -42,9 +42,9 @@ func decode(t testing.TB, b []byte) *profile.Profile {
 	return p
 }
 
-// values adds up the values of a profile by stack, as text. Stacks without any
+// sumByStack adds up the values of a profile by stack, as text. Stacks without any
 // are left out.
-func values(p *profile.Profile) map[string][]int64 {
+func sumByStack(p *profile.Profile) map[string][]int64 {
 	out := map[string][]int64{}
 	for _, s := range p.Sample {
 		var b strings.Builder
@@ -73,10 +73,10 @@ func values(p *profile.Profile) map[string][]int64 {
 	return out
 }
 
-// dumbDelta is what a delta has to be.
-func dumbDelta(before, after *profile.Profile, counters int) map[string][]int64 {
-	past, out := values(before), map[string][]int64{}
-	for text, now := range values(after) {
+// referenceDelta is what a delta has to be.
+func referenceDelta(before, after *profile.Profile, counters int) map[string][]int64 {
+	past, out := sumByStack(before), map[string][]int64{}
+	for text, now := range sumByStack(after) {
 		v := append([]int64{}, now...)
 		for i := range counters {
 			if old := past[text]; old != nil {
@@ -109,8 +109,8 @@ func newProcess(seed uint64) *process {
 	return &process{r: rand.New(rand.NewPCG(seed, 7)), p: p}
 }
 
-// run lets time pass.
-func (x *process) run() {
+// advance lets time pass.
+func (x *process) advance() {
 	x.p.TimeNanos += 15e9
 	for range x.r.IntN(4) {
 		n := uint64(len(x.p.Location) + 1)
@@ -141,14 +141,14 @@ func (x *process) run() {
 
 // Deltas are what a dumb twin finds, over the life of many processes, and they
 // add up to what the processes did.
-func TestDeltasAreWhatWasAdded(t *testing.T) {
+func TestDeltasMatchReference(t *testing.T) {
 	var d Differ
 	for seed := range uint64(60) {
 		x := newProcess(seed)
 		var base Baseline
 		before := x.p.Copy()
 		for step := range 12 {
-			x.run()
+			x.advance()
 			got, err := d.Diff(encode(t, x.p), base, memoryCounters, "")
 			if err != nil {
 				t.Fatal(err)
@@ -158,7 +158,7 @@ func TestDeltasAreWhatWasAdded(t *testing.T) {
 			}
 			if step > 0 {
 				delta := decode(t, got.Profile)
-				if diff := cmp.Diff(dumbDelta(before, x.p, 2), values(delta)); diff != "" {
+				if diff := cmp.Diff(referenceDelta(before, x.p, 2), sumByStack(delta)); diff != "" {
 					t.Fatalf("seed %d, step %d: %s", seed, step, diff)
 				}
 				if delta.DurationNanos != 15e9 || delta.TimeNanos != x.p.TimeNanos || len(delta.Sample) != got.Kept {
@@ -174,10 +174,10 @@ func TestDeltasAreWhatWasAdded(t *testing.T) {
 }
 
 // What nothing refers to is not sent.
-func TestDeltaLeavesOutWhatIsNotUsed(t *testing.T) {
+func TestDeltaOmitsUnreferencedEntries(t *testing.T) {
 	x := newProcess(3)
 	for len(x.p.Sample) < 40 {
-		x.run()
+		x.advance()
 	}
 	var d Differ
 	first, err := d.Diff(encode(t, x.p), nil, memoryCounters, "")
@@ -206,7 +206,7 @@ func TestDeltaLeavesOutWhatIsNotUsed(t *testing.T) {
 func TestRestartCountsFromZero(t *testing.T) {
 	x := newProcess(5)
 	for range 20 {
-		x.run()
+		x.advance()
 	}
 	var d Differ
 	before, err := d.Diff(encode(t, x.p), nil, memoryCounters, "")
@@ -220,7 +220,7 @@ func TestRestartCountsFromZero(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(values(x.p), values(decode(t, got.Profile))); diff != "" || !got.Restart {
+	if diff := cmp.Diff(sumByStack(x.p), sumByStack(decode(t, got.Profile))); diff != "" || !got.Restart {
 		t.Errorf("restart %t: %s", got.Restart, diff)
 	}
 }
@@ -228,7 +228,7 @@ func TestRestartCountsFromZero(t *testing.T) {
 // Profiles of this very process, as the runtime writes them.
 func TestRuntimeProfilesAddUp(t *testing.T) {
 	var d Differ
-	take := func() []byte {
+	readProfile := func() []byte {
 		var b bytes.Buffer
 		if err := pprof.Lookup("allocs").WriteTo(&b, 0); err != nil {
 			t.Fatal(err)
@@ -253,14 +253,14 @@ func TestRuntimeProfilesAddUp(t *testing.T) {
 		for range 100 {
 			kept = append(kept, make([]byte, 64<<10))
 		}
-		raw := take()
+		raw := readProfile()
 		got, err := d.Diff(raw, base, memoryCounters, "")
 		if err != nil || got.Restart {
 			t.Fatal(got.Restart, err)
 		}
 		after := decode(t, raw)
 		if step > 0 {
-			if diff := cmp.Diff(dumbDelta(before, after, 2), values(decode(t, got.Profile))); diff != "" {
+			if diff := cmp.Diff(referenceDelta(before, after, 2), sumByStack(decode(t, got.Profile))); diff != "" {
 				t.Fatalf("step %d: %s", step, diff)
 			}
 		}
@@ -272,7 +272,7 @@ func TestRuntimeProfilesAddUp(t *testing.T) {
 // A profile without counters is its own delta.
 func TestProfileWithoutCountersIsItsDelta(t *testing.T) {
 	x := newProcess(1)
-	x.run()
+	x.advance()
 	var d Differ
 	got, err := d.Diff(encode(t, x.p), nil, []string{"contentions"}, "")
 	if err != nil || got.Counts || got.Profile != nil || got.Baseline != nil || got.Samples != got.Kept {
@@ -280,10 +280,10 @@ func TestProfileWithoutCountersIsItsDelta(t *testing.T) {
 	}
 }
 
-func TestDamagedProfilesAreRefused(t *testing.T) {
+func TestDamagedProfilesAreRejected(t *testing.T) {
 	x := newProcess(2)
 	for range 10 {
-		x.run()
+		x.advance()
 	}
 	whole := encode(t, x.p)
 	var d Differ
@@ -307,8 +307,8 @@ func TestDamagedProfilesAreRefused(t *testing.T) {
 	}
 }
 
-func TestBaselinesOfOthersAreChecked(t *testing.T) {
-	good := newBaseline(2, 1, 1).add(7, []int64{1, 300})
+func TestParseBaselineRejectsInvalidInput(t *testing.T) {
+	good := newBaseline(2, 1, 1).appendStack(7, []int64{1, 300})
 	f := func(b []byte, ok bool) {
 		t.Helper()
 		if _, err := ParseBaseline(b); (err == nil) != ok {
@@ -318,7 +318,7 @@ func TestBaselinesOfOthersAreChecked(t *testing.T) {
 	f(nil, true)
 	f(good, true)
 	f(good[:len(good)-1], false)
-	f(good[:baselineHead+3], false)
+	f(good[:baselineHeaderSize+3], false)
 	f(good[:3], false)
 	f(append([]byte{9}, good[1:]...), false)
 	f(append([]byte{1, 200}, good[2:]...), false)
@@ -329,9 +329,9 @@ func FuzzDiff(f *testing.F) {
 	for seed := range uint64(4) {
 		x := newProcess(seed)
 		for range 6 {
-			x.run()
+			x.advance()
 		}
-		f.Add(encode(f, x.p), []byte(newBaseline(2, 1, 1).add(7, []int64{1, 300})))
+		f.Add(encode(f, x.p), []byte(newBaseline(2, 1, 1).appendStack(7, []int64{1, 300})))
 	}
 	files, _ := filepath.Glob("testdata/*.pb")
 	for _, name := range files {
@@ -368,14 +368,14 @@ func FuzzDiff(f *testing.F) {
 func BenchmarkDiff(b *testing.B) {
 	x := newProcess(9)
 	for len(x.p.Sample) < 2000 {
-		x.run()
+		x.advance()
 	}
 	var d Differ
 	first, err := d.Diff(encode(b, x.p), nil, memoryCounters, "")
 	if err != nil {
 		b.Fatal(err)
 	}
-	x.run()
+	x.advance()
 	raw := encode(b, x.p)
 	b.SetBytes(int64(len(raw)))
 	b.ReportAllocs()

@@ -52,8 +52,8 @@ const (
 const maxItems = 1 << 19
 
 var (
-	errTruncated = errors.New("not a profile: it ends in the middle")
-	errItems     = errors.New("profile has too many samples, locations, functions or strings")
+	errTruncated    = errors.New("not a profile: it ends in the middle")
+	errTooManyItems = errors.New("profile has too many samples, locations, functions or strings")
 )
 
 // A field is one field of a message: a number, or bytes.
@@ -64,9 +64,9 @@ type field struct {
 	raw    []byte // with its tag
 }
 
-// next takes the first field off b. Those of the fixed sizes, which profiles do
+// consumeField takes the first field off b. Those of the fixed sizes, which profiles do
 // not have, come without a value.
-func next(b []byte) (f field, rest []byte, err error) {
+func consumeField(b []byte) (f field, rest []byte, err error) {
 	number, typ, n := protowire.ConsumeTag(b)
 	if n < 0 {
 		return f, nil, errTruncated
@@ -89,12 +89,12 @@ func next(b []byte) (f field, rest []byte, err error) {
 	return f, b[n+m:], nil
 }
 
-// each calls see for every field of b, until one of them fails.
-func each(b []byte, see func(f field) error) error {
+// forEachField calls see for every field of b, until one of them fails.
+func forEachField(b []byte, visit func(f field) error) error {
 	for len(b) > 0 {
-		f, rest, err := next(b)
+		f, rest, err := consumeField(b)
 		if err == nil {
-			err = see(f)
+			err = visit(f)
 		}
 		if err != nil {
 			return err
@@ -104,10 +104,10 @@ func each(b []byte, see func(f field) error) error {
 	return nil
 }
 
-// numbers calls see for every number of a repeated field, which may be packed.
-func numbers(f field, see func(v uint64)) error {
+// forEachVarint calls see for every number of a repeated field, which may be packed.
+func forEachVarint(f field, visit func(v uint64)) error {
 	if f.bytes == nil {
-		see(f.value)
+		visit(f.value)
 		return nil
 	}
 	for b := f.bytes; len(b) > 0; {
@@ -115,7 +115,7 @@ func numbers(f field, see func(v uint64)) error {
 		if n < 0 {
 			return errTruncated
 		}
-		see(v)
+		visit(v)
 		b = b[n:]
 	}
 	return nil

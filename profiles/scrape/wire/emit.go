@@ -4,14 +4,14 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// emit writes the delta to out, field by field in the order of the profile, and
+// emitDelta writes the delta to out, field by field in the order of the profile, and
 // returns how many samples it has.
-func (d *Differ) emit(base Baseline, comment string) (kept int, err error) {
-	if err := d.mark(); err != nil {
+func (d *Differ) emitDelta(base Baseline, comment string) (kept int, err error) {
+	if err := d.markUsed(); err != nil {
 		return 0, err
 	}
 	at := struct{ sample, location, function, text int }{}
-	err = each(d.body, func(f field) error {
+	err = forEachField(d.body, func(f field) error {
 		keep := true
 		switch f.number {
 		case fieldSample:
@@ -42,13 +42,13 @@ func (d *Differ) emit(base Baseline, comment string) (kept int, err error) {
 		}
 		return nil
 	})
-	d.emitEnd(base, comment)
+	d.emitTrailer(base, comment)
 	return kept, err
 }
 
-// emitEnd writes what the delta has and the profile has not.
-func (d *Differ) emitEnd(base Baseline, comment string) {
-	if took := d.time - base.time(); d.time > 0 && base.time() > 0 && took > 0 {
+// emitTrailer writes what the delta has and the profile has not.
+func (d *Differ) emitTrailer(base Baseline, comment string) {
+	if took := d.time - base.timeNanos(); d.time > 0 && base.timeNanos() > 0 && took > 0 {
 		d.out = protowire.AppendTag(d.out, fieldDuration, protowire.VarintType)
 		d.out = protowire.AppendVarint(d.out, uint64(took))
 	}
@@ -60,18 +60,18 @@ func (d *Differ) emitEnd(base Baseline, comment string) {
 	}
 }
 
-// mark puts the deltas into the samples and finds out what is still used.
-func (d *Differ) mark() error {
-	d.emitted = cleared(d.emitted, len(d.order))
-	d.usedLocation = cleared(d.usedLocation, len(d.locations))
-	d.usedFunction = cleared(d.usedFunction, len(d.functions))
-	d.usedString = cleared(d.usedString, len(d.strings))
+// markUsed puts the deltas into the samples and finds out what is still used.
+func (d *Differ) markUsed() error {
+	d.emitted = resetFlags(d.emitted, len(d.order))
+	d.usedLocation = resetFlags(d.usedLocation, len(d.locations))
+	d.usedFunction = resetFlags(d.usedFunction, len(d.functions))
+	d.usedString = resetFlags(d.usedString, len(d.strings))
 	for i := range d.samples {
-		d.apply(&d.samples[i])
+		d.applyDelta(&d.samples[i])
 		if !d.isKept(&d.samples[i]) {
 			continue
 		}
-		if err := d.useSample(d.samples[i].bytes); err != nil {
+		if err := d.markSample(d.samples[i].bytes); err != nil {
 			return err
 		}
 	}
@@ -79,7 +79,7 @@ func (d *Differ) mark() error {
 		if !used {
 			continue
 		}
-		if err := d.useLocation(d.locations[i].bytes); err != nil {
+		if err := d.markLocation(d.locations[i].bytes); err != nil {
 			return err
 		}
 	}
@@ -87,15 +87,15 @@ func (d *Differ) mark() error {
 		if !used {
 			continue
 		}
-		if err := d.useTexts(d.functions[i], 2, 3, 4); err != nil {
+		if err := d.markStrings(d.functions[i], 2, 3, 4); err != nil {
 			return err
 		}
 	}
-	return each(d.body, d.useOuter)
+	return forEachField(d.body, d.markTopLevel)
 }
 
-// cleared returns b with n elements, all false.
-func cleared(b []bool, n int) []bool {
+// resetFlags returns b with n elements, all false.
+func resetFlags(b []bool, n int) []bool {
 	if cap(b) < n {
 		return make([]bool, n)
 	}
@@ -104,9 +104,9 @@ func cleared(b []bool, n int) []bool {
 	return b
 }
 
-// apply replaces the counters of a sample by what they add; of several samples
+// applyDelta replaces the counters of a sample by what they add; of several samples
 // of one stack the first one has it all.
-func (d *Differ) apply(s *sample) {
+func (d *Differ) applyDelta(s *sample) {
 	n := len(d.counters)
 	for j, value := range d.counters {
 		s.values[value] = 0
@@ -127,66 +127,66 @@ func (d *Differ) isKept(s *sample) bool {
 	return false
 }
 
-// useSample marks what a sample refers to.
-func (d *Differ) useSample(b []byte) error {
-	return each(b, func(f field) error {
+// markSample marks what a sample refers to.
+func (d *Differ) markSample(b []byte) error {
+	return forEachField(b, func(f field) error {
 		switch f.number {
 		case 1:
-			return numbers(f, func(v uint64) {
-				if at := d.locationN.find(v); at >= 0 {
+			return forEachVarint(f, func(v uint64) {
+				if at := d.locationIDs.find(v); at >= 0 {
 					d.usedLocation[at] = true
 				}
 			})
 		case 3:
-			return d.useTexts(f.bytes, 1, 2, 4)
+			return d.markStrings(f.bytes, 1, 2, 4)
 		}
 		return nil
 	})
 }
 
-// useLocation marks the functions of a location.
-func (d *Differ) useLocation(b []byte) error {
-	return each(b, func(f field) error {
+// markLocation marks the functions of a location.
+func (d *Differ) markLocation(b []byte) error {
+	return forEachField(b, func(f field) error {
 		if f.number != 4 {
 			return nil
 		}
 		line, err := readPair(f.bytes)
-		if at := d.functionN.find(line[0]); at >= 0 {
+		if at := d.functionIDs.find(line[0]); at >= 0 {
 			d.usedFunction[at] = true
 		}
 		return err
 	})
 }
 
-// useTexts marks the strings that fields of a message name by their places.
-func (d *Differ) useTexts(b []byte, fields ...int32) error {
-	return each(b, func(f field) error {
+// markStrings marks the strings that fields of a message name by their places.
+func (d *Differ) markStrings(b []byte, fields ...int32) error {
+	return forEachField(b, func(f field) error {
 		for _, n := range fields {
 			if int32(f.number) == n {
-				d.useText(f.value)
+				d.markString(f.value)
 			}
 		}
 		return nil
 	})
 }
 
-func (d *Differ) useText(place uint64) {
-	if place < uint64(len(d.usedString)) {
-		d.usedString[place] = true
+func (d *Differ) markString(index uint64) {
+	if index < uint64(len(d.usedString)) {
+		d.usedString[index] = true
 	}
 }
 
-// useOuter marks the strings of the fields that are kept as they are.
-func (d *Differ) useOuter(f field) error {
+// markTopLevel marks the strings of the fields that are kept as they are.
+func (d *Differ) markTopLevel(f field) error {
 	switch f.number {
 	case fieldSampleType, fieldPeriodType:
-		return d.useTexts(f.bytes, 1, 2)
+		return d.markStrings(f.bytes, 1, 2)
 	case fieldMapping:
-		return d.useTexts(f.bytes, 5, 6)
+		return d.markStrings(f.bytes, 5, 6)
 	case fieldDropFrames, fieldKeepFrames, fieldDefaultSample, fieldDocURL:
-		d.useText(f.value)
+		d.markString(f.value)
 	case fieldComment:
-		return numbers(f, d.useText)
+		return forEachVarint(f, d.markString)
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func (d *Differ) emitSample(s *sample) error {
 		d.packed = protowire.AppendVarint(d.packed, uint64(v))
 	}
 	d.scratch = d.scratch[:0]
-	err := each(s.bytes, func(f field) error {
+	err := forEachField(s.bytes, func(f field) error {
 		if f.number != 2 {
 			d.scratch = append(d.scratch, f.raw...)
 		}

@@ -1,41 +1,41 @@
 package wire
 
-// A numbering finds the place of a thing by the number that a profile gives it.
+// An idIndex finds the place of a thing by the number that a profile gives it.
 // Numbers are mostly 1, 2, 3, …, and may be any.
-type numbering struct {
-	low  []uint32 // place + 1, by number; 0: none
-	high map[uint64]uint32
+type idIndex struct {
+	dense  []uint32 // place + 1, by number; 0: none
+	sparse map[uint64]uint32
 }
 
-// maxLow bounds what a table of low numbers takes.
-const maxLow = 1 << 20
+// maxDenseID bounds what a table of low numbers takes.
+const maxDenseID = 1 << 20
 
 // reset forgets all numbers.
-func (n *numbering) reset() {
-	clear(n.low)
-	n.low = n.low[:0]
-	clear(n.high)
+func (n *idIndex) reset() {
+	clear(n.dense)
+	n.dense = n.dense[:0]
+	clear(n.sparse)
 }
 
 // set gives a thing at a place its number.
-func (n *numbering) set(number uint64, place int) {
-	if number >= maxLow {
-		if n.high == nil {
-			n.high = map[uint64]uint32{}
+func (n *idIndex) set(id uint64, index int) {
+	if id >= maxDenseID {
+		if n.sparse == nil {
+			n.sparse = map[uint64]uint32{}
 		}
-		n.high[number] = uint32(place) + 1
+		n.sparse[id] = uint32(index) + 1
 		return
 	}
-	for uint64(len(n.low)) <= number {
-		n.low = append(n.low, 0)
+	for uint64(len(n.dense)) <= id {
+		n.dense = append(n.dense, 0)
 	}
-	n.low[number] = uint32(place) + 1
+	n.dense[id] = uint32(index) + 1
 }
 
 // find returns the place of the thing with a number, or -1.
-func (n *numbering) find(number uint64) int {
-	if number < uint64(len(n.low)) {
-		return int(n.low[number]) - 1
+func (n *idIndex) find(id uint64) int {
+	if id < uint64(len(n.dense)) {
+		return int(n.dense[id]) - 1
 	}
-	return int(n.high[number]) - 1
+	return int(n.sparse[id]) - 1
 }
