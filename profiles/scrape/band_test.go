@@ -32,15 +32,14 @@ const (
 	messageDelay = 30 * time.Millisecond
 )
 
-// A process is a target that does one thing per millisecond: it allocates a
-// byte, and uses a millisecond of CPU. So what a profile of it says is the time
-// that it covers, and two that cover the same time say it twice.
+// A process is a target that allocates one byte and uses one millisecond of CPU per millisecond.
+// The value of a profile therefore equals the time that it covers, which reveals overlaps.
 type process struct {
 	mu       sync.Mutex
 	started  time.Time
-	cpu      bool // a profile of the CPU is being taken
+	cpu      bool // a CPU profile is in progress
 	override http.Handler
-	requests []string // requests
+	requests []string // URIs
 }
 
 func (x *process) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -64,7 +63,7 @@ func (x *process) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// profileCPU takes its time, and refuses a second one meanwhile.
+// profileCPU responds after the requested duration, and rejects concurrent requests.
 func (x *process) profileCPU(w http.ResponseWriter, r *http.Request) {
 	x.mu.Lock()
 	busy := x.cpu
@@ -91,7 +90,7 @@ func (x *process) profileCPU(w http.ResponseWriter, r *http.Request) {
 	_ = p.WriteUncompressed(w)
 }
 
-// newProfile is a profile with one value.
+// newProfile returns a profile with one value.
 func newProfile(at time.Time, kind string, v int64) *profile.Profile {
 	f := &profile.Function{ID: 1, Name: "main.work"}
 	l := &profile.Location{ID: 1, Address: 0x10, Line: []profile.Line{{Function: f, Line: 3}}}
@@ -102,7 +101,7 @@ func newProfile(at time.Time, kind string, v int64) *profile.Profile {
 	}
 }
 
-// memoryProfile is what was allocated since the process began: a byte per millisecond.
+// memoryProfile returns the allocations since the process started: one byte per millisecond.
 func (x *process) memoryProfile() *profile.Profile {
 	x.mu.Lock()
 	now, started := time.Now(), x.started
@@ -113,7 +112,7 @@ func (x *process) memoryProfile() *profile.Profile {
 	return p
 }
 
-// A receivedProfile is a profile as it arrived.
+// A receivedProfile is a profile that reached a sink.
 type receivedProfile struct {
 	node, instance, kind string
 	lset                 telemetry.Labels
@@ -124,14 +123,13 @@ type receivedProfile struct {
 	comments             []string
 }
 
-// A testCluster is a cluster of pools over one set of processes, with Views made by
-// hand.
+// A testCluster is a set of pools that scrape the same processes. The test sets their Views.
 type testCluster struct {
 	t         *testing.T
 	net       *memnet.Net
 	hosts     []string
 	processes map[string]*process
-	nodes     map[string]*testNode // those that live
+	nodes     map[string]*testNode // running nodes
 	members   map[string]owner.Member
 	all       []*testNode
 	configure func(*Config)
@@ -139,10 +137,10 @@ type testCluster struct {
 
 	mu           sync.Mutex
 	received     []receivedProfile
-	dead         map[string]bool // those that crashed, once that is known
-	dropMessages bool            // notes get lost
-	sinkErr      error           // what sinks answer
-	stallUntil   time.Time       // until when sinks take nothing
+	dead         map[string]bool // nodes whose crash has been detected
+	dropMessages bool
+	sinkErr      error     // returned by the sinks
+	stallUntil   time.Time // the sinks block until then
 }
 
 // A testNode is one node's pool.
@@ -157,7 +155,7 @@ type testNode struct {
 	crashed  bool
 }
 
-// Append decodes what arrives.
+// Append decodes and records the profiles.
 func (p *testNode) Append(_ context.Context, list []profiles.Profile) error {
 	tc := p.cluster
 	tc.mu.Lock()
@@ -187,7 +185,7 @@ func (p *testNode) Append(_ context.Context, list []profiles.Profile) error {
 	return nil
 }
 
-// profileTypes are what the tests take of each process.
+// profileTypes returns the types that the tests scrape.
 func profileTypes() []Type {
 	return []Type{
 		{Name: "memory", Path: "/debug/pprof/allocs"},
@@ -196,13 +194,14 @@ func profileTypes() []Type {
 	}
 }
 
-// runCluster calls f in a bubble with three settled nodes, a, b and c, and n targets.
+// runCluster calls f in a synctest bubble with a stable cluster of the nodes a, b and c, and n
+// targets.
 func runCluster(t *testing.T, n int, f func(tc *testCluster)) {
 	t.Helper()
 	runClusterWith(t, n, nil, f)
 }
 
-// runClusterWith is play with nodes that are configured by a function.
+// runClusterWith is like runCluster, and applies configure to each node's Config.
 func runClusterWith(t *testing.T, n int, configure func(*Config), f func(tc *testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -228,11 +227,10 @@ func runClusterWith(t *testing.T, n int, configure func(*Config), f func(tc *tes
 		for _, s := range tc.servers {
 			_ = s.Close()
 		}
-		advanceTime(time.Minute) // for what they are doing
+		advanceTime(time.Minute) // let running handlers finish
 	})
 }
 
-// startProcess starts a process.
 func (tc *testCluster) startProcess(host string) {
 	x := &process{started: time.Now()}
 	tc.processes[host] = x
@@ -242,7 +240,7 @@ func (tc *testCluster) startProcess(host string) {
 	tc.servers = append(tc.servers, server)
 }
 
-// advanceTime lets time pass in the bubble.
+// advanceTime advances the fake clock of the bubble.
 func advanceTime(d time.Duration) { time.Sleep(d) }
 
 func (tc *testCluster) targets() (list []telemetry.Target) {
@@ -252,7 +250,7 @@ func (tc *testCluster) targets() (list []telemetry.Target) {
 	return list
 }
 
-// startNode runs a pool with all targets. It sees the members of the moment.
+// startNode runs a pool with all targets and the current View.
 func (tc *testCluster) startNode(name string) {
 	n := &testNode{
 		name: name, cluster: tc, registry: prometheus.NewRegistry(), view: cell.New(tc.currentView()), done: make(chan struct{}),
@@ -296,7 +294,7 @@ func (tc *testCluster) startNode(name string) {
 	tc.all = append(tc.all, n)
 }
 
-// findNode returns the latest player of a name, which may be about to end. It needs mu.
+// findNode returns the newest node with that name, which may be stopping. The caller must hold mu.
 func (tc *testCluster) findNode(name string) (n *testNode) {
 	for _, x := range tc.all {
 		if x.name == name {
@@ -306,12 +304,11 @@ func (tc *testCluster) findNode(name string) (n *testNode) {
 	return n
 }
 
-// currentView is the View that the members make.
 func (tc *testCluster) currentView() owner.View {
 	return owner.NewView(slices.Collect(maps.Values(tc.members))...)
 }
 
-// publishView shows the members to the named nodes, or to all.
+// publishView sets the current View on the named nodes, or on all nodes.
 func (tc *testCluster) publishView(names ...string) {
 	for name, n := range tc.nodes {
 		if len(names) == 0 || slices.Contains(names, name) {
@@ -320,7 +317,7 @@ func (tc *testCluster) publishView(names ...string) {
 	}
 }
 
-// join adds a node a lead ahead, and lets the lead pass.
+// join adds a node and waits for the effective time of the change.
 func (tc *testCluster) join(name string) {
 	tc.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(lead)}
 	tc.startNode(name)
@@ -328,8 +325,8 @@ func (tc *testCluster) join(name string) {
 	time.Sleep(lead)
 }
 
-// leave removes a node a lead ahead, and stops it when its last slot was served.
-// It returns at once; the node ends when its profiles have.
+// leave removes a node and stops it at the effective time of the change. It does not wait for the
+// profiles in flight.
 func (tc *testCluster) leave(name string) {
 	m := tc.members[name]
 	m.Until = time.Now().Round(0).Add(lead)
@@ -339,7 +336,7 @@ func (tc *testCluster) leave(name string) {
 	tc.stop(name)
 }
 
-// stop lets a node end, which takes as long as its profiles.
+// stop starts the shutdown of a node, which ends when its profiles do.
 func (tc *testCluster) stop(name string) {
 	tc.mu.Lock()
 	n := tc.nodes[name]
@@ -348,7 +345,7 @@ func (tc *testCluster) stop(name string) {
 	n.stop()
 }
 
-// stopAndWait ends a node and waits for it. Nobody is told.
+// stopAndWait stops a node and waits for it, without changing the View.
 func (tc *testCluster) stopAndWait(name string) {
 	tc.mu.Lock()
 	n := tc.nodes[name]
@@ -358,8 +355,8 @@ func (tc *testCluster) stopAndWait(name string) {
 	<-n.done
 }
 
-// crash ends a node with all that it has under way, which the others find out
-// after a while.
+// crash stops a node and aborts its requests. The other nodes detect the crash after the given
+// delay.
 func (tc *testCluster) crash(name string, after time.Duration) {
 	died := time.Now().Round(0)
 	tc.mu.Lock()
@@ -380,15 +377,14 @@ func (tc *testCluster) crash(name string, after time.Duration) {
 	tc.publishView()
 }
 
-// ownerOf returns who has the next slot of a host.
+// ownerOf returns the owner of the next slot of a host.
 func (tc *testCluster) ownerOf(host string) string {
 	key := owner.TargetKey(labels.FromStrings("__address__", host))
 	m, _ := tc.currentView().Owner(key, owner.NextSlot(key, interval, time.Now().Round(0)))
 	return m.Name
 }
 
-// profilesOf returns what arrived of a kind of profile of a host, in the order in which
-// it was taken.
+// profilesOf returns the received profiles of one type and host, sorted by time.
 func (tc *testCluster) profilesOf(host, kind string) (list []receivedProfile) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
@@ -401,7 +397,7 @@ func (tc *testCluster) profilesOf(host, kind string) (list []receivedProfile) {
 	return list
 }
 
-// sumMetric returns the sum of a metric of all nodes there ever were.
+// sumMetric returns the sum of a metric over all nodes, including stopped ones.
 func (tc *testCluster) sumMetric(name string) (sum float64) {
 	for _, n := range tc.all {
 		families, err := n.registry.Gather()
@@ -419,10 +415,9 @@ func (tc *testCluster) sumMetric(name string) (sum float64) {
 	return sum
 }
 
-// checkComplete requires that the profiles of all hosts between two times are
-// there once: one of each kind for each slot, deltas that follow each other
-// without a hole and without an overlap, and no id twice. Those in gaps, by host,
-// may have one hole in their deltas.
+// checkComplete checks that the profiles of all hosts between two times arrived exactly once: one
+// per type and slot, with unique IDs, and with deltas that have no gaps or overlaps. The hosts in
+// gaps may have a gap in their deltas.
 func (tc *testCluster) checkComplete(from, to time.Time, gaps map[string]bool) {
 	tc.t.Helper()
 	ids := map[string]bool{}
@@ -458,7 +453,7 @@ func (tc *testCluster) checkComplete(from, to time.Time, gaps map[string]bool) {
 					tc.t.Errorf("%s: %s are counted twice before %s, by %s and %s", h, -gap, u.at, list[i-1].node, u.node)
 				case gap > 0:
 					if holes++; !gaps[h] || len(u.comments) == 0 || !strings.Contains(u.comments[0], "no delta before this one") {
-						tc.t.Errorf("%s: a hole of %s before %s, from %s to %s, comments %q", h, gap, u.at, list[i-1].node, u.node, u.comments)
+						tc.t.Errorf("%s: a gap of %s before %s, from %s to %s, comments %q", h, gap, u.at, list[i-1].node, u.node, u.comments)
 					}
 				}
 			}

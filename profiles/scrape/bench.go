@@ -12,9 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/profiles/scrape/wire"
 )
 
-// A workspace is the memory for looking at one profile. There are as many as
-// processors, so that memory is bounded by what is being worked on. One
-// goroutine may use it at a time.
+// A workspace holds the buffers for processing one profile. There is one per processor, which
+// bounds their total memory. It is not safe for concurrent use.
 type workspace struct {
 	source       bytes.Reader
 	gzip         *gzip.Reader // nil: not needed yet
@@ -25,7 +24,7 @@ type workspace struct {
 	compressor   *gzip.Writer
 }
 
-// maxRetainedBytes is the size up to which a bench keeps its buffers.
+// maxRetainedBytes is the size of the largest buffer that a workspace keeps for reuse.
 const maxRetainedBytes = 4 << 20
 
 func newWorkspace() *workspace {
@@ -36,7 +35,7 @@ func newWorkspace() *workspace {
 	return &workspace{buffered: bufio.NewReaderSize(nil, 32<<10), compressor: compressor}
 }
 
-// trimBuffers gives up what an unusually large profile has left.
+// trimBuffers frees the buffers that an unusually large profile has grown.
 func (b *workspace) trimBuffers() {
 	b.source.Reset(nil)
 	if b.decompressed.Cap() > maxRetainedBytes {
@@ -47,7 +46,7 @@ func (b *workspace) trimBuffers() {
 	}
 }
 
-// openProfile returns raw, inflated if it is compressed. Beyond limit bytes it fails.
+// openProfile returns a reader that decompresses raw if necessary, and fails after limit bytes.
 func (b *workspace) openProfile(raw []byte, limit int64) (io.Reader, error) {
 	b.source.Reset(raw)
 	if len(raw) < 2 || raw[0] != 0x1f || raw[1] != 0x8b {
@@ -57,12 +56,12 @@ func (b *workspace) openProfile(raw []byte, limit int64) (io.Reader, error) {
 		b.gzip = new(gzip.Reader)
 	}
 	if err := b.gzip.Reset(&b.source); err != nil {
-		return nil, fmt.Errorf("inflate profile: %w", err)
+		return nil, fmt.Errorf("decompress profile: %w", err)
 	}
 	return &limitedReader{r: b.gzip, remaining: limit}, nil
 }
 
-// checkProfile looks whether raw is a profile, whole and not too large.
+// checkProfile verifies that raw is a complete profile within the size limit.
 func (b *workspace) checkProfile(raw []byte, limit int64) (samples, size int, err error) {
 	r, err := b.openProfile(raw, limit)
 	if err != nil {
@@ -72,8 +71,8 @@ func (b *workspace) checkProfile(raw []byte, limit int64) (samples, size int, er
 	return wire.Check(b.buffered)
 }
 
-// diffProfile makes the delta of raw. The delta's profile is compressed, and valid
-// until the bench is used again.
+// diffProfile computes the delta of raw. Its Profile is compressed, and valid until the workspace
+// is used again.
 func (b *workspace) diffProfile(raw []byte, limit int64, base wire.Baseline, opts diffOptions) (delta wire.Delta, size int, err error) {
 	r, err := b.openProfile(raw, limit)
 	if err != nil {
@@ -90,27 +89,27 @@ func (b *workspace) diffProfile(raw []byte, limit int64, base wire.Baseline, opt
 	}
 	b.compressed.Reset()
 	b.compressor.Reset(&b.compressed)
-	b.compressor.Write(delta.Profile) // a Buffer takes everything
+	b.compressor.Write(delta.Profile) // writes to a Buffer cannot fail
 	b.compressor.Close()
 	delta.Profile = b.compressed.Bytes()
 	return delta, size, nil
 }
 
-// diffOptions says how a delta is made.
+// diffOptions holds arguments of wire.Differ.Diff.
 type diffOptions struct {
 	counters []string
 	comment  string
 }
 
-var errProfileLimit = errors.New("profile is larger than allowed once it is inflated")
+var errProfileLimit = errors.New("profile is larger than allowed once it is decompressed")
 
-// A limitedReader reader fails beyond so many bytes. Its errors say what was done.
+// A limitedReader fails once its limit is reached. It adds context to decompression errors.
 type limitedReader struct {
 	r         io.Reader
 	remaining int64
 }
 
-// Read reads what is left.
+// Read implements io.Reader.
 func (b *limitedReader) Read(p []byte) (int, error) {
 	if b.remaining <= 0 {
 		return 0, errProfileLimit
@@ -121,7 +120,7 @@ func (b *limitedReader) Read(p []byte) (int, error) {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		err = errors.New("profile is truncated")
 	case err != nil && !errors.Is(err, io.EOF):
-		err = fmt.Errorf("inflate profile: %w", err)
+		err = fmt.Errorf("decompress profile: %w", err)
 	}
 	return n, err
 }

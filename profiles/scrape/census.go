@@ -8,13 +8,13 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// targetDigest is which targets a pool has, in short. It belongs to Pool.mu.
+// A targetDigest identifies the set of targets of a pool. It is guarded by Pool.mu.
 type targetDigest struct {
 	digest  owner.SetDigest
-	changed time.Time // when digest changed last
+	changed time.Time // when digest last changed
 }
 
-// updateDigestLocked takes the census anew. It needs mu.
+// updateDigestLocked recomputes the digest of the targets. The caller must hold mu.
 func (p *Pool) updateDigestLocked(now time.Time) {
 	var digest owner.SetDigest
 	for _, key := range p.order {
@@ -25,8 +25,8 @@ func (p *Pool) updateDigestLocked(now time.Time) {
 	}
 }
 
-// Census returns which targets there are, in short; it costs next to nothing.
-// Component and Clustered are left to the caller.
+// Census returns a summary of the target set. It is cheap. The caller fills in Component and
+// Clustered.
 func (p *Pool) Census() status.Census {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -35,15 +35,14 @@ func (p *Pool) Census() status.Census {
 	}
 }
 
-// Discovered returns the labels that a target came with in SetTargets, without
-// what is secret in them; false if there is no such target.
+// Discovered returns the labels of a target as passed to SetTargets, with secrets redacted, or
+// false if there is no such target.
 func (p *Pool) Discovered(key owner.Key) (telemetry.Labels, bool) {
 	lset, ok := p.Origins(func(k owner.Key) bool { return k == key })[key]
 	return lset, ok
 }
 
-// Origins returns the labels that wanted targets came with in SetTargets, by key,
-// without what is secret in them.
+// Origins is like Discovered for all targets whose key satisfies wanted.
 func (p *Pool) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	p.mu.Lock()
 	discovered := p.discovered

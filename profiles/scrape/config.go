@@ -18,61 +18,61 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Config says which profiles of its targets a Pool takes, and how. Targets may
-// override job, scheme, path, prefix and parameters by labels.
+// Config configures a Pool. Target labels may override the job, scheme, path, prefix and
+// parameters.
 type Config struct {
-	JobName  string        // label job
+	JobName  string        // value of the job label
 	Interval time.Duration // between two slots of a target
-	Timeout  time.Duration // of one profile, beyond the time that it lasts
+	Timeout  time.Duration // per profile, in addition to its duration
 
-	// Lasting is how long the profiles last that do; whole seconds. Zero: a
-	// second less than Interval.
+	// Lasting is the duration of timed profiles, in whole seconds. Zero means a second less than
+	// Interval.
 	Lasting time.Duration
 
 	Scheme     string // http or https
 	PathPrefix string // before each type's path
 	Params     url.Values
 	HTTP       config.HTTPClientConfig
-	Types      []Type // in the order in which people see them; no name twice
+	Types      []Type // in display order; names must be unique
 	Limits     Limits
 
-	// Drain is how long Run waits for profiles in flight once its ctx is done.
-	// Zero: as long as they take, at most their timeouts.
+	// Drain is how long Run waits for profiles in flight once its ctx is done. Zero means until
+	// they finish or time out.
 	Drain time.Duration
 
 	Self     string                 // this node's name in View
-	View     *cell.Cell[owner.View] // who serves which slot
+	View     *cell.Cell[owner.View] // determines the owner of each slot
 	Lease    *schedule.Lease        // how long View may be acted upon; nil: always
 	Log      *slog.Logger           // nil discards
-	Registry prometheus.Registerer  // nil: metrics are kept but not shown
-	Live     *live.Feed             // told of each profile; may be nil
+	Registry prometheus.Registerer  // nil: metrics are not exposed
+	Live     *live.Feed             // receives a line for each profile; may be nil
 	Flow     *live.Flow             // counts profiles; may be nil
 
 	// Dial connects to targets; nil is a plain net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// SendMessage sends a note to the pool of the same name on another node, which
-	// gets it by ReceiveMessage, or not. It returns at once. Nil: there is nobody.
+	// SendMessage sends a message to ReceiveMessage of the pool of the same name on another node.
+	// Delivery is not guaranteed. It must not block. Nil means that there are no peers.
 	SendMessage func(node string, message []byte)
 
-	// Reaches reports whether notes to a node may arrive. Nil: none may.
+	// Reaches reports whether a node can receive messages. Nil means that no node can.
 	Reaches func(node string) bool
 
 	// Deprecated: Use SendMessage.
 	Tell func(node string, message []byte)
 }
 
-// A Type is one sort of profile.
+// A Type is a profile type.
 type Type struct {
-	Name  string // such as memory; label __name__, but for godeltaprof_memory and the like
+	Name  string // such as memory; the __name__ label, after removing any godeltaprof_ prefix
 	Path  string // on the target
-	Lasts bool   // it is asked for seconds=N
+	Lasts bool   // a timed profile, requested with seconds=N
 }
 
-// Limits make a profile fail that goes beyond them. Zero is the default.
+// Limits are the sizes beyond which a profile fails. Zero selects the default.
 type Limits struct {
-	Body    int64 // bytes as they come; 16 MiB
-	Profile int64 // bytes inflated; 64 MiB
+	Body    int64 // bytes as received; 16 MiB
+	Profile int64 // decompressed bytes; 64 MiB
 }
 
 const (
@@ -80,7 +80,7 @@ const (
 	defaultProfileLimit = 64 << 20
 )
 
-// Validate reports everything that is wrong with c, joined. It changes nothing.
+// Validate returns all errors in c, joined. It does not modify c.
 func (c *Config) Validate() error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -96,17 +96,17 @@ func (c *Config) Validate() error {
 	seen := map[string]bool{}
 	for _, t := range c.Types {
 		if seen[t.Name] || t.Name == "" {
-			fail("type of profile %q has no name, or that of another one", t.Name)
+			fail("profile type %q has an empty or duplicate name", t.Name)
 		}
 		seen[t.Name] = true
 		if t.Lasts && c.profileSeconds() < 1 {
-			fail("profile %s cannot last %s: it takes whole seconds, and must end before the next one", t.Name, c.profileDuration())
+			fail("profile %s cannot last %s: it needs at least one second, and must end before the next profile", t.Name, c.profileDuration())
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// profileDuration returns how long profiles last that do.
+// profileDuration returns the duration of timed profiles.
 func (c *Config) profileDuration() time.Duration {
 	if c.Lasting > 0 {
 		return c.Lasting
@@ -114,10 +114,10 @@ func (c *Config) profileDuration() time.Duration {
 	return c.Interval - time.Second
 }
 
-// profileSeconds returns the same as a number, which is all that targets understand.
+// profileSeconds returns profileDuration in whole seconds, as targets require.
 func (c *Config) profileSeconds() int { return int(c.profileDuration() / time.Second) }
 
-// maxBodyBytes returns the limit on the bytes of an answer.
+// maxBodyBytes returns the size limit of a response body.
 func (l *Limits) maxBodyBytes() int64 {
 	if l.Body > 0 {
 		return l.Body
@@ -125,7 +125,7 @@ func (l *Limits) maxBodyBytes() int64 {
 	return defaultBodyLimit
 }
 
-// maxProfileBytes returns the limit on the bytes of a profile.
+// maxProfileBytes returns the size limit of a decompressed profile.
 func (l *Limits) maxProfileBytes() int64 {
 	if l.Profile > 0 {
 		return l.Profile

@@ -12,9 +12,8 @@ import (
 	"sync"
 )
 
-// fetchProfile asks a target for a profile and returns the answer's body, which is to
-// be given back after use. ctx bounds the whole answer, so that one that drips
-// does not outlast it.
+// fetchProfile requests a profile and returns the response body, which the caller must return to
+// s.bodies. ctx also covers reading the body, so a slow response cannot outlast it.
 func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL string) (*responseBody, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
 	if err != nil {
@@ -24,7 +23,7 @@ func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL st
 	req.Header = http.Header{"Accept-Encoding": {"identity"}, "User-Agent": {userAgent}}
 	resp, err := s.client.Do(req)
 	if outer, ok := errors.AsType[*url.Error](err); ok {
-		return nil, outer.Err // people see the URL beside it
+		return nil, outer.Err // the URL is displayed next to the error
 	}
 	if err != nil {
 		return nil, err
@@ -41,8 +40,8 @@ func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL st
 	return b, nil
 }
 
-// newStatusError says what a target answered instead of a profile. Targets say in a
-// line why they refuse, such as that another profile is being taken.
+// newStatusError returns the error for an unsuccessful response. It includes the first line of the
+// body, where targets give the reason, such as another profile in progress.
 func newStatusError(resp *http.Response) error {
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
 	line, _, _ := strings.Cut(strings.TrimSpace(string(text)), "\n")
@@ -55,23 +54,23 @@ func newStatusError(resp *http.Response) error {
 	return fmt.Errorf("server returned HTTP status %s%s", resp.Status, line)
 }
 
-// largeBytes is the size beyond which a body needs one of few places. So a
-// hundred targets with endless bodies take as much memory as a few.
+// A body larger than largeBytes needs one of maxLargeBodies permits, so a hundred targets with
+// endless bodies use as much memory as a few.
 const (
 	largeBytes     = 1 << 20
 	maxLargeBodies = 4
 )
 
-var errBodyLimit = errors.New("answer is larger than allowed")
+var errBodyLimit = errors.New("response is larger than allowed")
 
-// A responseBody is an answer's bytes.
+// A responseBody is a reusable buffer for the body of a response.
 type responseBody struct {
 	bytes     []byte
-	permits   chan struct{} // the places of large bodies
-	hasPermit bool          // it has one of them
+	permits   chan struct{} // semaphore for large bodies
+	hasPermit bool
 }
 
-// readAll reads r to its end. If that becomes large it waits for a place.
+// readAll reads r to its end. It waits for a permit before it reads beyond largeBytes.
 func (b *responseBody) readAll(ctx context.Context, r io.Reader, limit int64) error {
 	done, err := b.readUpTo(r, min(limit, largeBytes))
 	if done || err != nil {
@@ -82,7 +81,7 @@ func (b *responseBody) readAll(ctx context.Context, r io.Reader, limit int64) er
 		case b.permits <- struct{}{}:
 			b.hasPermit = true
 		case <-ctx.Done():
-			return fmt.Errorf("wait for room for a large profile: %w", ctx.Err())
+			return fmt.Errorf("wait for memory for a large profile: %w", ctx.Err())
 		}
 		if done, err = b.readUpTo(r, limit); done || err != nil {
 			return err
@@ -109,7 +108,7 @@ func (b *responseBody) readUpTo(r io.Reader, limit int64) (done bool, err error)
 	return false, nil
 }
 
-// bodyPool lends the memory of bodies, which is used again.
+// A bodyPool reuses response buffers and limits the number of large ones.
 type bodyPool struct {
 	free    sync.Pool
 	permits chan struct{}

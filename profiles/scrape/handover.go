@@ -32,7 +32,7 @@ func decodeDeltaState(m handover.Message) (deltaState, error) {
 	return deltaState{base: base, gapComment: m.Remark}, err
 }
 
-// applyStepLocked performs a step of the custody of a source. It needs mu.
+// applyStepLocked performs a custody step for a source. The caller must hold mu.
 func (p *Pool) applyStepLocked(x handoverItem, step handover.Step[deltaState]) {
 	switch step.Do {
 	case handover.Wait:
@@ -52,7 +52,7 @@ func (p *Pool) applyStepLocked(x handoverItem, step handover.Step[deltaState]) {
 }
 
 // driveLocked calls f, which uses the driver. Then it advances the driver, and arms the timer for
-// its next work. It needs mu.
+// its next deadline. The caller must hold mu.
 func (p *Pool) driveLocked(f func()) {
 	p.driver.Observe(time.Now(), p.set.cfg.View.Load())
 	f()
@@ -70,7 +70,7 @@ func (p *Pool) driveLocked(f func()) {
 	}
 }
 
-// markLostLocked records that t is no longer this node's. It needs mu.
+// markLostLocked records that this node no longer owns t. The caller must hold mu.
 func (p *Pool) markLostLocked(t *target, hasSuccessor bool) {
 	if t.isOwned && hasSuccessor {
 		p.set.metrics.moved.Inc()
@@ -78,7 +78,7 @@ func (p *Pool) markLostLocked(t *target, hasSuccessor bool) {
 	t.isOwned = false
 }
 
-// handOverAll sends all baselines to the next owners. No slot is served any more.
+// handOverAll sends all baselines to the next owners. The clock must have stopped.
 func (p *Pool) handOverAll() {
 	p.mu.Lock()
 	p.driveLocked(func() {
@@ -95,7 +95,7 @@ func (p *Pool) handOverAll() {
 	p.outbox.Flush()
 }
 
-// ReceiveMessage handles messages from another node's pool of the same name. It returns at once.
+// ReceiveMessage handles messages from another node's pool of the same name. It does not block.
 func (p *Pool) ReceiveMessage(from string, message []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -111,7 +111,7 @@ func (p *Pool) ReceiveMessage(from string, message []byte) {
 	})
 }
 
-// receiveLocked handles a message about a source that has counters. It needs mu.
+// receiveLocked handles a message about a source of cumulative profiles. The caller must hold mu.
 func (p *Pool) receiveLocked(from string, m handover.Message) {
 	t := p.targets[m.Key]
 	if t == nil {

@@ -27,8 +27,8 @@ func TestStableClusterScrapesEveryProfileOnce(t *testing.T) {
 	})
 }
 
-// Moves by plan lose nothing and count nothing twice: baselines go along, and
-// profiles of the CPU in flight are finished by the node that began them.
+// Planned moves neither lose nor duplicate data: baselines are handed over, and CPU profiles in
+// flight are finished by the node that started them.
 func TestPlannedMovesKeepEveryDelta(t *testing.T) {
 	runCluster(t, 40, func(tc *testCluster) {
 		start := time.Now()
@@ -72,8 +72,8 @@ func TestRejoinWithoutRestartKeepsEveryDelta(t *testing.T) {
 	})
 }
 
-// A node leaves right after it has got a target from another one that leaves, before the
-// baseline has arrived: that goes on to the third.
+// A node leaves just after it has taken over a target from another leaving node, before the
+// baseline has arrived. The baseline is forwarded to the third node.
 func TestBaselineFollowsATargetThatMovesTwice(t *testing.T) {
 	runCluster(t, 40, func(tc *testCluster) {
 		start := time.Now()
@@ -93,9 +93,9 @@ func TestBaselineFollowsATargetThatMovesTwice(t *testing.T) {
 			tc.stop("b")
 			advanceTime(5 * interval)
 			list := tc.profilesOf(h, "memory")
-			for i, u := range list[1:] { // the delta after the moves contains that of the slot between them
+			for i, u := range list[1:] { // the delta after the moves covers the slot between them
 				if gap := u.at.Add(-u.duration).Sub(list[i].at); gap != 0 || u.value != u.duration.Milliseconds() {
-					t.Errorf("%s: a hole of %s before %+v", h, gap, u)
+					t.Errorf("%s: a gap of %s before %+v", h, gap, u)
 				}
 			}
 			if last := list[len(list)-1]; last.node != "c" || time.Since(last.at) > interval {
@@ -107,7 +107,6 @@ func TestBaselineFollowsATargetThatMovesTwice(t *testing.T) {
 	})
 }
 
-// Random histories of planned changes.
 func TestRandomPlannedChangesKeepEveryDelta(t *testing.T) {
 	for seed := range uint64(3) {
 		runCluster(t, 20, func(tc *testCluster) {
@@ -135,8 +134,8 @@ func TestRandomPlannedChangesKeepEveryDelta(t *testing.T) {
 	}
 }
 
-// A crash loses what was counted since the last delta of its targets, and the
-// delta after that says so. Nothing is invented, and nothing comes twice.
+// A crash loses the increase since the last delta of the node's targets, and the next delta has a
+// comment about the gap. No data is invented or duplicated.
 func TestCrashLeavesMarkedGap(t *testing.T) {
 	runCluster(t, 40, func(tc *testCluster) {
 		orphans := map[string]bool{}
@@ -154,7 +153,7 @@ func TestCrashLeavesMarkedGap(t *testing.T) {
 					marked++
 				}
 				if gap < 0 || gap > 0 && (len(u.comments) == 0 || gap > interval+5*time.Second) || u.value != u.duration.Milliseconds() {
-					t.Errorf("%s: a hole of %s before %+v", h, gap, u)
+					t.Errorf("%s: a gap of %s before %+v", h, gap, u)
 				}
 			}
 			if want := map[bool]int{true: 1}[orphans[h]]; marked != want {
@@ -173,7 +172,7 @@ func TestCrashLeavesMarkedGap(t *testing.T) {
 	})
 }
 
-// A note that is lost makes a hole, which is marked; not a delta too much.
+// A lost message causes a marked gap, not a duplicate delta.
 func TestLostMessageLeavesMarkedGap(t *testing.T) {
 	runCluster(t, 40, func(tc *testCluster) {
 		tc.mu.Lock()
@@ -199,14 +198,14 @@ func TestLostMessageLeavesMarkedGap(t *testing.T) {
 			for i, u := range list[1:] {
 				gap := u.at.Add(-u.duration).Sub(list[i].at)
 				if gap < 0 || (gap > 0) != (len(u.comments) > 0) || gap > 0 && !gaps[h] {
-					t.Errorf("%s: a hole of %s before %+v", h, gap, u)
+					t.Errorf("%s: a gap of %s before %+v", h, gap, u)
 				}
 			}
 		}
 	})
 }
 
-// What a pool is told when it has ended begins nothing: nobody would wait for it.
+// A stopped pool ignores messages, because Run would no longer wait for the work that they start.
 func TestStoppedPoolIgnoresBaselines(t *testing.T) {
 	runCluster(t, 20, func(tc *testCluster) {
 		pool := tc.nodes["a"].pool
@@ -225,7 +224,7 @@ func TestStoppedPoolIgnoresBaselines(t *testing.T) {
 				pool.ReceiveMessage("b", handover.Encode([]handover.Message{{Kind: handover.Given, Key: key, Part: s.req.name, Slot: slot, State: x.base}}))
 				s.custody.Due(slot, "")
 				if x, _ = s.custody.Take(s.custody.Term()); x.base != nil {
-					t.Errorf("the baseline of %s was taken", s.req.name)
+					t.Errorf("the baseline of %s was accepted", s.req.name)
 				}
 			}
 		}

@@ -16,7 +16,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// gzipBytes returns b with gzip.
 func gzipBytes(b []byte) []byte {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
@@ -25,13 +24,13 @@ func gzipBytes(b []byte) []byte {
 	return out.Bytes()
 }
 
-// staticHandler is a target that answers every request with the same bytes.
+// staticHandler responds to every request with b.
 func staticHandler(b []byte) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(b) })
 }
 
-// Whatever a target answers, its page says what is wrong with it, nothing of it
-// is passed on, and the others are not disturbed.
+// An invalid response is reported in the target's status, is not forwarded, and does not affect
+// other targets.
 func TestBadTargetsDoNotAffectOthers(t *testing.T) {
 	var whole bytes.Buffer
 	if err := newProfile(time.Now(), "goroutine", 7).WriteUncompressed(&whole); err != nil {
@@ -66,11 +65,11 @@ func TestBadTargetsDoNotAffectOthers(t *testing.T) {
 		{"empty", "profile is empty", staticHandler(nil)},
 		{"noise", "not a profile", staticHandler(bytes.Repeat([]byte{0xff, 0x01}, 500))},
 		{"truncated", "truncated", staticHandler(gzipped[:len(gzipped)-9])},
-		{"half", "ends in the middle", staticHandler(whole.Bytes()[:whole.Len()/2])},
+		{"half", "data is truncated", staticHandler(whole.Bytes()[:whole.Len()/2])},
 		{"cut", "unexpected EOF", cut},
 		{"bomb", "larger than allowed once", staticHandler(gzipBytes(make([]byte, 5<<20)))},
 		{"endless", "larger than allowed", endless},
-		{"drip", "goroutine", drip}, // too slow, or not done in time, by turns,
+		{"drip", "goroutine", drip}, // alternates between a skipped slot and a timeout
 	}
 	small := func(c *Config) { c.Limits = Limits{Body: 1 << 20, Profile: 4 << 20} }
 	runClusterWith(t, len(bad)+8, small, func(tc *testCluster) {
@@ -89,7 +88,7 @@ func TestBadTargetsDoNotAffectOthers(t *testing.T) {
 			for _, kind := range []string{"goroutine", "process_cpu", "memory"} {
 				for _, u := range tc.profilesOf(hosts[i], kind) {
 					if u.at.After(start.Add(interval)) {
-						t.Errorf("%s: passed on: %+v", x.name, u)
+						t.Errorf("%s: forwarded: %+v", x.name, u)
 					}
 				}
 			}
@@ -101,7 +100,7 @@ func TestBadTargetsDoNotAffectOthers(t *testing.T) {
 	})
 }
 
-// targetStatus returns what the owner's page says of a host.
+// targetStatus returns the status of a host on its owner.
 func (tc *testCluster) targetStatus(host string) status.Target {
 	for _, target := range tc.nodes[tc.ownerOf(host)].pool.Targets() {
 		if strings.Contains(target.URL, "//"+host) {
@@ -111,7 +110,6 @@ func (tc *testCluster) targetStatus(host string) status.Target {
 	return status.Target{}
 }
 
-// One type of profile that fails leaves the others of its target alone.
 func TestFailingTypeDoesNotAffectOthers(t *testing.T) {
 	runClusterWith(t, 3, func(c *Config) {
 		c.Types = append(c.Types, Type{Name: "mutex", Path: "/debug/pprof/mutex"}, Type{Name: "mine", Path: "/mine"})
@@ -130,7 +128,7 @@ func TestFailingTypeDoesNotAffectOthers(t *testing.T) {
 	})
 }
 
-// Who reads that a target is too slow reads how long it may take.
+// The timeout error includes the time limit.
 func TestTimeoutIsReported(t *testing.T) {
 	runClusterWith(t, 1, func(c *Config) { c.Types, c.Timeout = c.Types[1:2], 3*time.Second }, func(tc *testCluster) {
 		p := tc.processes[tc.hosts[0]]
@@ -144,7 +142,7 @@ func TestTimeoutIsReported(t *testing.T) {
 	})
 }
 
-// A profile that takes longer than its interval leaves the next slot out.
+// A profile that takes longer than its interval causes the next slot to be skipped.
 func TestProfileSlowerThanIntervalIsReported(t *testing.T) {
 	runClusterWith(t, 1, func(c *Config) { c.Types = c.Types[1:2] }, func(tc *testCluster) {
 		p := tc.processes[tc.hosts[0]]
@@ -167,7 +165,6 @@ func TestProfileSlowerThanIntervalIsReported(t *testing.T) {
 	})
 }
 
-// After an outage of a target the delta covers all of it.
 func TestNextDeltaCoversOutage(t *testing.T) {
 	runCluster(t, 6, func(tc *testCluster) {
 		start := time.Now()
@@ -180,7 +177,7 @@ func TestNextDeltaCoversOutage(t *testing.T) {
 		}
 		advanceTime(2 * interval)
 		fail(http.NotFoundHandler())
-		tc.join("d") // the baseline moves while nothing can be had
+		tc.join("d") // the baseline moves while the targets are down
 		advanceTime(2 * interval)
 		fail(nil)
 		advanceTime(4 * interval)
@@ -199,7 +196,7 @@ func TestNextDeltaCoversOutage(t *testing.T) {
 	})
 }
 
-// What receivers refuse is lost once, and counted; it does not come later too.
+// A delta that the sink rejects is lost and counted; later deltas do not include it.
 func TestRejectedProfilesAreLostAndCounted(t *testing.T) {
 	runCluster(t, 3, func(tc *testCluster) {
 		tc.mu.Lock()
@@ -223,8 +220,7 @@ func TestRejectedProfilesAreLostAndCounted(t *testing.T) {
 	})
 }
 
-// Receivers that are slow for a while cost no profile, and no target is asked
-// late because of them.
+// A temporarily slow sink neither loses profiles nor delays requests.
 func TestSlowReceiversDelayNoSlot(t *testing.T) {
 	runCluster(t, 6, func(tc *testCluster) {
 		start := time.Now()
@@ -251,7 +247,6 @@ func TestSlowReceiversDelayNoSlot(t *testing.T) {
 	})
 }
 
-// A process that began anew is counted from zero.
 func TestRestartedTargetIsCountedFromZero(t *testing.T) {
 	runClusterWith(t, 1, func(c *Config) { c.Types = c.Types[:1] }, func(tc *testCluster) {
 		p := tc.processes[tc.hosts[0]]
@@ -306,7 +301,7 @@ func TestLargeBodiesReleasePermits(t *testing.T) {
 		p.put(b)
 	}
 	if len(p.permits) != 0 {
-		t.Errorf("%d places are taken", len(p.permits))
+		t.Errorf("%d permits are still held", len(p.permits))
 	}
 }
 

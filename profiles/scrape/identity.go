@@ -18,25 +18,24 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Labels by which a target says where its profiles are.
+// Labels that override the path of a target's profiles.
 const (
 	pathLabel   = "__profile_path__"
 	prefixLabel = "__profile_path_prefix__"
 )
 
-// secondsParam is the parameter that makes a profile last.
+// secondsParam is the URL parameter for the duration of a profile.
 const secondsParam = "seconds"
 
-// A targetIdentity is what a target is after the defaults of the configuration were
-// applied to it. It is immutable; a change of the configuration makes another
-// one for the same target.
+// A targetIdentity is a target with the defaults of the configuration applied. It is immutable; a
+// configuration change creates a new one for the same target.
 type targetIdentity struct {
 	key           owner.Key
 	fetch         owner.Key // as in owner.Spot
 	place         owner.Place
-	url           string           // where its profiles are, as it may be shown
-	job           string           // label job
-	displayLabels telemetry.Labels // its public labels, without passwords
+	url           string           // base URL of the profiles, redacted
+	job           string           // value of the job label
+	displayLabels telemetry.Labels // public labels, redacted
 	requests      []*profileRequest
 }
 
@@ -44,18 +43,17 @@ func (id *targetIdentity) spot() owner.Spot {
 	return owner.Spot{Key: id.key, Fetch: id.fetch, Place: id.place}
 }
 
-// A profileRequest is one type of profile of one target. It is immutable.
+// A profileRequest describes how to fetch one profile type from one target. It is immutable.
 type profileRequest struct {
 	name        string // of the type, in the configuration
 	url         string
-	redactedURL string           // without its password
-	labels      telemetry.Labels // of the series, those for rules included
-	seconds     int              // how long the profile lasts; 0: it is taken at once
-	counters    []string         // values that count from the start of the process; nil: none
+	redactedURL string
+	labels      telemetry.Labels // of the series, including internal labels for relabelling
+	seconds     int              // duration of the profile; 0: a snapshot
+	counters    []string         // cumulative sample types; nil: none
 }
 
-// countersOf returns the values that count from the start of the process, by the kind
-// of profile.
+// countersOf returns the cumulative sample types of a profile type.
 func countersOf(kind string) []string {
 	switch kind {
 	case "memory":
@@ -66,9 +64,8 @@ func countersOf(kind string) []string {
 	return nil
 }
 
-// newIdentity applies cfg to a discovered target. The labels that decide the key
-// are the discovered ones, so that the key, and with it the owner and the slots,
-// does not change with a default.
+// newIdentity applies cfg to a discovered target. The key is computed from the discovered labels,
+// so changing a default does not change the key, the owner or the slots.
 func newIdentity(cfg *Config, discovered telemetry.Target) (*targetIdentity, error) {
 	lb := labels.NewBuilder(discovered)
 	setDefault(lb, model.JobLabel, cfg.JobName)
@@ -109,7 +106,7 @@ func setDefault(lb *labels.Builder, name, val string) {
 	}
 }
 
-// completeAddress checks the address and adds the scheme's port to one without.
+// completeAddress validates the address and adds the scheme's default port if it has no port.
 func completeAddress(lb *labels.Builder) error {
 	addr, scheme := lb.Get(model.AddressLabel), lb.Get(model.SchemeLabel)
 	port, known := map[string]string{"": "80", "http": "80", "https": "443"}[scheme]
@@ -117,7 +114,7 @@ func completeAddress(lb *labels.Builder) error {
 	case addr == "":
 		return errors.New("no address")
 	case strings.Contains(addr, "/"):
-		return fmt.Errorf("%q is not a valid hostname: write host:port, and what else a URL has into __scheme__ and __profile_path__",
+		return fmt.Errorf("%q is not a valid hostname: write host:port, and put the other parts of the URL into __scheme__ and __profile_path__",
 			status.HideLabels(labels.FromStrings(model.AddressLabel, addr)).Get(model.AddressLabel))
 	case !known:
 		return fmt.Errorf("scheme %q is not http or https", scheme)
@@ -131,8 +128,7 @@ func completeAddress(lb *labels.Builder) error {
 	return nil
 }
 
-// inferService returns the name of the service that a target is part of, by what
-// its discovery knows.
+// inferService derives the service name of a target from its discovery metadata.
 func inferService(discovered telemetry.Target) string {
 	const meta = model.MetaLabelPrefix
 	if name := discovered.Get(meta + "kubernetes_pod_annotation_pyroscope_io_service_name"); name != "" {
@@ -161,8 +157,8 @@ func publicLabels(all telemetry.Labels) telemetry.Labels {
 	return lb.Labels()
 }
 
-// addRequests adds what is asked of the target: a request for each type, but for
-// those that a label of the target makes the same.
+// addRequests adds a request for each profile type, skipping duplicate URLs that result from target
+// labels.
 func (id *targetIdentity) addRequests(cfg *Config, all telemetry.Labels) {
 	seen := map[string]bool{}
 	for _, t := range cfg.Types {
@@ -174,8 +170,8 @@ func (id *targetIdentity) addRequests(cfg *Config, all telemetry.Labels) {
 	}
 }
 
-// newRequest makes the request for one type. A target that names its profile
-// decides by that name how it is taken.
+// newRequest returns the request for one type. If the target has a __name__ label, that name
+// determines how the profile is fetched.
 func newRequest(cfg *Config, all telemetry.Labels, t Type) *profileRequest {
 	lb := labels.NewBuilder(all)
 	setDefault(lb, profiles.LabelName, t.Name)
@@ -201,8 +197,8 @@ func newRequest(cfg *Config, all telemetry.Labels, t Type) *profileRequest {
 	return r
 }
 
-// targetURL builds the URL of a path. A parameter label replaces the first value
-// of its parameter, and seconds are added where nobody says them.
+// targetURL builds the URL of a path. A parameter label replaces the first value of its parameter.
+// The seconds parameter is added unless it is already set.
 func targetURL(cfg *Config, all telemetry.Labels, path string, seconds int) string {
 	params := url.Values{}
 	for name, vals := range cfg.Params {
@@ -225,7 +221,7 @@ func targetURL(cfg *Config, all telemetry.Labels, path string, seconds int) stri
 	return u.JoinPath(all.Get(prefixLabel), path).String()
 }
 
-// secondsOf returns how long the profile at a URL lasts; 0: it is taken at once.
+// secondsOf returns the seconds parameter of a URL, or 0 for a snapshot.
 func secondsOf(text string) int {
 	u, err := url.Parse(text)
 	if err != nil {
@@ -238,7 +234,7 @@ func secondsOf(text string) int {
 	return max(seconds, 0)
 }
 
-// urlWithSeconds returns the URL of the same profile, lasting less.
+// urlWithSeconds returns the URL of the same profile with another duration.
 func (r *profileRequest) urlWithSeconds(seconds int) string {
 	u, err := url.Parse(r.url)
 	if err != nil || seconds == r.seconds {
@@ -250,8 +246,8 @@ func (r *profileRequest) urlWithSeconds(seconds int) string {
 	return u.String()
 }
 
-// fitDuration returns how long the profile lasts if it begins late by that much; false
-// if it would not end before the next slot. A second is left for the answer.
+// fitDuration returns the duration for a profile that starts with the given delay, or false if it
+// cannot end before the next slot. One second is reserved for the response.
 func (r *profileRequest) fitDuration(late, interval time.Duration) (seconds int, ok bool) {
 	if r.seconds == 0 || late <= owner.Tick(interval) {
 		return r.seconds, true

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// defaultConfig is a configuration with the usual types.
+// defaultConfig returns a configuration with the usual types.
 func defaultConfig() *Config {
 	return &Config{
 		JobName: "j", Interval: 15 * time.Second, Timeout: time.Second, Scheme: "http",

@@ -19,19 +19,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A Pool takes the profiles of a set of targets, each at its slots. Any number
-// of goroutines may use it.
+// A Pool scrapes the profiles of a set of targets, each at its slots. It is safe for concurrent
+// use.
 //
-// mu guards what configuration and discovery decide. A profile that begins takes
-// a copy of that as a job; no sink and no network is waited for under mu.
+// mu guards the state derived from configuration and discovery. Each job copies the parts that it
+// needs, so mu is never held while waiting for a sink or the network.
 type Pool struct {
 	clock          *schedule.Clock
-	workspaces     chan *workspace // as many as there are processors
+	workspaces     chan *workspace // one per processor
 	wg             supervise.Group
 	outbox         *post.Outbox
-	requestCtx     context.Context // of every request; cancelled when Run can wait no more
+	requestCtx     context.Context // parent of every request; cancelled when draining ends
 	cancelRequests context.CancelFunc
-	stopping       chan struct{} // closed when no slot is served any more
+	stopping       chan struct{} // closed when the pool stops serving slots
 
 	mu         sync.Mutex
 	set        *poolSettings
@@ -40,18 +40,18 @@ type Pool struct {
 	targets    map[owner.Key]*target
 	order      []owner.Key
 	targetSet  targetDigest // of order
-	closed     bool         // messages come too late
+	closed     bool         // incoming messages are ignored
 	driver     *ownership.Driver[handoverItem, deltaState]
 	timer      *time.Timer // advances driver; nil: it was never needed
 }
 
-// A target is one thing to take profiles of.
+// A target holds the scrape state of one profiled process.
 type target struct {
-	id      *targetIdentity  // guarded by the pool's mu, as the others below
-	sources []*profileSource // of id.requests, in their order
-	isOwned bool             // the last slot was ours
+	id      *targetIdentity  // guarded by the pool's mu, like sources and isOwned
+	sources []*profileSource // one for each of id.requests, in the same order
+	isOwned bool             // this node owned the last slot
 
-	historyMu sync.Mutex // guards past
+	historyMu sync.Mutex // guards history
 	history   status.Past
 }
 
@@ -83,7 +83,7 @@ func New(cfg Config) (*Pool, error) {
 	return p, nil
 }
 
-// countOwned counts the targets whose slots are ours now.
+// countOwned returns the number of targets that this node currently owns.
 func (p *Pool) countOwned() float64 {
 	p.mu.Lock()
 	spots, view, self := make([]owner.Spot, len(p.order)), p.set.cfg.View.Load(), p.set.cfg.Self
@@ -100,8 +100,8 @@ func (p *Pool) countOwned() float64 {
 	return float64(n)
 }
 
-// Update replaces the configuration, but for Self, Log, Registry, Dial, Tell
-// and Reaches, which stay. On an error nothing has changed.
+// Update replaces the configuration, except for Self, Log, Registry, Dial, SendMessage and Reaches.
+// On error the pool is unchanged.
 func (p *Pool) Update(cfg Config) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,15 +121,15 @@ func (p *Pool) Update(cfg Config) error {
 	return nil
 }
 
-// SetSink replaces the sink of profiles that begin from now on.
+// SetSink replaces the sink for profiles that start after the call.
 func (p *Pool) SetSink(s profiles.Sink) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sink = s
 }
 
-// SetTargets replaces the targets. Those with equal keys are one. Of a target
-// that stays what is remembered stays.
+// SetTargets replaces the targets. Targets with equal keys are deduplicated. An existing target
+// keeps its state.
 func (p *Pool) SetTargets(discovered []telemetry.Target) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,8 +137,8 @@ func (p *Pool) SetTargets(discovered []telemetry.Target) {
 	p.syncTargetsLocked()
 }
 
-// syncTargetsLocked brings the targets in line with what was found and with the
-// configuration. It needs mu.
+// syncTargetsLocked rebuilds the targets from the discovered labels and the configuration. The
+// caller must hold mu.
 func (p *Pool) syncTargetsLocked() {
 	before := p.targets
 	p.targets = make(map[owner.Key]*target, len(p.discovered))
@@ -167,8 +167,7 @@ func (p *Pool) syncTargetsLocked() {
 	p.updateDigestLocked(time.Now())
 }
 
-// setIdentity gives a target its new identity. A source whose request asks for the
-// same stays.
+// setIdentity replaces the identity of t. Sources with an unchanged name and URL are kept.
 func (t *target) setIdentity(id *targetIdentity) {
 	sources := make([]*profileSource, len(id.requests))
 	for i, r := range id.requests {
@@ -183,9 +182,9 @@ func (t *target) setIdentity(id *targetIdentity) {
 	t.id, t.sources = id, sources
 }
 
-// Run takes profiles until ctx is done. Then it hands over what new owners of
-// its targets need, waits for the profiles in flight, which may be as long as
-// they last, but not longer than Config.Drain allows, and returns nil.
+// Run scrapes profiles until ctx is done. Then it hands the baselines over to the new owners, waits
+// for the profiles in flight, for their full duration unless Config.Drain is shorter, and returns
+// nil.
 func (p *Pool) Run(ctx context.Context) error {
 	p.wg.Attach(ctx)
 	p.outbox.Attach(ctx)
@@ -203,13 +202,13 @@ func (p *Pool) Run(ctx context.Context) error {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
-	p.outbox.Flush() // what was passed on since leave
+	p.outbox.Flush() // messages forwarded since handOverAll
 	set.client.CloseIdleConnections()
 	return nil
 }
 
-// serveLocked starts the profiles of one tick. The clock calls it with mu, and does not tick
-// on before it returns; so it only starts things.
+// serveLocked starts the profiles of one tick. The clock calls it with mu held and waits for it, so
+// it must not block.
 func (p *Pool) serveLocked(r schedule.Round) {
 	p.set.metrics.missed.Add(float64(r.Missed))
 	p.driveLocked(func() {
@@ -230,7 +229,7 @@ func (p *Pool) serveLocked(r schedule.Round) {
 	})
 }
 
-// startSlotLocked starts the profiles of a slot. It needs mu.
+// startSlotLocked starts the profiles of a slot. The caller must hold mu.
 func (p *Pool) startSlotLocked(t *target, d schedule.Due) {
 	t.isOwned = true
 	scrape := &slotScrape{
@@ -262,7 +261,7 @@ func (p *Pool) startSlotLocked(t *target, d schedule.Due) {
 // maxPending is how many profiles of one source may wait for the receivers.
 const maxPending = 2
 
-// startJobLocked starts a job, unless it would run into the next slot. It needs mu.
+// startJobLocked starts a job, unless it would overlap the next slot. The caller must hold mu.
 func (p *Pool) startJobLocked(j *job) {
 	var fits bool
 	if j.seconds, fits = j.req.fitDuration(j.late, j.set.cfg.Interval); !fits {
@@ -283,9 +282,9 @@ func (p *Pool) startJobLocked(j *job) {
 	})
 }
 
-// markFetched lets the next profile of a source begin, though the receivers do not
-// have this one yet: they may be slow, and a target must not be asked late
-// because of that. Deltas follow one another, so they wait.
+// markFetched lets the next profile of a source start before the sink has accepted this one, so
+// that a slow sink does not delay requests. It has no effect for cumulative profiles, whose deltas
+// must be computed in order.
 func (p *Pool) markFetched(j *job) {
 	if j.req.counters != nil {
 		return
@@ -297,14 +296,14 @@ func (p *Pool) markFetched(j *job) {
 	p.releaseSourceLocked(j.s)
 }
 
-// releaseSourceLocked lets the next profile of a source begin. It needs mu.
+// releaseSourceLocked lets the next profile of a source start. The caller must hold mu.
 func (p *Pool) releaseSourceLocked(s *profileSource) {
 	s.busy = false
 	p.startNextLocked(s)
 }
 
-// startNextLocked starts the job that has waited for the one before, if that was not
-// for long: targets take a moment more than their profiles last. It needs mu.
+// startNextLocked starts the waiting job, unless it has waited too long. A short wait is normal,
+// because a response takes slightly longer than the profile's duration. The caller must hold mu.
 func (p *Pool) startNextLocked(s *profileSource) {
 	j := s.next
 	s.next = nil
@@ -320,7 +319,7 @@ func (p *Pool) startNextLocked(s *profileSource) {
 	}
 }
 
-// isStopping reports whether no slot is served any more.
+// isStopping reports whether the pool has stopped serving slots.
 func (p *Pool) isStopping() bool {
 	select {
 	case <-p.stopping:

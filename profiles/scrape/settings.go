@@ -10,9 +10,8 @@ import (
 	"github.com/prometheus/common/config"
 )
 
-// poolSettings are a Config with what is made of it once. They are immutable, but
-// for what they point to; a profile is taken by those that were in force when it
-// began.
+// poolSettings holds a Config and the objects derived from it. The struct is immutable, but the
+// objects are not. A job uses the settings that were current when it was created.
 type poolSettings struct {
 	cfg     Config
 	client  *http.Client
@@ -21,7 +20,7 @@ type poolSettings struct {
 	bodies  *bodyPool
 }
 
-// newSettings makes the settings that follow before, or the first ones.
+// newSettings returns the settings for cfg, reusing objects from before, which may be nil.
 func newSettings(cfg Config, before *poolSettings) (*poolSettings, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -45,11 +44,10 @@ const userAgent = "divvy"
 
 // newClient returns the HTTP client of a pool.
 //
-// A slot of a target is several requests at the same time, of which the next
-// slot needs no connection but one: a pool keeps one per target, with small
-// buffers. The library's client keeps all of them, with traces, which takes a
-// hundred kilobytes of memory per target; only a pool that asks for what the
-// library is for gets it.
+// A slot makes several concurrent requests to a target, but only one connection is worth keeping
+// for the next slot, so a pool keeps one per target, with small buffers. The Prometheus library's
+// client keeps all of them, with traces, at a cost of about 100 kB per target. It is used only if
+// the configuration needs its features.
 func newClient(cfg *Config) (*http.Client, error) {
 	plain := config.HTTPClientConfig{FollowRedirects: cfg.HTTP.FollowRedirects, EnableHTTP2: cfg.HTTP.EnableHTTP2}
 	if !reflect.DeepEqual(cfg.HTTP, plain) {

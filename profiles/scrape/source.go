@@ -5,29 +5,29 @@ import (
 	"github.com/divvy-collector/divvy/profiles/scrape/wire"
 )
 
-// A profileSource is one type of profile of one target, and what is remembered of it. It is
-// guarded by the pool's mu.
+// A profileSource holds the state of one profile type of one target. It is guarded by the pool's
+// mu.
 type profileSource struct {
 	req     *profileRequest
-	busy    bool // the target is being asked, or a delta follows from its answer
-	next    *job // waits until it is not; nil: none does
-	pending int  // profiles that the target has given and the receivers have not taken yet
+	busy    bool // a request is in flight, or its delta is being processed
+	next    *job // waits until busy is false; may be nil
+	pending int  // profiles that were fetched but not yet accepted by the sink
 
-	// Of profiles that count from the start of their process:
+	// For cumulative profiles only:
 	custody       handover.Custody[deltaState]
-	baselineReady chan struct{} // closed when the former owner has said what there is; nil: nobody waits for that
+	baselineReady chan struct{} // closed when the wait for the previous owner ends; nil: not waiting
 
-	last Profile // how the last one went
+	last Profile // status of the last profile
 }
 
-// A deltaState is what makes the next delta of a series: the baseline of the
-// profile before, and what the delta is to say of the time before that.
+// A deltaState is the input for the next delta of a series: the baseline of the previous profile,
+// and a comment about any gap before it.
 type deltaState struct {
 	base       wire.Baseline // nil: there is none
 	gapComment string
 }
 
-// endWait wakes the job that waits for the former owner.
+// endWait wakes the job that is waiting for the previous owner.
 func (s *profileSource) endWait() {
 	if s.baselineReady != nil {
 		close(s.baselineReady)

@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A Profile is one type of profile of one target, and how the last one went.
+// A Profile is the status of one profile type of one target.
 type Profile struct {
 	Job      string
 	Type     string // in the configuration
@@ -18,20 +18,20 @@ type Profile struct {
 	Labels   telemetry.Labels
 	Health   string // status.Unknown, status.Up or status.Down
 	Err      string
-	At       time.Time // when the last one began; zero: never
+	At       time.Time // start of the last scrape; zero: never
 	Duration time.Duration
 }
 
-// A slotScrape is one slot of a target: it is over when all its profiles are. It
-// belongs to Pool.mu.
+// A slotScrape collects the results of all profiles of one slot of a target. It is guarded by
+// Pool.mu.
 type slotScrape struct {
 	slot, started time.Time
 	requests      []*profileRequest
 	results       []jobResult // by source
-	remaining     int         // that are not there yet
+	remaining     int         // number of unfinished jobs
 }
 
-// finishJobLocked takes notice of how a job went. It needs mu.
+// finishJobLocked records the result of a job. The caller must hold mu.
 func (p *Pool) finishJobLocked(j *job, r jobResult) {
 	j.updateMetrics(r)
 	j.s.recordResult(j, r)
@@ -53,7 +53,7 @@ func (p *Pool) finishJobLocked(j *job, r jobResult) {
 	}
 }
 
-// updateMetrics counts a job.
+// updateMetrics counts the result of a job and logs a failure.
 func (j *job) updateMetrics(r jobResult) {
 	m := j.set.metrics
 	if r.missed {
@@ -71,11 +71,11 @@ func (j *job) updateMetrics(r jobResult) {
 		}
 	}
 	if r.err != nil {
-		j.set.log.Debug("profile was not taken", "target", j.req.redactedURL, "err", r.err)
+		j.set.log.Debug("profile scrape failed", "target", j.req.redactedURL, "err", r.err)
 	}
 }
 
-// recordResult keeps how the last profile of a source went. It needs the pool's mu.
+// recordResult stores the status of the last profile. The caller must hold the pool's mu.
 func (s *profileSource) recordResult(j *job, r jobResult) {
 	last := Profile{At: j.started.Round(0), Duration: r.duration, Health: status.Up}
 	if r.err != nil {
@@ -84,8 +84,8 @@ func (s *profileSource) recordResult(j *job, r jobResult) {
 	s.last = last
 }
 
-// summariseResults adds up the profiles of a slot. Those that failed say so by their
-// names, together if it was for the same reason.
+// summariseResults adds up the profiles of a slot. The error lists the failed types, grouped by
+// reason.
 func (tn *slotScrape) summariseResults() status.Scrape {
 	sum := status.Scrape{Slot: tn.slot, At: tn.started.Round(0)}
 	var reasons []string
@@ -111,9 +111,9 @@ func (tn *slotScrape) summariseResults() status.Scrape {
 	return sum
 }
 
-// Targets returns every target and how its last slot by this pool went, in the
-// order of SetTargets: it is down if one of its profiles failed. Component and
-// Clustered are left to the caller.
+// Targets returns every target with the result of its last slot in this pool, in the order of
+// SetTargets. A target is down if one of its profiles failed. The caller fills in Component and
+// Clustered.
 func (p *Pool) Targets() []status.Target {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,14 +143,13 @@ func healthOf(err string) string {
 	return status.Up
 }
 
-// What profiles cost by their bytes, as measured: docs/profiles.md says how.
+// The measured cost per byte of profile data. See docs/profiles.md for the method.
 const (
 	memoryPerByte = 1     // bytes for each byte of a slot
 	cpuPerByte    = 80e-9 // seconds: 2.2 ms for a profile of 28 kB
 )
 
-// Costs returns what the targets cost that this pool has asked for profiles. Shared is left
-// to the caller.
+// Costs returns the costs of the targets that this pool has scraped. The caller fills in Shared.
 func (p *Pool) Costs() []status.Cost {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -167,8 +166,7 @@ func (p *Pool) Costs() []status.Cost {
 	return costs
 }
 
-// Profiles returns every type of profile of every target that is served here,
-// and how the last one went.
+// Profiles returns the status of every profile type of every target that this node owns.
 func (p *Pool) Profiles() []Profile {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -190,8 +188,8 @@ func (p *Pool) Profiles() []Profile {
 	return out
 }
 
-// Scrapes returns the recent slots of a target by this pool, the oldest first;
-// none if there is no such target, or it was never served here.
+// Scrapes returns the recent slots of a target in this pool, oldest first. The result is empty if
+// the target is unknown or was never scraped here.
 func (p *Pool) Scrapes(key owner.Key) []status.Scrape {
 	p.mu.Lock()
 	t := p.targets[key]

@@ -16,23 +16,23 @@ import (
 )
 
 var (
-	errOverdue     = errors.New("profile ended too late to count: this process was stopped meanwhile")
-	errBusy        = errors.New("slot was left out: the profile before was not done, so it is slower than its interval")
-	errTooLate     = errors.New("slot was left out: it began so late that its profile would run into the next one")
-	errSinkBlocked = errors.New("slot was left out: the receivers have not taken the profiles before")
-	errSink        = errors.New("profile was lost: the receivers did not take it")
+	errOverdue     = errors.New("profile ended too late to be used: this process was paused")
+	errBusy        = errors.New("slot was skipped: the previous profile was still running, so it is slower than its interval")
+	errTooLate     = errors.New("slot was skipped: it started so late that its profile would overlap the next one")
+	errSinkBlocked = errors.New("slot was skipped: the receivers have not accepted the previous profiles")
+	errSink        = errors.New("profile was lost: the receivers did not accept it")
 )
 
 const (
-	// overdueGrace is how long after its timeout a profile may end and still count.
+	// overdueGrace is how long after its timeouts a profile may end and still be used.
 	overdueGrace = time.Second
 
-	// baselineTimeout is how long the former owner of a target is waited for, at most:
-	// a third of the interval where that is shorter.
+	// baselineTimeout limits the wait for the previous owner of a target. A third of the interval
+	// applies if that is shorter.
 	baselineTimeout = 5 * time.Second
 )
 
-// A job is one profile that is being taken.
+// A job is the scrape of one profile.
 type job struct {
 	set    *poolSettings
 	sink   profiles.Sink
@@ -40,59 +40,58 @@ type job struct {
 	s      *profileSource
 	req    *profileRequest
 	scrape *slotScrape
-	index  int // place in the turn
+	index  int // in scrape.results
 
 	key           owner.Key
 	spot          owner.Spot
 	slot          time.Time
 	late          time.Duration
 	caughtUp      bool
-	started       time.Time // when the clock called, by the monotonic clock
+	started       time.Time // has a monotonic clock reading
 	seconds       int
 	term          handover.Term // of the source, when the job began
-	baselineReady chan struct{} // closed when the baseline comes; nil: nothing is waited for
-	isFetched     bool          // the next profile of the source may begin; guarded by the pool's mu
+	baselineReady chan struct{} // closed when the baseline arrives; nil: none is expected
+	isFetched     bool          // the next profile of the source may start; guarded by the pool's mu
 }
 
-// timeout returns how long the answer may take.
+// timeout returns the timeout of the request.
 func (j *job) timeout() time.Duration {
 	return time.Duration(j.seconds)*time.Second + j.set.cfg.Timeout
 }
 
-// isOverdue reports whether the job ends so long after it began that the process
-// must have been stopped meanwhile. Then another node may have served the slot.
+// isOverdue reports whether the job has taken so long that the process must have been paused.
+// Another node may then have served the slot.
 func (j *job) isOverdue() bool {
-	wall := time.Now().Round(0).Sub(j.started.Round(0)) // goes on while a machine sleeps
+	wall := time.Now().Round(0).Sub(j.started.Round(0)) // advances while the machine is suspended
 	shared := len(j.set.cfg.View.Load().Members()) > 1
 	return shared && max(wall, time.Since(j.started)) > j.timeout()+baselineTimeout+overdueGrace
 }
 
-// isStillOwned reports whether no other node can have made a delta of the series since
-// the job began: this process was not stopped, and no slot has come that is
-// another node's.
+// isStillOwned reports whether no other node can have computed a delta of the series since the job
+// started: the lease has not lapsed, and this node owns the latest slot.
 func (j *job) isStillOwned() bool {
 	now := time.Now()
 	latest := j.slot.Add(now.Round(0).Sub(j.slot).Truncate(j.set.cfg.Interval))
 	return !j.set.cfg.Lease.Lapsed(now) && j.set.ownsSlot(j.spot, latest)
 }
 
-// ownsSlot reports whether a slot of a target is this node's.
+// ownsSlot reports whether this node owns a slot of a target.
 func (s *poolSettings) ownsSlot(spot owner.Spot, slot time.Time) bool {
 	m, ok := s.cfg.View.Load().OwnerOf(spot, slot)
 	return ok && m.Name == s.cfg.Self && !m.Peer
 }
 
-// A jobResult is what became of a job.
+// A jobResult is the outcome of a job.
 type jobResult struct {
 	err      error
-	bytes    int // inflated
+	bytes    int // decompressed
 	samples  int
-	kept     int // samples that the sink took
+	kept     int // samples that the sink accepted
 	duration time.Duration
-	missed   bool // the slot was not served: nothing of it reached the sink, through no fault of the target
+	missed   bool // no data reached the sink, through no fault of the target
 }
 
-// runJob takes a profile and hands it to the sink.
+// runJob fetches a profile and appends it to the sink.
 func (p *Pool) runJob(j *job) (r jobResult) {
 	start := time.Now()
 	defer func() { r.duration = time.Since(start) }()
@@ -104,7 +103,7 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 	}
 	b, err := j.set.fetchProfile(ctx, url, j.req.redactedURL)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("not done within %s, which is scrape_timeout and the time that the profile lasts: %w", j.timeout(), err)
+		err = fmt.Errorf("not done within %s, which is scrape_timeout plus the duration of the profile: %w", j.timeout(), err)
 	}
 	if err != nil {
 		return jobResult{err: err, missed: p.requestCtx.Err() != nil}
@@ -134,8 +133,8 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 	return r
 }
 
-// awaitBaseline waits for the baseline, if a former owner is about to send it. That is so also
-// where the target has moved on and its new owner is to get it from here.
+// awaitBaseline waits for the baseline if a previous owner is about to send it. It also waits if
+// the target has moved again and this node must forward the baseline.
 func (p *Pool) awaitBaseline(j *job) {
 	if j.baselineReady == nil {
 		return
@@ -149,10 +148,9 @@ func (p *Pool) awaitBaseline(j *job) {
 	}
 }
 
-// computeDelta returns the delta of raw, or nil if there is none: of the first profile,
-// and of one whose target was given away, for the new owner's delta has what
-// this one would have. The baseline moves on even if the sink does not take the
-// delta: one that is lost is counted, one that comes twice would not be.
+// computeDelta returns the delta of raw. It returns nil for the first profile, and for a target
+// that was handed over, because the new owner's delta covers this one. The baseline advances even
+// if the sink rejects the delta: a loss is counted, but a duplicate would go unnoticed.
 func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []byte {
 	p.mu.Lock()
 	from, ok := j.s.custody.Take(j.term)
@@ -184,13 +182,13 @@ func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []by
 		j.set.metrics.deltasBegun.Inc()
 	}
 	if delta.Restart {
-		j.set.log.Debug("process began anew: counters are from zero", "target", j.req.redactedURL)
+		j.set.log.Debug("target restarted: counters were reset", "target", j.req.redactedURL)
 	}
 	return delta.Profile
 }
 
-// appendProfile hands a profile to the sink. It is not cut short when the collector
-// stops: sinks stop after us.
+// appendProfile appends a profile to the sink. Shutdown does not cancel the call, because sinks
+// stop after the pool.
 func (p *Pool) appendProfile(j *job, raw []byte) error {
 	start := time.Now()
 	err := j.sink.Append(context.WithoutCancel(p.requestCtx), []profiles.Profile{{
@@ -207,8 +205,8 @@ func (p *Pool) appendProfile(j *job, raw []byte) error {
 	return nil
 }
 
-// profileID names a profile by what it is, as a UUID of version 8: if it arrives
-// twice, it can be told.
+// profileID derives a version 8 UUID from the target, type and slot, so that duplicates can be
+// detected.
 func profileID(key owner.Key, name string, slot time.Time) string {
 	b := make([]byte, 16, 64)
 	binary.BigEndian.PutUint64(b, uint64(key))

@@ -6,13 +6,13 @@ import (
 	"fmt"
 )
 
-// A Baseline is the counters of one profile, by stack. It is made by a Differ,
-// immutable, and the same bytes for every node:
+// A Baseline holds the counters of one profile, by stack. It is created by a Differ, is immutable,
+// and has the same encoding on every node:
 //
 //	version 1 | counters per stack | time of the profile, Unix ns, 8 bytes | stack …
 //	stack = hash, 8 bytes | counters, varints
 //
-// An empty one is none.
+// An empty Baseline means that there is no previous profile.
 type Baseline []byte
 
 const (
@@ -20,7 +20,7 @@ const (
 	baselineHeaderSize = 10
 )
 
-// ParseBaseline checks bytes that another node says are a Baseline.
+// ParseBaseline validates a Baseline received from another node.
 func ParseBaseline(b []byte) (Baseline, error) {
 	if len(b) == 0 {
 		return nil, nil
@@ -34,14 +34,13 @@ func ParseBaseline(b []byte) (Baseline, error) {
 	return b, nil
 }
 
-// newBaseline returns an empty one with room for some stacks.
+// newBaseline returns a Baseline with only a header, and capacity for about that many stacks.
 func newBaseline(counters int, unixNano int64, stacks int) Baseline {
 	b := make(Baseline, 0, baselineHeaderSize+stacks*(8+4*counters))
 	b = append(b, baselineVersion, byte(counters))
 	return binary.LittleEndian.AppendUint64(b, uint64(unixNano))
 }
 
-// appendStack appends a stack.
 func (b Baseline) appendStack(hash uint64, counters []int64) Baseline {
 	b = binary.LittleEndian.AppendUint64(b, hash)
 	for _, v := range counters {
@@ -58,8 +57,8 @@ func (b Baseline) numCounters() int {
 	return int(b[1])
 }
 
-// timeNanos returns when the profile was made, Unix ns, by the target's clock; 0:
-// not known.
+// timeNanos returns the time of the profile in Unix ns, by the target's clock, or 0 if it is
+// unknown.
 func (b Baseline) timeNanos() int64 {
 	if len(b) < baselineHeaderSize {
 		return 0
@@ -67,7 +66,7 @@ func (b Baseline) timeNanos() int64 {
 	return int64(binary.LittleEndian.Uint64(b[2:]))
 }
 
-// forEachStack calls see for every stack. It keeps neither of its arguments.
+// forEachStack calls visit for every stack. visit must not retain counters.
 func (b Baseline) forEachStack(visit func(hash uint64, counters []int64)) error {
 	var counters [maxTypes]int64
 	n := b.numCounters()

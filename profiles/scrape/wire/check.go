@@ -12,11 +12,10 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-var errNotProfile = errors.New("not a profile in the format of pprof")
+var errNotProfile = errors.New("not a profile in pprof format")
 
-// Check reads a profile, inflated, from r to its end, and returns how many
-// samples and bytes it has. It looks at the outermost fields only, and keeps
-// nothing.
+// Check reads a decompressed profile from r to its end, and returns the number of samples and
+// bytes. It inspects only the top-level fields and retains no data.
 func Check(r *bufio.Reader) (samples, bytes int, err error) {
 	head, err := r.Peek(headBytes)
 	if len(head) == 0 && err != nil && !errors.Is(err, io.EOF) {
@@ -38,12 +37,11 @@ func Check(r *bufio.Reader) (samples, bytes int, err error) {
 	}
 }
 
-// headBytes is how much of an answer tells whether it is text.
+// headBytes is the length of the prefix that is used to detect text.
 const headBytes = 48
 
-// rejectText says what there is instead of a profile that begins with head, if
-// people can read it: a page that says what is wrong, or the same profile with
-// debug=1.
+// rejectText returns an error if head is empty or readable text, such as an error page or a profile
+// requested with debug=1. The error quotes the text.
 func rejectText(head []byte) error {
 	if len(head) == 0 {
 		return errors.New("profile is empty")
@@ -59,14 +57,14 @@ func rejectText(head []byte) error {
 	return fmt.Errorf("not a profile: it is text that begins with %q", head)
 }
 
-// A checker is a Check under way.
+// A checker holds the state of one call to Check.
 type checker struct {
 	r                       *bufio.Reader
 	bytes                   int
 	types, samples, strings int
 }
 
-// readField reads one field. It returns io.EOF where a field may begin.
+// readField reads one field. It returns io.EOF only at a field boundary.
 func (c *checker) readField() error {
 	tag, err := c.readVarint()
 	if err != nil {
@@ -118,7 +116,6 @@ func (c *checker) readVarint() (uint64, error) {
 	return v, err
 }
 
-// skipBytes passes n bytes.
 func (c *checker) skipBytes(n uint64) error {
 	for n > 0 {
 		skipped, err := c.r.Discard(int(min(n, 1<<30)))
@@ -131,7 +128,7 @@ func (c *checker) skipBytes(n uint64) error {
 	return nil
 }
 
-// checkRequiredFields reports what every profile has and this one has not.
+// checkRequiredFields returns an error if the sample types or the string table are missing.
 func (c *checker) checkRequiredFields() error {
 	if c.types == 0 || c.strings == 0 {
 		return errNotProfile

@@ -11,13 +11,12 @@ import (
 // maxTypes bounds how many values a sample has.
 const maxTypes = 8
 
-// A Differ makes deltas. It keeps the memory that it needs for the next one;
-// one goroutine may use it at a time.
+// A Differ computes deltas, reusing its memory between calls. It is not safe for concurrent use.
 type Differ struct {
-	body []byte // the profile that is being worked on
+	body []byte // the current profile
 
 	types       []valueType
-	counters    []int // which values of a sample are counters
+	counters    []int // indexes of the sample values that are counters
 	strings     [][]byte
 	functions   [][]byte
 	locations   []location
@@ -26,10 +25,10 @@ type Differ struct {
 	locationIDs idIndex
 	time        int64 // of the profile, Unix ns
 
-	stacks   map[uint64]int // place in sums, in stacks
+	stacks   map[uint64]int // index in order, by hash
 	order    []uint64       // hashes of stacks
-	sums     []int64        // counters of each stack, then what they add since the baseline
-	previous []int64        // counters of each stack by the baseline
+	sums     []int64        // counters of each stack; later their increase since the baseline
+	previous []int64        // counters of each stack in the baseline
 	emitted  []bool
 
 	usedLocation, usedFunction, usedString []bool
@@ -50,21 +49,20 @@ type sample struct {
 	values [maxTypes]int64
 }
 
-// A Delta is what a Differ has made.
+// A Delta is the result of Diff.
 type Delta struct {
-	Profile  []byte   // inflated; valid until the Differ is used again; nil: there was no baseline
+	Profile  []byte   // uncompressed; valid until the Differ is used again; nil: there was no baseline
 	Baseline Baseline // for the next profile
-	Counts   bool     // false: the profile has no counters, so its delta is itself
+	Counts   bool     // false: the profile has no counters and is its own delta
 	Samples  int      // of the profile
 	Kept     int      // of the delta
-	Restart  bool     // the process began anew since the baseline
+	Restart  bool     // the process has restarted since the baseline
 }
 
-// Diff returns what the profile, inflated, adds to the counters since base was
-// made: those of its values that are called one of counters. Other values, such
-// as what is in use, stay. Stacks without any value are left out, and locations,
-// functions and strings that nothing refers to. comment is added to the delta;
-// empty: none. On an error nothing has changed, and base stays good.
+// Diff returns the increase since base of the sample types named in counters. profile must be
+// uncompressed. Other values, such as memory in use, are unchanged. Samples whose values are all
+// zero are omitted, as are unreferenced locations, functions and strings. A non-empty comment is
+// added to the delta. After an error, base is still valid.
 func (d *Differ) Diff(profile []byte, base Baseline, counters []string, comment string) (Delta, error) {
 	if err := rejectText(profile[:min(len(profile), headBytes)]); err != nil {
 		return Delta{}, err
@@ -100,7 +98,7 @@ func (d *Differ) Diff(profile []byte, base Baseline, counters []string, comment 
 	return out, nil
 }
 
-// reset forgets the profile before.
+// reset prepares d for a new profile.
 func (d *Differ) reset(profile []byte) {
 	d.body, d.time = profile, 0
 	d.types, d.counters = d.types[:0], d.counters[:0]
@@ -116,11 +114,11 @@ func (d *Differ) reset(profile []byte) {
 	d.out = d.out[:0]
 }
 
-// maxRetainedItems is up to how many samples the memory for them is kept.
+// maxRetainedItems is the length of the largest table that is kept for reuse.
 const maxRetainedItems = 1 << 15
 
-// trimBuffers forgets the profile's bytes, and gives up what an unusually large one
-// has left.
+// trimBuffers drops all references to the profile, and frees the tables that an unusually large one
+// has grown.
 func (d *Differ) trimBuffers() {
 	d.body = nil
 	if max(cap(d.strings), cap(d.samples), cap(d.locations), cap(d.functions), len(d.order)) > maxRetainedItems {
@@ -133,7 +131,7 @@ func (d *Differ) trimBuffers() {
 	clear(d.samples)
 }
 
-// indexProfile finds the parts of the profile.
+// indexProfile locates the parts of the profile and its counters.
 func (d *Differ) indexProfile(counters []string) error {
 	if err := forEachField(d.body, d.indexField); err != nil {
 		return err
@@ -152,7 +150,7 @@ func (d *Differ) indexProfile(counters []string) error {
 	return nil
 }
 
-// indexField takes notice of a field.
+// indexField records a top-level field.
 func (d *Differ) indexField(f field) error {
 	if max(len(d.strings), len(d.samples), len(d.locations), len(d.functions)) >= maxItems {
 		return errTooManyItems
@@ -182,8 +180,8 @@ func (d *Differ) indexField(f field) error {
 	return nil
 }
 
-// readPair returns the fields 1 and 2 of a message, if they are numbers: type
-// and unit, the number and the name of a function, or the number of a location.
+// readPair returns fields 1 and 2 of a message, if they are varints: a type and its unit, the ID
+// and name of a function, or the ID of a location.
 func readPair(b []byte) (pair [2]uint64, err error) {
 	err = forEachField(b, func(f field) error {
 		if f.number <= 2 && f.bytes == nil {
@@ -201,7 +199,7 @@ func mixHash(h, v uint64) uint64 {
 	return h ^ h>>29
 }
 
-// lookupString returns a string of the profile; empty if there is none at that place.
+// lookupString returns an entry of the string table, or nil if index is out of range.
 func (d *Differ) lookupString(index uint64) []byte {
 	if index < uint64(len(d.strings)) {
 		return d.strings[index]
@@ -209,8 +207,7 @@ func (d *Differ) lookupString(index uint64) []byte {
 	return nil
 }
 
-// hashLocation returns what a location is: its address, and the functions and
-// lines there, the inlined ones included.
+// hashLocation hashes the address, functions and lines of a location, including inlined functions.
 func (d *Differ) hashLocation(b []byte) (h uint64, err error) {
 	err = forEachField(b, func(f field) error {
 		switch {
@@ -235,7 +232,7 @@ func (d *Differ) hashLocation(b []byte) (h uint64, err error) {
 	return h, err
 }
 
-// hashLabel returns what a label of a sample is.
+// hashLabel hashes a label of a sample.
 func (d *Differ) hashLabel(b []byte) (h uint64, err error) {
 	err = forEachField(b, func(f field) error {
 		v := f.value
@@ -248,8 +245,8 @@ func (d *Differ) hashLabel(b []byte) (h uint64, err error) {
 	return h, err
 }
 
-// sumCounters adds up the counters of each stack. One stack may have several samples:
-// those which differ in what the profile does not show.
+// sumCounters adds up the counters of each stack. A stack may have several samples, which differ in
+// details that the profile omits.
 func (d *Differ) sumCounters() error {
 	for i := range d.locations {
 		var err error
@@ -280,7 +277,7 @@ func (d *Differ) sumCounters() error {
 	return nil
 }
 
-// readSample reads the values of a sample and returns what its stack is.
+// readSample reads the values of a sample and returns the hash of its stack.
 func (d *Differ) readSample(s *sample) (hash uint64, err error) {
 	n := 0
 	err = forEachField(s.bytes, func(f field) error {
@@ -313,8 +310,8 @@ func (d *Differ) readSample(s *sample) (hash uint64, err error) {
 	return hash, err
 }
 
-// subtractBaseline takes the baseline's counters from the sums, unless one of them has
-// fallen: then the process began anew.
+// subtractBaseline subtracts the baseline's counters from the sums. If a counter has decreased, it
+// reports a restart instead.
 func (d *Differ) subtractBaseline(base Baseline) (restart bool, err error) {
 	n := len(d.counters)
 	d.previous = append(d.previous[:0], make([]int64, len(d.sums))...)

@@ -19,7 +19,7 @@ import (
 
 var memoryCounters = []string{"alloc_objects", "alloc_space"}
 
-// encode returns a profile inflated.
+// encode returns p uncompressed.
 func encode(t testing.TB, p *profile.Profile) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -42,8 +42,8 @@ func decode(t testing.TB, b []byte) *profile.Profile {
 	return p
 }
 
-// sumByStack adds up the values of a profile by stack, as text. Stacks without any
-// are left out.
+// sumByStack adds up the values of a profile by formatted stack. Stacks with only zeros are
+// omitted.
 func sumByStack(p *profile.Profile) map[string][]int64 {
 	out := map[string][]int64{}
 	for _, s := range p.Sample {
@@ -73,7 +73,7 @@ func sumByStack(p *profile.Profile) map[string][]int64 {
 	return out
 }
 
-// referenceDelta is what a delta has to be.
+// referenceDelta is a naive implementation of Diff.
 func referenceDelta(before, after *profile.Profile, counters int) map[string][]int64 {
 	past, out := sumByStack(before), map[string][]int64{}
 	for text, now := range sumByStack(after) {
@@ -90,7 +90,7 @@ func referenceDelta(before, after *profile.Profile, counters int) map[string][]i
 	return out
 }
 
-// A process is something that allocates.
+// A process simulates a program that allocates memory.
 type process struct {
 	r *rand.Rand
 	p *profile.Profile
@@ -109,7 +109,7 @@ func newProcess(seed uint64) *process {
 	return &process{r: rand.New(rand.NewPCG(seed, 7)), p: p}
 }
 
-// advance lets time pass.
+// advance simulates 15 seconds of allocations.
 func (x *process) advance() {
 	x.p.TimeNanos += 15e9
 	for range x.r.IntN(4) {
@@ -139,8 +139,7 @@ func (x *process) advance() {
 	}
 }
 
-// Deltas are what a dumb twin finds, over the life of many processes, and they
-// add up to what the processes did.
+// Deltas match the naive implementation over the lifetime of many random processes.
 func TestDeltasMatchReference(t *testing.T) {
 	var d Differ
 	for seed := range uint64(60) {
@@ -173,7 +172,6 @@ func TestDeltasMatchReference(t *testing.T) {
 	}
 }
 
-// What nothing refers to is not sent.
 func TestDeltaOmitsUnreferencedEntries(t *testing.T) {
 	x := newProcess(3)
 	for len(x.p.Sample) < 40 {
@@ -202,7 +200,7 @@ func TestDeltaOmitsUnreferencedEntries(t *testing.T) {
 	}
 }
 
-// A process that began anew has done what its counters say.
+// After a restart, the delta holds the full counters.
 func TestRestartCountsFromZero(t *testing.T) {
 	x := newProcess(5)
 	for range 20 {
@@ -225,7 +223,7 @@ func TestRestartCountsFromZero(t *testing.T) {
 	}
 }
 
-// Profiles of this very process, as the runtime writes them.
+// This test uses real profiles of the test process.
 func TestRuntimeProfilesAddUp(t *testing.T) {
 	var d Differ
 	readProfile := func() []byte {
@@ -300,8 +298,8 @@ func TestDamagedProfilesAreRejected(t *testing.T) {
 	f("it is text that begins with", []byte("heap profile: 1: 2 [3: 4] @ heap/1048576\n"))
 	f("it is text that begins with", []byte("<!DOCTYPE html><html><body>404</body></html>"))
 	f("not a profile", []byte{0xff, 0xff, 0xff, 1, 2, 3})
-	f("ends in the middle", whole[:len(whole)-3])
-	f("ends in the middle", whole[:len(whole)/2])
+	f("data is truncated", whole[:len(whole)-3])
+	f("data is truncated", whole[:len(whole)/2])
 	if _, err := d.Diff(whole, nil, memoryCounters, ""); err != nil {
 		t.Errorf("after the damaged ones: %v", err)
 	}
@@ -324,7 +322,7 @@ func TestParseBaselineRejectsInvalidInput(t *testing.T) {
 	f(append([]byte{1, 200}, good[2:]...), false)
 }
 
-// Whatever comes, nothing breaks; and what can be read before can be read after.
+// No input causes a panic, and the delta of a valid profile can be parsed.
 func FuzzDiff(f *testing.F) {
 	for seed := range uint64(4) {
 		x := newProcess(seed)

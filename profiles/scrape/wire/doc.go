@@ -1,27 +1,24 @@
-// Package wire works on profiles in the format of pprof as they come: it checks
-// them, and makes the difference of two, without decoding what it need not
-// look at. Nothing here talks to anybody or reads a clock.
+// Package wire validates encoded pprof profiles and computes deltas between them, decoding only the
+// fields that it needs. It uses neither the network nor the clock.
 //
-//	Check   a profile in whatever size, as a stream: is it one, and is it whole
-//	Differ  what has been added to counters since the profile before
+//	Check   verifies that a stream of any size is a complete profile
+//	Differ  computes the increase of counters since the previous profile
 //
-// Some profiles of Go count from the start of the process: what was allocated,
-// where it was waited. A server wants to know what has happened since the
-// profile before. What is needed for that is a Baseline: for each stack its
-// counters, in some 14 bytes. It means the same on every machine, so that it
-// can be handed over with its target.
+// Some Go profiles, such as allocations and contention, are cumulative since the start of the
+// process, but a server expects the increase since the previous profile. Computing it requires a
+// Baseline, which holds the counters of each stack in about 14 bytes. A Baseline is
+// machine-independent, so it can be handed over with its target.
 //
 //	profile k-1 ─► Baseline ─┐
 //	profile k   ─────────────┴─► delta of k, Baseline of k
 //
-// A stack is the same one if its addresses, functions, lines and labels are. A
-// counter that has fallen means that the process began anew; then everything is
-// counted from zero, which is what the new process has done.
+// Two stacks are equal if their addresses, functions, lines and labels are. A decreased counter
+// means that the process has restarted; the delta then holds the full counters of the new process.
 //
-// Invariant: the sum of all deltas and the first baseline is the last profile,
-// as long as its process lives.
-// Invariant: whatever the bytes, the work is bounded by their number, and so is
-// the memory.
+// Invariant: the sum of the first baseline and all deltas is the last profile, unless the process
+// restarts.
+//
+// Invariant: for any input, time and memory are bounded by its size.
 package wire
 
 import (
@@ -48,24 +45,24 @@ const (
 	fieldDocURL        = 15
 )
 
-// maxItems bounds samples, locations, functions and strings, each.
+// maxItems is the limit for each of samples, locations, functions and strings.
 const maxItems = 1 << 19
 
 var (
-	errTruncated    = errors.New("not a profile: it ends in the middle")
+	errTruncated    = errors.New("not a profile: data is truncated")
 	errTooManyItems = errors.New("profile has too many samples, locations, functions or strings")
 )
 
-// A field is one field of a message: a number, or bytes.
+// A field is one protobuf field: a varint or bytes.
 type field struct {
 	number protowire.Number
 	value  uint64 // of a varint
-	bytes  []byte // of a message, a string, or packed numbers; nil: it has a value
+	bytes  []byte // of a message, a string, or packed numbers; nil for other fields
 	raw    []byte // with its tag
 }
 
-// consumeField takes the first field off b. Those of the fixed sizes, which profiles do
-// not have, come without a value.
+// consumeField parses the first field of b. Fixed-size fields, which profiles do not use, are
+// returned without a value.
 func consumeField(b []byte) (f field, rest []byte, err error) {
 	number, typ, n := protowire.ConsumeTag(b)
 	if n < 0 {
@@ -89,7 +86,7 @@ func consumeField(b []byte) (f field, rest []byte, err error) {
 	return f, b[n+m:], nil
 }
 
-// forEachField calls see for every field of b, until one of them fails.
+// forEachField calls visit for every field of b, and stops at the first error.
 func forEachField(b []byte, visit func(f field) error) error {
 	for len(b) > 0 {
 		f, rest, err := consumeField(b)
@@ -104,7 +101,7 @@ func forEachField(b []byte, visit func(f field) error) error {
 	return nil
 }
 
-// forEachVarint calls see for every number of a repeated field, which may be packed.
+// forEachVarint calls visit for every value of a repeated field, which may be packed.
 func forEachVarint(f field, visit func(v uint64)) error {
 	if f.bytes == nil {
 		visit(f.value)

@@ -31,7 +31,7 @@ func (d *Differ) emitDelta(base Baseline, comment string) (kept int, err error) 
 		case fieldString:
 			if !d.usedString[at.text] {
 				d.out = protowire.AppendTag(d.out, fieldString, protowire.BytesType)
-				d.out, keep = append(d.out, 0), false // the others keep their places
+				d.out, keep = append(d.out, 0), false // an empty string preserves the indexes of the others
 			}
 			at.text++
 		case fieldDuration:
@@ -46,7 +46,7 @@ func (d *Differ) emitDelta(base Baseline, comment string) (kept int, err error) 
 	return kept, err
 }
 
-// emitTrailer writes what the delta has and the profile has not.
+// emitTrailer writes the duration and the comment of the delta.
 func (d *Differ) emitTrailer(base Baseline, comment string) {
 	if took := d.time - base.timeNanos(); d.time > 0 && base.timeNanos() > 0 && took > 0 {
 		d.out = protowire.AppendTag(d.out, fieldDuration, protowire.VarintType)
@@ -60,7 +60,8 @@ func (d *Differ) emitTrailer(base Baseline, comment string) {
 	}
 }
 
-// markUsed puts the deltas into the samples and finds out what is still used.
+// markUsed stores the deltas in the samples and marks the locations, functions and strings that are
+// still referenced.
 func (d *Differ) markUsed() error {
 	d.emitted = resetFlags(d.emitted, len(d.order))
 	d.usedLocation = resetFlags(d.usedLocation, len(d.locations))
@@ -104,8 +105,8 @@ func resetFlags(b []bool, n int) []bool {
 	return b
 }
 
-// applyDelta replaces the counters of a sample by what they add; of several samples
-// of one stack the first one has it all.
+// applyDelta replaces the counters of a sample with their increase. If a stack has several samples,
+// the first gets the whole increase.
 func (d *Differ) applyDelta(s *sample) {
 	n := len(d.counters)
 	for j, value := range d.counters {
@@ -117,7 +118,7 @@ func (d *Differ) applyDelta(s *sample) {
 	d.emitted[s.stack] = true
 }
 
-// isKept reports whether a sample has any value.
+// isKept reports whether a sample has a non-zero value.
 func (d *Differ) isKept(s *sample) bool {
 	for _, v := range s.values[:len(d.types)] {
 		if v != 0 {
@@ -127,7 +128,7 @@ func (d *Differ) isKept(s *sample) bool {
 	return false
 }
 
-// markSample marks what a sample refers to.
+// markSample marks the locations and strings that a sample refers to.
 func (d *Differ) markSample(b []byte) error {
 	return forEachField(b, func(f field) error {
 		switch f.number {
@@ -158,7 +159,7 @@ func (d *Differ) markLocation(b []byte) error {
 	})
 }
 
-// markStrings marks the strings that fields of a message name by their places.
+// markStrings marks the strings that the given fields of a message refer to.
 func (d *Differ) markStrings(b []byte, fields ...int32) error {
 	return forEachField(b, func(f field) error {
 		for _, n := range fields {
