@@ -41,12 +41,12 @@ type Config struct {
 // New returns a client that has not connected yet. It reads the files that the
 // configuration or the pod has for it, and reports those that it cannot use.
 func New(c Config) (kubernetes.Interface, error) {
-	set, err := c.REST()
+	restConfig, err := c.REST()
 	if err != nil {
 		return nil, err
 	}
-	set.QPS = -1 // callers have intervals of their own
-	client, err := kubernetes.NewForConfig(set)
+	restConfig.QPS = -1 // callers have intervals of their own
+	client, err := kubernetes.NewForConfig(restConfig)
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
 	}
@@ -56,23 +56,23 @@ func New(c Config) (kubernetes.Interface, error) {
 // REST returns c for those who make clients of their own. It reads the files that
 // the configuration or the pod has, and reports those that it cannot use.
 func (c Config) REST() (*rest.Config, error) {
-	set, err := c.find()
+	restConfig, err := c.loadRESTConfig()
 	if err != nil {
 		return nil, err
 	}
-	set.UserAgent = "divvy"
-	return set, nil
+	restConfig.UserAgent = "divvy"
+	return restConfig, nil
 }
 
-// find returns where the server is.
-func (c Config) find() (*rest.Config, error) {
+// loadRESTConfig returns where the server is.
+func (c Config) loadRESTConfig() (*rest.Config, error) {
 	switch {
 	case c.File != "":
-		set, err := clientcmd.BuildConfigFromFlags("", c.File)
+		restConfig, err := clientcmd.BuildConfigFromFlags("", c.File)
 		if err != nil {
 			return nil, fmt.Errorf("read kubeconfig file: %w", err)
 		}
-		return set, nil
+		return restConfig, nil
 	case c.Server != "":
 		transport, err := config.NewRoundTripperFromConfig(c.HTTP, "kubernetes")
 		if err != nil {
@@ -80,11 +80,11 @@ func (c Config) find() (*rest.Config, error) {
 		}
 		return &rest.Config{Host: c.Server, Transport: transport}, nil
 	}
-	set, err := rest.InClusterConfig()
+	restConfig, err := rest.InClusterConfig()
 	if err != nil {
 		return nil, fmt.Errorf("use the pod's service account (set api_server or kubeconfig_file where there is none): %w", err)
 	}
-	return set, nil
+	return restConfig, nil
 }
 
 // namespaceFile is where a pod finds the name of its own namespace.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-func TestErrorsNameWhatWasAsked(t *testing.T) {
+func TestErrorsDescribeTheRequest(t *testing.T) {
 	f := func(q Question, err error, want string) {
 		t.Helper()
 		if got := q.Wrap(err); got == nil || got.Error() != want || !errors.Is(got, err) {
@@ -31,7 +31,7 @@ func TestErrorsNameWhatWasAsked(t *testing.T) {
 	}
 }
 
-func TestNewConnectsNowhereAndReportsBadFiles(t *testing.T) {
+func TestNewDoesNotConnectAndReportsBadFiles(t *testing.T) {
 	dir := t.TempDir()
 	bad := filepath.Join(dir, "bad")
 	if err := os.WriteFile(bad, []byte("{"), 0o600); err != nil {
@@ -55,7 +55,7 @@ func TestNewConnectsNowhereAndReportsBadFiles(t *testing.T) {
 }
 
 // A request that fails says what was asked, not by which URL.
-func TestFailedRequestsAreToldWithoutTheirURL(t *testing.T) {
+func TestErrorsOmitTheRequestURL(t *testing.T) {
 	q := Question{Verb: "watch", Resource: "probes"}
 	got := q.Wrap(&url.Error{Op: "Get", URL: "https://h/apis?timeoutSeconds=483", Err: io.EOF})
 	if got.Error() != "watch probes: EOF" || !errors.Is(got, io.EOF) {

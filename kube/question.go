@@ -50,8 +50,8 @@ func (q Question) Wrap(err error) error {
 	return fmt.Errorf("%s: %w", q, err)
 }
 
-// groupOf returns the path of the API group that has the resource.
-func groupOf(resource string) string {
+// apiGroupPath returns the path of the API group that has the resource.
+func apiGroupPath(resource string) string {
 	switch resource {
 	case "endpointslices":
 		return "/apis/discovery.k8s.io/v1"
@@ -65,7 +65,7 @@ func groupOf(resource string) string {
 // it can.
 func May(ctx context.Context, c kubernetes.Interface, q Question) error {
 	req := c.CoreV1().RESTClient().Get().
-		AbsPath(groupOf(q.Resource)).
+		AbsPath(apiGroupPath(q.Resource)).
 		NamespaceIfScoped(q.Namespace, q.Namespace != "").
 		Resource(q.Resource).
 		Param("limit", "1")

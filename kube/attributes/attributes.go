@@ -89,8 +89,8 @@ func DefaultNames() []string {
 	return []string{namespaceName, podName, podUID, "k8s.pod.start_time", deploymentName, nodeName, imageName, imageTag}
 }
 
-// name returns what the attribute of a key is called.
-func (n Note) name(key string) string {
+// attributeName returns what the attribute of a key is called.
+func (n Note) attributeName(key string) string {
 	switch {
 	case n.Name == "" && n.Annotation:
 		return "k8s." + n.From + ".annotations." + key
@@ -102,8 +102,8 @@ func (n Note) name(key string) string {
 	return n.Name
 }
 
-// add adds what n wants of an object from that has these labels and annotations.
-func (n Note) add(to map[string]string, from string, labels, annotations map[string]string) {
+// extractInto adds what n wants of an object from that has these labels and annotations.
+func (n Note) extractInto(to map[string]string, from string, labels, annotations map[string]string) {
 	list := labels
 	if n.Annotation {
 		list = annotations
@@ -113,13 +113,13 @@ func (n Note) add(to map[string]string, from string, labels, annotations map[str
 	}
 	if n.Pattern == nil {
 		if value, ok := list[n.Key]; ok {
-			to[n.name(n.Key)] = value
+			to[n.attributeName(n.Key)] = value
 		}
 		return
 	}
 	for key, value := range list {
 		if n.Pattern.MatchString(key) {
-			to[n.name(key)] = value
+			to[n.attributeName(key)] = value
 		}
 	}
 }

@@ -15,14 +15,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// web returns a pod of a deployment.
-func web(uid, ip string) *corev1.Pod {
+// newWebPod returns a pod of a deployment.
+func newWebPod(uid, ip string) *corev1.Pod {
 	yes := true
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: "shop", Name: "web-7d9c-" + uid, UID: types.UID(uid), CreationTimestamp: metav1.Unix(0, 0),
 			Labels:          map[string]string{"pod-template-hash": "7d9c", "team": "a", "app.kubernetes.io/name": "front"},
-			Annotations:     map[string]string{otel + "tier": "gold"},
+			Annotations:     map[string]string{otelPrefix + "tier": "gold"},
 			OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: "web-7d9c", UID: "r", Controller: &yes}},
 		},
 		Spec:   corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "app", Image: "registry:5000/web:1.2@sha256:ab"}}},
@@ -30,8 +30,8 @@ func web(uid, ip string) *corev1.Pod {
 	}
 }
 
-// resource returns one with attributes in pairs.
-func resource(pairs ...string) pcommon.Map {
+// newResource returns one with attributes in pairs.
+func newResource(pairs ...string) pcommon.Map {
 	m := pcommon.NewMap()
 	for i := 0; i < len(pairs); i += 2 {
 		m.PutStr(pairs[i], pairs[i+1])
@@ -39,26 +39,26 @@ func resource(pairs ...string) pcommon.Map {
 	return m
 }
 
-var nobody netip.Addr
+var noSender netip.Addr
 
 func TestPodIsFoundByItsRule(t *testing.T) {
 	rules := []Rule{{{Name: podUID}}, {{Name: podName}, {Name: namespaceName}}, {{Name: containerID}}, {{Connection: true}}}
 	table := NewTable(Wanted{Metadata: []string{"k8s.deployment.name"}, Rules: rules})
-	table.Put(web("1", "10.0.0.1"))
+	table.Put(newWebPod("1", "10.0.0.1"))
 	f := func(found bool, sender netip.Addr, pairs ...string) {
 		t.Helper()
-		m := resource(pairs...)
+		m := newResource(pairs...)
 		table.Annotate(m, sender)
 		if v, ok := m.Get("k8s.deployment.name"); ok != found || ok && v.Str() != "web" {
 			t.Errorf("%v from %s becomes %v", pairs, sender, m.AsRaw())
 		}
 	}
-	f(true, nobody, podUID, "1")
-	f(false, nobody, podUID, "2")
-	f(true, nobody, podName, "web-7d9c-1", namespaceName, "shop")
-	f(false, nobody, podName, "web-7d9c-1", namespaceName, "other")
-	f(false, nobody, podName, "web-7d9c-1")
-	f(true, nobody, containerID, "c1")
+	f(true, noSender, podUID, "1")
+	f(false, noSender, podUID, "2")
+	f(true, noSender, podName, "web-7d9c-1", namespaceName, "shop")
+	f(false, noSender, podName, "web-7d9c-1", namespaceName, "other")
+	f(false, noSender, podName, "web-7d9c-1")
+	f(true, noSender, containerID, "c1")
 	f(true, netip.MustParseAddr("10.0.0.1"))
 	f(true, netip.MustParseAddr("10.0.0.1"), podUID, "2")
 	f(false, netip.MustParseAddr("10.0.0.9"))
@@ -72,23 +72,23 @@ func TestPodIsFoundByItsRule(t *testing.T) {
 // node's.
 func TestAddressesFindPodsByDefault(t *testing.T) {
 	table := NewTable(Wanted{Metadata: []string{podName}})
-	table.Put(web("1", "10.0.0.1"))
-	table.Put(web("2", "192.168.0.1"))
+	table.Put(newWebPod("1", "10.0.0.1"))
+	table.Put(newWebPod("2", "192.168.0.1"))
 	f := func(want string, sender netip.Addr, pairs ...string) {
 		t.Helper()
-		m := resource(pairs...)
+		m := newResource(pairs...)
 		table.Annotate(m, sender)
-		if text(m, podName) != want {
+		if getAttribute(m, podName) != want {
 			t.Errorf("%v from %s becomes %v", pairs, sender, m.AsRaw())
 		}
 	}
 	f("web-7d9c-1", netip.MustParseAddr("10.0.0.1"))
-	f("web-7d9c-1", nobody, podIP, "10.0.0.1")
-	f("web-7d9c-1", nobody, "host.name", "10.0.0.1")
+	f("web-7d9c-1", noSender, podIP, "10.0.0.1")
+	f("web-7d9c-1", noSender, "host.name", "10.0.0.1")
 	f("", netip.MustParseAddr("192.168.0.1"))
 }
 
-func TestEverythingWantedIsNoted(t *testing.T) {
+func TestAllConfiguredAttributesAreAdded(t *testing.T) {
 	w := Wanted{
 		Metadata: Names(), OTel: true,
 		Notes: []Note{
@@ -97,12 +97,12 @@ func TestEverythingWantedIsNoted(t *testing.T) {
 		},
 	}
 	table := NewTable(w)
-	table.Put(web("1", "10.0.0.1"))
-	table.PutAround("namespace", "shop", w.notes("namespace", metav1.ObjectMeta{Annotations: map[string]string{"stage": "live"}}))
-	table.PutAround("node", "n1", w.notes("node", metav1.ObjectMeta{Labels: map[string]string{"zone": "z"}}))
+	table.Put(newWebPod("1", "10.0.0.1"))
+	table.PutAround("namespace", "shop", w.extractAttributes("namespace", metav1.ObjectMeta{Annotations: map[string]string{"stage": "live"}}))
+	table.PutAround("node", "n1", w.extractAttributes("node", metav1.ObjectMeta{Labels: map[string]string{"zone": "z"}}))
 	table.PutAround("cluster", "", map[string]string{clusterUID: "c"})
-	m := resource(podIP, "10.0.0.1", nodeName, "mine")
-	table.Annotate(m, nobody)
+	m := newResource(podIP, "10.0.0.1", nodeName, "mine")
+	table.Annotate(m, noSender)
 	want := map[string]any{
 		"container.id": "c1", "container.image.name": "registry:5000/web", "container.image.tag": "1.2", "k8s.cluster.uid": "c",
 		"k8s.container.name": "app", "k8s.deployment.name": "web", "k8s.namespace.name": "shop", "k8s.node.labels.zone": "z",
@@ -117,21 +117,21 @@ func TestEverythingWantedIsNoted(t *testing.T) {
 }
 
 // Data may be under way when their pod ends; its address may be another's by then.
-func TestPodIsKnownForAWhile(t *testing.T) {
+func TestDeletedPodIsKeptForGracePeriod(t *testing.T) {
 	table, now := NewTable(Wanted{Metadata: []string{podUID}, Grace: time.Minute}), time.Unix(0, 0)
 	f := func(want string) {
 		t.Helper()
-		m := resource(podIP, "10.0.0.1")
-		table.Annotate(m, nobody)
-		if got := text(m, podUID); got != want {
+		m := newResource(podIP, "10.0.0.1")
+		table.Annotate(m, noSender)
+		if got := getAttribute(m, podUID); got != want {
 			t.Errorf("got %q; want %q", got, want)
 		}
 	}
-	table.Put(web("1", "10.0.0.1"))
+	table.Put(newWebPod("1", "10.0.0.1"))
 	table.Remove("1", now)
 	table.Forget(now.Add(time.Second))
 	f("1")
-	table.Put(web("2", "10.0.0.1"))
+	table.Put(newWebPod("2", "10.0.0.1"))
 	f("2")
 	table.Forget(now.Add(time.Minute))
 	f("2")
@@ -144,11 +144,11 @@ func TestPodIsKnownForAWhile(t *testing.T) {
 }
 
 // Pods that are excluded, or say so themselves, are not looked at.
-func TestSomePodsDoNotCount(t *testing.T) {
+func TestExcludedPodsAreIgnored(t *testing.T) {
 	table := NewTable(Wanted{Exclude: []*regexp.Regexp{regexp.MustCompile("-1$")}})
-	silent := web("2", "10.0.0.2")
-	silent.Annotations[ignored] = "true"
-	for _, p := range []*corev1.Pod{web("1", "10.0.0.1"), silent, web("3", "10.0.0.3")} {
+	optedOut := newWebPod("2", "10.0.0.2")
+	optedOut.Annotations[ignoreAnnotation] = "true"
+	for _, p := range []*corev1.Pod{newWebPod("1", "10.0.0.1"), optedOut, newWebPod("3", "10.0.0.3")} {
 		table.Put(p)
 	}
 	if pods, _, _ := table.Usage(); pods != 1 {
@@ -161,14 +161,14 @@ func TestDeploymentNameComesFromOwner(t *testing.T) {
 		t.Helper()
 		w := Wanted{Metadata: []string{deploymentName}, DeploymentFromOwner: fromOwner}
 		finder, yes := Finder{Table: NewTable(w)}, true
-		finder.put(web("1", "10.0.0.1"))
-		finder.put(&appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{
+		finder.putObject(newWebPod("1", "10.0.0.1"))
+		finder.putObject(&appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{
 			Namespace: "shop", Name: "web-7d9c", OwnerReferences: []metav1.OwnerReference{{Kind: ownerKind, Name: "owner", UID: "d", Controller: &yes}},
 		}})
-		m := resource(podIP, "10.0.0.1")
-		finder.Table.Annotate(m, nobody)
+		m := newResource(podIP, "10.0.0.1")
+		finder.Table.Annotate(m, noSender)
 		m.Remove(podIP)
-		if got, watches := fmt.Sprint(m.AsRaw()), len(w.watched(Pods{})); got != want || watches != wantWatches {
+		if got, watches := fmt.Sprint(m.AsRaw()), len(w.listWatchKeys(Pods{})); got != want || watches != wantWatches {
 			t.Errorf("got %s with %d watches; want %s with %d", got, watches, want, wantWatches)
 		}
 	}
@@ -180,11 +180,11 @@ func TestDeploymentNameComesFromOwner(t *testing.T) {
 func TestRepoDigestComesFromContainerStatus(t *testing.T) {
 	f := func(wanted, imageID string, want any) {
 		t.Helper()
-		table, p := NewTable(Wanted{Metadata: []string{wanted}}), web("1", "10.0.0.1")
+		table, p := NewTable(Wanted{Metadata: []string{wanted}}), newWebPod("1", "10.0.0.1")
 		p.Status.ContainerStatuses[0].ImageID = imageID
 		table.Put(p)
-		m := resource(podIP, "10.0.0.1")
-		table.Annotate(m, nobody)
+		m := newResource(podIP, "10.0.0.1")
+		table.Annotate(m, noSender)
 		if got := m.AsRaw()[imageDigests]; !reflect.DeepEqual(got, want) {
 			t.Errorf("got %#v; want %#v", got, want)
 		}

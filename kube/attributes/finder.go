@@ -33,8 +33,8 @@ type Finder struct {
 	leases []*watch.Lease
 }
 
-// every is how often pods that are gone are forgotten.
-const every = 10 * time.Second
+// expiryInterval is how often pods that are gone are forgotten.
+const expiryInterval = 10 * time.Second
 
 // Run follows the cluster until ctx is done.
 func (f *Finder) Run(ctx context.Context, from Pods, log *slog.Logger) error {
@@ -44,17 +44,17 @@ func (f *Finder) Run(ctx context.Context, from Pods, log *slog.Logger) error {
 	}
 	defer set.Close()
 	set.Attach(ctx)
-	for _, k := range f.Table.wanted.watched(from) {
+	for _, k := range f.Table.wanted.listWatchKeys(from) {
 		lease := set.Lease(k)
 		defer lease.Close()
-		if _, err := lease.AddEventHandler(f.handler()); err != nil {
+		if _, err := lease.AddEventHandler(f.newEventHandler()); err != nil {
 			return fmt.Errorf("follow %s: %w", k.Resource, err)
 		}
 		f.mu.Lock()
 		f.leases = append(f.leases, lease)
 		f.mu.Unlock()
 	}
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(expiryInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -66,9 +66,9 @@ func (f *Finder) Run(ctx context.Context, from Pods, log *slog.Logger) error {
 	}
 }
 
-// watched returns what has to be followed for what is wanted, and no more: the account
+// listWatchKeys returns what has to be followed for what is wanted, and no more: the account
 // needs a right for each.
-func (w *Wanted) watched(from Pods) []watch.Key {
+func (w *Wanted) listWatchKeys(from Pods) []watch.Key {
 	pods := watch.Key{Resource: "pods", Namespace: from.Namespace, Label: from.Labels, Field: from.Selector}
 	if from.Node != "" {
 		if pods.Field != "" {
@@ -97,16 +97,16 @@ func (w *Wanted) watched(from Pods) []watch.Key {
 	return list
 }
 
-// handler hears of objects.
-func (f *Finder) handler() cache.ResourceEventHandler {
+// newEventHandler hears of objects.
+func (f *Finder) newEventHandler() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{
-		AddFunc:    f.put,
-		UpdateFunc: func(_, now any) { f.put(now) },
-		DeleteFunc: f.remove,
+		AddFunc:    f.putObject,
+		UpdateFunc: func(_, now any) { f.putObject(now) },
+		DeleteFunc: f.removeObject,
 	}
 }
 
-func (f *Finder) put(obj any) {
+func (f *Finder) putObject(obj any) {
 	w := &f.Table.wanted
 	switch o := obj.(type) {
 	case *corev1.Pod:
@@ -115,9 +115,9 @@ func (f *Finder) put(obj any) {
 		if o.Name == metav1.NamespaceSystem && slices.Contains(w.Metadata, clusterUID) {
 			f.Table.PutAround("cluster", "", map[string]string{clusterUID: string(o.UID)})
 		}
-		f.Table.PutAround("namespace", o.Name, w.notes("namespace", o.ObjectMeta))
+		f.Table.PutAround("namespace", o.Name, w.extractAttributes("namespace", o.ObjectMeta))
 	case *corev1.Node:
-		attributes := w.notes("node", o.ObjectMeta)
+		attributes := w.extractAttributes("node", o.ObjectMeta)
 		if slices.Contains(w.Metadata, nodeUID) {
 			attributes[nodeUID] = string(o.UID)
 		}
@@ -147,16 +147,16 @@ func (w *Wanted) describeOwner(owner *metav1.OwnerReference) map[string]string {
 	return out
 }
 
-// notes returns what the notes say of an object.
-func (w *Wanted) notes(from string, o metav1.ObjectMeta) map[string]string {
+// extractAttributes returns what the notes say of an object.
+func (w *Wanted) extractAttributes(from string, o metav1.ObjectMeta) map[string]string {
 	out := map[string]string{}
 	for _, n := range w.Notes {
-		n.add(out, from, o.Labels, o.Annotations)
+		n.extractInto(out, from, o.Labels, o.Annotations)
 	}
 	return out
 }
 
-func (f *Finder) remove(obj any) {
+func (f *Finder) removeObject(obj any) {
 	if last, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		obj = last.Obj
 	}

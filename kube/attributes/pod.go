@@ -11,46 +11,46 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A pod is what is known of one.
-type pod struct {
+// A podInfo is what is known of one.
+type podInfo struct {
 	attributes map[string]string // those that are wanted
-	containers []container
+	containers []containerInfo
 	all        map[string]string // to find it by
 	namespace  string
 	node       string
-	replicas   string // name of its replica set
-	shares     bool   // its address is the node's, and that of others
-	gone       time.Time
+	replicaSet string // name of its replica set
+	usesHostIP bool   // its address is the node's, and that of others
+	deletedAt  time.Time
 }
 
-type container struct {
+type containerInfo struct {
 	name, id   string
 	digest     string            // of the image, with its repository; "" if unknown or not wanted
 	attributes map[string]string // of it alone, those that are wanted
 }
 
 const (
-	ignored = "opentelemetry.io/k8s-processor/ignore" // annotation of pods that do not count
-	otel    = "resource.opentelemetry.io/"            // begins annotations that are attributes
+	ignoreAnnotation = "opentelemetry.io/k8s-processor/ignore" // annotation of pods that do not count
+	otelPrefix       = "resource.opentelemetry.io/"            // begins annotations that are attributes
 )
 
-// counts reports whether data may be a pod's.
-func (w *Wanted) counts(p *corev1.Pod) bool {
+// includesPod reports whether data may be a pod's.
+func (w *Wanted) includesPod(p *corev1.Pod) bool {
 	for _, pattern := range w.Exclude {
 		if pattern.MatchString(p.Name) {
 			return false
 		}
 	}
-	return p.Annotations[ignored] != "true"
+	return p.Annotations[ignoreAnnotation] != "true"
 }
 
-// pod returns what is to be known of p.
-func (w *Wanted) pod(p *corev1.Pod) *pod {
-	out := &pod{
-		attributes: map[string]string{}, all: describe(p), namespace: p.Namespace, node: p.Spec.NodeName,
-		shares: p.Status.PodIP == p.Status.HostIP,
+// newPodInfo returns what is to be known of p.
+func (w *Wanted) newPodInfo(p *corev1.Pod) *podInfo {
+	out := &podInfo{
+		attributes: map[string]string{}, all: describePod(p), namespace: p.Namespace, node: p.Spec.NodeName,
+		usesHostIP: p.Status.PodIP == p.Status.HostIP,
 	}
-	out.replicas = out.all["k8s.replicaset.name"]
+	out.replicaSet = out.all["k8s.replicaset.name"]
 	for _, name := range w.Metadata {
 		if value := out.all[name]; value != "" {
 			out.attributes[name] = value
@@ -60,11 +60,11 @@ func (w *Wanted) pod(p *corev1.Pod) *pod {
 		delete(out.attributes, deploymentName)
 	}
 	for _, n := range w.Notes {
-		n.add(out.attributes, "pod", p.Labels, p.Annotations)
+		n.extractInto(out.attributes, "pod", p.Labels, p.Annotations)
 	}
 	if w.OTel {
 		for key, value := range p.Annotations {
-			if name, ok := strings.CutPrefix(key, otel); ok {
+			if name, ok := strings.CutPrefix(key, otelPrefix); ok {
 				out.attributes[name] = value
 			}
 		}
@@ -73,14 +73,14 @@ func (w *Wanted) pod(p *corev1.Pod) *pod {
 		out.all[name] = value
 	}
 	for _, c := range p.Spec.Containers {
-		out.containers = append(out.containers, w.container(p, c))
+		out.containers = append(out.containers, w.newContainerInfo(p, c))
 	}
 	return out
 }
 
-// container returns what is to be known of a container of p.
-func (w *Wanted) container(p *corev1.Pod, c corev1.Container) container {
-	out := container{name: c.Name, attributes: map[string]string{}}
+// newContainerInfo returns what is to be known of a container of p.
+func (w *Wanted) newContainerInfo(p *corev1.Pod, c corev1.Container) containerInfo {
+	out := containerInfo{name: c.Name, attributes: map[string]string{}}
 	for _, s := range p.Status.ContainerStatuses {
 		if s.Name == c.Name {
 			_, out.id, _ = strings.Cut(s.ContainerID, "://")
@@ -92,8 +92,8 @@ func (w *Wanted) container(p *corev1.Pod, c corev1.Container) container {
 	image, tag := parseImage(c.Image)
 	all := map[string]string{
 		containerName: c.Name, containerID: out.id, imageName: image, imageTag: tag,
-		"service.version":     cmp.Or(p.Annotations[otel+"service.version"], p.Labels["app.kubernetes.io/version"], tag),
-		"service.instance.id": cmp.Or(p.Annotations[otel+"service.instance.id"], p.Namespace+"."+p.Name+"."+c.Name),
+		"service.version":     cmp.Or(p.Annotations[otelPrefix+"service.version"], p.Labels["app.kubernetes.io/version"], tag),
+		"service.instance.id": cmp.Or(p.Annotations[otelPrefix+"service.instance.id"], p.Namespace+"."+p.Name+"."+c.Name),
 	}
 	for _, name := range w.Metadata {
 		if all[name] != "" {
@@ -109,26 +109,26 @@ func isRepoDigest(id string) bool { return strings.Contains(id, "@") && !strings
 // parseImage returns the name and the tag of an image: registry:5000/web:1@sha256:… is
 // registry:5000/web and 1.
 func parseImage(image string) (name, tag string) {
-	name, _, digested := strings.Cut(image, "@")
+	name, _, hasDigest := strings.Cut(image, "@")
 	if i := strings.LastIndexByte(name, ':'); i > strings.LastIndexByte(name, '/') {
 		return name[:i], name[i+1:]
 	}
-	if digested || name == "" {
+	if hasDigest || name == "" {
 		return name, ""
 	}
 	return name, "latest"
 }
 
-// scheduled matches the name of a job that a cron job has made.
-var scheduled = regexp.MustCompile(`^(.+)-\d+$`)
+// cronJobPattern matches the name of a job that a cron job has made.
+var cronJobPattern = regexp.MustCompile(`^(.+)-\d+$`)
 
-// describe returns all attributes of p itself.
-func describe(p *corev1.Pod) map[string]string {
+// describePod returns all attributes of p itself.
+func describePod(p *corev1.Pod) map[string]string {
 	all := map[string]string{
 		namespaceName: p.Namespace, podName: p.Name, podUID: string(p.UID), podIP: p.Status.PodIP,
 		nodeName: p.Spec.NodeName, "k8s.pod.hostname": p.Name,
 		"k8s.pod.start_time": p.CreationTimestamp.UTC().Format(time.RFC3339),
-		"service.namespace":  cmp.Or(p.Annotations[otel+"service.namespace"], p.Namespace),
+		"service.namespace":  cmp.Or(p.Annotations[otelPrefix+"service.namespace"], p.Namespace),
 	}
 	workload := p.Name
 	if owner := metav1.GetControllerOf(p); owner != nil {
@@ -137,30 +137,30 @@ func describe(p *corev1.Pod) map[string]string {
 		all[kind+"name"], all[kind+"uid"] = owner.Name, string(owner.UID)
 		switch owner.Kind {
 		case "ReplicaSet":
-			if name := deployment(owner.Name, p.Labels["pod-template-hash"]); name != "" {
+			if name := inferDeploymentName(owner.Name, p.Labels["pod-template-hash"]); name != "" {
 				all[deploymentName], workload = name, name
 			}
 		case "Job":
-			if m := scheduled.FindStringSubmatch(owner.Name); m != nil {
+			if m := cronJobPattern.FindStringSubmatch(owner.Name); m != nil {
 				all["k8s.cronjob.name"], workload = m[1], m[1]
 			}
 		}
 	}
-	all["service.name"] = cmp.Or(p.Annotations[otel+"service.name"], p.Labels["app.kubernetes.io/instance"], p.Labels["app.kubernetes.io/name"], workload)
+	all["service.name"] = cmp.Or(p.Annotations[otelPrefix+"service.name"], p.Labels["app.kubernetes.io/instance"], p.Labels["app.kubernetes.io/name"], workload)
 	return all
 }
 
-// deployment returns the name of the deployment that a replica set belongs to, as far as
+// inferDeploymentName returns the name of the deployment that a replica set belongs to, as far as
 // that one's name tells.
-func deployment(replicas, hash string) string {
+func inferDeploymentName(replicaSet, hash string) string {
 	if hash == "" {
-		if i := strings.LastIndexByte(replicas, '-'); i > 0 {
-			return replicas[:i]
+		if i := strings.LastIndexByte(replicaSet, '-'); i > 0 {
+			return replicaSet[:i]
 		}
 		return ""
 	}
-	name, _ := strings.CutSuffix(replicas, "-"+hash)
-	if name == replicas {
+	name, _ := strings.CutSuffix(replicaSet, "-"+hash)
+	if name == replicaSet {
 		return "" // nobody made it of a template
 	}
 	return name

@@ -16,12 +16,12 @@ import (
 type Table struct {
 	wanted Wanted
 
-	mu     sync.RWMutex
-	pods   map[types.UID]*pod
-	byKey  map[string]*pod              // see key
-	around map[string]map[string]string // attributes by kind and name of an object: see place
-	rules  []Usage
-	lost   Usage // resources that no rule applies to
+	mu        sync.RWMutex
+	pods      map[types.UID]*podInfo
+	byKey     map[string]*podInfo          // see key
+	related   map[string]map[string]string // attributes by kind and name of an object: see place
+	rules     []Usage
+	unmatched Usage // resources that no rule applies to
 }
 
 // A Usage counts what became of resources.
@@ -37,7 +37,7 @@ func NewTable(w Wanted) *Table {
 	if len(w.Rules) == 0 {
 		w.Rules = DefaultRules()
 	}
-	t := &Table{wanted: w, pods: map[types.UID]*pod{}, byKey: map[string]*pod{}, around: map[string]map[string]string{}}
+	t := &Table{wanted: w, pods: map[types.UID]*podInfo{}, byKey: map[string]*podInfo{}, related: map[string]map[string]string{}}
 	for _, r := range w.Rules {
 		t.rules = append(t.rules, Usage{Rule: r.String()})
 	}
@@ -57,18 +57,18 @@ func (r Rule) String() string {
 	return strings.Join(names, " and ")
 }
 
-// key returns how a pod is found by the rule of that number.
-func key(rule int, values []string) string {
+// makeLookupKey returns how a pod is found by the rule of that number.
+func makeLookupKey(rule int, values []string) string {
 	return strconv.Itoa(rule) + "\x00" + strings.Join(values, "\x00")
 }
 
-// keys returns every key of p.
-func (t *Table) keys(p *pod) (list []string) {
+// listLookupKeys returns every key of p.
+func (t *Table) listLookupKeys(p *podInfo) (list []string) {
 	for i, rule := range t.wanted.Rules {
 		combined := [][]string{nil}
 		for _, s := range rule {
 			var next [][]string
-			for _, value := range p.values(s) {
+			for _, value := range p.sourceValues(s) {
 				for _, before := range combined {
 					next = append(next, append(before[:len(before):len(before)], value))
 				}
@@ -76,17 +76,17 @@ func (t *Table) keys(p *pod) (list []string) {
 			combined = next
 		}
 		for _, values := range combined {
-			list = append(list, key(i, values))
+			list = append(list, makeLookupKey(i, values))
 		}
 	}
 	return list
 }
 
-// values returns what a resource of p may have there.
-func (p *pod) values(s Source) (list []string) {
+// sourceValues returns what a resource of p may have there.
+func (p *podInfo) sourceValues(s Source) (list []string) {
 	switch {
 	case s.Connection, s.IsIP, s.Name == podIP:
-		if p.shares || p.all[podIP] == "" {
+		if p.usesHostIP || p.all[podIP] == "" {
 			return nil
 		}
 		return []string{p.all[podIP]}
@@ -105,16 +105,16 @@ func (p *pod) values(s Source) (list []string) {
 
 // Put adds a pod, or replaces what was known of it.
 func (t *Table) Put(from *corev1.Pod) {
-	if !t.wanted.counts(from) {
+	if !t.wanted.includesPod(from) {
 		return
 	}
-	p := t.wanted.pod(from)
+	p := t.wanted.newPodInfo(from)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.dropLocked(from.UID)
 	t.pods[from.UID] = p
-	for _, k := range t.keys(p) {
-		if last := t.byKey[k]; last == nil || !last.gone.IsZero() || from.DeletionTimestamp == nil {
+	for _, k := range t.listLookupKeys(p) {
+		if last := t.byKey[k]; last == nil || !last.deletedAt.IsZero() || from.DeletionTimestamp == nil {
 			t.byKey[k] = p
 		}
 	}
@@ -125,7 +125,7 @@ func (t *Table) Remove(uid types.UID, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p := t.pods[uid]; p != nil {
-		p.gone = now
+		p.deletedAt = now
 	}
 }
 
@@ -134,7 +134,7 @@ func (t *Table) Forget(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for uid, p := range t.pods {
-		if !p.gone.IsZero() && now.Sub(p.gone) >= t.wanted.Grace {
+		if !p.deletedAt.IsZero() && now.Sub(p.deletedAt) >= t.wanted.Grace {
 			t.dropLocked(uid)
 		}
 	}
@@ -146,15 +146,15 @@ func (t *Table) dropLocked(uid types.UID) {
 		return
 	}
 	delete(t.pods, uid)
-	for _, k := range t.keys(p) {
+	for _, k := range t.listLookupKeys(p) {
 		if t.byKey[k] == p {
 			delete(t.byKey, k)
 		}
 	}
 }
 
-// place names an object that pods are in or of.
-func place(kind, name string) string { return kind + "/" + name }
+// objectKey names an object that pods are in or of.
+func objectKey(kind, name string) string { return kind + "/" + name }
 
 // PutAround sets the attributes that pods have of a namespace, a node or a replica set; nil
 // if that is gone.
@@ -162,10 +162,10 @@ func (t *Table) PutAround(kind, name string, attributes map[string]string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(attributes) == 0 {
-		delete(t.around, place(kind, name))
+		delete(t.related, objectKey(kind, name))
 		return
 	}
-	t.around[place(kind, name)] = attributes
+	t.related[objectKey(kind, name)] = attributes
 }
 
 // Annotate adds to a resource what is known of its pod. Sender is the address that it came
@@ -176,17 +176,17 @@ func (t *Table) Annotate(resource pcommon.Map, sender netip.Addr) {
 	if p != nil {
 		t.addLocked(resource, p)
 	}
-	fill(resource, t.around[place("cluster", "")])
-	fill(resource, t.around[place("namespace", text(resource, namespaceName))])
-	fill(resource, t.around[place("node", text(resource, nodeName))])
+	putAllIfAbsent(resource, t.related[objectKey("cluster", "")])
+	putAllIfAbsent(resource, t.related[objectKey("namespace", getAttribute(resource, namespaceName))])
+	putAllIfAbsent(resource, t.related[objectKey("node", getAttribute(resource, nodeName))])
 	t.mu.RUnlock()
-	if rule >= 0 && t.wanted.Rules[rule].connected() {
+	if rule >= 0 && t.wanted.Rules[rule].usesConnection() {
 		NoteSender(resource, sender)
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	usage := &t.lost
+	usage := &t.unmatched
 	if rule >= 0 {
 		usage = &t.rules[rule]
 	}
@@ -199,10 +199,12 @@ func (t *Table) Annotate(resource pcommon.Map, sender netip.Addr) {
 }
 
 // NoteSender adds the address of the pod to its resource.
-func NoteSender(resource pcommon.Map, sender netip.Addr) { put(resource, podIP, sender.String()) }
+func NoteSender(resource pcommon.Map, sender netip.Addr) {
+	putIfAbsent(resource, podIP, sender.String())
+}
 
-// connected reports whether r looks at the sender's address.
-func (r Rule) connected() bool {
+// usesConnection reports whether r looks at the sender's address.
+func (r Rule) usesConnection() bool {
 	for _, s := range r {
 		if s.Connection {
 			return true
@@ -211,8 +213,8 @@ func (r Rule) connected() bool {
 	return false
 }
 
-// text returns an attribute; "" if it is not there.
-func text(resource pcommon.Map, name string) string {
+// getAttribute returns an attribute; "" if it is not there.
+func getAttribute(resource pcommon.Map, name string) string {
 	if v, ok := resource.Get(name); ok {
 		return v.AsString()
 	}
@@ -221,8 +223,8 @@ func text(resource pcommon.Map, name string) string {
 
 // findLocked returns the pod of a resource and the rule that found it. Without a pod it
 // returns the first rule that applies, or -1, and an example of what is not known.
-func (t *Table) findLocked(resource pcommon.Map, sender netip.Addr) (p *pod, by int, example string) {
-	by = -1
+func (t *Table) findLocked(resource pcommon.Map, sender netip.Addr) (p *podInfo, ruleIndex int, example string) {
+	ruleIndex = -1
 	for i, rule := range t.wanted.Rules {
 		values := make([]string, 0, len(rule))
 		for _, s := range rule {
@@ -230,7 +232,7 @@ func (t *Table) findLocked(resource pcommon.Map, sender netip.Addr) (p *pod, by 
 			if s.Connection && sender.IsValid() {
 				value = sender.String()
 			} else if !s.Connection {
-				value = text(resource, s.Name)
+				value = getAttribute(resource, s.Name)
 			}
 			if value == "" {
 				break
@@ -240,14 +242,14 @@ func (t *Table) findLocked(resource pcommon.Map, sender netip.Addr) (p *pod, by 
 		if len(values) < len(rule) {
 			continue
 		}
-		if p := t.byKey[key(i, values)]; p != nil {
+		if p := t.byKey[makeLookupKey(i, values)]; p != nil {
 			return p, i, ""
 		}
-		if by < 0 {
-			by, example = i, strings.Join(values, " and ")
+		if ruleIndex < 0 {
+			ruleIndex, example = i, strings.Join(values, " and ")
 		}
 	}
-	if by < 0 {
+	if ruleIndex < 0 {
 		var names []string
 		for name := range resource.All() {
 			names = append(names, name)
@@ -257,19 +259,19 @@ func (t *Table) findLocked(resource pcommon.Map, sender netip.Addr) (p *pod, by 
 			example = "a resource without attributes"
 		}
 	}
-	return nil, by, example
+	return nil, ruleIndex, example
 }
 
 // addLocked adds what is known of p, and of the container that the resource names.
-func (t *Table) addLocked(resource pcommon.Map, p *pod) {
-	fill(resource, p.attributes)
-	fill(resource, t.around[place("replicaset", p.namespace+"/"+p.replicas)])
-	fill(resource, t.around[place("namespace", p.namespace)])
-	fill(resource, t.around[place("node", p.node)])
-	name, id := text(resource, containerName), text(resource, containerID)
+func (t *Table) addLocked(resource pcommon.Map, p *podInfo) {
+	putAllIfAbsent(resource, p.attributes)
+	putAllIfAbsent(resource, t.related[objectKey("replicaset", p.namespace+"/"+p.replicaSet)])
+	putAllIfAbsent(resource, t.related[objectKey("namespace", p.namespace)])
+	putAllIfAbsent(resource, t.related[objectKey("node", p.node)])
+	name, id := getAttribute(resource, containerName), getAttribute(resource, containerID)
 	for _, c := range p.containers {
 		if len(p.containers) == 1 || name == c.name || c.id != "" && id == c.id {
-			fill(resource, c.attributes)
+			putAllIfAbsent(resource, c.attributes)
 			if _, has := resource.Get(imageDigests); !has && c.digest != "" {
 				resource.PutEmptySlice(imageDigests).AppendEmpty().SetStr(c.digest)
 			}
@@ -278,14 +280,14 @@ func (t *Table) addLocked(resource pcommon.Map, p *pod) {
 	}
 }
 
-// fill adds the attributes that a resource lacks.
-func fill(resource pcommon.Map, attributes map[string]string) {
+// putAllIfAbsent adds the attributes that a resource lacks.
+func putAllIfAbsent(resource pcommon.Map, attributes map[string]string) {
 	for name, value := range attributes {
-		put(resource, name, value)
+		putIfAbsent(resource, name, value)
 	}
 }
 
-func put(resource pcommon.Map, name, value string) {
+func putIfAbsent(resource pcommon.Map, name, value string) {
 	if _, has := resource.Get(name); !has {
 		resource.PutStr(name, value)
 	}
@@ -296,5 +298,5 @@ func put(resource pcommon.Map, name, value string) {
 func (t *Table) Usage() (pods int, rules []Usage, none Usage) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return len(t.pods), append(rules, t.rules...), t.lost
+	return len(t.pods), append(rules, t.rules...), t.unmatched
 }

@@ -21,7 +21,7 @@ func BenchmarkPodMemory(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			const n = 1000
 			kept := make([]any, n)
-			before := heap()
+			before := liveHeapBytes()
 			for i := range kept {
 				p := &corev1.Pod{}
 				if err := p.Unmarshal(wire); err != nil {
@@ -31,7 +31,7 @@ func BenchmarkPodMemory(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
-			bytes := float64(heap()-before) / n
+			bytes := float64(liveHeapBytes()-before) / n
 			runtime.KeepAlive(kept)
 			for b.Loop() {
 			}
@@ -71,8 +71,8 @@ func fullPod() *corev1.Pod {
 	return p
 }
 
-// heap returns the bytes that live.
-func heap() uint64 {
+// liveHeapBytes returns the bytes that live.
+func liveHeapBytes() uint64 {
 	runtime.GC()
 	runtime.GC()
 	var m runtime.MemStats

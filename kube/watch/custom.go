@@ -19,9 +19,9 @@ type Custom struct {
 	Err               error
 }
 
-// parse returns the transform that reads a custom resource into what empty
+// newCustomTransform returns the transform that reads a custom resource into what empty
 // returns.
-func parse(empty func() runtime.Object) cache.TransformFunc {
+func newCustomTransform(newObject func() runtime.Object) cache.TransformFunc {
 	return func(obj any) (any, error) {
 		u, ok := obj.(*unstructured.Unstructured)
 		if !ok {
@@ -37,18 +37,18 @@ func parse(empty func() runtime.Object) cache.TransformFunc {
 		if out.Err = checkQuantity(u); out.Err != nil {
 			return out, nil
 		}
-		read := empty()
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, read); err != nil {
+		decoded := newObject()
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, decoded); err != nil {
 			out.Err = fmt.Errorf("read object: %w", err)
 			return out, nil
 		}
-		if _, err := trimMeta(read); err != nil {
+		if _, err := trimMeta(decoded); err != nil {
 			return nil, err
 		}
-		if m, ok := read.(metav1.Object); ok { // the maps are shared, not copied
+		if m, ok := decoded.(metav1.Object); ok { // the maps are shared, not copied
 			out.Labels, out.Annotations = m.GetLabels(), m.GetAnnotations()
 		}
-		out.Object = read
+		out.Object = decoded
 		return out, nil
 	}
 }

@@ -11,7 +11,7 @@ func TestQuantityWithALongExponentIsRejected(t *testing.T) {
 		t.Helper()
 		for _, name := range []string{"podmonitors", "servicemonitors", "probes", "scrapeconfigs"} {
 			object := map[string]any{"spec": map[string]any{"nativeHistogramMinBucketFactor": quantity}}
-			read, err := resources()[name].trim(&unstructured.Unstructured{Object: object})
+			read, err := listResourceTypes()[name].trim(&unstructured.Unstructured{Object: object})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -21,8 +21,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// A resource is what can be watched.
-type resource struct {
+// A resourceType is what can be watched.
+type resourceType struct {
 	object  runtime.Object // an example
 	trim    cache.TransformFunc
 	pack    cache.TransformFunc // follows trim; nil: the objects are too few to be packed
@@ -31,15 +31,15 @@ type resource struct {
 	group   schema.GroupVersion                       // of a custom resource
 }
 
-// resources lists them by their names in the API.
-func resources() map[string]resource {
+// listResourceTypes lists them by their names in the API.
+func listResourceTypes() map[string]resourceType {
 	core := func(c kubernetes.Interface) rest.Interface { return c.CoreV1().RESTClient() }
 	v1 := schema.GroupVersion{Group: "monitoring.coreos.com", Version: "v1"}
 	v1alpha1 := schema.GroupVersion{Group: "monitoring.coreos.com", Version: "v1alpha1"}
 	custom := &unstructured.Unstructured{}
 	//lint:ignore SA1019 clusters whose configuration says endpoints still have them
 	type endpoints = corev1.Endpoints
-	return map[string]resource{
+	return map[string]resourceType{
 		"pods":           {object: &corev1.Pod{}, trim: trimPod, pack: packObject[corev1.Pod], indexes: podIndexes(), client: core},
 		"services":       {object: &corev1.Service{}, trim: trimService, indexes: byNamespace(), client: core},
 		"endpoints":      {object: &endpoints{}, trim: trimMeta, pack: packObject[endpoints], indexes: endpointsIndexes(), client: core},
@@ -49,18 +49,18 @@ func resources() map[string]resource {
 		"endpointslices": {object: &discoveryv1.EndpointSlice{}, trim: trimMeta, pack: packObject[discoveryv1.EndpointSlice], indexes: sliceIndexes(), client: func(c kubernetes.Interface) rest.Interface { return c.DiscoveryV1().RESTClient() }},
 		"ingresses":      {object: &networkingv1.Ingress{}, trim: trimMeta, indexes: byNamespace(), client: func(c kubernetes.Interface) rest.Interface { return c.NetworkingV1().RESTClient() }},
 
-		"alertmanagerconfigs": {object: custom, trim: parse(func() runtime.Object { return &monitoringv1alpha1.AlertmanagerConfig{} }), group: v1alpha1},
-		"podlogs":             {object: custom, trim: parse(func() runtime.Object { return new(PodLogs) }), group: schema.GroupVersion{Group: "monitoring.grafana.com", Version: "v1alpha2"}},
-		"podmonitors":         {object: custom, trim: parse(func() runtime.Object { return &monitoringv1.PodMonitor{} }), group: v1},
-		"servicemonitors":     {object: custom, trim: parse(func() runtime.Object { return &monitoringv1.ServiceMonitor{} }), group: v1},
-		"probes":              {object: custom, trim: parse(func() runtime.Object { return &monitoringv1.Probe{} }), group: v1},
-		"prometheusrules":     {object: custom, trim: parse(func() runtime.Object { return &monitoringv1.PrometheusRule{} }), group: v1},
-		"scrapeconfigs":       {object: custom, trim: parse(func() runtime.Object { return &monitoringv1alpha1.ScrapeConfig{} }), group: v1alpha1},
+		"alertmanagerconfigs": {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1alpha1.AlertmanagerConfig{} }), group: v1alpha1},
+		"podlogs":             {object: custom, trim: newCustomTransform(func() runtime.Object { return new(PodLogs) }), group: schema.GroupVersion{Group: "monitoring.grafana.com", Version: "v1alpha2"}},
+		"podmonitors":         {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1.PodMonitor{} }), group: v1},
+		"servicemonitors":     {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1.ServiceMonitor{} }), group: v1},
+		"probes":              {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1.Probe{} }), group: v1},
+		"prometheusrules":     {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1.PrometheusRule{} }), group: v1},
+		"scrapeconfigs":       {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1alpha1.ScrapeConfig{} }), group: v1alpha1},
 	}
 }
 
 // newTransform returns the function that prepares objects for the cache.
-func (r resource) newTransform(o Options) cache.TransformFunc {
+func (r resourceType) newTransform(o Options) cache.TransformFunc {
 	trim := r.trim
 	if o.KeepsAnnotations {
 		trim = keepLastApplied(trim)
@@ -75,31 +75,31 @@ func (r resource) newTransform(o Options) cache.TransformFunc {
 }
 
 // newListWatch returns the resource of w, and the client that lists and follows it.
-func (s *Set) newListWatch(w *Watch) (resource, *cache.ListWatch) {
-	r, ok := resources()[w.Key.Resource]
+func (s *Set) newListWatch(w *Watch) (resourceType, *cache.ListWatch) {
+	r, ok := listResourceTypes()[w.Key.Resource]
 	if !ok {
 		panic(fmt.Sprintf("BUG: nobody knows how to watch %s", w.Key.Resource))
 	}
 	if w.Key.MetadataOnly {
 		r.object = &metav1.PartialObjectMetadata{}
 	}
-	source := s.source(w.Key, r)
+	source := s.newResourceClient(w.Key, r)
 	return r, &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 			var out runtime.Object
-			err := persist(ctx, func() (err error) {
+			err := retryUntilResponse(ctx, func() (err error) {
 				out, err = source.List(ctx, o)
-				w.answer("list", err)
+				w.recordResult("list", err)
 				return err
 			})
 			return out, err
 		},
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 			var out watch.Interface
-			err := persist(ctx, func() (err error) {
+			err := retryUntilResponse(ctx, func() (err error) {
 				out, err = source.Watch(ctx, o)
 				if !apierrors.IsInvalid(err) { // servers that cannot stream lists say so
-					w.answer("watch", err)
+					w.recordResult("watch", err)
 				}
 				return err
 			})
@@ -108,12 +108,12 @@ func (s *Set) newListWatch(w *Watch) (resource, *cache.ListWatch) {
 	}
 }
 
-// informer returns the cache of w.
-func (s *Set) informer(w *Watch) cache.SharedIndexInformer {
+// newInformer returns the cache of w.
+func (s *Set) newInformer(w *Watch) cache.SharedIndexInformer {
 	r, lw := s.newListWatch(w)
 	inf := cache.NewSharedIndexInformer(lw, r.object, 0, adaptIndexes(r.indexes, r.indexes))
-	quiet := func(context.Context, *cache.Reflector, error) {} // answer has told
-	for _, err := range []error{inf.SetTransform(r.newTransform(s.options)), inf.SetWatchErrorHandlerWithContext(quiet)} {
+	ignoreError := func(context.Context, *cache.Reflector, error) {} // answer has told
+	for _, err := range []error{inf.SetTransform(r.newTransform(s.options)), inf.SetWatchErrorHandlerWithContext(ignoreError)} {
 		if err != nil {
 			panic(fmt.Sprintf("BUG: an informer that was not started refuses its settings: %v", err))
 		}
@@ -124,44 +124,44 @@ func (s *Set) informer(w *Watch) cache.SharedIndexInformer {
 	return inf
 }
 
-// A source is asked for lists and streams of one Key.
-type source struct {
-	key Key
-	ask func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error)
-	run func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error)
+// A resourceClient is asked for lists and streams of one Key.
+type resourceClient struct {
+	key       Key
+	listFunc  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error)
+	watchFunc func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error)
 }
 
 // List asks for the objects.
-func (s source) List(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+func (s resourceClient) List(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 	o.LabelSelector, o.FieldSelector = s.key.Label, s.key.Field
-	return s.ask(ctx, o)
+	return s.listFunc(ctx, o)
 }
 
 // Watch asks for their changes.
-func (s source) Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+func (s resourceClient) Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	o.LabelSelector, o.FieldSelector = s.key.Label, s.key.Field
-	return s.run(ctx, o)
+	return s.watchFunc(ctx, o)
 }
 
-// source returns where k is asked for.
-func (s *Set) source(k Key, r resource) source {
+// newResourceClient returns where k is asked for.
+func (s *Set) newResourceClient(k Key, r resourceType) resourceClient {
 	if k.MetadataOnly {
 		c := s.meta.Resource(corev1.SchemeGroupVersion.WithResource(k.Resource)).Namespace(k.Namespace)
-		return source{
-			key: k,
-			ask: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return c.List(ctx, o) },
-			run: c.Watch,
+		return resourceClient{
+			key:       k,
+			listFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return c.List(ctx, o) },
+			watchFunc: c.Watch,
 		}
 	}
 	if r.client == nil {
 		c := s.dynamic.Resource(r.group.WithResource(k.Resource)).Namespace(k.Namespace)
-		return source{
-			key: k,
-			ask: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return c.List(ctx, o) },
-			run: c.Watch,
+		return resourceClient{
+			key:       k,
+			listFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return c.List(ctx, o) },
+			watchFunc: c.Watch,
 		}
 	}
 	client := r.client(s.typed)
 	lw := cache.NewFilteredListWatchFromClient(client, k.Resource, k.Namespace, func(*metav1.ListOptions) {})
-	return source{key: k, ask: lw.ListWithContext, run: lw.WatchWithContext}
+	return resourceClient{key: k, listFunc: lw.ListWithContext, watchFunc: lw.WatchWithContext}
 }

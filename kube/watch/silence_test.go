@@ -11,29 +11,29 @@ import (
 
 // A server that is away is asked every few seconds, so that its return is seen
 // soon; what it answers is passed on at once.
-func TestSilentServerIsAskedUntilItAnswers(t *testing.T) {
+func TestRequestIsRetriedUntilServerResponds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		silent := &url.Error{Op: "Get", URL: "https://x", Err: errors.New("connection refused")}
-		began, asked := time.Now(), 0
-		err := persist(t.Context(), func() error {
-			if asked++; time.Since(began) < 2*time.Minute {
-				return silent
+		unreachable := &url.Error{Op: "Get", URL: "https://x", Err: errors.New("connection refused")}
+		start, requests := time.Now(), 0
+		err := retryUntilResponse(t.Context(), func() error {
+			if requests++; time.Since(start) < 2*time.Minute {
+				return unreachable
 			}
 			return nil
 		})
-		if took := time.Since(began); err != nil || took > 2*time.Minute+maxSilence || asked > 40 {
-			t.Errorf("%v after %s and %d questions", err, took, asked)
+		if took := time.Since(start); err != nil || took > 2*time.Minute+maxBackoff || requests > 40 {
+			t.Errorf("%v after %s and %d questions", err, took, requests)
 		}
 
-		no := errors.New("forbidden")
-		began = time.Now()
-		if err := persist(t.Context(), func() error { return no }); err != no || time.Since(began) > 0 {
-			t.Errorf("a refusal gives %v after %s", err, time.Since(began))
+		forbidden := errors.New("forbidden")
+		start = time.Now()
+		if err := retryUntilResponse(t.Context(), func() error { return forbidden }); err != forbidden || time.Since(start) > 0 {
+			t.Errorf("a refusal gives %v after %s", err, time.Since(start))
 		}
 
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		if err := persist(ctx, func() error { return silent }); !errors.Is(err, silent) || ctx.Err() == nil {
+		if err := retryUntilResponse(ctx, func() error { return unreachable }); !errors.Is(err, unreachable) || ctx.Err() == nil {
 			t.Errorf("an end while nobody answers gives %v", err)
 		}
 	})

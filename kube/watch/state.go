@@ -14,12 +14,12 @@ import (
 // A Watch follows what one Key means. Any number of goroutines may use it at
 // the same time.
 type Watch struct {
-	Key      Key
-	informer cache.SharedIndexInformer
-	leases   int // guarded by mu of the Set
-	stop     context.CancelFunc
-	log      *slog.Logger
-	failed   func() // is called for each failed request; may be nil
+	Key       Key
+	informer  cache.SharedIndexInformer
+	leases    int // guarded by mu of the Set
+	stop      context.CancelFunc
+	log       *slog.Logger
+	onFailure func() // is called for each failed request; may be nil
 
 	mu       sync.Mutex // guards the fields below
 	listErr  error      // why the last list was not had; nil: it was
@@ -52,10 +52,10 @@ func (w *Watch) Denied() bool {
 // Seen reports whether the copies were complete once.
 func (w *Watch) Seen() bool { return w.informer.HasSynced() }
 
-// answer notes what became of a question. A stream that begins needs no list.
-func (w *Watch) answer(verb string, err error) {
-	if err != nil && w.failed != nil {
-		w.failed()
+// recordResult notes what became of a question. A stream that begins needs no list.
+func (w *Watch) recordResult(verb string, err error) {
+	if err != nil && w.onFailure != nil {
+		w.onFailure()
 	}
 	err = kube.Question{Verb: verb, Resource: w.Key.Resource, Namespace: w.Key.Namespace}.Wrap(err)
 	w.mu.Lock()

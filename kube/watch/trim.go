@@ -23,9 +23,9 @@ func trimMeta(obj any) (any, error) {
 	m.SetManagedFields(nil)
 	m.SetFinalizers(nil)
 	m.SetSelfLink("")
-	if notes := m.GetAnnotations(); notes[lastApplied] != "" {
-		delete(notes, lastApplied)
-		m.SetAnnotations(notes)
+	if annotations := m.GetAnnotations(); annotations[lastApplied] != "" {
+		delete(annotations, lastApplied)
+		m.SetAnnotations(annotations)
 	}
 	return obj, nil
 }

@@ -122,18 +122,18 @@ func (s *Set) Lease(k Key) *Lease {
 	defer s.mu.Unlock()
 	w := s.watches[k]
 	if w == nil {
-		w = s.start(k)
+		w = s.startWatch(k)
 		s.watches[k] = w
 	}
 	w.leases++
 	return &Lease{SharedIndexInformer: w.informer, Watch: w, set: s}
 }
 
-// start begins the Watch of k.
-func (s *Set) start(k Key) *Watch {
+// startWatch begins the Watch of k.
+func (s *Set) startWatch(k Key) *Watch {
 	ctx, cancel := context.WithCancel(s.ctx)
-	w := &Watch{Key: k, stop: cancel, log: s.log, failed: s.options.OnFailure}
-	w.informer = s.informer(w)
+	w := &Watch{Key: k, stop: cancel, log: s.log, onFailure: s.options.OnFailure}
+	w.informer = s.newInformer(w)
 	s.running.Go(func() { w.informer.RunWithContext(ctx) })
 	return w
 }
@@ -142,7 +142,7 @@ func (s *Set) start(k Key) *Watch {
 // The watch is not shared, and does not support Seen. failed is called for each request that fails.
 func (s *Set) Reflect(k Key, store cache.ReflectorStore, failed func()) (w *Watch, stop func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
-	w = &Watch{Key: k, log: s.log, failed: failed}
+	w = &Watch{Key: k, log: s.log, onFailure: failed}
 	r, lw := s.newListWatch(w)
 	s.running.Go(func() { cache.NewReflector(listWatcher{lw, k.IsSmall}, r.object, store, 0).RunWithContext(ctx) })
 	return w, cancel
@@ -156,8 +156,8 @@ type listWatcher struct {
 
 func (l listWatcher) IsWatchListSemanticsUnSupported() bool { return l.isSmall }
 
-// release ends w if nobody has a Lease of it any more.
-func (s *Set) release(w *Watch) {
+// releaseWatch ends w if nobody has a Lease of it any more.
+func (s *Set) releaseWatch(w *Watch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w.leases--
@@ -218,5 +218,5 @@ func (l *Lease) Close() {
 		// It fails for handlers that are gone already.
 		_ = l.RemoveEventHandler(r)
 	}
-	l.set.release(l.Watch)
+	l.set.releaseWatch(l.Watch)
 }

@@ -19,8 +19,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// open returns a Set that is closed with the test.
-func open(t *testing.T, s *kubefake.Server) *Set {
+// openSet returns a Set that is closed with the test.
+func openSet(t *testing.T, s *kubefake.Server) *Set {
 	t.Helper()
 	set, err := Open(s.Config(), slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -31,7 +31,7 @@ func open(t *testing.T, s *kubefake.Server) *Set {
 }
 
 // eventually waits until ok.
-func eventually(t *testing.T, what string, ok func() bool) {
+func eventually(t *testing.T, condition string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -39,19 +39,19 @@ func eventually(t *testing.T, what string, ok func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("not in time: %s", what)
+			t.Fatalf("not in time: %s", condition)
 		}
 	}
 }
 
-func namespace(name string) *corev1.Namespace {
+func newNamespace(name string) *corev1.Namespace {
 	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
 }
 
-func TestEqualKeysAreOneWatch(t *testing.T) {
+func TestEqualKeysShareOneWatch(t *testing.T) {
 	s := kubefake.Start(t)
-	s.Set("namespaces", namespace("a"))
-	set := open(t, s)
+	s.Set("namespaces", newNamespace("a"))
+	set := openSet(t, s)
 	one, two := set.Lease(Key{Resource: "namespaces"}), set.Lease(Key{Resource: "namespaces"})
 	other := set.Lease(Key{Resource: "namespaces", Label: "x=y"})
 	eventually(t, "seen", func() bool { return one.Seen() && two.Seen() && other.Seen() })
@@ -73,13 +73,13 @@ func TestEqualKeysAreOneWatch(t *testing.T) {
 }
 
 // Who gives a lease back hears nothing any more; others do.
-func TestClosedLeaseIsToldNothing(t *testing.T) {
+func TestClosedLeaseReceivesNoEvents(t *testing.T) {
 	s := kubefake.Start(t)
-	set := open(t, s)
-	told := make(chan string, 10)
+	set := openSet(t, s)
+	notified := make(chan string, 10)
 	lease := func(name string) *Lease {
 		l := set.Lease(Key{Resource: "namespaces"})
-		if _, err := l.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { told <- name }}); err != nil {
+		if _, err := l.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { notified <- name }}); err != nil {
 			t.Fatal(err)
 		}
 		return l
@@ -88,16 +88,16 @@ func TestClosedLeaseIsToldNothing(t *testing.T) {
 	defer stays.Close()
 	eventually(t, "seen", gone.Seen)
 	gone.Close()
-	s.Set("namespaces", namespace("a"))
-	if name := <-told; name != "stays" || len(told) > 0 {
-		t.Errorf("told: %s and %d more", name, len(told))
+	s.Set("namespaces", newNamespace("a"))
+	if name := <-notified; name != "stays" || len(notified) > 0 {
+		t.Errorf("told: %s and %d more", name, len(notified))
 	}
 }
 
-func TestRefusalIsNamedUntilItEnds(t *testing.T) {
+func TestDenialIsReportedUntilAccessIsGranted(t *testing.T) {
 	s := kubefake.Start(t)
 	s.Deny("pods", http.StatusForbidden)
-	set := open(t, s)
+	set := openSet(t, s)
 	l := set.Lease(Key{Resource: "pods", Namespace: "shop"})
 	eventually(t, "refused", l.Denied)
 	eventually(t, "named", func() bool { return strings.HasPrefix(l.Err().Error(), "list pods in namespace shop: ") })
@@ -109,10 +109,10 @@ func TestRefusalIsNamedUntilItEnds(t *testing.T) {
 	eventually(t, "fine", func() bool { return l.Err() == nil && !l.Denied() })
 }
 
-func TestCopiesStayWhileServerIsDown(t *testing.T) {
+func TestCacheIsKeptWhileServerIsDown(t *testing.T) {
 	s := kubefake.Start(t)
-	s.Set("namespaces", namespace("a"))
-	set := open(t, s)
+	s.Set("namespaces", newNamespace("a"))
+	set := openSet(t, s)
 	l := set.Lease(Key{Resource: "namespaces"})
 	eventually(t, "seen", l.Seen)
 	s.Down(true)
@@ -123,13 +123,13 @@ func TestCopiesStayWhileServerIsDown(t *testing.T) {
 }
 
 // An object that cannot be read does not hide the others.
-func TestObjectThatCannotBeReadIsOne(t *testing.T) {
+func TestUndecodableObjectDoesNotHideOthers(t *testing.T) {
 	s := kubefake.Start(t)
 	s.Set("podmonitors", &monitoringv1.PodMonitor{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "good"}})
 	s.Set("podmonitors", &unstructured.Unstructured{Object: map[string]any{
 		"metadata": map[string]any{"namespace": "shop", "name": "bad"}, "spec": map[string]any{"selector": "all of them"},
 	}})
-	set := open(t, s)
+	set := openSet(t, s)
 	l := set.Lease(Key{Resource: "podmonitors"})
 	eventually(t, "seen", l.Seen)
 	f := func(name string, readable bool) {
@@ -146,7 +146,7 @@ func TestObjectThatCannotBeReadIsOne(t *testing.T) {
 	f("bad", false)
 }
 
-func TestTrimKeepsWhatTargetsAreMadeOf(t *testing.T) {
+func TestTrimKeepsFieldsForTargetLabels(t *testing.T) {
 	p := fullPod()
 	obj, err := trimPod(p.DeepCopy())
 	if err != nil {
