@@ -1,21 +1,19 @@
-// Package kube connects to the API server of a Kubernetes cluster, for all
-// components that ask it something.
+// Package kube connects components to the API server of a Kubernetes cluster.
 //
-// There are three ways to find it; the first that is set counts:
+// There are three ways to locate the server, in order of precedence:
 //
-//	Config.File    a kubeconfig file; it says how to authenticate, too
+//	Config.File    a kubeconfig file, which also holds the credentials
 //	Config.Server  a URL, with the HTTP client of Config
 //	neither        the service account of the pod that this runs in
 //
-// What the server refuses comes back as an error that names what was asked: the
-// verb, the resource, the namespace and the name. The server's own words follow;
-// they name the user.
+// The error for a rejected request names the verb, the resource, the namespace and the object. The
+// server's own message follows, which names the user.
 //
-// Invariant: a client connects when it is asked something, never before, and
-// keeps no goroutine between questions.
+// Invariant: a client does not connect before its first request, and keeps no goroutine between
+// requests.
 //
-// It watches nothing; kube/watch and Prometheus' discovery do. May explains why such a
-// watch finds nothing.
+// Watches are implemented by kube/watch and Prometheus' discovery. The function May diagnoses a
+// watch that finds no objects.
 package kube
 
 import (
@@ -31,21 +29,21 @@ import (
 	_ "github.com/divvy-collector/divvy/internal/kubeguard" // guards every typed client of the process
 )
 
-// Config says where the API server is and how to talk to it.
+// Config holds the address of the API server and the settings for connecting to it.
 type Config struct {
 	File   string                  // path of a kubeconfig file; empty: none
 	Server string                  // http or https URL; empty: none
 	HTTP   config.HTTPClientConfig // for Server only
 }
 
-// New returns a client that has not connected yet. It reads the files that the
-// configuration or the pod has for it, and reports those that it cannot use.
+// New returns a client that has not connected yet. It reads the configured files or the pod's
+// service account files, and returns an error if they are unusable.
 func New(c Config) (kubernetes.Interface, error) {
 	restConfig, err := c.REST()
 	if err != nil {
 		return nil, err
 	}
-	restConfig.QPS = -1 // callers have intervals of their own
+	restConfig.QPS = -1 // callers limit their own request rate
 	client, err := kubernetes.NewForConfig(restConfig)
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
@@ -53,8 +51,8 @@ func New(c Config) (kubernetes.Interface, error) {
 	return client, nil
 }
 
-// REST returns c for those who make clients of their own. It reads the files that
-// the configuration or the pod has, and reports those that it cannot use.
+// REST converts c for callers that create their own clients. It reads the configured files or the
+// pod's service account files, and returns an error if they are unusable.
 func (c Config) REST() (*rest.Config, error) {
 	restConfig, err := c.loadRESTConfig()
 	if err != nil {
@@ -64,7 +62,6 @@ func (c Config) REST() (*rest.Config, error) {
 	return restConfig, nil
 }
 
-// loadRESTConfig returns where the server is.
 func (c Config) loadRESTConfig() (*rest.Config, error) {
 	switch {
 	case c.File != "":

@@ -27,7 +27,7 @@ func TestErrorsDescribeTheRequest(t *testing.T) {
 	f(Question{Verb: "get", Resource: "secrets", Namespace: "shop", Name: "db"}, denied,
 		`get secrets shop/db: secrets "db" is forbidden: no; allow it in a role that is bound to the collector's account`)
 	if err := (Question{}).Wrap(nil); err != nil {
-		t.Errorf("no error becomes %v", err)
+		t.Errorf("Wrap(nil) = %v; want nil", err)
 	}
 }
 
@@ -54,7 +54,6 @@ func TestNewDoesNotConnectAndReportsBadFiles(t *testing.T) {
 	f(Config{}, "set api_server or kubeconfig_file")
 }
 
-// A request that fails says what was asked, not by which URL.
 func TestErrorsOmitTheRequestURL(t *testing.T) {
 	q := Question{Verb: "watch", Resource: "probes"}
 	got := q.Wrap(&url.Error{Op: "Get", URL: "https://h/apis?timeoutSeconds=483", Err: io.EOF})

@@ -10,20 +10,19 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// A Question is what the API server is asked; also the words of an error.
+// A Question describes a request to the API server, for May and for error messages.
 type Question struct {
 	Verb      string // get or list
 	Resource  string // in the plural, such as pods
 	Namespace string // empty: all, or the resource has none
-	Name      string // of one object; empty: many
+	Name      string // of one object; empty for a list
 
-	// Label and Field narrow a list, as kubectl takes them. An account can be
-	// allowed a narrow list and refused the whole one.
+	// Label and Field are selectors in kubectl syntax. An account may be allowed a filtered list
+	// but not the full one.
 	Label, Field string
 }
 
-// String returns q as people say it: get secrets shop/db, list pods in
-// namespace shop.
+// String formats q for messages, such as "get secrets shop/db" or "list pods in namespace shop".
 func (q Question) String() string {
 	switch {
 	case q.Name != "":
@@ -34,9 +33,9 @@ func (q Question) String() string {
 	return q.Verb + " " + q.Resource
 }
 
-// Wrap puts q before an answer that is an error, and says after it what to do
-// where that is known; nil stays nil. The URL of a request that failed is left
-// out: q says what was asked, and URLs of watches are long and never the same.
+// Wrap prefixes err with q and appends a remedy if one is known. It returns nil if err is nil. The
+// URL of a failed request is omitted: q describes the request, and watch URLs are long and differ
+// each time.
 func (q Question) Wrap(err error) error {
 	if failed := (*url.Error)(nil); errors.As(err, &failed) {
 		err = failed.Err
@@ -61,8 +60,8 @@ func apiGroupPath(resource string) string {
 	return "/api/v1"
 }
 
-// May reports why a list cannot be had, by asking for one object of it; nil if
-// it can.
+// May checks access to a list by requesting one of its objects, and returns the error of that
+// request.
 func May(ctx context.Context, c kubernetes.Interface, q Question) error {
 	req := c.CoreV1().RESTClient().Get().
 		AbsPath(apiGroupPath(q.Resource)).

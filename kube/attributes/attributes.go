@@ -1,13 +1,13 @@
-// Package attributes finds the pod that telemetry came from, and adds to the telemetry's
-// resource what Kubernetes knows of that pod.
+// Package attributes identifies the pod that sent telemetry, and adds the pod's Kubernetes metadata
+// to the telemetry's resource.
 //
 //	resource, sender's address ─► Rule: which pod? ─► attributes that the resource lacks
 //	pods, namespaces, nodes ────► Table
 //
-// It is what the processor k8sattributes of the OpenTelemetry Collector does, with the
-// same names. A Finder follows the cluster and has the newest Table.
+// It corresponds to the k8sattributes processor of the OpenTelemetry Collector, and uses the same
+// attribute names. A Finder watches the cluster and keeps a Table up to date.
 //
-// Invariant: what a resource says of itself stays.
+// Invariant: existing attributes of a resource are never overwritten.
 package attributes
 
 import (
@@ -15,11 +15,11 @@ import (
 	"time"
 )
 
-// Wanted says what to note of a pod, and which pods count.
+// Wanted configures the attributes to extract and the pods to consider.
 type Wanted struct {
 	Metadata []string // names of attributes, as in Names
 	Notes    []Note
-	OTel     bool // annotations resource.opentelemetry.io/NAME are the attribute NAME
+	OTel     bool // an annotation resource.opentelemetry.io/NAME sets the attribute NAME
 
 	// DeploymentFromOwner takes k8s.deployment.name from the owner of the replica set instead of
 	// the replica set's name.
@@ -27,34 +27,34 @@ type Wanted struct {
 
 	Rules   []Rule // tried in order; none: DefaultRules
 	Exclude []*regexp.Regexp
-	Grace   time.Duration // for how long data may come from a pod that is gone
+	Grace   time.Duration // how long a deleted pod is kept for late data
 }
 
-// A Note is a label or an annotation that becomes an attribute.
+// A Note is a rule that extracts labels or annotations as attributes.
 type Note struct {
 	From       string         // pod, namespace or node
-	Annotation bool           // or else a label
-	Key        string         // of the one that is meant, unless there is a Pattern
-	Pattern    *regexp.Regexp // of the whole key
-	Name       string         // of the attribute, with $1 for a part of the Pattern; "": see name
+	Annotation bool           // false selects labels
+	Key        string         // key to extract; ignored if Pattern is set
+	Pattern    *regexp.Regexp // matches the whole key
+	Name       string         // attribute name, with $1 for a group of Pattern; empty: k8s.FROM.labels.KEY or k8s.FROM.annotations.KEY
 }
 
-// A Rule finds a pod by all of its Sources.
+// A Rule associates a resource with the pod that matches all of its Sources.
 type Rule []Source
 
-// A Source is something that a resource has in common with its pod.
+// A Source is a value that a resource has in common with its pod.
 type Source struct {
 	Connection bool   // the address of the sender
 	Name       string // or an attribute of the resource
-	IsIP       bool   // which holds the pod's address, whatever it is called
+	IsIP       bool   // the attribute holds the pod's IP address, regardless of its name
 }
 
-// DefaultRules are those that hold if nobody writes any.
+// DefaultRules returns the rules that apply if none are configured.
 func DefaultRules() []Rule {
 	return []Rule{{{Name: podIP}}, {{Name: "ip", IsIP: true}}, {{Connection: true}}, {{Name: "host.name", IsIP: true}}}
 }
 
-// Names of attributes that others refer to.
+// Attribute names that are used in several places.
 const (
 	podIP          = "k8s.pod.ip"
 	podName        = "k8s.pod.name"
@@ -72,8 +72,7 @@ const (
 	imageDigests   = "container.image.repo_digests"
 )
 
-// Names returns the attributes that may be wanted, and DefaultNames those that are if
-// nobody says which.
+// Names returns the names of all supported attributes.
 func Names() []string {
 	return []string{
 		clusterUID, namespaceName, nodeName, nodeUID, podName, podUID, podIP, "k8s.pod.hostname", "k8s.pod.start_time",
@@ -84,12 +83,12 @@ func Names() []string {
 	}
 }
 
-// DefaultNames returns the attributes that are wanted if nobody says which.
+// DefaultNames returns the attributes that are extracted if none are configured.
 func DefaultNames() []string {
 	return []string{namespaceName, podName, podUID, "k8s.pod.start_time", deploymentName, nodeName, imageName, imageTag}
 }
 
-// attributeName returns what the attribute of a key is called.
+// attributeName returns the attribute name for a label or annotation key.
 func (n Note) attributeName(key string) string {
 	switch {
 	case n.Name == "" && n.Annotation:
@@ -102,7 +101,8 @@ func (n Note) attributeName(key string) string {
 	return n.Name
 }
 
-// extractInto adds what n wants of an object from that has these labels and annotations.
+// extractInto adds the labels or annotations that n selects to the map to. from is the kind of
+// their object.
 func (n Note) extractInto(to map[string]string, from string, labels, annotations map[string]string) {
 	list := labels
 	if n.Annotation {

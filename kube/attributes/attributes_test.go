@@ -30,7 +30,7 @@ func newWebPod(uid, ip string) *corev1.Pod {
 	}
 }
 
-// newResource returns one with attributes in pairs.
+// newResource builds resource attributes from name-value pairs.
 func newResource(pairs ...string) pcommon.Map {
 	m := pcommon.NewMap()
 	for i := 0; i < len(pairs); i += 2 {
@@ -68,8 +68,7 @@ func TestPodIsFoundByItsRule(t *testing.T) {
 	}
 }
 
-// Who writes no rule has pods found by their address, but not those that share their
-// node's.
+// The default rules find pods by address, except pods that use the node's address.
 func TestAddressesFindPodsByDefault(t *testing.T) {
 	table := NewTable(Wanted{Metadata: []string{podName}})
 	table.Put(newWebPod("1", "10.0.0.1"))
@@ -116,7 +115,7 @@ func TestAllConfiguredAttributesAreAdded(t *testing.T) {
 	}
 }
 
-// Data may be under way when their pod ends; its address may be another's by then.
+// Data may be in flight when its pod is deleted, and another pod may reuse the address.
 func TestDeletedPodIsKeptForGracePeriod(t *testing.T) {
 	table, now := NewTable(Wanted{Metadata: []string{podUID}, Grace: time.Minute}), time.Unix(0, 0)
 	f := func(want string) {
@@ -143,7 +142,7 @@ func TestDeletedPodIsKeptForGracePeriod(t *testing.T) {
 	}
 }
 
-// Pods that are excluded, or say so themselves, are not looked at.
+// A pod is excluded by a name pattern or by its own annotation.
 func TestExcludedPodsAreIgnored(t *testing.T) {
 	table := NewTable(Wanted{Exclude: []*regexp.Regexp{regexp.MustCompile("-1$")}})
 	optedOut := newWebPod("2", "10.0.0.2")

@@ -18,11 +18,11 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// Pods says which pods are followed.
+// Pods selects the pods to watch.
 type Pods struct {
 	API              *rest.Config
 	Namespace, Node  string // empty: all
-	Labels, Selector string // selectors of labels and of fields
+	Labels, Selector string // label selector and field selector
 }
 
 // A Finder keeps a Table up to date.
@@ -33,10 +33,10 @@ type Finder struct {
 	leases []*watch.Lease
 }
 
-// expiryInterval is how often pods that are gone are forgotten.
+// expiryInterval is how often deleted pods are expired from the table.
 const expiryInterval = 10 * time.Second
 
-// Run follows the cluster until ctx is done.
+// Run watches the cluster until ctx is done.
 func (f *Finder) Run(ctx context.Context, from Pods, log *slog.Logger) error {
 	set, err := watch.Open(from.API, log)
 	if err != nil {
@@ -48,7 +48,7 @@ func (f *Finder) Run(ctx context.Context, from Pods, log *slog.Logger) error {
 		lease := set.Lease(k)
 		defer lease.Close()
 		if _, err := lease.AddEventHandler(f.newEventHandler()); err != nil {
-			return fmt.Errorf("follow %s: %w", k.Resource, err)
+			return fmt.Errorf("watch %s: %w", k.Resource, err)
 		}
 		f.mu.Lock()
 		f.leases = append(f.leases, lease)
@@ -66,8 +66,8 @@ func (f *Finder) Run(ctx context.Context, from Pods, log *slog.Logger) error {
 	}
 }
 
-// listWatchKeys returns what has to be followed for what is wanted, and no more: the account
-// needs a right for each.
+// listWatchKeys returns only the watches that the configured attributes need, because each one
+// requires a permission.
 func (w *Wanted) listWatchKeys(from Pods) []watch.Key {
 	pods := watch.Key{Resource: "pods", Namespace: from.Namespace, Label: from.Labels, Field: from.Selector}
 	if from.Node != "" {
@@ -97,7 +97,6 @@ func (w *Wanted) listWatchKeys(from Pods) []watch.Key {
 	return list
 }
 
-// newEventHandler hears of objects.
 func (f *Finder) newEventHandler() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc:    f.putObject,
@@ -147,7 +146,7 @@ func (w *Wanted) describeOwner(owner *metav1.OwnerReference) map[string]string {
 	return out
 }
 
-// extractAttributes returns what the notes say of an object.
+// extractAttributes applies w.Notes to the labels and annotations of an object.
 func (w *Wanted) extractAttributes(from string, o metav1.ObjectMeta) map[string]string {
 	out := map[string]string{}
 	for _, n := range w.Notes {
@@ -172,8 +171,8 @@ func (f *Finder) removeObject(obj any) {
 	}
 }
 
-// State reports whether all objects were listed, and why what is known may be out of date:
-// for instance which right is missing.
+// State reports whether all objects have been listed. The error explains why the table may be out
+// of date, such as a missing permission.
 func (f *Finder) State() (complete bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -11,30 +11,30 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A podInfo is what is known of one.
+// A podInfo holds the metadata of a pod.
 type podInfo struct {
-	attributes map[string]string // those that are wanted
+	attributes map[string]string // added to resources
 	containers []containerInfo
-	all        map[string]string // to find it by
+	all        map[string]string // matched by rules
 	namespace  string
 	node       string
 	replicaSet string // name of its replica set
-	usesHostIP bool   // its address is the node's, and that of others
+	usesHostIP bool   // its address is shared with the node and other pods
 	deletedAt  time.Time
 }
 
 type containerInfo struct {
 	name, id   string
 	digest     string            // of the image, with its repository; "" if unknown or not wanted
-	attributes map[string]string // of it alone, those that are wanted
+	attributes map[string]string // container-level attributes added to resources
 }
 
 const (
-	ignoreAnnotation = "opentelemetry.io/k8s-processor/ignore" // annotation of pods that do not count
-	otelPrefix       = "resource.opentelemetry.io/"            // begins annotations that are attributes
+	ignoreAnnotation = "opentelemetry.io/k8s-processor/ignore" // excludes a pod
+	otelPrefix       = "resource.opentelemetry.io/"            // prefix of annotations that become attributes
 )
 
-// includesPod reports whether data may be a pod's.
+// includesPod reports whether data may be attributed to p.
 func (w *Wanted) includesPod(p *corev1.Pod) bool {
 	for _, pattern := range w.Exclude {
 		if pattern.MatchString(p.Name) {
@@ -44,7 +44,6 @@ func (w *Wanted) includesPod(p *corev1.Pod) bool {
 	return p.Annotations[ignoreAnnotation] != "true"
 }
 
-// newPodInfo returns what is to be known of p.
 func (w *Wanted) newPodInfo(p *corev1.Pod) *podInfo {
 	out := &podInfo{
 		attributes: map[string]string{}, all: describePod(p), namespace: p.Namespace, node: p.Spec.NodeName,
@@ -78,7 +77,6 @@ func (w *Wanted) newPodInfo(p *corev1.Pod) *podInfo {
 	return out
 }
 
-// newContainerInfo returns what is to be known of a container of p.
 func (w *Wanted) newContainerInfo(p *corev1.Pod, c corev1.Container) containerInfo {
 	out := containerInfo{name: c.Name, attributes: map[string]string{}}
 	for _, s := range p.Status.ContainerStatuses {
@@ -119,7 +117,7 @@ func parseImage(image string) (name, tag string) {
 	return name, "latest"
 }
 
-// cronJobPattern matches the name of a job that a cron job has made.
+// cronJobPattern matches the name of a job created by a cron job.
 var cronJobPattern = regexp.MustCompile(`^(.+)-\d+$`)
 
 // describePod returns all attributes of p itself.
@@ -150,8 +148,8 @@ func describePod(p *corev1.Pod) map[string]string {
 	return all
 }
 
-// inferDeploymentName returns the name of the deployment that a replica set belongs to, as far as
-// that one's name tells.
+// inferDeploymentName derives the name of a deployment from the name of its replica set. It returns
+// "" if that is not possible.
 func inferDeploymentName(replicaSet, hash string) string {
 	if hash == "" {
 		if i := strings.LastIndexByte(replicaSet, '-'); i > 0 {
@@ -161,7 +159,7 @@ func inferDeploymentName(replicaSet, hash string) string {
 	}
 	name, _ := strings.CutSuffix(replicaSet, "-"+hash)
 	if name == replicaSet {
-		return "" // nobody made it of a template
+		return "" // not created from a deployment's template
 	}
 	return name
 }

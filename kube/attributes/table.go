@@ -12,24 +12,24 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// A Table knows pods by what Rules find them by. Any number of goroutines may use it.
+// A Table indexes pods by the values that its Rules match. It is safe for concurrent use.
 type Table struct {
 	wanted Wanted
 
 	mu        sync.RWMutex
 	pods      map[types.UID]*podInfo
-	byKey     map[string]*podInfo          // see key
-	related   map[string]map[string]string // attributes by kind and name of an object: see place
+	byKey     map[string]*podInfo          // see makeLookupKey
+	related   map[string]map[string]string // attributes of objects other than pods, by objectKey
 	rules     []Usage
 	unmatched Usage // resources that no rule applies to
 }
 
-// A Usage counts what became of resources.
+// A Usage counts the successful and failed pod lookups of a rule.
 type Usage struct {
 	Rule    string
 	Found   int64
 	Missed  int64
-	Example string // of those that were missed
+	Example string // describes the latest miss
 }
 
 // NewTable returns an empty Table.
@@ -57,7 +57,7 @@ func (r Rule) String() string {
 	return strings.Join(names, " and ")
 }
 
-// makeLookupKey returns how a pod is found by the rule of that number.
+// makeLookupKey returns the key in Table.byKey for a rule's index and the values of its sources.
 func makeLookupKey(rule int, values []string) string {
 	return strconv.Itoa(rule) + "\x00" + strings.Join(values, "\x00")
 }
@@ -82,7 +82,7 @@ func (t *Table) listLookupKeys(p *podInfo) (list []string) {
 	return list
 }
 
-// sourceValues returns what a resource of p may have there.
+// sourceValues returns the values of s that identify p.
 func (p *podInfo) sourceValues(s Source) (list []string) {
 	switch {
 	case s.Connection, s.IsIP, s.Name == podIP:
@@ -103,7 +103,7 @@ func (p *podInfo) sourceValues(s Source) (list []string) {
 	return []string{p.all[s.Name]}
 }
 
-// Put adds a pod, or replaces what was known of it.
+// Put adds or updates a pod.
 func (t *Table) Put(from *corev1.Pod) {
 	if !t.wanted.includesPod(from) {
 		return
@@ -120,7 +120,8 @@ func (t *Table) Put(from *corev1.Pod) {
 	}
 }
 
-// Remove says that a pod is gone. It is known for a while, since data may be under way.
+// Remove marks a pod as deleted. It stays in the table for the grace period, because its data may
+// still be in flight.
 func (t *Table) Remove(uid types.UID, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -129,7 +130,7 @@ func (t *Table) Remove(uid types.UID, now time.Time) {
 	}
 }
 
-// Forget drops pods that are gone for long.
+// Forget drops the deleted pods whose grace period has expired.
 func (t *Table) Forget(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -153,11 +154,11 @@ func (t *Table) dropLocked(uid types.UID) {
 	}
 }
 
-// objectKey names an object that pods are in or of.
+// objectKey returns the key of an object in Table.related.
 func objectKey(kind, name string) string { return kind + "/" + name }
 
-// PutAround sets the attributes that pods have of a namespace, a node or a replica set; nil
-// if that is gone.
+// PutAround sets the attributes that pods inherit from the cluster, a namespace, a node or a
+// replica set. Passing nil removes them.
 func (t *Table) PutAround(kind, name string, attributes map[string]string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -168,8 +169,8 @@ func (t *Table) PutAround(kind, name string, attributes map[string]string) {
 	t.related[objectKey(kind, name)] = attributes
 }
 
-// Annotate adds to a resource what is known of its pod. Sender is the address that it came
-// from, if that is known.
+// Annotate adds the metadata of a resource's pod to the resource. sender is the source address of
+// the data, if known.
 func (t *Table) Annotate(resource pcommon.Map, sender netip.Addr) {
 	t.mu.RLock()
 	p, rule, example := t.findLocked(resource, sender)
@@ -198,12 +199,12 @@ func (t *Table) Annotate(resource pcommon.Map, sender netip.Addr) {
 	usage.Example = example
 }
 
-// NoteSender adds the address of the pod to its resource.
+// NoteSender sets k8s.pod.ip to sender, unless the resource already has that attribute.
 func NoteSender(resource pcommon.Map, sender netip.Addr) {
 	putIfAbsent(resource, podIP, sender.String())
 }
 
-// usesConnection reports whether r looks at the sender's address.
+// usesConnection reports whether r matches on the sender's address.
 func (r Rule) usesConnection() bool {
 	for _, s := range r {
 		if s.Connection {
@@ -213,7 +214,7 @@ func (r Rule) usesConnection() bool {
 	return false
 }
 
-// getAttribute returns an attribute; "" if it is not there.
+// getAttribute returns an attribute as a string, or "" if it is absent.
 func getAttribute(resource pcommon.Map, name string) string {
 	if v, ok := resource.Get(name); ok {
 		return v.AsString()
@@ -221,8 +222,8 @@ func getAttribute(resource pcommon.Map, name string) string {
 	return ""
 }
 
-// findLocked returns the pod of a resource and the rule that found it. Without a pod it
-// returns the first rule that applies, or -1, and an example of what is not known.
+// findLocked returns the pod of a resource and the index of the rule that found it. If there is no
+// pod, it returns the first applicable rule, or -1, and a description of the miss.
 func (t *Table) findLocked(resource pcommon.Map, sender netip.Addr) (p *podInfo, ruleIndex int, example string) {
 	ruleIndex = -1
 	for i, rule := range t.wanted.Rules {
@@ -262,7 +263,7 @@ func (t *Table) findLocked(resource pcommon.Map, sender netip.Addr) (p *podInfo,
 	return nil, ruleIndex, example
 }
 
-// addLocked adds what is known of p, and of the container that the resource names.
+// addLocked adds the attributes of p and of the container that the resource names.
 func (t *Table) addLocked(resource pcommon.Map, p *podInfo) {
 	putAllIfAbsent(resource, p.attributes)
 	putAllIfAbsent(resource, t.related[objectKey("replicaset", p.namespace+"/"+p.replicaSet)])
@@ -293,8 +294,8 @@ func putIfAbsent(resource pcommon.Map, name, value string) {
 	}
 }
 
-// Usage returns how many pods are known, and what became of resources by the rules and
-// without one.
+// Usage returns the number of pods, the lookup counts of each rule, and the counts for resources
+// that no rule applies to.
 func (t *Table) Usage() (pods int, rules []Usage, none Usage) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -10,8 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// BenchmarkPodMemory reports the bytes that the copy of a pod takes, as it comes
-// and trimmed.
+// BenchmarkPodMemory reports the memory of a cached pod, with and without trimming.
 func BenchmarkPodMemory(b *testing.B) {
 	wire, err := fullPod().Marshal()
 	if err != nil {
@@ -42,7 +41,7 @@ func BenchmarkPodMemory(b *testing.B) {
 	run("trimmed", trimPod)
 }
 
-// fullPod returns a pod with as many fields as those of a Deployment have.
+// fullPod returns a pod with the typical fields of a Deployment's pod.
 func fullPod() *corev1.Pod {
 	yes := true
 	p := &corev1.Pod{
@@ -71,7 +70,6 @@ func fullPod() *corev1.Pod {
 	return p
 }
 
-// liveHeapBytes returns the bytes that live.
 func liveHeapBytes() uint64 {
 	runtime.GC()
 	runtime.GC()

@@ -10,22 +10,22 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// A Custom is a custom resource as it is kept: read, or with the reason why it
-// cannot be. A list whose objects are read one by one survives one that was
-// written to another version of its definition.
+// A Custom is a cached custom resource: either the decoded object or its decoding error. Objects
+// are decoded individually, so that one written for another version of its definition does not fail
+// the whole list.
 type Custom struct {
 	metav1.ObjectMeta                // identity, versions and creation time; labels and annotations if Err is nil
-	Object            runtime.Object // nil if Err is not
+	Object            runtime.Object // nil if Err is set
 	Err               error
 }
 
-// newCustomTransform returns the transform that reads a custom resource into what empty
-// returns.
+// newCustomTransform returns a transform that decodes a custom resource into the result of
+// newObject.
 func newCustomTransform(newObject func() runtime.Object) cache.TransformFunc {
 	return func(obj any) (any, error) {
 		u, ok := obj.(*unstructured.Unstructured)
 		if !ok {
-			return obj, nil // it was read before, or is a tombstone
+			return obj, nil // already decoded, or a tombstone
 		}
 		out := &Custom{ObjectMeta: metav1.ObjectMeta{
 			Namespace: u.GetNamespace(), Name: u.GetName(), UID: u.GetUID(),

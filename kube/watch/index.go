@@ -8,14 +8,14 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Names of indexes, as Prometheus' discoverers ask for them.
+// Index names that Prometheus' discoverers use.
 const (
 	nodeIndex    = "node"
 	podIndex     = "pod"
 	serviceIndex = "service"
 
-	// TargetIndex has endpoints and endpoint slices by all pods that they refer
-	// to, ready or not.
+	// TargetIndex indexes endpoints and endpoint slices by all pods that they refer to, ready or
+	// not.
 	TargetIndex = "target"
 )
 
@@ -24,7 +24,7 @@ func byNamespace() cache.Indexers {
 	return cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
 }
 
-// podIndexes indexes pods by their nodes, too.
+// podIndexes indexes pods by namespace and node.
 func podIndexes() cache.Indexers {
 	out := byNamespace()
 	out[nodeIndex] = func(obj any) ([]string, error) {
@@ -36,7 +36,7 @@ func podIndexes() cache.Indexers {
 	return out
 }
 
-// endpointsIndexes indexes endpoints by the pods and nodes that they lead to.
+// endpointsIndexes indexes endpoints by the pods and nodes that they refer to.
 func endpointsIndexes() cache.Indexers {
 	out := byNamespace()
 	out[podIndex] = func(obj any) (pods []string, err error) {
@@ -61,7 +61,7 @@ func endpointsIndexes() cache.Indexers {
 	return out
 }
 
-// appendPod appends the pod that an address leads to, if it does.
+// appendPod appends the pod that ref refers to, if any.
 func appendPod(pods []string, ref *corev1.ObjectReference) []string {
 	if ref == nil || ref.Kind != "Pod" {
 		return pods

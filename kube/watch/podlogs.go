@@ -6,19 +6,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// A PodLogs is Grafana's object of that name: whose logs are read, and which labels they get.
+// A PodLogs is Grafana's custom resource that selects pods for log collection and sets their
+// labels.
 type PodLogs struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 	Spec              PodLogsSpec `json:"spec"`
 }
 
-// PodLogsSpec is what it says.
+// PodLogsSpec is the specification of a PodLogs.
 type PodLogsSpec struct {
 	Selector          metav1.LabelSelector         `json:"selector"`
 	NamespaceSelector metav1.LabelSelector         `json:"namespaceSelector,omitempty"`
 	Relabelings       []monitoringv1.RelabelConfig `json:"relabelings,omitempty"`
 }
 
-// DeepCopyObject returns p itself, which nobody changes.
+// DeepCopyObject returns p itself, because it is never modified.
 func (p *PodLogs) DeepCopyObject() runtime.Object { return p }

@@ -21,9 +21,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// A resourceType is what can be watched.
+// A resourceType describes a Kubernetes resource that can be watched.
 type resourceType struct {
-	object  runtime.Object // an example
+	object  runtime.Object // an empty object of the type
 	trim    cache.TransformFunc
 	pack    cache.TransformFunc // follows trim; nil: the objects are too few to be packed
 	indexes cache.Indexers
@@ -31,7 +31,7 @@ type resourceType struct {
 	group   schema.GroupVersion                       // of a custom resource
 }
 
-// listResourceTypes lists them by their names in the API.
+// listResourceTypes returns the supported resources by API name.
 func listResourceTypes() map[string]resourceType {
 	core := func(c kubernetes.Interface) rest.Interface { return c.CoreV1().RESTClient() }
 	v1 := schema.GroupVersion{Group: "monitoring.coreos.com", Version: "v1"}
@@ -74,11 +74,11 @@ func (r resourceType) newTransform(o Options) cache.TransformFunc {
 	}
 }
 
-// newListWatch returns the resource of w, and the client that lists and follows it.
+// newListWatch returns the resource type of w, and the client that lists and watches it.
 func (s *Set) newListWatch(w *Watch) (resourceType, *cache.ListWatch) {
 	r, ok := listResourceTypes()[w.Key.Resource]
 	if !ok {
-		panic(fmt.Sprintf("BUG: nobody knows how to watch %s", w.Key.Resource))
+		panic(fmt.Sprintf("BUG: cannot watch unknown resource %s", w.Key.Resource))
 	}
 	if w.Key.MetadataOnly {
 		r.object = &metav1.PartialObjectMetadata{}
@@ -98,7 +98,7 @@ func (s *Set) newListWatch(w *Watch) (resourceType, *cache.ListWatch) {
 			var out watch.Interface
 			err := retryUntilResponse(ctx, func() (err error) {
 				out, err = source.Watch(ctx, o)
-				if !apierrors.IsInvalid(err) { // servers that cannot stream lists say so
+				if !apierrors.IsInvalid(err) { // returned by servers that cannot stream lists
 					w.recordResult("watch", err)
 				}
 				return err
@@ -112,10 +112,10 @@ func (s *Set) newListWatch(w *Watch) (resourceType, *cache.ListWatch) {
 func (s *Set) newInformer(w *Watch) cache.SharedIndexInformer {
 	r, lw := s.newListWatch(w)
 	inf := cache.NewSharedIndexInformer(lw, r.object, 0, adaptIndexes(r.indexes, r.indexes))
-	ignoreError := func(context.Context, *cache.Reflector, error) {} // answer has told
+	ignoreError := func(context.Context, *cache.Reflector, error) {} // recordResult has logged it
 	for _, err := range []error{inf.SetTransform(r.newTransform(s.options)), inf.SetWatchErrorHandlerWithContext(ignoreError)} {
 		if err != nil {
-			panic(fmt.Sprintf("BUG: an informer that was not started refuses its settings: %v", err))
+			panic(fmt.Sprintf("BUG: cannot configure an informer that has not started: %v", err))
 		}
 	}
 	if r.pack != nil {
@@ -124,26 +124,25 @@ func (s *Set) newInformer(w *Watch) cache.SharedIndexInformer {
 	return inf
 }
 
-// A resourceClient is asked for lists and streams of one Key.
+// A resourceClient lists and watches the objects of one Key.
 type resourceClient struct {
 	key       Key
 	listFunc  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error)
 	watchFunc func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error)
 }
 
-// List asks for the objects.
+// List requests the objects.
 func (s resourceClient) List(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 	o.LabelSelector, o.FieldSelector = s.key.Label, s.key.Field
 	return s.listFunc(ctx, o)
 }
 
-// Watch asks for their changes.
+// Watch requests a stream of changes to the objects.
 func (s resourceClient) Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	o.LabelSelector, o.FieldSelector = s.key.Label, s.key.Field
 	return s.watchFunc(ctx, o)
 }
 
-// newResourceClient returns where k is asked for.
 func (s *Set) newResourceClient(k Key, r resourceType) resourceClient {
 	if k.MetadataOnly {
 		c := s.meta.Resource(corev1.SchemeGroupVersion.WithResource(k.Resource)).Namespace(k.Namespace)

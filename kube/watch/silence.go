@@ -9,18 +9,18 @@ import (
 	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
-// Pauses between two questions that nobody answers.
+// Backoff between requests that get no response.
 const (
 	minBackoff = time.Second
 	maxBackoff = 8 * time.Second
 )
 
-// retryUntilResponse calls ask until a server answers it, be it with a refusal, or ctx is
-// done. It returns the last error.
+// retryUntilResponse calls request until the server responds, even with an error, or ctx is done.
+// It returns the last error.
 //
-// The library would do so too, but with pauses that grow to a minute, which it
-// still keeps when the server is back. What the server answers is left to it: a
-// server that says no is not to be asked often.
+// client-go would retry too, but its backoff grows to a minute and stays that long after the server
+// recovers. Error responses are left to client-go, because rejected requests should not be repeated
+// often.
 func retryUntilResponse(ctx context.Context, request func() error) error {
 	for retry := (backoff.Backoff{Min: minBackoff, Max: maxBackoff}); ; {
 		err := request()
@@ -30,8 +30,8 @@ func retryUntilResponse(ctx context.Context, request func() error) error {
 	}
 }
 
-// isTransportError reports whether a question did not reach a server: the connection
-// was refused, or broke.
+// isTransportError reports whether a request failed without a response, because the connection was
+// refused or broke.
 func isTransportError(err error) bool {
 	var transport *url.Error
 	return errors.As(err, &transport) && !errors.Is(err, context.Canceled)

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A server that is away is asked every few seconds, so that its return is seen
-// soon; what it answers is passed on at once.
+// An unreachable server is retried every few seconds, so that its recovery is detected soon. An
+// error response is returned immediately.
 func TestRequestIsRetriedUntilServerResponds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unreachable := &url.Error{Op: "Get", URL: "https://x", Err: errors.New("connection refused")}
@@ -22,19 +22,19 @@ func TestRequestIsRetriedUntilServerResponds(t *testing.T) {
 			return nil
 		})
 		if took := time.Since(start); err != nil || took > 2*time.Minute+maxBackoff || requests > 40 {
-			t.Errorf("%v after %s and %d questions", err, took, requests)
+			t.Errorf("%v after %s and %d requests", err, took, requests)
 		}
 
 		forbidden := errors.New("forbidden")
 		start = time.Now()
 		if err := retryUntilResponse(t.Context(), func() error { return forbidden }); err != forbidden || time.Since(start) > 0 {
-			t.Errorf("a refusal gives %v after %s", err, time.Since(start))
+			t.Errorf("a rejected request returned %v after %s", err, time.Since(start))
 		}
 
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		if err := retryUntilResponse(ctx, func() error { return unreachable }); !errors.Is(err, unreachable) || ctx.Err() == nil {
-			t.Errorf("an end while nobody answers gives %v", err)
+			t.Errorf("cancellation while the server is unreachable returned %v", err)
 		}
 	})
 }

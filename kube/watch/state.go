@@ -11,8 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/kube"
 )
 
-// A Watch follows what one Key means. Any number of goroutines may use it at
-// the same time.
+// A Watch caches the objects that one Key selects. It is safe for concurrent use.
 type Watch struct {
 	Key       Key
 	informer  cache.SharedIndexInformer
@@ -22,19 +21,19 @@ type Watch struct {
 	onFailure func() // is called for each failed request; may be nil
 
 	mu       sync.Mutex // guards the fields below
-	listErr  error      // why the last list was not had; nil: it was
-	watchErr error      // likewise the last stream of changes
+	listErr  error      // error of the last list request
+	watchErr error      // error of the last watch request
 }
 
-// Err returns why the copies may be out of date, with the verb, the resource and
-// the namespace; nil if they are current.
+// Err returns the reason why the cache may be out of date, with the verb, the resource and the
+// namespace. It returns nil if the cache is current.
 func (w *Watch) Err() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.errLocked()
 }
 
-// errLocked returns what Err does; mu is held.
+// errLocked implements Err. The caller must hold mu.
 func (w *Watch) errLocked() error {
 	if w.listErr != nil {
 		return w.listErr
@@ -42,17 +41,18 @@ func (w *Watch) errLocked() error {
 	return w.watchErr
 }
 
-// Denied reports whether the API server has refused for good: the account is
-// not allowed to, or there is no such resource.
+// Denied reports whether the API server has rejected the request permanently: the account lacks
+// permission, or the resource does not exist.
 func (w *Watch) Denied() bool {
 	err := w.Err()
 	return apierrors.IsForbidden(err) || apierrors.IsNotFound(err)
 }
 
-// Seen reports whether the copies were complete once.
+// Seen reports whether the cache has completed its initial sync.
 func (w *Watch) Seen() bool { return w.informer.HasSynced() }
 
-// recordResult notes what became of a question. A stream that begins needs no list.
+// recordResult records the result of a request and logs changes of health. A successful watch also
+// clears the list error, because it needs no list.
 func (w *Watch) recordResult(verb string, err error) {
 	if err != nil && w.onFailure != nil {
 		w.onFailure()
@@ -72,8 +72,8 @@ func (w *Watch) recordResult(verb string, err error) {
 	w.mu.Unlock()
 	switch {
 	case after == nil && before != nil:
-		w.log.Info("Kubernetes answers again", "resource", w.Key.Resource, "namespace", w.Key.Namespace)
+		w.log.Info("Kubernetes API requests succeed again", "resource", w.Key.Resource, "namespace", w.Key.Namespace)
 	case after != nil && before == nil:
-		w.log.Warn("Kubernetes does not answer; trying on", "err", after)
+		w.log.Warn("Kubernetes API request failed; retrying", "err", after)
 	}
 }

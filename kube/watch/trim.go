@@ -14,7 +14,7 @@ import (
 // left out: as a label of targets it would be larger than all others together.
 const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
 
-// trimMeta drops from any object what is about its management.
+// trimMeta drops the management metadata of any object.
 func trimMeta(obj any) (any, error) {
 	m, err := meta.Accessor(obj)
 	if err != nil {
@@ -45,7 +45,7 @@ func keepLastApplied(trim cache.TransformFunc) cache.TransformFunc {
 	}
 }
 
-// trimPod keeps what the labels of targets are made of.
+// trimPod keeps the fields that target labels are built from.
 func trimPod(obj any) (any, error) {
 	p, ok := obj.(*corev1.Pod)
 	if !ok {
@@ -94,7 +94,7 @@ func trimEphemeral(list []corev1.EphemeralContainer) []corev1.EphemeralContainer
 	return out
 }
 
-// trimStatuses keeps the ids of containers.
+// trimStatuses keeps container names and IDs.
 func trimStatuses(list []corev1.ContainerStatus) []corev1.ContainerStatus {
 	var out []corev1.ContainerStatus
 	for _, c := range list {
@@ -103,7 +103,7 @@ func trimStatuses(list []corev1.ContainerStatus) []corev1.ContainerStatus {
 	return out
 }
 
-// trimConditions keeps whether a pod is ready.
+// trimConditions keeps only the Ready condition.
 func trimConditions(list []corev1.PodCondition) []corev1.PodCondition {
 	for _, c := range list {
 		if c.Type == corev1.PodReady {
@@ -113,8 +113,8 @@ func trimConditions(list []corev1.PodCondition) []corev1.PodCondition {
 	return nil
 }
 
-// trimService keeps ports, addresses and the type, and by which family of
-// addresses a service with two is scraped.
+// trimService keeps ports, addresses, the type and the IP families, which determine how a
+// dual-stack service is scraped.
 func trimService(obj any) (any, error) {
 	s, ok := obj.(*corev1.Service)
 	if !ok {
@@ -130,8 +130,7 @@ func trimService(obj any) (any, error) {
 	}}, nil
 }
 
-// trimNode keeps addresses, the port of the kubelet and the conditions without
-// the times at which they were looked at.
+// trimNode keeps addresses, the kubelet port and the conditions without their timestamps.
 func trimNode(obj any) (any, error) {
 	n, ok := obj.(*corev1.Node)
 	if !ok {
@@ -151,7 +150,7 @@ func trimNode(obj any) (any, error) {
 	return out, nil
 }
 
-// trimReplicaSet keeps whose it is.
+// trimReplicaSet keeps the identity and the owner references.
 func trimReplicaSet(obj any) (any, error) {
 	r, ok := obj.(*appsv1.ReplicaSet)
 	if !ok {

@@ -1,21 +1,21 @@
-// Package watch keeps copies of what an API server has, one watch for each
-// resource, namespace and selector however many readers there are.
+// Package watch caches the objects of an API server. All readers of the same resource, namespace
+// and selector share one watch.
 //
 //	reader ─► Lease ─┐
-//	reader ─► Lease ─┴► Watch: list, then follow ─► trimmed objects
+//	reader ─► Lease ─┴► Watch: list, then watch ─► trimmed objects
 //
-// A Watch begins with its first Lease and ends with its last. Objects are trimmed
-// before they are kept: of a pod, for instance, what the labels of its targets
-// are made of, in protobuf. While the API server is silent the copies stay as they are, and
-// the library tries again with growing pauses of up to half a minute.
+// A Watch starts with its first Lease and stops with its last. Objects are trimmed before they are
+// cached: a pod, for example, keeps only the fields for its target labels, encoded as protobuf.
+// While the API server is unavailable the cache is kept, and requests are retried with backoff.
 //
-// Why a Watch is out of date is remembered as the verb, the resource and the
-// namespace that were refused, until it works again.
+// A Watch that is out of date reports the verb, the resource and the namespace of the failed
+// request until it recovers.
 //
-// Invariant: two Leases of equal Keys read the same copies.
-// Invariant: after Close of the Set nothing that it started runs.
+// Invariant: two Leases of equal Keys read the same cache.
 //
-// Secrets are not watched: a list of them shows all of a namespace.
+// Invariant: no goroutine of a Set runs after Close.
+//
+// Secrets are not watched, because listing them exposes all secrets of a namespace.
 package watch
 
 import (
@@ -38,11 +38,11 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// A Key says what is watched.
+// A Key selects the objects to watch.
 type Key struct {
 	Resource     string // in the plural, such as pods
 	Namespace    string // empty: all, or the resource has none
-	Label, Field string // selectors as kubectl takes them; empty: all
+	Label, Field string // selectors in kubectl syntax; empty: all
 
 	// MetadataOnly makes the objects of a core resource *metav1.PartialObjectMetadata. Only
 	// Reflect supports it.
@@ -53,14 +53,13 @@ type Key struct {
 	IsSmall bool
 }
 
-// Limits of what is asked of the API server, which has its own. A rest.Config may raise them.
+// Client-side rate limits; the API server also has its own. A rest.Config may raise them.
 const (
 	requestsPerSecond = 20
 	burst             = 60
 )
 
-// A Set holds the Watches of one API server. Any number of goroutines may use
-// it at the same time.
+// A Set holds the Watches of one API server. It is safe for concurrent use.
 type Set struct {
 	typed   kubernetes.Interface
 	dynamic dynamic.Interface
@@ -80,7 +79,7 @@ func Open(cfg *rest.Config, log *slog.Logger) (*Set, error) {
 	cfg = rest.CopyConfig(cfg)
 	cfg.UserAgent = "divvy"
 	cfg.QPS, cfg.Burst = max(cfg.QPS, requestsPerSecond), max(cfg.Burst, burst)
-	cfg.WarningHandler = rest.NoWarnings{} // each list of an old resource would log one
+	cfg.WarningHandler = rest.NoWarnings{} // each list of a deprecated resource would log a warning
 	custom, err := dynamic.NewForConfig(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
@@ -110,13 +109,13 @@ type Options struct {
 // Configure sets the options. It must be called before the first Lease.
 func (s *Set) Configure(o Options) { s.options = o }
 
-// Attach has the panics of the watches reported to the component whose context ctx is.
+// Attach reports panics in the watches to the component that owns ctx.
 func (s *Set) Attach(ctx context.Context) { s.running.Attach(ctx) }
 
-// Client returns the client of s, for what is not watched.
+// Client returns the client of s, for requests other than watches.
 func (s *Set) Client() kubernetes.Interface { return s.typed }
 
-// Lease returns a Lease of the Watch of k, which begins with it.
+// Lease returns a Lease on the Watch of k, and starts the Watch if necessary.
 func (s *Set) Lease(k Key) *Lease {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +128,6 @@ func (s *Set) Lease(k Key) *Lease {
 	return &Lease{SharedIndexInformer: w.informer, Watch: w, set: s}
 }
 
-// startWatch begins the Watch of k.
 func (s *Set) startWatch(k Key) *Watch {
 	ctx, cancel := context.WithCancel(s.ctx)
 	w := &Watch{Key: k, stop: cancel, log: s.log, onFailure: s.options.OnFailure}
@@ -156,7 +154,7 @@ type listWatcher struct {
 
 func (l listWatcher) IsWatchListSemanticsUnSupported() bool { return l.isSmall }
 
-// releaseWatch ends w if nobody has a Lease of it any more.
+// releaseWatch releases one Lease on w, and stops w if it was the last.
 func (s *Set) releaseWatch(w *Watch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,7 +165,7 @@ func (s *Set) releaseWatch(w *Watch) {
 	}
 }
 
-// Watches returns the Watches that run, sorted by resource and namespace.
+// Watches returns the running Watches, sorted by resource and namespace.
 func (s *Set) Watches() []*Watch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -176,14 +174,14 @@ func (s *Set) Watches() []*Watch {
 	return list
 }
 
-// Close ends all Watches and waits for them.
+// Close stops all Watches and waits for them.
 func (s *Set) Close() {
 	s.stop()
 	s.running.Wait()
 }
 
-// A Lease lets its holder read a Watch. It is the informer of the library, for
-// discoverers that want one.
+// A Lease gives its holder read access to a Watch. It implements client-go's informer interface,
+// which discoverers require.
 type Lease struct {
 	cache.SharedIndexInformer
 	*Watch
@@ -194,7 +192,7 @@ type Lease struct {
 	handlers []cache.ResourceEventHandlerRegistration
 }
 
-// AddEventHandler has h told of changes until Close.
+// AddEventHandler registers h for events until Close.
 func (l *Lease) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEventHandlerRegistration, error) {
 	r, err := l.SharedIndexInformer.AddEventHandler(h)
 	if err != nil {
@@ -206,7 +204,7 @@ func (l *Lease) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEve
 	return r, nil
 }
 
-// Close gives the Lease back. Handlers are not told of changes any more.
+// Close releases the Lease and removes its event handlers.
 func (l *Lease) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -215,7 +213,7 @@ func (l *Lease) Close() {
 	}
 	l.closed = true
 	for _, r := range l.handlers {
-		// It fails for handlers that are gone already.
+		// This fails for handlers that were already removed.
 		_ = l.RemoveEventHandler(r)
 	}
 	l.set.releaseWatch(l.Watch)

@@ -39,7 +39,7 @@ func eventually(t *testing.T, condition string, ok func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("not in time: %s", condition)
+			t.Fatalf("timed out waiting for: %s", condition)
 		}
 	}
 }
@@ -54,25 +54,25 @@ func TestEqualKeysShareOneWatch(t *testing.T) {
 	set := openSet(t, s)
 	one, two := set.Lease(Key{Resource: "namespaces"}), set.Lease(Key{Resource: "namespaces"})
 	other := set.Lease(Key{Resource: "namespaces", Label: "x=y"})
-	eventually(t, "seen", func() bool { return one.Seen() && two.Seen() && other.Seen() })
+	eventually(t, "initial sync", func() bool { return one.Seen() && two.Seen() && other.Seen() })
 	if n := s.Asked("list", "namespaces"); n != 2 || len(set.Watches()) != 2 {
 		t.Errorf("%d lists, %d watches", n, len(set.Watches()))
 	}
 	if len(one.GetStore().ListKeys()) != 1 || len(other.GetStore().ListKeys()) != 0 {
-		t.Error("the selector does not count")
+		t.Error("the selector was not applied")
 	}
 	one.Close()
-	one.Close() // once more does nothing
+	one.Close() // Close is idempotent
 	if len(set.Watches()) != 2 {
-		t.Error("a watch ended that somebody has a lease of")
+		t.Error("a watch with an open lease was stopped")
 	}
 	two.Close()
 	if w := set.Watches(); len(w) != 1 || w[0].Key.Label == "" {
-		t.Errorf("left are %v", w)
+		t.Errorf("remaining watches: %v", w)
 	}
 }
 
-// Who gives a lease back hears nothing any more; others do.
+// Other leases on the same watch still receive events.
 func TestClosedLeaseReceivesNoEvents(t *testing.T) {
 	s := kubefake.Start(t)
 	set := openSet(t, s)
@@ -86,11 +86,11 @@ func TestClosedLeaseReceivesNoEvents(t *testing.T) {
 	}
 	gone, stays := lease("gone"), lease("stays")
 	defer stays.Close()
-	eventually(t, "seen", gone.Seen)
+	eventually(t, "initial sync", gone.Seen)
 	gone.Close()
 	s.Set("namespaces", newNamespace("a"))
 	if name := <-notified; name != "stays" || len(notified) > 0 {
-		t.Errorf("told: %s and %d more", name, len(notified))
+		t.Errorf("notified: %s and %d more", name, len(notified))
 	}
 }
 
@@ -99,14 +99,14 @@ func TestDenialIsReportedUntilAccessIsGranted(t *testing.T) {
 	s.Deny("pods", http.StatusForbidden)
 	set := openSet(t, s)
 	l := set.Lease(Key{Resource: "pods", Namespace: "shop"})
-	eventually(t, "refused", l.Denied)
-	eventually(t, "named", func() bool { return strings.HasPrefix(l.Err().Error(), "list pods in namespace shop: ") })
+	eventually(t, "denial", l.Denied)
+	eventually(t, "list error", func() bool { return strings.HasPrefix(l.Err().Error(), "list pods in namespace shop: ") })
 	if l.Seen() {
-		t.Error("seen, but nothing was shown")
+		t.Error("synced although the list was denied")
 	}
 	s.Deny("pods", 0)
-	eventually(t, "seen", l.Seen)
-	eventually(t, "fine", func() bool { return l.Err() == nil && !l.Denied() })
+	eventually(t, "initial sync", l.Seen)
+	eventually(t, "recovery", func() bool { return l.Err() == nil && !l.Denied() })
 }
 
 func TestCacheIsKeptWhileServerIsDown(t *testing.T) {
@@ -114,15 +114,14 @@ func TestCacheIsKeptWhileServerIsDown(t *testing.T) {
 	s.Set("namespaces", newNamespace("a"))
 	set := openSet(t, s)
 	l := set.Lease(Key{Resource: "namespaces"})
-	eventually(t, "seen", l.Seen)
+	eventually(t, "initial sync", l.Seen)
 	s.Down(true)
-	eventually(t, "missed", func() bool { return l.Err() != nil })
+	eventually(t, "connection error", func() bool { return l.Err() != nil })
 	if l.Denied() || len(l.GetStore().ListKeys()) != 1 {
-		t.Error("a server that is down has taken something away")
+		t.Error("the outage was treated as a denial or changed the cache")
 	}
 }
 
-// An object that cannot be read does not hide the others.
 func TestUndecodableObjectDoesNotHideOthers(t *testing.T) {
 	s := kubefake.Start(t)
 	s.Set("podmonitors", &monitoringv1.PodMonitor{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "good"}})
@@ -131,7 +130,7 @@ func TestUndecodableObjectDoesNotHideOthers(t *testing.T) {
 	}})
 	set := openSet(t, s)
 	l := set.Lease(Key{Resource: "podmonitors"})
-	eventually(t, "seen", l.Seen)
+	eventually(t, "initial sync", l.Seen)
 	f := func(name string, readable bool) {
 		t.Helper()
 		obj, ok, err := l.GetStore().GetByKey("shop/" + name)
@@ -154,7 +153,7 @@ func TestTrimKeepsFieldsForTargetLabels(t *testing.T) {
 	}
 	got := obj.(*corev1.Pod)
 	if got.Name != p.Name || got.UID != p.UID || len(got.Labels) != len(p.Labels) || len(got.OwnerReferences) != 1 {
-		t.Errorf("what names a pod is gone: %v", got.ObjectMeta)
+		t.Errorf("the pod's identity was trimmed: %v", got.ObjectMeta)
 	}
 	if got.ManagedFields != nil || got.Annotations[lastApplied] != "" || got.Annotations["prometheus.io/scrape"] != "true" {
 		t.Errorf("annotations %v", got.Annotations)
