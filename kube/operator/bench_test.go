@@ -21,7 +21,7 @@ const (
 
 // realPod returns a pod with as many fields as those of a Deployment have.
 func realPod(i int) *corev1.Pod {
-	p := pod(fmt.Sprintf("web-%d-7d9c5b8f6d-x%04d", i%benchMonitors, i), fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255), map[string]string{
+	p := newPod(fmt.Sprintf("web-%d-7d9c5b8f6d-x%04d", i%benchMonitors, i), fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255), map[string]string{
 		"app.kubernetes.io/name": "web", "app.kubernetes.io/instance": fmt.Sprint(i % benchMonitors), "app.kubernetes.io/version": "1.2.3",
 		"app.kubernetes.io/component": "frontend", "app.kubernetes.io/managed-by": "helm", "pod-template-hash": "7d9c5b8f6d",
 	})
@@ -59,17 +59,17 @@ func benchServer(b *testing.B, spec func(i int) string) *kubefake.Server {
 // benchSession returns an Engine's session with what a server has.
 func benchSession(b *testing.B, s *kubefake.Server) *session {
 	b.Helper()
-	e, got := start(b, Config{Kind: PodMonitors, API: s.Config()})
+	e, got := startEngine(b, Config{Kind: PodMonitors, API: s.Config()})
 	eventually(b, "synced", e.Synced)
-	jobs, _ := got.last()
+	jobs, _ := got.lastJobs()
 	if len(jobs) != benchMonitors || len(jobs[0].Targets) == 0 {
 		b.Fatalf("%d jobs", len(jobs))
 	}
-	return e.session()
+	return e.currentSession()
 }
 
-// some is the spec of a monitor that selects its share of the pods.
-func some(i int) string {
+// selectiveSpec is the spec of a monitor that selects its share of the pods.
+func selectiveSpec(i int) string {
 	return fmt.Sprintf(`{selector: {matchLabels: {app.kubernetes.io/instance: "%d"}}, podMetricsEndpoints: [{port: web}]}`, i)
 }
 
@@ -83,32 +83,32 @@ func BenchmarkAllTargets(b *testing.B) {
 				for name, t := range s.tasks {
 					tasks[name] = newTask(t.object, t.scrape, t.sources)
 				}
-				merge(tasks, new(keyindex.Index[uint64]))
+				buildJobs(tasks, new(keyindex.Index[uint64]))
 			}
 		})
 	}
-	run("each-selects-some", some)
+	run("each-selects-some", selectiveSpec)
 	run("each-selects-all", func(int) string { return webPort })
 }
 
 // BenchmarkTranslate translates one monitor.
 func BenchmarkTranslate(b *testing.B) {
 	s := benchSession(b, benchServer(b, func(int) string { return webPort }))
-	c := s.find(objectKey{"shop", "m00"})
+	c := s.getObject(objectKey{"shop", "m00"})
 	for b.Loop() {
-		s.translate(c, &object{})
+		s.translateObject(c, &objectState{})
 	}
 }
 
 // BenchmarkMemory reports the bytes that a pod takes: its copy, its groups and
 // its target.
 func BenchmarkMemory(b *testing.B) {
-	server := benchServer(b, some)
-	before := heap()
+	server := benchServer(b, selectiveSpec)
+	before := liveHeapBytes()
 	s := benchSession(b, server)
 	for b.Loop() {
 	}
-	b.ReportMetric(float64(heap()-before)/benchPods, "B/pod")
+	b.ReportMetric(float64(liveHeapBytes()-before)/benchPods, "B/pod")
 	runtime.KeepAlive(s)
 }
 
@@ -117,22 +117,22 @@ func BenchmarkObjects(b *testing.B) {
 	const n = 20000
 	server := kubefake.Start(b)
 	for i := range n {
-		server.Set("podmonitors", podMonitor(b, fmt.Sprintf("m%05d", i), some(i)))
+		server.Set("podmonitors", podMonitor(b, fmt.Sprintf("m%05d", i), selectiveSpec(i)))
 	}
-	before, began := heap(), time.Now()
-	e, got := start(b, Config{Kind: PodMonitors, API: server.Config(), Log: slog.New(slog.DiscardHandler)})
-	_, news := got.last()
-	<-news
+	before, began := liveHeapBytes(), time.Now()
+	e, got := startEngine(b, Config{Kind: PodMonitors, API: server.Config(), Log: slog.New(slog.DiscardHandler)})
+	_, updated := got.lastJobs()
+	<-updated
 	synced := time.Since(began)
 	for b.Loop() {
 	}
-	b.ReportMetric(float64(heap()-before)/n, "B/object")
+	b.ReportMetric(float64(liveHeapBytes()-before)/n, "B/object")
 	b.ReportMetric(synced.Seconds(), "s-until-synced")
 	runtime.KeepAlive(e)
 }
 
-// heap returns the bytes that live.
-func heap() uint64 {
+// liveHeapBytes returns the bytes that live.
+func liveHeapBytes() uint64 {
 	runtime.GC()
 	runtime.GC()
 	var m runtime.MemStats

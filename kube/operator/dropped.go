@@ -16,33 +16,33 @@ import (
 // returns false: with the job's scrape configuration, and the labels before the
 // rules. None of that is kept; all rules are applied anew.
 func (e *Engine) Dropped(yield func(c *config.ScrapeConfig, before telemetry.Labels) bool) {
-	s := e.session()
+	s := e.currentSession()
 	if s == nil {
 		return
 	}
 	for _, o := range e.Objects() {
-		r, _ := s.ledger.one(objectKey{o.Namespace, o.Name})
+		r, _ := s.statuses.get(objectKey{o.Namespace, o.Name})
 		for i, c := range r.scrapes {
-			if !dropped(c, r.sources[i], yield) {
+			if !yieldDropped(c, r.sources[i], yield) {
 				return
 			}
 		}
 	}
 }
 
-// dropped calls yield with what the rules of c drop. It returns false once yield
+// yieldDropped calls yield with what the rules of c drop. It returns false once yield
 // has.
-func dropped(c *config.ScrapeConfig, from []*sources.Source, yield func(*config.ScrapeConfig, telemetry.Labels) bool) bool {
+func yieldDropped(c *config.ScrapeConfig, from []*sources.Source, yield func(*config.ScrapeConfig, telemetry.Labels) bool) bool {
 	r := newRelabeller(c)
 	for _, src := range from {
 		groups, isWanted := maps.Collect(src.All()), src.NewFilter(c.ServiceDiscoveryConfigs)
 		maps.DeleteFunc(groups, func(name string, _ *sources.Group) bool { return !isWanted(name) })
 		for _, name := range slices.Sorted(maps.Keys(groups)) {
 			g := groups[name]
-			missing := r.missing(g.Shared)
+			missing := r.missingDefaults(g.Shared)
 			for _, own := range g.Targets {
-				_, err := r.target(g.Shared, own, missing)
-				if errors.Is(err, errDropped) && !yield(c, before(g.Shared, own, missing)) {
+				_, err := r.relabelTarget(g.Shared, own, missing)
+				if errors.Is(err, errDropped) && !yield(c, mergeDiscoveredLabels(g.Shared, own, missing)) {
 					return false
 				}
 			}
@@ -51,8 +51,8 @@ func dropped(c *config.ScrapeConfig, from []*sources.Source, yield func(*config.
 	return true
 }
 
-// before returns the labels that rules are given.
-func before(shared, own labels.Labels, defaults []labels.Label) telemetry.Labels {
+// mergeDiscoveredLabels returns the labels that rules are given.
+func mergeDiscoveredLabels(shared, own labels.Labels, defaults []labels.Label) telemetry.Labels {
 	b := labels.NewBuilder(shared)
 	for _, l := range defaults {
 		b.Set(l.Name, l.Value)
@@ -65,5 +65,7 @@ func before(shared, own labels.Labels, defaults []labels.Label) telemetry.Labels
 // before its rules.
 func (j *Job) Before() func(t *Target) telemetry.Labels {
 	r := newRelabeller(j.Scrape)
-	return func(t *Target) telemetry.Labels { return before(t.Shared, t.Own, r.missing(t.Shared)) }
+	return func(t *Target) telemetry.Labels {
+		return mergeDiscoveredLabels(t.Shared, t.Own, r.missingDefaults(t.Shared))
+	}
 }

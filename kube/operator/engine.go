@@ -25,23 +25,23 @@ type Engine struct {
 	conf      *cell.Cell[Config]
 	discovery *sources.Metrics
 	metrics   *metrics
-	pace      pace
+	timing    reconcileTiming
 	published map[string]*Job // the last list, by name; Run's own
 
-	mu     sync.Mutex // guards the fields below
-	begun  time.Time  // when Run began to follow conf; zero before
-	synced bool
-	state  *session // that runs; nil: none
-	err    error    // why none runs; nil: none has been tried
+	mu        sync.Mutex // guards the fields below
+	startedAt time.Time  // when Run began to follow conf; zero before
+	synced    bool
+	current   *session // that runs; nil: none
+	err       error    // why none runs; nil: none has been tried
 }
 
 // New returns an Engine that has not connected yet.
 func New(cfg Config) (*Engine, error) {
-	cfg, err := complete(cfg)
+	cfg, err := applyDefaults(cfg)
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{conf: cell.New(cfg), pace: defaultPace(), published: map[string]*Job{}}
+	e := &Engine{conf: cell.New(cfg), timing: defaultTiming(), published: map[string]*Job{}}
 	if e.discovery, err = sources.NewMetrics(cfg.Registry); err != nil {
 		return nil, err
 	}
@@ -49,8 +49,8 @@ func New(cfg Config) (*Engine, error) {
 	return e, err
 }
 
-// complete returns cfg with its defaults.
-func complete(cfg Config) (Config, error) {
+// applyDefaults returns cfg with its defaults.
+func applyDefaults(cfg Config) (Config, error) {
 	if err := cfg.Validate(); err != nil {
 		return cfg, err
 	}
@@ -69,7 +69,7 @@ func complete(cfg Config) (Config, error) {
 // Update makes the Engine follow cfg instead, of the same Kind. The jobs stay
 // as they are until all that cfg asks for was seen. An error has changed nothing.
 func (e *Engine) Update(cfg Config) error {
-	cfg, err := complete(cfg)
+	cfg, err := applyDefaults(cfg)
 	if err != nil {
 		return err
 	}
@@ -81,18 +81,18 @@ func (e *Engine) Update(cfg Config) error {
 func (e *Engine) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		cfg, replaced := e.conf.Get()
-		e.follow(ctx, cfg, replaced)
+		e.runSession(ctx, cfg, replaced)
 	}
 }
 
-// follow runs a session for cfg until ctx is done or cfg is replaced.
-func (e *Engine) follow(ctx context.Context, cfg Config, replaced <-chan struct{}) {
+// runSession runs a session for cfg until ctx is done or cfg is replaced.
+func (e *Engine) runSession(ctx context.Context, cfg Config, replaced <-chan struct{}) {
 	s, err := openSession(e, cfg)
 	if err != nil {
 		// A client that cannot be made from the configuration is made of files
 		// that are wrong; they may be right later.
 		cfg.Log.Error("cannot ask Kubernetes", "err", err)
-		e.enter(nil, err)
+		e.setSession(nil, err)
 		select {
 		case <-ctx.Done():
 		case <-replaced:
@@ -101,24 +101,24 @@ func (e *Engine) follow(ctx context.Context, cfg Config, replaced <-chan struct{
 		return
 	}
 	defer s.close()
-	e.enter(s, nil)
-	defer e.enter(nil, nil)
+	e.setSession(s, nil)
+	defer e.setSession(nil, nil)
 	s.run(ctx, replaced)
 }
 
-// enter makes s what questions are answered from; nil: nothing runs, because of
+// setSession makes s what questions are answered from; nil: nothing runs, because of
 // err.
-func (e *Engine) enter(s *session, err error) {
+func (e *Engine) setSession(s *session, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.state, e.err, e.synced, e.begun = s, err, false, time.Now()
+	e.current, e.err, e.synced, e.startedAt = s, err, false, time.Now()
 }
 
-// session returns what runs; nil: nothing does.
-func (e *Engine) session() *session {
+// currentSession returns what runs; nil: nothing does.
+func (e *Engine) currentSession() *session {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.state
+	return e.current
 }
 
 // Synced reports whether the objects, what they refer to and their targets were
@@ -133,25 +133,25 @@ func (e *Engine) Synced() bool {
 // verb on which resource is denied, or since when the API server is silent.
 func (e *Engine) Health() error {
 	e.mu.Lock()
-	s, synced, begun, err := e.state, e.synced, e.begun, e.err
+	s, synced, startedAt, err := e.current, e.synced, e.startedAt, e.err
 	e.mu.Unlock()
 	if s == nil {
 		return err
 	}
-	err = s.weather()
-	late := time.Since(begun)
+	err = s.watchError()
+	elapsed := time.Since(startedAt)
 	switch {
-	case synced || late < s.conf.SyncTimeout:
+	case synced || elapsed < s.conf.SyncTimeout:
 		return err
 	case err != nil:
-		return fmt.Errorf("not everything was seen after %s: %w", late.Round(time.Second), err)
+		return fmt.Errorf("not everything was seen after %s: %w", elapsed.Round(time.Second), err)
 	}
-	return fmt.Errorf("not everything was seen after %s", late.Round(time.Second))
+	return fmt.Errorf("not everything was seen after %s", elapsed.Round(time.Second))
 }
 
 // SharingStatus returns the state of shared discovery.
 func (e *Engine) SharingStatus() hostshare.Status {
-	if s := e.session(); s != nil {
+	if s := e.currentSession(); s != nil {
 		return s.pool.SharingStatus()
 	}
 	return hostshare.Status{}
@@ -160,13 +160,13 @@ func (e *Engine) SharingStatus() hostshare.Status {
 // Objects returns the status of every object, in the order of namespace and
 // name.
 func (e *Engine) Objects() []ObjectStatus {
-	s := e.session()
+	s := e.currentSession()
 	if s == nil {
 		return nil
 	}
 	var out []ObjectStatus
-	for _, r := range s.ledger.all() {
-		out = append(out, r.now())
+	for _, r := range s.statuses.listRecords() {
+		out = append(out, r.currentStatus())
 	}
 	slices.SortFunc(out, func(a, b ObjectStatus) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
@@ -178,11 +178,11 @@ func (e *Engine) Objects() []ObjectStatus {
 // to, as YAML, with their secrets hidden, or an error that says why there are
 // none.
 func (e *Engine) ScrapeConfig(namespace, name string) ([]byte, error) {
-	s := e.session()
+	s := e.currentSession()
 	if s == nil {
 		return nil, errors.New("nothing was read from Kubernetes yet")
 	}
-	r, ok := s.ledger.one(objectKey{namespace, name})
+	r, ok := s.statuses.get(objectKey{namespace, name})
 	switch {
 	case !ok:
 		return nil, fmt.Errorf("there is no %s %s/%s", s.conf.Kind, namespace, name)
@@ -192,22 +192,22 @@ func (e *Engine) ScrapeConfig(namespace, name string) ([]byte, error) {
 	return yaml.Marshal(map[string][]*config.ScrapeConfig{"scrape_configs": r.scrapes})
 }
 
-// A ledger has a record of every object. Any number of goroutines may use it
+// A statusStore has a record of every object. Any number of goroutines may use it
 // at the same time.
-type ledger struct {
+type statusStore struct {
 	mu      sync.Mutex // guards the field below
-	records map[objectKey]record
+	records map[objectKey]statusRecord
 }
 
-// A record is what is shown of an object. It is immutable.
-type record struct {
+// A statusRecord is what is shown of an object. It is immutable.
+type statusRecord struct {
 	status  ObjectStatus
 	scrapes []*config.ScrapeConfig
 	sources [][]*sources.Source // of each of scrapes
 }
 
-// now returns the status with what is wrong with the sources at the moment.
-func (r record) now() ObjectStatus {
+// currentStatus returns the status with what is wrong with the sources at the moment.
+func (r statusRecord) currentStatus() ObjectStatus {
 	out := r.status
 	for _, s := range slices.Concat(r.sources...) {
 		if out.Err == nil {
@@ -217,15 +217,15 @@ func (r record) now() ObjectStatus {
 	return out
 }
 
-// all returns the records.
-func (l *ledger) all() []record {
+// listRecords returns the records.
+func (l *statusStore) listRecords() []statusRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Collect(maps.Values(l.records))
 }
 
-// one returns a record.
-func (l *ledger) one(k objectKey) (record, bool) {
+// get returns a record.
+func (l *statusStore) get(k objectKey) (statusRecord, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r, ok := l.records[k]
@@ -233,14 +233,14 @@ func (l *ledger) one(k objectKey) (record, bool) {
 }
 
 // set replaces a record.
-func (l *ledger) set(k objectKey, r record) {
+func (l *statusStore) set(k objectKey, r statusRecord) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.records[k] = r
 }
 
-// drop removes a record.
-func (l *ledger) drop(k objectKey) {
+// remove removes a record.
+func (l *statusStore) remove(k objectKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.records, k)

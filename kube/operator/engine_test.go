@@ -31,39 +31,39 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A sink keeps the lists of jobs.
-type sink struct {
-	mu    sync.Mutex
-	lists [][]*Job
-	news  chan struct{} // closed at every list
+// A jobRecorder keeps the lists of jobs.
+type jobRecorder struct {
+	mu      sync.Mutex
+	lists   [][]*Job
+	updated chan struct{} // closed at every list
 }
 
-func (s *sink) take(jobs []*Job) {
+func (s *jobRecorder) recordJobs(jobs []*Job) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lists = append(s.lists, jobs)
-	close(s.news)
-	s.news = make(chan struct{})
+	close(s.updated)
+	s.updated = make(chan struct{})
 }
 
-// last returns the last list and what tells of the next.
-func (s *sink) last() ([]*Job, <-chan struct{}) {
+// lastJobs returns the last list and what tells of the next.
+func (s *jobRecorder) lastJobs() ([]*Job, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.lists) == 0 {
-		return nil, s.news
+		return nil, s.updated
 	}
-	return s.lists[len(s.lists)-1], s.news
+	return s.lists[len(s.lists)-1], s.updated
 }
 
-func (s *sink) count() int {
+func (s *jobRecorder) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.lists)
 }
 
-// show writes a list: a line for each target, of the labels that tests look at.
-func show(jobs []*Job) string {
+// formatJobs writes a list: a line for each target, of the labels that tests look at.
+func formatJobs(jobs []*Job) string {
 	var b strings.Builder
 	for _, j := range jobs {
 		b.WriteString(j.Name + "\n")
@@ -74,29 +74,29 @@ func show(jobs []*Job) string {
 	return b.String()
 }
 
-// until waits for a list that shows as want.
-func (s *sink) until(t *testing.T, want string) []*Job {
+// awaitJobs waits for a list that shows as want.
+func (s *jobRecorder) awaitJobs(t *testing.T, want string) []*Job {
 	t.Helper()
 	var got []*Job
 	for deadline := time.After(15 * time.Second); ; {
-		var news <-chan struct{}
-		got, news = s.last()
-		if show(got) == want {
+		var updated <-chan struct{}
+		got, updated = s.lastJobs()
+		if formatJobs(got) == want {
 			return got
 		}
 		select {
-		case <-news:
+		case <-updated:
 		case <-deadline:
-			t.Fatalf("jobs (-got +want):\n%s", cmp.Diff(show(got), want))
+			t.Fatalf("jobs (-got +want):\n%s", cmp.Diff(formatJobs(got), want))
 		}
 	}
 }
 
-// start runs an Engine until the test ends.
-func start(t testing.TB, cfg Config) (*Engine, *sink) {
+// startEngine runs an Engine until the test ends.
+func startEngine(t testing.TB, cfg Config) (*Engine, *jobRecorder) {
 	t.Helper()
-	got := &sink{news: make(chan struct{})}
-	cfg.Publish = got.take
+	got := &jobRecorder{updated: make(chan struct{})}
+	cfg.Publish = got.recordJobs
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
@@ -104,7 +104,7 @@ func start(t testing.TB, cfg Config) (*Engine, *sink) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.pace = pace{settle: 20 * time.Millisecond, pause: 50 * time.Millisecond, look: 20 * time.Millisecond}
+	e.timing = reconcileTiming{debounce: 20 * time.Millisecond, minInterval: 50 * time.Millisecond, syncCheck: 20 * time.Millisecond}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { e.Run(ctx); close(done) }()
@@ -113,7 +113,7 @@ func start(t testing.TB, cfg Config) (*Engine, *sink) {
 }
 
 // eventually waits until ok.
-func eventually(t testing.TB, what string, ok func() bool) {
+func eventually(t testing.TB, condition string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -121,13 +121,13 @@ func eventually(t testing.TB, what string, ok func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("not in time: %s", what)
+			t.Fatalf("not in time: %s", condition)
 		}
 	}
 }
 
-// pod returns a pod with two ports, web and metrics.
-func pod(name, ip string, labels map[string]string) *corev1.Pod {
+// newPod returns a pod with two ports, web and metrics.
+func newPod(name, ip string, labels map[string]string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: labels, Annotations: map[string]string{"port": "9090"}},
 		Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "app", Ports: []corev1.ContainerPort{
@@ -137,8 +137,8 @@ func pod(name, ip string, labels map[string]string) *corev1.Pod {
 	}
 }
 
-// parse reads the spec of an object, named o or as it says.
-func parse[T runtime.Object](t testing.TB, into T, name, spec string) T {
+// parseObject reads the spec of an object, named o or as it says.
+func parseObject[T runtime.Object](t testing.TB, into T, name, spec string) T {
 	t.Helper()
 	text := "metadata: {namespace: shop, name: \"" + name + "\"}\nspec: " + spec
 	if err := yaml.UnmarshalStrict([]byte(text), into); err != nil {
@@ -149,44 +149,44 @@ func parse[T runtime.Object](t testing.TB, into T, name, spec string) T {
 
 func podMonitor(t testing.TB, name, spec string) *monitoringv1.PodMonitor {
 	t.Helper()
-	return parse(t, &monitoringv1.PodMonitor{}, name, spec)
+	return parseObject(t, &monitoringv1.PodMonitor{}, name, spec)
 }
 
 const webPort = `{selector: {}, podMetricsEndpoints: [{port: web}]}`
 
-func TestPodsBecomeTargetsAndGo(t *testing.T) {
+func TestTargetsAreAddedAndRemovedWithPods(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	s.Set("pods", pod("a", "10.0.0.1", nil))
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
 	s.Set("podmonitors", podMonitor(t, "m", webPort))
-	_, got := start(t, Config{Kind: PodMonitors, API: s.Config()})
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
-	s.Set("pods", pod("b", "10.0.0.2", nil))
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n\t10.0.0.2:8080 job=shop/m instance=10.0.0.2:8080\n")
+	_, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
+	s.Set("pods", newPod("b", "10.0.0.2", nil))
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n\t10.0.0.2:8080 job=shop/m instance=10.0.0.2:8080\n")
 	s.Delete("pods", "shop", "a")
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.2:8080 job=shop/m instance=10.0.0.2:8080\n")
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.2:8080 job=shop/m instance=10.0.0.2:8080\n")
 	s.Delete("podmonitors", "shop", "m")
-	got.until(t, "")
+	got.awaitJobs(t, "")
 }
 
 // A changed monitor touches its own jobs only, and a changed pod those that see it.
 func TestUnchangedJobsAreTheSamePointers(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	s.Set("pods", pod("a", "10.0.0.1", map[string]string{"app": "a"}))
-	s.Set("pods", pod("b", "10.0.0.2", map[string]string{"app": "b"}))
+	s.Set("pods", newPod("a", "10.0.0.1", map[string]string{"app": "a"}))
+	s.Set("pods", newPod("b", "10.0.0.2", map[string]string{"app": "b"}))
 	spec := `{selector: {matchLabels: {app: %s}}, podMetricsEndpoints: [{port: %s}]}`
 	s.Set("podmonitors", podMonitor(t, "a", fmt.Sprintf(spec, "a", "web")))
 	s.Set("podmonitors", podMonitor(t, "b", fmt.Sprintf(spec, "b", "web")))
-	_, got := start(t, Config{Kind: PodMonitors, API: s.Config()})
-	one := got.until(t, "podMonitor/shop/a/0\n\t10.0.0.1:8080 job=shop/a instance=10.0.0.1:8080\npodMonitor/shop/b/0\n\t10.0.0.2:8080 job=shop/b instance=10.0.0.2:8080\n")
+	_, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	one := got.awaitJobs(t, "podMonitor/shop/a/0\n\t10.0.0.1:8080 job=shop/a instance=10.0.0.1:8080\npodMonitor/shop/b/0\n\t10.0.0.2:8080 job=shop/b instance=10.0.0.2:8080\n")
 	s.Set("podmonitors", podMonitor(t, "b", fmt.Sprintf(spec, "b", "metrics")))
-	two := got.until(t, "podMonitor/shop/a/0\n\t10.0.0.1:8080 job=shop/a instance=10.0.0.1:8080\npodMonitor/shop/b/0\n\t10.0.0.2:9090 job=shop/b instance=10.0.0.2:9090\n")
+	two := got.awaitJobs(t, "podMonitor/shop/a/0\n\t10.0.0.1:8080 job=shop/a instance=10.0.0.1:8080\npodMonitor/shop/b/0\n\t10.0.0.2:9090 job=shop/b instance=10.0.0.2:9090\n")
 	if one[0] != two[0] || one[1] == two[1] {
 		t.Errorf("a changed monitor: its job is new: %v, the other is new: %v", one[1] != two[1], one[0] != two[0])
 	}
-	s.Set("pods", pod("a", "10.0.0.9", map[string]string{"app": "a"}))
-	three := got.until(t, "podMonitor/shop/a/0\n\t10.0.0.9:8080 job=shop/a instance=10.0.0.9:8080\npodMonitor/shop/b/0\n\t10.0.0.2:9090 job=shop/b instance=10.0.0.2:9090\n")
+	s.Set("pods", newPod("a", "10.0.0.9", map[string]string{"app": "a"}))
+	three := got.awaitJobs(t, "podMonitor/shop/a/0\n\t10.0.0.9:8080 job=shop/a instance=10.0.0.9:8080\npodMonitor/shop/b/0\n\t10.0.0.2:9090 job=shop/b instance=10.0.0.2:9090\n")
 	if two[0] == three[0] || two[1] != three[1] {
 		t.Error("a changed pod: the wrong job is new")
 	}
@@ -196,30 +196,30 @@ func TestUnchangedJobsAreTheSamePointers(t *testing.T) {
 }
 
 // A pod whose ports relabel to one address is one target, over all jobs.
-func TestEqualFinalTargetsAreOne(t *testing.T) {
+func TestEqualFinalTargetsAreDeduplicated(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	s.Set("pods", pod("a", "10.0.0.1", nil))
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
 	collapse := `{selector: {}, podMetricsEndpoints: [{relabelings: [{sourceLabels: [__meta_kubernetes_pod_ip, __meta_kubernetes_pod_annotation_port], separator: ":", targetLabel: __address__}, {targetLabel: job, replacement: all}, {action: labeldrop, regex: container}]}]}`
 	s.Set("podmonitors", podMonitor(t, "x", collapse))
 	s.Set("podmonitors", podMonitor(t, "y", collapse))
-	_, got := start(t, Config{Kind: PodMonitors, API: s.Config()})
-	got.until(t, "podMonitor/shop/x/0\n\t10.0.0.1:9090 job=all instance=10.0.0.1:9090\npodMonitor/shop/y/0\n")
+	_, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	got.awaitJobs(t, "podMonitor/shop/x/0\n\t10.0.0.1:9090 job=all instance=10.0.0.1:9090\npodMonitor/shop/y/0\n")
 	s.Delete("podmonitors", "shop", "x")
-	got.until(t, "podMonitor/shop/y/0\n\t10.0.0.1:9090 job=all instance=10.0.0.1:9090\n")
+	got.awaitJobs(t, "podMonitor/shop/y/0\n\t10.0.0.1:9090 job=all instance=10.0.0.1:9090\n")
 }
 
-func TestWrongObjectsHarmThemselvesAlone(t *testing.T) {
+func TestInvalidObjectsDoNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	s.Set("pods", pod("a", "10.0.0.1", nil))
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
 	s.Set("podmonitors", podMonitor(t, "good", webPort))
 	s.Set("podmonitors", podMonitor(t, "regex", `{selector: {}, podMetricsEndpoints: [{port: web, relabelings: [{regex: "(", targetLabel: x}]}]}`))
 	s.Set("podmonitors", podMonitor(t, "secret", `{selector: {}, podMetricsEndpoints: [{port: web, authorization: {credentials: {name: gone, key: k}}}]}`))
 	s.Set("podmonitors", podMonitor(t, "address", `{selector: {}, podMetricsEndpoints: [{port: web, relabelings: [{targetLabel: __address__, replacement: "http://x"}]}]}`))
 	reg := prometheus.NewPedanticRegistry()
-	e, got := start(t, Config{Kind: PodMonitors, API: s.Config(), Registry: reg})
-	got.until(t, "podMonitor/shop/address/0\npodMonitor/shop/good/0\n\t10.0.0.1:8080 job=shop/good instance=10.0.0.1:8080\n")
+	e, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config(), Registry: reg})
+	got.awaitJobs(t, "podMonitor/shop/address/0\npodMonitor/shop/good/0\n\t10.0.0.1:8080 job=shop/good instance=10.0.0.1:8080\n")
 	f := func(name, want string) {
 		t.Helper()
 		for _, o := range e.Objects() {
@@ -243,20 +243,20 @@ func TestWrongObjectsHarmThemselvesAlone(t *testing.T) {
 	if text, err := e.ScrapeConfig("shop", "good"); err != nil || !strings.Contains(string(text), "job_name: podMonitor/shop/good/0") {
 		t.Errorf("got %s, %v", text, err)
 	}
-	counted := func(state string, want float64) {
+	awaitCount := func(state string, want float64) {
 		t.Helper()
 		eventually(t, fmt.Sprintf("%g objects are %s", want, state), func() bool {
 			return testutil.ToFloat64(e.metrics.objects.WithLabelValues(state)) == want
 		})
 	}
-	counted(stateInvalid, 3)
-	counted(stateValid, 1)
-	const named = "divvy_operator_invalid_object_info"
-	err := testutil.GatherAndCompare(reg, strings.NewReader("# HELP "+named+" Custom resources that are not in force, or have targets that cannot be scraped, and why; 100 at most.\n# TYPE "+named+" gauge\n"+
-		named+`{name="address",namespace="shop",reason="\"http://x\" is not a valid hostname"} 1
-`+named+"{name=\"regex\",namespace=\"shop\",reason=\"endpoint[0]: relabelConfigs: [0]: invalid regex ( for relabel configuration: error parsing regexp: missing closing ): `^(?s:()$`\"} 1\n"+
-		named+`{name="secret",namespace="shop",reason="endpoint[0]: authorization: failed to get authorization token of type \"\": unable to get secret \"gone\": get secrets shop/gone: secrets \"gone\" not found"} 1
-`), named)
+	awaitCount(stateInvalid, 3)
+	awaitCount(stateValid, 1)
+	const metricName = "divvy_operator_invalid_object_info"
+	err := testutil.GatherAndCompare(reg, strings.NewReader("# HELP "+metricName+" Custom resources that are not in force, or have targets that cannot be scraped, and why; 100 at most.\n# TYPE "+metricName+" gauge\n"+
+		metricName+`{name="address",namespace="shop",reason="\"http://x\" is not a valid hostname"} 1
+`+metricName+"{name=\"regex\",namespace=\"shop\",reason=\"endpoint[0]: relabelConfigs: [0]: invalid regex ( for relabel configuration: error parsing regexp: missing closing ): `^(?s:()$`\"} 1\n"+
+		metricName+`{name="secret",namespace="shop",reason="endpoint[0]: authorization: failed to get authorization token of type \"\": unable to get secret \"gone\": get secrets shop/gone: secrets \"gone\" not found"} 1
+`), metricName)
 	if err != nil {
 		t.Error(err)
 	}
@@ -266,13 +266,13 @@ func TestWrongObjectsHarmThemselvesAlone(t *testing.T) {
 	eventually(t, "the regex is right", func() bool { return e.Objects()[2].Err == nil })
 }
 
-func TestSecretsAreSeenButNotShown(t *testing.T) {
+func TestSecretsAreResolvedAndRedacted(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
 	s.Set("secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "s"}, Data: map[string][]byte{"k": []byte("hush")}})
 	s.Set("podmonitors", podMonitor(t, "m", `{selector: {}, podMetricsEndpoints: [{port: web, authorization: {credentials: {name: s, key: k}}}]}`))
-	e, got := start(t, Config{Kind: PodMonitors, API: s.Config()})
-	jobs := got.until(t, "podMonitor/shop/m/0\n")
+	e, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	jobs := got.awaitJobs(t, "podMonitor/shop/m/0\n")
 	if token := jobs[0].Scrape.HTTPClientConfig.Authorization.Credentials; token != "hush" {
 		t.Errorf("token %q", token)
 	}
@@ -286,31 +286,31 @@ func TestSecretsAreSeenButNotShown(t *testing.T) {
 }
 
 // The API server goes: the jobs stay. It comes back: what has changed is seen.
-func TestLastStateGoesOnWhileServerIsDown(t *testing.T) {
+func TestJobsAreKeptWhileServerIsDown(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	s.Set("pods", pod("a", "10.0.0.1", nil))
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
 	s.Set("podmonitors", podMonitor(t, "m", webPort))
-	e, got := start(t, Config{Kind: PodMonitors, API: s.Config()})
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
+	e, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
 	lists := got.count()
 	s.Down(true)
 	eventually(t, "the server is missed", func() bool { return e.Health() != nil })
-	s.Set("pods", pod("a", "10.0.0.7", nil))
+	s.Set("pods", newPod("a", "10.0.0.7", nil))
 	if !e.Synced() || got.count() != lists {
 		t.Errorf("synced %v, %d lists were published", e.Synced(), got.count()-lists)
 	}
 	s.Down(false)
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.7:8080 job=shop/m instance=10.0.0.7:8080\n")
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.7:8080 job=shop/m instance=10.0.0.7:8080\n")
 	eventually(t, "the server answers", func() bool { return e.Health() == nil })
 }
 
-func TestNothingIsPublishedBeforeAllWasSeen(t *testing.T) {
+func TestNoJobsArePublishedBeforeSync(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
 	s.Set("podmonitors", podMonitor(t, "m", webPort))
 	s.Deny("pods", http.StatusInternalServerError)
-	e, got := start(t, Config{Kind: PodMonitors, API: s.Config(), SyncTimeout: time.Millisecond})
+	e, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config(), SyncTimeout: time.Millisecond})
 	eventually(t, "the refusal is seen", func() bool {
 		err := e.Health()
 		return err != nil && strings.Contains(err.Error(), "list pods in namespace shop: ")
@@ -318,9 +318,9 @@ func TestNothingIsPublishedBeforeAllWasSeen(t *testing.T) {
 	if e.Synced() || got.count() > 0 {
 		t.Error("published before pods were seen")
 	}
-	s.Set("pods", pod("a", "10.0.0.1", nil))
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
 	s.Deny("pods", 0)
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
 	eventually(t, "synced", e.Synced)
 	if n := got.count(); n != 1 {
 		t.Errorf("%d lists; the first must be whole", n)
@@ -328,15 +328,15 @@ func TestNothingIsPublishedBeforeAllWasSeen(t *testing.T) {
 }
 
 // What an account may not see is not waited for, and named.
-func TestDenialIsNamedAndDoesNotHoldUpOthers(t *testing.T) {
+func TestDenialIsReportedAndDoesNotBlockOtherObjects(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
 	s.Deny("nodes", http.StatusForbidden)
-	s.Set("pods", pod("a", "10.0.0.1", nil))
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
 	s.Set("podmonitors", podMonitor(t, "m", webPort))
 	s.Set("podmonitors", podMonitor(t, "n", `{selector: {}, attachMetadata: {node: true}, podMetricsEndpoints: [{port: web}]}`))
-	e, got := start(t, Config{Kind: PodMonitors, API: s.Config()})
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\npodMonitor/shop/n/0\n")
+	e, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\npodMonitor/shop/n/0\n")
 	for _, err := range []error{e.Health(), e.Objects()[1].Err} {
 		if err == nil || !strings.Contains(err.Error(), "list nodes: ") || !strings.Contains(err.Error(), "allow it in a role") {
 			t.Errorf("got %v", err)
@@ -347,32 +347,32 @@ func TestDenialIsNamedAndDoesNotHoldUpOthers(t *testing.T) {
 	}
 	s.Set("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}})
 	s.Deny("nodes", 0)
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\npodMonitor/shop/n/0\n\t10.0.0.1:8080 job=shop/n instance=10.0.0.1:8080\n")
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\npodMonitor/shop/n/0\n\t10.0.0.1:8080 job=shop/n instance=10.0.0.1:8080\n")
 }
 
 // A monitor that looks elsewhere keeps its targets until it has looked.
-func TestTargetsStayUntilOthersWereSeen(t *testing.T) {
+func TestOldTargetsStayUntilNewSourcesSync(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	s.Set("pods", pod("a", "10.0.0.1", nil))
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
 	s.Set("podmonitors", podMonitor(t, "m", webPort))
-	_, got := start(t, Config{Kind: PodMonitors, API: s.Config()})
-	one := got.until(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
+	_, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	one := got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
 	s.Deny("pods", http.StatusInternalServerError)
 	s.Set("podmonitors", podMonitor(t, "m", `{selector: {}, namespaceSelector: {matchNames: [shop, attic]}, podMetricsEndpoints: [{port: metrics}]}`))
-	eventually(t, "the change is seen", func() bool { jobs, _ := got.last(); return jobs[0].Scrape != one[0].Scrape })
+	eventually(t, "the change is seen", func() bool { jobs, _ := got.lastJobs(); return jobs[0].Scrape != one[0].Scrape })
 	s.Deny("pods", 0)
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.1:9090 job=shop/m instance=10.0.0.1:9090\n")
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:9090 job=shop/m instance=10.0.0.1:9090\n")
 	for _, jobs := range got.lists {
 		if len(jobs[0].Targets) != 1 {
-			t.Errorf("a list had no targets:\n%s", show(jobs))
+			t.Errorf("a list had no targets:\n%s", formatJobs(jobs))
 		}
 	}
 }
 
-func TestClientThatCannotBeMadeIsNamed(t *testing.T) {
+func TestClientSetupErrorIsReported(t *testing.T) {
 	t.Parallel()
-	e, _ := start(t, Config{Kind: PodMonitors, API: &rest.Config{Host: "http://\x00"}})
+	e, _ := startEngine(t, Config{Kind: PodMonitors, API: &rest.Config{Host: "http://\x00"}})
 	eventually(t, "it is named", func() bool {
 		err := e.Health()
 		return err != nil && strings.Contains(err.Error(), "set up Kubernetes client")
@@ -394,11 +394,11 @@ func TestConfigIsChecked(t *testing.T) {
 	f(full, "default scrape timeout 1m0s is greater than the default scrape interval 1s")
 }
 
-func TestMissingDefinitionIsNamed(t *testing.T) {
+func TestMissingCRDIsReported(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
 	s.Deny("podmonitors", http.StatusNotFound)
-	e, _ := start(t, Config{Kind: PodMonitors, API: s.Config()})
+	e, _ := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
 	eventually(t, "it is named", func() bool {
 		err := e.Health()
 		return err != nil && strings.Contains(err.Error(), "list podmonitors: ")
@@ -415,8 +415,8 @@ func TestOneWatchForAllMonitors(t *testing.T) {
 	for i := range 50 {
 		s.Set("podmonitors", podMonitor(t, fmt.Sprintf("m%02d", i), webPort))
 	}
-	_, got := start(t, Config{Kind: PodMonitors, API: s.Config()})
-	eventually(t, "all jobs", func() bool { jobs, _ := got.last(); return len(jobs) == 50 })
+	_, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	eventually(t, "all jobs", func() bool { jobs, _ := got.lastJobs(); return len(jobs) == 50 })
 	if n := s.Asked("list", "pods"); n != 1 {
 		t.Errorf("pods were listed %d times", n)
 	}
@@ -426,18 +426,18 @@ func TestExpiredVersionIsListedAgain(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
 	s.Set("podmonitors", podMonitor(t, "m", webPort))
-	_, got := start(t, Config{Kind: PodMonitors, API: s.Config()})
-	got.until(t, "podMonitor/shop/m/0\n")
-	s.Set("pods", pod("a", "10.0.0.1", nil))
+	_, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
+	got.awaitJobs(t, "podMonitor/shop/m/0\n")
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
 	s.Expire()
-	got.until(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
+	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
 }
 
 // Objects that are not selected, and rules of the component.
 func TestSelectorsAndRulesOfTheComponent(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	s.Set("pods", pod("a", "10.0.0.1", nil))
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
 	mine := podMonitor(t, "mine", webPort)
 	mine.Labels = map[string]string{"team": "a"}
 	other := podMonitor(t, "other", webPort)
@@ -453,23 +453,23 @@ func TestSelectorsAndRulesOfTheComponent(t *testing.T) {
 	rule := relabel.DefaultRelabelConfig
 	rule.TargetLabel, rule.Replacement = "instance", "mine"
 	cfg := Config{Kind: PodMonitors, API: s.Config(), Namespaces: []string{"shop", "cellar"}, Selector: selector, Rules: []*relabel.Config{&rule}}
-	e, got := start(t, cfg)
-	one := got.until(t, "podMonitor/shop/mine/0\n\t10.0.0.1:8080 job=shop/mine instance=mine\n")
+	e, got := startEngine(t, cfg)
+	one := got.awaitJobs(t, "podMonitor/shop/mine/0\n\t10.0.0.1:8080 job=shop/mine instance=mine\n")
 
 	// A change of the configuration that means the same leaves jobs as they are.
-	cfg.Namespaces, cfg.Publish, cfg.Log = []string{"cellar", "shop"}, got.take, slog.New(slog.DiscardHandler)
+	cfg.Namespaces, cfg.Publish, cfg.Log = []string{"cellar", "shop"}, got.recordJobs, slog.New(slog.DiscardHandler)
 	if err := e.Update(cfg); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "another list", func() bool { return got.count() == 2 })
-	if two, _ := got.last(); one[0] != two[0] {
+	if two, _ := got.lastJobs(); one[0] != two[0] {
 		t.Error("the same job is another after an update")
 	}
 	cfg.Selector = nil
 	if err := e.Update(cfg); err != nil {
 		t.Fatal(err)
 	}
-	got.until(t, "podMonitor/shop/mine/0\n\t10.0.0.1:8080 job=shop/mine instance=mine\n"+
+	got.awaitJobs(t, "podMonitor/shop/mine/0\n\t10.0.0.1:8080 job=shop/mine instance=mine\n"+
 		"podMonitor/shop/other/0\n\t10.0.0.1:8080 job=shop/other instance=mine\n")
 }
 
@@ -478,7 +478,7 @@ func TestSelectorsAndRulesOfTheComponent(t *testing.T) {
 func TestServiceMonitors(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	a := pod("a", "10.0.0.1", nil)
+	a := newPod("a", "10.0.0.1", nil)
 	s.Set("pods", a)
 	meta := metav1.ObjectMeta{Namespace: "shop", Name: "web", Labels: map[string]string{"app": "web"}}
 	both := corev1.IPFamilyPolicyPreferDualStack
@@ -497,10 +497,10 @@ func TestServiceMonitors(t *testing.T) {
 		s.Set("endpointslices", &discoveryv1.EndpointSlice{ObjectMeta: slice, AddressType: family, Ports: []discoveryv1.EndpointPort{{Name: &name, Port: &port}},
 			Endpoints: []discoveryv1.Endpoint{{Addresses: []string{address}, TargetRef: ref, Conditions: discoveryv1.EndpointConditions{Ready: &ready}}}})
 	}
-	s.Set("servicemonitors", parse(t, &monitoringv1.ServiceMonitor{}, "m", `{selector: {matchLabels: {app: web}}, endpoints: [{port: web}]}`))
+	s.Set("servicemonitors", parseObject(t, &monitoringv1.ServiceMonitor{}, "m", `{selector: {matchLabels: {app: web}}, endpoints: [{port: web}]}`))
 	for _, role := range []string{"", "endpointslice"} {
-		_, got := start(t, Config{Kind: ServiceMonitors, API: s.Config(), Role: role})
-		got.until(t, "serviceMonitor/shop/m/0\n\t10.0.0.1:8080 job=web instance=10.0.0.1:8080\n")
+		_, got := startEngine(t, Config{Kind: ServiceMonitors, API: s.Config(), Role: role})
+		got.awaitJobs(t, "serviceMonitor/shop/m/0\n\t10.0.0.1:8080 job=web instance=10.0.0.1:8080\n")
 	}
 }
 
@@ -514,22 +514,22 @@ func TestProbes(t *testing.T) {
 			HTTP: &networkingv1.HTTPIngressRuleValue{Paths: []networkingv1.HTTPIngressPath{{Path: "/", PathType: &path}}},
 		}}}},
 	})
-	s.Set("probes", parse(t, &monitoringv1.Probe{}, "static", `{prober: {url: "p:9115"}, targets: {staticConfig: {static: [b, a]}}}`))
-	s.Set("probes", parse(t, &monitoringv1.Probe{}, "ingress", `{prober: {url: "p:9115"}, targets: {ingress: {selector: {}}}}`))
-	_, got := start(t, Config{Kind: Probes, API: s.Config()})
-	got.until(t, "probe/shop/ingress\n\tp:9115 job=probe/shop/ingress instance=http://shop.example/\n"+
+	s.Set("probes", parseObject(t, &monitoringv1.Probe{}, "static", `{prober: {url: "p:9115"}, targets: {staticConfig: {static: [b, a]}}}`))
+	s.Set("probes", parseObject(t, &monitoringv1.Probe{}, "ingress", `{prober: {url: "p:9115"}, targets: {ingress: {selector: {}}}}`))
+	_, got := startEngine(t, Config{Kind: Probes, API: s.Config()})
+	got.awaitJobs(t, "probe/shop/ingress\n\tp:9115 job=probe/shop/ingress instance=http://shop.example/\n"+
 		"probe/shop/static\n\tp:9115 job=probe/shop/static instance=a\n\tp:9115 job=probe/shop/static instance=b\n")
 }
 
 func TestScrapeConfigs(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
-	s.Set("pods", pod("a", "10.0.0.1", nil))
-	s.Set("scrapeconfigs", parse(t, &monitoringv1alpha1.ScrapeConfig{}, "static", `{staticConfigs: [{targets: ["a:1", "b:2"], labels: {job: j}}, {targets: ["c:3"]}]}`))
-	s.Set("scrapeconfigs", parse(t, &monitoringv1alpha1.ScrapeConfig{}, "pods", `{kubernetesSDConfigs: [{role: Pod, namespaces: {names: [shop, attic]}}]}`))
-	s.Set("scrapeconfigs", parse(t, &monitoringv1alpha1.ScrapeConfig{}, "ec2", `{ec2SDConfigs: [{region: eu}]}`))
-	e, got := start(t, Config{Kind: ScrapeConfigs, API: s.Config()})
-	got.until(t, strings.Join([]string{
+	s.Set("pods", newPod("a", "10.0.0.1", nil))
+	s.Set("scrapeconfigs", parseObject(t, &monitoringv1alpha1.ScrapeConfig{}, "static", `{staticConfigs: [{targets: ["a:1", "b:2"], labels: {job: j}}, {targets: ["c:3"]}]}`))
+	s.Set("scrapeconfigs", parseObject(t, &monitoringv1alpha1.ScrapeConfig{}, "pods", `{kubernetesSDConfigs: [{role: Pod, namespaces: {names: [shop, attic]}}]}`))
+	s.Set("scrapeconfigs", parseObject(t, &monitoringv1alpha1.ScrapeConfig{}, "ec2", `{ec2SDConfigs: [{region: eu}]}`))
+	e, got := startEngine(t, Config{Kind: ScrapeConfigs, API: s.Config()})
+	got.awaitJobs(t, strings.Join([]string{
 		"scrapeConfig/shop/pods/kubernetes/0",
 		"\t10.0.0.1:8080 job=scrapeConfig/shop/pods/kubernetes/0 instance=10.0.0.1:8080",
 		"\t10.0.0.1:9090 job=scrapeConfig/shop/pods/kubernetes/0 instance=10.0.0.1:9090",

@@ -29,14 +29,14 @@ func TestTargetsOfServicesFollowTheirPods(t *testing.T) {
 		slice.Labels = map[string]string{discoveryv1.LabelServiceName: "web"}
 		s.Set("endpointslices", &discoveryv1.EndpointSlice{ObjectMeta: slice, AddressType: "IPv4", Ports: []discoveryv1.EndpointPort{{Name: &name, Port: &port}},
 			Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.0.0.1"}, TargetRef: ref, Conditions: discoveryv1.EndpointConditions{Ready: &ready}}}})
-		s.Set("servicemonitors", parse(t, &monitoringv1.ServiceMonitor{}, "m", `{selector: {}, endpoints: [{port: web, relabelings: [{sourceLabels: [__meta_kubernetes_pod_name, __meta_kubernetes_pod_label_role], targetLabel: job}]}]}`))
-		_, got := start(t, Config{Kind: ServiceMonitors, API: s.Config(), Role: role})
+		s.Set("servicemonitors", parseObject(t, &monitoringv1.ServiceMonitor{}, "m", `{selector: {}, endpoints: [{port: web, relabelings: [{sourceLabels: [__meta_kubernetes_pod_name, __meta_kubernetes_pod_label_role], targetLabel: job}]}]}`))
+		_, got := startEngine(t, Config{Kind: ServiceMonitors, API: s.Config(), Role: role})
 		f := func(job string) {
 			t.Helper()
-			got.until(t, "serviceMonitor/shop/m/0\n\t10.0.0.1:8080 job="+job+" instance=10.0.0.1:8080\n")
+			got.awaitJobs(t, "serviceMonitor/shop/m/0\n\t10.0.0.1:8080 job="+job+" instance=10.0.0.1:8080\n")
 		}
 		f(";")
-		a := pod("a", "10.0.0.1", nil)
+		a := newPod("a", "10.0.0.1", nil)
 		a.Labels = map[string]string{"role": "replica"}
 		s.Set("pods", a)
 		f("a;replica")

@@ -32,7 +32,7 @@ type relabeller struct {
 	builder  *labels.Builder
 	defaults []labels.Label // of targets that have none of their own
 	rules    []*relabel.Config
-	filter   filter // of the rules, those that can be asked first
+	filter   earlyFilter // of the rules, those that can be asked first
 
 	// interval and timeout are the defaults, which are known to fit.
 	interval, timeout string
@@ -41,7 +41,7 @@ type relabeller struct {
 // newRelabeller returns the relabeller of a scrape configuration.
 func newRelabeller(c *config.ScrapeConfig) *relabeller {
 	r := &relabeller{
-		builder: labels.NewBuilder(labels.EmptyLabels()), rules: c.RelabelConfigs, filter: newFilter(c.RelabelConfigs),
+		builder: labels.NewBuilder(labels.EmptyLabels()), rules: c.RelabelConfigs, filter: newEarlyFilter(c.RelabelConfigs),
 		interval: c.ScrapeInterval.String(), timeout: c.ScrapeTimeout.String(),
 	}
 	add := func(name, value string) { r.defaults = append(r.defaults, labels.Label{Name: name, Value: value}) }
@@ -61,31 +61,31 @@ func newRelabeller(c *config.ScrapeConfig) *relabeller {
 	return r
 }
 
-// group returns the targets of a group that are left after the rules, and what
+// relabelGroup returns the targets of a group that are left after the rules, and what
 // is wrong with the first of those that cannot be scraped.
-func (r *relabeller) group(g *sources.Group) (out []Target, wrong error) {
-	single, kept := r.filter.group(g)
+func (r *relabeller) relabelGroup(g *sources.Group) (out []Target, firstErr error) {
+	targetFilter, kept := r.filter.applyToGroup(g)
 	if !kept {
 		return nil, nil
 	}
-	missing := r.missing(g.Shared)
+	missing := r.missingDefaults(g.Shared)
 	for _, own := range g.Targets {
-		if single.drop(g.Shared, own) {
+		if targetFilter.dropsTarget(g.Shared, own) {
 			continue
 		}
-		final, err := r.target(g.Shared, own, missing)
+		final, err := r.relabelTarget(g.Shared, own, missing)
 		switch {
 		case err == nil:
 			out = append(out, Target{Labels: final, Own: own, Shared: g.Shared})
-		case !errors.Is(err, errDropped) && wrong == nil:
-			wrong = err
+		case !errors.Is(err, errDropped) && firstErr == nil:
+			firstErr = err
 		}
 	}
-	return out, wrong
+	return out, firstErr
 }
 
-// missing returns the defaults that a group does not have.
-func (r *relabeller) missing(shared labels.Labels) []labels.Label {
+// missingDefaults returns the defaults that a group does not have.
+func (r *relabeller) missingDefaults(shared labels.Labels) []labels.Label {
 	out := make([]labels.Label, 0, len(r.defaults))
 	for _, l := range r.defaults {
 		if !shared.Has(l.Name) {
@@ -95,9 +95,9 @@ func (r *relabeller) missing(shared labels.Labels) []labels.Label {
 	return out
 }
 
-// target returns the final labels of one target, errDropped, or why it cannot
+// relabelTarget returns the final labels of one target, errDropped, or why it cannot
 // be scraped. The defaults are those that shared does not have.
-func (r *relabeller) target(shared, own labels.Labels, defaults []labels.Label) (telemetry.Labels, error) {
+func (r *relabeller) relabelTarget(shared, own labels.Labels, defaults []labels.Label) (telemetry.Labels, error) {
 	b := r.builder
 	b.Reset(shared)
 	for _, l := range defaults {
@@ -107,7 +107,7 @@ func (r *relabeller) target(shared, own labels.Labels, defaults []labels.Label) 
 	if !relabel.ProcessBuilder(b, r.rules...) {
 		return telemetry.Labels{}, errDropped
 	}
-	if err := r.check(b); err != nil {
+	if err := r.validateTarget(b); err != nil {
 		return telemetry.Labels{}, err
 	}
 	location := owner.FindLocation(b.Range)
@@ -115,7 +115,7 @@ func (r *relabeller) target(shared, own labels.Labels, defaults []labels.Label) 
 		location.Host, location.IsPod = host, true
 	}
 	b.Range(func(l labels.Label) {
-		if strings.HasPrefix(l.Name, model.ReservedLabelPrefix) && !says(l.Name) {
+		if strings.HasPrefix(l.Name, model.ReservedLabelPrefix) && !isScrapeSetting(l.Name) {
 			b.Del(l.Name)
 		}
 	})
@@ -126,9 +126,9 @@ func (r *relabeller) target(shared, own labels.Labels, defaults []labels.Label) 
 	return b.Labels().Copy(), nil // the builder leaves room for the deleted labels
 }
 
-// says reports whether a label that begins with two underscores says how to
+// isScrapeSetting reports whether a label that begins with two underscores says how to
 // scrape.
-func says(name string) bool {
+func isScrapeSetting(name string) bool {
 	switch name {
 	case model.AddressLabel, model.SchemeLabel, model.MetricsPathLabel, model.ScrapeIntervalLabel, model.ScrapeTimeoutLabel,
 		nhcbLabel, classicLabel, nativeLabel:
@@ -137,8 +137,8 @@ func says(name string) bool {
 	return strings.HasPrefix(name, model.ParamLabelPrefix)
 }
 
-// check reports why a target with these labels cannot be scraped.
-func (r *relabeller) check(b *labels.Builder) error {
+// validateTarget reports why a target with these labels cannot be scraped.
+func (r *relabeller) validateTarget(b *labels.Builder) error {
 	addr := b.Get(model.AddressLabel)
 	if addr == "" {
 		return errors.New("a target has no address")
@@ -146,15 +146,15 @@ func (r *relabeller) check(b *labels.Builder) error {
 	if err := config.CheckTargetAddress(model.LabelValue(addr)); err != nil {
 		return err
 	}
-	every, patience := b.Get(model.ScrapeIntervalLabel), b.Get(model.ScrapeTimeoutLabel)
-	if every == r.interval && patience == r.timeout {
+	intervalText, timeoutText := b.Get(model.ScrapeIntervalLabel), b.Get(model.ScrapeTimeoutLabel)
+	if intervalText == r.interval && timeoutText == r.timeout {
 		return nil
 	}
-	interval, err := model.ParseDuration(every)
+	interval, err := model.ParseDuration(intervalText)
 	if err != nil {
 		return fmt.Errorf("read scrape interval of target %s: %w", addr, err)
 	}
-	timeout, err := model.ParseDuration(patience)
+	timeout, err := model.ParseDuration(timeoutText)
 	if err != nil {
 		return fmt.Errorf("read scrape timeout of target %s: %w", addr, err)
 	}

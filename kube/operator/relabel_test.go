@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 
-// scrapeOf reads a scrape configuration with defaults applied.
-func scrapeOf(t testing.TB, text string) *config.ScrapeConfig {
+// parseScrapeConfig reads a scrape configuration with defaults applied.
+func parseScrapeConfig(t testing.TB, text string) *config.ScrapeConfig {
 	t.Helper()
 	c := &config.ScrapeConfig{}
 	if err := yaml.UnmarshalStrict([]byte("{job_name: j, "+text+"}"), c); err != nil {
@@ -26,11 +26,11 @@ func scrapeOf(t testing.TB, text string) *config.ScrapeConfig {
 	return c
 }
 
-func TestTargetsAreWhatTheRulesLeave(t *testing.T) {
+func TestRelabellingProducesFinalTargets(t *testing.T) {
 	f := func(rules string, shared, own labels.Labels, want string) {
 		t.Helper()
-		r := newRelabeller(scrapeOf(t, "params: {a: [b]}, relabel_configs: ["+rules+"]"))
-		out, err := r.group(&sources.Group{Shared: shared, Targets: []labels.Labels{own}})
+		r := newRelabeller(parseScrapeConfig(t, "params: {a: [b]}, relabel_configs: ["+rules+"]"))
+		out, err := r.relabelGroup(&sources.Group{Shared: shared, Targets: []labels.Labels{own}})
 		got := fmt.Sprint(err)
 		if len(out) > 0 {
 			got = ""
@@ -67,8 +67,8 @@ func TestTargetsAreWhatTheRulesLeave(t *testing.T) {
 func TestFilterPassesRulesThatCopyLabels(t *testing.T) {
 	f := func(regex string, want int) {
 		t.Helper()
-		c := scrapeOf(t, "relabel_configs: [{action: labelmap, regex: "+regex+"}, {action: keep, source_labels: [__meta_x], regex: 1}]")
-		if got := len(newFilter(c.RelabelConfigs)); got != want {
+		c := parseScrapeConfig(t, "relabel_configs: [{action: labelmap, regex: "+regex+"}, {action: keep, source_labels: [__meta_x], regex: 1}]")
+		if got := len(newEarlyFilter(c.RelabelConfigs)); got != want {
 			t.Errorf("%s: %d rules are asked first; want %d", regex, got, want)
 		}
 	}
@@ -83,7 +83,7 @@ func TestFilterPassesRulesThatCopyLabels(t *testing.T) {
 
 // Asking some rules first changes nothing: with seeded rules and targets, the
 // filter drops nothing that the rules keep.
-func TestFilterDropsOnlyWhatRulesDrop(t *testing.T) {
+func TestEarlyFilterAgreesWithFullRelabelling(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	pick := func(s ...string) string { return s[rnd.IntN(len(s))] }
 	dropped := 0
@@ -99,7 +99,7 @@ func TestFilterDropsOnlyWhatRulesDrop(t *testing.T) {
 		}
 		text += pick("", "{action: labelmap, regex: __meta_(.), replacement: __meta_b}, {action: keep, source_labels: [__meta_b], regex: 1}",
 			"{action: labeldrop, regex: __meta_a}, {action: drop, source_labels: [__meta_a], regex: 1}")
-		c := scrapeOf(t, "relabel_configs: ["+text+"]")
+		c := parseScrapeConfig(t, "relabel_configs: ["+text+"]")
 		r := newRelabeller(c)
 		for range 5 {
 			g := &sources.Group{Shared: labels.FromStrings("__meta_a", pick("1", "2"), "c", pick("1", "c"))}
@@ -110,7 +110,7 @@ func TestFilterDropsOnlyWhatRulesDrop(t *testing.T) {
 				}
 				g.Targets = append(g.Targets, own)
 			}
-			got, err := r.group(g)
+			got, err := r.relabelGroup(g)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -17,7 +17,7 @@ func TestChangedJobsEqualTheirPods(t *testing.T) {
 			t.Parallel()
 			s, random := kubefake.Start(t), rand.New(rand.NewPCG(1, 2))
 			s.Set("podmonitors", podMonitor(t, "m", webPort))
-			_, got := start(t, Config{Kind: PodMonitors, API: s.Config(), ReusesTargets: reuses})
+			_, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config(), ReusesTargets: reuses})
 			pods, lists := map[int]bool{}, map[string][]*Job{}
 			for range 30 {
 				if n := 1 + random.IntN(9); pods[n] {
@@ -25,7 +25,7 @@ func TestChangedJobsEqualTheirPods(t *testing.T) {
 					s.Delete("pods", "shop", fmt.Sprint(n))
 				} else {
 					pods[n] = true
-					s.Set("pods", pod(fmt.Sprint(n), fmt.Sprint("10.0.0.", n), nil))
+					s.Set("pods", newPod(fmt.Sprint(n), fmt.Sprint("10.0.0.", n), nil))
 				}
 				want := "podMonitor/shop/m/0\n"
 				for _, n := range slices.Sorted(maps.Keys(pods)) {
@@ -34,13 +34,13 @@ func TestChangedJobsEqualTheirPods(t *testing.T) {
 				eventually(t, want, func() bool {
 					got.mu.Lock() // keeps the next Publish from returning
 					defer got.mu.Unlock()
-					return len(got.lists) > 0 && show(got.lists[len(got.lists)-1]) == want
+					return len(got.lists) > 0 && formatJobs(got.lists[len(got.lists)-1]) == want
 				})
-				lists[want], _ = got.last()
+				lists[want], _ = got.lastJobs()
 			}
 			for want, jobs := range lists {
-				if !reuses && show(jobs) != want {
-					t.Errorf("a published list has changed to:\n%s", show(jobs))
+				if !reuses && formatJobs(jobs) != want {
+					t.Errorf("a published list has changed to:\n%s", formatJobs(jobs))
 				}
 			}
 		})

@@ -21,17 +21,17 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// A pace says how often jobs are brought up to date.
-type pace struct {
-	settle time.Duration // how long changes are gathered before
-	pause  time.Duration // least time between two times
-	look   time.Duration // how often it is asked whether everything was seen
+// A reconcileTiming says how often jobs are brought up to date.
+type reconcileTiming struct {
+	debounce    time.Duration // how long changes are gathered before
+	minInterval time.Duration // least time between two times
+	syncCheck   time.Duration // how often it is asked whether everything was seen
 }
 
-// defaultPace is gentle to those who take the lists, and fast enough for a pod
+// defaultTiming is gentle to those who take the lists, and fast enough for a pod
 // to be scraped in its first interval.
-func defaultPace() pace {
-	return pace{settle: 250 * time.Millisecond, pause: time.Second, look: 250 * time.Millisecond}
+func defaultTiming() reconcileTiming {
+	return reconcileTiming{debounce: 250 * time.Millisecond, minInterval: time.Second, syncCheck: 250 * time.Millisecond}
 }
 
 // An objectKey names an object.
@@ -44,28 +44,28 @@ type session struct {
 	conf       Config
 	set        *watch.Set
 	pool       *sources.Pool
-	book       *refs.Book
+	refCache   *refs.Book
 	translator *translate.Translator
 	leases     []*watch.Lease // of the objects, one for each namespace
 	wake       chan struct{}  // something has changed
-	ledger     *ledger
+	statuses   *statusStore
 
-	objects  map[objectKey]*object
-	tasks    map[string]*task       // by the name of the job
-	seen     keyindex.Index[uint64] // is kept only for its memory
-	complete bool                   // everything was seen once
+	objects map[objectKey]*objectState
+	tasks   map[string]*task       // by the name of the job
+	seen    keyindex.Index[uint64] // is kept only for its memory
+	synced  bool                   // everything was seen once
 
 	mu    sync.Mutex // guards the field below
 	dirty map[objectKey]bool
 }
 
-// An object is a custom resource with what it was translated to.
-type object struct {
-	refs    []translate.Ref
-	pending bool // something that it refers to was not read yet
-	tasks   []*task
-	err     error // why it has no tasks; nil: it has
-	at      time.Time
+// An objectState is a custom resource with what it was translated to.
+type objectState struct {
+	refs         []translate.Ref
+	pending      bool // something that it refers to was not read yet
+	tasks        []*task
+	err          error // why it has no tasks; nil: it has
+	translatedAt time.Time
 }
 
 // openSession returns a session that has asked nothing yet.
@@ -76,8 +76,8 @@ func openSession(e *Engine, cfg Config) (*session, error) {
 	}
 	s := &session{
 		engine: e, conf: cfg, set: set, wake: make(chan struct{}, 1),
-		ledger:  &ledger{records: map[objectKey]record{}},
-		objects: map[objectKey]*object{}, tasks: map[string]*task{}, dirty: map[objectKey]bool{},
+		statuses: &statusStore{records: map[objectKey]statusRecord{}},
+		objects:  map[objectKey]*objectState{}, tasks: map[string]*task{}, dirty: map[objectKey]bool{},
 		translator: translate.New(translate.Config{
 			Role: cfg.Role, Rules: cfg.Rules, FileAccess: cfg.FileAccess,
 			Interval: cfg.Scrape.Interval, Timeout: cfg.Scrape.Timeout, SampleLimit: cfg.Scrape.SampleLimit,
@@ -86,11 +86,11 @@ func openSession(e *Engine, cfg Config) (*session, error) {
 			BucketLimit:   cfg.Scrape.BucketLimit, BucketFactor: cfg.Scrape.BucketFactor,
 		}),
 	}
-	s.pool = sources.Open(set, e.discovery, cfg.Log, s.rouse)
+	s.pool = sources.Open(set, e.discovery, cfg.Log, s.requestReconcile)
 	if cfg.Sharing != nil {
 		s.pool.ShareDiscovery(cfg.API, cfg.Sharing)
 	}
-	s.book = refs.New(refs.From(set.Client()), s.rouse)
+	s.refCache = refs.New(refs.From(set.Client()), s.requestReconcile)
 	return s, nil
 }
 
@@ -100,8 +100,8 @@ func (s *session) close() {
 	s.set.Close()
 }
 
-// rouse makes run look at what has changed.
-func (s *session) rouse() {
+// requestReconcile makes run look at what has changed.
+func (s *session) requestReconcile() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -116,14 +116,14 @@ func (s *session) run(ctx context.Context, replaced <-chan struct{}) {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
-	wg.Go(func() { s.book.Run(ctx) })
-	s.follow()
-	pace := s.engine.pace
-	due := time.NewTimer(pace.settle)
+	wg.Go(func() { s.refCache.Run(ctx) })
+	s.watchObjects()
+	timing := s.engine.timing
+	due := time.NewTimer(timing.debounce)
 	defer due.Stop()
-	tick := time.NewTicker(pace.look)
+	tick := time.NewTicker(timing.syncCheck)
 	defer tick.Stop()
-	armed, done := true, time.Time{}
+	armed, lastReconcile := true, time.Time{}
 	for {
 		select {
 		case <-ctx.Done():
@@ -132,23 +132,23 @@ func (s *session) run(ctx context.Context, replaced <-chan struct{}) {
 			return
 		case <-s.wake:
 			if !armed {
-				due.Reset(max(pace.settle, pace.pause-time.Since(done)))
+				due.Reset(max(timing.debounce, timing.minInterval-time.Since(lastReconcile)))
 				armed = true
 			}
 		case <-due.C:
 			s.reconcile(ctx)
-			armed, done = false, time.Now()
+			armed, lastReconcile = false, time.Now()
 		case <-tick.C:
 			s.engine.metrics.watches.Set(float64(len(s.set.Watches())))
-			if !armed && (!s.complete && s.seenAll() || s.complete && s.holds()) {
-				s.finish()
+			if !armed && (!s.synced && s.isSynced() || s.synced && s.hasExpiredStaleTargets()) {
+				s.publishJobs()
 			}
 		}
 	}
 }
 
-// follow begins to watch the objects.
-func (s *session) follow() {
+// watchObjects begins to watch the objects.
+func (s *session) watchObjects() {
 	namespaces := s.conf.Namespaces
 	if len(namespaces) == 0 {
 		namespaces = []string{""}
@@ -161,14 +161,14 @@ func (s *session) follow() {
 		l := s.set.Lease(watch.Key{Resource: string(s.conf.Kind), Namespace: namespace, Label: label})
 		s.leases = append(s.leases, l)
 		_, err := l.AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc: s.touch,
+			AddFunc: s.markDirty,
 			UpdateFunc: func(before, obj any) {
 				// A list that is had anew tells all objects again.
 				if !sameVersion(before, obj) {
-					s.touch(obj)
+					s.markDirty(obj)
 				}
 			},
-			DeleteFunc: s.touch,
+			DeleteFunc: s.markDirty,
 		})
 		if err != nil {
 			panic(fmt.Sprintf("BUG: a watch that has begun refuses a reader: %v", err))
@@ -183,8 +183,8 @@ func sameVersion(before, after any) bool {
 	return ok && same && a.UID == b.UID && a.ResourceVersion == b.ResourceVersion
 }
 
-// touch notes that an object may have changed.
-func (s *session) touch(obj any) {
+// markDirty notes that an object may have changed.
+func (s *session) markDirty(obj any) {
 	name, err := cache.DeletionHandlingObjectToName(obj)
 	if err != nil {
 		return // it is no object
@@ -192,37 +192,37 @@ func (s *session) touch(obj any) {
 	s.mu.Lock()
 	s.dirty[objectKey{name.Namespace, name.Name}] = true
 	s.mu.Unlock()
-	s.rouse()
+	s.requestReconcile()
 }
 
 // reconcile brings the jobs up to date and publishes them.
 func (s *session) reconcile(ctx context.Context) {
-	began := time.Now()
-	for _, k := range s.changed() {
+	start := time.Now()
+	for _, k := range s.takeChangedObjects() {
 		if ctx.Err() != nil {
 			return
 		}
-		s.renew(k)
+		s.reconcileObject(k)
 	}
-	s.regroup()
-	s.book.Keep(s.refers())
-	if s.complete || s.seenAll() {
-		s.finish()
+	s.applyGroupChanges()
+	s.refCache.Keep(s.newRefFilter())
+	if s.synced || s.isSynced() {
+		s.publishJobs()
 	}
-	s.count()
-	s.engine.metrics.seconds.Observe(time.Since(began).Seconds())
+	s.updateObjectMetrics()
+	s.engine.metrics.seconds.Observe(time.Since(start).Seconds())
 }
 
-// changed returns the objects that have changed, and those that refer to what
+// takeChangedObjects returns the objects that have changed, and those that refer to what
 // has.
-func (s *session) changed() []objectKey {
+func (s *session) takeChangedObjects() []objectKey {
 	s.mu.Lock()
 	keys := maps.Clone(s.dirty)
 	clear(s.dirty)
 	s.mu.Unlock()
-	if news := s.book.Changed(); len(news) > 0 {
+	if changedRefs := s.refCache.Changed(); len(changedRefs) > 0 {
 		for k, o := range s.objects {
-			if slices.ContainsFunc(o.refs, func(r translate.Ref) bool { return slices.Contains(news, r) }) {
+			if slices.ContainsFunc(o.refs, func(r translate.Ref) bool { return slices.Contains(changedRefs, r) }) {
 				keys[k] = true
 			}
 		}
@@ -230,8 +230,8 @@ func (s *session) changed() []objectKey {
 	return slices.Collect(maps.Keys(keys))
 }
 
-// find returns an object as it is now; nil: there is none.
-func (s *session) find(k objectKey) *watch.Custom {
+// getObject returns an object as it is now; nil: there is none.
+func (s *session) getObject(k objectKey) *watch.Custom {
 	for _, l := range s.leases {
 		obj, ok, err := l.GetStore().GetByKey(k.namespace + "/" + k.name)
 		if err == nil && ok {
@@ -241,40 +241,40 @@ func (s *session) find(k objectKey) *watch.Custom {
 	return nil
 }
 
-// renew translates one object anew.
-func (s *session) renew(k objectKey) {
-	c := s.find(k)
+// reconcileObject translates one object anew.
+func (s *session) reconcileObject(k objectKey) {
+	c := s.getObject(k)
 	before := s.objects[k]
 	if before == nil {
-		before = &object{}
+		before = &objectState{}
 	}
 	if c == nil {
-		s.replace(before, nil)
+		s.replaceTasks(before, nil)
 		delete(s.objects, k)
-		s.ledger.drop(k)
+		s.statuses.remove(k)
 		return
 	}
-	o := &object{at: time.Now(), err: c.Err}
+	o := &objectState{translatedAt: time.Now(), err: c.Err}
 	var scrapes []*config.ScrapeConfig
 	if c.Err == nil {
-		scrapes = s.translate(c, o)
+		scrapes = s.translateObject(c, o)
 	}
 	if o.pending && len(before.tasks) > 0 {
 		// What it refers to was not read yet: it stays as it is.
 		o.tasks = before.tasks
 	} else {
-		o.tasks = s.plan(k, o, scrapes, before)
-		s.replace(before, o.tasks)
+		o.tasks = s.buildTasks(k, o, scrapes, before)
+		s.replaceTasks(before, o.tasks)
 	}
 	s.objects[k] = o
-	s.record(k, o)
+	s.recordStatus(k, o)
 }
 
-// translate returns the scrape configurations of a custom resource, and notes in
+// translateObject returns the scrape configurations of a custom resource, and notes in
 // o what it refers to and what is wrong.
-func (s *session) translate(c *watch.Custom, o *object) []*config.ScrapeConfig {
+func (s *session) translateObject(c *watch.Custom, o *objectState) []*config.ScrapeConfig {
 	res, err := s.translator.Translate(c.Object, func(r translate.Ref) (translate.Content, error) {
-		content, err := s.book.Lookup(r)
+		content, err := s.refCache.Lookup(r)
 		o.pending = o.pending || errors.Is(err, refs.ErrPending)
 		return content, err
 	})
@@ -282,9 +282,9 @@ func (s *session) translate(c *watch.Custom, o *object) []*config.ScrapeConfig {
 	return res.Scrapes
 }
 
-// plan returns the tasks of scrape configurations; those that before has are
+// buildTasks returns the tasks of scrape configurations; those that before has are
 // kept.
-func (s *session) plan(k objectKey, o *object, scrapes []*config.ScrapeConfig, before *object) []*task {
+func (s *session) buildTasks(k objectKey, o *objectState, scrapes []*config.ScrapeConfig, before *objectState) []*task {
 	var out []*task
 	for _, c := range scrapes {
 		i := slices.IndexFunc(before.tasks, func(t *task) bool { return t.scrape.JobName == c.JobName })
@@ -292,7 +292,7 @@ func (s *session) plan(k objectKey, o *object, scrapes []*config.ScrapeConfig, b
 			out = append(out, before.tasks[i])
 			continue
 		}
-		t, err := s.begin(k, c, before, i)
+		t, err := s.createTask(k, c, before, i)
 		if err != nil {
 			o.err = err
 			continue
@@ -302,12 +302,12 @@ func (s *session) plan(k objectKey, o *object, scrapes []*config.ScrapeConfig, b
 	return out
 }
 
-// begin returns a new task for c, which takes the place of the one at i of
+// createTask returns a new task for c, which takes the place of the one at i of
 // before, if there is one.
-func (s *session) begin(k objectKey, c *config.ScrapeConfig, before *object, i int) (*task, error) {
+func (s *session) createTask(k objectKey, c *config.ScrapeConfig, before *objectState, i int) (*task, error) {
 	// The sources of the task before are given back later: those that both
 	// want are not interrupted.
-	if i >= 0 && before.tasks[i].follows(c) {
+	if i >= 0 && before.tasks[i].hasSameDiscovery(c) {
 		t := newTask(k, c, before.tasks[i].sources)
 		before.tasks[i].sources = nil
 		return t, nil
@@ -323,8 +323,8 @@ func (s *session) begin(k objectKey, c *config.ScrapeConfig, before *object, i i
 	return t, nil
 }
 
-// replace makes next the tasks instead of those that before has.
-func (s *session) replace(before *object, next []*task) {
+// replaceTasks makes next the tasks instead of those that before has.
+func (s *session) replaceTasks(before *objectState, next []*task) {
 	for _, t := range before.tasks {
 		if !slices.Contains(next, t) {
 			delete(s.tasks, t.scrape.JobName)

@@ -22,23 +22,23 @@ import (
 // A task is a job in the making: what is known of its targets, source by source
 // and group by group, so that a group that changes is all that is looked at.
 type task struct {
-	object  objectKey
-	scrape  *config.ScrapeConfig
-	rules   *relabeller
-	sources []*sources.Source
-	filters []func(group string) bool // by source; see sources.Source.NewFilter
-	found   []targetlist.Table[ident] // by source, in their order
-	wrong   map[string]error          // by group: targets that cannot be scraped
-	stale   []Target                  // of the task before, until all sources were seen
-	extra   string                    // parameters beyond the first value of each
+	object      objectKey
+	scrape      *config.ScrapeConfig
+	rules       *relabeller
+	sources     []*sources.Source
+	filters     []func(group string) bool        // by source; see sources.Source.NewFilter
+	found       []targetlist.Table[hashedTarget] // by source, in their order
+	targetErrs  map[string]error                 // by group: targets that cannot be scraped
+	stale       []Target                         // of the task before, until all sources were seen
+	extraParams string                           // parameters beyond the first value of each
 
 	last     *Job     // as it was published; nil: it was not
 	replaced []Target // of the job before last, until the next list is published
 	spare    []Target // memory for the next job
 }
 
-// An ident is a target with the hash of what makes it another than others.
-type ident struct {
+// A hashedTarget is a target with the hash of what makes it another than others.
+type hashedTarget struct {
 	Target
 	hash uint64
 }
@@ -48,35 +48,35 @@ type ident struct {
 func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *task {
 	t := &task{
 		object: object, scrape: c, rules: newRelabeller(c), sources: from,
-		found: make([]targetlist.Table[ident], len(from)), wrong: map[string]error{}, extra: extraParams(c.Params),
+		found: make([]targetlist.Table[hashedTarget], len(from)), targetErrs: map[string]error{}, extraParams: encodeExtraParams(c.Params),
 	}
 	for i, s := range from {
 		t.filters = append(t.filters, s.NewFilter(c.ServiceDiscoveryConfigs))
 		for name, g := range s.All() {
-			t.take(i, name, g)
+			t.updateGroup(i, name, g)
 		}
 	}
 	return t
 }
 
-// take evaluates one group of one source; nil: it is gone.
-func (t *task) take(source int, name string, g *sources.Group) {
+// updateGroup evaluates one group of one source; nil: it is gone.
+func (t *task) updateGroup(source int, name string, g *sources.Group) {
 	if !t.filters[source](name) {
 		return
 	}
-	delete(t.wrong, name)
+	delete(t.targetErrs, name)
 	var targets []Target
 	if g != nil {
-		var wrong error
-		if targets, wrong = t.rules.group(g); wrong != nil {
-			t.wrong[name] = wrong
+		var err error
+		if targets, err = t.rules.relabelGroup(g); err != nil {
+			t.targetErrs[name] = err
 		}
 	}
-	t.found[source].Set(name, t.hash(nil, targets))
+	t.found[source].Set(name, t.appendHashed(nil, targets))
 }
 
-// seen reports whether all sources have looked at everything.
-func (t *task) seen() bool {
+// isSynced reports whether all sources have looked at everything.
+func (t *task) isSynced() bool {
 	for _, s := range t.sources {
 		if !s.Seen() {
 			return false
@@ -85,25 +85,25 @@ func (t *task) seen() bool {
 	return true
 }
 
-// firstWrong returns what is wrong with the targets of the first group that
+// firstTargetError returns what is wrong with the targets of the first group that
 // has such; nil: nothing is.
-func (t *task) firstWrong() error {
-	for _, name := range slices.Sorted(maps.Keys(t.wrong)) {
-		return t.wrong[name]
+func (t *task) firstTargetError() error {
+	for _, name := range slices.Sorted(maps.Keys(t.targetErrs)) {
+		return t.targetErrs[name]
 	}
 	return nil
 }
 
 // listTargets returns all targets in the order of sources and groups, and their number.
-func (t *task) listTargets() (all iter.Seq[ident], n int) {
-	if t.stale != nil && !t.seen() {
-		return slices.Values(t.hash(nil, t.stale)), len(t.stale)
+func (t *task) listTargets() (all iter.Seq[hashedTarget], n int) {
+	if t.stale != nil && !t.isSynced() {
+		return slices.Values(t.appendHashed(nil, t.stale)), len(t.stale)
 	}
 	t.stale = nil
 	for i := range t.found {
 		n += t.found[i].Len()
 	}
-	return func(yield func(ident) bool) {
+	return func(yield func(hashedTarget) bool) {
 		for i := range t.found {
 			for target := range t.found[i].All {
 				if !yield(target) {
@@ -114,18 +114,18 @@ func (t *task) listTargets() (all iter.Seq[ident], n int) {
 	}, n
 }
 
-// hash appends targets with their hashes. Its location, and how often and how long it is
+// appendHashed appends targets with their hashes. Its location, and how often and how long it is
 // scraped, do not make a target another one.
-func (t *task) hash(out []ident, list []Target) []ident {
+func (t *task) appendHashed(out []hashedTarget, list []Target) []hashedTarget {
 	var buf []byte
 	for _, target := range list {
 		var h uint64
 		h, buf = target.Labels.HashWithoutLabels(buf, classicLabel, nhcbLabel, owner.HostLabel, owner.PodHostLabel, owner.ZoneLabel,
 			model.ScrapeIntervalLabel, nativeLabel, model.ScrapeTimeoutLabel)
-		if t.extra != "" {
-			h ^= xxhash.Sum64String(t.extra)
+		if t.extraParams != "" {
+			h ^= xxhash.Sum64String(t.extraParams)
 		}
-		out = append(out, ident{target, h})
+		out = append(out, hashedTarget{target, h})
 	}
 	return out
 }
@@ -149,9 +149,9 @@ func (t *task) recycleTargets(unused []Target) {
 	t.spare = unused
 }
 
-// adopt makes t go on from a job of the same name that was published before,
+// adoptJob makes t go on from a job of the same name that was published before,
 // with its scrape configuration if that is the same.
-func (t *task) adopt(j *Job) {
+func (t *task) adoptJob(j *Job) {
 	if j == nil {
 		return
 	}
@@ -167,8 +167,8 @@ func sameTarget(a, b Target) bool {
 	return labels.Equal(a.Labels, b.Labels) && labels.Equal(a.Own, b.Own)
 }
 
-// extraParams returns the values of parameters that labels do not have.
-func extraParams(params url.Values) string {
+// encodeExtraParams returns the values of parameters that labels do not have.
+func encodeExtraParams(params url.Values) string {
 	rest := url.Values{}
 	for name, values := range params {
 		if len(values) > 1 {
@@ -178,17 +178,17 @@ func extraParams(params url.Values) string {
 	return rest.Encode()
 }
 
-// follows reports whether the sources of t are what c asks for.
-func (t *task) follows(c *config.ScrapeConfig) bool {
+// hasSameDiscovery reports whether the sources of t are what c asks for.
+func (t *task) hasSameDiscovery(c *config.ScrapeConfig) bool {
 	return reflect.DeepEqual(t.scrape.ServiceDiscoveryConfigs, c.ServiceDiscoveryConfigs)
 }
 
-// merge returns the jobs of tasks in the order of their names, and how many
+// buildJobs returns the jobs of tasks in the order of their names, and how many
 // targets were left out because an earlier one is equal. It overwrites seen.
-func merge(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Job, targets, duplicates int) {
+func buildJobs(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Job, targets, duplicates int) {
 	names := slices.Collect(maps.Keys(tasks))
 	sort.Strings(names)
-	lists, lengths, total := make([]iter.Seq[ident], len(names)), make([]int, len(names)), 0
+	lists, lengths, total := make([]iter.Seq[hashedTarget], len(names)), make([]int, len(names)), 0
 	for i, name := range names {
 		lists[i], lengths[i] = tasks[name].listTargets()
 		total += lengths[i]
@@ -196,16 +196,16 @@ func merge(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Job, t
 	seen.Reset(total)
 	for i, name := range names {
 		t := tasks[name]
-		mine := targetlist.ResetBuffer(t.spare, lengths[i])
+		unique := targetlist.ResetBuffer(t.spare, lengths[i])
 		for target := range lists[i] {
 			if !seen.Add(target.hash) {
 				duplicates++
 				continue
 			}
-			mine = append(mine, target.Target)
+			unique = append(unique, target.Target)
 		}
-		targets += len(mine)
-		jobs = append(jobs, t.updateJob(mine))
+		targets += len(unique)
+		jobs = append(jobs, t.updateJob(unique))
 	}
 	return jobs, targets, duplicates
 }

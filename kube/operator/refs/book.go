@@ -33,20 +33,20 @@ import (
 var ErrPending = errors.New("it was not read yet")
 
 const (
-	// every is the least time between two questions for the same thing.
-	every = 30 * time.Second
+	// minRefreshInterval is the least time between two questions for the same thing.
+	minRefreshInterval = 30 * time.Second
 
-	// pace is the least time between two questions again, for anything.
-	pace = 200 * time.Millisecond
+	// refreshSpacing is the least time between two questions again, for anything.
+	refreshSpacing = 200 * time.Millisecond
 
-	// retry is how soon a question is asked again that nobody answered.
-	retry = 5 * time.Second
+	// retryInterval is how soon a question is asked again that nobody answered.
+	retryInterval = 5 * time.Second
 
-	// workers is how many questions wait for their answers at a time.
-	workers = 4
+	// maxConcurrentRequests is how many questions wait for their answers at a time.
+	maxConcurrentRequests = 4
 
-	// patience is how long an answer may take.
-	patience = 15 * time.Second
+	// requestTimeout is how long an answer may take.
+	requestTimeout = 15 * time.Second
 )
 
 // An Ask asks the API server for a secret or config map. Its errors name what was
@@ -56,30 +56,30 @@ type Ask func(ctx context.Context, r translate.Ref) (translate.Content, error)
 // A Book holds the answers. Any number of goroutines may use it at the same
 // time.
 type Book struct {
-	question Ask
-	changed  func()
+	fetch    Ask
+	onChange func()
 	wake     chan struct{}
 
-	mu    sync.Mutex // guards the fields below
-	pages map[translate.Ref]*page
-	news  map[translate.Ref]bool // that have changed since Changed was asked
+	mu      sync.Mutex // guards the fields below
+	entries map[translate.Ref]*cacheEntry
+	dirty   map[translate.Ref]bool // that have changed since Changed was asked
 }
 
-// A page is what is known of one secret or config map.
-type page struct {
-	content translate.Content
-	err     error     // why there is no content
-	known   bool      // content or err is an answer
-	due     time.Time // when it is asked for again
-	asking  bool
+// A cacheEntry is what is known of one secret or config map.
+type cacheEntry struct {
+	content  translate.Content
+	err      error     // why there is no content
+	resolved bool      // content or err is an answer
+	due      time.Time // when it is asked for again
+	inFlight bool
 }
 
 // New returns an empty Book, which calls changed when Changed has something to
 // tell.
-func New(question Ask, changed func()) *Book {
+func New(fetch Ask, changed func()) *Book {
 	return &Book{
-		question: question, changed: changed, wake: make(chan struct{}, 1),
-		pages: map[translate.Ref]*page{}, news: map[translate.Ref]bool{},
+		fetch: fetch, onChange: changed, wake: make(chan struct{}, 1),
+		entries: map[translate.Ref]*cacheEntry{}, dirty: map[translate.Ref]bool{},
 	}
 }
 
@@ -88,24 +88,24 @@ func New(question Ask, changed func()) *Book {
 func (b *Book) Lookup(r translate.Ref) (translate.Content, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	p := b.pages[r]
-	if p == nil {
-		b.pages[r] = &page{}
-		b.rouse()
+	e := b.entries[r]
+	if e == nil {
+		b.entries[r] = &cacheEntry{}
+		b.wakeRun()
 		return translate.Content{}, ErrPending
 	}
-	if !p.known {
-		return translate.Content{}, errors.Join(ErrPending, p.err)
+	if !e.resolved {
+		return translate.Content{}, errors.Join(ErrPending, e.err)
 	}
-	return p.content, p.err
+	return e.content, e.err
 }
 
 // Changed returns what has changed since it was called last.
 func (b *Book) Changed() []translate.Ref {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	out := slices.Collect(maps.Keys(b.news))
-	clear(b.news)
+	out := slices.Collect(maps.Keys(b.dirty))
+	clear(b.dirty)
 	return out
 }
 
@@ -113,12 +113,12 @@ func (b *Book) Changed() []translate.Ref {
 func (b *Book) Keep(used func(translate.Ref) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	maps.DeleteFunc(b.pages, func(r translate.Ref, _ *page) bool { return !used(r) })
-	maps.DeleteFunc(b.news, func(r translate.Ref, _ bool) bool { return !used(r) })
+	maps.DeleteFunc(b.entries, func(r translate.Ref, _ *cacheEntry) bool { return !used(r) })
+	maps.DeleteFunc(b.dirty, func(r translate.Ref, _ bool) bool { return !used(r) })
 }
 
-// rouse makes Run look for what is due.
-func (b *Book) rouse() {
+// wakeRun makes Run look for what is due.
+func (b *Book) wakeRun() {
 	select {
 	case b.wake <- struct{}{}:
 	default:
@@ -129,9 +129,9 @@ func (b *Book) rouse() {
 func (b *Book) Run(ctx context.Context) {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
-	places := make(chan struct{}, workers)
+	semaphore := make(chan struct{}, maxConcurrentRequests)
 	for ctx.Err() == nil {
-		r, wait := b.next(time.Now())
+		r, wait := b.claimNextDue(time.Now())
 		if wait > 0 {
 			select {
 			case <-ctx.Done():
@@ -143,25 +143,25 @@ func (b *Book) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case places <- struct{}{}:
+		case semaphore <- struct{}{}:
 		}
 		wg.Go(func() {
-			defer func() { <-places; b.rouse() }()
-			b.ask(ctx, r)
+			defer func() { <-semaphore; b.wakeRun() }()
+			b.refreshEntry(ctx, r)
 		})
 	}
 }
 
-// next returns what is to be asked for now, or how long there is nothing.
-func (b *Book) next(now time.Time) (translate.Ref, time.Duration) {
+// claimNextDue returns what is to be asked for now, or how long there is nothing.
+func (b *Book) claimNextDue(now time.Time) (translate.Ref, time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	wait := every
-	for r, p := range b.pages {
-		switch left := p.due.Sub(now); {
-		case p.asking:
+	wait := minRefreshInterval
+	for r, e := range b.entries {
+		switch left := e.due.Sub(now); {
+		case e.inFlight:
 		case left <= 0:
-			p.asking = true
+			e.inFlight = true
 			return r, 0
 		default:
 			wait = min(wait, left)
@@ -170,36 +170,36 @@ func (b *Book) next(now time.Time) (translate.Ref, time.Duration) {
 	return translate.Ref{}, wait
 }
 
-// ask asks for r and notes the answer.
-func (b *Book) ask(ctx context.Context, r translate.Ref) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// refreshEntry asks for r and notes the answer.
+func (b *Book) refreshEntry(ctx context.Context, r translate.Ref) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	content, err := b.question(ctx, r)
+	content, err := b.fetch(ctx, r)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	p := b.pages[r]
-	if p == nil {
+	e := b.entries[r]
+	if e == nil {
 		return // nobody wants it any more
 	}
 	final := err == nil || apierrors.IsNotFound(err) || apierrors.IsForbidden(err)
-	p.asking, p.due = false, time.Now().Add(b.pauseLocked(final))
-	if p.known && !final {
+	e.inFlight, e.due = false, time.Now().Add(b.refreshDelayLocked(final))
+	if e.resolved && !final {
 		return
 	}
-	if p.known == final && sameError(p.err, err) && reflect.DeepEqual(p.content, content) {
+	if e.resolved == final && sameError(e.err, err) && reflect.DeepEqual(e.content, content) {
 		return
 	}
-	p.content, p.err, p.known = content, err, final
-	b.news[r] = true
-	b.changed()
+	e.content, e.err, e.resolved = content, err, final
+	b.dirty[r] = true
+	b.onChange()
 }
 
-// pauseLocked returns how long an answer holds; mu is held.
-func (b *Book) pauseLocked(final bool) time.Duration {
+// refreshDelayLocked returns how long an answer holds; mu is held.
+func (b *Book) refreshDelayLocked(final bool) time.Duration {
 	if !final {
-		return retry
+		return retryInterval
 	}
-	return max(every, time.Duration(len(b.pages))*pace)
+	return max(minRefreshInterval, time.Duration(len(b.entries))*refreshSpacing)
 }
 
 // sameError reports whether two errors say the same.

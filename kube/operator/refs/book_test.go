@@ -22,37 +22,37 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A server answers questions with what it is told to.
-type server struct {
-	mu     sync.Mutex
-	answer string
-	err    error
-	asked  int
+// A fakeServer answers questions with what it is told to.
+type fakeServer struct {
+	mu       sync.Mutex
+	value    string
+	err      error
+	requests int
 }
 
-func (s *server) ask(context.Context, translate.Ref) (translate.Content, error) {
+func (s *fakeServer) fetch(context.Context, translate.Ref) (translate.Content, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asked++
+	s.requests++
 	if s.err != nil {
 		return translate.Content{}, s.err
 	}
-	return translate.Content{Text: map[string]string{"k": s.answer}}, nil
+	return translate.Content{Text: map[string]string{"k": s.value}}, nil
 }
 
-func (s *server) set(answer string, err error) {
+func (s *fakeServer) setResponse(value string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answer, s.err = answer, err
+	s.value, s.err = value, err
 }
 
 var ref = translate.Ref{Namespace: "shop", Name: "c"}
 
-// run tests a Book, in time that jumps.
-func run(t *testing.T, f func(t *testing.T, s *server, b *Book)) {
+// runWithCache tests a Book, in time that jumps.
+func runWithCache(t *testing.T, f func(t *testing.T, s *fakeServer, b *Book)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &server{answer: "one"}
-		b := New(s.ask, func() {})
+		s := &fakeServer{value: "one"}
+		b := New(s.fetch, func() {})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { b.Run(ctx); close(done) }()
@@ -62,8 +62,8 @@ func run(t *testing.T, f func(t *testing.T, s *server, b *Book)) {
 	})
 }
 
-// expect checks what a Book knows of ref, and whether it says that it is news.
-func expect(t *testing.T, b *Book, want string, news bool) {
+// checkLookup checks what a Book knows of ref, and whether it says that it is news.
+func checkLookup(t *testing.T, b *Book, want string, wantChanged bool) {
 	t.Helper()
 	synctest.Wait()
 	c, err := b.Lookup(ref)
@@ -71,107 +71,107 @@ func expect(t *testing.T, b *Book, want string, news bool) {
 	if err != nil {
 		got = err.Error()
 	}
-	if changed := len(b.Changed()) > 0; got != want || changed != news {
-		t.Errorf("%q, news: %v; want %q, %v", got, changed, want, news)
+	if changed := len(b.Changed()) > 0; got != want || changed != wantChanged {
+		t.Errorf("%q, news: %v; want %q, %v", got, changed, want, wantChanged)
 	}
 }
 
-func TestAnswerIsPendingThenKnown(t *testing.T) {
-	run(t, func(t *testing.T, s *server, b *Book) {
+func TestLookupIsPendingUntilFetched(t *testing.T) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
 		if _, err := b.Lookup(ref); !errors.Is(err, ErrPending) {
 			t.Errorf("the first answer is %v", err)
 		}
-		expect(t, b, "one", true)
-		expect(t, b, "one", false)
+		checkLookup(t, b, "one", true)
+		checkLookup(t, b, "one", false)
 	})
 }
 
-func TestChangeIsSeen(t *testing.T) {
-	run(t, func(t *testing.T, s *server, b *Book) {
+func TestRefreshDetectsChange(t *testing.T) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
 		_, _ = b.Lookup(ref)
-		expect(t, b, "one", true)
-		s.set("two", nil)
-		time.Sleep(every)
-		expect(t, b, "two", true)
-		time.Sleep(every)
-		expect(t, b, "two", false)
+		checkLookup(t, b, "one", true)
+		s.setResponse("two", nil)
+		time.Sleep(minRefreshInterval)
+		checkLookup(t, b, "two", true)
+		time.Sleep(minRefreshInterval)
+		checkLookup(t, b, "two", false)
 	})
 }
 
-func TestServerThatIsSilentChangesNothing(t *testing.T) {
-	run(t, func(t *testing.T, s *server, b *Book) {
+func TestTransientErrorKeepsCachedContent(t *testing.T) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
 		_, _ = b.Lookup(ref)
-		expect(t, b, "one", true)
-		s.set("", errors.New("no route"))
-		time.Sleep(10 * every)
-		expect(t, b, "one", false)
-		s.set("two", nil)
-		time.Sleep(retry)
-		expect(t, b, "two", true)
+		checkLookup(t, b, "one", true)
+		s.setResponse("", errors.New("no route"))
+		time.Sleep(10 * minRefreshInterval)
+		checkLookup(t, b, "one", false)
+		s.setResponse("two", nil)
+		time.Sleep(retryInterval)
+		checkLookup(t, b, "two", true)
 	})
 }
 
-func TestFirstAnswerIsWaitedFor(t *testing.T) {
-	run(t, func(t *testing.T, s *server, b *Book) {
-		s.set("", errors.New("no route"))
+func TestLookupStaysPendingAfterTransientError(t *testing.T) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
+		s.setResponse("", errors.New("no route"))
 		_, _ = b.Lookup(ref)
 		synctest.Wait()
 		if _, err := b.Lookup(ref); !errors.Is(err, ErrPending) {
 			t.Errorf("got %v", err)
 		}
 		b.Changed()
-		s.set("one", nil)
-		time.Sleep(retry)
-		expect(t, b, "one", true)
+		s.setResponse("one", nil)
+		time.Sleep(retryInterval)
+		checkLookup(t, b, "one", true)
 	})
 }
 
-func TestRefusalsAreAnswers(t *testing.T) {
+func TestNotFoundAndForbiddenReplaceCachedContent(t *testing.T) {
 	resource := schema.GroupResource{Resource: "secrets"}
 	for _, err := range []error{apierrors.NewNotFound(resource, "c"), apierrors.NewForbidden(resource, "c", nil)} {
-		run(t, func(t *testing.T, s *server, b *Book) {
+		runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
 			_, _ = b.Lookup(ref)
-			expect(t, b, "one", true)
-			s.set("", err)
-			time.Sleep(every)
-			expect(t, b, err.Error(), true)
-			s.set("two", nil)
-			time.Sleep(every)
-			expect(t, b, "two", true)
+			checkLookup(t, b, "one", true)
+			s.setResponse("", err)
+			time.Sleep(minRefreshInterval)
+			checkLookup(t, b, err.Error(), true)
+			s.setResponse("two", nil)
+			time.Sleep(minRefreshInterval)
+			checkLookup(t, b, "two", true)
 		})
 	}
 }
 
-func TestWhatNobodyWantsIsForgotten(t *testing.T) {
-	run(t, func(t *testing.T, s *server, b *Book) {
+func TestUnusedReferencesAreEvicted(t *testing.T) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
 		_, _ = b.Lookup(ref)
-		expect(t, b, "one", true)
+		checkLookup(t, b, "one", true)
 		b.Keep(func(translate.Ref) bool { return false })
-		time.Sleep(10 * every)
-		if s.asked != 1 {
-			t.Errorf("asked %d times", s.asked)
+		time.Sleep(10 * minRefreshInterval)
+		if s.requests != 1 {
+			t.Errorf("asked %d times", s.requests)
 		}
 	})
 }
 
 // However many there are, the API server is asked five times a second at most,
 // after the first answers.
-func TestManyAreAskedForSlowly(t *testing.T) {
-	run(t, func(t *testing.T, s *server, b *Book) {
+func TestRefreshesAreRateLimited(t *testing.T) {
+	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
 		const n = 1000
 		for i := range n {
 			_, _ = b.Lookup(translate.Ref{Name: fmt.Sprint(i)})
 		}
 		synctest.Wait()
-		time.Sleep(2*n*pace + time.Second)
+		time.Sleep(2*n*refreshSpacing + time.Second)
 		synctest.Wait()
-		if s.asked < 2*n || s.asked > 4*n {
-			t.Errorf("%d were asked for %d times in twice their period", n, s.asked)
+		if s.requests < 2*n || s.requests > 4*n {
+			t.Errorf("%d were asked for %d times in twice their period", n, s.requests)
 		}
 	})
 }
 
-func TestFromAsksForOneByName(t *testing.T) {
+func TestFromFetchesByName(t *testing.T) {
 	s := kubefake.Start(t)
 	meta := metav1.ObjectMeta{Namespace: "shop", Name: "x"}
 	s.Set("secrets", &corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"k": []byte("v")}})
@@ -180,10 +180,10 @@ func TestFromAsksForOneByName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ask := From(client)
+	fetch := From(client)
 	f := func(r translate.Ref, want string) {
 		t.Helper()
-		c, err := ask(t.Context(), r)
+		c, err := fetch(t.Context(), r)
 		if got := fmt.Sprint(string(c.Bytes["k"]), c.Text["k"], err); got != want {
 			t.Errorf("%v gives %s; want %s", r, got, want)
 		}

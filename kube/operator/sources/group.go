@@ -17,9 +17,9 @@ type Group struct {
 
 // newGroup reads a group as discoverers send it.
 func newGroup(g *targetgroup.Group) *Group {
-	out := &Group{Shared: read(g.Labels), Targets: make([]labels.Labels, len(g.Targets))}
+	out := &Group{Shared: convertLabels(g.Labels), Targets: make([]labels.Labels, len(g.Targets))}
 	for i, t := range g.Targets {
-		out.Targets[i] = read(t)
+		out.Targets[i] = convertLabels(t)
 	}
 	// Some discoverers send targets in the order of a map.
 	slices.SortFunc(out.Targets, labels.Compare)
@@ -34,8 +34,8 @@ func (g *Group) equal(other *Group) bool {
 	return labels.Equal(g.Shared, other.Shared) && slices.EqualFunc(g.Targets, other.Targets, labels.Equal)
 }
 
-// read returns a label set without its empty labels, which mean nothing.
-func read(set model.LabelSet) labels.Labels {
+// convertLabels returns a label set without its empty labels, which mean nothing.
+func convertLabels(set model.LabelSet) labels.Labels {
 	b := labels.NewScratchBuilder(len(set))
 	for name, value := range set {
 		if value != "" {

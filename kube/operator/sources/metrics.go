@@ -16,8 +16,8 @@ type Metrics struct {
 	events   *prometheus.CounterVec // of objects of Kubernetes, by role and kind of event
 	refresh  sd.RefreshMetricsManager
 
-	mu   sync.Mutex // guards the field below
-	kind map[string]sd.DiscovererMetrics
+	mu          sync.Mutex // guards the field below
+	byMechanism map[string]sd.DiscovererMetrics
 }
 
 // NewMetrics registers the metrics that all discoverers have with reg, which
@@ -26,7 +26,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	if reg == nil {
 		reg = prometheus.NewRegistry()
 	}
-	m := &Metrics{registry: reg, refresh: sd.NewRefreshMetrics(reg), kind: map[string]sd.DiscovererMetrics{}}
+	m := &Metrics{registry: reg, refresh: sd.NewRefreshMetrics(reg), byMechanism: map[string]sd.DiscovererMetrics{}}
 	if err := m.refresh.Register(); err != nil {
 		return nil, fmt.Errorf("register refresh metrics: %w", err)
 	}
@@ -40,12 +40,12 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	return m, nil
 }
 
-// of returns the metrics of the discoverers of a kind. Those of other API servers
+// forMechanism returns the metrics of the discoverers of a kind. Those of other API servers
 // than the one of the component are not shown: their names are taken.
-func (m *Metrics) of(c sd.Config) (sd.DiscovererMetrics, error) {
+func (m *Metrics) forMechanism(c sd.Config) (sd.DiscovererMetrics, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if known := m.kind[c.Name()]; known != nil {
+	if known := m.byMechanism[c.Name()]; known != nil {
 		return known, nil
 	}
 	reg := m.registry
@@ -56,6 +56,6 @@ func (m *Metrics) of(c sd.Config) (sd.DiscovererMetrics, error) {
 	if err := out.Register(); err != nil {
 		return nil, fmt.Errorf("register discovery metrics: %w", err)
 	}
-	m.kind[c.Name()] = out
+	m.byMechanism[c.Name()] = out
 	return out, nil
 }

@@ -19,23 +19,23 @@ import (
 // A Pool runs Sources on the watches of one Set. Any number of goroutines may
 // use it at the same time.
 type Pool struct {
-	set     *watch.Set
-	log     *slog.Logger
-	metrics *Metrics
-	changed func()
-	ctx     context.Context // of all sources
-	stop    context.CancelFunc
-	running supervise.Group
-	sharing *sharing // nil: discovery is not shared
+	set      *watch.Set
+	log      *slog.Logger
+	metrics  *Metrics
+	onChange func()
+	ctx      context.Context // of all sources
+	stop     context.CancelFunc
+	running  supervise.Group
+	sharing  *sharingConfig // nil: discovery is not shared
 
-	mu      sync.Mutex // guards the fields below
-	sources map[string]*Source
-	alone   int // sources that are not shared; makes their keys
+	mu             sync.Mutex // guards the fields below
+	sources        map[string]*Source
+	dedicatedCount int // sources that are not shared; makes their keys
 }
 
 // Open returns a Pool without Sources. It calls changed when one has news.
 func Open(set *watch.Set, m *Metrics, log *slog.Logger, changed func()) *Pool {
-	p := &Pool{set: set, log: log, metrics: m, changed: changed, sources: map[string]*Source{}}
+	p := &Pool{set: set, log: log, metrics: m, onChange: changed, sources: map[string]*Source{}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p
 }
@@ -71,7 +71,7 @@ func (p *Pool) Release(list []*Source) {
 func (p *Pool) Want(job string, list sd.Configs) ([]*Source, error) {
 	var out []*Source
 	for _, c := range list {
-		found, err := p.want(job, c)
+		found, err := p.acquireSources(job, c)
 		if err != nil {
 			p.Release(out)
 			return nil, fmt.Errorf("set up discovery by %s: %w", c.Name(), err)
@@ -81,20 +81,20 @@ func (p *Pool) Want(job string, list sd.Configs) ([]*Source, error) {
 	return out, nil
 }
 
-// want returns the Sources of one configuration.
-func (p *Pool) want(job string, c sd.Config) ([]*Source, error) {
+// acquireSources returns the Sources of one configuration.
+func (p *Pool) acquireSources(job string, c sd.Config) ([]*Source, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	k, ok := c.(*kubernetes.SDConfig)
 	if !ok || k.APIServer.URL != nil {
-		s, err := p.startAloneLocked(job, c)
+		s, err := p.startDedicatedLocked(job, c)
 		if err != nil {
 			return nil, err
 		}
 		return []*Source{s}, nil
 	}
 	if p.sharing != nil && k.Role == kubernetes.RolePod {
-		return p.wantPartialLocked(k)
+		return p.acquirePartialLocked(k)
 	}
 	namespaces, err := kubesd.ListNamespaces(k)
 	if err != nil {
@@ -102,43 +102,43 @@ func (p *Pool) want(job string, c sd.Config) ([]*Source, error) {
 	}
 	var out []*Source
 	for _, namespace := range namespaces {
-		out = append(out, p.sharedLocked(kubesd.NewScope(k, namespace)))
+		out = append(out, p.acquireSharedLocked(kubesd.NewScope(k, namespace)))
 	}
 	return out, nil
 }
 
-// startAloneLocked starts a Source of its own for c of a job; mu is held.
-func (p *Pool) startAloneLocked(job string, c sd.Config) (*Source, error) {
-	m, err := p.metrics.of(c)
+// startDedicatedLocked starts a Source of its own for c of a job; mu is held.
+func (p *Pool) startDedicatedLocked(job string, c sd.Config) (*Source, error) {
+	m, err := p.metrics.forMechanism(c)
 	if err != nil {
 		return nil, err
 	}
-	p.alone++
-	key := fmt.Sprintf("%s %d", c.Name(), p.alone)
+	p.dedicatedCount++
+	key := fmt.Sprintf("%s %d", c.Name(), p.dedicatedCount)
 	d, err := sdguard.NewDiscoverer(region.Late(c), sd.DiscovererOptions{Logger: p.log.With("job", job), Metrics: m, SetName: key})
 	if err != nil {
 		return nil, err
 	}
-	return p.startLocked(&Source{key: key, run: d}), nil
+	return p.startLocked(&Source{key: key, discoverer: d}), nil
 }
 
-// sharedLocked returns the Source of a scope, which it may start; mu is held.
-func (p *Pool) sharedLocked(scope kubesd.Scope) *Source {
+// acquireSharedLocked returns the Source of a scope, which it may start; mu is held.
+func (p *Pool) acquireSharedLocked(scope kubesd.Scope) *Source {
 	key := scope.ID()
 	if s := p.sources[key]; s != nil {
 		s.users++
 		return s
 	}
 	leases := scope.LeaseWatches(p.set)
-	return p.startLocked(&Source{key: key, leases: leases, run: scope.NewDiscoverer(leases, p.log, p.metrics.events)})
+	return p.startLocked(&Source{key: key, leases: leases, discoverer: scope.NewDiscoverer(leases, p.log, p.metrics.events)})
 }
 
 // startLocked starts s for its first user; mu is held.
 func (p *Pool) startLocked(s *Source) *Source {
 	ctx, stop := context.WithCancel(supervise.NewContext(p.ctx, p.running.Supervisor()))
-	s.stop, s.users, s.changed = stop, 1, p.changed
+	s.stop, s.users, s.onChange = stop, 1, p.onChange
 	s.groups, s.dirty = map[string]*Group{}, map[string]bool{}
 	p.sources[s.key] = s
-	p.running.Go(func() { s.follow(ctx) })
+	p.running.Go(func() { s.runDiscoverer(ctx) })
 	return s
 }

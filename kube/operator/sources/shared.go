@@ -20,8 +20,8 @@ import (
 // With shared discovery, one Source has the pods of all namespaces, because a watch for each
 // namespace and host would be too many. Each job ignores the groups of other namespaces.
 
-// sharing has the arguments of Pool.ShareDiscovery.
-type sharing struct {
+// sharingConfig has the arguments of Pool.ShareDiscovery.
+type sharingConfig struct {
 	api  *rest.Config
 	node *hostshare.Node
 }
@@ -29,11 +29,11 @@ type sharing struct {
 // ShareDiscovery makes the Sources of pods watch only the hosts that a node needs. It must be called
 // before Want.
 func (p *Pool) ShareDiscovery(api *rest.Config, node *hostshare.Node) {
-	p.sharing = &sharing{api, node}
+	p.sharing = &sharingConfig{api, node}
 }
 
-// wantPartialLocked returns the Source of the pods of k with shared discovery; mu is held.
-func (p *Pool) wantPartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
+// acquirePartialLocked returns the Source of the pods of k with shared discovery; mu is held.
+func (p *Pool) acquirePartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
 	key := "partial " + kubesd.NewScope(k, "").ID()
 	if s := p.sources[key]; s != nil {
 		s.users++
@@ -48,7 +48,7 @@ func (p *Pool) wantPartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.run = sdguard.Detach(d)
+	s.discoverer = sdguard.Detach(d)
 	return []*Source{p.startLocked(s)}, nil
 }
 

@@ -36,19 +36,19 @@ import (
 // A Source is one discoverer and what it has found. Any number of goroutines may
 // use it at the same time.
 type Source struct {
-	key     string
-	run     sd.Discoverer
-	leases  []*watch.Lease // that it reads; the first has the objects that become groups
-	stop    context.CancelFunc
-	users   int // guarded by mu of the Pool
-	changed func()
+	key        string
+	discoverer sd.Discoverer
+	leases     []*watch.Lease // that it reads; the first has the objects that become groups
+	stop       context.CancelFunc
+	users      int // guarded by mu of the Pool
+	onChange   func()
 
 	sharing *cell.Cell[hostshare.Status] // of shared discovery, which has no leases; nil without it
 
 	mu     sync.Mutex // guards the fields below
 	groups map[string]*Group
 	dirty  map[string]bool // groups that changed
-	seen   bool
+	synced bool
 }
 
 // Key is equal for Sources that look for the same.
@@ -59,7 +59,7 @@ func (s *Source) Key() string { return s.key }
 func (s *Source) Seen() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.seen || kubesd.IsDenied(s.leases)
+	return s.synced || kubesd.IsDenied(s.leases)
 }
 
 // Err returns why the groups may be out of date; nil if they are current.
@@ -104,12 +104,12 @@ func (s *Source) All() iter.Seq2[string, *Group] {
 	return maps.All(maps.Clone(s.groups))
 }
 
-// follow runs the discoverer until ctx is done.
-func (s *Source) follow(ctx context.Context) {
+// runDiscoverer runs the discoverer until ctx is done.
+func (s *Source) runDiscoverer(ctx context.Context) {
 	updates := make(chan []*targetgroup.Group)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
-	wg.Go(func() { s.run.Run(ctx, updates) })
+	wg.Go(func() { s.discoverer.Run(ctx, updates) })
 
 	progress, hasBatch := kubesd.NewProgress(s.leases), false
 	tick := time.NewTicker(kubesd.ProgressInterval)
@@ -125,19 +125,19 @@ func (s *Source) follow(ctx context.Context) {
 			}
 			hasBatch = true
 			progress.Record(list)
-			s.merge(list)
+			s.mergeGroups(list)
 		case <-tick.C:
 		}
 		if (hasBatch || !s.isPartial()) && progress.IsComplete() { // shared discovery always sends a first batch
 			tick.Stop()
-			s.complete()
+			s.markSynced()
 		}
 	}
 }
 
-// merge takes groups that the discoverer has sent.
-func (s *Source) merge(list []*targetgroup.Group) {
-	news := false
+// mergeGroups takes groups that the discoverer has sent.
+func (s *Source) mergeGroups(list []*targetgroup.Group) {
+	hasChanged := false
 	s.mu.Lock()
 	for _, g := range list {
 		if g == nil {
@@ -150,7 +150,7 @@ func (s *Source) merge(list []*targetgroup.Group) {
 		if next.equal(s.groups[g.Source]) {
 			continue
 		}
-		news = true
+		hasChanged = true
 		s.dirty[g.Source] = true
 		if next == nil {
 			delete(s.groups, g.Source)
@@ -159,18 +159,18 @@ func (s *Source) merge(list []*targetgroup.Group) {
 		}
 	}
 	s.mu.Unlock()
-	if news {
-		s.changed()
+	if hasChanged {
+		s.onChange()
 	}
 }
 
-// complete notes that everything was seen.
-func (s *Source) complete() {
+// markSynced notes that everything was seen.
+func (s *Source) markSynced() {
 	s.mu.Lock()
-	before := s.seen
-	s.seen = true
+	wasSynced := s.synced
+	s.synced = true
 	s.mu.Unlock()
-	if !before {
-		s.changed()
+	if !wasSynced {
+		s.onChange()
 	}
 }

@@ -25,10 +25,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A script is a discoverer that sends what a test puts in.
-type script chan []*targetgroup.Group
+// A fakeDiscoverer is a discoverer that sends what a test puts in.
+type fakeDiscoverer chan []*targetgroup.Group
 
-func (s script) Run(ctx context.Context, out chan<- []*targetgroup.Group) {
+func (s fakeDiscoverer) Run(ctx context.Context, out chan<- []*targetgroup.Group) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -39,8 +39,8 @@ func (s script) Run(ctx context.Context, out chan<- []*targetgroup.Group) {
 	}
 }
 
-// group returns a group with targets.
-func group(source string, addresses ...string) *targetgroup.Group {
+// newTargetGroup returns a group with targets.
+func newTargetGroup(source string, addresses ...string) *targetgroup.Group {
 	g := &targetgroup.Group{Source: source, Labels: model.LabelSet{"a": "b", "empty": ""}}
 	for _, a := range addresses {
 		g.Targets = append(g.Targets, model.LabelSet{"__address__": model.LabelValue(a)})
@@ -48,10 +48,10 @@ func group(source string, addresses ...string) *targetgroup.Group {
 	return g
 }
 
-// follow runs a Source of a script, in time that jumps.
-func follow(t *testing.T, f func(t *testing.T, in script, s *Source)) {
+// runWithSource runs a Source of a script, in time that jumps.
+func runWithSource(t *testing.T, f func(t *testing.T, in fakeDiscoverer, s *Source)) {
 	synctest.Test(t, func(t *testing.T) {
-		in := make(script)
+		in := make(fakeDiscoverer)
 		s := &Source{run: in, changed: func() {}, groups: map[string]*Group{}, dirty: map[string]bool{}}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -62,8 +62,8 @@ func follow(t *testing.T, f func(t *testing.T, in script, s *Source)) {
 	})
 }
 
-func TestGroupSentAgainIsNoNews(t *testing.T) {
-	follow(t, func(t *testing.T, in script, s *Source) {
+func TestUnchangedGroupIsNotReported(t *testing.T) {
+	runWithSource(t, func(t *testing.T, in fakeDiscoverer, s *Source) {
 		expect := func(want ...string) {
 			t.Helper()
 			synctest.Wait()
@@ -73,16 +73,16 @@ func TestGroupSentAgainIsNoNews(t *testing.T) {
 				t.Errorf("changed: %v; want %v", got, want)
 			}
 		}
-		in <- []*targetgroup.Group{group("x", "1", "2"), nil, group("y")}
+		in <- []*targetgroup.Group{newTargetGroup("x", "1", "2"), nil, newTargetGroup("y")}
 		expect("x")
-		in <- []*targetgroup.Group{group("x", "2", "1")}
+		in <- []*targetgroup.Group{newTargetGroup("x", "2", "1")}
 		expect()
-		in <- []*targetgroup.Group{group("x", "2"), group("y", "3")}
+		in <- []*targetgroup.Group{newTargetGroup("x", "2"), newTargetGroup("y", "3")}
 		expect("x", "y")
 		if g := s.Group("x"); len(g.Targets) != 1 || g.Shared.Len() != 1 {
 			t.Errorf("x is %v", g)
 		}
-		in <- []*targetgroup.Group{group("x")}
+		in <- []*targetgroup.Group{newTargetGroup("x")}
 		expect("x")
 		if s.Group("x") != nil {
 			t.Error("x is not gone")
@@ -95,13 +95,13 @@ func TestGroupSentAgainIsNoNews(t *testing.T) {
 	})
 }
 
-func TestFirstGroupsAreAll(t *testing.T) {
-	follow(t, func(t *testing.T, in script, s *Source) {
+func TestFirstBatchCompletesSync(t *testing.T) {
+	runWithSource(t, func(t *testing.T, in fakeDiscoverer, s *Source) {
 		time.Sleep(kubesd.SilenceTimeout / 2)
 		if s.Seen() {
 			t.Error("seen before anything came")
 		}
-		in <- []*targetgroup.Group{group("x", "1")}
+		in <- []*targetgroup.Group{newTargetGroup("x", "1")}
 		synctest.Wait()
 		if !s.Seen() {
 			t.Error("not seen")
@@ -109,8 +109,8 @@ func TestFirstGroupsAreAll(t *testing.T) {
 	})
 }
 
-func TestSilentDiscovererHasFoundNothing(t *testing.T) {
-	follow(t, func(t *testing.T, in script, s *Source) {
+func TestSilentDiscovererSyncsAfterTimeout(t *testing.T) {
+	runWithSource(t, func(t *testing.T, in fakeDiscoverer, s *Source) {
 		time.Sleep(kubesd.SilenceTimeout + 2*kubesd.ProgressInterval)
 		if !s.Seen() {
 			t.Error("waiting for ever")
@@ -118,8 +118,8 @@ func TestSilentDiscovererHasFoundNothing(t *testing.T) {
 	})
 }
 
-// pool returns a Pool before a fake API server, closed with the test.
-func pool(t *testing.T, s *kubefake.Server) *Pool {
+// openPool returns a Pool before a fake API server, closed with the test.
+func openPool(t *testing.T, s *kubefake.Server) *Pool {
 	t.Helper()
 	set, err := watch.Open(s.Config(), slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -134,8 +134,8 @@ func pool(t *testing.T, s *kubefake.Server) *Pool {
 	return p
 }
 
-// want returns the Sources of one configuration.
-func want(t *testing.T, p *Pool, c sd.Config) []*Source {
+// mustAcquire returns the Sources of one configuration.
+func mustAcquire(t *testing.T, p *Pool, c sd.Config) []*Source {
 	t.Helper()
 	list, err := p.Want("a", sd.Configs{c})
 	if err != nil {
@@ -144,22 +144,22 @@ func want(t *testing.T, p *Pool, c sd.Config) []*Source {
 	return list
 }
 
-func pods(namespaces ...string) *kubernetes.SDConfig {
+func newPodConfig(namespaces ...string) *kubernetes.SDConfig {
 	c := kubernetes.DefaultSDConfig
 	c.Role, c.NamespaceDiscovery.Names = kubernetes.RolePod, namespaces
 	return &c
 }
 
-func TestSameViewIsOneSource(t *testing.T) {
+func TestEqualScopesShareOneSource(t *testing.T) {
 	s := kubefake.Start(t)
-	p := pool(t, s)
-	one, two := want(t, p, pods("a", "b")), want(t, p, pods("b", "c"))
+	p := openPool(t, s)
+	one, two := mustAcquire(t, p, newPodConfig("a", "b")), mustAcquire(t, p, newPodConfig("b", "c"))
 	if len(one) != 2 || len(two) != 2 || one[1] != two[0] || one[0] == two[1] {
 		t.Errorf("%v and %v", one, two)
 	}
-	withNodes := pods("b")
+	withNodes := newPodConfig("b")
 	withNodes.AttachMetadata.Node = true
-	three := want(t, p, withNodes)
+	three := mustAcquire(t, p, withNodes)
 	if three[0] == one[1] {
 		t.Error("a view with labels of nodes is the one without")
 	}
@@ -178,7 +178,7 @@ func TestSameViewIsOneSource(t *testing.T) {
 }
 
 // Every role finds its objects, and is Seen when it has.
-func TestRolesAreSeenWithAllTheirObjects(t *testing.T) {
+func TestEveryRoleSyncsAllItsObjects(t *testing.T) {
 	s := kubefake.Start(t)
 	meta := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "a", Name: name} }
 	for _, name := range []string{"x", "y", "z"} {
@@ -186,12 +186,12 @@ func TestRolesAreSeenWithAllTheirObjects(t *testing.T) {
 		s.Set("services", &corev1.Service{ObjectMeta: meta(name), Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}})
 		s.Set("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.0.0.2"}}}})
 	}
-	p := pool(t, s)
+	p := openPool(t, s)
 	f := func(role kubernetes.Role, groups int) {
 		t.Helper()
-		c := pods("a")
+		c := newPodConfig("a")
 		c.Role = role
-		src := want(t, p, c)[0]
+		src := mustAcquire(t, p, c)[0]
 		defer p.Release([]*Source{src})
 		tick := time.NewTicker(5 * time.Millisecond)
 		defer tick.Stop()
@@ -216,11 +216,11 @@ func TestRolesAreSeenWithAllTheirObjects(t *testing.T) {
 	f(kubernetes.RoleEndpointSlice, 0)
 }
 
-func TestWhatCannotBeSetUpIsNamed(t *testing.T) {
-	p := pool(t, kubefake.Start(t))
-	own := pods("a")
+func TestSetupErrorReleasesSources(t *testing.T) {
+	p := openPool(t, kubefake.Start(t))
+	own := newPodConfig("a")
 	own.NamespaceDiscovery.IncludeOwnNamespace = true
-	if _, err := p.Want("a", sd.Configs{pods("b"), own}); err == nil {
+	if _, err := p.Want("a", sd.Configs{newPodConfig("b"), own}); err == nil {
 		t.Error("the namespace of no pod was found")
 	}
 	if n := len(p.set.Watches()); n != 0 {
@@ -228,10 +228,10 @@ func TestWhatCannotBeSetUpIsNamed(t *testing.T) {
 	}
 }
 
-// lines is a log whose lines a test reads.
-type lines chan string
+// logLines is a log whose lines a test reads.
+type logLines chan string
 
-func (l lines) Write(p []byte) (int, error) {
+func (l logLines) Write(p []byte) (int, error) {
 	select {
 	case l <- string(p):
 	default:
@@ -240,9 +240,9 @@ func (l lines) Write(p []byte) (int, error) {
 }
 
 // Of a hundred objects that ask for targets elsewhere, one may ask in vain.
-func TestWhatASourceLogsNamesItsJob(t *testing.T) {
-	p := pool(t, kubefake.Start(t))
-	log := make(lines, 8)
+func TestSourceLogsIncludeJobName(t *testing.T) {
+	p := openPool(t, kubefake.Start(t))
+	log := make(logLines, 8)
 	p.log = slog.New(slog.NewTextHandler(log, nil))
 	c := http.DefaultSDConfig
 	c.URL = "http://127.0.0.1:1/targets"

@@ -20,7 +20,7 @@ func FuzzObjectSpec(f *testing.F) {
 			`"basicAuth":{"username":{"name":"s","key":"user"},"password":{"name":"s","key":"pass"}}`
 		selector = `"selector":{"matchLabels":{"a":"b"},"matchExpressions":[{"key":"c","operator":"In","values":["d"]}]},"namespaceSelector":{"any":true}`
 	)
-	find, tr := answers(f), New(Config{Interval: time.Minute, Timeout: 10 * time.Second})
+	lookup, tr := newFakeLookup(f), New(Config{Interval: time.Minute, Timeout: 10 * time.Second})
 	translate := func(kind uint8, spec []byte) (Result, error) {
 		obj := fuzztest.Pick([]runtime.Object{
 			&monitoringv1.PodMonitor{}, &monitoringv1.ServiceMonitor{}, &monitoringv1.Probe{}, &monitoringv1alpha1.ScrapeConfig{},
@@ -28,7 +28,7 @@ func FuzzObjectSpec(f *testing.F) {
 		if err := json.Unmarshal([]byte(`{"metadata":{"name":"o","namespace":"shop"},"spec":`+string(spec)+"}"), obj); err != nil {
 			return Result{}, err
 		}
-		return tr.Translate(obj, find)
+		return tr.Translate(obj, lookup)
 	}
 	for kind, spec := range []string{
 		`{` + selector + `,"sampleLimit":5,"podMetricsEndpoints":[{"port":"web",` + settings + `}]}`,

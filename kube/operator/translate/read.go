@@ -33,15 +33,15 @@ import (
 	"github.com/divvy-collector/divvy/discovery/region"
 )
 
-// A reader reads the scrape configurations out of what the generator writes.
-type reader struct {
+// A configParser reads the scrape configurations out of what the generator writes.
+type configParser struct {
 	conf   Config
 	global config.GlobalConfig
-	rules  *rules
+	rules  *ruleInterner
 }
 
-// newReader returns a reader that applies the defaults of cfg.
-func newReader(cfg Config) reader {
+// newConfigParser returns a reader that applies the defaults of cfg.
+func newConfigParser(cfg Config) configParser {
 	native := cfg.NativeHistograms
 	g := config.DefaultGlobalConfig
 	g.ScrapeInterval = model.Duration(cfg.Interval)
@@ -52,14 +52,14 @@ func newReader(cfg Config) reader {
 	g.ConvertClassicHistogramsToNHCB = cfg.ConvertToNHCB
 	g.MetricNameValidationScheme = model.LegacyValidation
 	g.MetricNameEscapingScheme = model.EscapeUnderscores
-	return reader{conf: cfg, global: g, rules: newRules()}
+	return configParser{conf: cfg, global: g, rules: newRuleInterner()}
 }
 
-// read returns the scrape configurations of a Prometheus configuration.
-func (r reader) read(text []byte) ([]*config.ScrapeConfig, error) {
+// parse returns the scrape configurations of a Prometheus configuration.
+func (r configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
 	var file struct {
-		Scrapes []scrape       `yaml:"scrape_configs"`
-		Rest    map[string]any `yaml:",inline"`
+		Scrapes []checkedScrapeConfig `yaml:"scrape_configs"`
+		Rest    map[string]any        `yaml:",inline"`
 	}
 	if err := yaml.UnmarshalStrict(text, &file); err != nil {
 		return nil, fmt.Errorf("read scrape configuration: %w", err)
@@ -73,14 +73,14 @@ func (r reader) read(text []byte) ([]*config.ScrapeConfig, error) {
 		if err := c.Validate(r.global); err != nil {
 			return nil, fmt.Errorf("check scrape configuration: %w", err)
 		}
-		r.finish(c)
+		r.applyComponentSettings(c)
 		out = append(out, c)
 	}
 	return out, nil
 }
 
-// finish adds to c what objects cannot say.
-func (r reader) finish(c *config.ScrapeConfig) {
+// applyComponentSettings adds to c what objects cannot say.
+func (r configParser) applyComponentSettings(c *config.ScrapeConfig) {
 	if c.NativeHistogramBucketLimit == 0 {
 		c.NativeHistogramBucketLimit = r.conf.BucketLimit
 	}
@@ -88,8 +88,8 @@ func (r reader) finish(c *config.ScrapeConfig) {
 		c.NativeHistogramMinBucketFactor = r.conf.BucketFactor
 	}
 	c.RelabelConfigs = slices.Concat(r.conf.Rules, withoutShards(c.RelabelConfigs))
-	c.RelabelConfigs = r.rules.share(c.RelabelConfigs)
-	c.MetricRelabelConfigs = r.rules.share(c.MetricRelabelConfigs)
+	c.RelabelConfigs = r.rules.internRules(c.RelabelConfigs)
+	c.MetricRelabelConfigs = r.rules.internRules(c.MetricRelabelConfigs)
 }
 
 // shardRule is the last of the three rules by which the operator has one server
@@ -105,29 +105,29 @@ func withoutShards(list []*relabel.Config) []*relabel.Config {
 	return slices.Delete(slices.Clone(list), i-2, i+1)
 }
 
-// A scrape is a scrape configuration that says which discovery it lacks.
-type scrape struct{ config.ScrapeConfig }
+// A checkedScrapeConfig is a scrape configuration that says which discovery it lacks.
+type checkedScrapeConfig struct{ config.ScrapeConfig }
 
 // UnmarshalYAML reads a scrape configuration.
-func (s *scrape) UnmarshalYAML(unmarshal func(any) error) error {
+func (s *checkedScrapeConfig) UnmarshalYAML(unmarshal func(any) error) error {
 	var keys map[string]any
 	if err := unmarshal(&keys); err != nil {
 		return err
 	}
-	lacks := false // a region of AWS, which reading would ask for
+	lacksRegion := false // a region of AWS, which reading would ask for
 	for key, value := range keys {
 		name, ok := strings.CutSuffix(key, "_sd_configs")
-		if ok && !slices.Contains(discoveries(), name) {
-			return fmt.Errorf("discovery by %s is not supported: use one of static, %s", name, strings.Join(discoveries(), ", "))
+		if ok && !slices.Contains(supportedMechanisms(), name) {
+			return fmt.Errorf("discovery by %s is not supported: use one of static, %s", name, strings.Join(supportedMechanisms(), ", "))
 		}
 		if socket := findSocket(value); ok && socket != "" {
 			return fmt.Errorf("discovery by %s: objects may not name the socket %q of the collector's machine", name, socket)
 		}
-		if slices.Contains(amazon, name) {
-			lacks = addRegions(value) || lacks
+		if slices.Contains(awsMechanisms, name) {
+			lacksRegion = addRegions(value) || lacksRegion
 		}
 	}
-	if !lacks {
+	if !lacksRegion {
 		return s.ScrapeConfig.UnmarshalYAML(unmarshal)
 	}
 	text, err := yaml.Marshal(keys)
@@ -163,45 +163,47 @@ func addRegions(list any) (added bool) {
 	return added
 }
 
-// discoveries lists the ways to find targets that an object can ask for beside
+// supportedMechanisms lists the ways to find targets that an object can ask for beside
 // naming them.
-func discoveries() []string {
+func supportedMechanisms() []string {
 	list := []string{
 		"azure", "consul", "digitalocean", "dns", "docker", "dockerswarm", "eureka", "file", "gce", "hetzner", "http",
 		"ionos", "kubernetes", "kuma", "linode", "nomad", "openstack", "ovhcloud", "puppetdb", "scaleway",
 	}
-	if linksAmazon() {
-		list = append(list, amazon...)
+	if isAWSLinked() {
+		list = append(list, awsMechanisms...)
 	}
 	return list
 }
 
-// amazon are the ways of AWS. Their packages take minutes to compile, so this one does not
+// awsMechanisms are the ways of AWS. Their packages take minutes to compile, so this one does not
 // import them: who wants them links them.
-var amazon = []string{"ec2", "lightsail"}
+var awsMechanisms = []string{"ec2", "lightsail"}
 
-// linksAmazon reports whether the program can read and run the ways of AWS.
-var linksAmazon = sync.OnceValue(func() bool {
+// isAWSLinked reports whether the program can read and run the ways of AWS.
+var isAWSLinked = sync.OnceValue(func() bool {
 	return yaml.UnmarshalStrict([]byte("job_name: x\nec2_sd_configs: []"), new(config.ScrapeConfig)) == nil
 })
 
-// rules holds one copy of every rule.
-type rules struct {
+// ruleInterner holds one copy of every rule.
+type ruleInterner struct {
 	known map[string]*relabel.Config
 	limit int // how many may be known before those that nobody shares go
 }
 
-// newRules returns no rules.
-func newRules() *rules { return &rules{known: map[string]*relabel.Config{}, limit: 4096} }
+// newRuleInterner returns no rules.
+func newRuleInterner() *ruleInterner {
+	return &ruleInterner{known: map[string]*relabel.Config{}, limit: 4096}
+}
 
-// share replaces rules by equal ones that are known.
-func (r *rules) share(list []*relabel.Config) []*relabel.Config {
+// internRules replaces rules by equal ones that are known.
+func (r *ruleInterner) internRules(list []*relabel.Config) []*relabel.Config {
 	out := make([]*relabel.Config, len(list))
 	for i, c := range list {
 		key := fmt.Sprintf("%q %q %q %d %q %q %q %d", c.SourceLabels, c.Separator, c.Regex.String(),
 			c.Modulus, c.TargetLabel, c.Replacement, c.Action, c.NameValidationScheme)
 		if r.known[key] == nil {
-			r.forget()
+			r.clearIfFull()
 			r.known[key] = c
 		}
 		out[i] = r.known[key]
@@ -209,9 +211,9 @@ func (r *rules) share(list []*relabel.Config) []*relabel.Config {
 	return out
 }
 
-// forget starts anew when there are too many rules: those of objects that are
+// clearIfFull starts anew when there are too many rules: those of objects that are
 // gone must not stay for ever, and those that are in use are soon known again.
-func (r *rules) forget() {
+func (r *ruleInterner) clearIfFull() {
 	if len(r.known) >= r.limit {
 		clear(r.known)
 	}

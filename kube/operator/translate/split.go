@@ -8,14 +8,14 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// split returns a scrape configuration for each way in which a ScrapeConfig
+// splitByDiscovery returns a scrape configuration for each way in which a ScrapeConfig
 // finds targets, named by it: scrapeConfig/shop/web/static/0, …/http/1. That is
 // what Alloy calls these jobs, and what the label job is where the object has no
 // jobName. One that finds nothing keeps its name.
-func split(c *config.ScrapeConfig) []*config.ScrapeConfig {
+func splitByDiscovery(c *config.ScrapeConfig) []*config.ScrapeConfig {
 	var out []*config.ScrapeConfig
 	numbers := map[string]int{}
-	job := func(d discovery.Config) {
+	addJob := func(d discovery.Config) {
 		part := *c
 		part.JobName = fmt.Sprintf("%s/%s/%d", c.JobName, d.Name(), numbers[d.Name()])
 		part.ServiceDiscoveryConfigs = discovery.Configs{d}
@@ -25,11 +25,11 @@ func split(c *config.ScrapeConfig) []*config.ScrapeConfig {
 	for _, d := range c.ServiceDiscoveryConfigs {
 		list, ok := d.(discovery.StaticConfig)
 		if !ok {
-			job(d)
+			addJob(d)
 			continue
 		}
 		for _, group := range list {
-			job(discovery.StaticConfig{&targetgroup.Group{Targets: group.Targets, Labels: group.Labels, Source: "0"}})
+			addJob(discovery.StaticConfig{&targetgroup.Group{Targets: group.Targets, Labels: group.Labels, Source: "0"}})
 		}
 	}
 	if out == nil {

@@ -26,48 +26,48 @@ type Content struct {
 	Text  map[string]string
 }
 
-// A store is where the checks and the generator find what an object refers to.
-type store struct {
-	find    Lookup
-	asked   []Ref
-	builder *assets.StoreBuilder
+// A refStore is where the checks and the generator find what an object refers to.
+type refStore struct {
+	lookup    Lookup
+	requested []Ref
+	builder   *assets.StoreBuilder
 }
 
-// newStore returns a store that asks find.
-func newStore(find Lookup) *store {
-	s := &store{find: find}
-	s.builder = assets.NewStoreBuilder(configMaps{s}, secrets{s})
+// newRefStore returns a store that asks find.
+func newRefStore(lookup Lookup) *refStore {
+	s := &refStore{lookup: lookup}
+	s.builder = assets.NewStoreBuilder(configMapsGetter{s}, secretsGetter{s})
 	return s
 }
 
 // Assets returns where the operator's generators find what objects refer to.
-func Assets(find Lookup) *assets.StoreBuilder { return newStore(find).builder }
+func Assets(lookup Lookup) *assets.StoreBuilder { return newRefStore(lookup).builder }
 
 // get asks for r, and notes that it was asked for.
-func (s *store) get(r Ref) (Content, error) {
-	if !slices.Contains(s.asked, r) {
-		s.asked = append(s.asked, r)
+func (s *refStore) get(r Ref) (Content, error) {
+	if !slices.Contains(s.requested, r) {
+		s.requested = append(s.requested, r)
 	}
-	return s.find(r)
+	return s.lookup(r)
 }
 
-// secrets answers as an API server does, from a store.
-type secrets struct{ *store }
+// secretsGetter answers as an API server does, from a store.
+type secretsGetter struct{ *refStore }
 
 // Secrets returns the secrets of a namespace.
-func (s secrets) Secrets(namespace string) typedcorev1.SecretInterface {
-	return secretsOf{store: s.store, namespace: namespace}
+func (s secretsGetter) Secrets(namespace string) typedcorev1.SecretInterface {
+	return secretClient{store: s.refStore, namespace: namespace}
 }
 
-// secretsOf are the secrets of one namespace. Of the interface, Get is there.
-type secretsOf struct {
+// secretClient are the secrets of one namespace. Of the interface, Get is there.
+type secretClient struct {
 	typedcorev1.SecretInterface
-	store     *store
+	store     *refStore
 	namespace string
 }
 
 // Get returns one secret.
-func (s secretsOf) Get(_ context.Context, name string, _ metav1.GetOptions) (*corev1.Secret, error) {
+func (s secretClient) Get(_ context.Context, name string, _ metav1.GetOptions) (*corev1.Secret, error) {
 	c, err := s.store.get(Ref{Secret: true, Namespace: s.namespace, Name: name})
 	if err != nil {
 		return nil, err
@@ -75,24 +75,24 @@ func (s secretsOf) Get(_ context.Context, name string, _ metav1.GetOptions) (*co
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name}, Data: c.Bytes}, nil
 }
 
-// configMaps answers as an API server does, from a store.
-type configMaps struct{ *store }
+// configMapsGetter answers as an API server does, from a store.
+type configMapsGetter struct{ *refStore }
 
 // ConfigMaps returns the config maps of a namespace.
-func (s configMaps) ConfigMaps(namespace string) typedcorev1.ConfigMapInterface {
-	return configMapsOf{store: s.store, namespace: namespace}
+func (s configMapsGetter) ConfigMaps(namespace string) typedcorev1.ConfigMapInterface {
+	return configMapClient{store: s.refStore, namespace: namespace}
 }
 
-// configMapsOf are the config maps of one namespace. Of the interface, Get is
+// configMapClient are the config maps of one namespace. Of the interface, Get is
 // there.
-type configMapsOf struct {
+type configMapClient struct {
 	typedcorev1.ConfigMapInterface
-	store     *store
+	store     *refStore
 	namespace string
 }
 
 // Get returns one config map.
-func (s configMapsOf) Get(_ context.Context, name string, _ metav1.GetOptions) (*corev1.ConfigMap, error) {
+func (s configMapClient) Get(_ context.Context, name string, _ metav1.GetOptions) (*corev1.ConfigMap, error) {
 	c, err := s.store.get(Ref{Namespace: s.namespace, Name: name})
 	if err != nil {
 		return nil, err

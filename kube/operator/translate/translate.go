@@ -55,7 +55,7 @@ type Config struct {
 // A Translator translates objects, one at a time.
 type Translator struct {
 	conf    Config
-	reader  reader
+	parser  configParser
 	metrics *operator.Metrics // the generator wants them; nobody sees them
 }
 
@@ -63,7 +63,7 @@ type Translator struct {
 func New(cfg Config) *Translator {
 	return &Translator{
 		conf:    cfg,
-		reader:  newReader(cfg),
+		parser:  newConfigParser(cfg),
 		metrics: operator.NewMetrics(registry.NewRegistry()),
 	}
 }
@@ -76,7 +76,7 @@ type Result struct {
 
 // Translate translates a *PodMonitor, *ServiceMonitor, *Probe or *ScrapeConfig.
 // An error names the field; the result then has no scrape configurations.
-func (t *Translator) Translate(obj runtime.Object, find Lookup) (res Result, err error) {
+func (t *Translator) Translate(obj runtime.Object, lookup Lookup) (res Result, err error) {
 	defer func() {
 		// The generator panics where the operator has checked before; it must
 		// not take other objects with it.
@@ -84,35 +84,35 @@ func (t *Translator) Translate(obj runtime.Object, find Lookup) (res Result, err
 			res.Scrapes, err = nil, fmt.Errorf("translate object: the generator gave up: %v", r)
 		}
 	}()
-	s := newStore(find)
-	text, err := t.generate(obj, s)
-	res.Refs = s.asked
+	s := newRefStore(lookup)
+	text, err := t.generateConfig(obj, s)
+	res.Refs = s.requested
 	if err != nil {
 		return res, err
 	}
-	res.Scrapes, err = t.reader.read(text)
+	res.Scrapes, err = t.parser.parse(text)
 	if _, ok := obj.(*monitoringv1alpha1.ScrapeConfig); ok && len(res.Scrapes) == 1 {
-		res.Scrapes = split(res.Scrapes[0])
+		res.Scrapes = splitByDiscovery(res.Scrapes[0])
 	}
 	return res, err
 }
 
-// generate checks obj and returns a Prometheus configuration for it.
-func (t *Translator) generate(obj runtime.Object, s *store) ([]byte, error) {
-	o, err := t.check(obj, s)
+// generateConfig checks obj and returns a Prometheus configuration for it.
+func (t *Translator) generateConfig(obj runtime.Object, s *refStore) ([]byte, error) {
+	in, err := t.validateObject(obj, s)
 	if err != nil {
 		return nil, err
 	}
-	g, err := prometheus.NewConfigGenerator(slog.New(slog.DiscardHandler), o.server,
+	g, err := prometheus.NewConfigGenerator(slog.New(slog.DiscardHandler), in.server,
 		prometheus.WithInlineTLSConfig(), prometheus.WithEndpointSliceSupport(), prometheus.WithoutVersionCheck())
 	if err != nil {
 		return nil, fmt.Errorf("set up generator: %w", err)
 	}
-	return g.GenerateServerConfiguration(o.server, o.services, o.pods, o.probes, o.scrapes, s.builder, nil, nil, nil, nil)
+	return g.GenerateServerConfiguration(in.server, in.services, in.pods, in.probes, in.scrapes, s.builder, nil, nil, nil, nil)
 }
 
-// An order is what the generator is asked for: one of the maps has one object.
-type order struct {
+// A generatorInput is what the generator is asked for: one of the maps has one object.
+type generatorInput struct {
 	server   *monitoringv1.Prometheus
 	services map[string]*monitoringv1.ServiceMonitor
 	pods     map[string]*monitoringv1.PodMonitor
@@ -120,48 +120,48 @@ type order struct {
 	scrapes  map[string]*monitoringv1alpha1.ScrapeConfig
 }
 
-// check applies the operator's checks, which also load what obj refers to.
-func (t *Translator) check(obj runtime.Object, s *store) (order, error) {
-	o := order{server: t.server(obj)}
+// validateObject applies the operator's checks, which also load what obj refers to.
+func (t *Translator) validateObject(obj runtime.Object, s *refStore) (generatorInput, error) {
+	in := generatorInput{server: t.newPrometheus(obj)}
 	// The recorder has room for the one event of the one object.
-	events := operator.NewFakeRecorder(1, o.server)
-	sel, err := prometheus.NewResourceSelector(slog.New(slog.DiscardHandler), o.server, s.builder, nil, t.metrics, events)
+	events := operator.NewFakeRecorder(1, in.server)
+	sel, err := prometheus.NewResourceSelector(slog.New(slog.DiscardHandler), in.server, s.builder, nil, t.metrics, events)
 	if err != nil {
-		return o, fmt.Errorf("set up checks: %w", err)
+		return in, fmt.Errorf("set up checks: %w", err)
 	}
 	ctx := context.Background()
-	list := func(_ string, _ labels.Selector, take cache.AppendFunc) error {
-		take(obj)
+	list := func(_ string, _ labels.Selector, add cache.AppendFunc) error {
+		add(obj)
 		return nil
 	}
 	switch v := obj.(type) {
 	case *monitoringv1.PodMonitor:
 		found, err := sel.SelectPodMonitors(ctx, list)
-		o.pods = found.ValidResources()
-		return o, verdict(found, err)
+		in.pods = found.ValidResources()
+		return in, selectionError(found, err)
 	case *monitoringv1.ServiceMonitor:
 		found, err := sel.SelectServiceMonitors(ctx, list)
-		o.services = found.ValidResources()
-		return o, verdict(found, err)
+		in.services = found.ValidResources()
+		return in, selectionError(found, err)
 	case *monitoringv1.Probe:
 		found, err := sel.SelectProbes(ctx, list)
-		o.probes = found.ValidResources()
-		return o, verdict(found, err)
+		in.probes = found.ValidResources()
+		return in, selectionError(found, err)
 	case *monitoringv1alpha1.ScrapeConfig:
 		if err := t.checkFiles(v); err != nil {
-			return o, err
+			return in, err
 		}
 		found, err := sel.SelectScrapeConfigs(ctx, list)
-		o.scrapes = found.ValidResources()
-		return o, verdict(found, err)
+		in.scrapes = found.ValidResources()
+		return in, selectionError(found, err)
 	}
 	panic(fmt.Sprintf("BUG: %T is not a kind that can be translated", obj))
 }
 
-// server returns the Prometheus server that the generator is told to write for:
+// newPrometheus returns the Prometheus server that the generator is told to write for:
 // one in the namespace of the object, whose only scrape class is the one that the
 // object names, if it names any. Its settings are the defaults of all objects.
-func (t *Translator) server(obj runtime.Object) *monitoringv1.Prometheus {
+func (t *Translator) newPrometheus(obj runtime.Object) *monitoringv1.Prometheus {
 	role := monitoringv1.EndpointsRole
 	if t.conf.Role == "endpointslice" {
 		role = monitoringv1.EndpointSliceRole
@@ -169,20 +169,20 @@ func (t *Translator) server(obj runtime.Object) *monitoringv1.Prometheus {
 	p := &monitoringv1.Prometheus{}
 	p.Namespace, p.Name = namespaceOf(obj), "divvy"
 	p.Spec.ServiceDiscoveryRole = &role
-	p.Spec.ScrapeInterval = duration(t.conf.Interval)
-	p.Spec.ScrapeTimeout = duration(t.conf.Timeout)
+	p.Spec.ScrapeInterval = toOperatorDuration(t.conf.Interval)
+	p.Spec.ScrapeTimeout = toOperatorDuration(t.conf.Timeout)
 	p.Spec.ArbitraryFSAccessThroughSMs.Deny = !t.conf.FileAccess
 	plain := monitoringv1.PrometheusText0_0_4
 	p.Spec.ScrapeClasses = []monitoringv1.ScrapeClass{{
-		Name: cmp.Or(classOf(obj), "default"), Default: new(true),
-		FallbackScrapeProtocol: &plain, Relabelings: origin(obj),
+		Name: cmp.Or(scrapeClassOf(obj), "default"), Default: new(true),
+		FallbackScrapeProtocol: &plain, Relabelings: buildOriginRules(obj),
 	}}
 	return p
 }
 
-// origin returns the rules that tell the rules of a ScrapeConfig where it is. The
+// buildOriginRules returns the rules that tell the rules of a ScrapeConfig where it is. The
 // targets of other kinds know by their discovery.
-func origin(obj runtime.Object) []monitoringv1.RelabelConfig {
+func buildOriginRules(obj runtime.Object) []monitoringv1.RelabelConfig {
 	c, ok := obj.(*monitoringv1alpha1.ScrapeConfig)
 	if !ok {
 		return nil

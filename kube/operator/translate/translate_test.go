@@ -33,7 +33,7 @@ func TestFields(t *testing.T) {
 	hidden := promconfig.MarshalSecretValue
 	promconfig.MarshalSecretValue = true
 	t.Cleanup(func() { promconfig.MarshalSecretValue = hidden })
-	find := answers(t)
+	lookup := newFakeLookup(t)
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
 		return func(c script.Command) string {
 			cfg := Config{Interval: time.Minute, Timeout: 10 * time.Second}
@@ -50,18 +50,18 @@ func TestFields(t *testing.T) {
 					cfg.Rules = []*relabel.Config{{SourceLabels: nil, Separator: ";", Regex: relabel.DefaultRelabelConfig.Regex, TargetLabel: "team", Replacement: "a", Action: relabel.Replace}}
 				}
 			}
-			least, err := text(New(Config{Interval: cfg.Interval, Timeout: cfg.Timeout}), object(t, c.Words[0], ""), find)
+			minimal, err := translateToYAML(New(Config{Interval: cfg.Interval, Timeout: cfg.Timeout}), newObject(t, c.Words[0], ""), lookup)
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err := text(New(cfg), object(t, c.Words[0], c.Input), find)
+			got, err := translateToYAML(New(cfg), newObject(t, c.Words[0], c.Input), lookup)
 			switch {
 			case err != nil:
 				return "error: " + err.Error() + "\n"
 			case c.Input == "" && len(c.Words) == 1:
 				return got
 			}
-			return difference(least, got)
+			return diffLines(minimal, got)
 		}
 	})
 }
@@ -74,7 +74,7 @@ func TestObjectsCannotNameUnixSockets(t *testing.T) {
 		`consulSDConfigs: [{server: "unix:///run/consul.sock"}]`,
 		`nomadSDConfigs: [{server: "unix://localhost/run/nomad.sock"}]`,
 	} {
-		if _, err := tr.Translate(object(t, "ScrapeConfig", fields), answers(t)); err == nil || !strings.Contains(err.Error(), "may not name the socket") {
+		if _, err := tr.Translate(newObject(t, "ScrapeConfig", fields), newFakeLookup(t)); err == nil || !strings.Contains(err.Error(), "may not name the socket") {
 			t.Errorf("%s: %v", fields, err)
 		}
 	}
@@ -91,7 +91,7 @@ func TestRulesOfTheComponentComeFirst(t *testing.T) {
 		"ScrapeConfig":   "relabelings: [{targetLabel: team, replacement: b}]",
 	} {
 		tr := New(Config{Interval: time.Minute, Timeout: time.Second, Rules: []*relabel.Config{first}})
-		res, err := tr.Translate(object(t, kind, fields), answers(t))
+		res, err := tr.Translate(newObject(t, kind, fields), newFakeLookup(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,8 +107,8 @@ func TestRulesOfTheComponentComeFirst(t *testing.T) {
 	}
 }
 
-// object returns the least object of a kind with fields added to its spec.
-func object(t *testing.T, kind, fields string) runtime.Object {
+// newObject returns the least object of a kind with fields added to its spec.
+func newObject(t *testing.T, kind, fields string) runtime.Object {
 	t.Helper()
 	specs := map[string]string{
 		"PodMonitor":     "{selector: {}, podMetricsEndpoints: [{port: web}]}",
@@ -137,23 +137,23 @@ func object(t *testing.T, kind, fields string) runtime.Object {
 	return out
 }
 
-// text translates obj and writes the result.
-func text(tr *Translator, obj runtime.Object, find Lookup) (string, error) {
-	res, err := tr.Translate(obj, find)
+// translateToYAML translates obj and writes the result.
+func translateToYAML(tr *Translator, obj runtime.Object, lookup Lookup) (string, error) {
+	res, err := tr.Translate(obj, lookup)
 	if err != nil {
 		return "", err
 	}
 	out, err := yaml.Marshal(res.Scrapes)
-	return pems.ReplaceAllString(string(out), "a $1"), err
+	return pemPattern.ReplaceAllString(string(out), "a $1"), err
 }
 
-// pems are certificates and keys in YAML. They are others each time.
-var pems = regexp.MustCompile(`(?s)\|\n +-----BEGIN ([A-Z ]+)-----.*?-----END [A-Z ]+-----`)
+// pemPattern are certificates and keys in YAML. They are others each time.
+var pemPattern = regexp.MustCompile(`(?s)\|\n +-----BEGIN ([A-Z ]+)-----.*?-----END [A-Z ]+-----`)
 
-// answers returns the secret s and the config map c of the namespace shop.
-func answers(t testing.TB) Lookup {
+// newFakeLookup returns the secret s and the config map c of the namespace shop.
+func newFakeLookup(t testing.TB) Lookup {
 	t.Helper()
-	cert, key := certificate(t)
+	cert, key := generateCertificate(t)
 	secret := Content{Bytes: map[string][]byte{
 		"user": []byte("u"), "pass": []byte("p"), "token": []byte("t"), "cert": cert, "key": key, "bad": []byte("x"),
 	}}
@@ -169,8 +169,8 @@ func answers(t testing.TB) Lookup {
 	}
 }
 
-// certificate returns one with its key.
-func certificate(t testing.TB) (cert, key []byte) {
+// generateCertificate returns one with its key.
+func generateCertificate(t testing.TB) (cert, key []byte) {
 	t.Helper()
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -189,8 +189,8 @@ func certificate(t testing.TB) (cert, key []byte) {
 		pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: private})
 }
 
-// difference writes the lines that are only in one of two texts, as diff does.
-func difference(before, after string) string {
+// diffLines writes the lines that are only in one of two texts, as diff does.
+func diffLines(before, after string) string {
 	a, b := strings.Split(before, "\n"), strings.Split(after, "\n")
 	// common[i][j] is how many lines a[i:] and b[j:] have in common.
 	common := make([][]int, len(a)+1)
@@ -222,9 +222,9 @@ func difference(before, after string) string {
 	return out.String()
 }
 
-func TestEqualRulesAreOne(t *testing.T) {
+func TestEqualRulesAreInterned(t *testing.T) {
 	tr := New(Config{Interval: time.Minute, Timeout: time.Second})
-	a, b := object(t, "PodMonitor", ""), object(t, "PodMonitor", "")
+	a, b := newObject(t, "PodMonitor", ""), newObject(t, "PodMonitor", "")
 	b.(*monitoringv1.PodMonitor).Name = "p"
 	one, err := tr.Translate(a, nil)
 	two, err2 := tr.Translate(b, nil)
@@ -246,16 +246,16 @@ func TestEqualRulesAreOne(t *testing.T) {
 // What the generator cannot bear is an error of the object.
 func TestPanicIsAnError(t *testing.T) {
 	tr := New(Config{Interval: time.Minute, Timeout: time.Second})
-	_, err := tr.Translate(object(t, "PodMonitor", `podMetricsEndpoints: [{port: web, basicAuth: {username: {name: s, key: user}, password: {name: s, key: pass}}}]`),
+	_, err := tr.Translate(newObject(t, "PodMonitor", `podMetricsEndpoints: [{port: web, basicAuth: {username: {name: s, key: user}, password: {name: s, key: pass}}}]`),
 		func(Ref) (Content, error) { panic("odd") })
 	if err == nil || !strings.Contains(err.Error(), "gave up") {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestRefsAreToldAlsoOfWrongObjects(t *testing.T) {
+func TestRefsAreReturnedForInvalidObjects(t *testing.T) {
 	tr := New(Config{Interval: time.Minute, Timeout: time.Second})
-	o := object(t, "PodMonitor", `podMetricsEndpoints: [{port: web, authorization: {credentials: {name: gone, key: k}}}]`)
+	o := newObject(t, "PodMonitor", `podMetricsEndpoints: [{port: web, authorization: {credentials: {name: gone, key: k}}}]`)
 	res, err := tr.Translate(o, func(Ref) (Content, error) { return Content{}, errors.New("none") })
 	if err == nil || len(res.Scrapes) > 0 {
 		t.Errorf("got %v, %v", res.Scrapes, err)

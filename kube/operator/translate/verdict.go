@@ -14,20 +14,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// forbidden is how the operator's checks say who does not allow files: there is
+// fileAccessDeniedText is how the operator's checks say who does not allow files: there is
 // no Prometheus whose users could look it up.
-const forbidden = "which Prometheus specification prohibits"
+const fileAccessDeniedText = "which Prometheus specification prohibits"
 
-// verdict returns why the one object of a selection was refused; nil if it was
+// selectionError returns why the one object of a selection was refused; nil if it was
 // not. The reason is kept where the operator writes it into the object's status.
-func verdict[T operator.ConfigurationResource](found operator.TypedResourcesSelection[T], err error) error {
+func selectionError[T operator.ConfigurationResource](found operator.TypedResourcesSelection[T], err error) error {
 	if err != nil {
 		return err
 	}
 	for _, r := range found {
 		for _, c := range r.Conditions() {
 			if c.Status != monitoringv1.ConditionTrue {
-				return errors.New(strings.ReplaceAll(c.Message, forbidden, "which objects may not do"))
+				return errors.New(strings.ReplaceAll(c.Message, fileAccessDeniedText, "which objects may not do"))
 			}
 		}
 	}
@@ -52,8 +52,8 @@ func namespaceOf(obj runtime.Object) string {
 	return m.GetNamespace()
 }
 
-// classOf returns the scrape class that an object names; empty: none.
-func classOf(obj runtime.Object) string {
+// scrapeClassOf returns the scrape class that an object names; empty: none.
+func scrapeClassOf(obj runtime.Object) string {
 	var name *string
 	switch v := obj.(type) {
 	case *monitoringv1.PodMonitor:
@@ -71,7 +71,7 @@ func classOf(obj runtime.Object) string {
 	return *name
 }
 
-// duration returns d as the operator writes it.
-func duration(d time.Duration) monitoringv1.Duration {
+// toOperatorDuration returns d as the operator writes it.
+func toOperatorDuration(d time.Duration) monitoringv1.Duration {
 	return monitoringv1.Duration(model.Duration(d).String())
 }
