@@ -19,7 +19,7 @@ const (
 	benchMonitors = 50
 )
 
-// realPod returns a pod with as many fields as those of a Deployment have.
+// realPod returns a pod with the typical fields of a Deployment's pod.
 func realPod(i int) *corev1.Pod {
 	p := newPod(fmt.Sprintf("web-%d-7d9c5b8f6d-x%04d", i%benchMonitors, i), fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255), map[string]string{
 		"app.kubernetes.io/name": "web", "app.kubernetes.io/instance": fmt.Sprint(i % benchMonitors), "app.kubernetes.io/version": "1.2.3",
@@ -56,7 +56,7 @@ func benchServer(b *testing.B, spec func(i int) string) *kubefake.Server {
 	return s
 }
 
-// benchSession returns an Engine's session with what a server has.
+// benchSession returns a session that has synced with s.
 func benchSession(b *testing.B, s *kubefake.Server) *session {
 	b.Helper()
 	e, got := startEngine(b, Config{Kind: PodMonitors, API: s.Config()})
@@ -73,7 +73,7 @@ func selectiveSpec(i int) string {
 	return fmt.Sprintf(`{selector: {matchLabels: {app.kubernetes.io/instance: "%d"}}, podMetricsEndpoints: [{port: web}]}`, i)
 }
 
-// BenchmarkAllTargets evaluates all targets of all monitors anew.
+// BenchmarkAllTargets relabels all targets of all monitors.
 func BenchmarkAllTargets(b *testing.B) {
 	run := func(name string, spec func(i int) string) {
 		b.Run(name, func(b *testing.B) {
@@ -100,8 +100,7 @@ func BenchmarkTranslate(b *testing.B) {
 	}
 }
 
-// BenchmarkMemory reports the bytes that a pod takes: its copy, its groups and
-// its target.
+// BenchmarkMemory reports the memory per pod: its cached object, its groups and its target.
 func BenchmarkMemory(b *testing.B) {
 	server := benchServer(b, selectiveSpec)
 	before := liveHeapBytes()
@@ -112,7 +111,7 @@ func BenchmarkMemory(b *testing.B) {
 	runtime.KeepAlive(s)
 }
 
-// BenchmarkObjects reports the bytes and the time that a monitor takes, of 20,000.
+// BenchmarkObjects reports the memory per monitor and the sync time for 20,000 monitors.
 func BenchmarkObjects(b *testing.B) {
 	const n = 20000
 	server := kubefake.Start(b)
@@ -131,7 +130,6 @@ func BenchmarkObjects(b *testing.B) {
 	runtime.KeepAlive(e)
 }
 
-// liveHeapBytes returns the bytes that live.
 func liveHeapBytes() uint64 {
 	runtime.GC()
 	runtime.GC()

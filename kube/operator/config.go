@@ -14,10 +14,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/hostshare"
 )
 
-// A Kind of custom resource, as its API calls it, in the plural.
+// A Kind is the plural API name of a custom resource.
 type Kind string
 
-// The kinds that an Engine follows.
+// The kinds that an Engine can watch.
 const (
 	PodMonitors     Kind = "podmonitors"
 	ServiceMonitors Kind = "servicemonitors"
@@ -25,17 +25,16 @@ const (
 	ScrapeConfigs   Kind = "scrapeconfigs"
 )
 
-// Config says which objects an Engine follows and what it adds to them.
+// Config selects the objects that an Engine watches and sets their defaults.
 type Config struct {
 	Kind       Kind
 	API        *rest.Config      // the API server; the Engine sets its own rate limits
-	Namespaces []string          // where objects are looked for; empty: all
-	Selector   labels.Selector   // of objects, by their labels; nil: all
-	Rules      []*relabel.Config // of targets, before those of the object
+	Namespaces []string          // namespaces to watch; empty: all
+	Selector   labels.Selector   // label selector for objects; nil: all
+	Rules      []*relabel.Config // target relabelling rules, applied before the object's own
 	Scrape     Defaults
 
-	// Role is what service monitors are discovered by: endpoints or
-	// endpointslice; empty is endpoints.
+	// Role is the discovery role for service monitors: endpoints (the default) or endpointslice.
 	Role string
 
 	// FileAccess lets objects name files of this machine: certificates,
@@ -45,15 +44,14 @@ type Config struct {
 	// Sharing is the node whose pods PodMonitors are limited to; nil: they get all pods.
 	Sharing *hostshare.Node
 
-	// SyncTimeout is how long the API server may take before Health says so;
-	// zero is a minute. The Engine keeps trying.
+	// SyncTimeout is how long the initial sync may take before Health reports an error; zero means
+	// one minute. The Engine keeps trying.
 	SyncTimeout time.Duration
 
 	Log      *slog.Logger          // nil discards
 	Registry prometheus.Registerer // nil: metrics are kept but not shown; Update ignores it
 
-	// Publish takes every list of jobs, in the order of their names. It must
-	// not change it.
+	// Publish receives each list of jobs, sorted by name. It must not modify the list.
 	Publish func(jobs []*Job)
 
 	// ReusesTargets lets the Engine overwrite the Targets of a job once Publish has returned from a
@@ -61,18 +59,18 @@ type Config struct {
 	ReusesTargets bool
 }
 
-// Defaults are the settings of scrapes that objects may leave out.
+// Defaults holds the scrape settings for objects that omit them.
 type Defaults struct {
 	Interval    time.Duration // zero is a minute
 	Timeout     time.Duration // zero is 10 s, or Interval where that is less
 	SampleLimit uint          // zero: none
 
 	NativeHistograms  bool
-	ClassicHistograms bool // beside native ones
+	ClassicHistograms bool // in addition to native histograms
 	ConvertToNHCB     bool
 
 	BucketLimit  uint    // of a native histogram; zero: none
-	BucketFactor float64 // least growth between buckets; zero: as it comes
+	BucketFactor float64 // minimum growth factor between buckets; zero: no limit
 }
 
 const (
@@ -81,7 +79,7 @@ const (
 	defaultSyncTimeout = time.Minute
 )
 
-// Validate reports everything that is wrong with c, joined. It changes nothing.
+// Validate returns all errors in c, joined. It does not modify c.
 func (c *Config) Validate() error {
 	var errs []error
 	switch c.Kind {

@@ -5,17 +5,17 @@
 //	   ▲               ▲                  ▲
 //	 a watch    secrets, config maps   watches that all jobs share
 //
-// An Engine follows the objects of one kind. Each object is translated by
-// itself, by the generator of the Prometheus operator, so that one that is wrong
-// harms itself alone: it has no jobs, and Objects says why. What the objects
-// mean is a function of what is in the API server: a restart changes nothing.
+// An Engine watches the objects of one kind. The generator of the Prometheus operator translates
+// each object separately, so an invalid object does not affect others: it has no jobs, and Objects
+// reports the reason. The jobs depend only on the state of the API server, so a restart does not
+// change them.
 //
-// Targets are relabelled here, once per target group that changed and job, so
-// that whoever shares them out sees what they are in the end.
+// Targets are relabelled here, once per job and changed target group, so that sharding uses their
+// final labels.
 //
-// While the API server is silent, the last state goes on. An Engine that has
-// not seen everything yet publishes nothing and is not Synced; what it is denied
-// for good counts as seen, and is reported.
+// While the API server is unavailable, the last state is kept. An Engine publishes no jobs and is
+// not Synced until its initial sync is complete. A permanently denied request counts as synced, and
+// is reported.
 //
 // Invariant: a job that did not change is the same pointer in the next list.
 // Invariant: two targets of a list never have the same URL and public labels; the
@@ -23,5 +23,5 @@
 // Invariant: Publish is called by one goroutine at a time, never after Run has
 // returned.
 //
-// It does not scrape, and does not decide who does.
+// The package neither scrapes targets nor assigns them to nodes.
 package operator

@@ -12,9 +12,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Dropped calls yield with each target that the rules of a job drop, until it
-// returns false: with the job's scrape configuration, and the labels before the
-// rules. None of that is kept; all rules are applied anew.
+// Dropped calls yield for each target that a job's rules drop, until yield returns false. It passes
+// the job's scrape configuration and the labels before relabelling. Dropped targets are not stored,
+// so all rules are applied again.
 func (e *Engine) Dropped(yield func(c *config.ScrapeConfig, before telemetry.Labels) bool) {
 	s := e.currentSession()
 	if s == nil {
@@ -30,8 +30,8 @@ func (e *Engine) Dropped(yield func(c *config.ScrapeConfig, before telemetry.Lab
 	}
 }
 
-// yieldDropped calls yield with what the rules of c drop. It returns false once yield
-// has.
+// yieldDropped calls yield for each target that the rules of c drop. It returns false if yield
+// does.
 func yieldDropped(c *config.ScrapeConfig, from []*sources.Source, yield func(*config.ScrapeConfig, telemetry.Labels) bool) bool {
 	r := newRelabeller(c)
 	for _, src := range from {
@@ -51,7 +51,7 @@ func yieldDropped(c *config.ScrapeConfig, from []*sources.Source, yield func(*co
 	return true
 }
 
-// mergeDiscoveredLabels returns the labels that rules are given.
+// mergeDiscoveredLabels returns the labels of a target before relabelling.
 func mergeDiscoveredLabels(shared, own labels.Labels, defaults []labels.Label) telemetry.Labels {
 	b := labels.NewBuilder(shared)
 	for _, l := range defaults {
@@ -61,8 +61,8 @@ func mergeDiscoveredLabels(shared, own labels.Labels, defaults []labels.Label) t
 	return b.Labels()
 }
 
-// Before returns a function that returns the labels that a target of the job had
-// before its rules.
+// Before returns a function that computes the labels of one of the job's targets before
+// relabelling.
 func (j *Job) Before() func(t *Target) telemetry.Labels {
 	r := newRelabeller(j.Scrape)
 	return func(t *Target) telemetry.Labels {

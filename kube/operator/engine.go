@@ -19,20 +19,19 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 
-// An Engine follows the objects of one kind. Any number of goroutines may use
-// it at the same time.
+// An Engine watches the objects of one kind. It is safe for concurrent use.
 type Engine struct {
 	conf      *cell.Cell[Config]
 	discovery *sources.Metrics
 	metrics   *metrics
 	timing    reconcileTiming
-	published map[string]*Job // the last list, by name; Run's own
+	published map[string]*Job // the last list, by name; accessed only by Run
 
 	mu        sync.Mutex // guards the fields below
-	startedAt time.Time  // when Run began to follow conf; zero before
+	startedAt time.Time  // when the session started; zero before the first one
 	synced    bool
-	current   *session // that runs; nil: none
-	err       error    // why none runs; nil: none has been tried
+	current   *session // nil if no session is running
+	err       error    // set if the session could not be opened
 }
 
 // New returns an Engine that has not connected yet.
@@ -49,7 +48,7 @@ func New(cfg Config) (*Engine, error) {
 	return e, err
 }
 
-// applyDefaults returns cfg with its defaults.
+// applyDefaults validates cfg and returns it with defaults applied.
 func applyDefaults(cfg Config) (Config, error) {
 	if err := cfg.Validate(); err != nil {
 		return cfg, err
@@ -66,8 +65,8 @@ func applyDefaults(cfg Config) (Config, error) {
 	return cfg, nil
 }
 
-// Update makes the Engine follow cfg instead, of the same Kind. The jobs stay
-// as they are until all that cfg asks for was seen. An error has changed nothing.
+// Update replaces the configuration with cfg, which must have the same Kind. The current jobs are
+// kept until the new configuration has synced. On error, the Engine is unchanged.
 func (e *Engine) Update(cfg Config) error {
 	cfg, err := applyDefaults(cfg)
 	if err != nil {
@@ -77,7 +76,7 @@ func (e *Engine) Update(cfg Config) error {
 	return nil
 }
 
-// Run follows the objects until ctx is done.
+// Run watches the objects until ctx is done.
 func (e *Engine) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		cfg, replaced := e.conf.Get()
@@ -89,9 +88,8 @@ func (e *Engine) Run(ctx context.Context) {
 func (e *Engine) runSession(ctx context.Context, cfg Config, replaced <-chan struct{}) {
 	s, err := openSession(e, cfg)
 	if err != nil {
-		// A client that cannot be made from the configuration is made of files
-		// that are wrong; they may be right later.
-		cfg.Log.Error("cannot ask Kubernetes", "err", err)
+		// Client setup fails on invalid files, which may be fixed later.
+		cfg.Log.Error("cannot create the Kubernetes client", "err", err)
 		e.setSession(nil, err)
 		select {
 		case <-ctx.Done():
@@ -106,31 +104,31 @@ func (e *Engine) runSession(ctx context.Context, cfg Config, replaced <-chan str
 	s.run(ctx, replaced)
 }
 
-// setSession makes s what questions are answered from; nil: nothing runs, because of
-// err.
+// setSession sets the session that serves status queries. s is nil if none is running, and err
+// holds the cause, if any.
 func (e *Engine) setSession(s *session, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.current, e.err, e.synced, e.startedAt = s, err, false, time.Now()
 }
 
-// currentSession returns what runs; nil: nothing does.
+// currentSession returns the running session, or nil.
 func (e *Engine) currentSession() *session {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.current
 }
 
-// Synced reports whether the objects, what they refer to and their targets were
-// all seen once, so that the list of jobs is complete.
+// Synced reports whether the objects, their references and their targets have completed the initial
+// sync, so that the list of jobs is complete.
 func (e *Engine) Synced() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.synced
 }
 
-// Health returns nil, or why the jobs may be out of date or incomplete: which
-// verb on which resource is denied, or since when the API server is silent.
+// Health returns an error if the jobs may be out of date or incomplete. The error names the failed
+// verb and resource, or the duration of an overdue initial sync.
 func (e *Engine) Health() error {
 	e.mu.Lock()
 	s, synced, startedAt, err := e.current, e.synced, e.startedAt, e.err
@@ -144,9 +142,9 @@ func (e *Engine) Health() error {
 	case synced || elapsed < s.conf.SyncTimeout:
 		return err
 	case err != nil:
-		return fmt.Errorf("not everything was seen after %s: %w", elapsed.Round(time.Second), err)
+		return fmt.Errorf("initial sync is incomplete after %s: %w", elapsed.Round(time.Second), err)
 	}
-	return fmt.Errorf("not everything was seen after %s", elapsed.Round(time.Second))
+	return fmt.Errorf("initial sync is incomplete after %s", elapsed.Round(time.Second))
 }
 
 // SharingStatus returns the state of shared discovery.
@@ -174,9 +172,8 @@ func (e *Engine) Objects() []ObjectStatus {
 	return out
 }
 
-// ScrapeConfig returns the scrape configurations that an object was translated
-// to, as YAML, with their secrets hidden, or an error that says why there are
-// none.
+// ScrapeConfig returns the scrape configurations of an object as YAML, with secrets redacted. If
+// there are none, the error gives the reason.
 func (e *Engine) ScrapeConfig(namespace, name string) ([]byte, error) {
 	s := e.currentSession()
 	if s == nil {
@@ -192,21 +189,20 @@ func (e *Engine) ScrapeConfig(namespace, name string) ([]byte, error) {
 	return yaml.Marshal(map[string][]*config.ScrapeConfig{"scrape_configs": r.scrapes})
 }
 
-// A statusStore has a record of every object. Any number of goroutines may use it
-// at the same time.
+// A statusStore holds a record for every object. It is safe for concurrent use.
 type statusStore struct {
 	mu      sync.Mutex // guards the field below
 	records map[objectKey]statusRecord
 }
 
-// A statusRecord is what is shown of an object. It is immutable.
+// A statusRecord holds the reported state of an object. It is immutable.
 type statusRecord struct {
 	status  ObjectStatus
 	scrapes []*config.ScrapeConfig
-	sources [][]*sources.Source // of each of scrapes
+	sources [][]*sources.Source // parallel to scrapes
 }
 
-// currentStatus returns the status with what is wrong with the sources at the moment.
+// currentStatus returns the status, including any current error of the sources.
 func (r statusRecord) currentStatus() ObjectStatus {
 	out := r.status
 	for _, s := range slices.Concat(r.sources...) {
@@ -217,14 +213,12 @@ func (r statusRecord) currentStatus() ObjectStatus {
 	return out
 }
 
-// listRecords returns the records.
 func (l *statusStore) listRecords() []statusRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Collect(maps.Values(l.records))
 }
 
-// get returns a record.
 func (l *statusStore) get(k objectKey) (statusRecord, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -232,14 +226,12 @@ func (l *statusStore) get(k objectKey) (statusRecord, bool) {
 	return r, ok
 }
 
-// set replaces a record.
 func (l *statusStore) set(k objectKey, r statusRecord) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.records[k] = r
 }
 
-// remove removes a record.
 func (l *statusStore) remove(k objectKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

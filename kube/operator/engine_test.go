@@ -31,7 +31,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A jobRecorder keeps the lists of jobs.
+// A jobRecorder records the published lists of jobs.
 type jobRecorder struct {
 	mu      sync.Mutex
 	lists   [][]*Job
@@ -46,7 +46,7 @@ func (s *jobRecorder) recordJobs(jobs []*Job) {
 	s.updated = make(chan struct{})
 }
 
-// lastJobs returns the last list and what tells of the next.
+// lastJobs returns the last list, and a channel that is closed when the next one is published.
 func (s *jobRecorder) lastJobs() ([]*Job, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +62,7 @@ func (s *jobRecorder) count() int {
 	return len(s.lists)
 }
 
-// formatJobs writes a list: a line for each target, of the labels that tests look at.
+// formatJobs returns a line for each job and each target, with the labels that the tests check.
 func formatJobs(jobs []*Job) string {
 	var b strings.Builder
 	for _, j := range jobs {
@@ -74,7 +74,7 @@ func formatJobs(jobs []*Job) string {
 	return b.String()
 }
 
-// awaitJobs waits for a list that shows as want.
+// awaitJobs waits for a list that formats as want.
 func (s *jobRecorder) awaitJobs(t *testing.T, want string) []*Job {
 	t.Helper()
 	var got []*Job
@@ -121,7 +121,7 @@ func eventually(t testing.TB, condition string, ok func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("not in time: %s", condition)
+			t.Fatalf("timed out waiting for: %s", condition)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func newPod(name, ip string, labels map[string]string) *corev1.Pod {
 	}
 }
 
-// parseObject reads the spec of an object, named o or as it says.
+// parseObject decodes an object with the given name and spec in the namespace shop.
 func parseObject[T runtime.Object](t testing.TB, into T, name, spec string) T {
 	t.Helper()
 	text := "metadata: {namespace: shop, name: \"" + name + "\"}\nspec: " + spec
@@ -169,7 +169,7 @@ func TestTargetsAreAddedAndRemovedWithPods(t *testing.T) {
 	got.awaitJobs(t, "")
 }
 
-// A changed monitor touches its own jobs only, and a changed pod those that see it.
+// A changed monitor affects only its own jobs, and a changed pod only the jobs that select it.
 func TestUnchangedJobsAreTheSamePointers(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
@@ -238,7 +238,7 @@ func TestInvalidObjectsDoNotAffectOthers(t *testing.T) {
 	f("secret", `endpoint[0]: authorization: failed to get authorization token of type "": unable to get secret "gone": get secrets shop/gone: secrets "gone" not found`)
 	f("address", `"http://x" is not a valid hostname`)
 	if _, err := e.ScrapeConfig("shop", "regex"); err == nil {
-		t.Error("a wrong object has a scrape configuration")
+		t.Error("an invalid object has a scrape configuration")
 	}
 	if text, err := e.ScrapeConfig("shop", "good"); err != nil || !strings.Contains(string(text), "job_name: podMonitor/shop/good/0") {
 		t.Errorf("got %s, %v", text, err)
@@ -260,7 +260,7 @@ func TestInvalidObjectsDoNotAffectOthers(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	// It is put right.
+	// Fix the objects.
 	s.Set("secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "gone"}, Data: map[string][]byte{"k": []byte("hush")}})
 	s.Set("podmonitors", podMonitor(t, "regex", webPort))
 	eventually(t, "the regex is right", func() bool { return e.Objects()[2].Err == nil })
@@ -285,7 +285,7 @@ func TestSecretsAreResolvedAndRedacted(t *testing.T) {
 	}
 }
 
-// The API server goes: the jobs stay. It comes back: what has changed is seen.
+// Changes made during the outage are applied when the API server recovers.
 func TestJobsAreKeptWhileServerIsDown(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
@@ -295,7 +295,7 @@ func TestJobsAreKeptWhileServerIsDown(t *testing.T) {
 	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
 	lists := got.count()
 	s.Down(true)
-	eventually(t, "the server is missed", func() bool { return e.Health() != nil })
+	eventually(t, "the outage is reported", func() bool { return e.Health() != nil })
 	s.Set("pods", newPod("a", "10.0.0.7", nil))
 	if !e.Synced() || got.count() != lists {
 		t.Errorf("synced %v, %d lists were published", e.Synced(), got.count()-lists)
@@ -311,7 +311,7 @@ func TestNoJobsArePublishedBeforeSync(t *testing.T) {
 	s.Set("podmonitors", podMonitor(t, "m", webPort))
 	s.Deny("pods", http.StatusInternalServerError)
 	e, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config(), SyncTimeout: time.Millisecond})
-	eventually(t, "the refusal is seen", func() bool {
+	eventually(t, "the list error is reported", func() bool {
 		err := e.Health()
 		return err != nil && strings.Contains(err.Error(), "list pods in namespace shop: ")
 	})
@@ -323,11 +323,10 @@ func TestNoJobsArePublishedBeforeSync(t *testing.T) {
 	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
 	eventually(t, "synced", e.Synced)
 	if n := got.count(); n != 1 {
-		t.Errorf("%d lists; the first must be whole", n)
+		t.Errorf("%d lists; the first must be complete", n)
 	}
 }
 
-// What an account may not see is not waited for, and named.
 func TestDenialIsReportedAndDoesNotBlockOtherObjects(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
@@ -350,7 +349,7 @@ func TestDenialIsReportedAndDoesNotBlockOtherObjects(t *testing.T) {
 	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\npodMonitor/shop/n/0\n\t10.0.0.1:8080 job=shop/n instance=10.0.0.1:8080\n")
 }
 
-// A monitor that looks elsewhere keeps its targets until it has looked.
+// A monitor whose namespaces change keeps its targets until the new watches have synced.
 func TestOldTargetsStayUntilNewSourcesSync(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
@@ -373,7 +372,7 @@ func TestOldTargetsStayUntilNewSourcesSync(t *testing.T) {
 func TestClientSetupErrorIsReported(t *testing.T) {
 	t.Parallel()
 	e, _ := startEngine(t, Config{Kind: PodMonitors, API: &rest.Config{Host: "http://\x00"}})
-	eventually(t, "it is named", func() bool {
+	eventually(t, "the error is reported", func() bool {
 		err := e.Health()
 		return err != nil && strings.Contains(err.Error(), "set up Kubernetes client")
 	})
@@ -399,7 +398,7 @@ func TestMissingCRDIsReported(t *testing.T) {
 	s := kubefake.Start(t)
 	s.Deny("podmonitors", http.StatusNotFound)
 	e, _ := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
-	eventually(t, "it is named", func() bool {
+	eventually(t, "the error is reported", func() bool {
 		err := e.Health()
 		return err != nil && strings.Contains(err.Error(), "list podmonitors: ")
 	})
@@ -433,7 +432,7 @@ func TestExpiredVersionIsListedAgain(t *testing.T) {
 	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
 }
 
-// Objects that are not selected, and rules of the component.
+// Unselected objects are ignored, and the component's rules are applied.
 func TestSelectorsAndRulesOfTheComponent(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)
@@ -456,14 +455,14 @@ func TestSelectorsAndRulesOfTheComponent(t *testing.T) {
 	e, got := startEngine(t, cfg)
 	one := got.awaitJobs(t, "podMonitor/shop/mine/0\n\t10.0.0.1:8080 job=shop/mine instance=mine\n")
 
-	// A change of the configuration that means the same leaves jobs as they are.
+	// An equivalent configuration leaves the jobs unchanged.
 	cfg.Namespaces, cfg.Publish, cfg.Log = []string{"cellar", "shop"}, got.recordJobs, slog.New(slog.DiscardHandler)
 	if err := e.Update(cfg); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "another list", func() bool { return got.count() == 2 })
 	if two, _ := got.lastJobs(); one[0] != two[0] {
-		t.Error("the same job is another after an update")
+		t.Error("an update replaced an unchanged job")
 	}
 	cfg.Selector = nil
 	if err := e.Update(cfg); err != nil {
@@ -473,8 +472,8 @@ func TestSelectorsAndRulesOfTheComponent(t *testing.T) {
 		"podMonitor/shop/other/0\n\t10.0.0.1:8080 job=shop/other instance=mine\n")
 }
 
-// A service with two families of addresses has a slice of each; its pods are
-// scraped once, by the first family.
+// A dual-stack service has a slice for each IP family. Its pods are scraped once, through the first
+// family.
 func TestServiceMonitors(t *testing.T) {
 	t.Parallel()
 	s := kubefake.Start(t)

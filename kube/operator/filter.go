@@ -12,14 +12,13 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 
-// An earlyFilter has the rules of a job that keep or drop a target by nothing but what
-// was discovered, so that they can be asked first. Most jobs keep a few of all
-// pods: a group that is none of theirs is dropped in a microsecond, and without
-// making its labels.
+// An earlyFilter holds the keep and drop rules of a job that read only discovered labels, and can
+// therefore be evaluated first. Most jobs keep only a few of all pods: an unrelated group is
+// dropped in a microsecond, without building its labels.
 type earlyFilter []*relabel.Config
 
-// newEarlyFilter returns the filter of a list of rules: those whose labels no rule
-// before them writes. It ends where a rule writes labels that are not named.
+// newEarlyFilter selects the rules whose source labels no earlier rule writes. It stops at the
+// first rule that may write arbitrary labels.
 func newEarlyFilter(rules []*relabel.Config) earlyFilter {
 	var out earlyFilter
 	written := map[string]bool{}
@@ -48,9 +47,9 @@ func newEarlyFilter(rules []*relabel.Config) earlyFilter {
 	return out
 }
 
-// objectLabelsPattern are the discovered labels that are named after labels and
-// annotations of objects. The API server takes no such name that begins with an
-// underscore, so what follows the prefix is never itself a discovered label.
+// objectLabelsPattern matches the regular expressions that select the discovered labels and
+// annotations of objects. The API server rejects such names if they start with an underscore, so
+// the part after the prefix is never itself a discovered label.
 var objectLabelsPattern = regexp.MustCompile(`^__meta_kubernetes_(endpoints|endpointslice|ingress|namespace|node|pod|service)_(label|annotation)(present)?_\(\.[+*]\)$`)
 
 // copiesObjectLabels reports whether r is the usual rule that gives targets the labels of
@@ -59,8 +58,8 @@ func copiesObjectLabels(r *relabel.Config) bool {
 	return (r.Replacement == "$1" || r.Replacement == "${1}") && objectLabelsPattern.MatchString(r.Regex.String())
 }
 
-// applyToGroup asks the rules that are about a whole group. It returns false if they
-// drop it, and the rules that are about single targets.
+// applyToGroup evaluates the rules that read only the group's shared labels. It returns the
+// remaining per-target rules, or false if the group is dropped.
 func (f earlyFilter) applyToGroup(g *sources.Group) (earlyFilter, bool) {
 	var rest earlyFilter
 	for _, r := range f {
@@ -79,7 +78,7 @@ func (f earlyFilter) dropsTarget(shared, own labels.Labels) bool {
 	return slices.ContainsFunc(f, func(r *relabel.Config) bool { return isDroppedByRule(r, shared, own) })
 }
 
-// hasTargetLabel reports whether a target of g has one of the labels for itself.
+// hasTargetLabel reports whether any target of g has its own value for one of the labels.
 func hasTargetLabel(g *sources.Group, names model.LabelNames) bool {
 	for _, own := range g.Targets {
 		for _, name := range names {
@@ -91,7 +90,7 @@ func hasTargetLabel(g *sources.Group, names model.LabelNames) bool {
 	return false
 }
 
-// isDroppedByRule reports whether a rule that keeps or drops drops a target.
+// isDroppedByRule reports whether the keep or drop rule r drops a target.
 func isDroppedByRule(r *relabel.Config, shared, own labels.Labels) bool {
 	var buf [4]string
 	values := buf[:0]

@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubefake"
 )
 
-// What a target of a service is does not depend on what was seen first: nodes
-// that have seen more would take it for another than those that start now.
+// The labels of a service's target must not depend on the order of events. Otherwise a long-running
+// node and a newly started one would disagree on its identity.
 func TestTargetsOfServicesFollowTheirPods(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"endpoints", "endpointslice"} {

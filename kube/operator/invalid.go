@@ -7,19 +7,18 @@ import (
 )
 
 const (
-	maxInvalid = 100 // objects that the metrics name
-	maxReason  = 200 // bytes of what they say of one
+	maxInvalid = 100 // objects listed in the metric
+	maxReason  = 200 // bytes in the reason label
 )
 
-// invalidObjectCollector collects the objects that are wrong: a series for each of the first
-// maxInvalid, by namespace and name, with the field and the reason. What is put
-// right is not shown any more.
+// An invalidObjectCollector exports a series for each of the first maxInvalid invalid objects,
+// sorted by namespace and name, with the field and the reason. The series disappears when the
+// object is fixed.
 type invalidObjectCollector struct {
 	objects func() []ObjectStatus
 	desc    *prometheus.Desc
 }
 
-// newInvalidObjectCollector returns a collector for what objects returns.
 func newInvalidObjectCollector(objects func() []ObjectStatus) *invalidObjectCollector {
 	return &invalidObjectCollector{objects, prometheus.NewDesc("divvy_operator_invalid_object_info",
 		"Custom resources that are not in force, or have targets that cannot be scraped, and why; 100 at most.",

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are those of an Engine. Of objects only those that are wrong are named,
-// by invalid.
+// metrics holds the metrics of an Engine. Only invalid objects get their own series; see
+// invalidObjectCollector.
 type metrics struct {
 	objects    *prometheus.GaugeVec // by state
 	jobs       prometheus.Gauge
@@ -17,15 +17,15 @@ type metrics struct {
 	seconds    prometheus.Histogram
 }
 
-// States of objects, as a label.
+// Values of the state label.
 const (
 	stateValid   = "valid"
 	stateInvalid = "invalid"
 	statePending = "pending"
 )
 
-// newMetrics registers the metrics with reg, which may be nil. The objects are
-// asked for when somebody looks at the metrics.
+// newMetrics registers the metrics with reg, which may be nil. objects is called at each
+// collection.
 func newMetrics(reg prometheus.Registerer, objects func() []ObjectStatus) (*metrics, error) {
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
@@ -33,12 +33,12 @@ func newMetrics(reg prometheus.Registerer, objects func() []ObjectStatus) (*metr
 	m := &metrics{
 		objects: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "divvy_operator_objects",
-			Help: "Custom resources, by whether they are in force: valid, invalid, or pending while what they refer to was not read yet.",
+			Help: "Custom resources by state: valid, invalid, or pending until their secrets and config maps have been read.",
 		}, []string{"state"}),
-		jobs:       gauge("divvy_operator_jobs", "Scrape jobs that custom resources ask for."),
+		jobs:       gauge("divvy_operator_jobs", "Scrape jobs generated from custom resources."),
 		targets:    gauge("divvy_operator_targets", "Targets of all jobs."),
 		duplicates: gauge("divvy_operator_duplicate_targets", "Targets that were left out because another has the same URL and labels."),
-		watches:    gauge("divvy_operator_watches", "Watches that are open, or tried, on the Kubernetes API server."),
+		watches:    gauge("divvy_operator_watches", "Watches that are open or being retried on the Kubernetes API server."),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "divvy_operator_reconcile_seconds",
 			Help:    "How long it took to bring the jobs up to date.",

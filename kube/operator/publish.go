@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
 
-// applyGroupChanges has the tasks look at the groups that have changed.
+// applyGroupChanges updates the tasks with the groups that have changed.
 func (s *session) applyGroupChanges() {
 	changed := map[*sources.Source][]string{}
 	for _, t := range s.tasks {
@@ -33,8 +33,7 @@ func (s *session) applyGroupChanges() {
 	}
 }
 
-// isSynced reports whether the objects, what they refer to and what their sources
-// look at were all seen.
+// isSynced reports whether the objects, their references and their sources have all synced.
 func (s *session) isSynced() bool {
 	for _, l := range s.leases {
 		if !l.Seen() {
@@ -60,8 +59,8 @@ func (s *session) isSynced() bool {
 	return true
 }
 
-// hasExpiredStaleTargets reports whether a task holds targets of the one before without a reason:
-// its sources were seen, or were denied meanwhile.
+// hasExpiredStaleTargets reports whether a task still uses its predecessor's targets although its
+// own sources have synced or been denied.
 func (s *session) hasExpiredStaleTargets() bool {
 	for _, t := range s.tasks {
 		if t.stale != nil && t.isSynced() {
@@ -74,7 +73,7 @@ func (s *session) hasExpiredStaleTargets() bool {
 // publishJobs publishes the jobs if they have changed, or were never published.
 func (s *session) publishJobs() {
 	if !s.synced {
-		s.applyGroupChanges() // what came with the last of the sources
+		s.applyGroupChanges() // include the groups of the last source to sync
 	}
 	e := s.engine
 	for name, t := range s.tasks {
@@ -108,13 +107,13 @@ func (s *session) publishJobs() {
 	}
 }
 
-// sameJobs reports whether a list is the one that was published.
+// sameJobs reports whether jobs equals the published list.
 func sameJobs(jobs []*Job, published map[string]*Job) bool {
 	return len(jobs) == len(published) &&
 		!slices.ContainsFunc(jobs, func(j *Job) bool { return published[j.Name] != j })
 }
 
-// newRefFilter returns whether something is referred to by an object.
+// newRefFilter returns a function that reports whether any object uses a reference.
 func (s *session) newRefFilter() func(translate.Ref) bool {
 	used := map[translate.Ref]bool{}
 	for _, o := range s.objects {
@@ -125,7 +124,7 @@ func (s *session) newRefFilter() func(translate.Ref) bool {
 	return func(r translate.Ref) bool { return used[r] }
 }
 
-// recordStatus notes what is to be shown of an object.
+// recordStatus stores the status of an object for queries.
 func (s *session) recordStatus(k objectKey, o *objectState) {
 	if o == nil {
 		return
@@ -143,8 +142,8 @@ func (s *session) recordStatus(k objectKey, o *objectState) {
 	s.statuses.set(k, r)
 }
 
-// updateObjectMetrics brings the metrics of objects up to date. An object is invalid if its
-// page says that something of it is, be it a target that cannot be scraped.
+// updateObjectMetrics counts the objects by state. An object is invalid if its status has any
+// error, including a target that cannot be scraped.
 func (s *session) updateObjectMetrics() {
 	n := map[string]int{stateValid: 0, stateInvalid: 0, statePending: 0}
 	for k, o := range s.objects {
@@ -163,9 +162,8 @@ func (s *session) updateObjectMetrics() {
 	}
 }
 
-// watchError returns why the copies of what the API server has may be out of date;
-// nil if they are current. It names a few watches; the others have the same
-// reason most of the time.
+// watchError returns the reason why the cached objects may be out of date, or nil. It lists only
+// the first few failing watches, because the others usually have the same cause.
 func (s *session) watchError() error {
 	const maxShown = 3
 	var errs []error

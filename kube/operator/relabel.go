@@ -16,25 +16,25 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Labels of a target that say how its histograms are taken.
+// Target labels that control how histograms are scraped.
 const (
 	nhcbLabel    = "__convert_classic_histograms_to_nhcb__"
 	classicLabel = "__always_scrape_classic_histograms__"
 	nativeLabel  = "__scrape_native_histograms__"
 )
 
-// errDropped says that the rules of a job drop a target.
+// errDropped is returned for a target that the rules of a job drop.
 var errDropped = errors.New("dropped by the rules")
 
-// A relabeller turns discovered targets into final ones, for one job. It is not
-// for use by several goroutines.
+// A relabeller turns the discovered targets of one job into final targets. It is not safe for
+// concurrent use.
 type relabeller struct {
 	builder  *labels.Builder
-	defaults []labels.Label // of targets that have none of their own
+	defaults []labels.Label // for targets that do not set these labels
 	rules    []*relabel.Config
-	filter   earlyFilter // of the rules, those that can be asked first
+	filter   earlyFilter // the rules that can be evaluated first
 
-	// interval and timeout are the defaults, which are known to fit.
+	// interval and timeout are the defaults, which are already validated.
 	interval, timeout string
 }
 
@@ -61,8 +61,8 @@ func newRelabeller(c *config.ScrapeConfig) *relabeller {
 	return r
 }
 
-// relabelGroup returns the targets of a group that are left after the rules, and what
-// is wrong with the first of those that cannot be scraped.
+// relabelGroup returns the targets of a group that the rules keep, and the error of the first
+// target that cannot be scraped.
 func (r *relabeller) relabelGroup(g *sources.Group) (out []Target, firstErr error) {
 	targetFilter, kept := r.filter.applyToGroup(g)
 	if !kept {
@@ -95,8 +95,8 @@ func (r *relabeller) missingDefaults(shared labels.Labels) []labels.Label {
 	return out
 }
 
-// relabelTarget returns the final labels of one target, errDropped, or why it cannot
-// be scraped. The defaults are those that shared does not have.
+// relabelTarget returns the final labels of one target, errDropped, or a validation error. defaults
+// must be the result of missingDefaults for shared.
 func (r *relabeller) relabelTarget(shared, own labels.Labels, defaults []labels.Label) (telemetry.Labels, error) {
 	b := r.builder
 	b.Reset(shared)
@@ -126,8 +126,7 @@ func (r *relabeller) relabelTarget(shared, own labels.Labels, defaults []labels.
 	return b.Labels().Copy(), nil // the builder leaves room for the deleted labels
 }
 
-// isScrapeSetting reports whether a label that begins with two underscores says how to
-// scrape.
+// isScrapeSetting reports whether a label with the prefix __ controls scraping.
 func isScrapeSetting(name string) bool {
 	switch name {
 	case model.AddressLabel, model.SchemeLabel, model.MetricsPathLabel, model.ScrapeIntervalLabel, model.ScrapeTimeoutLabel,
@@ -137,7 +136,7 @@ func isScrapeSetting(name string) bool {
 	return strings.HasPrefix(name, model.ParamLabelPrefix)
 }
 
-// validateTarget reports why a target with these labels cannot be scraped.
+// validateTarget returns an error if a target with these labels cannot be scraped.
 func (r *relabeller) validateTarget(b *labels.Builder) error {
 	addr := b.Get(model.AddressLabel)
 	if addr == "" {

@@ -62,14 +62,13 @@ func TestRelabellingProducesFinalTargets(t *testing.T) {
 	f("{target_label: __scrape_timeout__, replacement: x}", l(), l("__address__", "h"), `read scrape timeout of target h: not a valid duration string: "x"`)
 }
 
-// A component that gives targets the labels of their pods does not keep the rules
-// of its jobs from being asked first.
+// A component rule that copies pod labels to targets does not disable the early filter of its jobs.
 func TestFilterPassesRulesThatCopyLabels(t *testing.T) {
 	f := func(regex string, want int) {
 		t.Helper()
 		c := parseScrapeConfig(t, "relabel_configs: [{action: labelmap, regex: "+regex+"}, {action: keep, source_labels: [__meta_x], regex: 1}]")
 		if got := len(newEarlyFilter(c.RelabelConfigs)); got != want {
-			t.Errorf("%s: %d rules are asked first; want %d", regex, got, want)
+			t.Errorf("%s: %d rules are in the early filter; want %d", regex, got, want)
 		}
 	}
 	f("__meta_kubernetes_pod_label_(.+)", 1)
@@ -81,8 +80,7 @@ func TestFilterPassesRulesThatCopyLabels(t *testing.T) {
 	f("_(.+)", 0)
 }
 
-// Asking some rules first changes nothing: with seeded rules and targets, the
-// filter drops nothing that the rules keep.
+// With random rules and targets, the early filter never drops a target that the rules keep.
 func TestEarlyFilterAgreesWithFullRelabelling(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	pick := func(s ...string) string { return s[rnd.IntN(len(s))] }
@@ -129,6 +127,6 @@ func TestEarlyFilterAgreesWithFullRelabelling(t *testing.T) {
 		}
 	}
 	if dropped == 0 || dropped == 3000*5*2 {
-		t.Errorf("%d targets were dropped: the test shows nothing", dropped)
+		t.Errorf("%d targets were dropped: want both kept and dropped targets", dropped)
 	}
 }

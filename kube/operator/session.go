@@ -21,15 +21,15 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// A reconcileTiming says how often jobs are brought up to date.
+// A reconcileTiming controls how often the jobs are reconciled.
 type reconcileTiming struct {
-	debounce    time.Duration // how long changes are gathered before
-	minInterval time.Duration // least time between two times
-	syncCheck   time.Duration // how often it is asked whether everything was seen
+	debounce    time.Duration // how long changes are collected before reconciling
+	minInterval time.Duration // minimum time between two reconciliations
+	syncCheck   time.Duration // interval at which the sync state is polled
 }
 
-// defaultTiming is gentle to those who take the lists, and fast enough for a pod
-// to be scraped in its first interval.
+// defaultTiming limits the load on the consumers of the lists, and is fast enough for a pod to be
+// scraped in its first interval.
 func defaultTiming() reconcileTiming {
 	return reconcileTiming{debounce: 250 * time.Millisecond, minInterval: time.Second, syncCheck: 250 * time.Millisecond}
 }
@@ -37,7 +37,7 @@ func defaultTiming() reconcileTiming {
 // An objectKey names an object.
 type objectKey struct{ namespace, name string }
 
-// A session is an Engine at work for one Config. What has no mutex is for the
+// A session is the running state of an Engine for one Config. Fields without a mutex belong to the
 // goroutine of run.
 type session struct {
 	engine     *Engine
@@ -47,28 +47,28 @@ type session struct {
 	refCache   *refs.Book
 	translator *translate.Translator
 	leases     []*watch.Lease // of the objects, one for each namespace
-	wake       chan struct{}  // something has changed
+	wake       chan struct{}  // requests a reconciliation
 	statuses   *statusStore
 
 	objects map[objectKey]*objectState
 	tasks   map[string]*task       // by the name of the job
-	seen    keyindex.Index[uint64] // is kept only for its memory
-	synced  bool                   // everything was seen once
+	seen    keyindex.Index[uint64] // kept only to reuse its memory
+	synced  bool                   // the initial sync is complete
 
 	mu    sync.Mutex // guards the field below
 	dirty map[objectKey]bool
 }
 
-// An objectState is a custom resource with what it was translated to.
+// An objectState is the result of translating a custom resource.
 type objectState struct {
 	refs         []translate.Ref
-	pending      bool // something that it refers to was not read yet
+	pending      bool // a referenced secret or config map has not been read yet
 	tasks        []*task
-	err          error // why it has no tasks; nil: it has
+	err          error // error from translation or from creating a task
 	translatedAt time.Time
 }
 
-// openSession returns a session that has asked nothing yet.
+// openSession returns a session that has not sent any request yet.
 func openSession(e *Engine, cfg Config) (*session, error) {
 	set, err := watch.Open(cfg.API, cfg.Log)
 	if err != nil {
@@ -94,13 +94,13 @@ func openSession(e *Engine, cfg Config) (*session, error) {
 	return s, nil
 }
 
-// close ends what the session has started.
+// close stops the sources and watches of the session.
 func (s *session) close() {
 	s.pool.Close()
 	s.set.Close()
 }
 
-// requestReconcile makes run look at what has changed.
+// requestReconcile wakes run without blocking.
 func (s *session) requestReconcile() {
 	select {
 	case s.wake <- struct{}{}:
@@ -108,7 +108,7 @@ func (s *session) requestReconcile() {
 	}
 }
 
-// run follows the objects until ctx is done or the configuration is replaced.
+// run watches and reconciles the objects until ctx is done or the configuration is replaced.
 func (s *session) run(ctx context.Context, replaced <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	s.set.Attach(ctx)
@@ -147,7 +147,7 @@ func (s *session) run(ctx context.Context, replaced <-chan struct{}) {
 	}
 }
 
-// watchObjects begins to watch the objects.
+// watchObjects starts a watch of the objects in each namespace.
 func (s *session) watchObjects() {
 	namespaces := s.conf.Namespaces
 	if len(namespaces) == 0 {
@@ -163,7 +163,7 @@ func (s *session) watchObjects() {
 		_, err := l.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc: s.markDirty,
 			UpdateFunc: func(before, obj any) {
-				// A list that is had anew tells all objects again.
+				// A relist sends an update for every object.
 				if !sameVersion(before, obj) {
 					s.markDirty(obj)
 				}
@@ -171,23 +171,23 @@ func (s *session) watchObjects() {
 			DeleteFunc: s.markDirty,
 		})
 		if err != nil {
-			panic(fmt.Sprintf("BUG: a watch that has begun refuses a reader: %v", err))
+			panic(fmt.Sprintf("BUG: cannot add an event handler to a running watch: %v", err))
 		}
 	}
 }
 
-// sameVersion reports whether an object is as it was.
+// sameVersion reports whether an object is unchanged.
 func sameVersion(before, after any) bool {
 	a, ok := before.(*watch.Custom)
 	b, same := after.(*watch.Custom)
 	return ok && same && a.UID == b.UID && a.ResourceVersion == b.ResourceVersion
 }
 
-// markDirty notes that an object may have changed.
+// markDirty queues an object for reconciliation.
 func (s *session) markDirty(obj any) {
 	name, err := cache.DeletionHandlingObjectToName(obj)
 	if err != nil {
-		return // it is no object
+		return // not a Kubernetes object
 	}
 	s.mu.Lock()
 	s.dirty[objectKey{name.Namespace, name.Name}] = true
@@ -213,8 +213,8 @@ func (s *session) reconcile(ctx context.Context) {
 	s.engine.metrics.seconds.Observe(time.Since(start).Seconds())
 }
 
-// takeChangedObjects returns the objects that have changed, and those that refer to what
-// has.
+// takeChangedObjects returns the objects that have changed, or whose references have changed, since
+// the last call.
 func (s *session) takeChangedObjects() []objectKey {
 	s.mu.Lock()
 	keys := maps.Clone(s.dirty)
@@ -230,7 +230,7 @@ func (s *session) takeChangedObjects() []objectKey {
 	return slices.Collect(maps.Keys(keys))
 }
 
-// getObject returns an object as it is now; nil: there is none.
+// getObject returns the current version of an object, or nil if it does not exist.
 func (s *session) getObject(k objectKey) *watch.Custom {
 	for _, l := range s.leases {
 		obj, ok, err := l.GetStore().GetByKey(k.namespace + "/" + k.name)
@@ -241,7 +241,7 @@ func (s *session) getObject(k objectKey) *watch.Custom {
 	return nil
 }
 
-// reconcileObject translates one object anew.
+// reconcileObject translates one object again and updates its tasks.
 func (s *session) reconcileObject(k objectKey) {
 	c := s.getObject(k)
 	before := s.objects[k]
@@ -260,7 +260,7 @@ func (s *session) reconcileObject(k objectKey) {
 		scrapes = s.translateObject(c, o)
 	}
 	if o.pending && len(before.tasks) > 0 {
-		// What it refers to was not read yet: it stays as it is.
+		// Keep the old tasks until the references have been read.
 		o.tasks = before.tasks
 	} else {
 		o.tasks = s.buildTasks(k, o, scrapes, before)
@@ -270,8 +270,8 @@ func (s *session) reconcileObject(k objectKey) {
 	s.recordStatus(k, o)
 }
 
-// translateObject returns the scrape configurations of a custom resource, and notes in
-// o what it refers to and what is wrong.
+// translateObject returns the scrape configurations of a custom resource, and records its
+// references and any error in o.
 func (s *session) translateObject(c *watch.Custom, o *objectState) []*config.ScrapeConfig {
 	res, err := s.translator.Translate(c.Object, func(r translate.Ref) (translate.Content, error) {
 		content, err := s.refCache.Lookup(r)
@@ -282,8 +282,7 @@ func (s *session) translateObject(c *watch.Custom, o *objectState) []*config.Scr
 	return res.Scrapes
 }
 
-// buildTasks returns the tasks of scrape configurations; those that before has are
-// kept.
+// buildTasks returns a task for each scrape configuration. It reuses the unchanged tasks of before.
 func (s *session) buildTasks(k objectKey, o *objectState, scrapes []*config.ScrapeConfig, before *objectState) []*task {
 	var out []*task
 	for _, c := range scrapes {
@@ -302,11 +301,9 @@ func (s *session) buildTasks(k objectKey, o *objectState, scrapes []*config.Scra
 	return out
 }
 
-// createTask returns a new task for c, which takes the place of the one at i of
-// before, if there is one.
+// createTask returns a new task for c. It succeeds before.tasks[i], unless i is negative.
 func (s *session) createTask(k objectKey, c *config.ScrapeConfig, before *objectState, i int) (*task, error) {
-	// The sources of the task before are given back later: those that both
-	// want are not interrupted.
+	// The previous task's sources are released later, so sources that both tasks use keep running.
 	if i >= 0 && before.tasks[i].hasSameDiscovery(c) {
 		t := newTask(k, c, before.tasks[i].sources)
 		before.tasks[i].sources = nil
@@ -323,7 +320,7 @@ func (s *session) createTask(k objectKey, c *config.ScrapeConfig, before *object
 	return t, nil
 }
 
-// replaceTasks makes next the tasks instead of those that before has.
+// replaceTasks replaces the tasks of before with next, and releases the sources of removed tasks.
 func (s *session) replaceTasks(before *objectState, next []*task) {
 	for _, t := range before.tasks {
 		if !slices.Contains(next, t) {

@@ -2,10 +2,10 @@ package operator
 
 import "time"
 
-// An ObjectStatus says what became of an object.
+// An ObjectStatus is the result of reconciling an object.
 type ObjectStatus struct {
 	Namespace, Name string
-	LastReconcile   time.Time // when it was translated last
-	Jobs            int       // that it has
-	Err             error     // why it has none, or no targets, with the field; nil: it is in force
+	LastReconcile   time.Time // time of the last translation
+	Jobs            int       // number of jobs
+	Err             error     // cause of missing jobs or targets, with the field; nil if the object is valid
 }

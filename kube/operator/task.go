@@ -19,8 +19,8 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 
-// A task is a job in the making: what is known of its targets, source by source
-// and group by group, so that a group that changes is all that is looked at.
+// A task is the mutable state from which a Job is built. It stores targets by source and group, so
+// that only changed groups are relabelled.
 type task struct {
 	object      objectKey
 	scrape      *config.ScrapeConfig
@@ -29,15 +29,15 @@ type task struct {
 	filters     []func(group string) bool        // by source; see sources.Source.NewFilter
 	found       []targetlist.Table[hashedTarget] // by source, in their order
 	targetErrs  map[string]error                 // by group: targets that cannot be scraped
-	stale       []Target                         // of the task before, until all sources were seen
+	stale       []Target                         // the previous task's targets, used until all sources have synced
 	extraParams string                           // parameters beyond the first value of each
 
-	last     *Job     // as it was published; nil: it was not
+	last     *Job     // the last published job, or nil
 	replaced []Target // of the job before last, until the next list is published
 	spare    []Target // memory for the next job
 }
 
-// A hashedTarget is a target with the hash of what makes it another than others.
+// A hashedTarget is a target with its identity hash, for deduplication.
 type hashedTarget struct {
 	Target
 	hash uint64
@@ -59,7 +59,7 @@ func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *
 	return t
 }
 
-// updateGroup evaluates one group of one source; nil: it is gone.
+// updateGroup relabels one group of one source. g is nil if the group was removed.
 func (t *task) updateGroup(source int, name string, g *sources.Group) {
 	if !t.filters[source](name) {
 		return
@@ -75,7 +75,7 @@ func (t *task) updateGroup(source int, name string, g *sources.Group) {
 	t.found[source].Set(name, t.appendHashed(nil, targets))
 }
 
-// isSynced reports whether all sources have looked at everything.
+// isSynced reports whether all sources have completed their initial sync.
 func (t *task) isSynced() bool {
 	for _, s := range t.sources {
 		if !s.Seen() {
@@ -85,8 +85,8 @@ func (t *task) isSynced() bool {
 	return true
 }
 
-// firstTargetError returns what is wrong with the targets of the first group that
-// has such; nil: nothing is.
+// firstTargetError returns the error of the first group, by name, that has an invalid target, or
+// nil.
 func (t *task) firstTargetError() error {
 	for _, name := range slices.Sorted(maps.Keys(t.targetErrs)) {
 		return t.targetErrs[name]
@@ -114,8 +114,8 @@ func (t *task) listTargets() (all iter.Seq[hashedTarget], n int) {
 	}, n
 }
 
-// appendHashed appends targets with their hashes. Its location, and how often and how long it is
-// scraped, do not make a target another one.
+// appendHashed appends targets with their identity hashes, which ignore the location, the scrape
+// interval, the timeout and the histogram settings.
 func (t *task) appendHashed(out []hashedTarget, list []Target) []hashedTarget {
 	var buf []byte
 	for _, target := range list {
@@ -130,7 +130,7 @@ func (t *task) appendHashed(out []hashedTarget, list []Target) []hashedTarget {
 	return out
 }
 
-// updateJob returns the job with these targets, which is the last one if nothing has changed.
+// updateJob returns the job with these targets. It reuses the last job if that is unchanged.
 func (t *task) updateJob(targets []Target) *Job {
 	if t.last != nil && t.last.Scrape == t.scrape && slices.EqualFunc(t.last.Targets, targets, sameTarget) {
 		t.recycleTargets(targets)
@@ -149,8 +149,8 @@ func (t *task) recycleTargets(unused []Target) {
 	t.spare = unused
 }
 
-// adoptJob makes t go on from a job of the same name that was published before,
-// with its scrape configuration if that is the same.
+// adoptJob makes t continue from a previously published job of the same name. It reuses the job's
+// scrape configuration if that is equal.
 func (t *task) adoptJob(j *Job) {
 	if j == nil {
 		return
@@ -161,13 +161,14 @@ func (t *task) adoptJob(j *Job) {
 	t.last = j
 }
 
-// sameTarget reports whether two targets are equal in what is final, and in
-// what other software shares them out by.
+// sameTarget reports whether two targets have equal final labels and equal Own labels, which other
+// software uses for sharding.
 func sameTarget(a, b Target) bool {
 	return labels.Equal(a.Labels, b.Labels) && labels.Equal(a.Own, b.Own)
 }
 
-// encodeExtraParams returns the values of parameters that labels do not have.
+// encodeExtraParams encodes all but the first value of each parameter, because labels hold only the
+// first.
 func encodeExtraParams(params url.Values) string {
 	rest := url.Values{}
 	for name, values := range params {
@@ -178,13 +179,13 @@ func encodeExtraParams(params url.Values) string {
 	return rest.Encode()
 }
 
-// hasSameDiscovery reports whether the sources of t are what c asks for.
+// hasSameDiscovery reports whether t and c have equal discovery configurations.
 func (t *task) hasSameDiscovery(c *config.ScrapeConfig) bool {
 	return reflect.DeepEqual(t.scrape.ServiceDiscoveryConfigs, c.ServiceDiscoveryConfigs)
 }
 
-// buildJobs returns the jobs of tasks in the order of their names, and how many
-// targets were left out because an earlier one is equal. It overwrites seen.
+// buildJobs returns the jobs of tasks sorted by name, the number of targets, and the number of
+// duplicates that were omitted. It overwrites seen.
 func buildJobs(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Job, targets, duplicates int) {
 	names := slices.Collect(maps.Keys(tasks))
 	sort.Strings(names)

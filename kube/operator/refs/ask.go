@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
 
-// From returns the Ask of an API server.
+// From returns an Ask that fetches objects through client.
 func From(client kubernetes.Interface) Ask {
 	return func(ctx context.Context, r translate.Ref) (translate.Content, error) {
 		q := kube.Question{Verb: "get", Resource: "configmaps", Namespace: r.Namespace, Name: r.Name}

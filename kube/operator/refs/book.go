@@ -1,17 +1,14 @@
-// Package refs keeps the secrets and config maps that objects refer to, and
-// those only.
+// Package refs caches only the secrets and config maps that objects refer to.
 //
-// Each is asked for by name, so that an account needs no more than "get" on the
-// ones that it may see: to list or watch secrets is to read all of a namespace.
-// They are asked for again every half minute, less often where there are so
-// many that the API server would notice.
+// Each is fetched by name, so an account needs only the verb "get" on them; permission to list or
+// watch secrets would expose all secrets of a namespace. They are refreshed every 30 seconds, or
+// less often if there are enough of them to load the API server.
 //
-// A Book answers from memory. What it does not know yet is Pending; when an
-// answer comes that differs, Changed is told. An answer that fails for another
-// reason than that there is none (no connection, too many requests) leaves the
-// last one in place.
+// A Book serves lookups from memory, and returns ErrPending until the first response. Changed
+// returns the references whose result has changed. A transient error (no connection, too many
+// requests) leaves the last result in place.
 //
-// Invariant: a content is never logged, and no error has a part of it.
+// Invariant: contents never appear in logs or errors.
 package refs
 
 import (
@@ -29,32 +26,28 @@ import (
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
 
-// ErrPending says that an answer is on its way.
+// ErrPending indicates that the object has not been fetched yet.
 var ErrPending = errors.New("it was not read yet")
 
 const (
-	// minRefreshInterval is the least time between two questions for the same thing.
+	// minRefreshInterval is the minimum time between two refreshes of one object.
 	minRefreshInterval = 30 * time.Second
 
-	// refreshSpacing is the least time between two questions again, for anything.
+	// refreshSpacing is the minimum average time between refreshes, across all objects.
 	refreshSpacing = 200 * time.Millisecond
 
-	// retryInterval is how soon a question is asked again that nobody answered.
+	// retryInterval is the delay after a transient error.
 	retryInterval = 5 * time.Second
 
-	// maxConcurrentRequests is how many questions wait for their answers at a time.
 	maxConcurrentRequests = 4
 
-	// requestTimeout is how long an answer may take.
 	requestTimeout = 15 * time.Second
 )
 
-// An Ask asks the API server for a secret or config map. Its errors name what was
-// asked for.
+// An Ask fetches a secret or config map from the API server. Its errors name the requested object.
 type Ask func(ctx context.Context, r translate.Ref) (translate.Content, error)
 
-// A Book holds the answers. Any number of goroutines may use it at the same
-// time.
+// A Book is a cache of secrets and config maps. It is safe for concurrent use.
 type Book struct {
 	fetch    Ask
 	onChange func()
@@ -62,20 +55,19 @@ type Book struct {
 
 	mu      sync.Mutex // guards the fields below
 	entries map[translate.Ref]*cacheEntry
-	dirty   map[translate.Ref]bool // that have changed since Changed was asked
+	dirty   map[translate.Ref]bool // changed since the last call of Changed
 }
 
-// A cacheEntry is what is known of one secret or config map.
+// A cacheEntry is the state of one secret or config map.
 type cacheEntry struct {
 	content  translate.Content
-	err      error     // why there is no content
-	resolved bool      // content or err is an answer
-	due      time.Time // when it is asked for again
+	err      error     // set if there is no content
+	resolved bool      // content or err is a definitive response
+	due      time.Time // time of the next refresh
 	inFlight bool
 }
 
-// New returns an empty Book, which calls changed when Changed has something to
-// tell.
+// New returns an empty Book, which calls changed whenever an entry changes.
 func New(fetch Ask, changed func()) *Book {
 	return &Book{
 		fetch: fetch, onChange: changed, wake: make(chan struct{}, 1),
@@ -83,8 +75,8 @@ func New(fetch Ask, changed func()) *Book {
 	}
 }
 
-// Lookup returns the content of r, or why there is none; ErrPending before the
-// first answer. It does not block.
+// Lookup returns the content of r or the error from fetching it. Before the first response it
+// returns ErrPending. It does not block.
 func (b *Book) Lookup(r translate.Ref) (translate.Content, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -100,7 +92,7 @@ func (b *Book) Lookup(r translate.Ref) (translate.Content, error) {
 	return e.content, e.err
 }
 
-// Changed returns what has changed since it was called last.
+// Changed returns the references that have changed since the last call.
 func (b *Book) Changed() []translate.Ref {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -109,7 +101,7 @@ func (b *Book) Changed() []translate.Ref {
 	return out
 }
 
-// Keep forgets everything that is not in use.
+// Keep evicts the references for which used returns false.
 func (b *Book) Keep(used func(translate.Ref) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -117,7 +109,7 @@ func (b *Book) Keep(used func(translate.Ref) bool) {
 	maps.DeleteFunc(b.dirty, func(r translate.Ref, _ bool) bool { return !used(r) })
 }
 
-// wakeRun makes Run look for what is due.
+// wakeRun makes Run check for entries that are due.
 func (b *Book) wakeRun() {
 	select {
 	case b.wake <- struct{}{}:
@@ -125,7 +117,7 @@ func (b *Book) wakeRun() {
 	}
 }
 
-// Run asks until ctx is done.
+// Run fetches and refreshes the entries until ctx is done.
 func (b *Book) Run(ctx context.Context) {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
@@ -152,7 +144,8 @@ func (b *Book) Run(ctx context.Context) {
 	}
 }
 
-// claimNextDue returns what is to be asked for now, or how long there is nothing.
+// claimNextDue returns a reference that is due and marks it as in flight. If there is none, it
+// returns the time to wait.
 func (b *Book) claimNextDue(now time.Time) (translate.Ref, time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -170,7 +163,7 @@ func (b *Book) claimNextDue(now time.Time) (translate.Ref, time.Duration) {
 	return translate.Ref{}, wait
 }
 
-// refreshEntry asks for r and notes the answer.
+// refreshEntry fetches r and stores the result.
 func (b *Book) refreshEntry(ctx context.Context, r translate.Ref) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -179,7 +172,7 @@ func (b *Book) refreshEntry(ctx context.Context, r translate.Ref) {
 	defer b.mu.Unlock()
 	e := b.entries[r]
 	if e == nil {
-		return // nobody wants it any more
+		return // evicted during the request
 	}
 	final := err == nil || apierrors.IsNotFound(err) || apierrors.IsForbidden(err)
 	e.inFlight, e.due = false, time.Now().Add(b.refreshDelayLocked(final))
@@ -194,7 +187,7 @@ func (b *Book) refreshEntry(ctx context.Context, r translate.Ref) {
 	b.onChange()
 }
 
-// refreshDelayLocked returns how long an answer holds; mu is held.
+// refreshDelayLocked returns the time until the next request for an entry. The caller must hold mu.
 func (b *Book) refreshDelayLocked(final bool) time.Duration {
 	if !final {
 		return retryInterval
@@ -202,7 +195,7 @@ func (b *Book) refreshDelayLocked(final bool) time.Duration {
 	return max(minRefreshInterval, time.Duration(len(b.entries))*refreshSpacing)
 }
 
-// sameError reports whether two errors say the same.
+// sameError reports whether two errors have the same message.
 func sameError(a, b error) bool {
 	if a == nil || b == nil {
 		return a == b

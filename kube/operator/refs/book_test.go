@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A fakeServer answers questions with what it is told to.
+// A fakeServer returns the response that the test has set.
 type fakeServer struct {
 	mu       sync.Mutex
 	value    string
@@ -48,7 +48,7 @@ func (s *fakeServer) setResponse(value string, err error) {
 
 var ref = translate.Ref{Namespace: "shop", Name: "c"}
 
-// runWithCache tests a Book, in time that jumps.
+// runWithCache calls f with a running Book, in fake time.
 func runWithCache(t *testing.T, f func(t *testing.T, s *fakeServer, b *Book)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeServer{value: "one"}
@@ -62,7 +62,7 @@ func runWithCache(t *testing.T, f func(t *testing.T, s *fakeServer, b *Book)) {
 	})
 }
 
-// checkLookup checks what a Book knows of ref, and whether it says that it is news.
+// checkLookup checks the cached result for ref, and whether it is reported as changed.
 func checkLookup(t *testing.T, b *Book, want string, wantChanged bool) {
 	t.Helper()
 	synctest.Wait()
@@ -72,14 +72,14 @@ func checkLookup(t *testing.T, b *Book, want string, wantChanged bool) {
 		got = err.Error()
 	}
 	if changed := len(b.Changed()) > 0; got != want || changed != wantChanged {
-		t.Errorf("%q, news: %v; want %q, %v", got, changed, want, wantChanged)
+		t.Errorf("%q, changed: %v; want %q, %v", got, changed, want, wantChanged)
 	}
 }
 
 func TestLookupIsPendingUntilFetched(t *testing.T) {
 	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
 		if _, err := b.Lookup(ref); !errors.Is(err, ErrPending) {
-			t.Errorf("the first answer is %v", err)
+			t.Errorf("the first lookup returned %v", err)
 		}
 		checkLookup(t, b, "one", true)
 		checkLookup(t, b, "one", false)
@@ -149,13 +149,13 @@ func TestUnusedReferencesAreEvicted(t *testing.T) {
 		b.Keep(func(translate.Ref) bool { return false })
 		time.Sleep(10 * minRefreshInterval)
 		if s.requests != 1 {
-			t.Errorf("asked %d times", s.requests)
+			t.Errorf("got %d requests; want 1", s.requests)
 		}
 	})
 }
 
-// However many there are, the API server is asked five times a second at most,
-// after the first answers.
+// After the first fetches, the API server receives at most five requests per second on average,
+// regardless of the number of references.
 func TestRefreshesAreRateLimited(t *testing.T) {
 	runWithCache(t, func(t *testing.T, s *fakeServer, b *Book) {
 		const n = 1000
@@ -166,7 +166,7 @@ func TestRefreshesAreRateLimited(t *testing.T) {
 		time.Sleep(2*n*refreshSpacing + time.Second)
 		synctest.Wait()
 		if s.requests < 2*n || s.requests > 4*n {
-			t.Errorf("%d were asked for %d times in twice their period", n, s.requests)
+			t.Errorf("%d references caused %d requests in two refresh intervals", n, s.requests)
 		}
 	})
 }

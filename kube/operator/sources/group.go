@@ -8,14 +8,14 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// A Group is what a source found in one place: a pod, a service, a file. It is
+// A Group holds the targets of one discovered object, such as a pod, a service or a file. It is
 // immutable.
 type Group struct {
-	Shared  labels.Labels   // of all targets; their own count where both have one
-	Targets []labels.Labels // in the order of their labels
+	Shared  labels.Labels   // common to all targets; a target's own labels take precedence
+	Targets []labels.Labels // sorted by labels
 }
 
-// newGroup reads a group as discoverers send it.
+// newGroup converts a discoverer's target group.
 func newGroup(g *targetgroup.Group) *Group {
 	out := &Group{Shared: convertLabels(g.Labels), Targets: make([]labels.Labels, len(g.Targets))}
 	for i, t := range g.Targets {
@@ -26,7 +26,7 @@ func newGroup(g *targetgroup.Group) *Group {
 	return out
 }
 
-// equal reports whether g and other find the same; nil is a group that is gone.
+// equal reports whether g and other have the same labels and targets. A removed group is nil.
 func (g *Group) equal(other *Group) bool {
 	if g == nil || other == nil {
 		return g == other
@@ -34,7 +34,7 @@ func (g *Group) equal(other *Group) bool {
 	return labels.Equal(g.Shared, other.Shared) && slices.EqualFunc(g.Targets, other.Targets, labels.Equal)
 }
 
-// convertLabels returns a label set without its empty labels, which mean nothing.
+// convertLabels converts a label set and omits empty labels, which are equivalent to absent ones.
 func convertLabels(set model.LabelSet) labels.Labels {
 	b := labels.NewScratchBuilder(len(set))
 	for name, value := range set {

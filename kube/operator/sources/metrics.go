@@ -9,19 +9,18 @@ import (
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 )
 
-// Metrics are those of all discoverers of a component. They outlive a Pool: a
-// discoverer that is replaced goes on counting.
+// Metrics holds the metrics of all discoverers of a component. It outlives a Pool, so counters
+// continue when a discoverer is replaced.
 type Metrics struct {
 	registry prometheus.Registerer
-	events   *prometheus.CounterVec // of objects of Kubernetes, by role and kind of event
+	events   *prometheus.CounterVec // Kubernetes events, by role and event type
 	refresh  sd.RefreshMetricsManager
 
 	mu          sync.Mutex // guards the field below
 	byMechanism map[string]sd.DiscovererMetrics
 }
 
-// NewMetrics registers the metrics that all discoverers have with reg, which
-// may be nil.
+// NewMetrics registers the common discovery metrics with reg, which may be nil.
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	if reg == nil {
 		reg = prometheus.NewRegistry()
@@ -32,7 +31,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	}
 	m.events = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "prometheus_sd_kubernetes_events_total",
-		Help: "The number of Kubernetes events handled.", // as the library has it, for both are in one registry
+		Help: "The number of Kubernetes events handled.", // must match the library's text, because both are in one registry
 	}, []string{"role", "event"})
 	if err := reg.Register(m.events); err != nil {
 		return nil, fmt.Errorf("register discovery metrics: %w", err)
@@ -40,8 +39,8 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	return m, nil
 }
 
-// forMechanism returns the metrics of the discoverers of a kind. Those of other API servers
-// than the one of the component are not shown: their names are taken.
+// forMechanism returns the metrics for the discovery mechanism of c. Metrics for API servers other
+// than the component's are not exported, because their names would conflict.
 func (m *Metrics) forMechanism(c sd.Config) (sd.DiscovererMetrics, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -16,8 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// A Pool runs Sources on the watches of one Set. Any number of goroutines may
-// use it at the same time.
+// A Pool runs Sources on the watches of one Set. It is safe for concurrent use.
 type Pool struct {
 	set      *watch.Set
 	log      *slog.Logger
@@ -30,26 +29,26 @@ type Pool struct {
 
 	mu             sync.Mutex // guards the fields below
 	sources        map[string]*Source
-	dedicatedCount int // sources that are not shared; makes their keys
+	dedicatedCount int // numbers the keys of sources that are not shared
 }
 
-// Open returns a Pool without Sources. It calls changed when one has news.
+// Open returns an empty Pool. It calls changed whenever a Source changes.
 func Open(set *watch.Set, m *Metrics, log *slog.Logger, changed func()) *Pool {
 	p := &Pool{set: set, log: log, metrics: m, onChange: changed, sources: map[string]*Source{}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p
 }
 
-// Attach has the panics of the Sources reported to the component whose context ctx is.
+// Attach reports panics in the Sources to the component that owns ctx.
 func (p *Pool) Attach(ctx context.Context) { p.running.Attach(ctx) }
 
-// Close ends all Sources and waits for them.
+// Close stops all Sources and waits for them.
 func (p *Pool) Close() {
 	p.stop()
 	p.running.Wait()
 }
 
-// Release gives Sources back that Want has returned.
+// Release releases Sources that Want has returned. A Source stops with its last user.
 func (p *Pool) Release(list []*Source) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,9 +64,8 @@ func (p *Pool) Release(list []*Source) {
 	}
 }
 
-// Want returns the Sources that the configurations of discovery of a job ask
-// for, or an error that says what cannot be had. Those that are not shared log
-// with the name of the job.
+// Want acquires the Sources for a job's discovery configurations. An error names the mechanism that
+// could not be set up. Sources that are not shared include the job's name in their logs.
 func (p *Pool) Want(job string, list sd.Configs) ([]*Source, error) {
 	var out []*Source
 	for _, c := range list {
@@ -107,7 +105,7 @@ func (p *Pool) acquireSources(job string, c sd.Config) ([]*Source, error) {
 	return out, nil
 }
 
-// startDedicatedLocked starts a Source of its own for c of a job; mu is held.
+// startDedicatedLocked starts a Source for c that only one job uses. The caller must hold mu.
 func (p *Pool) startDedicatedLocked(job string, c sd.Config) (*Source, error) {
 	m, err := p.metrics.forMechanism(c)
 	if err != nil {
@@ -122,7 +120,8 @@ func (p *Pool) startDedicatedLocked(job string, c sd.Config) (*Source, error) {
 	return p.startLocked(&Source{key: key, discoverer: d}), nil
 }
 
-// acquireSharedLocked returns the Source of a scope, which it may start; mu is held.
+// acquireSharedLocked returns the Source of a scope, and starts it if necessary. The caller must
+// hold mu.
 func (p *Pool) acquireSharedLocked(scope kubesd.Scope) *Source {
 	key := scope.ID()
 	if s := p.sources[key]; s != nil {
@@ -133,7 +132,7 @@ func (p *Pool) acquireSharedLocked(scope kubesd.Scope) *Source {
 	return p.startLocked(&Source{key: key, leases: leases, discoverer: scope.NewDiscoverer(leases, p.log, p.metrics.events)})
 }
 
-// startLocked starts s for its first user; mu is held.
+// startLocked starts s for its first user. The caller must hold mu.
 func (p *Pool) startLocked(s *Source) *Source {
 	ctx, stop := context.WithCancel(supervise.NewContext(p.ctx, p.running.Supervisor()))
 	s.stop, s.users, s.onChange = stop, 1, p.onChange

@@ -32,7 +32,8 @@ func (p *Pool) ShareDiscovery(api *rest.Config, node *hostshare.Node) {
 	p.sharing = &sharingConfig{api, node}
 }
 
-// acquirePartialLocked returns the Source of the pods of k with shared discovery; mu is held.
+// acquirePartialLocked returns the Source of the pods of k with shared discovery. The caller must
+// hold mu.
 func (p *Pool) acquirePartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
 	key := "partial " + kubesd.NewScope(k, "").ID()
 	if s := p.sources[key]; s != nil {
@@ -68,8 +69,8 @@ func (p *Pool) SharingStatus() (all hostshare.Status) {
 
 func (s *Source) isPartial() bool { return s.sharing != nil }
 
-// NewFilter returns a function that reports whether a group of s belongs to the job whose
-// configurations Want has returned s for.
+// NewFilter returns a function that reports whether a group of s belongs to a job. configs are the
+// configurations that the job passed to Want.
 func (s *Source) NewFilter(configs sd.Configs) func(group string) bool {
 	var namespaces []string
 	for _, c := range configs {

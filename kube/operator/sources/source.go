@@ -1,18 +1,17 @@
 // Package sources runs the discoverers that jobs get their targets from.
 //
-//	discoverer ─► groups ─► Source ─► whoever asks what changed
+//	discoverer ─► groups ─► Source ─► caller of Changed
 //
-// Objects of Kubernetes are discovered by the discoverers of Prometheus, on
-// watches that all of them share. Jobs that look for the same in the same
-// namespace have one Source; there is one for each namespace. Other discoverers
-// are not shared: they may have secrets of their own.
+// Kubernetes objects are discovered by Prometheus' discoverers, on shared watches. Jobs with the
+// same discovery settings share one Source per namespace. Other discoverers are not shared, because
+// they may have their own secrets.
 //
-// A Source is Seen when every object that there was at first has been looked
-// at, so that a list of targets is complete. What is denied for good is not
-// waited for.
+// A Source is Seen (synced) once all initial objects have been processed, so that its list of
+// targets is complete. It does not wait for permanently denied watches.
 //
-// Invariant: a group that is sent again without a change is no news.
-// Invariant: after Close of the Pool nothing that it started runs.
+// Invariant: a group that is sent again unchanged is not reported as changed.
+//
+// Invariant: no goroutine of a Pool runs after Close.
 package sources
 
 import (
@@ -33,12 +32,11 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// A Source is one discoverer and what it has found. Any number of goroutines may
-// use it at the same time.
+// A Source is one discoverer and its target groups. It is safe for concurrent use.
 type Source struct {
 	key        string
 	discoverer sd.Discoverer
-	leases     []*watch.Lease // that it reads; the first has the objects that become groups
+	leases     []*watch.Lease // read by the discoverer; the objects of the first become groups
 	stop       context.CancelFunc
 	users      int // guarded by mu of the Pool
 	onChange   func()
@@ -51,11 +49,10 @@ type Source struct {
 	synced bool
 }
 
-// Key is equal for Sources that look for the same.
+// Key identifies the Source. Jobs with the same discovery scope get the same key.
 func (s *Source) Key() string { return s.key }
 
-// Seen reports whether everything that there was at first was looked at, or
-// cannot be.
+// Seen reports whether the initial sync is complete or a watch is permanently denied.
 func (s *Source) Seen() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,7 +116,7 @@ func (s *Source) runDiscoverer(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case list, open := <-updates:
-			if !open { // some discoverers say so that they are done
+			if !open { // some discoverers close the channel when they finish
 				updates = nil
 				continue
 			}
@@ -135,7 +132,7 @@ func (s *Source) runDiscoverer(ctx context.Context) {
 	}
 }
 
-// mergeGroups takes groups that the discoverer has sent.
+// mergeGroups stores a batch from the discoverer and marks the changed groups.
 func (s *Source) mergeGroups(list []*targetgroup.Group) {
 	hasChanged := false
 	s.mu.Lock()
@@ -164,7 +161,7 @@ func (s *Source) mergeGroups(list []*targetgroup.Group) {
 	}
 }
 
-// markSynced notes that everything was seen.
+// markSynced records that the initial sync is complete.
 func (s *Source) markSynced() {
 	s.mu.Lock()
 	wasSynced := s.synced

@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A fakeDiscoverer is a discoverer that sends what a test puts in.
+// A fakeDiscoverer forwards the groups that the test sends.
 type fakeDiscoverer chan []*targetgroup.Group
 
 func (s fakeDiscoverer) Run(ctx context.Context, out chan<- []*targetgroup.Group) {
@@ -39,7 +39,6 @@ func (s fakeDiscoverer) Run(ctx context.Context, out chan<- []*targetgroup.Group
 	}
 }
 
-// newTargetGroup returns a group with targets.
 func newTargetGroup(source string, addresses ...string) *targetgroup.Group {
 	g := &targetgroup.Group{Source: source, Labels: model.LabelSet{"a": "b", "empty": ""}}
 	for _, a := range addresses {
@@ -48,7 +47,7 @@ func newTargetGroup(source string, addresses ...string) *targetgroup.Group {
 	return g
 }
 
-// runWithSource runs a Source of a script, in time that jumps.
+// runWithSource calls f with a running Source of a fakeDiscoverer, in fake time.
 func runWithSource(t *testing.T, f func(t *testing.T, in fakeDiscoverer, s *Source)) {
 	synctest.Test(t, func(t *testing.T) {
 		in := make(fakeDiscoverer)
@@ -99,12 +98,12 @@ func TestFirstBatchCompletesSync(t *testing.T) {
 	runWithSource(t, func(t *testing.T, in fakeDiscoverer, s *Source) {
 		time.Sleep(kubesd.SilenceTimeout / 2)
 		if s.Seen() {
-			t.Error("seen before anything came")
+			t.Error("synced before the first batch")
 		}
 		in <- []*targetgroup.Group{newTargetGroup("x", "1")}
 		synctest.Wait()
 		if !s.Seen() {
-			t.Error("not seen")
+			t.Error("not synced")
 		}
 	})
 }
@@ -113,12 +112,12 @@ func TestSilentDiscovererSyncsAfterTimeout(t *testing.T) {
 	runWithSource(t, func(t *testing.T, in fakeDiscoverer, s *Source) {
 		time.Sleep(kubesd.SilenceTimeout + 2*kubesd.ProgressInterval)
 		if !s.Seen() {
-			t.Error("waiting for ever")
+			t.Error("not synced after the timeout")
 		}
 	})
 }
 
-// openPool returns a Pool before a fake API server, closed with the test.
+// openPool returns a Pool for a fake API server. It is closed when the test ends.
 func openPool(t *testing.T, s *kubefake.Server) *Pool {
 	t.Helper()
 	set, err := watch.Open(s.Config(), slog.New(slog.DiscardHandler))
@@ -161,23 +160,22 @@ func TestEqualScopesShareOneSource(t *testing.T) {
 	withNodes.AttachMetadata.Node = true
 	three := mustAcquire(t, p, withNodes)
 	if three[0] == one[1] {
-		t.Error("a view with labels of nodes is the one without")
+		t.Error("scopes with and without node labels share a source")
 	}
 	if n := len(p.set.Watches()); n != 4 { // pods of a, b and c, and nodes
 		t.Errorf("%d watches", n)
 	}
 	p.Release(one)
 	if n := len(p.set.Watches()); n != 3 {
-		t.Errorf("%d watches after a was given back", n)
+		t.Errorf("%d watches after releasing namespace a", n)
 	}
 	p.Release(two)
 	p.Release(three)
 	if n := len(p.set.Watches()); n != 0 {
-		t.Errorf("%d watches after all was given back", n)
+		t.Errorf("%d watches after releasing all sources", n)
 	}
 }
 
-// Every role finds its objects, and is Seen when it has.
 func TestEveryRoleSyncsAllItsObjects(t *testing.T) {
 	s := kubefake.Start(t)
 	meta := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "a", Name: name} }
@@ -197,7 +195,7 @@ func TestEveryRoleSyncsAllItsObjects(t *testing.T) {
 		defer tick.Stop()
 		for began := time.Now(); !src.Seen(); <-tick.C {
 			if time.Since(began) > kubesd.SilenceTimeout/2 {
-				t.Fatalf("%s: not seen: %v", role, src.Err())
+				t.Fatalf("%s: not synced: %v", role, src.Err())
 			}
 		}
 		n := 0
@@ -221,14 +219,14 @@ func TestSetupErrorReleasesSources(t *testing.T) {
 	own := newPodConfig("a")
 	own.NamespaceDiscovery.IncludeOwnNamespace = true
 	if _, err := p.Want("a", sd.Configs{newPodConfig("b"), own}); err == nil {
-		t.Error("the namespace of no pod was found")
+		t.Error("got no error for the own namespace outside a pod")
 	}
 	if n := len(p.set.Watches()); n != 0 {
-		t.Errorf("%d watches of a list that was refused", n)
+		t.Errorf("%d watches remain after a setup error", n)
 	}
 }
 
-// logLines is a log whose lines a test reads.
+// logLines passes log output to a test.
 type logLines chan string
 
 func (l logLines) Write(p []byte) (int, error) {
@@ -239,7 +237,7 @@ func (l logLines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Of a hundred objects that ask for targets elsewhere, one may ask in vain.
+// The job name identifies the failing object among many that use external discovery.
 func TestSourceLogsIncludeJobName(t *testing.T) {
 	p := openPool(t, kubefake.Start(t))
 	log := make(logLines, 8)
@@ -254,9 +252,9 @@ func TestSourceLogsIncludeJobName(t *testing.T) {
 	select {
 	case line := <-log:
 		if !strings.Contains(line, "job=scrapeConfig/shop/web/http/0") {
-			t.Errorf("the log says %s", line)
+			t.Errorf("log line without the job name: %s", line)
 		}
 	case <-time.After(10 * time.Second):
-		t.Error("the log is silent")
+		t.Error("no line was logged")
 	}
 }

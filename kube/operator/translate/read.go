@@ -33,14 +33,14 @@ import (
 	"github.com/divvy-collector/divvy/discovery/region"
 )
 
-// A configParser reads the scrape configurations out of what the generator writes.
+// A configParser extracts the scrape configurations from the generator's output.
 type configParser struct {
 	conf   Config
 	global config.GlobalConfig
 	rules  *ruleInterner
 }
 
-// newConfigParser returns a reader that applies the defaults of cfg.
+// newConfigParser returns a parser that applies the defaults of cfg.
 func newConfigParser(cfg Config) configParser {
 	native := cfg.NativeHistograms
 	g := config.DefaultGlobalConfig
@@ -68,7 +68,7 @@ func (r configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
 	for _, s := range file.Scrapes {
 		c := &s.ScrapeConfig
 		if c.MetricNameEscapingScheme == model.AllowUTF8 && c.MetricNameValidationScheme == model.UnsetValidation {
-			c.MetricNameValidationScheme = model.UTF8Validation // who wants such names takes them
+			c.MetricNameValidationScheme = model.UTF8Validation // requesting UTF-8 names implies accepting them
 		}
 		if err := c.Validate(r.global); err != nil {
 			return nil, fmt.Errorf("check scrape configuration: %w", err)
@@ -79,7 +79,8 @@ func (r configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
 	return out, nil
 }
 
-// applyComponentSettings adds to c what objects cannot say.
+// applyComponentSettings adds the component's histogram defaults and rules to c. It also removes
+// the sharding rules and interns the others.
 func (r configParser) applyComponentSettings(c *config.ScrapeConfig) {
 	if c.NativeHistogramBucketLimit == 0 {
 		c.NativeHistogramBucketLimit = r.conf.BucketLimit
@@ -92,11 +93,11 @@ func (r configParser) applyComponentSettings(c *config.ScrapeConfig) {
 	c.MetricRelabelConfigs = r.rules.internRules(c.MetricRelabelConfigs)
 }
 
-// shardRule is the last of the three rules by which the operator has one server
-// of several keep its share of the targets: the one that its environment names.
+// shardRule is the regular expression of the last of the operator's three sharding rules. They keep
+// the targets of the shard that a server's environment names.
 const shardRule = "$(SHARD);|.+;.+"
 
-// withoutShards drops these rules: targets are shared out by their final labels.
+// withoutShards removes the sharding rules, because divvy shards targets by their final labels.
 func withoutShards(list []*relabel.Config) []*relabel.Config {
 	i := slices.IndexFunc(list, func(c *relabel.Config) bool { return c.Regex.String() == shardRule })
 	if i < 2 {
@@ -105,7 +106,8 @@ func withoutShards(list []*relabel.Config) []*relabel.Config {
 	return slices.Delete(slices.Clone(list), i-2, i+1)
 }
 
-// A checkedScrapeConfig is a scrape configuration that says which discovery it lacks.
+// A checkedScrapeConfig is a scrape configuration that rejects unsupported discovery mechanisms and
+// Unix sockets when it is decoded.
 type checkedScrapeConfig struct{ config.ScrapeConfig }
 
 // UnmarshalYAML reads a scrape configuration.
@@ -114,7 +116,7 @@ func (s *checkedScrapeConfig) UnmarshalYAML(unmarshal func(any) error) error {
 	if err := unmarshal(&keys); err != nil {
 		return err
 	}
-	lacksRegion := false // a region of AWS, which reading would ask for
+	lacksRegion := false // decoding would look up a missing AWS region
 	for key, value := range keys {
 		name, ok := strings.CutSuffix(key, "_sd_configs")
 		if ok && !slices.Contains(supportedMechanisms(), name) {
@@ -151,8 +153,8 @@ func findSocket(list any) string {
 	return ""
 }
 
-// addRegions gives each configuration in a list that has no region one that is looked up when
-// discovery runs. It reports whether there was one.
+// addRegions sets region.Unknown in each configuration of list that has no region, which defers the
+// lookup until discovery runs. It reports whether it changed any.
 func addRegions(list any) (added bool) {
 	items, _ := list.([]any)
 	for _, item := range items {
@@ -163,8 +165,7 @@ func addRegions(list any) (added bool) {
 	return added
 }
 
-// supportedMechanisms lists the ways to find targets that an object can ask for beside
-// naming them.
+// supportedMechanisms lists the discovery mechanisms that objects can use besides static targets.
 func supportedMechanisms() []string {
 	list := []string{
 		"azure", "consul", "digitalocean", "dns", "docker", "dockerswarm", "eureka", "file", "gce", "hetzner", "http",
@@ -176,27 +177,26 @@ func supportedMechanisms() []string {
 	return list
 }
 
-// awsMechanisms are the ways of AWS. Their packages take minutes to compile, so this one does not
-// import them: who wants them links them.
+// awsMechanisms are the AWS discovery mechanisms. Their packages take minutes to compile, so this
+// package leaves importing them to the programs that need them.
 var awsMechanisms = []string{"ec2", "lightsail"}
 
-// isAWSLinked reports whether the program can read and run the ways of AWS.
+// isAWSLinked reports whether the program includes the AWS discovery mechanisms.
 var isAWSLinked = sync.OnceValue(func() bool {
 	return yaml.UnmarshalStrict([]byte("job_name: x\nec2_sd_configs: []"), new(config.ScrapeConfig)) == nil
 })
 
-// ruleInterner holds one copy of every rule.
+// A ruleInterner holds one copy of each distinct relabelling rule.
 type ruleInterner struct {
 	known map[string]*relabel.Config
-	limit int // how many may be known before those that nobody shares go
+	limit int // size at which known is cleared
 }
 
-// newRuleInterner returns no rules.
 func newRuleInterner() *ruleInterner {
 	return &ruleInterner{known: map[string]*relabel.Config{}, limit: 4096}
 }
 
-// internRules replaces rules by equal ones that are known.
+// internRules returns list with each rule replaced by its shared copy.
 func (r *ruleInterner) internRules(list []*relabel.Config) []*relabel.Config {
 	out := make([]*relabel.Config, len(list))
 	for i, c := range list {
@@ -211,8 +211,8 @@ func (r *ruleInterner) internRules(list []*relabel.Config) []*relabel.Config {
 	return out
 }
 
-// clearIfFull starts anew when there are too many rules: those of objects that are
-// gone must not stay for ever, and those that are in use are soon known again.
+// clearIfFull empties the table at its limit, so that the rules of deleted objects do not stay
+// forever. Rules in use are soon added again.
 func (r *ruleInterner) clearIfFull() {
 	if len(r.known) >= r.limit {
 		clear(r.known)

@@ -8,10 +8,10 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// splitByDiscovery returns a scrape configuration for each way in which a ScrapeConfig
-// finds targets, named by it: scrapeConfig/shop/web/static/0, …/http/1. That is
-// what Alloy calls these jobs, and what the label job is where the object has no
-// jobName. One that finds nothing keeps its name.
+// splitByDiscovery returns one scrape configuration for each discovery configuration of a
+// ScrapeConfig, with names such as scrapeConfig/shop/web/static/0 and …/http/1. Alloy uses the same
+// names, and they become the job label if the object has no jobName. A configuration without
+// discovery keeps its name.
 func splitByDiscovery(c *config.ScrapeConfig) []*config.ScrapeConfig {
 	var out []*config.ScrapeConfig
 	numbers := map[string]int{}

@@ -16,34 +16,32 @@ type Ref struct {
 	Namespace, Name string
 }
 
-// A Lookup returns what a secret or config map has, or why it cannot be had.
-// It does not block.
+// A Lookup returns the content of a secret or config map. It must not block.
 type Lookup func(Ref) (Content, error)
 
-// Content is what a secret (Bytes) or config map (Text) has.
+// Content is the data of a secret (Bytes) or config map (Text).
 type Content struct {
 	Bytes map[string][]byte
 	Text  map[string]string
 }
 
-// A refStore is where the checks and the generator find what an object refers to.
+// A refStore resolves an object's references for the operator's validation and generator.
 type refStore struct {
 	lookup    Lookup
 	requested []Ref
 	builder   *assets.StoreBuilder
 }
 
-// newRefStore returns a store that asks find.
 func newRefStore(lookup Lookup) *refStore {
 	s := &refStore{lookup: lookup}
 	s.builder = assets.NewStoreBuilder(configMapsGetter{s}, secretsGetter{s})
 	return s
 }
 
-// Assets returns where the operator's generators find what objects refer to.
+// Assets returns a store for the operator's generators that resolves references through lookup.
 func Assets(lookup Lookup) *assets.StoreBuilder { return newRefStore(lookup).builder }
 
-// get asks for r, and notes that it was asked for.
+// get looks up r and records that it was requested.
 func (s *refStore) get(r Ref) (Content, error) {
 	if !slices.Contains(s.requested, r) {
 		s.requested = append(s.requested, r)
@@ -51,7 +49,7 @@ func (s *refStore) get(r Ref) (Content, error) {
 	return s.lookup(r)
 }
 
-// secretsGetter answers as an API server does, from a store.
+// secretsGetter implements client-go's SecretsGetter on a refStore.
 type secretsGetter struct{ *refStore }
 
 // Secrets returns the secrets of a namespace.
@@ -59,7 +57,7 @@ func (s secretsGetter) Secrets(namespace string) typedcorev1.SecretInterface {
 	return secretClient{store: s.refStore, namespace: namespace}
 }
 
-// secretClient are the secrets of one namespace. Of the interface, Get is there.
+// A secretClient serves the secrets of one namespace. Only Get is implemented.
 type secretClient struct {
 	typedcorev1.SecretInterface
 	store     *refStore
@@ -75,7 +73,7 @@ func (s secretClient) Get(_ context.Context, name string, _ metav1.GetOptions) (
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name}, Data: c.Bytes}, nil
 }
 
-// configMapsGetter answers as an API server does, from a store.
+// configMapsGetter implements client-go's ConfigMapsGetter on a refStore.
 type configMapsGetter struct{ *refStore }
 
 // ConfigMaps returns the config maps of a namespace.
@@ -83,8 +81,7 @@ func (s configMapsGetter) ConfigMaps(namespace string) typedcorev1.ConfigMapInte
 	return configMapClient{store: s.refStore, namespace: namespace}
 }
 
-// configMapClient are the config maps of one namespace. Of the interface, Get is
-// there.
+// A configMapClient serves the config maps of one namespace. Only Get is implemented.
 type configMapClient struct {
 	typedcorev1.ConfigMapInterface
 	store     *refStore

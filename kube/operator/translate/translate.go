@@ -1,21 +1,21 @@
 // Package translate turns one custom resource of the Prometheus operator into
 // scrape configurations.
 //
-//	object ─► checks of the operator ─► its generator ─► YAML ─► Prometheus' own reader
+//	object ─► operator's validation ─► operator's generator ─► YAML ─► Prometheus' parser
 //
-// The operator's generator writes a whole configuration of a Prometheus server;
-// what is read of it are the scrape configurations. It is asked for one object
-// at a time, so that an error belongs to that object. Its checks name the field.
+// The operator's generator writes a complete Prometheus configuration, of which only the scrape
+// configurations are used. It runs on one object at a time, so that each error belongs to one
+// object. Validation errors name the field.
 //
-// What an object refers to (secrets, config maps) is asked of a Lookup, which
-// answers from memory; each question is noted, so that the object can be
-// translated again when the answer changes.
+// References to secrets and config maps are resolved from memory by a Lookup. Each reference is
+// recorded, so that the object can be translated again when the content changes.
 //
-// Invariant: a result depends on the object, the Config and the answers only.
-// Invariant: rules that are equal are the same pointer: thousands of objects
-// share most of theirs.
+// Invariant: a result depends only on the object, the Config and the results of the Lookup.
 //
-// It does no I/O, and follows nothing.
+// Invariant: equal rules are the same pointer, because thousands of objects share most of their
+// rules.
+//
+// The package does no I/O and starts no watches.
 package translate
 
 import (
@@ -37,26 +37,26 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Config says what objects are given beside what they ask for.
+// Config holds the settings and defaults that apply to all objects.
 type Config struct {
-	Role       string            // of discovery by services: endpoints or endpointslice
-	Rules      []*relabel.Config // of targets, before those of the object
+	Role       string            // discovery role for services: endpoints or endpointslice
+	Rules      []*relabel.Config // target relabelling rules, applied before the object's own
 	FileAccess bool              // objects may name files of this machine
 
-	Interval, Timeout time.Duration // of objects that name none
+	Interval, Timeout time.Duration // defaults for objects that omit them
 	SampleLimit       uint          // zero: none
 	NativeHistograms  bool
 	ClassicHistograms bool
 	ConvertToNHCB     bool
 	BucketLimit       uint    // zero: none
-	BucketFactor      float64 // zero: as it comes
+	BucketFactor      float64 // zero: no limit
 }
 
 // A Translator translates objects, one at a time.
 type Translator struct {
 	conf    Config
 	parser  configParser
-	metrics *operator.Metrics // the generator wants them; nobody sees them
+	metrics *operator.Metrics // required by the operator's code; not exported
 }
 
 // New returns a Translator.
@@ -68,20 +68,20 @@ func New(cfg Config) *Translator {
 	}
 }
 
-// A Result is what an object was translated to.
+// A Result is the translation of an object.
 type Result struct {
 	Scrapes []*config.ScrapeConfig // with unique names, in the order of the endpoints
-	Refs    []Ref                  // what was asked of the Lookup, also after an error
+	Refs    []Ref                  // references passed to the Lookup; also set on error
 }
 
 // Translate translates a *PodMonitor, *ServiceMonitor, *Probe or *ScrapeConfig.
 // An error names the field; the result then has no scrape configurations.
 func (t *Translator) Translate(obj runtime.Object, lookup Lookup) (res Result, err error) {
 	defer func() {
-		// The generator panics where the operator has checked before; it must
-		// not take other objects with it.
+		// The generator panics on input that the operator would have rejected earlier. That must
+		// not affect other objects.
 		if r := recover(); r != nil {
-			res.Scrapes, err = nil, fmt.Errorf("translate object: the generator gave up: %v", r)
+			res.Scrapes, err = nil, fmt.Errorf("translate object: the generator panicked: %v", r)
 		}
 	}()
 	s := newRefStore(lookup)
@@ -111,7 +111,7 @@ func (t *Translator) generateConfig(obj runtime.Object, s *refStore) ([]byte, er
 	return g.GenerateServerConfiguration(in.server, in.services, in.pods, in.probes, in.scrapes, s.builder, nil, nil, nil, nil)
 }
 
-// A generatorInput is what the generator is asked for: one of the maps has one object.
+// A generatorInput holds the arguments of the generator. One of the maps holds one object.
 type generatorInput struct {
 	server   *monitoringv1.Prometheus
 	services map[string]*monitoringv1.ServiceMonitor
@@ -120,7 +120,7 @@ type generatorInput struct {
 	scrapes  map[string]*monitoringv1alpha1.ScrapeConfig
 }
 
-// validateObject applies the operator's checks, which also load what obj refers to.
+// validateObject runs the operator's validation, which also loads the references of obj.
 func (t *Translator) validateObject(obj runtime.Object, s *refStore) (generatorInput, error) {
 	in := generatorInput{server: t.newPrometheus(obj)}
 	// The recorder has room for the one event of the one object.
@@ -158,9 +158,9 @@ func (t *Translator) validateObject(obj runtime.Object, s *refStore) (generatorI
 	panic(fmt.Sprintf("BUG: %T is not a kind that can be translated", obj))
 }
 
-// newPrometheus returns the Prometheus server that the generator is told to write for:
-// one in the namespace of the object, whose only scrape class is the one that the
-// object names, if it names any. Its settings are the defaults of all objects.
+// newPrometheus returns the Prometheus resource to generate a configuration for. It is in the
+// object's namespace, and its only scrape class is the one that the object names, if any. Its
+// settings are the defaults for all objects.
 func (t *Translator) newPrometheus(obj runtime.Object) *monitoringv1.Prometheus {
 	role := monitoringv1.EndpointsRole
 	if t.conf.Role == "endpointslice" {
@@ -180,8 +180,8 @@ func (t *Translator) newPrometheus(obj runtime.Object) *monitoringv1.Prometheus 
 	return p
 }
 
-// buildOriginRules returns the rules that tell the rules of a ScrapeConfig where it is. The
-// targets of other kinds know by their discovery.
+// buildOriginRules returns rules that expose a ScrapeConfig's namespace and name as meta labels to
+// its own rules. The targets of other kinds get such labels from discovery.
 func buildOriginRules(obj runtime.Object) []monitoringv1.RelabelConfig {
 	c, ok := obj.(*monitoringv1alpha1.ScrapeConfig)
 	if !ok {

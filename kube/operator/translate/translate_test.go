@@ -26,9 +26,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/script"
 )
 
-// Every case is an object whose spec is that of the least one of its kind with
-// the fields of the case; the output is what changes in its scrape
-// configuration. Secrets are shown.
+// Each case adds fields to the minimal spec of a kind. The output is the resulting diff of the
+// scrape configuration, with secrets shown.
 func TestFields(t *testing.T) {
 	hidden := promconfig.MarshalSecretValue
 	promconfig.MarshalSecretValue = true
@@ -80,8 +79,7 @@ func TestObjectsCannotNameUnixSockets(t *testing.T) {
 	}
 }
 
-// Rules of the component come before all others, so that those of an object see
-// what they write and have the last word.
+// The component's rules run first, so an object's rules can read and override their results.
 func TestRulesOfTheComponentComeFirst(t *testing.T) {
 	first := &relabel.Config{Separator: ";", Regex: relabel.DefaultRelabelConfig.Regex, TargetLabel: "team", Replacement: "a", Action: relabel.Replace}
 	for kind, fields := range map[string]string{
@@ -107,7 +105,7 @@ func TestRulesOfTheComponentComeFirst(t *testing.T) {
 	}
 }
 
-// newObject returns the least object of a kind with fields added to its spec.
+// newObject returns the minimal object of a kind, with fields added to its spec.
 func newObject(t *testing.T, kind, fields string) runtime.Object {
 	t.Helper()
 	specs := map[string]string{
@@ -137,7 +135,6 @@ func newObject(t *testing.T, kind, fields string) runtime.Object {
 	return out
 }
 
-// translateToYAML translates obj and writes the result.
 func translateToYAML(tr *Translator, obj runtime.Object, lookup Lookup) (string, error) {
 	res, err := tr.Translate(obj, lookup)
 	if err != nil {
@@ -147,10 +144,10 @@ func translateToYAML(tr *Translator, obj runtime.Object, lookup Lookup) (string,
 	return pemPattern.ReplaceAllString(string(out), "a $1"), err
 }
 
-// pemPattern are certificates and keys in YAML. They are others each time.
+// pemPattern matches certificates and keys in YAML, which differ in each run.
 var pemPattern = regexp.MustCompile(`(?s)\|\n +-----BEGIN ([A-Z ]+)-----.*?-----END [A-Z ]+-----`)
 
-// newFakeLookup returns the secret s and the config map c of the namespace shop.
+// newFakeLookup returns a Lookup with the secret s and the config map c in the namespace shop.
 func newFakeLookup(t testing.TB) Lookup {
 	t.Helper()
 	cert, key := generateCertificate(t)
@@ -169,7 +166,7 @@ func newFakeLookup(t testing.TB) Lookup {
 	}
 }
 
-// generateCertificate returns one with its key.
+// generateCertificate returns a self-signed certificate and its key.
 func generateCertificate(t testing.TB) (cert, key []byte) {
 	t.Helper()
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -238,17 +235,17 @@ func TestEqualRulesAreInterned(t *testing.T) {
 			shared++
 		}
 	}
-	if shared != len(x)-1 { // the one of the job's name differs
+	if shared != len(x)-1 { // the rule that sets the job name differs
 		t.Errorf("of %d rules %d are shared", len(x), shared)
 	}
 }
 
-// What the generator cannot bear is an error of the object.
+// A panic in the generator becomes an error of the object.
 func TestPanicIsAnError(t *testing.T) {
 	tr := New(Config{Interval: time.Minute, Timeout: time.Second})
 	_, err := tr.Translate(newObject(t, "PodMonitor", `podMetricsEndpoints: [{port: web, basicAuth: {username: {name: s, key: user}, password: {name: s, key: pass}}}]`),
 		func(Ref) (Content, error) { panic("odd") })
-	if err == nil || !strings.Contains(err.Error(), "gave up") {
+	if err == nil || !strings.Contains(err.Error(), "generator panicked") {
 		t.Errorf("got %v", err)
 	}
 }

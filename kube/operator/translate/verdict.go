@@ -14,12 +14,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// fileAccessDeniedText is how the operator's checks say who does not allow files: there is
-// no Prometheus whose users could look it up.
+// fileAccessDeniedText is part of the operator's error for denied file access. It is replaced
+// because users have no Prometheus resource to consult.
 const fileAccessDeniedText = "which Prometheus specification prohibits"
 
-// selectionError returns why the one object of a selection was refused; nil if it was
-// not. The reason is kept where the operator writes it into the object's status.
+// selectionError returns the reason why the only object of a selection was rejected, or nil. The
+// operator stores the reason in the object's status conditions.
 func selectionError[T operator.ConfigurationResource](found operator.TypedResourcesSelection[T], err error) error {
 	if err != nil {
 		return err
@@ -34,8 +34,7 @@ func selectionError[T operator.ConfigurationResource](found operator.TypedResour
 	return nil
 }
 
-// checkFiles refuses lists of targets in files of this machine, unless they
-// are allowed.
+// checkFiles rejects file discovery unless Config.FileAccess is set.
 func (t *Translator) checkFiles(s *monitoringv1alpha1.ScrapeConfig) error {
 	if len(s.Spec.FileSDConfigs) > 0 && !t.conf.FileAccess {
 		return errors.New("fileSDConfigs: objects may not name files of the collector's machine")
@@ -71,7 +70,6 @@ func scrapeClassOf(obj runtime.Object) string {
 	return *name
 }
 
-// toOperatorDuration returns d as the operator writes it.
 func toOperatorDuration(d time.Duration) monitoringv1.Duration {
 	return monitoringv1.Duration(model.Duration(d).String())
 }
