@@ -46,3 +46,11 @@ func TestClassify(t *testing.T) {
 		t.Error("a label error is not blamed on a series")
 	}
 }
+
+func TestReasonsThatAlloyHasAreKept(t *testing.T) {
+	for _, reason := range []string{lineTooLong, streamLimited} {
+		if got := toAlloyReason(reason); got != reason {
+			t.Errorf("got %s; want %s", got, reason)
+		}
+	}
+}

@@ -95,7 +95,7 @@ var alloyReasons = []string{"ingester_error", "rate_limited", "stream_limited", 
 // toAlloyReason maps a drop reason to one of alloyReasons.
 func toAlloyReason(reason string) string {
 	switch reason {
-	case lineTooLong:
+	case lineTooLong, streamLimited:
 		return reason
 	case deliver.FullReason:
 		return "queue_is_full"
