@@ -1,6 +1,7 @@
 package podlogs
 
 import (
+	"strings"
 	"strconv"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -62,7 +63,7 @@ func podLabels(p *corev1.Pod) telemetry.Labels {
 	put(prefix+"ready", "unknown")
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodReady {
-			put(prefix+"ready", map[corev1.ConditionStatus]string{corev1.ConditionTrue: "true", corev1.ConditionFalse: "false"}[c.Status])
+			put(prefix+"ready", strings.ToLower(string(c.Status)))
 		}
 	}
 	if owner := metav1.GetControllerOf(p); owner != nil {
