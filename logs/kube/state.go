@@ -107,12 +107,22 @@ func willRestart(pod *corev1.Pod, c *corev1.ContainerStatus, kind int) bool {
 	switch {
 	case pod.Status.Phase == corev1.PodSucceeded, pod.Status.Phase == corev1.PodFailed, kind == 2:
 		return false
-	case ended == nil:
+	case ended == nil, isSidecar(pod, c.Name):
 		return true
 	case kind == 1, pod.Spec.RestartPolicy == corev1.RestartPolicyOnFailure:
 		return ended.ExitCode != 0
 	}
 	return pod.Spec.RestartPolicy != corev1.RestartPolicyNever
+}
+
+// isSidecar reports whether a container is an init container that is always restarted.
+func isSidecar(pod *corev1.Pod, container string) bool {
+	for _, c := range pod.Spec.InitContainers {
+		if c.Name == container {
+			return c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways
+		}
+	}
+	return false
 }
 
 // A followAction is the next step of a follower.
