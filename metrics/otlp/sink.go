@@ -43,7 +43,8 @@ type Sink struct {
 	sent     uint64        // total points sent or permanently rejected
 	err      error         // of the last attempt to send
 	attempt  chan struct{} // closed after the next attempt
-	closed   bool
+	closing  bool // Append rejects samples
+	closed   bool // the last attempt is over
 }
 
 // A seriesEntry is a reference-counted series.
@@ -132,7 +133,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.closed:
+	case s.closing:
 		return errClosed
 	case len(s.pending)+len(b.Samples)+len(b.Histograms) > maxPending:
 		return errFull
@@ -236,8 +237,11 @@ func (s *Sink) waitUntilIdle(ctx context.Context) {
 	}
 }
 
-// close makes one attempt to send the pending samples, then rejects further ones.
+// close rejects further samples, and makes one attempt to send the pending ones.
 func (s *Sink) close() {
+	s.mu.Lock()
+	s.closing = true
+	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), maxBackoff)
 	defer cancel()
 	if err := s.trySend(ctx); err != nil {

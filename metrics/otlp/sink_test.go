@@ -99,3 +99,19 @@ func TestSamplesWaitForTheNextComponent(t *testing.T) {
 		}
 	})
 }
+
+func TestSamplesAreRejectedDuringTheLastAttempt(t *testing.T) {
+	s := NewSink(nil, slog.New(slog.DiscardHandler))
+	batch := &telemetry.Batch{Epoch: s.Epoch(), Samples: []telemetry.Sample{{Handle: s.Resolve(labels.FromStrings("__name__", "up"), nil)}}}
+	var got error
+	s.send = func(context.Context, []Point) error {
+		got = s.Append(batch)
+		return nil
+	}
+	if err := s.Append(batch); err != nil {
+		t.Fatal(err)
+	}
+	if s.close(); !errors.Is(got, errClosed) {
+		t.Errorf("got %v; want %v", got, errClosed)
+	}
+}
