@@ -23,16 +23,16 @@ func TestAuditFailuresAreCountedAndLoggedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := w.endpoint()
-	e.judge(wire.Verdict{Checked: 1})
+	e.reportAudit(wire.Verdict{Checked: 1})
 	if logged.Len() > 0 {
 		t.Errorf("a successful audit logged %s", &logged)
 	}
-	e.judge(wire.Verdict{Checked: 2, Damaged: 1})
-	e.judge(wire.Verdict{Checked: 2, Damaged: 1, Torn: 5})
+	e.reportAudit(wire.Verdict{Checked: 2, Damaged: 1})
+	e.reportAudit(wire.Verdict{Checked: 2, Damaged: 1, Torn: 5})
 	if n := strings.Count(logged.String(), "level=ERROR"); n != 1 {
 		t.Errorf("logged %d times; want once:\n%s", n, &logged)
 	}
-	if c, d, n := valueOf(e.metrics.checked), valueOf(e.metrics.damaged), valueOf(e.metrics.torn); c != 5 || d != 2 || n != 5 {
+	if c, d, n := readCounter(e.metrics.checked), readCounter(e.metrics.damaged), readCounter(e.metrics.torn); c != 5 || d != 2 || n != 5 {
 		t.Errorf("counted %v checked, %v damaged, %v torn; want 5, 2, 5", c, d, n)
 	}
 }
@@ -45,8 +45,8 @@ func TestCorruptTableIsReplaced(t *testing.T) {
 	}
 	lset := labels.FromStrings("a", "b")
 	h, epoch, st := w.Resolve(lset, nil), w.Epoch(), w.state.Load()
-	w.renew(st)
-	w.renew(st) // a second caller has no effect
+	w.replaceGeneration(st)
+	w.replaceGeneration(st) // a second caller has no effect
 	b := &telemetry.Batch{Epoch: epoch, Samples: []telemetry.Sample{{Handle: h}}}
 	if err := w.Append(b); !errors.Is(err, telemetry.ErrEpoch) {
 		t.Errorf("Append returned %v; want ErrEpoch", err)

@@ -98,7 +98,7 @@ func benchEncode(b *testing.B, message string) {
 			samples += len(batches[i].Samples)
 		}
 		e.blocks.recycle(e.blocks.removeAll(nil))
-		e.retain(nil)
+		e.updatePendingBytes(nil)
 	}
 	reportCPUPerSample(b, start, samples)
 }

@@ -12,16 +12,16 @@ import (
 func TestClassify(t *testing.T) {
 	const rw1, rw2, md = wire.KindWrite1, wire.KindWrite2, wire.KindMetadata1
 	keep := Queue{Retry429: true}
-	f := func(r reply, kind uint8, q Queue, want deliver.Outcome) {
+	f := func(r response, kind uint8, q Queue, want deliver.Outcome) {
 		t.Helper()
-		if got, _ := classify(r, kind, q); got != want {
+		if got, _ := classifyResponse(r, kind, q); got != want {
 			t.Errorf("%d %q %v of kind %d is %s; want %s", r.Status, r.Text, r.Err, kind, got, want)
 		}
 	}
-	withText := func(status int, text string) reply {
-		return reply{Reply: deliver.Reply{Status: status, Text: text}}
+	withText := func(status int, text string) response {
+		return response{Reply: deliver.Reply{Status: status, Text: text}}
 	}
-	code := func(status int) reply { return withText(status, "") }
+	code := func(status int) response { return withText(status, "") }
 	for _, kind := range []uint8{rw1, rw2, md} {
 		for status, want := range map[int]deliver.Outcome{
 			200: deliver.Taken, 204: deliver.Taken,
@@ -32,7 +32,7 @@ func TestClassify(t *testing.T) {
 		} {
 			f(code(status), kind, keep, want)
 		}
-		f(reply{Reply: deliver.Reply{Err: errors.New("connection reset")}}, kind, keep, deliver.Failed)
+		f(response{Reply: deliver.Reply{Err: errors.New("connection reset")}}, kind, keep, deliver.Failed)
 		f(code(429), kind, Queue{}, deliver.Rejected)
 		f(code(401), kind, Queue{DropBarred: true}, deliver.Rejected)
 		f(code(500), kind, Queue{DropBarred: true}, deliver.Failed)
@@ -48,15 +48,15 @@ func TestClassify(t *testing.T) {
 	f(withText(400, "Client sent an HTTP request to an HTTPS server."), rw1, keep, deliver.Barred)
 	f(withText(400, "<html>\r\n<head><title>400 Bad Request</title></head>"), rw1, keep, deliver.Barred)
 	f(withText(400, "MemoryCircuitBreakerError"), rw1, keep, deliver.Failed)
-	f(reply{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true, written: 3}, rw2, keep, deliver.Stored)
-	f(reply{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true}, rw2, keep, deliver.Refused)
+	f(response{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true, written: 3}, rw2, keep, deliver.Stored)
+	f(response{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true}, rw2, keep, deliver.Refused)
 }
 
 // Receivers word the same cause differently.
 func TestErrorTextDeterminesRejectionCause(t *testing.T) {
 	f := func(text string, want deliver.Blame) {
 		t.Helper()
-		if o, b := classify(reply{Reply: deliver.Reply{Status: 400, Text: text}}, wire.KindWrite1, Queue{}); o != deliver.Refused || b != want {
+		if o, b := classifyResponse(response{Reply: deliver.Reply{Status: 400, Text: text}}, wire.KindWrite1, Queue{}); o != deliver.Refused || b != want {
 			t.Errorf("%q is %s with blame %d; want Refused with blame %d", text, o, b, want)
 		}
 	}
@@ -77,8 +77,8 @@ func TestErrorTextDeterminesRejectionCause(t *testing.T) {
 }
 
 func TestErrorPatternsAreLowerCase(t *testing.T) {
-	for _, p := range phrases {
-		if p.text != strings.ToLower(p.text) || p.who == "" {
+	for _, p := range errorPatterns {
+		if p.text != strings.ToLower(p.text) || p.receivers == "" {
 			t.Errorf("%+v", p)
 		}
 	}

@@ -75,7 +75,7 @@ func TestSavedCopyIsNeitherSentNorCounted(t *testing.T) {
 		b := newMixedBatch(g.Resolve(seriesLabels(0), nil))
 		defer g.SaveCopy(&b)()
 		time.Sleep(time.Minute)
-		if n, skipped := len(g.rcv.points()), valueOf(g.endpoint().metrics.skippedExemplars); n > 0 || skipped > 0 || g.Status()[0].Backlog > 0 {
+		if n, skipped := len(g.rcv.points()), readCounter(g.endpoint().metrics.skippedExemplars); n > 0 || skipped > 0 || g.Status()[0].Backlog > 0 {
 			t.Errorf("%d samples have arrived, %v exemplars count as skipped, and the status is %+v", n, skipped, g.Status()[0])
 		}
 	})

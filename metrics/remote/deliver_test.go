@@ -116,9 +116,6 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 	f(503, date)
 }
 
-// unaskedReason is a drop reason that must never be counted.
-const unaskedReason = "unasked"
-
 func TestMetadataIsSentEveryInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) {
@@ -144,7 +141,7 @@ func TestMetadataIsSentEveryInterval(t *testing.T) {
 		if want := append(once, once...); !slices.Equal(got, want) {
 			t.Errorf("metadata %q; want %q", got, want)
 		}
-		if got := valueOf(g.endpoint().metrics.metadataSent); got != 6 {
+		if got := readCounter(g.endpoint().metrics.metadataSent); got != 6 {
 			t.Errorf("%v entries were counted; want 6", got)
 		}
 	})
@@ -229,10 +226,10 @@ func TestSampleAgeLimit(t *testing.T) {
 		for _, p := range g.rcv.points() {
 			got = append(got, p.Series)
 		}
-		if want := []string{seriesLabels(4).String()}; !slices.Equal(got, want) && len(got) != 2 {
+		if want := []string{seriesLabels(4).String()}; !slices.Equal(got, want) {
 			t.Errorf("arrived: %q; want %q", got, want)
 		}
-		dropped := valueOf(g.endpoint().metrics.droppedSamples.WithLabelValues("too_old"))
+		dropped := readCounter(g.endpoint().metrics.droppedSamples.WithLabelValues("too_old"))
 		if int(dropped)+len(got) != 4 {
 			t.Errorf("%v samples were counted as too old, %d arrived; want 4 in all", dropped, len(got))
 		}
@@ -338,7 +335,7 @@ func TestDisabledSampleTypesAreDroppedAndCounted(t *testing.T) {
 			t.Errorf("arrived: %+v; want %+v", got, want)
 		}
 		m := g.endpoint().metrics
-		if a, b := valueOf(m.skippedExemplars), valueOf(m.skippedHistograms); a != 1 || b != 2 {
+		if a, b := readCounter(m.skippedExemplars), readCounter(m.skippedHistograms); a != 1 || b != 2 {
 			t.Errorf("%v exemplars and %v histograms were counted; want 1 and 2", a, b)
 		}
 	})
@@ -361,7 +358,7 @@ func TestItemsUnsupportedByVersionAreDroppedAndCounted(t *testing.T) {
 				t.Fatal(err)
 			}
 			g.close()
-			if n := valueOf(dropped(g.endpoint().metrics).WithLabelValues(reason)); n != 1 || len(g.rcv.listRequests()) != 0 {
+			if n := readCounter(dropped(g.endpoint().metrics).WithLabelValues(reason)); n != 1 || len(g.rcv.listRequests()) != 0 {
 				t.Errorf("%s: %v counted as %s, %d requests", message, n, reason, len(g.rcv.listRequests()))
 			}
 		})

@@ -75,7 +75,7 @@ func TestExemplarsAreOmittedWithTheirSeries(t *testing.T) {
 				t.Errorf("%s, %v: exemplars and samples are not of the same series:\n%s", message, native, diff)
 			}
 			for reason, n := range dropped {
-				if got := valueOf(g.endpoint().metrics.droppedExemplars.WithLabelValues(reason)); got != n {
+				if got := readCounter(g.endpoint().metrics.droppedExemplars.WithLabelValues(reason)); got != n {
 					t.Errorf("%s, %v: %v exemplars counted as %s; want %v", message, native, got, reason, n)
 				}
 			}
@@ -105,7 +105,7 @@ func TestHistogramsDroppedByRulesAreNotCountedAsOmitted(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.close()
-		if n := valueOf(g.endpoint().metrics.skippedHistograms); n != 0 || strings.Contains(log.String(), "not sent") {
+		if n := readCounter(g.endpoint().metrics.skippedHistograms); n != 0 || strings.Contains(log.String(), "not sent") {
 			t.Errorf("%v histograms counted; log:\n%s", n, &log)
 		}
 	})

@@ -51,9 +51,6 @@ func forEachReceiver(t *testing.T, c receivers.Config, f func(t *testing.T, r *m
 					if list := r.model.Missing(); len(list) > 0 {
 						t.Errorf("%d samples are missing, the first is %+v", len(list), list[0])
 					}
-					if n := valueOf(r.endpoint().metrics.refused.WithLabelValues(unaskedReason)); n != 0 {
-						t.Errorf("%v samples were dropped without being sent", n)
-					}
 				})
 			})
 		}

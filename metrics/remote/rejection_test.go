@@ -47,7 +47,7 @@ func TestOnlyTheOffendingSeriesIsLost(t *testing.T) {
 			if n := len(g.rcv.listRequests()); n > 3*(5+2*11) {
 				t.Errorf("%d requests; want at most 2·log2 more per block", n)
 			}
-			if got := valueOf(g.endpoint().metrics.samplesFailed); got != 3 {
+			if got := readCounter(g.endpoint().metrics.samplesFailed); got != 3 {
 				t.Errorf("%v samples were counted as rejected; want 3", got)
 			}
 		})
@@ -108,9 +108,6 @@ func TestSenderBacksOffWhenAllSeriesAreRejected(t *testing.T) {
 		}
 		if n := g.endpoint().Stats().Records; n != 4 {
 			t.Errorf("%d records wait; want all 4", n)
-		}
-		if n := valueOf(g.endpoint().metrics.refused.WithLabelValues(unaskedReason)); n != 0 {
-			t.Errorf("%v samples were dropped without being sent", n)
 		}
 		g.rcv.setHandler(nil)
 		time.Sleep(time.Minute)

@@ -182,7 +182,6 @@ func TestAppendSucceedsBeforeRunAndFailsAfter(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		w.Run(ctx)
-		_ = rcv.points()
 		err = w.Append(&telemetry.Batch{Epoch: w.Epoch(), Samples: []telemetry.Sample{{Handle: h, T: 2}}})
 		if !errors.Is(err, errStopped) {
 			t.Errorf("append after Run: %v; want %v", err, errStopped)
@@ -193,7 +192,7 @@ func TestAppendSucceedsBeforeRunAndFailsAfter(t *testing.T) {
 func TestExternalLabelsAndRules(t *testing.T) {
 	f := func(external labels.Labels, lset labels.Labels, want string) {
 		t.Helper()
-		got := withExternal(lset, external)
+		got := addExternalLabels(lset, external)
 		if got.String() != want {
 			t.Errorf("%s and external %s give %s; want %s", lset, external, got, want)
 		}
@@ -480,7 +479,7 @@ func TestValidateRejectsUnusableSettings(t *testing.T) {
 func TestEveryNameHasADirectory(t *testing.T) {
 	seen := map[string]string{}
 	for _, name := range []string{"a", "a/b", "a%2Fb", "..", ".", "a.b", "A", "ä", "a b"} {
-		dir := Endpoint{Name: name}.place().Dir("root")
+		dir := Endpoint{Name: name}.toPlace().Dir("root")
 		if before, taken := seen[dir]; taken {
 			t.Errorf("%q and %q share %s", before, name, dir)
 		}

@@ -28,7 +28,7 @@ func TestHighestTimestampShowsDelayDuringOutage(t *testing.T) {
 		for _, f := range families {
 			values[f.GetName()], labels[f.GetName()] = f.Metric[0].GetGauge().GetValue(), len(f.Metric[0].Label)
 		}
-		const in, sent = storage + "highest_timestamp_in_seconds", storage + "queue_highest_sent_timestamp_seconds"
+		const in, sent = storagePrefix + "highest_timestamp_in_seconds", storagePrefix + "queue_highest_sent_timestamp_seconds"
 		if values[in] != 9 || values[sent] != 2 || labels[in] != 0 {
 			t.Errorf("got %v with %d labels, and %v sent; want 9 without labels, and 2 sent", values[in], labels[in], values[sent])
 		}
