@@ -20,36 +20,36 @@ var templates embed.FS
 //go:embed assets
 var assets embed.FS
 
-// A files serves the assets. All have a hash of all of them in their path, so
+// An assetServer serves the assets. All have a hash of all of them in their path, so
 // browsers may keep them for ever, and scripts can name each other by relative
 // paths.
-type files struct {
+type assetServer struct {
 	base   string // path of the folder, with the prefix and the hash
 	server http.Handler
 }
 
-// openFiles returns the assets as served below prefix.
-func openFiles(prefix string) files {
-	base := prefix + "/assets/" + hashOf(assets)
+// newAssetServer returns the assets as served below prefix.
+func newAssetServer(prefix string) assetServer {
+	base := prefix + "/assets/" + hashFiles(assets)
 	root, err := fs.Sub(assets, "assets")
 	if err != nil {
 		panic(fmt.Sprintf("BUG: no assets: %s", err))
 	}
-	return files{base, http.StripPrefix(base, http.FileServerFS(root))}
+	return assetServer{base, http.StripPrefix(base, http.FileServerFS(root))}
 }
 
 // url returns where the asset name is served.
-func (f files) url(name string) string { return path.Join(f.base, name) }
+func (f assetServer) url(name string) string { return path.Join(f.base, name) }
 
 // ServeHTTP answers with an asset.
-func (f files) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (f assetServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	f.server.ServeHTTP(w, r)
 }
 
-// hashOf returns a short name of what all files of fsys hold.
-func hashOf(fsys fs.FS) string {
+// hashFiles returns a short name of what all files of fsys hold.
+func hashFiles(fsys fs.FS) string {
 	sum := fnv.New64a()
 	err := fs.WalkDir(fsys, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -18,7 +18,7 @@ type backlogList struct {
 }
 
 // newBacklogList returns the table of backlogs, which is shortened unless l requests all rows.
-func newBacklogList(l link, backlogs []report.Backlog) backlogList {
+func newBacklogList(l pageURL, backlogs []report.Backlog) backlogList {
 	if l.Get("all") != "" || len(backlogs) <= backlogRows {
 		return backlogList{Rows: backlogs}
 	}

@@ -11,14 +11,14 @@ import (
 )
 
 func TestPagesListTheBacklogsOfTheirSignal(t *testing.T) {
-	u, fleet := stored(t, "broken")
+	u, fleet := loadFixture(t, "broken")
 	fleet.Status.Backlogs = []report.Backlog{
 		{Node: "n7", State: report.BacklogStranded, Unit: "samples", Items: 1200, Seen: fleet.Status.At.Add(-time.Minute)},
 		{Node: "n8", State: report.BacklogHeld, Peer: "n1", Unit: status.Lines, Items: 34},
 	}
 	f := func(path string, wantSamples, wantLines bool) {
 		t.Helper()
-		_, page := get(t, u, path)
+		_, page := getMain(t, u, path)
 		for text, want := range map[string]bool{
 			"1,200 samples": wantSamples, "only if n7 returns with its disk": wantSamples, "34 lines": wantLines, "held by n1": wantLines,
 		} {
@@ -33,13 +33,13 @@ func TestPagesListTheBacklogsOfTheirSignal(t *testing.T) {
 }
 
 func TestLongListOfBacklogsIsShortened(t *testing.T) {
-	u, fleet := stored(t, "whole")
+	u, fleet := loadFixture(t, "whole")
 	for i := range backlogRows + 3 {
 		fleet.Status.Backlogs = append(fleet.Status.Backlogs, report.Backlog{Node: fmt.Sprint(i), State: report.BacklogWaiting, Peer: "a"})
 	}
 	f := func(path string, rows int, more bool) {
 		t.Helper()
-		_, page := get(t, u, path)
+		_, page := getMain(t, u, path)
 		if got := strings.Count(page, `<tr id="backlog-`); got != rows || strings.Contains(page, "3 backlogs more") != more {
 			t.Errorf("%s has %d rows; want %d, and a link to more: %t", path, got, rows, more)
 		}
@@ -65,10 +65,10 @@ func TestLagOfANodeNamesItsCause(t *testing.T) {
 }
 
 func TestEndpointShowsHeldAndHandedOverItems(t *testing.T) {
-	u, fleet := stored(t, "whole")
+	u, fleet := loadFixture(t, "whole")
 	n := &fleet.Status.Nodes[0]
 	n.Queues = []status.Endpoint{{Name: "e", HandedOver: 4500, Held: []status.Backlog{{Node: "gone", Items: 1200}}}}
-	_, page := get(t, u, "/remote-write?node="+n.Name)
+	_, page := getMain(t, u, "/remote-write?node="+n.Name)
 	for _, want := range []string{"1,200 samples of gone", "4,500 samples to other nodes"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)

@@ -51,7 +51,7 @@ func newBalanceSection(balances report.Balances) balanceSection {
 
 func plotAccount(id string, a accounting.Account) plot {
 	p := plot{ID: id, Title: fmt.Sprintf("Rate of %s in the last hour", a.Unit), Unit: "rate"}
-	p.Curves = []curve{{Name: "in"}, {Name: "out", Tone: "good"}, {Name: "dropped", Tone: "busy"}, {Name: "failed", Tone: "bad"}}
+	p.Curves = []plotSeries{{Name: "in"}, {Name: "out", Tone: "good"}, {Name: "dropped", Tone: "busy"}, {Name: "failed", Tone: "bad"}}
 	for _, point := range a.History {
 		p.Times = append(p.Times, point.At)
 		for i, rate := range []float64{point.Rates.In(), point.Rates.Out, point.Rates.Dropped, point.Rates.Failed} {

@@ -24,9 +24,9 @@ type statement struct {
 	Body  []statement   `json:"body"`  // of a block
 }
 
-// statements returns what v, a struct with alloy tags or a map, says. hide removes the secrets
+// encodeStatements returns what v, a struct with alloy tags or a map, says. hide removes the secrets
 // from its encoding.
-func statements(v any, hide func([]byte) ([]byte, error)) ([]statement, error) {
+func encodeStatements(v any, hide func([]byte) ([]byte, error)) ([]statement, error) {
 	if v == nil {
 		return nil, nil
 	}
@@ -44,44 +44,44 @@ func statements(v any, hide func([]byte) ([]byte, error)) ([]statement, error) {
 	return list, nil
 }
 
-// A body is statements as a page shows them.
-type body struct {
-	Attributes []attribute
-	Blocks     []block
+// A bodyView is statements as a page shows them.
+type bodyView struct {
+	Attributes []attributeView
+	Blocks     []blockView
 	Tables     []blockTable
 }
 
-// An attribute is a name with a value, printed as in a configuration.
-type attribute struct {
+// An attributeView is a name with a value, printed as in a configuration.
+type attributeView struct {
 	Name     string
 	Text     string
-	Summary  string    // of a value that is folded; "": it is short
-	Download string    // URL of the whole value; "": Text is whole
-	Capsules []capsule // what is shown in place of Text, if there are any
+	Summary  string       // of a value that is folded; "": it is short
+	Download string       // URL of the whole value; "": Text is whole
+	Capsules []capsuleRef // what is shown in place of Text, if there are any
 }
 
-// served is where components answer for themselves.
-const served = "/api/v0/component/"
+// componentAPIPrefix is where components answer for themselves.
+const componentAPIPrefix = "/api/v0/component/"
 
 // Link is where the value leads, if it is a path at which a component answers.
-func (a attribute) Link() string {
-	if path := strings.Trim(a.Text, `"`); strings.HasPrefix(path, served) && !strings.ContainsAny(path, " \n\"") {
+func (a attributeView) Link() string {
+	if path := strings.Trim(a.Text, `"`); strings.HasPrefix(path, componentAPIPrefix) && !strings.ContainsAny(path, " \n\"") {
 		return path
 	}
 	return ""
 }
 
-// A block is one with blocks in it, or one that is alone.
-type block struct {
+// A blockView is one with blocks in it, or one that is alone.
+type blockView struct {
 	Name string
-	Body body
+	Body bodyView
 }
 
 // A blockTable is blocks of one name that hold only attributes: a row each.
 type blockTable struct {
 	Name    string
 	Columns []string
-	Rows    [][]attribute
+	Rows    [][]attributeView
 	Left    int // rows that are not shown
 }
 
@@ -89,27 +89,27 @@ const (
 	foldedBytes   = 240  // a longer value is folded
 	shownBytes    = 8000 // of a value; the rest is for download
 	shownBlocks   = 100  // of one name in one body
-	separatorPath = "/"
+	pathSeparator = "/"
 )
 
 // A bodyPrinter makes bodies of statements.
 type bodyPrinter struct {
 	download func(path string) string // URL of the value that find returns for path
-	whole    map[string]int           // how long lists were that an excerpt has cut, by name
-	capsules map[string][]capsule     // what stands for capsules, by name
+	lengths  map[string]int           // how long lists were that an excerpt has cut, by name
+	capsules map[string][]capsuleRef  // what stands for capsules, by name
 }
 
-// print returns the body of list, which is at path.
-func (p bodyPrinter) print(list []statement, path string) body {
-	var out body
+// formatBody returns the body of list, which is at path.
+func (p bodyPrinter) formatBody(list []statement, path string) bodyView {
+	var out bodyView
 	groups := map[string][]int{} // indices of blocks by name
 	var names []string
 	for i, s := range list {
 		if s.Type == "attr" {
-			a := p.attribute(s, path+separatorPath+strconv.Itoa(i))
-			if n := p.whole[s.Name]; n > 0 {
+			a := p.formatAttribute(s, path+pathSeparator+strconv.Itoa(i))
+			if n := p.lengths[s.Name]; n > 0 {
 				a.Text, a.Summary = strings.TrimSuffix(a.Text, " …")+" …", plural(n, "item")
-				a.Download = p.download(path + separatorPath + strconv.Itoa(i))
+				a.Download = p.download(path + pathSeparator + strconv.Itoa(i))
 			}
 			a.Capsules = p.capsules[s.Name]
 			out.Attributes = append(out.Attributes, a)
@@ -121,20 +121,20 @@ func (p bodyPrinter) print(list []statement, path string) body {
 		groups[s.Name] = append(groups[s.Name], i)
 	}
 	for _, name := range names {
-		p.group(&out, list, groups[name], path)
+		p.addBlocks(&out, list, groups[name], path)
 	}
 	return out
 }
 
-// group adds the blocks at indices, which have one name, to out.
-func (p bodyPrinter) group(out *body, list []statement, indices []int, path string) {
+// addBlocks adds the blocks at indices, which have one name, to out.
+func (p bodyPrinter) addBlocks(out *bodyView, list []statement, indices []int, path string) {
 	shown := indices[:min(len(indices), shownBlocks)]
-	left := max(len(indices), p.whole[list[indices[0]].Name]) - len(shown)
+	left := max(len(indices), p.lengths[list[indices[0]].Name]) - len(shown)
 	nested := slices.ContainsFunc(shown, func(i int) bool {
 		return slices.ContainsFunc(list[i].Body, func(s statement) bool { return s.Type == "block" })
 	})
 	if len(indices) > 1 && !nested {
-		t := p.table(list, shown, path)
+		t := p.formatTable(list, shown, path)
 		t.Left = left
 		out.Tables = append(out.Tables, t)
 		return
@@ -148,12 +148,12 @@ func (p bodyPrinter) group(out *body, list []statement, indices []int, path stri
 		if len(indices) > 1 {
 			name = fmt.Sprintf("%s %d of %d", name, n+1, len(shown)+left)
 		}
-		out.Blocks = append(out.Blocks, block{name, within.print(list[i].Body, path+separatorPath+strconv.Itoa(i))})
+		out.Blocks = append(out.Blocks, blockView{name, within.formatBody(list[i].Body, path+pathSeparator+strconv.Itoa(i))})
 	}
 }
 
-// table returns the blocks at indices as rows.
-func (p bodyPrinter) table(list []statement, indices []int, path string) blockTable {
+// formatTable returns the blocks at indices as rows.
+func (p bodyPrinter) formatTable(list []statement, indices []int, path string) blockTable {
 	t := blockTable{Name: list[indices[0]].Name}
 	for _, i := range indices {
 		for _, s := range list[i].Body {
@@ -163,29 +163,29 @@ func (p bodyPrinter) table(list []statement, indices []int, path string) blockTa
 		}
 	}
 	for _, i := range indices {
-		row := make([]attribute, len(t.Columns))
+		row := make([]attributeView, len(t.Columns))
 		for j, s := range list[i].Body {
-			at := strings.Join([]string{path, strconv.Itoa(i), strconv.Itoa(j)}, separatorPath)
-			row[slices.Index(t.Columns, s.Name)] = p.cell(s, at)
+			at := strings.Join([]string{path, strconv.Itoa(i), strconv.Itoa(j)}, pathSeparator)
+			row[slices.Index(t.Columns, s.Name)] = p.formatCell(s, at)
 		}
 		t.Rows = append(t.Rows, row)
 	}
 	return t
 }
 
-// attribute returns s, which is at path, with its value on lines of its own.
-func (p bodyPrinter) attribute(s statement, path string) attribute {
-	return p.cut(s, s.Value.Text(shownBytes), path)
+// formatAttribute returns s, which is at path, with its value on lines of its own.
+func (p bodyPrinter) formatAttribute(s statement, path string) attributeView {
+	return p.truncateValue(s, s.Value.Text(shownBytes), path)
 }
 
-// cell returns s, which is at path, with its value on one line.
-func (p bodyPrinter) cell(s statement, path string) attribute {
-	return p.cut(s, s.Value.Line(shownBytes), path)
+// formatCell returns s, which is at path, with its value on one line.
+func (p bodyPrinter) formatCell(s statement, path string) attributeView {
+	return p.truncateValue(s, s.Value.Line(shownBytes), path)
 }
 
-// cut returns s with as much of its text as pages show.
-func (p bodyPrinter) cut(s statement, text, path string) attribute {
-	a := attribute{Name: s.Name, Text: text}
+// truncateValue returns s with as much of its text as pages show.
+func (p bodyPrinter) truncateValue(s statement, text, path string) attributeView {
+	a := attributeView{Name: s.Name, Text: text}
 	if len(text) > shownBytes {
 		a.Text = strings.ToValidUTF8(text[:shownBytes], "") + " …"
 		a.Download = p.download(path)
@@ -196,8 +196,8 @@ func (p bodyPrinter) cut(s statement, text, path string) attribute {
 	return a
 }
 
-// find returns the value at path, which print has given to download.
-func find(list []statement, path []string) (literal.Value, bool) {
+// findValue returns the value at path, which print has given to download.
+func findValue(list []statement, path []string) (literal.Value, bool) {
 	if len(path) == 0 {
 		return literal.Value{}, false
 	}
@@ -208,5 +208,5 @@ func find(list []statement, path []string) (literal.Value, bool) {
 	case list[i].Type == "attr":
 		return list[i].Value, len(path) == 1
 	}
-	return find(list[i].Body, path[1:])
+	return findValue(list[i].Body, path[1:])
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// show prints a body as text: an attribute a line, blocks indented.
-func show(b body) string {
+// dumpBody prints a body as text: an attribute a line, blocks indented.
+func dumpBody(b bodyView) string {
 	var out strings.Builder
 	for _, a := range b.Attributes {
 		fmt.Fprintf(&out, "%s = %s [%s %s]\n", a.Name, a.Text, a.Summary, a.Download)
@@ -26,23 +26,23 @@ func show(b body) string {
 		}
 	}
 	for _, c := range b.Blocks {
-		fmt.Fprintf(&out, "%s {\n%s}\n", c.Name, show(c.Body))
+		fmt.Fprintf(&out, "%s {\n%s}\n", c.Name, dumpBody(c.Body))
 	}
 	return out.String()
 }
 
-// printed returns what a page shows of v.
-func printed(t *testing.T, v any) string {
+// renderValue returns what a page shows of v.
+func renderValue(t *testing.T, v any) string {
 	t.Helper()
-	list, err := statements(v, status.HideFields)
+	list, err := encodeStatements(v, status.HideFields)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := bodyPrinter{download: func(path string) string { return "get " + path }}
-	return show(p.print(list, "s"))
+	return dumpBody(p.formatBody(list, "s"))
 }
 
-func TestBodiesReadLikeAConfiguration(t *testing.T) {
+func TestBodiesUseConfigurationSyntax(t *testing.T) {
 	type leaf struct {
 		Name string `alloy:"name,attr"`
 		Size int    `alloy:"size,attr,optional"`
@@ -60,7 +60,7 @@ func TestBodiesReadLikeAConfiguration(t *testing.T) {
 		Leaves   []leaf            `alloy:"leaf,block"`
 		Branches []branch          `alloy:"branch,block"`
 	}
-	got := printed(t, tree{
+	got := renderValue(t, tree{
 		Text: `a "word"`, Secret: "hidden", Numbers: []float64{1, 2.5},
 		Leaves:   []leaf{{"x", 1}, {"y", 0}},
 		Branches: []branch{{leaf{"z", 3}, map[string]bool{"dry-run": true}}, {}},
@@ -91,7 +91,7 @@ branch 2 of 2 {
 	}
 }
 
-func TestWhatIsLongIsFoldedAndCanBeHadWhole(t *testing.T) {
+func TestLongValuesAreCollapsedAndDownloadable(t *testing.T) {
 	type block struct {
 		N int `alloy:"n,attr"`
 	}
@@ -107,7 +107,7 @@ func TestWhatIsLongIsFoldedAndCanBeHadWhole(t *testing.T) {
 	for i := range 5000 {
 		v.Words = append(v.Words, fmt.Sprint("word", i))
 	}
-	got := printed(t, v)
+	got := renderValue(t, v)
 	for _, part := range []string{"[5,000 items get s/0]", "[16 KiB of text get s/1]", "block [n] and 5 more"} {
 		if !strings.Contains(got, part) {
 			t.Errorf("does not show %q", part)
@@ -116,21 +116,21 @@ func TestWhatIsLongIsFoldedAndCanBeHadWhole(t *testing.T) {
 	if len(got) > 3*shownBytes {
 		t.Errorf("shows %d bytes", len(got))
 	}
-	list, err := statements(v, status.HideFields)
+	list, err := encodeStatements(v, status.HideFields)
 	if err != nil {
 		t.Fatal(err)
 	}
-	whole, ok := find(list, []string{"0"})
+	whole, ok := findValue(list, []string{"0"})
 	if text := whole.Text(0); !ok || !strings.Contains(text, `"word4999"`) || !strings.HasSuffix(text, "]") {
 		t.Errorf("the whole value ends with %q", text[len(text)-20:])
 	}
 }
 
-func TestPathsThatLeadNowhereFindNothing(t *testing.T) {
+func TestFindValueRejectsInvalidPaths(t *testing.T) {
 	list := []statement{{Name: "a", Type: "attr"}, {Name: "b", Type: "block", Body: []statement{{Name: "c", Type: "attr"}}}}
 	f := func(path string, want bool) {
 		t.Helper()
-		if _, ok := find(list, strings.Split(path, separatorPath)); ok != want {
+		if _, ok := findValue(list, strings.Split(path, pathSeparator)); ok != want {
 			t.Errorf("%q is found: %v", path, ok)
 		}
 	}
@@ -146,7 +146,7 @@ func TestPathsThatLeadNowhereFindNothing(t *testing.T) {
 
 // A page of ten thousand targets encodes a few of them, and still says how many
 // there are and where all can be had.
-func TestLongListsAreCutBeforeTheyAreEncoded(t *testing.T) {
+func TestLongListsAreTruncatedBeforeEncoding(t *testing.T) {
 	type block struct {
 		N int `alloy:"n,attr"`
 	}
@@ -160,16 +160,16 @@ func TestLongListsAreCutBeforeTheyAreEncoded(t *testing.T) {
 	}
 	f := func(v any) {
 		t.Helper()
-		s := source{id: "arguments", name: "Arguments", value: func() any { return v }, hide: status.HideArguments}.section(func(path string) string { return path })
-		got := show(s.Body)
-		if !strings.Contains(got, "[10,000 items arguments/") || strings.Count(got, "\n  0,") > keptItems {
+		s := sectionSource{id: "arguments", name: "Arguments", value: func() any { return v }, hide: status.HideArguments}.buildView(func(path string) string { return path })
+		got := dumpBody(s.Body)
+		if !strings.Contains(got, "[10,000 items arguments/") || strings.Count(got, "\n  0,") > maxEncodedItems {
 			t.Errorf("shows\n%s", got)
 		}
 	}
 	f(v)
 	f(&v)
 	f(map[string]any{"words": v.Words, "other": 1})
-	if got := show(source{value: func() any { return v }, hide: status.HideArguments}.section(func(string) string { return "" }).Body); !strings.Contains(got, "and 4900 more") {
+	if got := dumpBody(sectionSource{value: func() any { return v }, hide: status.HideArguments}.buildView(func(string) string { return "" }).Body); !strings.Contains(got, "and 4900 more") {
 		t.Errorf("shows\n%s", got)
 	}
 	if len(v.Words) != 10000 || len(v.Blocks) != 5000 {
@@ -181,7 +181,7 @@ func TestLongListsAreCutBeforeTheyAreEncoded(t *testing.T) {
 func TestPathsOfComponentsAreLinks(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
-		if got := (attribute{Text: text}).Link(); got != want {
+		if got := (attributeView{Text: text}).Link(); got != want {
 			t.Errorf("%q leads to %q; want %q", text, got, want)
 		}
 	}

@@ -11,49 +11,49 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
-// A capsule is a value of a type that the language cannot print: what receives
+// A capsuleRef is a value of a type that the language cannot print: what receives
 // samples, say. People know it by the expression that refers to it.
-type capsule struct {
+type capsuleRef struct {
 	ID   string // of the component that exports it; "": none does
 	Text string // such as prometheus.remote_write.store.receiver
 }
 
-// An exporter is a component and the name under which it exports a capsule.
-type exporter struct{ id, module, local, name string }
+// A capsuleExport is a component and the name under which it exports a capsule.
+type capsuleExport struct{ id, module, local, name string }
 
-// exporters returns who exports each capsule.
-func exporters(all []pipeline.ComponentState) map[any][]exporter {
-	found := map[any][]exporter{}
+// indexExports returns who exports each capsule.
+func indexExports(all []pipeline.ComponentState) map[any][]capsuleExport {
+	found := map[any][]capsuleExport{}
 	for _, c := range all {
 		for name, values := range capsulesIn(c.Exports) {
 			for _, v := range values {
-				found[v] = append(found[v], exporter{c.ID, c.ModuleID, c.LocalID, name})
+				found[v] = append(found[v], capsuleExport{c.ID, c.ModuleID, c.LocalID, name})
 			}
 		}
 	}
 	return found
 }
 
-// namesOf returns the capsules among the arguments of c by the name of the
+// argumentCapsules returns the capsules among the arguments of c by the name of the
 // argument. What a module passes on has two names; that of the component to which
 // the configuration refers comes first.
-func namesOf(c pipeline.ComponentState, by map[any][]exporter) map[string][]capsule {
-	names := map[string][]capsule{}
+func argumentCapsules(c pipeline.ComponentState, exports map[any][]capsuleExport) map[string][]capsuleRef {
+	names := map[string][]capsuleRef{}
 	for name, values := range capsulesIn(c.Arguments) {
 		for _, v := range values {
-			list := slices.Clone(by[v])
+			list := slices.Clone(exports[v])
 			if len(list) == 0 {
 				continue
 			}
-			slices.SortStableFunc(list, func(a, b exporter) int { return cmp.Compare(a.distance(c), b.distance(c)) })
-			names[name] = append(names[name], capsule{list[0].id, list[0].local + "." + list[0].name})
+			slices.SortStableFunc(list, func(a, b capsuleExport) int { return cmp.Compare(a.distanceFrom(c), b.distanceFrom(c)) })
+			names[name] = append(names[name], capsuleRef{list[0].id, list[0].local + "." + list[0].name})
 		}
 	}
 	return names
 }
 
-// distance says how near an exporter is to what c refers to.
-func (e exporter) distance(c pipeline.ComponentState) int {
+// distanceFrom says how near an exporter is to what c refers to.
+func (e capsuleExport) distanceFrom(c pipeline.ComponentState) int {
 	switch {
 	case e.module == c.ModuleID && slices.Contains(c.ReferencesTo, e.local):
 		return 0
@@ -63,11 +63,11 @@ func (e exporter) distance(c pipeline.ComponentState) int {
 	return 2 + len(e.module)
 }
 
-// own returns the names of the capsules that c exports.
-func own(c pipeline.ComponentState) map[string][]capsule {
-	names := map[string][]capsule{}
+// exportedCapsules returns the names of the capsules that c exports.
+func exportedCapsules(c pipeline.ComponentState) map[string][]capsuleRef {
+	names := map[string][]capsuleRef{}
 	for name := range capsulesIn(c.Exports) {
-		names[name] = []capsule{{Text: c.LocalID + "." + name}}
+		names[name] = []capsuleRef{{Text: c.LocalID + "." + name}}
 	}
 	return names
 }
@@ -102,7 +102,7 @@ func addCapsules(found map[string][]any, name string, v reflect.Value) {
 	if !v.IsValid() {
 		return
 	}
-	if v.Kind() == reflect.Slice && v.Len() <= keptItems {
+	if v.Kind() == reflect.Slice && v.Len() <= maxEncodedItems {
 		for i := range v.Len() {
 			if item := v.Index(i); item.Kind() == reflect.Struct || item.Kind() == reflect.Interface {
 				addCapsules(found, name, item)

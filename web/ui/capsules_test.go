@@ -37,27 +37,27 @@ func TestReceiversHaveNames(t *testing.T) {
 		{ID: "discovery.a", LocalID: "discovery.a", Exports: map[string]any{"targets": []address{{"a"}}}},
 		{ID: "scrape.a", LocalID: "scrape.a", ReferencesTo: []string{"box"}, Arguments: arguments{ForwardTo: []receiver{other, store, {}, {new(int)}}, Targets: []address{{"a"}}}},
 	}
-	by := exporters(all)
-	f := func(c pipeline.ComponentState, name string, want ...capsule) {
+	by := indexExports(all)
+	f := func(c pipeline.ComponentState, name string, want ...capsuleRef) {
 		t.Helper()
-		if got := namesOf(c, by)[name]; !slices.Equal(got, want) {
+		if got := argumentCapsules(c, by)[name]; !slices.Equal(got, want) {
 			t.Errorf("%s of %s: %v; want %v", name, c.ID, got, want)
 		}
 	}
-	f(all[4], "forward_to", capsule{"box", "box.receiver"}, capsule{"write.store", "write.store.receiver"})
+	f(all[4], "forward_to", capsuleRef{"box", "box.receiver"}, capsuleRef{"write.store", "write.store.receiver"})
 	f(all[4], "text")
 	f(all[4], "targets")
-	f(all[0], "to", capsule{"write.store", "write.store.receiver"})
-	f(all[1], "to", capsule{"write.store", "write.store.receiver"})
-	if got := own(all[2])["receiver"]; !slices.Equal(got, []capsule{{"", "write.store.receiver"}}) {
+	f(all[0], "to", capsuleRef{"write.store", "write.store.receiver"})
+	f(all[1], "to", capsuleRef{"write.store", "write.store.receiver"})
+	if got := exportedCapsules(all[2])["receiver"]; !slices.Equal(got, []capsuleRef{{"", "write.store.receiver"}}) {
 		t.Errorf("the store exports %v", got)
 	}
 }
 
-func TestKindsHaveAManual(t *testing.T) {
+func TestComponentTypesLinkToManual(t *testing.T) {
 	f := func(kind, want string) {
 		t.Helper()
-		if got := manualOf(kind); got != want {
+		if got := manualPath(kind); got != want {
 			t.Errorf("%s: %q; want %q", kind, got, want)
 		}
 	}

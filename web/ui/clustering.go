@@ -28,7 +28,7 @@ type clusteringView struct {
 	More     int        // nodes that are left out
 	All      string     // URL of the page with all nodes
 	Backlogs backlogList
-	Pictures []picture
+	Pictures []barChart
 	Balance  balanceView
 	Traffic  trafficView
 	Timeline timeline
@@ -36,17 +36,17 @@ type clusteringView struct {
 	Earlier  int         // events that are not shown
 }
 
-// clustering is the model of the page about the cluster.
-func (u *UI) clustering(r *http.Request) (any, error) {
+// clusteringModel is the model of the page about the cluster.
+func (u *UI) clusteringModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
-	l, f := linkOf(r), u.cfg.Fleet.Fleet(r.Context())
+	l, f := newPageURL(r), u.cfg.Fleet.Fleet(r.Context())
 	v := newClusteringView(f, u.cfg.Fleet.Events(r.Context()))
 	v.Backlogs = newBacklogList(l, f.Backlogs)
 	if l.Get("all") == "" {
 		v.All = l.With("all", "yes")
-		v.shorten()
+		v.truncateNodes()
 	}
 	return v, nil
 }
@@ -54,12 +54,12 @@ func (u *UI) clustering(r *http.Request) (any, error) {
 // nodeRows is how many nodes are listed if all are not asked for.
 const nodeRows = 24
 
-// shorten leaves nodes out, if there are many: last those that are unusual.
-func (v *clusteringView) shorten() {
+// truncateNodes leaves nodes out, if there are many: last those that are unusual.
+func (v *clusteringView) truncateNodes() {
 	if len(v.Nodes) <= nodeRows {
 		return
 	}
-	slices.SortStableFunc(v.Nodes, func(a, b nodeView) int { return cmp.Compare(a.rank(), b.rank()) })
+	slices.SortStableFunc(v.Nodes, func(a, b nodeView) int { return cmp.Compare(a.sortRank(), b.sortRank()) })
 	v.More = len(v.Nodes) - nodeRows
 	v.Nodes = v.Nodes[:nodeRows]
 }
@@ -76,7 +76,7 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 		Whole:    f.Quorum.Admits,
 		Drift:    driftViews(f),
 		Nodes:    nodes,
-		Pictures: pictures(f.Nodes),
+		Pictures: loadCharts(f.Nodes),
 		Balance:  newBalanceView(f.Nodes, f.SharesDiscovery),
 		Traffic:  newTrafficView(f),
 		Timeline: newTimeline(f, events),
@@ -91,7 +91,7 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 	v.Others = max(0, len(v.Coverage)-coverageRows)
 	v.Coverage = v.Coverage[:len(v.Coverage)-v.Others]
 	v.Sentence = coverageSentence(f)
-	v.Same = sameConfiguration(nodes)
+	v.Same = describeSameConfig(nodes)
 	v.Events, v.Earlier = eventViews(f.At, events)
 	return v
 }
@@ -127,7 +127,7 @@ type quorumView struct{ Tone, Words string }
 
 // newQuorumView returns the view of q; it has no words if none are waited for.
 func newQuorumView(q report.Quorum, now time.Time) quorumView {
-	serving := fmt.Sprintf("%d of %d required nodes %s", q.Serving, q.Needed, verb(q.Serving, "serves", "serve"))
+	serving := fmt.Sprintf("%d of %d required nodes %s", q.Serving, q.Needed, verbForm(q.Serving, "serves", "serve"))
 	switch {
 	case q.Needed <= 1:
 		return quorumView{}
@@ -158,7 +158,7 @@ func coverageViews(f report.Fleet) []coverageView {
 	var views []coverageView
 	for _, c := range f.Coverage {
 		v := coverageView{Coverage: c, Whole: c.Unowned == 0 && c.Multiple == 0 && len(c.Disagree) == 0}
-		v.Words = coverageWords(c, f.At)
+		v.Words = describeCoverage(c, f.At)
 		v.More = max(0, c.Unowned+c.Multiple-len(c.Faults))
 		if v.Whole || len(c.Faults) == 0 {
 			v.More = 0
@@ -179,8 +179,8 @@ func coverageViews(f report.Fleet) []coverageView {
 	return views
 }
 
-// coverageWords says what is wrong with the coverage of one component.
-func coverageWords(c report.Coverage, now time.Time) string {
+// describeCoverage says what is wrong with the coverage of one component.
+func describeCoverage(c report.Coverage, now time.Time) string {
 	var parts []string
 	if c.UnlistedHosts > 0 {
 		parts = append(parts, fmt.Sprintf("the pods of %s scraped by nobody", plural(c.UnlistedHosts, "host")))
@@ -192,7 +192,7 @@ func coverageWords(c report.Coverage, now time.Time) string {
 		parts = append(parts, fmt.Sprintf("%s scraped more than once", human.Count(int64(c.Multiple))))
 	}
 	if len(c.Disagree) > 0 {
-		text := enumerate(c.Disagree) + verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
+		text := joinNames(c.Disagree) + verbForm(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
 		if !c.Since.IsZero() {
 			text += " since " + human.Clock(now, c.Since)
 		}
@@ -219,50 +219,50 @@ func driftViews(f report.Fleet) []driftView {
 	var views []driftView
 	for _, d := range f.Drift {
 		views = append(views, driftView{d, fmt.Sprintf("%s %s another configuration than %s since %s.",
-			enumerate(d.Nodes), verb(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most nodes"), human.Clock(f.At, d.Since))})
+			joinNames(d.Nodes), verbForm(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most nodes"), human.Clock(f.At, d.Since))})
 	}
 	return views
 }
 
-// enumerate returns names as a sentence has them, of many only the first.
-func enumerate(names []string) string {
-	const most = 6
+// joinNames returns names as a sentence has them, of many only the first.
+func joinNames(names []string) string {
+	const limit = 6
 	switch n := len(names); {
 	case n == 0:
 		return ""
 	case n == 1:
 		return names[0]
-	case n > most:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most-1], ", "), n-most+1)
+	case n > limit:
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit-1], ", "), n-limit+1)
 	default:
 		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
 	}
 }
 
-// verb returns the form of a verb that fits n subjects.
-func verb(n int, one, many string) string {
+// verbForm returns the form of a verb that fits n subjects.
+func verbForm(n int, one, many string) string {
 	if n == 1 {
 		return one
 	}
 	return many
 }
 
-// sameConfiguration says that all nodes that answered run one configuration, or
+// describeSameConfig says that all nodes that answered run one configuration, or
 // is "".
-func sameConfiguration(nodes []nodeView) string {
-	answered := 0
+func describeSameConfig(nodes []nodeView) string {
+	responded := 0
 	for _, n := range nodes {
 		if n.Drifts {
 			return ""
 		}
 		if n.Silent == "" {
-			answered++
+			responded++
 		}
 	}
-	if answered < 2 {
+	if responded < 2 {
 		return ""
 	}
-	return fmt.Sprintf("All %s run the same configuration.", plural(answered, "node"))
+	return fmt.Sprintf("All %s run the same configuration.", plural(responded, "node"))
 }
 
 // A nodeView is one row of the table of nodes.
@@ -282,7 +282,7 @@ type nodeView struct {
 
 // nodeViews returns a row for each node, those without an answer last.
 func nodeViews(f report.Fleet) []nodeView {
-	drifts := drifting(f)
+	drifts := driftPredicate(f)
 	var views []nodeView
 	for _, n := range f.Nodes {
 		v := nodeView{Node: n, Self: n.Name == f.Asked, Clock: newClockView(n.Skew)}
@@ -292,7 +292,7 @@ func nodeViews(f report.Fleet) []nodeView {
 			if q.Lag >= v.Behind {
 				v.Behind, v.Cause = q.Lag, b.DescribeState()
 			}
-			v.Late = v.Late || q.Lag >= lagAlarm && b.State != report.BacklogWaiting
+			v.Late = v.Late || q.Lag >= lagCritical && b.State != report.BacklogWaiting
 		}
 		v.Hash = n.Config.Hash[:min(7, len(n.Config.Hash))]
 		v.Drifts = drifts(n)
@@ -309,7 +309,7 @@ func nodeViews(f report.Fleet) []nodeView {
 }
 
 // nodeState returns the stage of a node as a tone and in words.
-func nodeState(n report.Node, now time.Time) (tone, words string) {
+func nodeState(n report.Node, now time.Time) (tone, text string) {
 	switch n.Stage {
 	case "serving":
 		if n.Until.IsZero() {
@@ -331,8 +331,8 @@ func nodeState(n report.Node, now time.Time) (tone, words string) {
 	}
 }
 
-// rank orders nodes by how much they deserve attention, 0 most.
-func (n nodeView) rank() int {
+// sortRank orders nodes by how much they deserve attention, 0 most.
+func (n nodeView) sortRank() int {
 	switch {
 	case n.Tone == "bad" || n.Drifts || n.Clock.Bad:
 		return 0
@@ -347,9 +347,9 @@ func (n nodeView) rank() int {
 	}
 }
 
-// drifting reports for each node whether it runs another configuration than most.
+// driftPredicate reports for each node whether it runs another configuration than most.
 // A difference that is new, and may pass, is not in f.Drift yet.
-func drifting(f report.Fleet) func(report.Node) bool {
+func driftPredicate(f report.Fleet) func(report.Node) bool {
 	named, count := map[string]bool{}, map[string]int{}
 	for _, d := range f.Drift {
 		for _, node := range d.Nodes {
@@ -367,14 +367,14 @@ func drifting(f report.Fleet) func(report.Node) bool {
 	}
 }
 
-// clockAlarm is how far a clock may be off the others'.
-const clockAlarm = 100 * time.Millisecond
+// maxClockSkew is how far a clock may be off the others'.
+const maxClockSkew = 100 * time.Millisecond
 
 // A clockView is how far a node's clock is off those of its peers.
 type clockView struct {
 	Known bool
 	Off   time.Duration // the median; positive: this clock is ahead
-	Bad   bool          // it is off by more than clockAlarm
+	Bad   bool          // it is off by more than maxClockSkew
 	All   string        // by peer, a line each
 }
 
@@ -394,10 +394,10 @@ func newClockView(skew map[string]float64) clockView {
 	slices.Sort(peers)
 	slices.Sort(all)
 	for _, peer := range peers {
-		lines = append(lines, fmt.Sprintf("%s is %s", peer, aheadWords(seconds(skew[peer]))))
+		lines = append(lines, fmt.Sprintf("%s is %s", peer, describeSkew(fromSeconds(skew[peer]))))
 	}
-	off := seconds((all[(len(all)-1)/2] + all[len(all)/2]) / 2)
-	return clockView{Known: true, Off: off, Bad: off.Abs() > clockAlarm, All: strings.Join(lines, "\n")}
+	off := fromSeconds((all[(len(all)-1)/2] + all[len(all)/2]) / 2)
+	return clockView{Known: true, Off: off, Bad: off.Abs() > maxClockSkew, All: strings.Join(lines, "\n")}
 }
 
 // Words says by how much the clock is off.
@@ -412,13 +412,13 @@ func (c clockView) Words() string {
 	}
 }
 
-// aheadWords says by how much a clock is ahead or behind.
-func aheadWords(d time.Duration) string {
+// describeSkew says by how much a clock is ahead or behind.
+func describeSkew(d time.Duration) string {
 	if d < 0 {
 		return human.Span(-d) + " behind"
 	}
 	return human.Span(d) + " ahead"
 }
 
-// seconds returns a number of seconds as a duration.
-func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+// fromSeconds returns a number of seconds as a duration.
+func fromSeconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

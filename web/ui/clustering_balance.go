@@ -29,10 +29,10 @@ func (v balanceView) Load(node string) string {
 }
 
 // Heavy reports whether a node has more than its fair share.
-func (v balanceView) Heavy(node string) bool { return v.Loads[node] > evenLoad }
+func (v balanceView) Heavy(node string) bool { return v.Loads[node] > maxEvenLoad }
 
-// evenLoad is up to which multiple of a fair share a load is even.
-const evenLoad = 1.05
+// maxEvenLoad is up to which multiple of a fair share a load is even.
+const maxEvenLoad = 1.05
 
 // newBalanceView returns what the node says that knows; no words if none does.
 func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
@@ -50,7 +50,7 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 	}) {
 		return balanceView{Words: "Targets have moved since the load was measured. The next measurement follows within a minute."}
 	}
-	v.Tone, v.Words = balanceWords(s, sharesDiscovery)
+	v.Tone, v.Words = describeBalance(s, sharesDiscovery)
 	if v.At = s.At; len(s.Giants) > 0 && s.Busiest != "" {
 		v.Words += " These figures count a target that is too large for one node as one fair share; the column Load has its whole size."
 	}
@@ -61,51 +61,51 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 		v.Loads[l.Node] = l.Load
 	}
 	for _, g := range s.Giants {
-		v.Others = append(v.Others, giantWords(g))
+		v.Others = append(v.Others, describeHeavyTarget(g))
 	}
-	if text := roomWords(s); text != "" {
+	if text := describeMemoryShortage(s); text != "" {
 		v.Others = append(v.Others, text)
 	}
 	return v
 }
 
-// giantWords says what helps with a target that is more than a fair share.
-func giantWords(g balance.Heavy) string {
-	what, remedy := fmt.Sprintf("%s on %s has %s series,", g.URL, g.Node, human.Short(float64(g.Series))), "Drop series at the source, split the target by parameters"
+// describeHeavyTarget says what helps with a target that is more than a fair share.
+func describeHeavyTarget(g balance.Heavy) string {
+	subject, remedy := fmt.Sprintf("%s on %s has %s series,", g.URL, g.Node, human.Short(float64(g.Series))), "Drop series at the source, split the target by parameters"
 	switch g.Unit {
 	case "":
 	case status.Lines:
-		what, remedy = fmt.Sprintf("%s on %s costs", sentence(g.URL), g.Node), "Write fewer lines, read the log from its file with loki.source.file"
+		subject, remedy = fmt.Sprintf("%s on %s costs", capitalise(g.URL), g.Node), "Write fewer lines, read the log from its file with loki.source.file"
 	default:
-		what, remedy = fmt.Sprintf("The %s of %s on %s cost", g.Unit, g.URL, g.Node), "Take fewer types of profiles, or take them less often"
+		subject, remedy = fmt.Sprintf("The %s of %s on %s cost", g.Unit, g.URL, g.Node), "Take fewer types of profiles, or take them less often"
 	}
-	return fmt.Sprintf("%s %.1f times the fair share of a node, so no placement helps. %s, or run fewer and larger nodes.", what, g.Share, remedy)
+	return fmt.Sprintf("%s %.1f times the fair share of a node, so no placement helps. %s, or run fewer and larger nodes.", subject, g.Share, remedy)
 }
 
-// roomWords says which nodes are short of memory, and what helps; "": none is.
-func roomWords(s *balance.State) string {
+// describeMemoryShortage says which nodes are short of memory, and what helps; "": none is.
+func describeMemoryShortage(s *balance.State) string {
 	switch {
 	case s.Room.Missing > 0:
 		return fmt.Sprintf("There is no room for %s series: run %s of this size, or give the nodes more memory.",
 			human.Short(float64(s.Room.Series)), plural(s.Room.Missing, "more node"))
 	case len(s.Full) > 0:
 		return fmt.Sprintf("%s %s more than 80 %% of the memory, and %s no more targets.",
-			enumerate(s.Full), verb(len(s.Full), "uses", "use"), verb(len(s.Full), "gets", "get"))
+			joinNames(s.Full), verbForm(len(s.Full), "uses", "use"), verbForm(len(s.Full), "gets", "get"))
 	}
 	return ""
 }
 
-// balanceWords returns a state in words.
-func balanceWords(s *balance.State, sharesDiscovery bool) (tone, words string) {
+// describeBalance returns a state in words.
+func describeBalance(s *balance.State, sharesDiscovery bool) (tone, text string) {
 	busiest := fmt.Sprintf("%s carries %.2f times its fair share of the load", s.Busiest, s.Worst)
 	moves := fmt.Sprintf("%s to other nodes", plural(s.Targets, "target"))
 	if sharesDiscovery { // the pods of a host move together, and count as one
-		moves = fmt.Sprintf("%s or %s to other nodes", plural(s.Targets, "host"), verb(s.Targets, "other target", "other targets"))
+		moves = fmt.Sprintf("%s or %s to other nodes", plural(s.Targets, "host"), verbForm(s.Targets, "other target", "other targets"))
 	}
 	switch {
 	case s.Busiest == "":
 		return "busy", "It is not known how even the load is: " + s.Paused + "."
-	case s.Targets == 0 && s.Worst <= evenLoad:
+	case s.Targets == 0 && s.Worst <= maxEvenLoad:
 		return "good", fmt.Sprintf("The load is even: the busiest node, %s, carries %.2f times its fair share.", s.Busiest, s.Worst)
 	case s.Targets == 0:
 		return "busy", busiest + ". No move of targets is worth it."

@@ -9,15 +9,15 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report"
 )
 
-func TestThePageSaysHowEvenTheLoadIs(t *testing.T) {
-	f := func(words string, s balance.State) {
+func TestBalanceViewDescribesLoad(t *testing.T) {
+	f := func(want string, s balance.State) {
 		t.Helper()
 		now := time.Unix(1000, 0)
 		s.At = now
 		stale := &balance.State{At: now.Add(-time.Minute), Busiest: "old", Worst: 9}
 		v := newBalanceView([]report.Node{{Balance: stale}, {Balance: &s}, {}}, false)
-		if text := v.Words + strings.Join(v.Others, ""); !strings.Contains(text, words) {
-			t.Errorf("it says %q, which has no %q", text, words)
+		if text := v.Words + strings.Join(v.Others, ""); !strings.Contains(text, want) {
+			t.Errorf("it says %q, which has no %q", text, want)
 		}
 	}
 	f("The load is even: the busiest node, b, carries 1.03 times", balance.State{Busiest: "b", Worst: 1.03})
@@ -33,7 +33,7 @@ func TestThePageSaysHowEvenTheLoadIs(t *testing.T) {
 }
 
 // What no placement can solve comes with what helps.
-func TestThePageSaysWhatHelpsWhereMovingDoesNot(t *testing.T) {
+func TestBalanceViewSuggestsRemedies(t *testing.T) {
 	f := func(want string, s balance.State) {
 		t.Helper()
 		s.Busiest, s.Worst = "b", 1
@@ -41,13 +41,13 @@ func TestThePageSaysWhatHelpsWhereMovingDoesNot(t *testing.T) {
 			t.Errorf("it says %q; want %q", v.Others, want)
 		}
 	}
-	giant := func(g balance.Heavy) balance.State { return balance.State{Giants: []balance.Heavy{g}} }
+	heavy := func(g balance.Heavy) balance.State { return balance.State{Giants: []balance.Heavy{g}} }
 	f("The log of shop/web-1:app on b costs 1.3 times the fair share of a node, so no placement helps. "+
 		"Write fewer lines, read the log from its file with loki.source.file, or run fewer and larger nodes.",
-		giant(balance.Heavy{URL: "the log of shop/web-1:app", Unit: "lines", Node: "b", Share: 1.3}))
+		heavy(balance.Heavy{URL: "the log of shop/web-1:app", Unit: "lines", Node: "b", Share: 1.3}))
 	f("The profiles of http://x/ on b cost 2.0 times the fair share of a node, so no placement helps. "+
 		"Take fewer types of profiles, or take them less often, or run fewer and larger nodes.",
-		giant(balance.Heavy{URL: "http://x/", Unit: "profiles", Node: "b", Share: 2}))
+		heavy(balance.Heavy{URL: "http://x/", Unit: "profiles", Node: "b", Share: 2}))
 	f("There is no room for 1.2M series: run 2 more nodes of this size, or give the nodes more memory.",
 		balance.State{Full: []string{"a", "b"}, Room: balance.Room{Needed: 4, Missing: 2, Series: 1_200_000}})
 	f("a and b use more than 80 % of the memory, and get no more targets.", balance.State{Full: []string{"a", "b"}})

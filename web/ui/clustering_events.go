@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	maxEvents = 50        // that the page lists
-	maxLanes  = 16        // of the timeline, if nothing happened to some nodes
-	mostLanes = 40        // of the timeline, whatever happened
-	shown     = time.Hour // of the past, by the timeline
+	maxEvents             = 50        // that the page lists
+	preferredTimelineRows = 16        // of the timeline, if nothing happened to some nodes
+	maxTimelineRows       = 40        // of the timeline, whatever happened
+	timelineWindow        = time.Hour // of the past, by the timeline
 )
 
 // An eventView is one line of the list of what happened.
@@ -68,33 +68,33 @@ func eventTone(kind string) string {
 // happened to or that serves, with a band where it served and a mark for each
 // event.
 type timeline struct {
-	Lanes []lane
+	Lanes []timelineRow
 	Ticks []string // below the lanes, from the left to the right
 	Gone  int      // lanes that are left out
 }
 
-// A lane is one node of a timeline. Places are thousandths of the width.
-type lane struct {
+// A timelineRow is one node of a timeline. Places are thousandths of the width.
+type timelineRow struct {
 	Node  string
-	Bands []band
-	Marks []mark
+	Bands []servingPeriod
+	Marks []eventMarker
 }
 
-// A band is a time during which a node served.
-type band struct{ X, Width int }
+// A servingPeriod is a time during which a node served.
+type servingPeriod struct{ X, Width int }
 
-// A mark is one event.
-type mark struct {
+// An eventMarker is one event.
+type eventMarker struct {
 	X     int
 	Event eventView
 }
 
 // Left is where the part of the strip begins that a pointer can hit.
-func (m mark) Left() int { return m.X - 6 }
+func (m eventMarker) Left() int { return m.X - 6 }
 
 // newTimeline returns the hour before the report.
 func newTimeline(f report.Fleet, events []report.Event) timeline {
-	start := f.At.Add(-shown)
+	start := f.At.Add(-timelineWindow)
 	// Nodes that are gone have a lane, too, while the hour knows of them.
 	byNode := map[string][]report.Event{}
 	for _, e := range events {
@@ -110,22 +110,22 @@ func newTimeline(f report.Fleet, events []report.Event) timeline {
 		from[n.Name] = n
 	}
 	t := timeline{Ticks: []string{"60 min ago", "45", "30", "15", "now"}}
-	for _, name := range laneOrder(byNode) {
-		if len(t.Lanes) == mostLanes {
+	for _, name := range timelineNodes(byNode) {
+		if len(t.Lanes) == maxTimelineRows {
 			break
 		}
-		t.Lanes = append(t.Lanes, newLane(name, from[name], byNode[name], span{remembered(f, events), f.At}))
+		t.Lanes = append(t.Lanes, newTimelineRow(name, from[name], byNode[name], timeRange{historyStart(f, events), f.At}))
 	}
 	t.Gone = len(byNode) - len(t.Lanes)
 	return t
 }
 
-// A span is the part of the last hour that is remembered, up to now.
-type span struct{ from, now time.Time }
+// A timeRange is the part of the last hour that is remembered, up to now.
+type timeRange struct{ from, now time.Time }
 
-// remembered returns since when the nodes that answered remember what happened,
+// historyStart returns since when the nodes that answered remember what happened,
 // or when the timeline begins.
-func remembered(f report.Fleet, events []report.Event) time.Time {
+func historyStart(f report.Fleet, events []report.Event) time.Time {
 	first := f.At
 	for _, n := range f.Nodes {
 		if n.Started.Before(first) {
@@ -135,18 +135,18 @@ func remembered(f report.Fleet, events []report.Event) time.Time {
 	if len(events) > 0 && events[0].At.Before(first) {
 		first = events[0].At
 	}
-	if start := f.At.Add(-shown); first.Before(start) {
+	if start := f.At.Add(-timelineWindow); first.Before(start) {
 		return start
 	}
 	return first
 }
 
-// laneOrder returns the names of nodes, or, of too many, first those that
+// timelineNodes returns the names of nodes, or, of too many, first those that
 // something happened to.
-func laneOrder(byNode map[string][]report.Event) []string {
+func timelineNodes(byNode map[string][]report.Event) []string {
 	var eventful, quiet []string
 	for name, events := range byNode {
-		if len(events) > 0 || len(byNode) <= maxLanes {
+		if len(events) > 0 || len(byNode) <= preferredTimelineRows {
 			eventful = append(eventful, name)
 		} else {
 			quiet = append(quiet, name)
@@ -154,38 +154,38 @@ func laneOrder(byNode map[string][]report.Event) []string {
 	}
 	slices.Sort(eventful)
 	slices.Sort(quiet)
-	return append(eventful, quiet[:min(len(quiet), max(maxLanes-len(eventful), 0))]...)
+	return append(eventful, quiet[:min(len(quiet), max(preferredTimelineRows-len(eventful), 0))]...)
 }
 
-// newLane draws the events of one node, and its service between them. What it
+// newTimelineRow draws the events of one node, and its service between them. What it
 // did before its first event follows from that event, or from what it says now.
-func newLane(name string, n report.Node, events []report.Event, known span) lane {
-	start := known.now.Add(-shown)
-	place := func(t time.Time) int {
-		return min(max(thousandths(float64(t.Sub(start)), float64(shown)), 0), 1000)
+func newTimelineRow(name string, n report.Node, events []report.Event, known timeRange) timelineRow {
+	start := known.now.Add(-timelineWindow)
+	toX := func(t time.Time) int {
+		return min(max(toThousandths(float64(t.Sub(start)), float64(timelineWindow)), 0), 1000)
 	}
-	l := lane{Node: name}
+	l := timelineRow{Node: name}
 	on, off := -1, 0 // where the present band began, and the last one ended
 	if servedBefore(n, events, known.from) {
-		on = place(known.from)
+		on = toX(known.from)
 	}
 	for _, e := range events {
-		x := place(e.At)
-		l.Marks = append(l.Marks, mark{x, eventView{e, eventTone(e.Kind)}})
+		x := toX(e.At)
+		l.Marks = append(l.Marks, eventMarker{x, eventView{e, eventTone(e.Kind)}})
 		switch served, known := servesAfter(e.Kind); {
 		case !known:
 		case served && on < 0:
 			on = x
 		case !served && on >= 0:
-			l.Bands = append(l.Bands, band{on, x - on})
+			l.Bands = append(l.Bands, servingPeriod{on, x - on})
 			on, off = -1, x
 		}
 	}
 	if on < 0 && n.Stage == "serving" && !n.From.IsZero() {
-		on = max(place(n.From), off) // nobody has told of it, or not yet
+		on = max(toX(n.From), off) // nobody has told of it, or not yet
 	}
 	if on >= 0 {
-		l.Bands = append(l.Bands, band{on, 1000 - on})
+		l.Bands = append(l.Bands, servingPeriod{on, 1000 - on})
 	}
 	return l
 }

@@ -10,7 +10,7 @@ import (
 func TestMovesOfSharedDiscoveryAreCalledHosts(t *testing.T) {
 	var s balance.State
 	s.Busiest, s.Worst, s.After, s.Targets = "a", 1.4, 1.1, 2
-	if _, text := balanceWords(&s, true); !strings.Contains(text, "Moving 2 hosts or other targets") {
+	if _, text := describeBalance(&s, true); !strings.Contains(text, "Moving 2 hosts or other targets") {
 		t.Error(text)
 	}
 }

@@ -13,31 +13,31 @@ import (
 // left out.
 const maxBars = 16
 
-// A picture shows how one kind of load divides among the serving nodes: a bar
+// A barChart shows how one kind of load divides among the serving nodes: a bar
 // for each, and the mean as a line through all of them.
-type picture struct {
+type barChart struct {
 	Title   string
 	Total   string
 	Mean    string
 	MeanAt  int    // in thousandths of the width
 	Excess  string // of the busiest over the mean: +7 %
 	Busiest string
-	Bars    []bar
+	Bars    []chartBar
 }
 
-// A bar is one node of a picture.
-type bar struct {
+// A chartBar is one node of a picture.
+type chartBar struct {
 	Node  string
 	Text  string // the load as a number
 	Over  string // against the mean: +3 %
 	Width int    // in thousandths of the width
 	Gap   int    // nodes that are left out above it
-	full  float64
+	value float64
 }
 
-// pictures returns how targets, series and samples divide, or nothing if fewer than two
+// loadCharts returns how targets, series and samples divide, or nothing if fewer than two
 // nodes serve.
-func pictures(nodes []report.Node) []picture {
+func loadCharts(nodes []report.Node) []barChart {
 	var serving []report.Node
 	for _, n := range nodes {
 		if n.Stage == "serving" || n.Stage == "leaving" {
@@ -47,60 +47,60 @@ func pictures(nodes []report.Node) []picture {
 	if len(serving) < 2 {
 		return nil
 	}
-	return []picture{
-		newPicture("Targets", serving, func(n report.Node) float64 { return float64(n.Load.Owned) },
+	return []barChart{
+		newBarChart("Targets", serving, func(n report.Node) float64 { return float64(n.Load.Owned) },
 			func(f float64) string { return human.Count(int64(f + 0.5)) }),
-		newPicture("Series", serving, func(n report.Node) float64 { return float64(n.Load.Series) }, human.Short),
-		newPicture("Samples per second", serving, func(n report.Node) float64 { return n.Load.SamplesPerSecond }, human.Short),
+		newBarChart("Series", serving, func(n report.Node) float64 { return float64(n.Load.Series) }, human.Short),
+		newBarChart("Samples per second", serving, func(n report.Node) float64 { return n.Load.SamplesPerSecond }, human.Short),
 	}
 }
 
-// newPicture returns the picture of one kind of load.
-func newPicture(title string, nodes []report.Node, load func(report.Node) float64, text func(float64) string) picture {
-	var bars []bar
+// newBarChart returns the picture of one kind of load.
+func newBarChart(title string, nodes []report.Node, load func(report.Node) float64, text func(float64) string) barChart {
+	var bars []chartBar
 	total := 0.0
 	for _, n := range nodes {
-		bars = append(bars, bar{Node: n.Name, Text: text(load(n)), full: load(n)})
+		bars = append(bars, chartBar{Node: n.Name, Text: text(load(n)), value: load(n)})
 		total += load(n)
 	}
 	mean := total / float64(len(bars))
 	// Bars are as long as the busiest node's, so that small differences show.
-	busiest := slices.MaxFunc(bars, func(a, b bar) int { return cmp.Compare(a.full, b.full) })
-	if busiest.full == 0 {
-		return picture{Title: title, Total: text(0), Mean: text(0), Bars: fewer(bars)}
+	busiest := slices.MaxFunc(bars, func(a, b chartBar) int { return cmp.Compare(a.value, b.value) })
+	if busiest.value == 0 {
+		return barChart{Title: title, Total: text(0), Mean: text(0), Bars: limitBars(bars)}
 	}
 	for i := range bars {
-		bars[i].Width = thousandths(bars[i].full, busiest.full)
-		bars[i].Over = human.Percent(bars[i].full/mean - 1)
+		bars[i].Width = toThousandths(bars[i].value, busiest.value)
+		bars[i].Over = human.Percent(bars[i].value/mean - 1)
 	}
-	return picture{
+	return barChart{
 		Title:   title,
 		Total:   text(total),
 		Mean:    text(mean),
-		MeanAt:  thousandths(mean, busiest.full),
-		Excess:  human.Percent(busiest.full/mean - 1),
+		MeanAt:  toThousandths(mean, busiest.value),
+		Excess:  human.Percent(busiest.value/mean - 1),
 		Busiest: busiest.Node,
-		Bars:    fewer(bars),
+		Bars:    limitBars(bars),
 	}
 }
 
-// thousandths returns part of the whole, drawn on a width of 1000.
-func thousandths(part, whole float64) int { return int(part/whole*1000 + 0.5) }
+// toThousandths returns part of the whole, drawn on a width of 1000.
+func toThousandths(part, whole float64) int { return int(part/whole*1000 + 0.5) }
 
-// fewer returns the bars by name, or, of too many, the busiest and the idlest
+// limitBars returns the bars by name, or, of too many, the busiest and the idlest
 // by load.
-func fewer(bars []bar) []bar {
+func limitBars(bars []chartBar) []chartBar {
 	if len(bars) <= maxBars {
 		return bars
 	}
-	byLoad := slices.SortedStableFunc(slices.Values(bars), func(a, b bar) int { return cmp.Compare(b.full, a.full) })
+	byLoad := slices.SortedStableFunc(slices.Values(bars), func(a, b chartBar) int { return cmp.Compare(b.value, a.value) })
 	rest := byLoad[len(bars)-maxBars/2:]
 	rest[0].Gap = len(bars) - maxBars
 	return append(byLoad[:maxBars/2:maxBars/2], rest...)
 }
 
 // Gist is the picture in a sentence, for those who do not see it.
-func (p picture) Gist() string {
+func (p barChart) Gist() string {
 	if p.Busiest == "" {
 		return "none yet"
 	}

@@ -31,14 +31,14 @@ type storedFleet struct {
 	Hours  []report.History `json:"histories"`
 	Lines  report.LogPage   `json:"logs"`
 
-	asked *report.Query // the last one
+	lastQuery *report.Query // the last one
 }
 
 func (s *storedFleet) Fleet(context.Context) report.Fleet        { return s.Status }
 func (s *storedFleet) Problems(context.Context) []report.Problem { return s.Status.Problems }
 
 func (s *storedFleet) Targets(_ context.Context, q report.Query) (report.Page, error) {
-	s.asked = &q
+	s.lastQuery = &q
 	return s.Found, nil
 }
 
@@ -59,8 +59,8 @@ func (s *storedFleet) Logs(context.Context, report.LogQuery) (report.LogPage, er
 	return s.Lines, nil
 }
 
-// stored returns a UI over the answers in testdata/name.json.
-func stored(t testing.TB, name string) (*UI, *storedFleet) {
+// loadFixture returns a UI over the answers in testdata/name.json.
+func loadFixture(t testing.TB, name string) (*UI, *storedFleet) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", name+".json"))
 	if err != nil {
@@ -83,8 +83,8 @@ func stored(t testing.TB, name string) (*UI, *storedFleet) {
 	}), fleet
 }
 
-// get returns the status and the content of a page.
-func get(t testing.TB, u *UI, path string) (code int, main string) {
+// getMain returns the status and the content of a page.
+func getMain(t testing.TB, u *UI, path string) (code int, main string) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	u.ServeHTTP(w, httptest.NewRequest("GET", "/divvy"+path, nil))
@@ -93,8 +93,8 @@ func get(t testing.TB, u *UI, path string) (code int, main string) {
 	return w.Code, main
 }
 
-// golden compares text with testdata/name.
-func golden(t *testing.T, name, text string) {
+// checkGolden compares text with testdata/name.
+func checkGolden(t *testing.T, name, text string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)
 	if *update {
@@ -111,15 +111,15 @@ func golden(t *testing.T, name, text string) {
 	}
 }
 
-func TestPagesShowWhatTheFleetSays(t *testing.T) {
+func TestPagesMatchGoldenFiles(t *testing.T) {
 	f := func(file, path, page string) {
 		t.Helper()
-		u, _ := stored(t, file)
-		code, main := get(t, u, path)
+		u, _ := loadFixture(t, file)
+		code, main := getMain(t, u, path)
 		if code != 200 {
 			t.Errorf("%s: status %d", path, code)
 		}
-		golden(t, file+"-"+page+".html", main)
+		checkGolden(t, file+"-"+page+".html", main)
 	}
 	f("whole", "/clustering", "clustering")
 	f("broken", "/clustering", "clustering")
@@ -130,11 +130,11 @@ func TestPagesShowWhatTheFleetSays(t *testing.T) {
 	f("broken", "/logs?node=n3", "logs")
 }
 
-func TestPagesRefuseWhatIsNotThere(t *testing.T) {
-	u, _ := stored(t, "broken")
+func TestPagesRejectUnknownTargetsAndComponents(t *testing.T) {
+	u, _ := loadFixture(t, "broken")
 	f := func(path string, want int, text string) {
 		t.Helper()
-		if code, main := get(t, u, path); code != want || !strings.Contains(main, text) {
+		if code, main := getMain(t, u, path); code != want || !strings.Contains(main, text) {
 			t.Errorf("%s: status %d, %s", path, code, main)
 		}
 	}
@@ -145,10 +145,10 @@ func TestPagesRefuseWhatIsNotThere(t *testing.T) {
 	f("/dropped", 200, "no component that drops")
 }
 
-func TestOnlyWhatIsSharedOutIsScrapedOnce(t *testing.T) {
+func TestCoverageCountsOnlyClusteredTargets(t *testing.T) {
 	f := func(clustered bool, want string) {
 		t.Helper()
-		if got := coverageWords(report.Coverage{Targets: 3, Clustered: clustered}, noon); got != want {
+		if got := describeCoverage(report.Coverage{Targets: 3, Clustered: clustered}, noon); got != want {
 			t.Errorf("clustered %t: got %q, want %q", clustered, got, want)
 		}
 	}
@@ -164,7 +164,7 @@ func TestOnlyWhatIsSharedOutIsScrapedOnce(t *testing.T) {
 	}
 }
 
-func TestNothingIsCoveredBelowTheQuorum(t *testing.T) {
+func TestCoverageIsIncompleteWithoutQuorum(t *testing.T) {
 	now := time.Date(2026, 11, 22, 3, 0, 0, 0, time.UTC)
 	f := func(q report.Quorum, whole bool, tone, words string) {
 		t.Helper()
@@ -184,7 +184,7 @@ func TestNothingIsCoveredBelowTheQuorum(t *testing.T) {
 
 // Each problem in the strip leads to where one sees more of it.
 func TestProblemsAreLinked(t *testing.T) {
-	u, fleet := stored(t, "whole")
+	u, fleet := loadFixture(t, "whole")
 	f := func(p report.Problem, path string) {
 		t.Helper()
 		for _, list := range [][]report.Problem{{p}, {{Text: "another", About: report.AboutCluster}, p}} {
@@ -205,32 +205,32 @@ func TestTimelineFollowsEvents(t *testing.T) {
 	now := time.Date(2026, 11, 22, 3, 0, 0, 0, time.UTC)
 	ago := func(min int) time.Time { return now.Add(-time.Duration(min) * time.Minute) }
 	serving := report.Node{Name: "a", Stage: "serving", From: ago(90)}
-	f := func(n report.Node, want []band, events ...report.Event) {
+	f := func(n report.Node, want []servingPeriod, events ...report.Event) {
 		t.Helper()
-		if diff := cmp.Diff(want, newLane("a", n, events, span{ago(60), now}).Bands); diff != "" {
+		if diff := cmp.Diff(want, newTimelineRow("a", n, events, timeRange{ago(60), now}).Bands); diff != "" {
 			t.Error(diff)
 		}
 	}
 	at := func(min int, kind string) report.Event { return report.Event{Node: "a", At: ago(min), Kind: kind} }
-	f(serving, []band{{0, 1000}})
-	f(report.Node{Stage: "serving", From: ago(30)}, []band{{500, 500}})
+	f(serving, []servingPeriod{{0, 1000}})
+	f(report.Node{Stage: "serving", From: ago(30)}, []servingPeriod{{500, 500}})
 	f(report.Node{Stage: "viewing"}, nil)
-	f(serving, []band{{0, 500}, {750, 250}}, at(30, "left"), at(20, "joining"), at(15, "joined"))
-	f(report.Node{}, []band{{0, 250}}, at(45, "died"))
-	f(report.Node{}, []band{{250, 250}}, at(45, "joined"), at(30, "fenced"), at(10, "left"))
-	f(serving, []band{{0, 1000}}, at(30, "reloaded"))
+	f(serving, []servingPeriod{{0, 500}, {750, 250}}, at(30, "left"), at(20, "joining"), at(15, "joined"))
+	f(report.Node{}, []servingPeriod{{0, 250}}, at(45, "died"))
+	f(report.Node{}, []servingPeriod{{250, 250}}, at(45, "joined"), at(30, "fenced"), at(10, "left"))
+	f(serving, []servingPeriod{{0, 1000}}, at(30, "reloaded"))
 }
 
-func TestOfManyNodesAPictureShowsTheExtremes(t *testing.T) {
+func TestChartOfManyNodesShowsExtremes(t *testing.T) {
 	var nodes []report.Node
 	for i := range 100 {
 		nodes = append(nodes, report.Node{Name: string(rune('a' + i%26)), Stage: "serving", Load: report.Load{Owned: i}})
 	}
-	p := pictures(nodes)[0]
+	p := loadCharts(nodes)[0]
 	if len(p.Bars) != maxBars || p.Bars[0].Text != "99" || p.Bars[maxBars-1].Text != "0" || p.Bars[maxBars/2].Gap != 100-maxBars {
 		t.Errorf("%+v", p)
 	}
-	if pictures(nodes[:1]) != nil {
+	if loadCharts(nodes[:1]) != nil {
 		t.Error("one node has nothing to share")
 	}
 }
@@ -261,7 +261,7 @@ func TestNodesThatDriftAreMarked(t *testing.T) {
 	f([]report.Drift{{Nodes: []string{"b"}}}, []string{"1", "2"}, "b")
 }
 
-func TestOfManyNodesTheUnusualAreShown(t *testing.T) {
+func TestTruncatedNodeListKeepsUnusualNodes(t *testing.T) {
 	f := report.Fleet{Asked: "n050", Silent: []report.Silent{{Name: "silent"}}}
 	for i := range 100 {
 		n := report.Node{Name: fmt.Sprintf("n%03d", i), Stage: "serving"}
@@ -271,13 +271,13 @@ func TestOfManyNodesTheUnusualAreShown(t *testing.T) {
 		f.Nodes = append(f.Nodes, n)
 	}
 	v := newClusteringView(f, nil)
-	v.shorten()
+	v.truncateNodes()
 	if v.More != 101-nodeRows || v.Nodes[0].Name != "n070" || v.Nodes[1].Name != "silent" || v.Nodes[2].Name != "n050" || v.Nodes[3].Name != "n000" {
 		t.Errorf("%d more; first %s, %s, %s, %s", v.More, v.Nodes[0].Name, v.Nodes[1].Name, v.Nodes[2].Name, v.Nodes[3].Name)
 	}
 }
 
-func TestAClockIsJudgedByTheMedian(t *testing.T) {
+func TestClockSkewUsesMedian(t *testing.T) {
 	f := func(skew map[string]float64, off time.Duration, bad bool) {
 		t.Helper()
 		if c := newClockView(skew); c.Off != off || c.Bad != bad {

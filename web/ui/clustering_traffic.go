@@ -54,16 +54,16 @@ func newTrafficView(f report.Fleet) (v trafficView) {
 }
 
 // describeLocality says what the locality does, or would save.
-func describeLocality(f report.Fleet, sum report.Traffic) (tone, words string) {
+func describeLocality(f report.Fleet, sum report.Traffic) (tone, text string) {
 	wanted := slices.MaxFunc(f.Nodes, func(a, b report.Node) int { return cmp.Compare(a.Locality, b.Locality) }).Locality
 	monthly := human.Bytes(int64(sum.Across * secondsPerMonth))
 	switch {
 	case wanted > f.Locality:
-		words = fmt.Sprintf("--cluster.locality=%s takes effect once all serving nodes have it.", wanted)
+		text = fmt.Sprintf("--cluster.locality=%s takes effect once all serving nodes have it.", wanted)
 		if lacking := f.ListLacking(wanted); len(lacking) > 0 {
-			words += fmt.Sprintf(" It is missing on %s.", enumerate(lacking))
+			text += fmt.Sprintf(" It is missing on %s.", joinNames(lacking))
 		}
-		return "busy", words
+		return "busy", text
 	case sum.Host+sum.Zone+sum.Across == 0:
 		return "", "The zones of the nodes or of their targets are not known."
 	case sum.Across == 0:

@@ -12,10 +12,10 @@ import (
 
 // componentsPage is the list of components.
 type componentsPage struct {
-	Link    link
+	Link    pageURL
 	Counts  []stateCount // of all components
-	Healths []option
-	Modules []option
+	Healths []selectOption
+	Modules []selectOption
 	Rows    []componentRow
 	Pager   pager
 }
@@ -39,18 +39,18 @@ const rootModule = "root"
 // componentRows is how many components are listed at once.
 const componentRows = 200
 
-// components is the model of the list of components.
-func (u *UI) components(r *http.Request) (any, error) {
+// componentsModel is the model of the list of components.
+func (u *UI) componentsModel(r *http.Request) (any, error) {
 	var all []componentRow
-	problems := indexProblems(u.problems(r.Context()))
+	problems := indexProblems(u.listProblems(r.Context()))
 	for _, c := range u.cfg.Pipeline.Components() {
-		all = append(all, rowOf(c).addProblem(problems))
+		all = append(all, newComponentRow(c).addProblem(problems))
 	}
-	return listComponents(linkOf(r), all), nil
+	return listComponents(newPageURL(r), all), nil
 }
 
-// rowOf returns the row of a component.
-func rowOf(c pipeline.ComponentState) componentRow {
+// newComponentRow returns the row of a component.
+func newComponentRow(c pipeline.ComponentState) componentRow {
 	return componentRow{
 		ID: c.ID, Module: cmp.Or(c.ModuleID, rootModule),
 		State: c.Health.State.String(), Message: c.Health.Message, Since: c.Health.Since,
@@ -58,34 +58,34 @@ func rowOf(c pipeline.ComponentState) componentRow {
 }
 
 // listComponents returns the page that l asks for.
-func listComponents(l link, all []componentRow) componentsPage {
+func listComponents(l pageURL, all []componentRow) componentsPage {
 	var rows []componentRow
 	var modules, states []string
 	counts := map[string]int{}
 	for _, row := range all {
 		modules = append(modules, row.Module)
 		counts[row.State]++
-		if row.fits(l) {
+		if row.matchesFilters(l) {
 			rows = append(rows, row)
 		}
 	}
 	sortComponents(rows, l.Get("sort"))
-	page := componentsPage{Link: l, Pager: l.pager(componentRows, len(rows), len(all))}
+	page := componentsPage{Link: l, Pager: l.newPager(componentRows, len(rows), len(all))}
 	for _, state := range healthOrder {
 		if counts[state] > 0 {
 			states = append(states, state)
 			page.Counts = append(page.Counts, stateCount{state, counts[state], l.With("health", state)})
 		}
 	}
-	page.Rows = part(rows, page.Pager)
-	page.Healths = l.options("health", "any", states)
-	page.Modules = l.options("module", "any", modules)
+	page.Rows = visibleRows(rows, page.Pager)
+	page.Healths = l.selectOptions("health", "any", states)
+	page.Modules = l.selectOptions("module", "any", modules)
 	return page
 }
 
-// fits reports whether the filters of l let the row pass: every word of q must
+// matchesFilters reports whether the filters of l let the row pass: every word of q must
 // be part of it.
-func (row componentRow) fits(l link) bool {
+func (row componentRow) matchesFilters(l pageURL) bool {
 	text := strings.ToLower(row.ID + " " + row.Message)
 	for _, word := range strings.Fields(strings.ToLower(l.Get("q"))) {
 		if !strings.Contains(text, word) {
@@ -107,7 +107,7 @@ func sortComponents(rows []componentRow, key string) {
 		if descending {
 			a, b = b, a
 		}
-		byID := natural(a.ID, b.ID)
+		byID := compareNatural(a.ID, b.ID)
 		switch key {
 		case "health", "":
 			return cmp.Or(slices.Index(healthOrder[:], a.State)-slices.Index(healthOrder[:], b.State), byID)

@@ -16,11 +16,11 @@ type debugPage struct {
 	Sample     int    // percent of the data that are asked for
 }
 
-// debug is the model of the live data of a component.
-func (u *UI) debug(r *http.Request) (any, error) {
+// debugModel is the model of the live data of a component.
+func (u *UI) debugModel(r *http.Request) (any, error) {
 	c, ok := u.cfg.Pipeline.Component(r.PathValue("id"))
 	if !ok {
-		return nil, refuse(http.StatusNotFound, "There is no component %q.", r.PathValue("id"))
+		return nil, pageErrorf(http.StatusNotFound, "There is no component %q.", r.PathValue("id"))
 	}
 	p := debugPage{ID: c.ID, Module: c.ModuleID, Stream: "/api/v0/web/debug/" + c.ID, Filter: r.FormValue("q")}
 	p.Supported, p.Enabled = c.Data != "", u.cfg.Pipeline.LiveShown()

@@ -13,10 +13,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A frame is what the layout puts around a page.
-type frame struct {
+// A layoutModel is what the layout puts around a page.
+type layoutModel struct {
 	Self, Version, Section string
-	Entries                []entry
+	Entries                []navLink
 	Problems               problemList
 	Model                  any
 }
@@ -28,8 +28,8 @@ type problemList struct {
 }
 
 // newProblemList returns a list of which at most so many are shown.
-func newProblemList(all []report.Problem, most int) problemList {
-	return problemList{len(all), all[:min(len(all), most)]}
+func newProblemList(all []report.Problem, limit int) problemList {
+	return problemList{len(all), all[:min(len(all), limit)]}
 }
 
 // More is how many are not shown.
@@ -37,16 +37,16 @@ func (l problemList) More() int { return l.Count - len(l.First) }
 
 // How many problems are shown at the top of each page, and on that about the cluster.
 const (
-	stripProblems   = 20
+	bannerProblems  = 20
 	clusterProblems = 200
 )
 
-// An entry is a link of the navigation.
-type entry struct{ Section, Path, Name string }
+// A navLink is a link of the navigation.
+type navLink struct{ Section, Path, Name string }
 
-// entries lists the navigation.
-func entries() []entry {
-	return []entry{
+// navLinks lists the navigation.
+func navLinks() []navLink {
+	return []navLink{
 		{"components", "/", "Components"},
 		{"graph", "/graph", "Graph"},
 		{"clustering", "/clustering", "Clustering"},
@@ -58,44 +58,44 @@ func entries() []entry {
 	}
 }
 
-// policy is what browsers may load for our pages: what this server serves, and
+// contentSecurityPolicy is what browsers may load for our pages: what this server serves, and
 // nothing that stands in the page itself.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
 	"connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
-// A refusal is an error that people are shown as a page.
-type refusal struct {
+// A pageError is an error that people are shown as a page.
+type pageError struct {
 	Status int
 	Text   string // a sentence
 }
 
 // Error returns the sentence.
-func (r *refusal) Error() string { return r.Text }
+func (r *pageError) Error() string { return r.Text }
 
-// refuse returns a *refusal with an HTTP status and a sentence.
-func refuse(status int, format string, args ...any) error {
-	return &refusal{status, fmt.Sprintf(format, args...)}
+// pageErrorf returns a *refusal with an HTTP status and a sentence.
+func pageErrorf(status int, format string, args ...any) error {
+	return &pageError{status, fmt.Sprintf(format, args...)}
 }
 
-// serve answers with v, rendered by usual, or by sorry if there is no answer. What the
+// pageHandler answers with v, rendered by usual, or by sorry if there is no answer. What the
 // browser has already is not sent again.
-func (u *UI) serve(v view, usual, sorry page) http.Handler {
+func (u *UI) pageHandler(v pageRoute, tmpl, errorTmpl lazyTemplate) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		f := frame{
+		f := layoutModel{
 			Self: u.cfg.Self, Version: u.cfg.Version, Section: v.section,
-			Entries: entries(), Problems: newProblemList(u.problems(r.Context()), stripProblems),
+			Entries: navLinks(), Problems: newProblemList(u.listProblems(r.Context()), bannerProblems),
 		}
-		code, p := http.StatusOK, usual
+		code, p := http.StatusOK, tmpl
 		var err error
 		f.Model, err = v.model(r)
-		if attachment, ok := f.Model.(file); ok && err == nil {
+		if attachment, ok := f.Model.(fileDownload); ok && err == nil {
 			attachment.send(w)
 			return
 		}
 		if err != nil {
-			said := &refusal{http.StatusInternalServerError, err.Error()}
-			errors.As(err, &said)
-			code, p, f.Model = said.Status, sorry, said
+			pageErr := &pageError{http.StatusInternalServerError, err.Error()}
+			errors.As(err, &pageErr)
+			code, p, f.Model = pageErr.Status, errorTmpl, pageErr
 		}
 		var out bytes.Buffer
 		if err := p().Execute(&out, f); err != nil {
@@ -103,7 +103,7 @@ func (u *UI) serve(v view, usual, sorry page) http.Handler {
 			http.Error(w, "render page: "+err.Error(), http.StatusInternalServerError)
 			return
 		}
-		u.send(w, r, code, hidePasswords(out.String()))
+		u.writePage(w, r, code, hidePasswords(out.String()))
 	})
 }
 
@@ -118,19 +118,19 @@ func hidePasswords(page string) []byte {
 	return []byte(strings.Join(parts, "<"))
 }
 
-// send answers with a page, or with 304 if the browser has just that.
-func (u *UI) send(w http.ResponseWriter, r *http.Request, status int, text []byte) {
+// writePage answers with a page, or with 304 if the browser has just that.
+func (u *UI) writePage(w http.ResponseWriter, r *http.Request, status int, text []byte) {
 	sum := fnv.New64a()
 	_, _ = sum.Write(text) // a hash takes everything
-	tag := `"` + strconv.FormatUint(sum.Sum64(), 36) + `"`
+	etag := `"` + strconv.FormatUint(sum.Sum64(), 36) + `"`
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
-	h.Set("Content-Security-Policy", policy)
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache")
-	h.Set("ETag", tag)
-	if status == http.StatusOK && r.Header.Get("If-None-Match") == tag {
+	h.Set("ETag", etag)
+	if status == http.StatusOK && r.Header.Get("If-None-Match") == etag {
 		status, text = http.StatusNotModified, nil
 	}
 	w.WriteHeader(status)
@@ -138,8 +138,8 @@ func (u *UI) send(w http.ResponseWriter, r *http.Request, status int, text []byt
 	_, _ = w.Write(text)
 }
 
-// remoteConfig says where the components of a remote configuration are, to those who know
+// remoteConfigModel says where the components of a remote configuration are, to those who know
 // this page from Alloy.
-func (u *UI) remoteConfig(*http.Request) (any, error) {
-	return nil, refuse(http.StatusNotFound, "Components from a remotecfg server are among the others, in loaded_by.remotecfg.")
+func (u *UI) remoteConfigModel(*http.Request) (any, error) {
+	return nil, pageErrorf(http.StatusNotFound, "Components from a remotecfg server are among the others, in loaded_by.remotecfg.")
 }

@@ -43,26 +43,26 @@ type (
 	}
 )
 
-// A stage is as healthy as it is told to be, and counts three samples.
-type stage struct{ args partArguments }
+// A fakePart is as healthy as it is told to be, and counts three samples.
+type fakePart struct{ args partArguments }
 
 func newPart(env component.Env, args partArguments) (component.Instance[partArguments], error) {
 	env.Export(partExports{"the receiver"})
 	env.Flow.Add(3)
-	return &stage{args}, nil
+	return &fakePart{args}, nil
 }
 
-func (p *stage) Run(ctx context.Context) error {
+func (p *fakePart) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
-func (p *stage) Update(args partArguments) error {
+func (p *fakePart) Update(args partArguments) error {
 	p.args = args
 	return nil
 }
 
-func (p *stage) Health() component.Health {
+func (p *fakePart) Health() component.Health {
 	if p.args.Sick {
 		return component.Health{State: component.Unhealthy, Message: "as told", Since: noon}
 	}
@@ -70,7 +70,7 @@ func (p *stage) Health() component.Health {
 }
 
 // Explain tells of targets that the part with a text drops.
-func (p *stage) Explain(wanted func(before, after telemetry.Labels) bool) (list []status.Relabelling) {
+func (p *fakePart) Explain(wanted func(before, after telemetry.Labels) bool) (list []status.Relabelling) {
 	for i := 0; i < 12 && p.args.Text != ""; i++ {
 		before := labelsOf("__address__", fmt.Sprintf("10.0.0.%d:80", i), "__meta_shop", "s<6>", "team", "tills")
 		if wanted(before, telemetry.Labels{}) {
@@ -142,8 +142,8 @@ func partsUI(t testing.TB, prefix string) *UI {
 	})
 }
 
-// ask returns the answer to a request with headers, names and values in turn.
-func ask(u *UI, path string, headers ...string) *httptest.ResponseRecorder {
+// getPage returns the answer to a request with headers, names and values in turn.
+func getPage(u *UI, path string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(http.MethodGet, path, nil)
 	for i := 0; i+1 < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
@@ -160,12 +160,12 @@ var partPages = []string{
 	"/relabel?labels=job%3Dapi&rules=-+action:+drop&from=test.part.one",
 }
 
-func TestBrowsersMayLoadOnlyWhatIsOurs(t *testing.T) {
+func TestPagesLoadNoExternalResources(t *testing.T) {
 	u := partsUI(t, "")
 	foreign := regexp.MustCompile(`(?i)(?:src|href)="(?:https?:)?//|<style|\sstyle=|\son[a-z]+=|<script>|javascript:`)
 	for _, path := range partPages {
-		w := ask(u, path)
-		if w.Header().Get("Content-Security-Policy") != policy {
+		w := getPage(u, path)
+		if w.Header().Get("Content-Security-Policy") != contentSecurityPolicy {
 			t.Errorf("%s has the policy %q", path, w.Header().Get("Content-Security-Policy"))
 		}
 		if found := foreign.FindString(w.Body.String()); found != "" {
@@ -177,16 +177,16 @@ func TestBrowsersMayLoadOnlyWhatIsOurs(t *testing.T) {
 func TestPagesHoldNoSecret(t *testing.T) {
 	u := partsUI(t, "")
 	for _, path := range append(partPages, "/component/test.part.one?value=arguments/0", "/component/test.part.one?value=arguments/1") {
-		if w := ask(u, path); strings.Contains(w.Body.String(), "pa55word") {
+		if w := getPage(u, path); strings.Contains(w.Body.String(), "pa55word") {
 			t.Errorf("%s holds a password:\n%s", path, w.Body)
 		}
 	}
-	if page := ask(u, "/component/test.part.one").Body.String(); !strings.Contains(page, "(secret)") {
+	if page := getPage(u, "/component/test.part.one").Body.String(); !strings.Contains(page, "(secret)") {
 		t.Error("a secret is not shown as one")
 	}
 }
 
-func TestHidingPasswordsLeavesTagsWhole(t *testing.T) {
+func TestHidingPasswordsPreservesTags(t *testing.T) {
 	in := `<td>http://h/?password=x<br><span class="dim">y</span><i>http://u:x@h/</i>`
 	want := `<td>http://h/?password=(redacted)<br><span class="dim">y</span><i>http://u:(redacted)@h/</i>`
 	if got := string(hidePasswords(in)); got != want {
@@ -194,11 +194,11 @@ func TestHidingPasswordsLeavesTagsWhole(t *testing.T) {
 	}
 }
 
-func TestEveryLinkLeadsBelowThePrefix(t *testing.T) {
+func TestLinksIncludePrefix(t *testing.T) {
 	links := regexp.MustCompile(`(?:href|src)="([^"]*)"`)
 	u := partsUI(t, "/tools/divvy/")
 	for _, path := range partPages {
-		w := ask(u, "/tools/divvy"+path)
+		w := getPage(u, "/tools/divvy"+path)
 		if want := path == "/nowhere"; (w.Code == http.StatusNotFound) != want {
 			t.Errorf("%s answers %d", path, w.Code)
 		}
@@ -212,11 +212,11 @@ func TestEveryLinkLeadsBelowThePrefix(t *testing.T) {
 }
 
 // What pages link to is there.
-func TestEveryLinkLeadsSomewhere(t *testing.T) {
+func TestNoLinkIsBroken(t *testing.T) {
 	links := regexp.MustCompile(`(?:href|src)="(/[^"#]*)`)
 	u := partsUI(t, "")
 	for _, path := range partPages {
-		for _, m := range links.FindAllStringSubmatch(ask(u, path).Body.String(), -1) {
+		for _, m := range links.FindAllStringSubmatch(getPage(u, path).Body.String(), -1) {
 			to := strings.ReplaceAll(m[1], "&amp;", "&")
 			switch to {
 			case "/metrics", "/-/support", "/clustering", "/targets", "/logs", "/remote-write": // not of this package, or of a fleet
@@ -225,7 +225,7 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 			if strings.HasPrefix(to, "/api/") {
 				continue
 			}
-			if w := ask(u, to); w.Code != http.StatusOK {
+			if w := getPage(u, to); w.Code != http.StatusOK {
 				t.Errorf("%s links to %s, which answers %d", path, to, w.Code)
 			}
 		}
@@ -234,27 +234,27 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 
 func TestAnUnchangedPageIsNotSentAgain(t *testing.T) {
 	u := partsUI(t, "")
-	first := ask(u, "/")
-	again := ask(u, "/", "If-None-Match", first.Header().Get("ETag"))
+	first := getPage(u, "/")
+	again := getPage(u, "/", "If-None-Match", first.Header().Get("ETag"))
 	if again.Code != http.StatusNotModified || again.Body.Len() != 0 {
 		t.Errorf("answers %d with %d bytes", again.Code, again.Body.Len())
 	}
-	if other := ask(u, "/?q=two", "If-None-Match", first.Header().Get("ETag")); other.Code != http.StatusOK {
+	if other := getPage(u, "/?q=two", "If-None-Match", first.Header().Get("ETag")); other.Code != http.StatusOK {
 		t.Errorf("another page answers %d", other.Code)
 	}
 }
 
-func TestTheStripSaysWhatIsWrong(t *testing.T) {
-	page := ask(partsUI(t, ""), "/graph").Body.String()
+func TestBannerShowsProblems(t *testing.T) {
+	page := getPage(partsUI(t, ""), "/graph").Body.String()
 	if !strings.Contains(page, "1 problem") || !strings.Contains(page, "Component test.part.two is unhealthy: as told") {
 		t.Errorf("the page does not say that a component is sick:\n%s", page)
 	}
 }
 
-func TestAPIsThatAreNotThereSayItPlainly(t *testing.T) {
+func TestUnknownAPIPathsReturnPlainText(t *testing.T) {
 	u := partsUI(t, "/x")
 	for _, path := range []string{"/x/api/v0/web/nothing", "/x/-/nothing"} {
-		w := ask(u, path)
+		w := getPage(u, path)
 		if w.Code != http.StatusNotFound || strings.Contains(w.Body.String(), "<") {
 			t.Errorf("%s answers %d: %s", path, w.Code, w.Body)
 		}
@@ -262,13 +262,13 @@ func TestAPIsThatAreNotThereSayItPlainly(t *testing.T) {
 }
 
 // Each script and each script of others is served, and for ever under its name.
-func TestAssetsAreServedForEver(t *testing.T) {
+func TestAssetsAreImmutable(t *testing.T) {
 	u := partsUI(t, "/x")
 	err := fs.WalkDir(assets, "assets", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		w := ask(u, u.files.url(strings.TrimPrefix(name, "assets/")))
+		w := getPage(u, u.assets.url(strings.TrimPrefix(name, "assets/")))
 		if w.Code != http.StatusOK || !strings.Contains(w.Header().Get("Cache-Control"), "immutable") {
 			t.Errorf("%s answers %d, %q", name, w.Code, w.Header().Get("Cache-Control"))
 		}
@@ -277,7 +277,7 @@ func TestAssetsAreServedForEver(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	if w := ask(u, "/x/assets/older/ui.css"); w.Code != http.StatusNotFound {
+	if w := getPage(u, "/x/assets/older/ui.css"); w.Code != http.StatusNotFound {
 		t.Errorf("an asset of another version answers %d", w.Code)
 	}
 }

@@ -21,7 +21,7 @@ import (
 // who do not see it.
 type graphPage struct {
 	Module  string // "": the root
-	Crumbs  []crumb
+	Crumbs  []breadcrumb
 	Width   float64
 	Height  float64
 	Nodes   []graphNode
@@ -30,11 +30,11 @@ type graphPage struct {
 	Rows    []graphRow
 	Pager   pager // of Rows
 	Fleet   report.Balances
-	Windows []option
+	Windows []selectOption
 }
 
-// A crumb is a step of the way to a module.
-type crumb struct {
+// A breadcrumb is a step of the way to a module.
+type breadcrumb struct {
 	Name string
 	Path string // of its page; "": it has none
 }
@@ -62,59 +62,59 @@ type graphRow struct {
 	componentRow
 	Local string
 	Node  graphNode
-	To    []flow
+	To    []dataFlow
 }
 
-// A flow is what goes from a component to another of the same module.
-type flow struct {
+// A dataFlow is what goes from a component to another of the same module.
+type dataFlow struct {
 	ID, Local string
 	Rate      string
 }
 
-// graph is the model of the picture of the root, or of a module.
-func (u *UI) graph(r *http.Request) (any, error) {
+// graphModel is the model of the picture of the root, or of a module.
+func (u *UI) graphModel(r *http.Request) (any, error) {
 	module := r.PathValue("module")
 	all := u.cfg.Pipeline.Components()
 	if module != "" && !slices.ContainsFunc(all, func(c pipeline.ComponentState) bool { return slices.Contains(c.ModuleIDs, module) }) {
-		return nil, refuse(http.StatusNotFound, "There is no module %q.", module)
+		return nil, pageErrorf(http.StatusNotFound, "There is no module %q.", module)
 	}
-	least := findMinWindow(all)
+	minWindow := findMinWindow(all)
 	seconds, _ := strconv.Atoi(r.FormValue("window"))
-	balances := u.fetchBalances(r.Context(), accounting.Query{Window: max(time.Duration(seconds)*time.Second, least)})
+	balances := u.fetchBalances(r.Context(), accounting.Query{Window: max(time.Duration(seconds)*time.Second, minWindow)})
 	p := drawGraph(module, all, listTotals(all, balances.Components))
-	p.addProblems(indexProblems(u.problems(r.Context())))
-	p.Fleet, p.Windows = balances, windows(balances.Window, least)
-	p.Pager = linkOf(r).pager(componentRows, len(p.Rows), len(p.Rows))
-	p.Rows = part(p.Rows, p.Pager)
+	p.addProblems(indexProblems(u.listProblems(r.Context())))
+	p.Fleet, p.Windows = balances, windowOptions(balances.Window, minWindow)
+	p.Pager = newPageURL(r).newPager(componentRows, len(p.Rows), len(p.Rows))
+	p.Rows = visibleRows(p.Rows, p.Pager)
 	return p, nil
 }
 
-// windows returns the times over which rates can be taken. None is shorter than
+// windowOptions returns the times over which rates can be taken. None is shorter than
 // least, which is two scrapes.
-func windows(chosen, least time.Duration) (list []option) {
-	chosen = max(chosen, least)
+func windowOptions(selected, minWindow time.Duration) (list []selectOption) {
+	selected = max(selected, minWindow)
 	spans := []time.Duration{5 * time.Second, 15 * time.Second, time.Minute, 5 * time.Minute}
-	spans = slices.DeleteFunc(spans, func(d time.Duration) bool { return d < least })
-	if !slices.Contains(spans, chosen) {
-		spans = append(spans, chosen)
+	spans = slices.DeleteFunc(spans, func(d time.Duration) bool { return d < minWindow })
+	if !slices.Contains(spans, selected) {
+		spans = append(spans, selected)
 	}
 	slices.Sort(spans)
 	for _, d := range spans {
-		list = append(list, option{strconv.Itoa(int(d.Seconds())), human.Span(d), d == chosen})
+		list = append(list, selectOption{strconv.Itoa(int(d.Seconds())), human.Span(d), d == selected})
 	}
 	return list
 }
 
 // drawGraph returns the page of a module. totals are the accounts by ID.
 func drawGraph(module string, all []pipeline.ComponentState, totals map[string][]accounting.Account) graphPage {
-	p := graphPage{Module: module, Crumbs: crumbs(module, all)}
+	p := graphPage{Module: module, Crumbs: moduleBreadcrumbs(module, all)}
 	inside := slices.DeleteFunc(slices.Clone(all), func(c pipeline.ComponentState) bool { return c.ModuleID != module })
-	slices.SortFunc(inside, func(a, b pipeline.ComponentState) int { return natural(a.ID, b.ID) })
+	slices.SortFunc(inside, func(a, b pipeline.ComponentState) int { return compareNatural(a.ID, b.ID) })
 	index := map[string]int{}
 	g := layered.Graph{Gap: layered.Size{W: 130, H: 18}} // the rates stand between the columns
 	for i, c := range inside {
 		index[c.LocalID] = i
-		n := nodeOf(c)
+		n := newGraphNode(c)
 		if n.Loss, n.IsFailing = describeLoss(totals[c.ID]); c.Data != "" && c.Data != live.Targets || n.Loss != "" {
 			n.W, n.H = max(n.W, 200), n.H+16
 		}
@@ -122,13 +122,13 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 		g.Sizes = append(g.Sizes, layered.Size{W: n.W, H: n.H})
 	}
 	for i, c := range inside {
-		row := graphRow{componentRow: rowOf(c), Local: c.LocalID, Node: p.Nodes[i]}
+		row := graphRow{componentRow: newComponentRow(c), Local: c.LocalID, Node: p.Nodes[i]}
 		for _, local := range c.DataFlowTo {
 			to, ok := index[local]
 			if !ok {
 				continue
 			}
-			f := flow{ID: inside[to].ID, Local: local}
+			f := dataFlow{ID: inside[to].ID, Local: local}
 			e := graphEdge{Name: c.LocalID + " to " + local, Data: slices.Contains(c.ReferencesTo, local)}
 			if e.Data {
 				e.Rates = formatForwarded(totals[c.ID])
@@ -144,7 +144,7 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 		p.TooMany, p.Nodes, p.Edges = len(p.Nodes), nil, nil
 		return p
 	}
-	p.lay(g)
+	p.applyLayout(g)
 	return p
 }
 
@@ -155,8 +155,8 @@ const maxDrawn = 500
 // margin is the room around the picture, in pixels.
 const margin = 12
 
-// lay places the nodes and edges of p as g is laid out.
-func (p *graphPage) lay(g layered.Graph) {
+// applyLayout places the nodes and edges of p as g is laid out.
+func (p *graphPage) applyLayout(g layered.Graph) {
 	l := layered.Lay(g)
 	p.Width, p.Height = l.Size.W+2*margin, l.Size.H+2*margin
 	for i := range p.Nodes {
@@ -187,30 +187,30 @@ func curveThrough(points []layered.Point) string {
 	return b.String()
 }
 
-// nodeOf returns the box of a component, which is as wide as its names.
-func nodeOf(c pipeline.ComponentState) graphNode {
-	const letter, edge, height = 7.3, 36, 46
+// newGraphNode returns the box of a component, which is as wide as its names.
+func newGraphNode(c pipeline.ComponentState) graphNode {
+	const charWidth, padding, height = 7.3, 36, 46
 	n := graphNode{ID: c.ID, Kind: c.Name, Label: c.Label, State: c.Health.State.String(), Modules: c.ModuleIDs, H: height}
 	if n.Label == "" {
 		n.Kind, n.Label = "", c.LocalID
 	}
-	n.W = edge + letter*float64(max(len(n.Kind), len(n.Label), 12))
+	n.W = padding + charWidth*float64(max(len(n.Kind), len(n.Label), 12))
 	if len(n.Modules) > 0 {
 		n.W += 44
 	}
 	return n
 }
 
-// crumbs returns the way to a module, the outermost module first. Each step but
+// moduleBreadcrumbs returns the way to a module, the outermost module first. Each step but
 // the last leads to a graph. A foreach is a component that has a module for each
 // item, so it leads to its page, and its modules have none.
-func crumbs(module string, all []pipeline.ComponentState) []crumb {
-	var list []crumb
+func moduleBreadcrumbs(module string, all []pipeline.ComponentState) []breadcrumb {
+	var list []breadcrumb
 	for end := range len(module) + 1 {
 		if end == 0 || end < len(module) && module[end] != '/' {
 			continue
 		}
-		c := crumb{Name: module[:end]}
+		c := breadcrumb{Name: module[:end]}
 		isModule := slices.ContainsFunc(all, func(s pipeline.ComponentState) bool { return slices.Contains(s.ModuleIDs, c.Name) })
 		isComponent := slices.ContainsFunc(all, func(s pipeline.ComponentState) bool { return s.ID == c.Name })
 		switch {

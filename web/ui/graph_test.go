@@ -13,20 +13,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// state returns a component of the root that passes data on.
-func state(id string, to ...string) pipeline.ComponentState {
+// newComponentState returns a component of the root that passes data on.
+func newComponentState(id string, to ...string) pipeline.ComponentState {
 	return pipeline.ComponentState{
 		ID: id, LocalID: id, Name: "kind", Label: id, ReferencesTo: to, DataFlowTo: to,
 		Data: live.Metrics, Health: component.Health{State: component.Healthy},
 	}
 }
 
-func TestTheGraphOfAModuleIsItsComponents(t *testing.T) {
-	inner := state("in")
+func TestModuleGraphShowsOnlyItsComponents(t *testing.T) {
+	inner := newComponentState("in")
 	inner.ID, inner.ModuleID = "box/in", "box"
-	box := state("box", "z")
+	box := newComponentState("box", "z")
 	box.ModuleIDs = []string{"box"}
-	all := []pipeline.ComponentState{state("z"), state("a", "box", "gone"), box, inner}
+	all := []pipeline.ComponentState{newComponentState("z"), newComponentState("a", "box", "gone"), box, inner}
 	root := drawGraph("", all, map[string][]accounting.Account{"a": newTotals(accounting.Lines, accounting.Rates{Out: 2000, Merged: 500})})
 	got := ""
 	for _, r := range root.Rows {
@@ -48,32 +48,32 @@ func TestTheGraphOfAModuleIsItsComponents(t *testing.T) {
 }
 
 // A foreach is no module itself: it has one for each item.
-func TestCrumbsLeadOnlyToWhatIsThere(t *testing.T) {
-	each, box := state("each"), state("box")
+func TestBreadcrumbsLinkOnlyToExistingPages(t *testing.T) {
+	each, box := newComponentState("each"), newComponentState("box")
 	each.ID, each.LocalID, each.ModuleIDs = "box/each", "each", []string{"box/each/a_1", "box/each/b_1"}
 	box.ModuleIDs = []string{"box"}
 	all := []pipeline.ComponentState{each, box}
-	f := func(module string, want ...crumb) {
+	f := func(module string, want ...breadcrumb) {
 		t.Helper()
-		if got := crumbs(module, all); !slices.Equal(got, want) {
+		if got := moduleBreadcrumbs(module, all); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", module, got, want)
 		}
 	}
 	f("")
-	f("box", crumb{"box", "/component/box"})
-	f("box/each/a_1", crumb{"box", "/graph/box"}, crumb{"box/each", "/component/box/each"}, crumb{"box/each/a_1", ""})
+	f("box", breadcrumb{"box", "/component/box"})
+	f("box/each/a_1", breadcrumb{"box", "/graph/box"}, breadcrumb{"box/each", "/component/box/each"}, breadcrumb{"box/each/a_1", ""})
 }
 
 func newTotals(unit accounting.Unit, rates accounting.Rates) []accounting.Account {
 	return []accounting.Account{{Unit: unit, Rates: rates}}
 }
 
-func TestAModulePassesOnWhatLeavesIt(t *testing.T) {
-	out := state("m/out")
+func TestModuleRateCountsOnlyItsOutputs(t *testing.T) {
+	out := newComponentState("m/out")
 	out.ModuleID, out.ReferencesTo, out.DataFlowTo = "m", []string{"argument.to"}, nil
-	within := state("m/within", "out")
+	within := newComponentState("m/within", "out")
 	within.ModuleID = "m"
-	box := state("m")
+	box := newComponentState("m")
 	box.Data, box.ModuleIDs = "", []string{"m"}
 	all := []pipeline.ComponentState{box, out, within}
 	got := listTotals(all, []accounting.Balance{
@@ -88,10 +88,10 @@ func TestAModulePassesOnWhatLeavesIt(t *testing.T) {
 
 // A window that is chosen is the one over which rates are taken.
 func TestWindowsAreNotShorterThanTwoScrapes(t *testing.T) {
-	f := func(chosen, least time.Duration, want string) {
+	f := func(selected, minWindow time.Duration, want string) {
 		t.Helper()
 		var got []string
-		for _, o := range windows(chosen, least) {
+		for _, o := range windowOptions(selected, minWindow) {
 			text := o.Value
 			if o.Selected {
 				text = "[" + text + "]"
@@ -99,7 +99,7 @@ func TestWindowsAreNotShorterThanTwoScrapes(t *testing.T) {
 			got = append(got, text)
 		}
 		if text := strings.Join(got, " "); text != want {
-			t.Errorf("%s, at least %s: %s; want %s", chosen, least, text, want)
+			t.Errorf("%s, at least %s: %s; want %s", selected, minWindow, text, want)
 		}
 	}
 	f(5*time.Second, 0, "[5] 15 60 300")
@@ -112,7 +112,7 @@ func TestWindowsAreNotShorterThanTwoScrapes(t *testing.T) {
 func TestBoxesShowFailuresBeforeDrops(t *testing.T) {
 	f := func(rates accounting.Rates, want string) {
 		t.Helper()
-		p := drawGraph("", []pipeline.ComponentState{state("a")}, map[string][]accounting.Account{"a": newTotals(accounting.Spans, rates)})
+		p := drawGraph("", []pipeline.ComponentState{newComponentState("a")}, map[string][]accounting.Account{"a": newTotals(accounting.Spans, rates)})
 		if got := p.Nodes[0].Loss; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -10,24 +10,26 @@ import (
 	"strings"
 )
 
-// A link is the URL of the page shown. Pages with filters, an order or parts
+// A pageURL is the URL of the page shown. Pages with filters, an order or parts
 // make the URLs of their variants from it.
-type link struct {
-	path  string
-	query url.Values
-	usual string // the order of a list whose link names none
+type pageURL struct {
+	path        string
+	query       url.Values
+	defaultSort string // the order of a list whose link names none
 }
 
-// linkOf returns the link of what r asks for.
-func linkOf(r *http.Request) link { return link{path: r.URL.EscapedPath(), query: r.URL.Query()} }
+// newPageURL returns the link of what r asks for.
+func newPageURL(r *http.Request) pageURL {
+	return pageURL{path: r.URL.EscapedPath(), query: r.URL.Query()}
+}
 
 // Get returns a value of the query, or "".
-func (l link) Get(name string) string { return l.query.Get(name) }
+func (l pageURL) Get(name string) string { return l.query.Get(name) }
 
 // With returns the URL of this page with names and values in turn set in its
 // query; an empty value removes the name. Another variant begins at its first
 // part.
-func (l link) With(pairs ...string) string {
+func (l pageURL) With(pairs ...string) string {
 	query := maps.Clone(l.query)
 	query.Del("offset")
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -44,7 +46,7 @@ func (l link) With(pairs ...string) string {
 }
 
 // Offset returns how many rows are before the part shown.
-func (l link) Offset() int {
+func (l pageURL) Offset() int {
 	n, err := strconv.Atoi(l.Get("offset"))
 	if err != nil {
 		return 0
@@ -52,23 +54,23 @@ func (l link) Offset() int {
 	return max(n, 0)
 }
 
-// A heading is the head of a column that a table can be sorted by.
-type heading struct {
+// A sortHeader is the head of a column that a table can be sorted by.
+type sortHeader struct {
 	Name  string
 	URL   string // of the table sorted by it, or the other way round if it is
 	Order string // ascending, descending or none: how the table is sorted by it
 }
 
-// heading returns the head of the column key. "sort" in the query is a key, with
+// newSortHeader returns the head of the column key. "sort" in the query is a key, with
 // "-" in front for descending.
-func (l link) heading(key, name string) heading {
-	switch cmp.Or(l.Get("sort"), l.usual) {
+func (l pageURL) newSortHeader(key, name string) sortHeader {
+	switch cmp.Or(l.Get("sort"), l.defaultSort) {
 	case key:
-		return heading{name, l.With("sort", "-"+key), "ascending"}
+		return sortHeader{name, l.With("sort", "-"+key), "ascending"}
 	case "-" + key:
-		return heading{name, l.With("sort", key), "descending"}
+		return sortHeader{name, l.With("sort", key), "descending"}
 	}
-	return heading{name, l.With("sort", key), "none"}
+	return sortHeader{name, l.With("sort", key), "none"}
 }
 
 // A pager says which part of a list is shown, and where the parts beside it are.
@@ -78,9 +80,9 @@ type pager struct {
 	Previous, Next       string // "": there is none
 }
 
-// pager returns the pager of a list of which matched rows are left by filters
+// newPager returns the pager of a list of which matched rows are left by filters
 // and limit are shown.
-func (l link) pager(limit, matched, total int) pager {
+func (l pageURL) newPager(limit, matched, total int) pager {
 	offset := min(l.Offset(), max(0, matched-1))
 	p := pager{First: min(offset+1, matched), Last: min(offset+limit, matched), Matched: matched, Total: total}
 	if offset > 0 {
@@ -92,26 +94,26 @@ func (l link) pager(limit, matched, total int) pager {
 	return p
 }
 
-// part returns the rows that p shows.
-func part[T any](rows []T, p pager) []T { return rows[max(0, p.First-1):p.Last] }
+// visibleRows returns the rows that p shows.
+func visibleRows[T any](rows []T, p pager) []T { return rows[max(0, p.First-1):p.Last] }
 
-// An option is an entry of a select element.
-type option struct {
+// A selectOption is an entry of a select element.
+type selectOption struct {
 	Value, Text string
 	Selected    bool
 }
 
-// options returns an entry for all and one for each value, sorted.
-func (l link) options(name, all string, values []string) []option {
-	list := []option{{"", all, l.Get(name) == ""}}
-	for _, v := range slices.Compact(slices.SortedFunc(slices.Values(values), natural)) {
-		list = append(list, option{v, v, l.Get(name) == v})
+// selectOptions returns an entry for all and one for each value, sorted.
+func (l pageURL) selectOptions(name, all string, values []string) []selectOption {
+	list := []selectOption{{"", all, l.Get(name) == ""}}
+	for _, v := range slices.Compact(slices.SortedFunc(slices.Values(values), compareNatural)) {
+		list = append(list, selectOption{v, v, l.Get(name) == v})
 	}
 	return list
 }
 
-// natural compares as people do: numbers in names by their value.
-func natural(a, b string) int {
+// compareNatural compares as people do: numbers in names by their value.
+func compareNatural(a, b string) int {
 	for a != "" && b != "" {
 		x, y := leadingDigits(a), leadingDigits(b)
 		if x != "" && y != "" {

@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-func linkTo(path string) link { return linkOf(httptest.NewRequest("GET", path, nil)) }
+func parsePageURL(path string) pageURL { return newPageURL(httptest.NewRequest("GET", path, nil)) }
 
-func TestAVariantKeepsTheOtherFilters(t *testing.T) {
+func TestWithKeepsOtherFilters(t *testing.T) {
 	f := func(path, want string, pairs ...string) {
 		t.Helper()
-		if got := linkTo(path).With(pairs...); got != want {
+		if got := parsePageURL(path).With(pairs...); got != want {
 			t.Errorf("%s with %v is %s; want %s", path, pairs, got, want)
 		}
 	}
@@ -25,10 +25,10 @@ func TestAVariantKeepsTheOtherFilters(t *testing.T) {
 	f("/x%2Fy?a=1", "/x%2Fy?a=%26+%3F", "a", "& ?")
 }
 
-func TestAHeadingSortsAndThenTurnsRound(t *testing.T) {
+func TestSortHeaderTogglesOrder(t *testing.T) {
 	f := func(path, wantURL, wantOrder string) {
 		t.Helper()
-		if got := linkTo(path).heading("since", "Since"); got.URL != wantURL || got.Order != wantOrder {
+		if got := parsePageURL(path).newSortHeader("since", "Since"); got.URL != wantURL || got.Order != wantOrder {
 			t.Errorf("on %s the heading is %v", path, got)
 		}
 	}
@@ -38,10 +38,10 @@ func TestAHeadingSortsAndThenTurnsRound(t *testing.T) {
 	f("/?sort=id", "/?sort=since", "none")
 }
 
-func TestThePagerNamesThePartsBesideIt(t *testing.T) {
+func TestPagerLinksToAdjacentPages(t *testing.T) {
 	f := func(path string, matched int, want pager) {
 		t.Helper()
-		if got := linkTo(path).pager(10, matched, 99); got != want {
+		if got := parsePageURL(path).newPager(10, matched, 99); got != want {
 			t.Errorf("%s of %d: %+v; want %+v", path, matched, got, want)
 		}
 	}
@@ -54,10 +54,10 @@ func TestThePagerNamesThePartsBesideIt(t *testing.T) {
 	f("/?offset=700", 5, pager{5, 5, 5, 99, "/?offset=0", ""})
 }
 
-func TestNaturalOrderIsThatOfPeople(t *testing.T) {
+func TestNaturalOrderComparesNumbersByValue(t *testing.T) {
 	f := func(less, more string) {
 		t.Helper()
-		if natural(less, more) >= 0 || natural(more, less) <= 0 {
+		if compareNatural(less, more) >= 0 || compareNatural(more, less) <= 0 {
 			t.Errorf("%q does not come before %q", less, more)
 		}
 	}
@@ -81,7 +81,7 @@ func TestNaturalOrderIsTransitive(t *testing.T) {
 	}
 	for range 20000 {
 		a, b, c := word(), word(), word()
-		if natural(a, b) <= 0 && natural(b, c) <= 0 && natural(a, c) > 0 {
+		if compareNatural(a, b) <= 0 && compareNatural(b, c) <= 0 && compareNatural(a, c) > 0 {
 			t.Fatalf("%q <= %q <= %q, but not %q <= %q", a, b, c, a, c)
 		}
 	}
@@ -97,7 +97,7 @@ func TestComponentsAreFilteredAndSorted(t *testing.T) {
 	f := func(path, want string) {
 		t.Helper()
 		got := ""
-		for _, row := range listComponents(linkTo(path), all).Rows {
+		for _, row := range listComponents(parsePageURL(path), all).Rows {
 			got += row.ID + " "
 		}
 		if got != want {
@@ -114,12 +114,12 @@ func TestComponentsAreFilteredAndSorted(t *testing.T) {
 	f("/?q=nothing", "")
 }
 
-func TestALongListComesInParts(t *testing.T) {
+func TestLongListIsPaginated(t *testing.T) {
 	var all []componentRow
 	for i := range componentRows + 7 {
 		all = append(all, componentRow{ID: "c" + strconv.Itoa(i), State: "healthy"})
 	}
-	p := listComponents(linkTo("/?offset="+strconv.Itoa(componentRows)), all)
+	p := listComponents(parsePageURL("/?offset="+strconv.Itoa(componentRows)), all)
 	if len(p.Rows) != 7 || p.Rows[0].ID != "c"+strconv.Itoa(componentRows) || p.Pager.Next != "" {
 		t.Errorf("the second part has %d rows, the first %v", len(p.Rows), p.Rows[0])
 	}

@@ -18,17 +18,17 @@ import (
 
 // How many sources of logs are listed at once.
 const (
-	firstSources = 12 // at first: what is wrong should be seen beside the receivers
-	sourceRows   = 50 // of those that somebody has asked for
+	initialSourceRows = 12 // at first: what is wrong should be seen beside the receivers
+	sourceRows        = 50 // of those that somebody has asked for
 )
 
 // logsPage is what the fleet reads of logs, and where it sends them.
 type logsPage struct {
-	Link       link
+	Link       pageURL
 	Search     string
-	Components []option
-	Nodes      []option
-	States     []option
+	Components []selectOption
+	Nodes      []selectOption
+	States     []selectOption
 	Counts     []countLink // by state, of those that the other filters leave
 	Idle       bool        // nobody reads or sends logs
 	Reads      bool        // there are sources to list
@@ -42,19 +42,19 @@ type logsPage struct {
 	Endpoints  remoteWritePage
 }
 
-// logs is the model of the page about logs.
-func (u *UI) logs(r *http.Request) (any, error) {
+// logsModel is the model of the page about logs.
+func (u *UI) logsModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
-	l, f := linkOf(r), u.cfg.Fleet.Fleet(r.Context())
+	l, f := newPageURL(r), u.cfg.Fleet.Fleet(r.Context())
 	q := logQuery(l)
 	found, err := u.cfg.Fleet.Logs(r.Context(), q)
 	if err != nil {
-		return nil, refuse(http.StatusBadRequest, "Logs cannot be listed: %s.", err)
+		return nil, pageErrorf(http.StatusBadRequest, "Logs cannot be listed: %s.", err)
 	}
-	past, err := u.cfg.Fleet.Histories(r.Context(), cmp.Or(q.Node, f.Asked))
-	page := listLogs(l, f, found, past)
+	histories, err := u.cfg.Fleet.Histories(r.Context(), cmp.Or(q.Node, f.Asked))
+	page := listLogs(l, f, found, histories)
 	if err != nil {
 		page.Endpoints.Fault = err.Error()
 	}
@@ -62,42 +62,42 @@ func (u *UI) logs(r *http.Request) (any, error) {
 }
 
 // logQuery returns the query that a link asks for.
-func logQuery(l link) report.LogQuery {
+func logQuery(l pageURL) report.LogQuery {
 	q := report.LogQuery{
 		Text: l.Get("q"), Component: l.Get("component"), Node: l.Get("node"), State: l.Get("state"),
 		Offset: l.Offset(), Limit: sourceRows,
 	}
 	if q == (report.LogQuery{Limit: sourceRows}) && l.Get("all") == "" {
-		q.Limit = firstSources
+		q.Limit = initialSourceRows
 	}
 	return q
 }
 
 // listLogs returns the page that l asks for, with what was found for it and the last hour
 // of a node's endpoints.
-func listLogs(l link, f report.Fleet, found report.LogPage, past []report.History) logsPage {
+func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []report.History) logsPage {
 	q := logQuery(l)
 	page := logsPage{
 		Link: l, Search: q.Text, Silent: found.Silent, Unread: found.Unread,
 		Reads: len(found.Components) > 0 && q.Component == "" || slices.Contains(found.Components, q.Component),
-		Pager: l.pager(q.Limit, found.Sum.Sources, found.Total), Others: found.Sum, Losses: lossesOf(f, found.Losses, q),
+		Pager: l.newPager(q.Limit, found.Sum.Sources, found.Total), Others: found.Sum, Losses: sumLosses(f, found.Losses, q),
 	}
 	components, nodes, sends := slices.Clone(found.Components), []string{}, false
 	for _, n := range f.Nodes {
 		nodes = append(nodes, n.Name)
 		for _, e := range n.Queues {
-			if getsLines(e) {
+			if isLogEndpoint(e) {
 				components = append(components, e.Component)
 				sends = sends || e.Component == q.Component
 			}
 		}
 	}
 	page.Idle = len(components)+len(found.Silent) == 0
-	page.Components = l.options("component", "any", withChosen(components, q.Component))
-	page.Nodes = l.options("node", "any", withChosen(nodes, q.Node))
-	page.States = []option{{"", "any", q.State == ""}}
+	page.Components = l.selectOptions("component", "any", withSelected(components, q.Component))
+	page.Nodes = l.selectOptions("node", "any", withSelected(nodes, q.Node))
+	page.States = []selectOption{{"", "any", q.State == ""}}
 	for _, state := range status.SourceStates {
-		page.States = append(page.States, option{state, state, q.State == state})
+		page.States = append(page.States, selectOption{state, state, q.State == state})
 		if n := found.Counts[state]; n > 0 || q.State == state {
 			page.Counts = append(page.Counts, stateLink(l, n, state))
 		}
@@ -108,31 +108,31 @@ func listLogs(l link, f report.Fleet, found report.LogPage, past []report.Histor
 		page.Others.Lines -= s.Lines
 		page.Others.Bytes -= s.Bytes
 	}
-	if q.Limit == firstSources {
+	if q.Limit == initialSourceRows {
 		page.All = l.With("all", "yes")
 	}
-	page.Endpoints = listEndpoints(l, f, past, func(e status.Endpoint) bool {
-		return getsLines(e) && (!sends || e.Component == q.Component)
+	page.Endpoints = listEndpoints(l, f, histories, func(e status.Endpoint) bool {
+		return isLogEndpoint(e) && (!sends || e.Component == q.Component)
 	})
 	page.Endpoints.Path = "/logs"
 	return page
 }
 
-// getsLines reports whether logs are sent to an endpoint.
-func getsLines(e status.Endpoint) bool { return e.Unit == status.Lines }
+// isLogEndpoint reports whether logs are sent to an endpoint.
+func isLogEndpoint(e status.Endpoint) bool { return e.Unit == status.Lines }
 
-// withChosen returns values with the one that was chosen, if there is one: it stays on
+// withSelected returns values with the one that was chosen, if there is one: it stays on
 // offer when it has gone.
-func withChosen(values []string, chosen string) []string {
-	if chosen == "" {
+func withSelected(values []string, selected string) []string {
+	if selected == "" {
 		return values
 	}
-	return append(values, chosen)
+	return append(values, selected)
 }
 
 // stateLink returns how many sources are in a state, and where they are listed.
-func stateLink(l link, n int, state string) countLink {
-	c := countLink{human.Count(int64(n)) + " " + state, tone(state), l.With("state", state), l.Get("state") == state}
+func stateLink(l pageURL, n int, state string) countLink {
+	c := countLink{human.Count(int64(n)) + " " + state, stateTone(state), l.With("state", state), l.Get("state") == state}
 	if n == 0 {
 		c.Tone = "dim"
 	}
@@ -159,23 +159,23 @@ func (s sourceRow) ID() string {
 
 // IsBad reports whether somebody should look after it: it cannot be read, or has been
 // behind for so long that it is not just catching up.
-func (s sourceRow) IsBad() bool { return s.State == status.SourceFailing || s.Lag >= lagAlarm }
+func (s sourceRow) IsBad() bool { return s.State == status.SourceFailing || s.Lag >= lagCritical }
 
 // Waits reports whether lines have been waiting for long enough to tell: they come in
 // numbers.
 func (s sourceRow) Waits() bool { return s.Lag >= time.Second }
 
-// longName is how many characters of a name are shown.
-const longName = 160
+// maxNameLength is how many characters of a name are shown.
+const maxNameLength = 160
 
 // ShortName is the name. Of a long one the middle is left out: the end of a path says most.
 func (s sourceRow) ShortName() template.HTML {
 	name := live.Visible(s.Name)
 	text := []rune(name)
-	if len(text) <= longName {
-		return titled(name, name)
+	if len(text) <= maxNameLength {
+		return withTooltip(name, name)
 	}
-	return titled(string(text[:longName/4])+" … "+string(text[len(text)-longName*3/4:]), name)
+	return withTooltip(string(text[:maxNameLength/4])+" … "+string(text[len(text)-maxNameLength*3/4:]), name)
 }
 
 // A lossRow is what a component has not passed on for one reason, on some nodes together.
@@ -188,9 +188,9 @@ type lossRow struct {
 	Wanted    bool // the configuration says so
 }
 
-// lossesOf returns what was lost on the way from the sources to the receivers: first what
+// sumLosses returns what was lost on the way from the sources to the receivers: first what
 // nobody wanted.
-func lossesOf(f report.Fleet, read []report.LogLoss, q report.LogQuery) []lossRow {
+func sumLosses(f report.Fleet, read []report.LogLoss, q report.LogQuery) []lossRow {
 	var list []lossRow
 	add := func(row lossRow) {
 		for i := range list {
@@ -204,12 +204,12 @@ func lossesOf(f report.Fleet, read []report.LogLoss, q report.LogQuery) []lossRo
 	}
 	for _, n := range f.Nodes {
 		for _, e := range n.Queues {
-			if !getsLines(e) || q.Node != "" && q.Node != n.Name || q.Component != "" && q.Component != e.Component {
+			if !isLogEndpoint(e) || q.Node != "" && q.Node != n.Name || q.Component != "" && q.Component != e.Component {
 				continue
 			}
-			for _, why := range slices.Sorted(maps.Keys(e.Dropped)) {
-				if e.Dropped[why] > 0 {
-					add(lossRow{Component: e.Component, Text: e.DropReason(why), Units: e.Units(), Count: e.Dropped[why], Nodes: []string{n.Name}})
+			for _, reason := range slices.Sorted(maps.Keys(e.Dropped)) {
+				if e.Dropped[reason] > 0 {
+					add(lossRow{Component: e.Component, Text: e.DropReason(reason), Units: e.Units(), Count: e.Dropped[reason], Nodes: []string{n.Name}})
 				}
 			}
 		}
@@ -230,4 +230,4 @@ func lossesOf(f report.Fleet, read []report.LogLoss, q report.LogQuery) []lossRo
 }
 
 // On names the nodes.
-func (l lossRow) On() string { return enumerate(slices.Compact(slices.Sorted(slices.Values(l.Nodes)))) }
+func (l lossRow) On() string { return joinNames(slices.Compact(slices.Sorted(slices.Values(l.Nodes)))) }

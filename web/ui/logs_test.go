@@ -11,14 +11,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-func TestMoreSourcesAreListedOnceSomebodyAsks(t *testing.T) {
+func TestMoreSourcesAreListedOnRequest(t *testing.T) {
 	f := func(url string, want report.LogQuery) {
 		t.Helper()
-		if got := logQuery(linkOf(httptest.NewRequest("GET", url, nil))); got != want {
+		if got := logQuery(newPageURL(httptest.NewRequest("GET", url, nil))); got != want {
 			t.Errorf("%s: %+v; want %+v", url, got, want)
 		}
 	}
-	f("/logs", report.LogQuery{Limit: firstSources})
+	f("/logs", report.LogQuery{Limit: initialSourceRows})
 	f("/logs?all=yes", report.LogQuery{Limit: sourceRows})
 	f("/logs?offset=12", report.LogQuery{Offset: 12, Limit: sourceRows})
 	f("/logs?q=a&node=n&component=c&state=behind", report.LogQuery{Text: "a", Node: "n", Component: "c", State: "behind", Limit: sourceRows})
@@ -32,7 +32,7 @@ func TestLogsOfAComponentThatSends(t *testing.T) {
 	}}}}
 	show := func(url string, reads bool, endpoints int) {
 		t.Helper()
-		page := listLogs(linkOf(httptest.NewRequest("GET", url, nil)), f, report.LogPage{Components: []string{"loki.source.file.x"}}, nil)
+		page := listLogs(newPageURL(httptest.NewRequest("GET", url, nil)), f, report.LogPage{Components: []string{"loki.source.file.x"}}, nil)
 		if page.Reads != reads || len(page.Endpoints.Rows) != endpoints {
 			t.Errorf("%s: reads %t, %d endpoints", url, page.Reads, len(page.Endpoints.Rows))
 		}
@@ -47,7 +47,7 @@ func TestLongNamesKeepTheirEnd(t *testing.T) {
 	row := sourceRow{LogSource: report.LogSource{Source: status.Source{Name: "/var/" + strings.Repeat("é<", 200) + "/app.log"}}}
 	text := string(row.ShortName())
 	_, shown, _ := strings.Cut(text, ">")
-	if !strings.HasPrefix(shown, "/var/é&lt;") || !strings.HasSuffix(shown, "&lt;/app.log</span>") || strings.Count(shown, "é") > longName/2 {
+	if !strings.HasPrefix(shown, "/var/é&lt;") || !strings.HasSuffix(shown, "&lt;/app.log</span>") || strings.Count(shown, "é") > maxNameLength/2 {
 		t.Errorf("shown is %s", shown)
 	}
 	row.Name = "/app\u202egol.log"
@@ -56,7 +56,7 @@ func TestLongNamesKeepTheirEnd(t *testing.T) {
 	}
 }
 
-func TestWhatIsLostIsAddedUp(t *testing.T) {
+func TestLossesAreSummed(t *testing.T) {
 	endpoint := status.Endpoint{Component: "loki.write.a", Unit: status.Lines, Dropped: map[string]int64{"line_too_long": 2, "none": 0}}
 	f := report.Fleet{Nodes: []report.Node{{Name: "m", Queues: []status.Endpoint{endpoint}}, {Name: "n", Queues: []status.Endpoint{endpoint}}}}
 	read := []report.LogLoss{
@@ -68,10 +68,10 @@ func TestWhatIsLostIsAddedUp(t *testing.T) {
 		{"loki.source.file.f", read[1].Text(), "bytes", 5, []string{"n"}, false},
 		{"loki.relabel.r", "dropped by relabeling rules", "lines", 9, []string{"m"}, true},
 	}
-	if diff := cmp.Diff(want, lossesOf(f, read, report.LogQuery{})); diff != "" {
+	if diff := cmp.Diff(want, sumLosses(f, read, report.LogQuery{})); diff != "" {
 		t.Error(diff)
 	}
-	if got := lossesOf(f, nil, report.LogQuery{Node: "n"}); len(got) != 1 || got[0].Count != 2 {
+	if got := sumLosses(f, nil, report.LogQuery{Node: "n"}); len(got) != 1 || got[0].Count != 2 {
 		t.Errorf("of one node: %+v", got)
 	}
 }

@@ -23,12 +23,12 @@ type manualPage struct {
 	Body  template.HTML
 }
 
-// manual is the model of the pages below /docs/.
-func (u *UI) manual(r *http.Request) (any, error) {
+// manualModel is the model of the pages below /docs/.
+func (u *UI) manualModel(r *http.Request) (any, error) {
 	name := r.PathValue("page")
 	source, ok := readManual(name)
 	if !ok {
-		return nil, refuse(http.StatusNotFound, "The manual has no page %q.", name)
+		return nil, pageErrorf(http.StatusNotFound, "The manual has no page %q.", name)
 	}
 	body, err := renderManual(path.Dir(name), []byte(source))
 	return manualPage{Title: findTitle(source), Body: body}, err
@@ -58,7 +58,7 @@ func findTitle(source string) string {
 }
 
 // renderManual returns a page of a folder as HTML. Links to other files of the repository become text.
-func renderManual(folder string, source []byte) (template.HTML, error) {
+func renderManual(dir string, source []byte) (template.HTML, error) {
 	markdown := goldmark.New(goldmark.WithExtensions(extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))))
 	root := markdown.Parser().Parse(text.NewReader(source))
 	var unreachable []ast.Node
@@ -71,7 +71,7 @@ func renderManual(folder string, source []byte) (template.HTML, error) {
 				unreachable = append(unreachable, n)
 			}
 		case *ast.Link:
-			if isEntering && !isReachable(folder, string(n.Destination)) {
+			if isEntering && !isReachable(dir, string(n.Destination)) {
 				unreachable = append(unreachable, n)
 			}
 		}
@@ -89,12 +89,12 @@ func renderManual(folder string, source []byte) (template.HTML, error) {
 	return template.HTML(scrolling.Replace(out.String())), err
 }
 
-func isReachable(folder, link string) bool {
+func isReachable(dir, link string) bool {
 	u, err := url.Parse(link)
 	if err != nil {
 		return false
 	}
-	_, exists := docs.ReadPage(path.Join(folder, u.Path))
+	_, exists := docs.ReadPage(path.Join(dir, u.Path))
 	return exists || u.IsAbs() || u.Path == "" || u.Path == "reference/"
 }
 

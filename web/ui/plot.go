@@ -16,22 +16,22 @@ type plot struct {
 	Title  string
 	Unit   string // how values are printed: "", bytes, seconds or rate
 	Times  []time.Time
-	Curves []curve
+	Curves []plotSeries
 }
 
-// A curve is the values of one figure at the times of its plot.
-type curve struct {
-	Name   string  `json:"name"`
-	Values figures `json:"values"`
-	Tone   string  `json:"tone"` // one of those of badges, or "": a neutral one
-	Points bool    `json:"points,omitempty"`
+// A plotSeries is the values of one figure at the times of its plot.
+type plotSeries struct {
+	Name   string     `json:"name"`
+	Values plotValues `json:"values"`
+	Tone   string     `json:"tone"` // one of those of badges, or "": a neutral one
+	Points bool       `json:"points,omitempty"`
 }
 
-// figures are the values of a curve, which has a gap where one is NaN.
-type figures []float64
+// plotValues are the values of a curve, which has a gap where one is NaN.
+type plotValues []float64
 
 // MarshalJSON returns the values, null for a gap.
-func (f figures) MarshalJSON() ([]byte, error) {
+func (f plotValues) MarshalJSON() ([]byte, error) {
 	values := make([]*float64, len(f))
 	for i := range f {
 		if !math.IsNaN(f[i]) {
@@ -48,10 +48,10 @@ func (p plot) JSON() (string, error) {
 		times[i] = float64(t.UnixMilli()) / 1000
 	}
 	text, err := json.Marshal(struct {
-		Title  string    `json:"title"`
-		Unit   string    `json:"unit"`
-		Times  []float64 `json:"times"`
-		Curves []curve   `json:"curves"`
+		Title  string       `json:"title"`
+		Unit   string       `json:"unit"`
+		Times  []float64    `json:"times"`
+		Curves []plotSeries `json:"curves"`
 	}{p.Title, p.Unit, times, p.Curves})
 	return string(text), err
 }
@@ -61,14 +61,14 @@ func (p plot) Summary() string {
 	text := p.Title
 	for _, c := range p.Curves {
 		if n := len(c.Values); n > 0 && !math.IsNaN(c.Values[n-1]) {
-			text += fmt.Sprintf("; %s now %s", c.Name, p.format(c.Values[n-1]))
+			text += fmt.Sprintf("; %s now %s", c.Name, p.formatValue(c.Values[n-1]))
 		}
 	}
 	return text
 }
 
-// format returns a value in the plot's unit.
-func (p plot) format(v float64) string {
+// formatValue returns a value in the plot's unit.
+func (p plot) formatValue(v float64) string {
 	switch p.Unit {
 	case "bytes":
 		return human.Bytes(int64(v))

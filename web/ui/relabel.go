@@ -21,34 +21,34 @@ import (
 // relabelPage tries rules on labels, and shows what becomes of a series on its
 // way to the receivers.
 type relabelPage struct {
-	Labels, Rules           string // as typed
-	LabelsFault, RulesFault string // why they are not understood
-	Tried                   *way   // nil: there are no rules, or no labels
+	Labels, Rules           string        // as typed
+	LabelsFault, RulesFault string        // why they are not understood
+	Tried                   *relabelTrace // nil: there are no rules, or no labels
 	After                   []labelPair
 
 	Input string // for stages and statements
 	Steps string // that they take with Input
 
-	Starts   []option // components that series come from
-	Start    string   // the one chosen
-	Arrivals []arrival
+	Starts   []selectOption // components that series come from
+	Start    string         // the one chosen
+	Arrivals []seriesDestination
 }
 
-// An arrival is where a series ends, and how it came there.
-type arrival struct {
+// A seriesDestination is where a series ends, and how it came there.
+type seriesDestination struct {
 	Component string
-	URL       string // of the endpoint; "": the component has none
-	Ways      []way  // through the rules before, component by component
-	Dropped   bool   // by the last way
+	URL       string         // of the endpoint; "": the component has none
+	Ways      []relabelTrace // through the rules before, component by component
+	Dropped   bool           // by the last way
 	Labels    []labelPair
 }
 
-// relabel is the model of the page to try rules. Its rules are those that were
+// relabelModel is the model of the page to try rules. Its rules are those that were
 // typed or, to begin with, those of the component "of".
-func (u *UI) relabel(r *http.Request) (any, error) {
-	l, all := linkOf(r), u.cfg.Pipeline.Components()
-	typed := func(name string) string { return strings.ReplaceAll(l.Get(name), "\r\n", "\n") }
-	p := relabelPage{Labels: typed("labels"), Rules: typed("rules"), Input: typed("input"), Start: l.Get("from")}
+func (u *UI) relabelModel(r *http.Request) (any, error) {
+	l, all := newPageURL(r), u.cfg.Pipeline.Components()
+	param := func(name string) string { return strings.ReplaceAll(l.Get(name), "\r\n", "\n") }
+	p := relabelPage{Labels: param("labels"), Rules: param("rules"), Input: param("input"), Start: l.Get("from")}
 	for _, c := range all {
 		if c.ID == l.Get("of") && p.Rules == "" {
 			p.Rules = rules.Text(rules.Of(c.Arguments, "rule"))
@@ -60,7 +60,7 @@ func (u *UI) relabel(r *http.Request) (any, error) {
 	}
 	if snippet.FindKind(p.Rules) != "" && u.cfg.TrySnippet != nil {
 		p.trySnippet(r.Context(), u.cfg)
-		p.follow(ls, all)
+		p.traceSeries(ls, all)
 		return p, nil
 	}
 	list, err := rules.Parse(p.Rules)
@@ -69,10 +69,10 @@ func (u *UI) relabel(r *http.Request) (any, error) {
 	}
 	if !ls.IsEmpty() && len(list) > 0 {
 		steps, after := rules.Apply(ls, list, model.UTF8Validation)
-		w := newWay(status.Relabelling{Before: ls, Steps: steps})
-		p.Tried, p.After = &w, pairs(status.HideLabels(after))
+		trace := newRelabelTrace(status.Relabelling{Before: ls, Steps: steps})
+		p.Tried, p.After = &trace, labelPairs(status.HideLabels(after))
 	}
-	p.follow(ls, all)
+	p.traceSeries(ls, all)
 	return p, nil
 }
 
@@ -87,75 +87,75 @@ func (p *relabelPage) trySnippet(ctx context.Context, cfg Config) {
 	}
 }
 
-// follow fills in where series may come from, and where one with these labels
+// traceSeries fills in where series may come from, and where one with these labels
 // goes.
-func (p *relabelPage) follow(ls telemetry.Labels, all []pipeline.ComponentState) {
-	p.Starts = []option{{"", "choose", p.Start == ""}}
-	t := traveller{all: map[string]pipeline.ComponentState{}, by: exporters(all)}
+func (p *relabelPage) traceSeries(ls telemetry.Labels, all []pipeline.ComponentState) {
+	p.Starts = []selectOption{{"", "choose", p.Start == ""}}
+	t := seriesTracer{all: map[string]pipeline.ComponentState{}, exports: indexExports(all)}
 	for _, c := range all {
 		t.all[c.ID] = c
 		if c.Data == live.Metrics && rules.Field(c.Arguments, "forward_to").IsValid() {
-			p.Starts = append(p.Starts, option{c.ID, c.ID, c.ID == p.Start})
+			p.Starts = append(p.Starts, selectOption{c.ID, c.ID, c.ID == p.Start})
 		}
 	}
 	if start, ok := t.all[p.Start]; ok && !ls.IsEmpty() {
-		t.leave(start, ls, nil)
+		t.forwardFrom(start, ls, nil)
 	}
-	p.Arrivals = t.arrivals
+	p.Arrivals = t.destinations
 }
 
-// A traveller follows a series from component to component.
-type traveller struct {
-	all      map[string]pipeline.ComponentState // by ID
-	by       map[any][]exporter
-	arrivals []arrival
+// A seriesTracer follows a series from component to component.
+type seriesTracer struct {
+	all          map[string]pipeline.ComponentState // by ID
+	exports      map[any][]capsuleExport
+	destinations []seriesDestination
 }
 
 // Bounds of a journey.
 const (
-	maxStations = 32
-	maxArrivals = 100
+	maxHops         = 32
+	maxDestinations = 100
 )
 
-// leave follows a series from c to all that c sends to.
-func (t *traveller) leave(c pipeline.ComponentState, ls telemetry.Labels, ways []way) {
+// forwardFrom follows a series from c to all that c sends to.
+func (t *seriesTracer) forwardFrom(c pipeline.ComponentState, ls telemetry.Labels, traces []relabelTrace) {
 	for _, receiver := range capsulesIn(c.Arguments)["forward_to"] {
 		var next *pipeline.ComponentState
-		for _, e := range t.by[receiver] {
+		for _, e := range t.exports[receiver] {
 			// A module exports what a component in it does.
 			if at := t.all[e.id]; len(at.ModuleIDs) == 0 {
 				next = &at
 			}
 		}
-		if next != nil && len(ways) < maxStations && len(t.arrivals) < maxArrivals {
-			t.arrive(*next, ls, slices.Clip(ways))
+		if next != nil && len(traces) < maxHops && len(t.destinations) < maxDestinations {
+			t.visitComponent(*next, ls, slices.Clip(traces))
 		}
 	}
 }
 
-// arrive applies what c does to a series, and follows it on.
-func (t *traveller) arrive(c pipeline.ComponentState, ls telemetry.Labels, ways []way) {
+// visitComponent applies what c does to a series, and follows it on.
+func (t *seriesTracer) visitComponent(c pipeline.ComponentState, ls telemetry.Labels, traces []relabelTrace) {
 	switch c.Name {
 	case "prometheus.relabel":
-		w, after := through(c.ID, ls, rules.Of(c.Arguments, "rule"))
-		if w.Dropped {
-			t.end(arrival{Component: c.ID, Ways: append(ways, w), Dropped: true}, after)
+		trace, after := traceRules(c.ID, ls, rules.Of(c.Arguments, "rule"))
+		if trace.Dropped {
+			t.addDestination(seriesDestination{Component: c.ID, Ways: append(traces, trace), Dropped: true}, after)
 			return
 		}
-		t.leave(c, after, append(ways, w))
+		t.forwardFrom(c, after, append(traces, trace))
 	case "prometheus.remote_write":
-		t.write(c, ls, ways)
+		t.visitRemoteWrite(c, ls, traces)
 	default:
-		t.end(arrival{Component: c.ID, Ways: ways}, ls)
+		t.addDestination(seriesDestination{Component: c.ID, Ways: traces}, ls)
 	}
 }
 
-// write ends at each endpoint of c.
-func (t *traveller) write(c pipeline.ComponentState, ls telemetry.Labels, ways []way) {
+// visitRemoteWrite ends at each endpoint of c.
+func (t *seriesTracer) visitRemoteWrite(c pipeline.ComponentState, ls telemetry.Labels, traces []relabelTrace) {
 	if external := rules.Field(c.Arguments, "external_labels"); external.Kind() == reflect.Map && external.Len() > 0 {
 		before := ls
 		ls = withExternal(ls, external)
-		ways = append(ways, newWay(status.Relabelling{
+		traces = append(traces, newRelabelTrace(status.Relabelling{
 			Component: c.ID, Before: status.HideLabels(before),
 			Steps: []status.Rule{{Rule: "external_labels", Labels: status.HideLabels(ls), Kept: true}},
 		}))
@@ -166,16 +166,16 @@ func (t *traveller) write(c pipeline.ComponentState, ls telemetry.Labels, ways [
 	}
 	for i := range endpoints.Len() {
 		e := endpoints.Index(i).Interface()
-		a := arrival{Component: c.ID, Ways: slices.Clip(ways)}
+		a := seriesDestination{Component: c.ID, Ways: slices.Clip(traces)}
 		if url := rules.Field(e, "url"); url.Kind() == reflect.String {
 			a.URL = status.HidePasswords(url.String())
 		}
 		after := ls
 		if list := rules.Of(e, "write_relabel_config"); len(list) > 0 {
-			w, left := through(c.ID, ls, list)
-			a.Ways, a.Dropped, after = append(a.Ways, w), w.Dropped, left
+			trace, left := traceRules(c.ID, ls, list)
+			a.Ways, a.Dropped, after = append(a.Ways, trace), trace.Dropped, left
 		}
-		t.end(a, after)
+		t.addDestination(a, after)
 	}
 }
 
@@ -190,14 +190,14 @@ func withExternal(ls telemetry.Labels, external reflect.Value) telemetry.Labels 
 	return b.Labels()
 }
 
-// through returns the way of a series through the rules of a component.
-func through(id string, ls telemetry.Labels, list []*rules.Rule) (way, telemetry.Labels) {
+// traceRules returns the way of a series through the rules of a component.
+func traceRules(id string, ls telemetry.Labels, list []*rules.Rule) (relabelTrace, telemetry.Labels) {
 	steps, after := rules.Apply(ls, list, model.LegacyValidation)
-	return newWay(status.Relabelling{Component: id, Before: status.HideLabels(ls), Steps: steps}), after
+	return newRelabelTrace(status.Relabelling{Component: id, Before: status.HideLabels(ls), Steps: steps}), after
 }
 
-// end notes an arrival with the labels that a series has there.
-func (t *traveller) end(a arrival, ls telemetry.Labels) {
-	a.Labels = pairs(status.HideLabels(ls))
-	t.arrivals = append(t.arrivals, a)
+// addDestination notes an arrival with the labels that a series has there.
+func (t *seriesTracer) addDestination(a seriesDestination, ls telemetry.Labels) {
+	a.Labels = labelPairs(status.HideLabels(ls))
+	t.destinations = append(t.destinations, a)
 }

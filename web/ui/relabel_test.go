@@ -13,15 +13,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A drain is a sink of a series' way: all that counts is which one it is.
-type drain struct {
+// A namedSink is a sink of a series' way: all that counts is which one it is.
+type namedSink struct {
 	telemetry.Sink
 	name string
 }
 
-// wayPipeline returns a scrape that sends to a relabelling component in a module, and
+// relabelPipeline returns a scrape that sends to a relabelling component in a module, and
 // to a remote write with two endpoints.
-func wayPipeline() []pipeline.ComponentState {
+func relabelPipeline() []pipeline.ComponentState {
 	type (
 		sends struct {
 			ForwardTo []args.Receiver `alloy:"forward_to,attr"`
@@ -39,7 +39,7 @@ func wayPipeline() []pipeline.ComponentState {
 			Receiver args.Receiver `alloy:"receiver,attr"`
 		}
 	)
-	relabel, store, echo := args.Receiver{Sink: &drain{name: "relabel"}}, args.Receiver{Sink: &drain{name: "store"}}, args.Receiver{Sink: &drain{name: "echo"}}
+	relabel, store, echo := args.Receiver{Sink: &namedSink{name: "relabel"}}, args.Receiver{Sink: &namedSink{name: "store"}}, args.Receiver{Sink: &namedSink{name: "echo"}}
 	rule := func(action, source, regex, target, replacement string) *args.Rule {
 		r := new(args.Rule)
 		r.SetToDefault()
@@ -64,7 +64,7 @@ func TestSeriesAreFollowedToTheirReceivers(t *testing.T) {
 	f := func(labels telemetry.Labels, want ...string) {
 		t.Helper()
 		p := relabelPage{Start: "prometheus.scrape.a"}
-		p.follow(labels, wayPipeline())
+		p.traceSeries(labels, relabelPipeline())
 		var got []string
 		for _, a := range p.Arrivals {
 			text := a.Component + " " + a.URL + ":"
@@ -95,12 +95,12 @@ func TestSeriesAreFollowedToTheirReceivers(t *testing.T) {
 }
 
 // A loop of components ends.
-func TestSeriesThatGoRoundAreNotFollowedForEver(t *testing.T) {
-	all := wayPipeline()
+func TestTracingTerminatesOnCycles(t *testing.T) {
+	all := relabelPipeline()
 	all[2].Arguments = all[0].Arguments // which sends to itself, and to the echo
 	p := relabelPage{Start: "prometheus.scrape.a"}
-	p.follow(labelsOf("a", "b"), all)
-	if n := len(p.Arrivals); n == 0 || n > maxArrivals {
+	p.traceSeries(labelsOf("a", "b"), all)
+	if n := len(p.Arrivals); n == 0 || n > maxDestinations {
 		t.Errorf("%d arrivals", n)
 	}
 }
@@ -110,7 +110,7 @@ func TestRulesAreTriedOnThePage(t *testing.T) {
 	u := partsUI(t, "/x")
 	f := func(labels, rules string, want ...string) {
 		t.Helper()
-		page := ask(u, "/x/relabel?"+url.Values{"labels": {labels}, "rules": {rules}}.Encode()).Body.String()
+		page := getPage(u, "/x/relabel?"+url.Values{"labels": {labels}, "rules": {rules}}.Encode()).Body.String()
 		for _, text := range want {
 			if !strings.Contains(page, text) {
 				t.Errorf("%s with %s: the page does not say %s:\n%s", labels, rules, text, page)
@@ -130,7 +130,7 @@ func BenchmarkPages(b *testing.B) {
 	for _, n := range []int{100, 1000, 10_000} {
 		var all []pipeline.ComponentState
 		for i := range n {
-			c := state(fmt.Sprintf("c%d", i), "c0", fmt.Sprintf("c%d", i/2))
+			c := newComponentState(fmt.Sprintf("c%d", i), "c0", fmt.Sprintf("c%d", i/2))
 			c.ReferencedBy = []string{"c1"}
 			if i%3 == 0 {
 				c.Data, c.ModuleIDs = "", []string{c.ID}
@@ -151,7 +151,7 @@ func BenchmarkPages(b *testing.B) {
 				}
 			})
 		}
-		run("component", func() { showComponent(all[0], all); namesOf(all[0], exporters(all)) })
+		run("component", func() { newComponentPage(all[0], all); argumentCapsules(all[0], indexExports(all)) })
 		run("graph", func() { drawGraph("", all, listTotals(all, nil)) })
 	}
 }

@@ -20,7 +20,7 @@ type remoteWritePage struct {
 	Path      string // of the page
 	Node      string // whose endpoints are shown
 	Self      string
-	Nodes     []option
+	Nodes     []selectOption
 	Rows      []endpointRow // of the fleet, what is wrong first
 	More      int           // rows that are left out
 	All       string        // URL of the page with all rows
@@ -31,14 +31,14 @@ type remoteWritePage struct {
 	Silent    []report.Silent
 }
 
-// remoteWrite is the model of the page about endpoints.
-func (u *UI) remoteWrite(r *http.Request) (any, error) {
+// remoteWriteModel is the model of the page about endpoints.
+func (u *UI) remoteWriteModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
-	l, f := linkOf(r), u.cfg.Fleet.Fleet(r.Context())
-	past, err := u.cfg.Fleet.Histories(r.Context(), cmp.Or(l.Get("node"), f.Asked))
-	page := listEndpoints(l, f, past, func(e status.Endpoint) bool { return e.Unit != status.Lines })
+	l, f := newPageURL(r), u.cfg.Fleet.Fleet(r.Context())
+	histories, err := u.cfg.Fleet.Histories(r.Context(), cmp.Or(l.Get("node"), f.Asked))
+	page := listEndpoints(l, f, histories, func(e status.Endpoint) bool { return e.Unit != status.Lines })
 	page.Path = "/remote-write"
 	page.Logs = slices.ContainsFunc(f.Nodes, func(n report.Node) bool {
 		return slices.ContainsFunc(n.Queues, func(e status.Endpoint) bool { return e.Unit == status.Lines })
@@ -51,19 +51,19 @@ func (u *UI) remoteWrite(r *http.Request) (any, error) {
 
 // listEndpoints returns the endpoints that a page shows, as l asks for, with the past of
 // the node's.
-func listEndpoints(l link, f report.Fleet, past []report.History, shows func(status.Endpoint) bool) remoteWritePage {
+func listEndpoints(l pageURL, f report.Fleet, histories []report.History, shows func(status.Endpoint) bool) remoteWritePage {
 	page := remoteWritePage{Node: cmp.Or(l.Get("node"), f.Asked), Self: f.Asked, Silent: f.Silent}
 	page.Backlogs = newBacklogList(l, filterBacklogs(f.Backlogs, shows))
-	hours := make(map[[2]string][]status.Point, len(past)) // by component and endpoint
-	for _, h := range past {
-		hours[[2]string{h.Component, h.Endpoint}] = h.Points
+	points := make(map[[2]string][]status.Point, len(histories)) // by component and endpoint
+	for _, h := range histories {
+		points[[2]string{h.Component, h.Endpoint}] = h.Points
 	}
 	for _, n := range f.Nodes {
 		text := n.Name
 		if n.Name == f.Asked {
 			text += " (this node)"
 		}
-		page.Nodes = append(page.Nodes, option{n.Name, text, n.Name == page.Node})
+		page.Nodes = append(page.Nodes, selectOption{n.Name, text, n.Name == page.Node})
 		for _, e := range n.Queues {
 			if shows(e) {
 				page.Rows = append(page.Rows, newEndpointRow(n.Name, e, f.At))
@@ -71,20 +71,20 @@ func listEndpoints(l link, f report.Fleet, past []report.History, shows func(sta
 		}
 	}
 	slices.SortStableFunc(page.Rows, func(a, b endpointRow) int {
-		return cmp.Compare(slices.Index(tones[:], a.Tone), slices.Index(tones[:], b.Tone))
+		return cmp.Compare(slices.Index(toneOrder[:], a.Tone), slices.Index(toneOrder[:], b.Tone))
 	})
-	most := endpointRows
+	limit := endpointRows
 	if l.Get("all") != "" {
-		most = len(page.Rows)
+		limit = len(page.Rows)
 	}
 	for _, row := range page.Rows {
-		if row.Node == page.Node && len(page.Endpoints) < most {
-			page.Endpoints = append(page.Endpoints, newEndpointView(row, hours[[2]string{row.Component, row.Name}]))
+		if row.Node == page.Node && len(page.Endpoints) < limit {
+			page.Endpoints = append(page.Endpoints, newEndpointView(row, points[[2]string{row.Component, row.Name}]))
 		}
 	}
-	if len(page.Rows) > most {
-		page.More, page.All = len(page.Rows)-most, l.With("all", "yes")
-		page.Rows = page.Rows[:most]
+	if len(page.Rows) > limit {
+		page.More, page.All = len(page.Rows)-limit, l.With("all", "yes")
+		page.Rows = page.Rows[:limit]
 	}
 	return page
 }
@@ -92,8 +92,8 @@ func listEndpoints(l link, f report.Fleet, past []report.History, shows func(sta
 // endpointRows is how many endpoints are listed if all are not asked for.
 const endpointRows = 12
 
-// tones are those of states, with what needs attention first.
-var tones = [...]string{"bad", "busy", "dim", "good"}
+// toneOrder are those of states, with what needs attention first.
+var toneOrder = [...]string{"bad", "busy", "dim", "good"}
 
 // An endpointRow is an endpoint of a node, in a list.
 type endpointRow struct {
@@ -108,8 +108,8 @@ type endpointRow struct {
 func (e endpointRow) ID() string { return "endpoint-" + e.Node + "-" + e.Component + "-" + e.Name }
 
 const (
-	lagNotable = 30 * time.Second // an endpoint so far behind is on its way to being late
-	lagAlarm   = time.Minute
+	lagWarning  = 30 * time.Second // an endpoint so far behind is on its way to being late
+	lagCritical = time.Minute
 )
 
 // newEndpointRow returns the row of an endpoint.
@@ -125,7 +125,7 @@ func newEndpointRow(node string, e status.Endpoint, now time.Time) endpointRow {
 
 // endpointState says how an endpoint is doing: delivering, behind by 3 min since
 // 14:02:10 CET, rejected.
-func endpointState(e status.Endpoint, now time.Time) (tone, words string) {
+func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 	behind := ""
 	if e.Lag > 0 {
 		behind = "behind by " + human.Span(e.Lag)
@@ -142,17 +142,17 @@ func endpointState(e status.Endpoint, now time.Time) (tone, words string) {
 		return "busy", "waits for " + b.Peer + ", whose older " + e.Units() + " must arrive first" + formatError("; last error: ", e)
 	case b.State == report.BacklogRejected:
 		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e) + ", and only those are " + behind + ", in a side queue"
-	case e.Err != "" && e.Lag >= lagNotable:
+	case e.Err != "" && e.Lag >= lagWarning:
 		return "bad", behind + ": " + e.Err
 	case e.Err != "":
 		return "busy", "trying again: " + e.Err
-	case e.Apart > 0 && e.Lag < lagNotable:
+	case e.Apart > 0 && e.Lag < lagWarning:
 		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e)
 	case e.Apart > 0:
 		return "bad", behind + ", with rejected " + report.NameRejected(e) + " in a side queue"
-	case e.Lag >= lagAlarm:
+	case e.Lag >= lagCritical:
 		return "bad", behind
-	case e.Lag >= lagNotable:
+	case e.Lag >= lagWarning:
 		return "busy", behind
 	case e.Sent == 0 && e.Backlog == 0:
 		return "dim", "nothing to send yet"
@@ -174,26 +174,26 @@ type endpointView struct {
 	endpointRow
 	Rate    float64 // samples a second, lately
 	Plots   []plot
-	Reasons []reason // why samples were dropped
+	Reasons []dropCount // why samples were dropped
 }
 
-// A reason is why samples were dropped, and how many.
-type reason struct {
+// A dropCount is why samples were dropped, and how many.
+type dropCount struct {
 	Text  string
 	Count int64
 }
 
 // newEndpointView returns an endpoint with its last hour, if that is known.
-func newEndpointView(row endpointRow, hour []status.Point) endpointView {
+func newEndpointView(row endpointRow, history []status.Point) endpointView {
 	row.Node = "" // its ID is another one than in the list
 	v := endpointView{endpointRow: row}
-	for _, why := range slices.Sorted(maps.Keys(row.Dropped)) {
-		if n := row.Dropped[why]; n > 0 {
-			v.Reasons = append(v.Reasons, reason{row.DropReason(why), n})
+	for _, reason := range slices.Sorted(maps.Keys(row.Dropped)) {
+		if n := row.Dropped[reason]; n > 0 {
+			v.Reasons = append(v.Reasons, dropCount{row.DropReason(reason), n})
 		}
 	}
-	if len(hour) > 0 {
-		v.Plots, v.Rate = endpointPlots(v.ID(), v.Units(), hour), lately(hour)
+	if len(history) > 0 {
+		v.Plots, v.Rate = endpointPlots(v.ID(), v.Units(), history), recentRate(history)
 	}
 	return v
 }
@@ -208,12 +208,12 @@ func (e endpointView) ApartWords() string {
 		human.Count(e.Apart), units, wait)
 }
 
-// latelySpan holds at least two scrapes, if they are not rarer than usual.
-const latelySpan = 3 * time.Minute
+// recentRateWindow holds at least two scrapes, if they are not rarer than usual.
+const recentRateWindow = 3 * time.Minute
 
-// lately returns how many samples a second were sent in the last minutes.
-func lately(points []status.Point) float64 {
-	points = points[max(0, len(points)-int(latelySpan/status.PointEvery)):]
+// recentRate returns how many samples a second were sent in the last minutes.
+func recentRate(points []status.Point) float64 {
+	points = points[max(0, len(points)-int(recentRateWindow/status.PointEvery)):]
 	if len(points) == 0 {
 		return 0
 	}
@@ -241,7 +241,7 @@ func endpointPlots(id, units string, points []status.Point) []plot {
 		}
 		return plot{
 			ID: id + "-" + name, Title: title, Unit: unit, Times: times,
-			Curves: []curve{{Name: strings.ToLower(title), Values: values, Tone: tone}},
+			Curves: []plotSeries{{Name: strings.ToLower(title), Values: values, Tone: tone}},
 		}
 	}
 	// Counts are of the time between two points; people think in seconds.

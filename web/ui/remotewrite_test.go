@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-func TestAnEndpointSaysHowItIsDoing(t *testing.T) {
+func TestEndpointStateIsDescribed(t *testing.T) {
 	now := time.Date(2026, 11, 22, 14, 5, 10, 0, time.UTC)
 	f := func(e status.Endpoint, tone, words string) {
 		t.Helper()
@@ -38,7 +38,7 @@ func TestAnEndpointSaysHowItIsDoing(t *testing.T) {
 		"bad", "Receiver rejects samples since 14:02:10 UTC; they are discarded: HTTP 400")
 }
 
-func TestWhatIsWrongIsFirstAmongEndpoints(t *testing.T) {
+func TestFailingEndpointsAreListedFirst(t *testing.T) {
 	var f report.Fleet
 	for i := range 100 {
 		e := status.Endpoint{Name: "e", Sent: 1}
@@ -47,30 +47,30 @@ func TestWhatIsWrongIsFirstAmongEndpoints(t *testing.T) {
 		}
 		f.Nodes = append(f.Nodes, report.Node{Name: fmt.Sprintf("n%02d", i), Queues: []status.Endpoint{e}})
 	}
-	page := listEndpoints(linkOf(httptest.NewRequest("GET", "/remote-write?node=n03", nil)), f, nil, anything)
+	page := listEndpoints(newPageURL(httptest.NewRequest("GET", "/remote-write?node=n03", nil)), f, nil, anyEndpoint)
 	if len(page.Rows) != endpointRows || page.More != 100-endpointRows || page.Rows[0].Node != "n70" || page.Rows[1].Node != "n00" {
 		t.Errorf("%d rows, %d more, the first of %s", len(page.Rows), page.More, page.Rows[0].Node)
 	}
 	if len(page.Endpoints) != 1 || page.Node != "n03" {
 		t.Errorf("%d endpoints of %s", len(page.Endpoints), page.Node)
 	}
-	page = listEndpoints(linkOf(httptest.NewRequest("GET", page.All, nil)), f, nil, anything)
+	page = listEndpoints(newPageURL(httptest.NewRequest("GET", page.All, nil)), f, nil, anyEndpoint)
 	if len(page.Rows) != 100 || page.More != 0 {
 		t.Errorf("%d of all rows", len(page.Rows))
 	}
 }
 
-func anything(status.Endpoint) bool { return true }
+func anyEndpoint(status.Endpoint) bool { return true }
 
-func TestTheRateIsThatOfTheLastMinutes(t *testing.T) {
+func TestRecentRateIgnoresOldPoints(t *testing.T) {
 	points := []status.Point{{Sent: 1e9}}
 	for i := range 12 { // a target that is scraped once a minute
 		points = append(points, status.Point{Sent: int64(600 * (1 - min(1, i%4)))})
 	}
-	if got := lately(points); got != 10 {
+	if got := recentRate(points); got != 10 {
 		t.Errorf("%g a second", got)
 	}
-	if lately(nil) != 0 {
+	if recentRate(nil) != 0 {
 		t.Error("nothing was sent")
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// problems returns what the strip at the top of each page says: all that is
+// listProblems returns what the strip at the top of each page says: all that is
 // wrong with the fleet, or with this node if nobody speaks for the fleet.
-func (u *UI) problems(ctx context.Context) []report.Problem {
+func (u *UI) listProblems(ctx context.Context) []report.Problem {
 	if u.cfg.Fleet != nil {
 		return u.cfg.Fleet.Problems(ctx)
 	}

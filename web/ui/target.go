@@ -21,39 +21,39 @@ type targetPage struct {
 	Scrapes []status.Scrape // the latest first
 	Failed  int             // of them
 	Came    []labelPair     // labels that it came with to the scrape
-	Series  []change        // labels of its series, against those that it came with
-	Ways    []way           // through the rules before
+	Series  []labelChange   // labels of its series, against those that it came with
+	Ways    []relabelTrace  // through the rules before
 
 	CanTry bool // other nodes can fetch it
 	Trials []report.Trial
 }
 
-// target is the model of a target's page.
-func (u *UI) target(r *http.Request) (any, error) {
+// targetModel is the model of a target's page.
+func (u *UI) targetModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
-	l := linkOf(r)
+	l := newPageURL(r)
 	key, err := strconv.ParseUint(l.Get("key"), 10, 64)
 	if err != nil || l.Get("component") == "" {
-		return nil, refuse(http.StatusBadRequest, "A target is named by its component and the number that is its key.")
+		return nil, pageErrorf(http.StatusBadRequest, "A target is named by its component and the number that is its key.")
 	}
 	d, err := u.cfg.Fleet.Detail(r.Context(), l.Get("component"), owner.Key(key))
 	if err != nil {
-		return nil, refuse(http.StatusNotFound, "%s.", sentence(err.Error()))
+		return nil, pageErrorf(http.StatusNotFound, "%s.", capitalise(err.Error()))
 	}
 	page := describeTarget(d, u.cfg.Fleet.Fleet(r.Context()))
 	trier, ok := u.cfg.Fleet.(Trier)
 	if page.CanTry = ok && !d.Own && len(d.Known) > 1; page.CanTry && l.Get("try") != "" {
 		if page.Trials, err = trier.Try(r.Context(), d.Component, d.Key); err != nil {
-			return nil, refuse(http.StatusNotFound, "%s.", sentence(err.Error()))
+			return nil, pageErrorf(http.StatusNotFound, "%s.", capitalise(err.Error()))
 		}
 	}
 	return page, nil
 }
 
-// sentence returns text with a capital at its beginning.
-func sentence(text string) string {
+// capitalise returns text with a capital at its beginning.
+func capitalise(text string) string {
 	if text == "" {
 		return text
 	}
@@ -66,8 +66,8 @@ func describeTarget(d report.Detail, f report.Fleet) targetPage {
 		targetRow: targetRow{Placement: d.Placement, Self: d.Owner == f.Asked, Nodes: len(f.Nodes)},
 		Asked:     f.Asked,
 		Scrapes:   slices.Clone(d.Scrapes),
-		Came:      pairs(d.Discovered),
-		Series:    compare(d.Discovered, d.Labels),
+		Came:      labelPairs(d.Discovered),
+		Series:    diffLabels(d.Discovered, d.Labels),
 		Plots:     scrapePlots(d.Scrapes),
 	}
 	slices.Reverse(page.Scrapes)
@@ -81,7 +81,7 @@ func describeTarget(d report.Detail, f report.Fleet) targetPage {
 		}
 	}
 	for _, r := range d.Relabellings {
-		page.Ways = append(page.Ways, newWay(r))
+		page.Ways = append(page.Ways, newRelabelTrace(r))
 	}
 	return page
 }
@@ -92,10 +92,10 @@ func scrapePlots(scrapes []status.Scrape) []plot {
 	if len(scrapes) == 0 {
 		return nil
 	}
-	took := plot{ID: "plot-duration", Title: "Duration", Unit: "seconds"}
-	brought := plot{ID: "plot-samples", Title: "Samples"}
+	durations := plot{ID: "plot-duration", Title: "Duration", Unit: "seconds"}
+	samples := plot{ID: "plot-samples", Title: "Samples"}
 	var times []time.Time
-	var fine, failed, exposed, kept []float64
+	var succeeded, failed, exposed, kept []float64
 	anyFailed := false
 	for _, s := range scrapes {
 		times = append(times, s.At)
@@ -103,17 +103,17 @@ func scrapePlots(scrapes []status.Scrape) []plot {
 		if s.Err != "" { // NaN is a gap: a scrape is in one of the curves
 			good, bad, anyFailed = bad, good, true
 		}
-		fine, failed = append(fine, good), append(failed, bad)
+		succeeded, failed = append(succeeded, good), append(failed, bad)
 		exposed, kept = append(exposed, float64(s.Samples)), append(kept, float64(s.Kept))
 	}
-	took.Times, brought.Times = times, times
-	took.Curves = []curve{{Name: "took", Values: fine, Points: true}}
+	durations.Times, samples.Times = times, times
+	durations.Curves = []plotSeries{{Name: "took", Values: succeeded, Points: true}}
 	if anyFailed {
-		took.Curves = append(took.Curves, curve{Name: "failed after", Values: failed, Tone: "bad", Points: true})
+		durations.Curves = append(durations.Curves, plotSeries{Name: "failed after", Values: failed, Tone: "bad", Points: true})
 	}
-	brought.Curves = []curve{{Name: "exposed", Values: exposed}}
+	samples.Curves = []plotSeries{{Name: "exposed", Values: exposed}}
 	if !slices.Equal(exposed, kept) {
-		brought.Curves = append(brought.Curves, curve{Name: "kept", Values: kept})
+		samples.Curves = append(samples.Curves, plotSeries{Name: "kept", Values: kept})
 	}
-	return []plot{took, brought}
+	return []plot{durations, samples}
 }

@@ -19,8 +19,8 @@ import (
 
 func labelsOf(pairs ...string) telemetry.Labels { return labels.FromStrings(pairs...) }
 
-func TestAWayNamesTheRuleThatDropped(t *testing.T) {
-	w := newWay(status.Relabelling{
+func TestTraceNamesDroppingRule(t *testing.T) {
+	trace := newRelabelTrace(status.Relabelling{
 		Before: labelsOf("__address__", "a:1", "x", "1"),
 		Steps: []status.Rule{
 			{Rule: "replace", Labels: labelsOf("__address__", "a:1", "x", "2"), Kept: true},
@@ -28,14 +28,14 @@ func TestAWayNamesTheRuleThatDropped(t *testing.T) {
 			{Rule: "drop"},
 		},
 	})
-	if !w.Dropped || w.By.Rule != "drop" || w.By.Number != 3 || w.Name() != "a:1" {
-		t.Errorf("%+v", w)
+	if !trace.Dropped || trace.By.Rule != "drop" || trace.By.Number != 3 || trace.Name() != "a:1" {
+		t.Errorf("%+v", trace)
 	}
-	if diff := cmp.Diff([]change{{"x", "changed", "1", "2"}}, w.Steps[0].Changes); diff != "" {
+	if diff := cmp.Diff([]labelChange{{"x", "changed", "1", "2"}}, trace.Steps[0].Changes); diff != "" {
 		t.Error(diff)
 	}
-	if w.Steps[1].Changes != nil {
-		t.Errorf("a rule that did nothing changed %v", w.Steps[1].Changes)
+	if trace.Steps[1].Changes != nil {
+		t.Errorf("a rule that did nothing changed %v", trace.Steps[1].Changes)
 	}
 }
 
@@ -52,12 +52,12 @@ func TestChangesLeadFromBeforeToAfter(t *testing.T) {
 			return m
 		}
 		before, after := some(), some()
-		got, told := map[string]string{}, map[string]bool{}
-		for _, c := range compare(labels.FromMap(before), labels.FromMap(after)) {
-			if told[c.Name] || c.Old != before[c.Name] {
+		got, seen := map[string]string{}, map[string]bool{}
+		for _, c := range diffLabels(labels.FromMap(before), labels.FromMap(after)) {
+			if seen[c.Name] || c.Old != before[c.Name] {
 				t.Fatalf("seed %d: %+v is wrong or told twice", seed, c)
 			}
-			told[c.Name] = true
+			seen[c.Name] = true
 			if c.Kind != "removed" {
 				got[c.Name] = c.New
 			}
@@ -68,7 +68,7 @@ func TestChangesLeadFromBeforeToAfter(t *testing.T) {
 	}
 }
 
-func TestFailedScrapesAreACurveOfTheirOwn(t *testing.T) {
+func TestFailedScrapesArePlottedSeparately(t *testing.T) {
 	plots := scrapePlots([]status.Scrape{{Duration: 1e9, Samples: 5, Kept: 5}, {Duration: 2e9, Err: "no"}})
 	text, err := plots[0].JSON()
 	want := `{"title":"Duration","unit":"seconds","times":[-62135596800,-62135596800],"curves":[` +
@@ -95,15 +95,15 @@ func (f *tryingFleet) Try(context.Context, string, owner.Key) ([]report.Trial, e
 }
 
 func TestTargetThatIsDownIsTriedOnRequestOnly(t *testing.T) {
-	u, stored := stored(t, "broken")
+	u, stored := loadFixture(t, "broken")
 	stored.One.Err, stored.One.Scrapes, stored.One.Known = "connection refused", nil, []string{"n1", "n2"}
 	fleet := &tryingFleet{storedFleet: stored}
 	u.cfg.Fleet = fleet
 	path := fmt.Sprintf("/target?component=%s&key=%d", stored.One.Component, stored.One.Key)
-	if _, page := get(t, u, path); !strings.Contains(page, "Try from another node") || fleet.tries > 0 {
+	if _, page := getMain(t, u, path); !strings.Contains(page, "Try from another node") || fleet.tries > 0 {
 		t.Errorf("%d tries: %s", fleet.tries, page)
 	}
-	_, page := get(t, u, path+"&try=1")
+	_, page := getMain(t, u, path+"&try=1")
 	for _, want := range []string{"n1 (owner)", "&lt;refused&gt;", "512 B"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q: %s", want, page)

@@ -17,11 +17,11 @@ const targetRows = 50
 
 // targetsPage is a part of the list of the fleet's targets.
 type targetsPage struct {
-	Link       link
+	Link       pageURL
 	Search     string
-	Components []option
-	Owners     []option
-	Healths    []option
+	Components []selectOption
+	Owners     []selectOption
+	Healths    []selectOption
 	Filtered   bool // some targets may be left out
 	Rows       []targetRow
 	Counts     []countLink // by health, of those that the other filters leave
@@ -31,7 +31,7 @@ type targetsPage struct {
 	Fault      string           // why the search was not understood
 	Unwell     []report.Problem // of components that find or scrape targets: some may be missing here
 	Droppers   []string         // components whose rules may drop targets
-	Dropped    droppedFound
+	Dropped    droppedMatches
 }
 
 // A countLink is how many targets have a health, and where they are listed.
@@ -40,13 +40,13 @@ type countLink struct {
 	Current         bool // the page shows just those
 }
 
-// targets is the model of the list of targets.
-func (u *UI) targets(r *http.Request) (any, error) {
+// targetsModel is the model of the list of targets.
+func (u *UI) targetsModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
-	l := linkOf(r)
-	l.usual = "health"
+	l := newPageURL(r)
+	l.defaultSort = "health"
 	q := targetsQuery(l)
 	found, err := u.cfg.Fleet.Targets(r.Context(), q)
 	if text := strings.TrimSpace(l.Get("q")); err == nil && found.Matched == 0 && q.Matchers == text && !strings.HasPrefix(text, "{") {
@@ -55,7 +55,7 @@ func (u *UI) targets(r *http.Request) (any, error) {
 		found, err = u.cfg.Fleet.Targets(r.Context(), q)
 	}
 	page := listTargets(l, u.cfg.Fleet.Fleet(r.Context()), found)
-	page.Droppers = u.relabellers()
+	page.Droppers = u.relabellerIDs()
 	page.Dropped = u.searchDropped(r.Context(), page.Search)
 	if err != nil {
 		page.Fault = err.Error()
@@ -64,16 +64,16 @@ func (u *UI) targets(r *http.Request) (any, error) {
 }
 
 // errNoFleet is what pages about the fleet say where nobody answers for it.
-var errNoFleet = refuse(http.StatusNotFound, "This node has no reports about a fleet.")
+var errNoFleet = pageErrorf(http.StatusNotFound, "This node has no reports about a fleet.")
 
 // targetsQuery returns the query that a link asks for. What is searched for is
 // a selector if it looks like one, and else a part of a URL or label.
-func targetsQuery(l link) report.Query {
+func targetsQuery(l pageURL) report.Query {
 	q := report.Query{
 		Component: l.Get("component"),
 		Owner:     l.Get("owner"),
 		Health:    l.Get("health"),
-		Sort:      cmp.Or(l.Get("sort"), l.usual),
+		Sort:      cmp.Or(l.Get("sort"), l.defaultSort),
 		Matchers:  l.Get("l"),
 		Offset:    l.Offset(),
 		Limit:     targetRows,
@@ -88,11 +88,11 @@ func targetsQuery(l link) report.Query {
 
 // listTargets returns the page that l asks for, with what was found for it and
 // with what f offers as filters.
-func listTargets(l link, f report.Fleet, found report.Page) targetsPage {
+func listTargets(l pageURL, f report.Fleet, found report.Page) targetsPage {
 	page := targetsPage{
 		Link:   l,
 		Search: cmp.Or(l.Get("q"), l.Get("l")),
-		Pager:  l.pager(targetRows, found.Matched, found.Total),
+		Pager:  l.newPager(targetRows, found.Matched, found.Total),
 		Silent: found.Silent,
 	}
 	// What was chosen stays on offer when it has gone.
@@ -104,21 +104,21 @@ func listTargets(l link, f report.Fleet, found report.Page) targetsPage {
 		}
 	}
 	for name, list := range map[string]*[]string{"component": &components, "owner": &owners} {
-		if chosen := l.Get(name); chosen != "" {
-			*list = append(*list, chosen)
+		if selected := l.Get(name); selected != "" {
+			*list = append(*list, selected)
 			page.Filtered = true
 		}
 	}
 	page.Filtered = page.Filtered || page.Search != "" || l.Get("health") != ""
-	page.Components = l.options("component", "any", components)
-	page.Owners = l.options("owner", "any", owners)
-	page.Healths = l.options("health", "any", []string{status.Up, status.Down, status.Unknown})
+	page.Components = l.selectOptions("component", "any", components)
+	page.Owners = l.selectOptions("owner", "any", owners)
+	page.Healths = l.selectOptions("health", "any", []string{status.Up, status.Down, status.Unknown})
 	page.Counts = countLinks(l, found.Counts)
 	if found.Total > 0 {
 		page.NoLabel = strings.Join(found.NoLabel, ", or the label ")
 	}
 	for _, p := range f.Problems {
-		if p.FindsTargets() && len(page.Unwell) < stripProblems {
+		if p.FindsTargets() && len(page.Unwell) < bannerProblems {
 			page.Unwell = append(page.Unwell, p)
 		}
 	}
@@ -129,7 +129,7 @@ func listTargets(l link, f report.Fleet, found report.Page) targetsPage {
 }
 
 // countLinks returns how many targets are up, down and not scraped yet.
-func countLinks(l link, c report.Counts) []countLink {
+func countLinks(l pageURL, c report.Counts) []countLink {
 	var list []countLink
 	for _, one := range []struct {
 		n                  int
@@ -179,7 +179,7 @@ func (t targetRow) Shared() string {
 	if len(t.Owners) < 2 {
 		return ""
 	}
-	return enumerate(t.Owners)
+	return joinNames(t.Owners)
 }
 
 // Scraped reports whether anything is known of a scrape.

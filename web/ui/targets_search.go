@@ -17,43 +17,43 @@ import (
 // shownDropped is how many dropped targets a search shows.
 const shownDropped = 10
 
-// droppedFound is the targets that a search finds among those that rules have
+// droppedMatches is the targets that a search finds among those that rules have
 // dropped.
-type droppedFound struct {
-	Rows  []way // the first ones
+type droppedMatches struct {
+	Rows  []relabelTrace // the first ones
 	Count int
 }
 
 // More is how many are not shown.
-func (f droppedFound) More() int { return f.Count - len(f.Rows) }
+func (f droppedMatches) More() int { return f.Count - len(f.Rows) }
 
-// dropSearch remembers the last search among dropped targets: all rules are
+// droppedSearchCache remembers the last search among dropped targets: all rules are
 // applied to all targets for it, and an open page asks again and again.
-type dropSearch struct {
+type droppedSearchCache struct {
 	mu    sync.Mutex
 	text  string
 	at    time.Time
 	took  time.Duration
-	found droppedFound
+	found droppedMatches
 }
 
 // searchDropped returns the dropped targets that text finds, a few seconds old.
-func (u *UI) searchDropped(ctx context.Context, text string) droppedFound {
+func (u *UI) searchDropped(ctx context.Context, text string) droppedMatches {
 	if text == "" {
-		return droppedFound{}
+		return droppedMatches{}
 	}
-	now, s := u.cfg.Now(), &u.drops
+	now, s := u.cfg.Now(), &u.droppedCache
 	s.mu.Lock()
 	if s.text == text && now.Sub(s.at) < max(5*time.Second, 20*s.took) {
 		defer s.mu.Unlock()
 		return s.found
 	}
 	s.mu.Unlock()
-	began := time.Now()
-	found := newDroppedFound(u.findDropped(context.WithoutCancel(ctx), text, shownDropped))
+	start := time.Now()
+	found := newDroppedMatches(u.findDropped(context.WithoutCancel(ctx), text, shownDropped))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.text, s.at, s.took, s.found = text, now, time.Since(began), found
+	s.text, s.at, s.took, s.found = text, now, time.Since(start), found
 	return found
 }
 
@@ -66,8 +66,8 @@ type dropFinder interface {
 // findDropped returns the first dropped targets that text finds on this node and on each peer, up to
 // a limit for each, and the number of all.
 func (u *UI) findDropped(ctx context.Context, text string, limit int) (found report.Dropped) {
-	wanted, count := selector.ParseSearch(text), 0
-	if wanted == nil {
+	matches, count := selector.ParseSearch(text), 0
+	if matches == nil {
 		return found
 	}
 	peers, hasPeers := u.cfg.Fleet.(dropFinder)
@@ -76,7 +76,7 @@ func (u *UI) findDropped(ctx context.Context, text string, limit int) (found rep
 	}
 	for _, relabeller := range pipeline.Powers[component.Relabeller](u.cfg.Pipeline) {
 		found.Targets = append(found.Targets, relabeller.Explain(func(before, after telemetry.Labels) bool {
-			if !after.IsEmpty() || !wanted(status.HideLabels(before)) || hasPeers && peers.IsReportedByPeer(before) {
+			if !after.IsEmpty() || !matches(status.HideLabels(before)) || hasPeers && peers.IsReportedByPeer(before) {
 				return false
 			}
 			count++
@@ -87,13 +87,13 @@ func (u *UI) findDropped(ctx context.Context, text string, limit int) (found rep
 	return found
 }
 
-// newDroppedFound returns the first targets by name.
-func newDroppedFound(dropped report.Dropped) droppedFound {
-	found := droppedFound{Count: dropped.Count}
+// newDroppedMatches returns the first targets by name.
+func newDroppedMatches(dropped report.Dropped) droppedMatches {
+	found := droppedMatches{Count: dropped.Count}
 	for _, r := range dropped.Targets {
-		found.Rows = append(found.Rows, newWay(r))
+		found.Rows = append(found.Rows, newRelabelTrace(r))
 	}
-	slices.SortStableFunc(found.Rows, func(a, b way) int { return natural(a.Name(), b.Name()) })
+	slices.SortStableFunc(found.Rows, func(a, b relabelTrace) int { return compareNatural(a.Name(), b.Name()) })
 	found.Rows = found.Rows[:min(len(found.Rows), shownDropped)]
 	return found
 }

@@ -16,15 +16,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-func TestALinkAsksForTargets(t *testing.T) {
+func TestURLParametersBecomeTargetQuery(t *testing.T) {
 	f := func(query string, want report.Query) {
 		t.Helper()
 		want.Limit = targetRows
-		u, fleet := stored(t, "broken")
-		if code, main := get(t, u, "/targets"+query); code != 200 {
+		u, fleet := loadFixture(t, "broken")
+		if code, main := getMain(t, u, "/targets"+query); code != 200 {
 			t.Errorf("%s: status %d: %s", query, code, main)
 		}
-		if diff := cmp.Diff(&want, fleet.asked); diff != "" {
+		if diff := cmp.Diff(&want, fleet.lastQuery); diff != "" {
 			t.Errorf("%s: %s", query, diff)
 		}
 	}
@@ -46,7 +46,7 @@ func TestSearchFindsDroppedTargets(t *testing.T) {
 	u.cfg.Fleet = fleet
 	f := func(search, heading string, more bool) {
 		t.Helper()
-		_, main := get(t, u, "/targets?q="+url.QueryEscape(search))
+		_, main := getMain(t, u, "/targets?q="+url.QueryEscape(search))
 		if heading == "" {
 			if strings.Contains(main, "dropped-found") {
 				t.Errorf("%q finds a dropped target", search)
@@ -67,16 +67,16 @@ func TestSearchFindsDroppedTargets(t *testing.T) {
 }
 
 // What looks like a selector and selects nothing may be a part of a URL.
-func TestPartOfAURLIsNoSelector(t *testing.T) {
-	u, fleet := stored(t, "whole")
-	if get(t, u, "/targets?q=module%3Dhttp"); fleet.asked.Text != "module=http" || fleet.asked.Matchers != "" {
-		t.Errorf("asked for %+v", fleet.asked)
+func TestUnmatchedSelectorFallsBackToTextSearch(t *testing.T) {
+	u, fleet := loadFixture(t, "whole")
+	if getMain(t, u, "/targets?q=module%3Dhttp"); fleet.lastQuery.Text != "module=http" || fleet.lastQuery.Matchers != "" {
+		t.Errorf("asked for %+v", fleet.lastQuery)
 	}
 }
 
-func TestWhatWasChosenStaysOnOffer(t *testing.T) {
-	u, _ := stored(t, "broken")
-	_, main := get(t, u, "/targets?owner=gone&component=old")
+func TestSelectedFilterValueRemainsAnOption(t *testing.T) {
+	u, _ := loadFixture(t, "broken")
+	_, main := getMain(t, u, "/targets?owner=gone&component=old")
 	for _, want := range []string{`<option value="gone" selected>`, `<option value="old" selected>`} {
 		if !strings.Contains(main, want) {
 			t.Errorf("no %s", want)
@@ -85,18 +85,18 @@ func TestWhatWasChosenStaysOnOffer(t *testing.T) {
 }
 
 func TestDroppedTargetsAreCountedByRule(t *testing.T) {
-	gone := func(addr, rule string) status.Relabelling {
+	dropped := func(addr, rule string) status.Relabelling {
 		return status.Relabelling{
 			Component: "discovery.relabel.a", Before: labelsOf("__address__", addr),
 			Steps: []status.Rule{{Rule: "replace: a", Labels: labelsOf("__address__", addr), Kept: true}, {Rule: rule}},
 		}
 	}
-	kept := gone("kept:1", "")
+	kept := dropped("kept:1", "")
 	kept.Steps = kept.Steps[:1]
-	all := []status.Relabelling{gone("b:10", "drop: x"), kept, gone("b:9", "drop: x"), gone("a:1", "keep: y")}
+	all := []status.Relabelling{dropped("b:10", "drop: x"), kept, dropped("b:9", "drop: x"), dropped("a:1", "keep: y")}
 	f := func(query string, rules []ruleCount, names ...string) {
 		t.Helper()
-		page := listDropped(linkOf(httptest.NewRequest("GET", "/dropped"+query, nil)), all)
+		page := listDropped(newPageURL(httptest.NewRequest("GET", "/dropped"+query, nil)), all)
 		var got []string
 		for _, w := range page.Rows {
 			got = append(got, w.Name())
@@ -128,7 +128,7 @@ func manyTargets(b testing.TB, n int, clock *time.Time) *UI {
 		Self: "a", View: cell.New(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"})),
 		Targets: func() []status.Target { return list }, Now: func() time.Time { return *clock },
 	})
-	u, _ := stored(b, "whole")
+	u, _ := loadFixture(b, "whole")
 	u.cfg.Fleet = reporter
 	return u
 }

@@ -54,15 +54,15 @@ type Trier interface {
 
 // A UI is an http.Handler of all pages and of what they load.
 type UI struct {
-	cfg      Config
-	files    files
-	drops    dropSearch
-	troubles troubles
-	mux      *http.ServeMux
+	cfg          Config
+	assets       assetServer
+	droppedCache droppedSearchCache
+	incidents    incidentTracker
+	mux          *http.ServeMux
 }
 
-// A view is one page.
-type view struct {
+// A pageRoute is one page.
+type pageRoute struct {
 	path    string // pattern below the prefix, as http.ServeMux has them
 	file    string // name of the template, without .html
 	section string // entry of the navigation that is marked; "": none
@@ -72,25 +72,25 @@ type view struct {
 	model func(*http.Request) (any, error)
 }
 
-// views lists the pages.
-func (u *UI) views() []view {
-	return []view{
-		{"/{$}", "components", "components", u.components},
-		{"/component/{id...}", "component", "components", u.component},
-		{"/graph/{module...}", "graph", "graph", u.graph},
-		{"/graph", "graph", "graph", u.graph},
-		{"/debug/{id...}", "debug", "components", u.debug},
-		{"/clustering", "clustering", "clustering", u.clustering},
-		{"/targets", "targets", "targets", u.targets},
-		{"/target", "target", "targets", u.target},
-		{"/dropped", "dropped", "targets", u.dropped},
-		{"/relabel", "relabel", "relabel", u.relabel},
-		{"/remotecfg/{rest...}", "refusal", "", u.remoteConfig},
-		{"/remotecfg", "refusal", "", u.remoteConfig},
-		{"/remote-write", "remotewrite", "remote-write", u.remoteWrite},
-		{"/logs", "logs", "logs", u.logs},
-		{"/volume", "volume", "volume", u.volume},
-		{"/docs/{page...}", "manual", "", u.manual},
+// pageRoutes lists the pages.
+func (u *UI) pageRoutes() []pageRoute {
+	return []pageRoute{
+		{"/{$}", "components", "components", u.componentsModel},
+		{"/component/{id...}", "component", "components", u.componentModel},
+		{"/graph/{module...}", "graph", "graph", u.graphModel},
+		{"/graph", "graph", "graph", u.graphModel},
+		{"/debug/{id...}", "debug", "components", u.debugModel},
+		{"/clustering", "clustering", "clustering", u.clusteringModel},
+		{"/targets", "targets", "targets", u.targetsModel},
+		{"/target", "target", "targets", u.targetModel},
+		{"/dropped", "dropped", "targets", u.droppedModel},
+		{"/relabel", "relabel", "relabel", u.relabelModel},
+		{"/remotecfg/{rest...}", "refusal", "", u.remoteConfigModel},
+		{"/remotecfg", "refusal", "", u.remoteConfigModel},
+		{"/remote-write", "remotewrite", "remote-write", u.remoteWriteModel},
+		{"/logs", "logs", "logs", u.logsModel},
+		{"/volume", "volume", "volume", u.volumeModel},
+		{"/docs/{page...}", "manual", "", u.manualModel},
 	}
 }
 
@@ -103,17 +103,17 @@ func New(cfg Config) *UI {
 	if cfg.Notices == nil {
 		cfg.Notices = func() []string { return nil }
 	}
-	u := &UI{cfg: cfg, files: openFiles(cfg.Prefix), mux: http.NewServeMux()}
-	functions := u.functions()
-	sorry := pageOf(functions, "refusal")
-	for _, v := range u.views() {
-		u.mux.Handle("GET "+cfg.Prefix+v.path, u.serve(v, pageOf(functions, v.file), sorry))
+	u := &UI{cfg: cfg, assets: newAssetServer(cfg.Prefix), mux: http.NewServeMux()}
+	functions := u.templateFuncs()
+	errorTmpl := newLazyTemplate(functions, "refusal")
+	for _, v := range u.pageRoutes() {
+		u.mux.Handle("GET "+cfg.Prefix+v.path, u.pageHandler(v, newLazyTemplate(functions, v.file), errorTmpl))
 	}
-	u.mux.Handle("GET "+cfg.Prefix+"/assets/", u.files)
-	lost := view{section: "", model: func(r *http.Request) (any, error) {
-		return nil, refuse(http.StatusNotFound, "There is no page %s.", r.URL.Path)
+	u.mux.Handle("GET "+cfg.Prefix+"/assets/", u.assets)
+	notFound := pageRoute{section: "", model: func(r *http.Request) (any, error) {
+		return nil, pageErrorf(http.StatusNotFound, "There is no page %s.", r.URL.Path)
 	}}
-	u.mux.Handle(cfg.Prefix+"/", u.serve(lost, sorry, sorry))
+	u.mux.Handle(cfg.Prefix+"/", u.pageHandler(notFound, errorTmpl, errorTmpl))
 	return u
 }
 
@@ -128,12 +128,12 @@ func (u *UI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	u.mux.ServeHTTP(w, r)
 }
 
-// A page is made when somebody asks for it first: most nodes are never looked at,
+// A lazyTemplate is made when somebody asks for it first: most nodes are never looked at,
 // and templates take more than a megabyte.
-type page func() *template.Template
+type lazyTemplate func() *template.Template
 
-// pageOf returns the layout with the page that file holds.
-func pageOf(functions template.FuncMap, file string) page {
+// newLazyTemplate returns the layout with the page that file holds.
+func newLazyTemplate(functions template.FuncMap, file string) lazyTemplate {
 	return sync.OnceValue(func() *template.Template {
 		t := template.New("layout.html").Funcs(functions)
 		return template.Must(t.ParseFS(templates, "layout.html", "parts.html", file+".html"))

@@ -15,24 +15,24 @@ import (
 // A volumePage shows where the series and bytes of the fleet come from.
 type volumePage struct {
 	report.Volume
-	Link       link
-	Components []option
-	Limits     []option
+	Link       pageURL
+	Components []selectOption
+	Limits     []selectOption
 	Fault      string // of the selector
 }
 
-// volume is the model of the page Volume.
-func (u *UI) volume(r *http.Request) (any, error) {
+// volumeModel is the model of the page Volume.
+func (u *UI) volumeModel(r *http.Request) (any, error) {
 	fleet, ok := u.cfg.Fleet.(Accounts)
 	if !ok {
-		return volumePage{Link: linkOf(r), Fault: "This node does not report on its fleet."}, nil
+		return volumePage{Link: newPageURL(r), Fault: "This node does not report on its fleet."}, nil
 	}
 	var writers []string
 	for id := range pipeline.Powers[component.VolumeSource](u.cfg.Pipeline) {
 		writers = append(writers, id)
 	}
-	l := linkOf(r)
-	p := volumePage{Link: l, Components: l.options("component", "any", writers), Limits: l.options("limit", "10", []string{"50", "500"})}
+	l := newPageURL(r)
+	p := volumePage{Link: l, Components: l.selectOptions("component", "any", writers), Limits: l.selectOptions("limit", "10", []string{"50", "500"})}
 	limit, _ := strconv.Atoi(l.Get("limit"))
 	var err error
 	if p.Volume, err = fleet.Volume(r.Context(), volume.Query{By: strings.TrimSpace(l.Get("by")), Selector: l.Get("l"), Component: l.Get("component"), Limit: limit}); err != nil {

@@ -9,49 +9,49 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// watchEvery is how often the components are looked at while no page is open.
-const watchEvery = 5 * time.Second
+// healthPollInterval is how often the components are looked at while no page is open.
+const healthPollInterval = 5 * time.Second
 
 // Watch keeps what pages tell of the past, until ctx is done: what was wrong with
 // components. Where there are so many that
 // looking takes long, it looks less often.
 func (u *UI) Watch(ctx context.Context) {
 	for {
-		began := time.Now()
+		start := time.Now()
 		all, now := u.cfg.Pipeline.Components(), u.cfg.Now()
-		u.troubles.note(all, now)
+		u.incidents.recordHealth(all, now)
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(max(watchEvery, 50*time.Since(began))):
+		case <-time.After(max(healthPollInterval, 50*time.Since(start))):
 		}
 	}
 }
 
-// A trouble is a time for which a component was unhealthy.
-type trouble struct {
+// An incident is a time for which a component was unhealthy.
+type incident struct {
 	Message     string
 	From, Until time.Time // Until zero: it lasts
 }
 
-// troubles remembers the last trouble of each component that runs, by ID. Any
+// incidentTracker remembers the last trouble of each component that runs, by ID. Any
 // number of goroutines may use it.
-type troubles struct {
+type incidentTracker struct {
 	mu   sync.Mutex
-	last map[string]trouble
+	last map[string]incident
 }
 
-// note takes in how the components are now.
-func (t *troubles) note(all []pipeline.ComponentState, now time.Time) {
+// recordHealth takes in how the components are now.
+func (t *incidentTracker) recordHealth(all []pipeline.ComponentState, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	next := map[string]trouble{}
+	next := map[string]incident{}
 	for _, c := range all {
 		last, known := t.last[c.ID]
-		lasts := known && last.Until.IsZero()
+		ongoing := known && last.Until.IsZero()
 		if c.Health.State == component.Unhealthy || c.Health.State == component.Exited {
-			if !lasts {
-				last = trouble{From: now}
+			if !ongoing {
+				last = incident{From: now}
 				if since := c.Health.Since; !since.IsZero() && since.Before(now) {
 					last.From = since
 				}
@@ -60,7 +60,7 @@ func (t *troubles) note(all []pipeline.ComponentState, now time.Time) {
 			next[c.ID] = last
 			continue
 		}
-		if lasts {
+		if ongoing {
 			last.Until = now
 		}
 		if known {
@@ -70,8 +70,8 @@ func (t *troubles) note(all []pipeline.ComponentState, now time.Time) {
 	t.last = next
 }
 
-// of returns the last trouble of a component; false if it had none.
-func (t *troubles) of(id string) (trouble, bool) {
+// lastIncident returns the last trouble of a component; false if it had none.
+func (t *incidentTracker) lastIncident(id string) (incident, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	last, ok := t.last[id]

@@ -11,24 +11,24 @@ import (
 )
 
 // What was wrong with a component has a beginning and an end.
-func TestTroublesBeginAndEnd(t *testing.T) {
-	var list troubles
-	f := func(second int, health component.HealthState, message string, want trouble) {
+func TestIncidentsStartAndEnd(t *testing.T) {
+	var list incidentTracker
+	f := func(second int, health component.HealthState, message string, want incident) {
 		t.Helper()
 		c := pipeline.ComponentState{ID: "a", Health: component.Health{State: health, Message: message}}
-		list.note([]pipeline.ComponentState{c}, at(second))
-		if got, _ := list.of("a"); got != want {
+		list.recordHealth([]pipeline.ComponentState{c}, at(second))
+		if got, _ := list.lastIncident("a"); got != want {
 			t.Errorf("after %d s: %+v; want %+v", second, got, want)
 		}
 	}
-	f(0, component.Healthy, "fine", trouble{})
-	f(5, component.Unhealthy, "no disk", trouble{"no disk", at(5), time.Time{}})
-	f(10, component.Unhealthy, "no space", trouble{"no space", at(5), time.Time{}})
-	f(15, component.Healthy, "fine", trouble{"no space", at(5), at(15)})
-	f(20, component.Healthy, "fine", trouble{"no space", at(5), at(15)})
-	f(25, component.Exited, "gone", trouble{"gone", at(25), time.Time{}})
-	list.note(nil, at(30))
-	if _, ok := list.of("a"); ok {
+	f(0, component.Healthy, "fine", incident{})
+	f(5, component.Unhealthy, "no disk", incident{"no disk", at(5), time.Time{}})
+	f(10, component.Unhealthy, "no space", incident{"no space", at(5), time.Time{}})
+	f(15, component.Healthy, "fine", incident{"no space", at(5), at(15)})
+	f(20, component.Healthy, "fine", incident{"no space", at(5), at(15)})
+	f(25, component.Exited, "gone", incident{"gone", at(25), time.Time{}})
+	list.recordHealth(nil, at(30))
+	if _, ok := list.lastIncident("a"); ok {
 		t.Error("the trouble of a component that is gone is remembered")
 	}
 }
@@ -37,13 +37,13 @@ func TestTroublesBeginAndEnd(t *testing.T) {
 func at(second int) time.Time { return noon.Add(time.Duration(second) * time.Second) }
 
 // A page says since when something is wrong, and until when it was.
-func TestPagesDateWhatIsWrong(t *testing.T) {
+func TestPagesShowIncidentTimes(t *testing.T) {
 	u := partsUI(t, "")
-	if page := ask(u, "/component/test.part.two").Body.String(); !strings.Contains(page, `as told <span class="dim num">since <time`) || !strings.Contains(page, "12:00:00 UTC") {
+	if page := getPage(u, "/component/test.part.two").Body.String(); !strings.Contains(page, `as told <span class="dim num">since <time`) || !strings.Contains(page, "12:00:00 UTC") {
 		t.Errorf("the page does not say since when: %s", page)
 	}
-	u.troubles.last["test.part.one"] = trouble{"full", at(-60), at(-30)}
-	page := ask(u, "/component/test.part.one").Body.String()
+	u.incidents.last["test.part.one"] = incident{"full", at(-60), at(-30)}
+	page := getPage(u, "/component/test.part.one").Body.String()
 	for _, want := range []string{"Was unhealthy from", "11:59:00 UTC", "until", "11:59:30 UTC", ": full</p>"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page does not say %q", want)
