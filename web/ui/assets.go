@@ -15,20 +15,19 @@ import (
 //go:embed *.html
 var templates embed.FS
 
-// assets holds what pages load.
+// assets holds the scripts, styles and images.
 //
 //go:embed assets
 var assets embed.FS
 
-// An assetServer serves the assets. All have a hash of all of them in their path, so
-// browsers may keep them for ever, and scripts can name each other by relative
-// paths.
+// An assetServer serves the assets below a path that contains a hash of all of them. Browsers can
+// therefore cache them indefinitely, and scripts can import each other by relative paths.
 type assetServer struct {
-	base   string // path of the folder, with the prefix and the hash
+	base   string // URL path of the directory, including the prefix and the hash
 	server http.Handler
 }
 
-// newAssetServer returns the assets as served below prefix.
+// newAssetServer returns a server for the assets below prefix.
 func newAssetServer(prefix string) assetServer {
 	base := prefix + "/assets/" + hashFiles(assets)
 	root, err := fs.Sub(assets, "assets")
@@ -38,17 +37,17 @@ func newAssetServer(prefix string) assetServer {
 	return assetServer{base, http.StripPrefix(base, http.FileServerFS(root))}
 }
 
-// url returns where the asset name is served.
+// url returns the URL path of an asset.
 func (f assetServer) url(name string) string { return path.Join(f.base, name) }
 
-// ServeHTTP answers with an asset.
+// ServeHTTP serves an asset.
 func (f assetServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	f.server.ServeHTTP(w, r)
 }
 
-// hashFiles returns a short name of what all files of fsys hold.
+// hashFiles returns a short hash of the names and contents of all files in fsys.
 func hashFiles(fsys fs.FS) string {
 	sum := fnv.New64a()
 	err := fs.WalkDir(fsys, ".", func(name string, d fs.DirEntry, err error) error {

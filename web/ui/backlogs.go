@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// backlogRows is how many backlogs are listed if all are not requested.
+// backlogRows is the number of backlogs listed by default.
 const backlogRows = 12
 
 // A backlogList is the table of backlogs that are stranded, held, relayed, waiting or rejected.

@@ -16,7 +16,7 @@ type Accounts interface {
 	Volume(ctx context.Context, q volume.Query) (report.Volume, error)
 }
 
-// fetchBalances returns the balances of the fleet, or else those of this node.
+// fetchBalances returns the balances of the fleet if available, and otherwise this node's.
 func (u *UI) fetchBalances(ctx context.Context, q accounting.Query) report.Balances {
 	if fleet, ok := u.cfg.Fleet.(Accounts); ok {
 		return fleet.Balances(ctx, q)
@@ -29,7 +29,7 @@ func (u *UI) fetchBalances(ctx context.Context, q accounting.Query) report.Balan
 type balanceSection struct {
 	report.Balances
 	Rows     []accounting.Account
-	Failures []accounting.Account // the rows that have one
+	Failures []accounting.Account // the rows with a last error
 	Plots    []plot
 }
 

@@ -13,9 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/literal"
 )
 
-// A statement is an attribute or a block, as the encoder of the configuration
-// language has it. Values of secret types are hidden there, and those of fields
-// that are secret by name.
+// A statement is an attribute or a block in the JSON encoding of the configuration language. Values
+// that are secret by type or by name are already hidden.
 type statement struct {
 	Name  string        `json:"name"`
 	Type  string        `json:"type"` // attr or block
@@ -24,8 +23,8 @@ type statement struct {
 	Body  []statement   `json:"body"`  // of a block
 }
 
-// encodeStatements returns what v, a struct with alloy tags or a map, says. hide removes the secrets
-// from its encoding.
+// encodeStatements converts v, a struct with alloy tags or a map, to statements. hide removes the
+// secrets from the encoding.
 func encodeStatements(v any, hide func([]byte) ([]byte, error)) ([]statement, error) {
 	if v == nil {
 		return nil, nil
@@ -44,7 +43,7 @@ func encodeStatements(v any, hide func([]byte) ([]byte, error)) ([]statement, er
 	return list, nil
 }
 
-// A bodyView is statements as a page shows them.
+// A bodyView is a list of statements, formatted for a page.
 type bodyView struct {
 	Attributes []attributeView
 	Blocks     []blockView
@@ -55,15 +54,15 @@ type bodyView struct {
 type attributeView struct {
 	Name     string
 	Text     string
-	Summary  string       // of a value that is folded; "": it is short
-	Download string       // URL of the whole value; "": Text is whole
-	Capsules []capsuleRef // what is shown in place of Text, if there are any
+	Summary  string       // shown while a long value is collapsed; "" for a short one
+	Download string       // URL of the full value; "" if Text is complete
+	Capsules []capsuleRef // if present, shown instead of Text
 }
 
-// componentAPIPrefix is where components answer for themselves.
+// componentAPIPrefix is the path below which components serve their own handlers.
 const componentAPIPrefix = "/api/v0/component/"
 
-// Link is where the value leads, if it is a path at which a component answers.
+// Link returns the value if it is a path served by a component, and otherwise "".
 func (a attributeView) Link() string {
 	if path := strings.Trim(a.Text, `"`); strings.HasPrefix(path, componentAPIPrefix) && !strings.ContainsAny(path, " \n\"") {
 		return path
@@ -71,13 +70,14 @@ func (a attributeView) Link() string {
 	return ""
 }
 
-// A blockView is one with blocks in it, or one that is alone.
+// A blockView is a block that is not shown in a table, because it has nested blocks or is the only
+// one with its name.
 type blockView struct {
 	Name string
 	Body bodyView
 }
 
-// A blockTable is blocks of one name that hold only attributes: a row each.
+// A blockTable shows blocks that share a name and contain only attributes, one per row.
 type blockTable struct {
 	Name    string
 	Columns []string
@@ -86,20 +86,20 @@ type blockTable struct {
 }
 
 const (
-	foldedBytes   = 240  // a longer value is folded
-	shownBytes    = 8000 // of a value; the rest is for download
-	shownBlocks   = 100  // of one name in one body
+	foldedBytes   = 240  // longer values are collapsed
+	shownBytes    = 8000 // longer values are truncated and offered for download
+	shownBlocks   = 100  // per block name and body
 	pathSeparator = "/"
 )
 
-// A bodyPrinter makes bodies of statements.
+// A bodyPrinter converts statements to a bodyView.
 type bodyPrinter struct {
-	download func(path string) string // URL of the value that find returns for path
-	lengths  map[string]int           // how long lists were that an excerpt has cut, by name
-	capsules map[string][]capsuleRef  // what stands for capsules, by name
+	download func(path string) string // returns the URL of the value at path; see findValue
+	lengths  map[string]int           // original lengths of truncated lists, by name
+	capsules map[string][]capsuleRef  // references to show for capsules, by attribute name
 }
 
-// formatBody returns the body of list, which is at path.
+// formatBody formats the statements located at path.
 func (p bodyPrinter) formatBody(list []statement, path string) bodyView {
 	var out bodyView
 	groups := map[string][]int{} // indices of blocks by name
@@ -126,7 +126,7 @@ func (p bodyPrinter) formatBody(list []statement, path string) bodyView {
 	return out
 }
 
-// addBlocks adds the blocks at indices, which have one name, to out.
+// addBlocks adds the blocks at indices, which share a name, to out.
 func (p bodyPrinter) addBlocks(out *bodyView, list []statement, indices []int, path string) {
 	shown := indices[:min(len(indices), shownBlocks)]
 	left := max(len(indices), p.lengths[list[indices[0]].Name]) - len(shown)
@@ -173,17 +173,17 @@ func (p bodyPrinter) formatTable(list []statement, indices []int, path string) b
 	return t
 }
 
-// formatAttribute returns s, which is at path, with its value on lines of its own.
+// formatAttribute formats s, located at path, with a multi-line value.
 func (p bodyPrinter) formatAttribute(s statement, path string) attributeView {
 	return p.truncateValue(s, s.Value.Text(shownBytes), path)
 }
 
-// formatCell returns s, which is at path, with its value on one line.
+// formatCell formats s, located at path, with a single-line value.
 func (p bodyPrinter) formatCell(s statement, path string) attributeView {
 	return p.truncateValue(s, s.Value.Line(shownBytes), path)
 }
 
-// truncateValue returns s with as much of its text as pages show.
+// truncateValue returns the view of s, with text collapsed or truncated if it is long.
 func (p bodyPrinter) truncateValue(s statement, text, path string) attributeView {
 	a := attributeView{Name: s.Name, Text: text}
 	if len(text) > shownBytes {
@@ -196,7 +196,7 @@ func (p bodyPrinter) truncateValue(s statement, text, path string) attributeView
 	return a
 }
 
-// findValue returns the value at path, which print has given to download.
+// findValue returns the value at a path that formatBody generated for a download link.
 func findValue(list []statement, path []string) (literal.Value, bool) {
 	if len(path) == 0 {
 		return literal.Value{}, false

@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// dumpBody prints a body as text: an attribute a line, blocks indented.
+// dumpBody formats a bodyView as text, one attribute per line.
 func dumpBody(b bodyView) string {
 	var out strings.Builder
 	for _, a := range b.Attributes {
@@ -31,7 +31,7 @@ func dumpBody(b bodyView) string {
 	return out.String()
 }
 
-// renderValue returns what a page shows of v.
+// renderValue returns v as a page would show it, in text form.
 func renderValue(t *testing.T, v any) string {
 	t.Helper()
 	list, err := encodeStatements(v, status.HideFields)
@@ -144,8 +144,7 @@ func TestFindValueRejectsInvalidPaths(t *testing.T) {
 	f("x", false)
 }
 
-// A page of ten thousand targets encodes a few of them, and still says how many
-// there are and where all can be had.
+// A page with ten thousand targets encodes only a few, but shows their number and a download link.
 func TestLongListsAreTruncatedBeforeEncoding(t *testing.T) {
 	type block struct {
 		N int `alloy:"n,attr"`
@@ -177,7 +176,7 @@ func TestLongListsAreTruncatedBeforeEncoding(t *testing.T) {
 	}
 }
 
-// Where a component answers for itself is a link; other text is not.
+// Only paths served by components become links.
 func TestPathsOfComponentsAreLinks(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()

@@ -11,17 +11,17 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
-// A capsuleRef is a value of a type that the language cannot print: what receives
-// samples, say. People know it by the expression that refers to it.
+// A capsuleRef identifies a capsule, an opaque value such as a receiver, by the expression that
+// refers to it in the configuration.
 type capsuleRef struct {
-	ID   string // of the component that exports it; "": none does
+	ID   string // the component to link to; "" for no link
 	Text string // such as prometheus.remote_write.store.receiver
 }
 
 // A capsuleExport is a component and the name under which it exports a capsule.
 type capsuleExport struct{ id, module, local, name string }
 
-// indexExports returns who exports each capsule.
+// indexExports maps each capsule to the components that export it.
 func indexExports(all []pipeline.ComponentState) map[any][]capsuleExport {
 	found := map[any][]capsuleExport{}
 	for _, c := range all {
@@ -34,9 +34,8 @@ func indexExports(all []pipeline.ComponentState) map[any][]capsuleExport {
 	return found
 }
 
-// argumentCapsules returns the capsules among the arguments of c by the name of the
-// argument. What a module passes on has two names; that of the component to which
-// the configuration refers comes first.
+// argumentCapsules returns the capsules in the arguments of c, by argument name. A capsule that a
+// module re-exports has two names; the one that the configuration of c refers to is preferred.
 func argumentCapsules(c pipeline.ComponentState, exports map[any][]capsuleExport) map[string][]capsuleRef {
 	names := map[string][]capsuleRef{}
 	for name, values := range capsulesIn(c.Arguments) {
@@ -52,7 +51,8 @@ func argumentCapsules(c pipeline.ComponentState, exports map[any][]capsuleExport
 	return names
 }
 
-// distanceFrom says how near an exporter is to what c refers to.
+// distanceFrom ranks an export as seen from c: referenced components first, then the same module,
+// then other modules.
 func (e capsuleExport) distanceFrom(c pipeline.ComponentState) int {
 	switch {
 	case e.module == c.ModuleID && slices.Contains(c.ReferencesTo, e.local):
@@ -72,8 +72,8 @@ func exportedCapsules(c pipeline.ComponentState) map[string][]capsuleRef {
 	return names
 }
 
-// capsulesIn returns the capsules that are, or are listed, directly in v, a struct
-// with alloy tags or a map, by name.
+// capsulesIn returns the capsules in the top-level fields and lists of v, by name. v is a struct
+// with alloy tags or a map.
 func capsulesIn(v any) map[string][]any {
 	found := map[string][]any{}
 	value := reflect.Indirect(reflect.ValueOf(v))
@@ -93,8 +93,7 @@ func capsulesIn(v any) map[string][]any {
 	return found
 }
 
-// addCapsules adds v, or what is listed in it, if those are capsules that can be
-// told apart.
+// addCapsules adds v, or its elements, if they are comparable capsules.
 func addCapsules(found map[string][]any, name string, v reflect.Value) {
 	for v.Kind() == reflect.Interface {
 		v = v.Elem()

@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
-// A receiver is a capsule as components have them.
+// A receiver is a capsule like the ones that components export.
 type receiver struct{ sink *int }
 
 func (receiver) AlloyCapsule() {}
@@ -18,8 +18,7 @@ type address struct{ host string }
 func (address) AlloyCapsule()         {}
 func (address) ConvertInto(any) error { return nil }
 
-// Receivers among the arguments are called as the configuration calls them, and
-// lead to the component that has them.
+// Receivers in arguments are named as in the configuration, and link to the exporting component.
 func TestReceiversHaveNames(t *testing.T) {
 	type exports struct {
 		Receiver receiver `alloy:"receiver,attr"`

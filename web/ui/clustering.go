@@ -12,19 +12,18 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// clusteringView is what /clustering shows: what is wrong, who is there, how
-// the work divides, and what happened.
+// clusteringView is the model of /clustering: problems, nodes, load distribution and events.
 type clusteringView struct {
 	Cluster  string
 	Problems problemList
-	Sentence string // how coverage is, when nothing is wrong with it
+	Sentence string // summary shown if coverage is complete
 	Quorum   quorumView
-	Coverage []coverageView // what is broken first
+	Coverage []coverageView // components with faults first
 	Others   int            // components that are left out of Coverage
 	Whole    bool           // each target of each component is scraped once
 	Drift    []driftView
-	Same     string     // that all run the same configuration; "": they do not, or not long enough
-	Nodes    []nodeView // by name; of many, what is unusual first
+	Same     string     // notice that all nodes run the same configuration; "" otherwise
+	Nodes    []nodeView // by name; unusual nodes first if the list is truncated
 	More     int        // nodes that are left out
 	All      string     // URL of the page with all nodes
 	Backlogs backlogList
@@ -36,7 +35,6 @@ type clusteringView struct {
 	Earlier  int         // events that are not shown
 }
 
-// clusteringModel is the model of the page about the cluster.
 func (u *UI) clusteringModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
@@ -51,10 +49,10 @@ func (u *UI) clusteringModel(r *http.Request) (any, error) {
 	return v, nil
 }
 
-// nodeRows is how many nodes are listed if all are not asked for.
+// nodeRows is the number of nodes listed by default.
 const nodeRows = 24
 
-// truncateNodes leaves nodes out, if there are many: last those that are unusual.
+// truncateNodes limits the list to nodeRows, preferring unusual nodes.
 func (v *clusteringView) truncateNodes() {
 	if len(v.Nodes) <= nodeRows {
 		return
@@ -64,8 +62,8 @@ func (v *clusteringView) truncateNodes() {
 	v.Nodes = v.Nodes[:nodeRows]
 }
 
-// newClusteringView returns the page for what the nodes said, and what
-// happened, the newest last.
+// newClusteringView builds the page from the nodes' reports and the events, which are sorted oldest
+// first.
 func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 	nodes := nodeViews(f)
 	v := clusteringView{
@@ -96,7 +94,7 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 	return v
 }
 
-// coverageSentence says that all is covered, and how much that is.
+// coverageSentence summarises complete coverage.
 func coverageSentence(f report.Fleet) string {
 	targets, own, serving := 0, 0, 0
 	for _, c := range f.Coverage {
@@ -122,10 +120,10 @@ func coverageSentence(f report.Fleet) string {
 		plural(targets, "target"), plural(serving, "serving node"))
 }
 
-// A quorumView says whether there are as many members as are waited for.
+// A quorumView shows whether the cluster has the required number of nodes.
 type quorumView struct{ Tone, Words string }
 
-// newQuorumView returns the view of q; it has no words if none are waited for.
+// newQuorumView returns the view of q. It is empty if no quorum is required.
 func newQuorumView(q report.Quorum, now time.Time) quorumView {
 	serving := fmt.Sprintf("%d of %d required nodes %s", q.Serving, q.Needed, verbForm(q.Serving, "serves", "serve"))
 	switch {
@@ -142,14 +140,14 @@ func newQuorumView(q report.Quorum, now time.Time) quorumView {
 	}
 }
 
-// coverageRows is how many components are listed, if something is wrong with one.
+// coverageRows limits the coverage table, which is shown only if coverage is incomplete.
 const coverageRows = 100
 
 // A coverageView is one component's row of the coverage table.
 type coverageView struct {
 	report.Coverage
 	Whole bool
-	Words string // what is wrong, in short
+	Words string // short description of the coverage
 	More  int    // faults that are not listed
 }
 
@@ -165,7 +163,7 @@ func coverageViews(f report.Fleet) []coverageView {
 		}
 		views = append(views, v)
 	}
-	// What is broken comes first; a fleet may have many components.
+	// List components with faults first, since there may be many components.
 	slices.SortStableFunc(views, func(a, b coverageView) int {
 		switch {
 		case a.Whole == b.Whole:
@@ -179,7 +177,7 @@ func coverageViews(f report.Fleet) []coverageView {
 	return views
 }
 
-// describeCoverage says what is wrong with the coverage of one component.
+// describeCoverage summarises the coverage faults of one component.
 func describeCoverage(c report.Coverage, now time.Time) string {
 	var parts []string
 	if c.UnlistedHosts > 0 {
@@ -208,7 +206,7 @@ func describeCoverage(c report.Coverage, now time.Time) string {
 	return strings.Join(parts, "; ")
 }
 
-// A driftView is one group of nodes that run another configuration.
+// A driftView is a group of nodes whose configuration differs from the others'.
 type driftView struct {
 	report.Drift
 	Words string
@@ -224,7 +222,7 @@ func driftViews(f report.Fleet) []driftView {
 	return views
 }
 
-// joinNames returns names as a sentence has them, of many only the first.
+// joinNames formats names as "a, b and c", truncating long lists.
 func joinNames(names []string) string {
 	const limit = 6
 	switch n := len(names); {
@@ -247,8 +245,8 @@ func verbForm(n int, one, many string) string {
 	return many
 }
 
-// describeSameConfig says that all nodes that answered run one configuration, or
-// is "".
+// describeSameConfig returns a notice if all responding nodes run the same configuration, and
+// otherwise "".
 func describeSameConfig(nodes []nodeView) string {
 	responded := 0
 	for _, n := range nodes {
@@ -269,18 +267,18 @@ func describeSameConfig(nodes []nodeView) string {
 type nodeView struct {
 	report.Node
 	Self   bool
-	Silent string        // why nothing else is known of it
+	Silent string        // why it sent no report
 	Tone   string        // of its state: good, busy, bad or dim
 	Words  string        // its state
 	Behind time.Duration // of its slowest endpoint
 	Cause  string        // of that lag, if it is a peer or rejected data
-	Late   bool          // it is too far behind, and does not wait for a peer
+	Late   bool          // the lag exceeds lagAlarm and is not caused by a peer
 	Clock  clockView
-	Hash   string // of the configuration, short
-	Drifts bool   // most nodes have another one
+	Hash   string // abbreviated configuration hash
+	Drifts bool   // its configuration differs from the majority's
 }
 
-// nodeViews returns a row for each node, those without an answer last.
+// nodeViews returns a row for each node, with unresponsive nodes last.
 func nodeViews(f report.Fleet) []nodeView {
 	drifts := driftPredicate(f)
 	var views []nodeView
@@ -308,7 +306,7 @@ func nodeViews(f report.Fleet) []nodeView {
 	return views
 }
 
-// nodeState returns the stage of a node as a tone and in words.
+// nodeState returns the tone and the text for the stage of a node.
 func nodeState(n report.Node, now time.Time) (tone, text string) {
 	switch n.Stage {
 	case "serving":
@@ -331,7 +329,7 @@ func nodeState(n report.Node, now time.Time) (tone, text string) {
 	}
 }
 
-// sortRank orders nodes by how much they deserve attention, 0 most.
+// sortRank orders nodes by urgency; 0 is the most urgent.
 func (n nodeView) sortRank() int {
 	switch {
 	case n.Tone == "bad" || n.Drifts || n.Clock.Bad:
@@ -347,8 +345,9 @@ func (n nodeView) sortRank() int {
 	}
 }
 
-// driftPredicate reports for each node whether it runs another configuration than most.
-// A difference that is new, and may pass, is not in f.Drift yet.
+// driftPredicate returns a function that reports whether a node's configuration differs from the
+// majority's. If f.Drift is empty it compares hashes, because f.Drift omits recent differences,
+// which may be temporary.
 func driftPredicate(f report.Fleet) func(report.Node) bool {
 	named, count := map[string]bool{}, map[string]int{}
 	for _, d := range f.Drift {
@@ -367,20 +366,19 @@ func driftPredicate(f report.Fleet) func(report.Node) bool {
 	}
 }
 
-// maxClockSkew is how far a clock may be off the others'.
+// maxClockSkew is the clock offset above which a node is flagged.
 const maxClockSkew = 100 * time.Millisecond
 
-// A clockView is how far a node's clock is off those of its peers.
+// A clockView is the offset of a node's clock from its peers' clocks.
 type clockView struct {
 	Known bool
 	Off   time.Duration // the median; positive: this clock is ahead
 	Bad   bool          // it is off by more than maxClockSkew
-	All   string        // by peer, a line each
+	All   string        // one line per peer
 }
 
-// newClockView returns the view of the seconds by which each peer's clock is
-// ahead. The median is told, so that one peer with a wrong clock does not make
-// every node look wrong.
+// newClockView takes the seconds by which each peer's clock is ahead. It uses the median, so that
+// one peer with a wrong clock does not make every node look wrong.
 func newClockView(skew map[string]float64) clockView {
 	if len(skew) == 0 {
 		return clockView{}
@@ -400,7 +398,7 @@ func newClockView(skew map[string]float64) clockView {
 	return clockView{Known: true, Off: off, Bad: off.Abs() > maxClockSkew, All: strings.Join(lines, "\n")}
 }
 
-// Words says by how much the clock is off.
+// Words formats the offset with its sign.
 func (c clockView) Words() string {
 	switch {
 	case c.Off.Abs() < time.Millisecond:
@@ -412,7 +410,7 @@ func (c clockView) Words() string {
 	}
 }
 
-// describeSkew says by how much a clock is ahead or behind.
+// describeSkew formats a clock offset, such as "3 s behind".
 func describeSkew(d time.Duration) string {
 	if d < 0 {
 		return human.Span(-d) + " behind"

@@ -11,16 +11,16 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// A balanceView says how evenly the load is shared out, and what helps.
+// A balanceView describes how evenly the load is distributed, and how to improve that.
 type balanceView struct {
 	Tone   string
 	Words  string
-	Others []string           // sentences about what no placement can solve, each with its remedy
+	Others []string           // problems that no placement can solve, each with a remedy
 	At     time.Time          // of the measurement
 	Loads  map[string]float64 // of nodes, as multiples of their fair shares; nil: not known
 }
 
-// Load returns the load of a node in words; "": it is not known.
+// Load formats the load of a node. It returns "" if the load is unknown.
 func (v balanceView) Load(node string) string {
 	if load, ok := v.Loads[node]; ok {
 		return fmt.Sprintf("%.2f×", load)
@@ -31,10 +31,11 @@ func (v balanceView) Load(node string) string {
 // Heavy reports whether a node has more than its fair share.
 func (v balanceView) Heavy(node string) bool { return v.Loads[node] > maxEvenLoad }
 
-// maxEvenLoad is up to which multiple of a fair share a load is even.
+// maxEvenLoad is the largest multiple of the fair share that counts as even.
 const maxEvenLoad = 1.05
 
-// newBalanceView returns what the node says that knows; no words if none does.
+// newBalanceView describes the latest balance state that any node reports. The view is empty if
+// there is none.
 func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 	var s *balance.State
 	for _, n := range nodes {
@@ -69,7 +70,7 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 	return v
 }
 
-// describeHeavyTarget says what helps with a target that is more than a fair share.
+// describeHeavyTarget describes a target that exceeds a node's fair share, with a remedy.
 func describeHeavyTarget(g balance.Heavy) string {
 	subject, remedy := fmt.Sprintf("%s on %s has %s series,", g.URL, g.Node, human.Short(float64(g.Series))), "Drop series at the source, split the target by parameters"
 	switch g.Unit {
@@ -82,7 +83,7 @@ func describeHeavyTarget(g balance.Heavy) string {
 	return fmt.Sprintf("%s %.1f times the fair share of a node, so no placement helps. %s, or run fewer and larger nodes.", subject, g.Share, remedy)
 }
 
-// describeMemoryShortage says which nodes are short of memory, and what helps; "": none is.
+// describeMemoryShortage returns a notice if nodes are short of memory, and otherwise "".
 func describeMemoryShortage(s *balance.State) string {
 	switch {
 	case s.Room.Missing > 0:
@@ -95,7 +96,7 @@ func describeMemoryShortage(s *balance.State) string {
 	return ""
 }
 
-// describeBalance returns a state in words.
+// describeBalance describes the current load and the planned moves.
 func describeBalance(s *balance.State, sharesDiscovery bool) (tone, text string) {
 	busiest := fmt.Sprintf("%s carries %.2f times its fair share of the load", s.Busiest, s.Worst)
 	moves := fmt.Sprintf("%s to other nodes", plural(s.Targets, "target"))

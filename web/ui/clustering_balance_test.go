@@ -17,7 +17,7 @@ func TestBalanceViewDescribesLoad(t *testing.T) {
 		stale := &balance.State{At: now.Add(-time.Minute), Busiest: "old", Worst: 9}
 		v := newBalanceView([]report.Node{{Balance: stale}, {Balance: &s}, {}}, false)
 		if text := v.Words + strings.Join(v.Others, ""); !strings.Contains(text, want) {
-			t.Errorf("it says %q, which has no %q", text, want)
+			t.Errorf("got %q, want it to contain %q", text, want)
 		}
 	}
 	f("The load is even: the busiest node, b, carries 1.03 times", balance.State{Busiest: "b", Worst: 1.03})
@@ -28,17 +28,17 @@ func TestBalanceViewDescribesLoad(t *testing.T) {
 	f("not known how even the load is: c does not answer.", balance.State{Paused: "c does not answer"})
 	f("http://x/ on b has 1.2M series, 2.1 times the fair share", balance.State{Busiest: "b", Worst: 1, Giants: []balance.Heavy{{URL: "http://x/", Node: "b", Series: 1_200_000, Share: 2.1}}})
 	if v := newBalanceView([]report.Node{{}}, false); v.Words != "" {
-		t.Errorf("nobody knows, and it says %q", v.Words)
+		t.Errorf("got %q without a balance state, want no text", v.Words)
 	}
 }
 
-// What no placement can solve comes with what helps.
+// Problems that no placement can solve are shown with a remedy.
 func TestBalanceViewSuggestsRemedies(t *testing.T) {
 	f := func(want string, s balance.State) {
 		t.Helper()
 		s.Busiest, s.Worst = "b", 1
 		if v := newBalanceView([]report.Node{{Balance: &s}}, false); len(v.Others) != 1 || v.Others[0] != want {
-			t.Errorf("it says %q; want %q", v.Others, want)
+			t.Errorf("got %q; want %q", v.Others, want)
 		}
 	}
 	heavy := func(g balance.Heavy) balance.State { return balance.State{Giants: []balance.Heavy{g}} }

@@ -9,24 +9,24 @@ import (
 )
 
 const (
-	maxEvents             = 50        // that the page lists
-	preferredTimelineRows = 16        // of the timeline, if nothing happened to some nodes
-	maxTimelineRows       = 40        // of the timeline, whatever happened
-	timelineWindow        = time.Hour // of the past, by the timeline
+	maxEvents             = 50 // in the event list
+	preferredTimelineRows = 16 // nodes without events are added up to this number
+	maxTimelineRows       = 40 // including nodes with events
+	timelineWindow        = time.Hour
 )
 
-// An eventView is one line of the list of what happened.
+// An eventView is one row of the event list.
 type eventView struct {
 	report.Event
 	Tone string // good, busy, bad or dim
 }
 
-// Anchor is the ID of the event's line, to which its mark in the timeline leads.
+// Anchor returns the element ID of the event's row, to which its timeline marker links.
 func (e eventView) Anchor() string {
 	return fmt.Sprintf("event-%d-%s-%s", e.At.UnixMilli(), e.Kind, e.Node)
 }
 
-// MovedWords says how many targets changed hands.
+// MovedWords describes how many targets changed owner.
 func (e eventView) MovedWords() string {
 	switch {
 	case e.Moved < 0:
@@ -50,7 +50,7 @@ func eventViews(now time.Time, events []report.Event) (latest []eventView, earli
 	return latest, 0
 }
 
-// eventTone returns how an event is to be taken.
+// eventTone returns the tone for an event kind.
 func eventTone(kind string) string {
 	switch kind {
 	case "joined", "returned":
@@ -64,38 +64,35 @@ func eventTone(kind string) string {
 	}
 }
 
-// A timeline is the last hour as a strip: a lane for each node that something
-// happened to or that serves, with a band where it served and a mark for each
-// event.
+// A timeline shows the last hour, with a row for each node that is present or has events. A row has
+// a bar for each period in which the node served, and a marker for each event.
 type timeline struct {
 	Lanes []timelineRow
-	Ticks []string // below the lanes, from the left to the right
-	Gone  int      // lanes that are left out
+	Ticks []string // axis labels, from left to right
+	Gone  int      // number of omitted rows
 }
 
-// A timelineRow is one node of a timeline. Places are thousandths of the width.
+// A timelineRow is one node of a timeline. Positions are in thousandths of the width.
 type timelineRow struct {
 	Node  string
 	Bands []servingPeriod
 	Marks []eventMarker
 }
 
-// A servingPeriod is a time during which a node served.
 type servingPeriod struct{ X, Width int }
 
-// An eventMarker is one event.
 type eventMarker struct {
 	X     int
 	Event eventView
 }
 
-// Left is where the part of the strip begins that a pointer can hit.
+// Left returns the left edge of the marker's clickable area.
 func (m eventMarker) Left() int { return m.X - 6 }
 
-// newTimeline returns the hour before the report.
+// newTimeline returns the timeline of the hour before the report.
 func newTimeline(f report.Fleet, events []report.Event) timeline {
 	start := f.At.Add(-timelineWindow)
-	// Nodes that are gone have a lane, too, while the hour knows of them.
+	// Nodes that have left keep a row while they have events in the window.
 	byNode := map[string][]report.Event{}
 	for _, e := range events {
 		if e.At.After(start) && !e.At.After(f.At) {
@@ -120,11 +117,11 @@ func newTimeline(f report.Fleet, events []report.Event) timeline {
 	return t
 }
 
-// A timeRange is the part of the last hour that is remembered, up to now.
+// A timeRange is the part of the last hour for which history is available.
 type timeRange struct{ from, now time.Time }
 
-// historyStart returns since when the nodes that answered remember what happened,
-// or when the timeline begins.
+// historyStart returns the earliest time for which the responding nodes have history, but not
+// before the start of the timeline.
 func historyStart(f report.Fleet, events []report.Event) time.Time {
 	first := f.At
 	for _, n := range f.Nodes {
@@ -141,8 +138,8 @@ func historyStart(f report.Fleet, events []report.Event) time.Time {
 	return first
 }
 
-// timelineNodes returns the names of nodes, or, of too many, first those that
-// something happened to.
+// timelineNodes returns the sorted names of the nodes to draw. If there are too many, nodes with
+// events come first.
 func timelineNodes(byNode map[string][]report.Event) []string {
 	var eventful, quiet []string
 	for name, events := range byNode {
@@ -157,15 +154,15 @@ func timelineNodes(byNode map[string][]report.Event) []string {
 	return append(eventful, quiet[:min(len(quiet), max(preferredTimelineRows-len(eventful), 0))]...)
 }
 
-// newTimelineRow draws the events of one node, and its service between them. What it
-// did before its first event follows from that event, or from what it says now.
+// newTimelineRow lays out the events of one node and its serving periods. The state before its
+// first event is inferred from that event, or from its current report.
 func newTimelineRow(name string, n report.Node, events []report.Event, known timeRange) timelineRow {
 	start := known.now.Add(-timelineWindow)
 	toX := func(t time.Time) int {
 		return min(max(toThousandths(float64(t.Sub(start)), float64(timelineWindow)), 0), 1000)
 	}
 	l := timelineRow{Node: name}
-	on, off := -1, 0 // where the present band began, and the last one ended
+	on, off := -1, 0 // start of the current period, end of the previous one
 	if servedBefore(n, events, known.from) {
 		on = toX(known.from)
 	}
@@ -182,7 +179,7 @@ func newTimelineRow(name string, n report.Node, events []report.Event, known tim
 		}
 	}
 	if on < 0 && n.Stage == "serving" && !n.From.IsZero() {
-		on = max(toX(n.From), off) // nobody has told of it, or not yet
+		on = max(toX(n.From), off) // no event has reported this yet
 	}
 	if on >= 0 {
 		l.Bands = append(l.Bands, servingPeriod{on, 1000 - on})
@@ -190,8 +187,8 @@ func newTimelineRow(name string, n report.Node, events []report.Event, known tim
 	return l
 }
 
-// servesAfter reports whether a node serves after an event of that kind, and
-// whether the kind says anything about that.
+// servesAfter reports whether a node serves after an event of this kind. known is false if the kind
+// does not determine that.
 func servesAfter(kind string) (serves, known bool) {
 	switch kind {
 	case "joined", "returned":

@@ -9,12 +9,11 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// maxBars bounds the bars of a picture; of more nodes, those in the middle are
-// left out.
+// maxBars limits the bars of a chart. Beyond it, nodes with medium load are omitted.
 const maxBars = 16
 
-// A barChart shows how one kind of load divides among the serving nodes: a bar
-// for each, and the mean as a line through all of them.
+// A barChart shows the distribution of one kind of load among the serving nodes: a bar for each
+// node, and a line for the mean.
 type barChart struct {
 	Title   string
 	Total   string
@@ -25,18 +24,18 @@ type barChart struct {
 	Bars    []chartBar
 }
 
-// A chartBar is one node of a picture.
+// A chartBar is one node of a barChart.
 type chartBar struct {
 	Node  string
 	Text  string // the load as a number
-	Over  string // against the mean: +3 %
+	Over  string // deviation from the mean: +3 %
 	Width int    // in thousandths of the width
 	Gap   int    // nodes that are left out above it
 	value float64
 }
 
-// loadCharts returns how targets, series and samples divide, or nothing if fewer than two
-// nodes serve.
+// loadCharts returns the charts for targets, series and samples, or nil if fewer than two nodes
+// serve.
 func loadCharts(nodes []report.Node) []barChart {
 	var serving []report.Node
 	for _, n := range nodes {
@@ -55,7 +54,7 @@ func loadCharts(nodes []report.Node) []barChart {
 	}
 }
 
-// newBarChart returns the picture of one kind of load.
+// newBarChart returns the chart for one kind of load.
 func newBarChart(title string, nodes []report.Node, load func(report.Node) float64, text func(float64) string) barChart {
 	var bars []chartBar
 	total := 0.0
@@ -64,7 +63,7 @@ func newBarChart(title string, nodes []report.Node, load func(report.Node) float
 		total += load(n)
 	}
 	mean := total / float64(len(bars))
-	// Bars are as long as the busiest node's, so that small differences show.
+	// Scale the bars to the busiest node, so that small differences are visible.
 	busiest := slices.MaxFunc(bars, func(a, b chartBar) int { return cmp.Compare(a.value, b.value) })
 	if busiest.value == 0 {
 		return barChart{Title: title, Total: text(0), Mean: text(0), Bars: limitBars(bars)}
@@ -84,11 +83,11 @@ func newBarChart(title string, nodes []report.Node, load func(report.Node) float
 	}
 }
 
-// toThousandths returns part of the whole, drawn on a width of 1000.
+// toThousandths returns part/whole in thousandths, rounded.
 func toThousandths(part, whole float64) int { return int(part/whole*1000 + 0.5) }
 
-// limitBars returns the bars by name, or, of too many, the busiest and the idlest
-// by load.
+// limitBars returns bars unchanged or, if there are too many, only the most and least loaded ones,
+// sorted by load.
 func limitBars(bars []chartBar) []chartBar {
 	if len(bars) <= maxBars {
 		return bars
@@ -99,7 +98,7 @@ func limitBars(bars []chartBar) []chartBar {
 	return append(byLoad[:maxBars/2:maxBars/2], rest...)
 }
 
-// Gist is the picture in a sentence, for those who do not see it.
+// Gist summarises the chart in a sentence, which also serves screen readers.
 func (p barChart) Gist() string {
 	if p.Busiest == "" {
 		return "none yet"

@@ -22,7 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden pages")
 
-// A storedFleet answers what a file holds.
+// A storedFleet is a Fleet that returns the contents of a file.
 type storedFleet struct {
 	Status report.Fleet     `json:"status"`
 	Found  report.Page      `json:"page"`
@@ -31,7 +31,7 @@ type storedFleet struct {
 	Hours  []report.History `json:"histories"`
 	Lines  report.LogPage   `json:"logs"`
 
-	lastQuery *report.Query // the last one
+	lastQuery *report.Query
 }
 
 func (s *storedFleet) Fleet(context.Context) report.Fleet        { return s.Status }
@@ -59,7 +59,7 @@ func (s *storedFleet) Logs(context.Context, report.LogQuery) (report.LogPage, er
 	return s.Lines, nil
 }
 
-// loadFixture returns a UI over the answers in testdata/name.json.
+// loadFixture returns a UI for the fleet in testdata/name.json.
 func loadFixture(t testing.TB, name string) (*UI, *storedFleet) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", name+".json"))
@@ -107,7 +107,7 @@ func checkGolden(t *testing.T, name, text string) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(want), text); diff != "" {
-		t.Errorf("%s: run with -update and read the diff, if this is meant: %s", path, diff)
+		t.Errorf("%s: run with -update and read the diff, if this is intended: %s", path, diff)
 	}
 }
 
@@ -182,7 +182,7 @@ func TestCoverageIsIncompleteWithoutQuorum(t *testing.T) {
 	f(report.Quorum{Needed: 3, Serving: 2, Admits: true}, true, "busy", "2 of 3 required nodes serve. They scrape all targets, because the others did not come in time.")
 }
 
-// Each problem in the strip leads to where one sees more of it.
+// Each problem in the status banner links to the page with its details.
 func TestProblemsAreLinked(t *testing.T) {
 	u, fleet := loadFixture(t, "whole")
 	f := func(p report.Problem, path string) {
@@ -231,7 +231,7 @@ func TestChartOfManyNodesShowsExtremes(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 	if loadCharts(nodes[:1]) != nil {
-		t.Error("one node has nothing to share")
+		t.Error("got charts for a single node")
 	}
 }
 

@@ -12,7 +12,8 @@ import (
 
 const secondsPerMonth = 30 * 24 * 3600
 
-// A trafficView shows how far the scraped bytes travel. It has no rows if nothing is scraped.
+// A trafficView shows how far the scraped bytes travel. It has no rows if there is no scrape
+// traffic.
 type trafficView struct {
 	Rows    []trafficRow
 	Tone    string
@@ -53,7 +54,7 @@ func newTrafficView(f report.Fleet) (v trafficView) {
 	return v
 }
 
-// describeLocality says what the locality does, or would save.
+// describeLocality describes the effect of the locality setting, or the traffic that it would save.
 func describeLocality(f report.Fleet, sum report.Traffic) (tone, text string) {
 	wanted := slices.MaxFunc(f.Nodes, func(a, b report.Node) int { return cmp.Compare(a.Locality, b.Locality) }).Locality
 	monthly := human.Bytes(int64(sum.Across * secondsPerMonth))

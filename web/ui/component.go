@@ -14,25 +14,25 @@ import (
 	"github.com/divvy-collector/divvy/web/excerpt"
 )
 
-// componentPage is everything about one component.
+// componentPage is the model of a component's page.
 type componentPage struct {
 	ID, LocalID, Kind, Module string // Module "": the root
 	State, Message            string
 	Since                     time.Time
-	API                       string // path of the same as JSON
+	API                       string // path of the component in the JSON API
 
 	Balance      balanceSection
 	Sections     []sectionView
-	Dependencies []componentRef // what its arguments refer to
+	Dependencies []componentRef // components that its arguments refer to
 	Dependants   []componentRef
-	Modules      []moduleRows // that it has made
+	Modules      []moduleRows // modules that it created
 	Debuggable   bool         // it has live data
-	Fleet        []navLink    // pages about what it does; Section: the parameter that takes its ID, "": component
+	Fleet        []navLink    // related pages; Section is the query parameter for its ID ("": component)
 	Manual       string       // path of its page in the reference; "": there is none
-	Trouble      *incident    // the last; nil: none is remembered
+	Trouble      *incident    // the latest unhealthy period; nil if none is recorded
 }
 
-// A sectionView is one of the bodies of a component.
+// A sectionView shows the arguments, exports or debug information of a component.
 type sectionView struct {
 	ID, Name string
 	Body     bodyView
@@ -40,7 +40,7 @@ type sectionView struct {
 	Err      string // why it cannot be shown
 }
 
-// A componentRef is a component beside this one, and how it is.
+// A componentRef is a related component and its health.
 type componentRef struct {
 	ID    string // "": not a component
 	Local string
@@ -53,7 +53,7 @@ type moduleRows struct {
 	Rows []componentRow
 }
 
-// componentModel is the model of the page of one component.
+// componentModel returns the page of one component, or one of its values as a download.
 func (u *UI) componentModel(r *http.Request) (any, error) {
 	id := r.PathValue("id")
 	c, ok := u.cfg.Pipeline.Component(id)
@@ -86,19 +86,18 @@ func (u *UI) componentModel(r *http.Request) (any, error) {
 	return p, nil
 }
 
-// maxEncodedItems is how many items of a list are encoded for a page: more than it
-// shows.
+// maxEncodedItems limits the list items that are encoded for a page. It exceeds the number shown.
 const maxEncodedItems = 200
 
-// A sectionSource is what a section is made of.
+// A sectionSource provides the data for a sectionView.
 type sectionSource struct {
 	id, name string
 	value    func() any
-	hide     func([]byte) ([]byte, error) // see statements
-	capsules map[string][]capsuleRef      // what stands for capsules, by attribute
+	hide     func([]byte) ([]byte, error) // see encodeStatements
+	capsules map[string][]capsuleRef      // references to show for capsules, by attribute name
 }
 
-// sectionSources returns the bodies of c, in the order of the page.
+// sectionSources returns the sections of c in page order.
 func sectionSources(c pipeline.ComponentState) []sectionSource {
 	return []sectionSource{
 		{id: "arguments", name: "Arguments", value: func() any { return c.Arguments }, hide: status.HideArguments},
@@ -136,16 +135,15 @@ func downloadValue(c pipeline.ComponentState, path string) (any, error) {
 	return nil, pageErrorf(http.StatusNotFound, "Component %s has no value %s any more.", c.ID, path)
 }
 
-// A fileDownload is a model that is sent as it is instead of a page.
+// A fileDownload is a model that is sent as an attachment instead of being rendered.
 type fileDownload struct{ name, text string }
 
-// send answers with the file.
 func (f fileDownload) send(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": f.name}))
 	h.Set("X-Content-Type-Options", "nosniff")
-	// A browser that has left does not hear of it.
+	// A write error means that the browser has disconnected.
 	_, _ = w.Write([]byte(f.text))
 }
 
@@ -183,7 +181,7 @@ func newComponentPage(c pipeline.ComponentState, all []pipeline.ComponentState) 
 	return p
 }
 
-// manualPath returns the path of the page about a kind, or "" if there is none.
+// manualPath returns the path of the reference page for a component type, or "" if there is none.
 func manualPath(kind string) string {
 	if _, ok := docs.ReadPage("reference/" + kind); !ok {
 		return ""
@@ -191,7 +189,7 @@ func manualPath(kind string) string {
 	return "/docs/reference/" + kind
 }
 
-// fleetPages returns the pages about what components of a kind do in the fleet.
+// fleetPages returns the pages related to a component type.
 func fleetPages(kind string) []navLink {
 	switch kind {
 	case "prometheus.scrape", "pyroscope.scrape":
@@ -214,7 +212,7 @@ func fleetPages(kind string) []navLink {
 	return nil
 }
 
-// globalID returns the ID of a component by its local ID in a module.
+// globalID returns the full ID for a local ID in a module.
 func globalID(module, local string) string {
 	if module == "" {
 		return local
@@ -222,7 +220,7 @@ func globalID(module, local string) string {
 	return module + "/" + local
 }
 
-// modulesOf returns the modules that c has made with the components in them, by ID.
+// modulesOf returns the modules that c created, each with its components sorted by ID.
 func modulesOf(c pipeline.ComponentState, all []pipeline.ComponentState) []moduleRows {
 	at := make(map[string]int, len(c.ModuleIDs))
 	modules := make([]moduleRows, len(c.ModuleIDs))

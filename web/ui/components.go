@@ -20,7 +20,7 @@ type componentsPage struct {
 	Pager   pager
 }
 
-// A stateCount is how many components are in a state, and where they are listed.
+// A stateCount is the number of components in a state, with a link that lists them.
 type stateCount struct {
 	State string
 	Count int
@@ -36,10 +36,9 @@ type componentRow struct {
 // rootModule stands for the root, whose ID is empty, in a query.
 const rootModule = "root"
 
-// componentRows is how many components are listed at once.
+// componentRows is the page size of the component list.
 const componentRows = 200
 
-// componentsModel is the model of the list of components.
 func (u *UI) componentsModel(r *http.Request) (any, error) {
 	var all []componentRow
 	problems := indexProblems(u.listProblems(r.Context()))
@@ -49,7 +48,6 @@ func (u *UI) componentsModel(r *http.Request) (any, error) {
 	return listComponents(newPageURL(r), all), nil
 }
 
-// newComponentRow returns the row of a component.
 func newComponentRow(c pipeline.ComponentState) componentRow {
 	return componentRow{
 		ID: c.ID, Module: cmp.Or(c.ModuleID, rootModule),
@@ -57,7 +55,7 @@ func newComponentRow(c pipeline.ComponentState) componentRow {
 	}
 }
 
-// listComponents returns the page that l asks for.
+// listComponents filters, sorts and paginates the components according to l.
 func listComponents(l pageURL, all []componentRow) componentsPage {
 	var rows []componentRow
 	var modules, states []string
@@ -83,8 +81,8 @@ func listComponents(l pageURL, all []componentRow) componentsPage {
 	return page
 }
 
-// matchesFilters reports whether the filters of l let the row pass: every word of q must
-// be part of it.
+// matchesFilters reports whether the row passes the filters of l. Every word of q must occur in its
+// ID or message.
 func (row componentRow) matchesFilters(l pageURL) bool {
 	text := strings.ToLower(row.ID + " " + row.Message)
 	for _, word := range strings.Fields(strings.ToLower(l.Get("q"))) {
@@ -96,11 +94,11 @@ func (row componentRow) matchesFilters(l pageURL) bool {
 	return (health == "" || health == row.State) && (module == "" || module == row.Module)
 }
 
-// healthOrder is the states with what needs attention first.
+// healthOrder lists the states, most urgent first.
 var healthOrder = [...]string{"unhealthy", "exited", failingState, "unknown", "healthy"}
 
-// sortComponents sorts rows by a key: id, health, which "" is too, or since, with
-// "-" in front for the other way round.
+// sortComponents sorts rows by id, since or health (the default). The prefix "-" reverses the
+// order.
 func sortComponents(rows []componentRow, key string) {
 	key, descending := strings.CutPrefix(key, "-")
 	slices.SortStableFunc(rows, func(a, b componentRow) int {

@@ -6,17 +6,16 @@ import (
 	"strconv"
 )
 
-// debugPage is the live data of a component. The script of the page asks for it.
+// debugPage is the model of the live debugging page. Its script fetches the data.
 type debugPage struct {
 	ID, Module string
-	Supported  bool   // its kind tells live data
+	Supported  bool   // the component type supports live debugging
 	Enabled    bool   // the configuration turns live debugging on
-	Stream     string // path of the data
+	Stream     string // URL path of the stream
 	Filter     string // only lines with this text are shown
-	Sample     int    // percent of the data that are asked for
+	Sample     int    // sample rate in percent
 }
 
-// debugModel is the model of the live data of a component.
 func (u *UI) debugModel(r *http.Request) (any, error) {
 	c, ok := u.cfg.Pipeline.Component(r.PathValue("id"))
 	if !ok {

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A layoutModel is what the layout puts around a page.
+// A layoutModel is the data for layout.html, which wraps every page.
 type layoutModel struct {
 	Self, Version, Section string
 	Entries                []navLink
@@ -21,30 +21,29 @@ type layoutModel struct {
 	Model                  any
 }
 
-// A problemList is what is wrong, the worst first.
+// A problemList holds problems, most severe first.
 type problemList struct {
 	Count int
-	First []report.Problem // of a long list only the beginning
+	First []report.Problem // may be truncated
 }
 
-// newProblemList returns a list of which at most so many are shown.
+// newProblemList returns a list that shows at most limit problems.
 func newProblemList(all []report.Problem, limit int) problemList {
 	return problemList{len(all), all[:min(len(all), limit)]}
 }
 
-// More is how many are not shown.
+// More returns the number of omitted problems.
 func (l problemList) More() int { return l.Count - len(l.First) }
 
-// How many problems are shown at the top of each page, and on that about the cluster.
+// Limits for the problems in the status banner of each page, and on the Clustering page.
 const (
 	bannerProblems  = 20
 	clusterProblems = 200
 )
 
-// A navLink is a link of the navigation.
 type navLink struct{ Section, Path, Name string }
 
-// navLinks lists the navigation.
+// navLinks returns the links of the navigation bar.
 func navLinks() []navLink {
 	return []navLink{
 		{"components", "/", "Components"},
@@ -58,12 +57,11 @@ func navLinks() []navLink {
 	}
 }
 
-// contentSecurityPolicy is what browsers may load for our pages: what this server serves, and
-// nothing that stands in the page itself.
+// contentSecurityPolicy allows only resources from this server, and no inline scripts or styles.
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
 	"connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
-// A pageError is an error that people are shown as a page.
+// A pageError is shown to the user as an error page.
 type pageError struct {
 	Status int
 	Text   string // a sentence
@@ -72,13 +70,13 @@ type pageError struct {
 // Error returns the sentence.
 func (r *pageError) Error() string { return r.Text }
 
-// pageErrorf returns a *refusal with an HTTP status and a sentence.
+// pageErrorf returns a *pageError with an HTTP status and a sentence.
 func pageErrorf(status int, format string, args ...any) error {
 	return &pageError{status, fmt.Sprintf(format, args...)}
 }
 
-// pageHandler answers with v, rendered by usual, or by sorry if there is no answer. What the
-// browser has already is not sent again.
+// pageHandler renders the model of v with tmpl, or its error with errorTmpl. A page that the
+// browser has cached is not sent again.
 func (u *UI) pageHandler(v pageRoute, tmpl, errorTmpl lazyTemplate) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f := layoutModel{
@@ -107,9 +105,8 @@ func (u *UI) pageHandler(v pageRoute, tmpl, errorTmpl lazyTemplate) http.Handler
 	})
 }
 
-// hidePasswords returns a page without passwords that have come this far. It
-// looks at each tag, and the text behind it, by itself: what is taken out
-// reaches no further.
+// hidePasswords removes any remaining URL passwords from a rendered page. It processes each tag and
+// its following text separately, so that a redaction cannot extend into the next tag.
 func hidePasswords(page string) []byte {
 	parts := strings.Split(page, "<")
 	for i, part := range parts {
@@ -118,10 +115,10 @@ func hidePasswords(page string) []byte {
 	return []byte(strings.Join(parts, "<"))
 }
 
-// writePage answers with a page, or with 304 if the browser has just that.
+// writePage responds with a page, or with 304 if the browser's copy is current.
 func (u *UI) writePage(w http.ResponseWriter, r *http.Request, status int, text []byte) {
 	sum := fnv.New64a()
-	_, _ = sum.Write(text) // a hash takes everything
+	_, _ = sum.Write(text) // never fails
 	etag := `"` + strconv.FormatUint(sum.Sum64(), 36) + `"`
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
@@ -134,12 +131,12 @@ func (u *UI) writePage(w http.ResponseWriter, r *http.Request, status int, text 
 		status, text = http.StatusNotModified, nil
 	}
 	w.WriteHeader(status)
-	// A browser that has left does not hear of it.
+	// A write error means that the browser has disconnected.
 	_, _ = w.Write(text)
 }
 
-// remoteConfigModel says where the components of a remote configuration are, to those who know
-// this page from Alloy.
+// remoteConfigModel points visitors of Alloy's remotecfg page to the location of remotely
+// configured components.
 func (u *UI) remoteConfigModel(*http.Request) (any, error) {
 	return nil, pageErrorf(http.StatusNotFound, "Components from a remotecfg server are among the others, in loaded_by.remotecfg.")
 }

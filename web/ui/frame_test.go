@@ -43,7 +43,7 @@ type (
 	}
 )
 
-// A fakePart is as healthy as it is told to be, and counts three samples.
+// A fakePart reports the configured health, and counts three samples.
 type fakePart struct{ args partArguments }
 
 func newPart(env component.Env, args partArguments) (component.Instance[partArguments], error) {
@@ -69,7 +69,7 @@ func (p *fakePart) Health() component.Health {
 	return component.Health{State: component.Healthy, Message: "fine", Since: noon}
 }
 
-// Explain tells of targets that the part with a text drops.
+// Explain returns dropped targets if the text argument is set.
 func (p *fakePart) Explain(wanted func(before, after telemetry.Labels) bool) (list []status.Relabelling) {
 	for i := 0; i < 12 && p.args.Text != ""; i++ {
 		before := labelsOf("__address__", fmt.Sprintf("10.0.0.%d:80", i), "__meta_shop", "s<6>", "team", "tills")
@@ -142,7 +142,7 @@ func partsUI(t testing.TB, prefix string) *UI {
 	})
 }
 
-// getPage returns the answer to a request with headers, names and values in turn.
+// getPage returns the response to a GET request. headers holds name-value pairs.
 func getPage(u *UI, path string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(http.MethodGet, path, nil)
 	for i := 0; i+1 < len(headers); i += 2 {
@@ -200,7 +200,7 @@ func TestLinksIncludePrefix(t *testing.T) {
 	for _, path := range partPages {
 		w := getPage(u, "/tools/divvy"+path)
 		if want := path == "/nowhere"; (w.Code == http.StatusNotFound) != want {
-			t.Errorf("%s answers %d", path, w.Code)
+			t.Errorf("%s returned %d", path, w.Code)
 		}
 		for _, m := range links.FindAllStringSubmatch(w.Body.String(), -1) {
 			to := m[1]
@@ -211,7 +211,6 @@ func TestLinksIncludePrefix(t *testing.T) {
 	}
 }
 
-// What pages link to is there.
 func TestNoLinkIsBroken(t *testing.T) {
 	links := regexp.MustCompile(`(?:href|src)="(/[^"#]*)`)
 	u := partsUI(t, "")
@@ -219,14 +218,14 @@ func TestNoLinkIsBroken(t *testing.T) {
 		for _, m := range links.FindAllStringSubmatch(getPage(u, path).Body.String(), -1) {
 			to := strings.ReplaceAll(m[1], "&amp;", "&")
 			switch to {
-			case "/metrics", "/-/support", "/clustering", "/targets", "/logs", "/remote-write": // not of this package, or of a fleet
+			case "/metrics", "/-/support", "/clustering", "/targets", "/logs", "/remote-write": // served elsewhere, or need a Fleet
 				continue
 			}
 			if strings.HasPrefix(to, "/api/") {
 				continue
 			}
 			if w := getPage(u, to); w.Code != http.StatusOK {
-				t.Errorf("%s links to %s, which answers %d", path, to, w.Code)
+				t.Errorf("%s links to %s, which returned %d", path, to, w.Code)
 			}
 		}
 	}
@@ -237,17 +236,17 @@ func TestAnUnchangedPageIsNotSentAgain(t *testing.T) {
 	first := getPage(u, "/")
 	again := getPage(u, "/", "If-None-Match", first.Header().Get("ETag"))
 	if again.Code != http.StatusNotModified || again.Body.Len() != 0 {
-		t.Errorf("answers %d with %d bytes", again.Code, again.Body.Len())
+		t.Errorf("returned %d with %d bytes", again.Code, again.Body.Len())
 	}
 	if other := getPage(u, "/?q=two", "If-None-Match", first.Header().Get("ETag")); other.Code != http.StatusOK {
-		t.Errorf("another page answers %d", other.Code)
+		t.Errorf("another page returned %d", other.Code)
 	}
 }
 
 func TestBannerShowsProblems(t *testing.T) {
 	page := getPage(partsUI(t, ""), "/graph").Body.String()
 	if !strings.Contains(page, "1 problem") || !strings.Contains(page, "Component test.part.two is unhealthy: as told") {
-		t.Errorf("the page does not say that a component is sick:\n%s", page)
+		t.Errorf("the page does not report the unhealthy component:\n%s", page)
 	}
 }
 
@@ -256,12 +255,12 @@ func TestUnknownAPIPathsReturnPlainText(t *testing.T) {
 	for _, path := range []string{"/x/api/v0/web/nothing", "/x/-/nothing"} {
 		w := getPage(u, path)
 		if w.Code != http.StatusNotFound || strings.Contains(w.Body.String(), "<") {
-			t.Errorf("%s answers %d: %s", path, w.Code, w.Body)
+			t.Errorf("%s returned %d: %s", path, w.Code, w.Body)
 		}
 	}
 }
 
-// Each script and each script of others is served, and for ever under its name.
+// All assets, including vendored ones, are served as immutable under a versioned path.
 func TestAssetsAreImmutable(t *testing.T) {
 	u := partsUI(t, "/x")
 	err := fs.WalkDir(assets, "assets", func(name string, d fs.DirEntry, err error) error {
@@ -270,7 +269,7 @@ func TestAssetsAreImmutable(t *testing.T) {
 		}
 		w := getPage(u, u.assets.url(strings.TrimPrefix(name, "assets/")))
 		if w.Code != http.StatusOK || !strings.Contains(w.Header().Get("Cache-Control"), "immutable") {
-			t.Errorf("%s answers %d, %q", name, w.Code, w.Header().Get("Cache-Control"))
+			t.Errorf("%s returned %d, %q", name, w.Code, w.Header().Get("Cache-Control"))
 		}
 		return nil
 	})
@@ -278,6 +277,6 @@ func TestAssetsAreImmutable(t *testing.T) {
 		t.Error(err)
 	}
 	if w := getPage(u, "/x/assets/older/ui.css"); w.Code != http.StatusNotFound {
-		t.Errorf("an asset of another version answers %d", w.Code)
+		t.Errorf("an asset of another version returned %d", w.Code)
 	}
 }

@@ -17,8 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/layered"
 )
 
-// graphPage is the components of a module as a picture, and as a list for those
-// who do not see it.
+// graphPage shows the components of a module as a graph, and as a list for screen readers.
 type graphPage struct {
 	Module  string // "": the root
 	Crumbs  []breadcrumb
@@ -33,7 +32,7 @@ type graphPage struct {
 	Windows []selectOption
 }
 
-// A breadcrumb is a step of the way to a module.
+// A breadcrumb is one step of the path to a module.
 type breadcrumb struct {
 	Name string
 	Path string // of its page; "": it has none
@@ -42,7 +41,7 @@ type breadcrumb struct {
 // A graphNode is a component as a box.
 type graphNode struct {
 	ID, Kind, Label, State string
-	Modules                []string // that it has made
+	Modules                []string // modules that it created
 	Loss                   string   // the rate of failed or dropped items
 	IsFailing              bool
 	X, Y, W, H             float64
@@ -50,14 +49,14 @@ type graphNode struct {
 
 // A graphEdge is a curve from box to box.
 type graphEdge struct {
-	Name       string   // what flows from where to where
+	Name       string   // "source to destination"
 	Path       string   // of the SVG element
 	Rates      []string // one for each unit
 	X, Y       float64
-	Idle, Data bool // Idle: nothing flows; Data: samples, not targets
+	Idle, Data bool // Idle: the rate is zero; Data: carries telemetry, not targets
 }
 
-// A graphRow is a component with what it passes data to.
+// A graphRow is a component with its downstream components.
 type graphRow struct {
 	componentRow
 	Local string
@@ -65,13 +64,13 @@ type graphRow struct {
 	To    []dataFlow
 }
 
-// A dataFlow is what goes from a component to another of the same module.
+// A dataFlow is an edge to another component of the same module.
 type dataFlow struct {
 	ID, Local string
 	Rate      string
 }
 
-// graphModel is the model of the picture of the root, or of a module.
+// graphModel returns the graph page of the root or of a module.
 func (u *UI) graphModel(r *http.Request) (any, error) {
 	module := r.PathValue("module")
 	all := u.cfg.Pipeline.Components()
@@ -89,8 +88,8 @@ func (u *UI) graphModel(r *http.Request) (any, error) {
 	return p, nil
 }
 
-// windowOptions returns the times over which rates can be taken. None is shorter than
-// least, which is two scrapes.
+// windowOptions returns the selectable rate windows. None is shorter than minWindow, which covers
+// two scrapes.
 func windowOptions(selected, minWindow time.Duration) (list []selectOption) {
 	selected = max(selected, minWindow)
 	spans := []time.Duration{5 * time.Second, 15 * time.Second, time.Minute, 5 * time.Minute}
@@ -111,7 +110,7 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 	inside := slices.DeleteFunc(slices.Clone(all), func(c pipeline.ComponentState) bool { return c.ModuleID != module })
 	slices.SortFunc(inside, func(a, b pipeline.ComponentState) int { return compareNatural(a.ID, b.ID) })
 	index := map[string]int{}
-	g := layered.Graph{Gap: layered.Size{W: 130, H: 18}} // the rates stand between the columns
+	g := layered.Graph{Gap: layered.Size{W: 130, H: 18}} // leaves room for the rates between the columns
 	for i, c := range inside {
 		index[c.LocalID] = i
 		n := newGraphNode(c)
@@ -148,14 +147,13 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 	return p
 }
 
-// maxDrawn is how many components are drawn: nobody finds anything in a larger
-// picture, and browsers are slow to show it.
+// maxDrawn limits the components in a drawing. A larger graph is unreadable and slow to render.
 const maxDrawn = 500
 
-// margin is the room around the picture, in pixels.
+// margin is the space around the graph, in pixels.
 const margin = 12
 
-// applyLayout places the nodes and edges of p as g is laid out.
+// applyLayout lays out g and copies the positions to the nodes and edges of p.
 func (p *graphPage) applyLayout(g layered.Graph) {
 	l := layered.Lay(g)
 	p.Width, p.Height = l.Size.W+2*margin, l.Size.H+2*margin
@@ -168,13 +166,13 @@ func (p *graphPage) applyLayout(g layered.Graph) {
 			continue
 		}
 		p.Edges[i].Path = curveThrough(points)
-		// The rate stands on the last stretch, which is free of other boxes.
+		// Put the rate on the last segment, which no box covers.
 		a, b := points[len(points)-2], points[len(points)-1]
 		p.Edges[i].X, p.Edges[i].Y = (a.X+b.X)/2+margin, (a.Y+b.Y)/2+margin
 	}
 }
 
-// curveThrough returns the path of an edge: level at each point, bent between.
+// curveThrough returns the SVG path of an edge: Bézier curves that are horizontal at each point.
 func curveThrough(points []layered.Point) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "M%.1f %.1f", points[0].X+margin, points[0].Y+margin)
@@ -201,9 +199,9 @@ func newGraphNode(c pipeline.ComponentState) graphNode {
 	return n
 }
 
-// moduleBreadcrumbs returns the way to a module, the outermost module first. Each step but
-// the last leads to a graph. A foreach is a component that has a module for each
-// item, so it leads to its page, and its modules have none.
+// moduleBreadcrumbs returns the path to a module, outermost first. Enclosing modules link to their
+// graphs. A foreach is a component with one module per item, so it links to its component page, and
+// its modules have no such page.
 func moduleBreadcrumbs(module string, all []pipeline.ComponentState) []breadcrumb {
 	var list []breadcrumb
 	for end := range len(module) + 1 {

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// newComponentState returns a component of the root that passes data on.
+// newComponentState returns a component of the root module that forwards data.
 func newComponentState(id string, to ...string) pipeline.ComponentState {
 	return pipeline.ComponentState{
 		ID: id, LocalID: id, Name: "kind", Label: id, ReferencesTo: to, DataFlowTo: to,
@@ -47,7 +47,7 @@ func TestModuleGraphShowsOnlyItsComponents(t *testing.T) {
 	}
 }
 
-// A foreach is no module itself: it has one for each item.
+// A foreach is not a module itself: it has one for each item.
 func TestBreadcrumbsLinkOnlyToExistingPages(t *testing.T) {
 	each, box := newComponentState("each"), newComponentState("box")
 	each.ID, each.LocalID, each.ModuleIDs = "box/each", "each", []string{"box/each/a_1", "box/each/b_1"}
@@ -86,7 +86,7 @@ func TestModuleRateCountsOnlyItsOutputs(t *testing.T) {
 	}
 }
 
-// A window that is chosen is the one over which rates are taken.
+// The selected option is the window that is actually used.
 func TestWindowsAreNotShorterThanTwoScrapes(t *testing.T) {
 	f := func(selected, minWindow time.Duration, want string) {
 		t.Helper()

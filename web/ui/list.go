@@ -10,15 +10,14 @@ import (
 	"strings"
 )
 
-// A pageURL is the URL of the page shown. Pages with filters, an order or parts
-// make the URLs of their variants from it.
+// A pageURL is the URL of the current page. Pages derive the links for filtering, sorting and
+// pagination from it.
 type pageURL struct {
 	path        string
 	query       url.Values
-	defaultSort string // the order of a list whose link names none
+	defaultSort string // used if the query has no sort parameter
 }
 
-// newPageURL returns the link of what r asks for.
 func newPageURL(r *http.Request) pageURL {
 	return pageURL{path: r.URL.EscapedPath(), query: r.URL.Query()}
 }
@@ -26,9 +25,8 @@ func newPageURL(r *http.Request) pageURL {
 // Get returns a value of the query, or "".
 func (l pageURL) Get(name string) string { return l.query.Get(name) }
 
-// With returns the URL of this page with names and values in turn set in its
-// query; an empty value removes the name. Another variant begins at its first
-// part.
+// With returns the URL of this page with the given name-value pairs set in its query; an empty
+// value removes the name. The offset is reset.
 func (l pageURL) With(pairs ...string) string {
 	query := maps.Clone(l.query)
 	query.Del("offset")
@@ -45,7 +43,7 @@ func (l pageURL) With(pairs ...string) string {
 	return l.path + "?" + query.Encode()
 }
 
-// Offset returns how many rows are before the part shown.
+// Offset returns the number of rows to skip.
 func (l pageURL) Offset() int {
 	n, err := strconv.Atoi(l.Get("offset"))
 	if err != nil {
@@ -54,15 +52,15 @@ func (l pageURL) Offset() int {
 	return max(n, 0)
 }
 
-// A sortHeader is the head of a column that a table can be sorted by.
+// A sortHeader is the header of a sortable column.
 type sortHeader struct {
 	Name  string
-	URL   string // of the table sorted by it, or the other way round if it is
-	Order string // ascending, descending or none: how the table is sorted by it
+	URL   string // sorts by this column, or reverses the current order
+	Order string // current order: ascending, descending or none
 }
 
-// newSortHeader returns the head of the column key. "sort" in the query is a key, with
-// "-" in front for descending.
+// newSortHeader returns the header of the column key. The sort parameter is a key, with the prefix
+// "-" for descending order.
 func (l pageURL) newSortHeader(key, name string) sortHeader {
 	switch cmp.Or(l.Get("sort"), l.defaultSort) {
 	case key:
@@ -73,15 +71,14 @@ func (l pageURL) newSortHeader(key, name string) sortHeader {
 	return sortHeader{name, l.With("sort", key), "none"}
 }
 
-// A pager says which part of a list is shown, and where the parts beside it are.
+// A pager holds the range of rows shown, and links to the adjacent pages.
 type pager struct {
 	First, Last, Matched int    // from 1
 	Total                int    // without filters
 	Previous, Next       string // "": there is none
 }
 
-// newPager returns the pager of a list of which matched rows are left by filters
-// and limit are shown.
+// newPager returns a pager with limit rows per page. matched is the number of rows after filtering.
 func (l pageURL) newPager(limit, matched, total int) pager {
 	offset := min(l.Offset(), max(0, matched-1))
 	p := pager{First: min(offset+1, matched), Last: min(offset+limit, matched), Matched: matched, Total: total}
@@ -103,7 +100,8 @@ type selectOption struct {
 	Selected    bool
 }
 
-// selectOptions returns an entry for all and one for each value, sorted.
+// selectOptions returns an option that disables the filter, followed by the sorted, distinct
+// values.
 func (l pageURL) selectOptions(name, all string, values []string) []selectOption {
 	list := []selectOption{{"", all, l.Get(name) == ""}}
 	for _, v := range slices.Compact(slices.SortedFunc(slices.Values(values), compareNatural)) {
@@ -112,7 +110,7 @@ func (l pageURL) selectOptions(name, all string, values []string) []selectOption
 	return list
 }
 
-// compareNatural compares as people do: numbers in names by their value.
+// compareNatural compares strings in natural order: embedded numbers are compared by value.
 func compareNatural(a, b string) int {
 	for a != "" && b != "" {
 		x, y := leadingDigits(a), leadingDigits(b)

@@ -20,7 +20,7 @@ func TestWithKeepsOtherFilters(t *testing.T) {
 	f("/x?a=1&b=2", "/x?a=3&b=2", "a", "3")
 	f("/x?a=1&b=2", "/x?b=2", "a", "")
 	f("/x?a=1", "/x", "a", "")
-	f("/x?a=1&offset=50", "/x?a=2", "a", "2") // begins at its first part
+	f("/x?a=1&offset=50", "/x?a=2", "a", "2") // resets the offset
 	f("/x?a=1&offset=50", "/x?a=1&offset=100", "offset", "100")
 	f("/x%2Fy?a=1", "/x%2Fy?a=%26+%3F", "a", "& ?")
 }
@@ -70,7 +70,6 @@ func TestNaturalOrderComparesNumbersByValue(t *testing.T) {
 	f("99999999999999999999998", "99999999999999999999999")
 }
 
-// An order is one: it has no cycles.
 func TestNaturalOrderIsTransitive(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	word := func() (s string) {
@@ -121,6 +120,6 @@ func TestLongListIsPaginated(t *testing.T) {
 	}
 	p := listComponents(parsePageURL("/?offset="+strconv.Itoa(componentRows)), all)
 	if len(p.Rows) != 7 || p.Rows[0].ID != "c"+strconv.Itoa(componentRows) || p.Pager.Next != "" {
-		t.Errorf("the second part has %d rows, the first %v", len(p.Rows), p.Rows[0])
+		t.Errorf("the second page has %d rows, the first %v", len(p.Rows), p.Rows[0])
 	}
 }

@@ -16,25 +16,25 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// How many sources of logs are listed at once.
+// Page sizes of the list of log sources.
 const (
-	initialSourceRows = 12 // at first: what is wrong should be seen beside the receivers
-	sourceRows        = 50 // of those that somebody has asked for
+	initialSourceRows = 12 // short, so that failing sources and endpoints fit on one screen
+	sourceRows        = 50 // after the user filters, pages or expands the list
 )
 
-// logsPage is what the fleet reads of logs, and where it sends them.
+// logsPage shows the log sources and log endpoints of the fleet.
 type logsPage struct {
 	Link       pageURL
 	Search     string
 	Components []selectOption
 	Nodes      []selectOption
 	States     []selectOption
-	Counts     []countLink // by state, of those that the other filters leave
-	Idle       bool        // nobody reads or sends logs
+	Counts     []countLink // by state, after the other filters
+	Idle       bool        // no component reads or sends logs
 	Reads      bool        // there are sources to list
 	Rows       []sourceRow
-	Others     report.LogSum // sources that fit the filters and are not in Rows; its Lag is not known
-	All        string        // URL of the page with more rows; "": it is this one
+	Others     report.LogSum // matching sources that are not in Rows; Lag is not valid
+	All        string        // URL of the expanded list; "" if it is already expanded
 	Pager      pager
 	Losses     []lossRow
 	Silent     []report.Silent
@@ -42,7 +42,6 @@ type logsPage struct {
 	Endpoints  remoteWritePage
 }
 
-// logsModel is the model of the page about logs.
 func (u *UI) logsModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
@@ -61,7 +60,7 @@ func (u *UI) logsModel(r *http.Request) (any, error) {
 	return page, nil
 }
 
-// logQuery returns the query that a link asks for.
+// logQuery converts the URL parameters to a query.
 func logQuery(l pageURL) report.LogQuery {
 	q := report.LogQuery{
 		Text: l.Get("q"), Component: l.Get("component"), Node: l.Get("node"), State: l.Get("state"),
@@ -73,8 +72,7 @@ func logQuery(l pageURL) report.LogQuery {
 	return q
 }
 
-// listLogs returns the page that l asks for, with what was found for it and the last hour
-// of a node's endpoints.
+// listLogs builds the page from the query result and the last hour of one node's endpoints.
 func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []report.History) logsPage {
 	q := logQuery(l)
 	page := logsPage{
@@ -121,8 +119,8 @@ func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []repor
 // isLogEndpoint reports whether logs are sent to an endpoint.
 func isLogEndpoint(e status.Endpoint) bool { return e.Unit == status.Lines }
 
-// withSelected returns values with the one that was chosen, if there is one: it stays on
-// offer when it has gone.
+// withSelected adds the selected value, if any, so that it remains an option when it no longer
+// exists.
 func withSelected(values []string, selected string) []string {
 	if selected == "" {
 		return values
@@ -130,7 +128,7 @@ func withSelected(values []string, selected string) []string {
 	return append(values, selected)
 }
 
-// stateLink returns how many sources are in a state, and where they are listed.
+// stateLink returns the number of sources in a state, as a link that toggles this filter.
 func stateLink(l pageURL, n int, state string) countLink {
 	c := countLink{human.Count(int64(n)) + " " + state, stateTone(state), l.With("state", state), l.Get("state") == state}
 	if n == 0 {
@@ -148,27 +146,29 @@ type sourceRow struct {
 	Self bool // this node reads it
 }
 
-// ID is the row's own, whatever its place in the list. Names may be long.
+// ID returns an element ID that is independent of the row's position. It is a hash, because names
+// may be long.
 func (s sourceRow) ID() string {
 	sum := fnv.New64a()
 	for _, part := range []string{s.Node, s.Component, s.Name} {
-		_, _ = sum.Write([]byte(part + "\x00")) // a hash takes everything
+		_, _ = sum.Write([]byte(part + "\x00")) // never fails
 	}
 	return "source-" + strconv.FormatUint(sum.Sum64(), 36)
 }
 
-// IsBad reports whether somebody should look after it: it cannot be read, or has been
-// behind for so long that it is not just catching up.
+// IsBad reports whether the source needs attention: it cannot be read, or its lag is too large to
+// be a brief delay.
 func (s sourceRow) IsBad() bool { return s.State == status.SourceFailing || s.Lag >= lagCritical }
 
-// Waits reports whether lines have been waiting for long enough to tell: they come in
-// numbers.
+// Waits reports whether the lag is worth showing. A short lag is normal, because lines arrive in
+// batches.
 func (s sourceRow) Waits() bool { return s.Lag >= time.Second }
 
 // maxNameLength is how many characters of a name are shown.
 const maxNameLength = 160
 
-// ShortName is the name. Of a long one the middle is left out: the end of a path says most.
+// ShortName returns the name, omitting the middle of a long one. The end of a path is its most
+// informative part.
 func (s sourceRow) ShortName() template.HTML {
 	name := live.Visible(s.Name)
 	text := []rune(name)
@@ -178,18 +178,17 @@ func (s sourceRow) ShortName() template.HTML {
 	return withTooltip(string(text[:maxNameLength/4])+" … "+string(text[len(text)-maxNameLength*3/4:]), name)
 }
 
-// A lossRow is what a component has not passed on for one reason, on some nodes together.
+// A lossRow is the data that a component dropped for one reason, summed over nodes.
 type lossRow struct {
 	Component string
-	Text      string // why
-	Units     string // what is counted
+	Text      string // the reason
+	Units     string // unit of Count
 	Count     int64
 	Nodes     []string
-	Wanted    bool // the configuration says so
+	Wanted    bool // the drop is configured
 }
 
-// sumLosses returns what was lost on the way from the sources to the receivers: first what
-// nobody wanted.
+// sumLosses returns the losses between sources and receivers, unintended ones first.
 func sumLosses(f report.Fleet, read []report.LogLoss, q report.LogQuery) []lossRow {
 	var list []lossRow
 	add := func(row lossRow) {

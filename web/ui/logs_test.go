@@ -42,7 +42,7 @@ func TestLogsOfAComponentThatSends(t *testing.T) {
 	show("/logs?component=loki.write.b", false, 1)
 }
 
-// Of a long path its end is shown: there it differs from others.
+// The end of a long path distinguishes it from others.
 func TestLongNamesKeepTheirEnd(t *testing.T) {
 	row := sourceRow{LogSource: report.LogSource{Source: status.Source{Name: "/var/" + strings.Repeat("é<", 200) + "/app.log"}}}
 	text := string(row.ShortName())
@@ -52,7 +52,7 @@ func TestLongNamesKeepTheirEnd(t *testing.T) {
 	}
 	row.Name = "/app\u202egol.log"
 	if got := row.ShortName(); strings.Contains(string(got), "\u202e") || !strings.HasPrefix(string(got), "/app") {
-		t.Errorf("a short one that is not what it seems is %q", got)
+		t.Errorf("a name with a bidirectional override is shown as %q", got)
 	}
 }
 

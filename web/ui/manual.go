@@ -23,7 +23,7 @@ type manualPage struct {
 	Body  template.HTML
 }
 
-// manualModel is the model of the pages below /docs/.
+// manualModel returns a page below /docs/.
 func (u *UI) manualModel(r *http.Request) (any, error) {
 	name := r.PathValue("page")
 	source, ok := readManual(name)
@@ -34,7 +34,7 @@ func (u *UI) manualModel(r *http.Request) (any, error) {
 	return manualPage{Title: findTitle(source), Body: body}, err
 }
 
-// readManual returns a page, or the table of contents of a folder.
+// readManual returns a page, or the table of contents of a directory.
 func readManual(name string) (string, bool) {
 	switch name {
 	case "":
@@ -57,7 +57,7 @@ func findTitle(source string) string {
 	return title
 }
 
-// renderManual returns a page of a folder as HTML. Links to other files of the repository become text.
+// renderManual converts a page in dir to HTML. Links to other files of the repository become text.
 func renderManual(dir string, source []byte) (template.HTML, error) {
 	markdown := goldmark.New(goldmark.WithExtensions(extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))))
 	root := markdown.Parser().Parse(text.NewReader(source))

@@ -9,8 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// A plot is figures over time. The browser draws it; who does not see it reads
-// its summary.
+// A plot is a time series chart that the browser draws. Screen readers use its summary.
 type plot struct {
 	ID     string // of the element; unique in the page
 	Title  string
@@ -19,15 +18,15 @@ type plot struct {
 	Curves []plotSeries
 }
 
-// A plotSeries is the values of one figure at the times of its plot.
+// A plotSeries has one value for each timestamp of its plot.
 type plotSeries struct {
 	Name   string     `json:"name"`
 	Values plotValues `json:"values"`
-	Tone   string     `json:"tone"` // one of those of badges, or "": a neutral one
+	Tone   string     `json:"tone"` // see stateTone; "" is neutral
 	Points bool       `json:"points,omitempty"`
 }
 
-// plotValues are the values of a curve, which has a gap where one is NaN.
+// plotValues are the values of a plotSeries. NaN marks a gap.
 type plotValues []float64
 
 // MarshalJSON returns the values, null for a gap.
@@ -41,7 +40,7 @@ func (f plotValues) MarshalJSON() ([]byte, error) {
 	return json.Marshal(values)
 }
 
-// JSON returns what plot.js draws.
+// JSON returns the input for plot.js.
 func (p plot) JSON() (string, error) {
 	times := make([]float64, len(p.Times))
 	for i, t := range p.Times {
@@ -56,7 +55,7 @@ func (p plot) JSON() (string, error) {
 	return string(text), err
 }
 
-// Summary returns the latest value of each curve in words.
+// Summary describes the latest value of each series.
 func (p plot) Summary() string {
 	text := p.Title
 	for _, c := range p.Curves {

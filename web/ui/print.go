@@ -12,7 +12,6 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// templateFuncs are what templates may call.
 func (u *UI) templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"href":  u.href,
@@ -41,7 +40,7 @@ func (u *UI) templateFuncs() template.FuncMap {
 	}
 }
 
-// formatLabels returns labels as people type them.
+// formatLabels returns labels in selector syntax.
 func formatLabels(list []labelPair) string {
 	text := make([]string, len(list))
 	for i, l := range list {
@@ -50,8 +49,8 @@ func formatLabels(list []labelPair) string {
 	return "{" + strings.Join(text, ", ") + "}"
 }
 
-// href returns the URL of a page of ours: its path below the prefix, and a query
-// of names and values in turn, of which empty values are left out.
+// href returns the URL for a path below the prefix. query holds name-value pairs; pairs with an
+// empty value are omitted.
 func (u *UI) href(path string, query ...string) (string, error) {
 	if len(query)%2 != 0 {
 		return "", fmt.Errorf("make link to %s: name %q has no value", path, query[len(query)-1])
@@ -65,8 +64,8 @@ func (u *UI) href(path string, query ...string) (string, error) {
 	return (&url.URL{Path: u.cfg.Prefix + path, RawQuery: values.Encode()}).String(), nil
 }
 
-// stateTone says how states look: good, bad, busy (on its way to another state) or
-// dim (nothing is known or nothing is to be done).
+// stateTone returns the tone of a state, which is the CSS class that colours it: good, bad, busy
+// (in transition) or dim (unknown or idle).
 func stateTone(state string) string {
 	switch state {
 	case "healthy", "up", "participant", "serving", "delivering", "current":
@@ -79,12 +78,12 @@ func stateTone(state string) string {
 	return "dim"
 }
 
-// formatBadge returns a state, coloured.
+// formatBadge returns a coloured badge for a state.
 func formatBadge(state string) template.HTML {
 	return template.HTML(`<span class="badge ` + stateTone(state) + `">` + template.HTMLEscapeString(state) + `</span>`)
 }
 
-// withTooltip returns text whose full value appears where a pointer rests.
+// withTooltip returns text with title as its tooltip, unless the two are equal.
 func withTooltip(text, title string) template.HTML {
 	if text == title {
 		return template.HTML(template.HTMLEscapeString(text))
@@ -92,7 +91,7 @@ func withTooltip(text, title string) template.HTML {
 	return template.HTML(`<span title="` + template.HTMLEscapeString(title) + `">` + template.HTMLEscapeString(text) + `</span>`)
 }
 
-// formatAgo returns how long before now t was, or how long after now it will be.
+// formatAgo formats t relative to now.
 func formatAgo(now, t time.Time) template.HTML {
 	if t.IsZero() {
 		return `<span class="dim">never</span>`
@@ -100,7 +99,7 @@ func formatAgo(now, t time.Time) template.HTML {
 	return timeElement(t, human.Ago(now, t))
 }
 
-// formatClock returns when t was: the time of day, with the date if that is not now's.
+// formatClock formats t as a time of day, with the date unless it is today.
 func formatClock(now, t time.Time) template.HTML {
 	if t.IsZero() {
 		return `<span class="dim">–</span>`
@@ -108,14 +107,14 @@ func formatClock(now, t time.Time) template.HTML {
 	return timeElement(t, human.Clock(now, t))
 }
 
-// timeElement returns text that stands for t, which the browser shows in full.
+// timeElement returns a <time> element with the given text, and the full timestamp as its tooltip.
 func timeElement(t time.Time, text string) template.HTML {
 	t = t.UTC()
 	return template.HTML(`<time datetime="` + t.Format(time.RFC3339Nano) + `" title="` +
 		human.Stamp(t) + `">` + text + `</time>`)
 }
 
-// formatExact returns f in full: whole numbers with commas.
+// formatExact formats f without abbreviation. Integers get thousands separators.
 func formatExact(f float64) string {
 	if f == math.Trunc(f) && math.Abs(f) < 1e15 {
 		return human.Count(int64(f))
@@ -123,7 +122,7 @@ func formatExact(f float64) string {
 	return strconv.FormatFloat(f, 'g', 6, 64)
 }
 
-// plural returns n with its noun in the right number.
+// plural returns n followed by the singular or plural of noun.
 func plural(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
@@ -131,7 +130,7 @@ func plural(n int, noun string) string {
 	return human.Count(int64(n)) + " " + noun + "s"
 }
 
-// toFloat returns what templates pass as a number.
+// toFloat converts a numeric template argument. Other types yield NaN.
 func toFloat(n any) float64 {
 	switch n := n.(type) {
 	case int:

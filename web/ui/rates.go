@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// findMinWindow returns the shortest time over which rates are computed. Samples come in bursts, so
-// it has two scrapes.
+// findMinWindow returns the shortest rate window. It covers two scrapes, because samples arrive in
+// bursts.
 func findMinWindow(all []pipeline.ComponentState) time.Duration {
 	window := accounting.RecordEvery
 	for _, c := range all {
@@ -21,8 +21,8 @@ func findMinWindow(all []pipeline.ComponentState) time.Duration {
 	return min(window, accounting.MaxWindow)
 }
 
-// listTotals returns the accounts of data by component. Those of a module are the sums of the
-// components in it that send to one of its arguments.
+// listTotals returns the data accounts by component. A module's accounts are the sums over its
+// components that send to one of its arguments.
 func listTotals(all []pipeline.ComponentState, balances []accounting.Balance) map[string][]accounting.Account {
 	totals := map[string][]accounting.Account{}
 	for _, b := range balances {

@@ -18,33 +18,33 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 
-// relabelPage tries rules on labels, and shows what becomes of a series on its
-// way to the receivers.
+// relabelPage is the model of the Try rules page. It applies rules to labels, and traces a series
+// to its receivers.
 type relabelPage struct {
 	Labels, Rules           string        // as typed
-	LabelsFault, RulesFault string        // why they are not understood
+	LabelsFault, RulesFault string        // parse errors
 	Tried                   *relabelTrace // nil: there are no rules, or no labels
 	After                   []labelPair
 
 	Input string // for stages and statements
-	Steps string // that they take with Input
+	Steps string // result of each stage or statement for Input
 
 	Starts   []selectOption // components that series come from
 	Start    string         // the one chosen
 	Arrivals []seriesDestination
 }
 
-// A seriesDestination is where a series ends, and how it came there.
+// A seriesDestination is a place where a series is delivered or dropped.
 type seriesDestination struct {
 	Component string
 	URL       string         // of the endpoint; "": the component has none
-	Ways      []relabelTrace // through the rules before, component by component
-	Dropped   bool           // by the last way
+	Ways      []relabelTrace // one trace per component on the path
+	Dropped   bool           // by the last trace
 	Labels    []labelPair
 }
 
-// relabelModel is the model of the page to try rules. Its rules are those that were
-// typed or, to begin with, those of the component "of".
+// relabelModel returns the Try rules page. It uses the rules that the user entered, or else the
+// rules of the component in the parameter "of".
 func (u *UI) relabelModel(r *http.Request) (any, error) {
 	l, all := newPageURL(r), u.cfg.Pipeline.Components()
 	param := func(name string) string { return strings.ReplaceAll(l.Get(name), "\r\n", "\n") }
@@ -87,8 +87,8 @@ func (p *relabelPage) trySnippet(ctx context.Context, cfg Config) {
 	}
 }
 
-// traceSeries fills in where series may come from, and where one with these labels
-// goes.
+// traceSeries fills in the possible start components, and the destinations of a series with the
+// labels ls.
 func (p *relabelPage) traceSeries(ls telemetry.Labels, all []pipeline.ComponentState) {
 	p.Starts = []selectOption{{"", "choose", p.Start == ""}}
 	t := seriesTracer{all: map[string]pipeline.ComponentState{}, exports: indexExports(all)}
@@ -111,18 +111,18 @@ type seriesTracer struct {
 	destinations []seriesDestination
 }
 
-// Bounds of a journey.
+// Limits for tracing a series.
 const (
 	maxHops         = 32
 	maxDestinations = 100
 )
 
-// forwardFrom follows a series from c to all that c sends to.
+// forwardFrom follows a series from c to each of its receivers.
 func (t *seriesTracer) forwardFrom(c pipeline.ComponentState, ls telemetry.Labels, traces []relabelTrace) {
 	for _, receiver := range capsulesIn(c.Arguments)["forward_to"] {
 		var next *pipeline.ComponentState
 		for _, e := range t.exports[receiver] {
-			// A module exports what a component in it does.
+			// Skip modules, which only re-export the receiver of an inner component.
 			if at := t.all[e.id]; len(at.ModuleIDs) == 0 {
 				next = &at
 			}
@@ -133,7 +133,7 @@ func (t *seriesTracer) forwardFrom(c pipeline.ComponentState, ls telemetry.Label
 	}
 }
 
-// visitComponent applies what c does to a series, and follows it on.
+// visitComponent applies the rules of c to a series, and follows the result.
 func (t *seriesTracer) visitComponent(c pipeline.ComponentState, ls telemetry.Labels, traces []relabelTrace) {
 	switch c.Name {
 	case "prometheus.relabel":
@@ -150,7 +150,7 @@ func (t *seriesTracer) visitComponent(c pipeline.ComponentState, ls telemetry.La
 	}
 }
 
-// visitRemoteWrite ends at each endpoint of c.
+// visitRemoteWrite adds a destination for each endpoint of c.
 func (t *seriesTracer) visitRemoteWrite(c pipeline.ComponentState, ls telemetry.Labels, traces []relabelTrace) {
 	if external := rules.Field(c.Arguments, "external_labels"); external.Kind() == reflect.Map && external.Len() > 0 {
 		before := ls
@@ -190,13 +190,14 @@ func withExternal(ls telemetry.Labels, external reflect.Value) telemetry.Labels 
 	return b.Labels()
 }
 
-// traceRules returns the way of a series through the rules of a component.
+// traceRules applies the rules of a component to a series, and returns the trace and the resulting
+// labels.
 func traceRules(id string, ls telemetry.Labels, list []*rules.Rule) (relabelTrace, telemetry.Labels) {
 	steps, after := rules.Apply(ls, list, model.LegacyValidation)
 	return newRelabelTrace(status.Relabelling{Component: id, Before: status.HideLabels(ls), Steps: steps}), after
 }
 
-// addDestination notes an arrival with the labels that a series has there.
+// addDestination records a destination with the final labels of the series.
 func (t *seriesTracer) addDestination(a seriesDestination, ls telemetry.Labels) {
 	a.Labels = labelPairs(status.HideLabels(ls))
 	t.destinations = append(t.destinations, a)

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A namedSink is a sink of a series' way: all that counts is which one it is.
+// A namedSink is a sink of which only the identity matters.
 type namedSink struct {
 	telemetry.Sink
 	name string
@@ -59,7 +59,7 @@ func relabelPipeline() []pipeline.ComponentState {
 	}
 }
 
-// The page says which labels a series has at each receiver, and where it is dropped.
+// The page shows the labels of a series at each receiver, and where it is dropped.
 func TestSeriesAreFollowedToTheirReceivers(t *testing.T) {
 	f := func(labels telemetry.Labels, want ...string) {
 		t.Helper()
@@ -94,7 +94,6 @@ func TestSeriesAreFollowedToTheirReceivers(t *testing.T) {
 	f(telemetry.Labels{})
 }
 
-// A loop of components ends.
 func TestTracingTerminatesOnCycles(t *testing.T) {
 	all := relabelPipeline()
 	all[2].Arguments = all[0].Arguments // which sends to itself, and to the echo
@@ -105,7 +104,7 @@ func TestTracingTerminatesOnCycles(t *testing.T) {
 	}
 }
 
-// Rules are tried as they are typed; what is wrong with them is said beside them.
+// The page applies the entered rules and shows their errors.
 func TestRulesAreTriedOnThePage(t *testing.T) {
 	u := partsUI(t, "/x")
 	f := func(labels, rules string, want ...string) {
@@ -125,7 +124,7 @@ func TestRulesAreTriedOnThePage(t *testing.T) {
 	f("job=~a", "", "cannot read the labels: ")
 }
 
-// A page with as many components as there may be is made in time that grows with them.
+// The time to build a page should grow linearly with the number of components.
 func BenchmarkPages(b *testing.B) {
 	for _, n := range []int{100, 1000, 10_000} {
 		var all []pipeline.ComponentState

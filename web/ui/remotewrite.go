@@ -14,24 +14,22 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// remoteWritePage is the endpoints of all nodes, and the last hour of those of
-// one node.
+// remoteWritePage shows the endpoints of all nodes, and the last hour of one node's endpoints.
 type remoteWritePage struct {
 	Path      string // of the page
 	Node      string // whose endpoints are shown
 	Self      string
 	Nodes     []selectOption
-	Rows      []endpointRow // of the fleet, what is wrong first
+	Rows      []endpointRow // of the fleet, most urgent first
 	More      int           // rows that are left out
 	All       string        // URL of the page with all rows
 	Backlogs  backlogList
 	Endpoints []endpointView
 	Fault     string // why the last hour cannot be shown
-	Logs      bool   // there are endpoints that get logs, which have a page of their own
+	Logs      bool   // log endpoints exist; the Logs page shows them
 	Silent    []report.Silent
 }
 
-// remoteWriteModel is the model of the page about endpoints.
 func (u *UI) remoteWriteModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
@@ -49,8 +47,8 @@ func (u *UI) remoteWriteModel(r *http.Request) (any, error) {
 	return page, nil
 }
 
-// listEndpoints returns the endpoints that a page shows, as l asks for, with the past of
-// the node's.
+// listEndpoints builds the list of the endpoints for which shows returns true, with the histories
+// of the selected node.
 func listEndpoints(l pageURL, f report.Fleet, histories []report.History, shows func(status.Endpoint) bool) remoteWritePage {
 	page := remoteWritePage{Node: cmp.Or(l.Get("node"), f.Asked), Self: f.Asked, Silent: f.Silent}
 	page.Backlogs = newBacklogList(l, filterBacklogs(f.Backlogs, shows))
@@ -89,10 +87,10 @@ func listEndpoints(l pageURL, f report.Fleet, histories []report.History, shows 
 	return page
 }
 
-// endpointRows is how many endpoints are listed if all are not asked for.
+// endpointRows is the number of endpoints listed by default.
 const endpointRows = 12
 
-// toneOrder are those of states, with what needs attention first.
+// toneOrder lists the tones, most urgent first.
 var toneOrder = [...]string{"bad", "busy", "dim", "good"}
 
 // An endpointRow is an endpoint of a node, in a list.
@@ -100,15 +98,15 @@ type endpointRow struct {
 	Node string
 	status.Endpoint
 	Tone  string // good, busy, bad or dim
-	Words string // how it is doing
-	Lost  int64  // samples, for whatever reason
+	Words string // description of its state
+	Lost  int64  // dropped items, summed over all reasons
 }
 
-// ID is the row's own, whatever its place in the list.
+// ID returns an element ID that is independent of the row's position.
 func (e endpointRow) ID() string { return "endpoint-" + e.Node + "-" + e.Component + "-" + e.Name }
 
 const (
-	lagWarning  = 30 * time.Second // an endpoint so far behind is on its way to being late
+	lagWarning  = 30 * time.Second // from this lag on, an endpoint is shown as behind
 	lagCritical = time.Minute
 )
 
@@ -123,8 +121,8 @@ func newEndpointRow(node string, e status.Endpoint, now time.Time) endpointRow {
 	return row
 }
 
-// endpointState says how an endpoint is doing: delivering, behind by 3 min since
-// 14:02:10 CET, rejected.
+// endpointState describes the state of an endpoint, such as "delivering" or "behind by 3 min since
+// 14:02:10 CET".
 func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 	behind := ""
 	if e.Lag > 0 {
@@ -172,12 +170,12 @@ func formatError(prefix string, e status.Endpoint) string {
 // An endpointView is an endpoint with its last hour.
 type endpointView struct {
 	endpointRow
-	Rate    float64 // samples a second, lately
+	Rate    float64 // recent samples per second
 	Plots   []plot
 	Reasons []dropCount // why samples were dropped
 }
 
-// A dropCount is why samples were dropped, and how many.
+// A dropCount is the number of items dropped for one reason.
 type dropCount struct {
 	Text  string
 	Count int64
@@ -185,7 +183,7 @@ type dropCount struct {
 
 // newEndpointView returns an endpoint with its last hour, if that is known.
 func newEndpointView(row endpointRow, history []status.Point) endpointView {
-	row.Node = "" // its ID is another one than in the list
+	row.Node = "" // makes its ID differ from the one in the list
 	v := endpointView{endpointRow: row}
 	for _, reason := range slices.Sorted(maps.Keys(row.Dropped)) {
 		if n := row.Dropped[reason]; n > 0 {
@@ -198,7 +196,7 @@ func newEndpointView(row endpointRow, history []status.Point) endpointView {
 	return v
 }
 
-// ApartWords says what becomes of samples whose series the receiver rejects.
+// ApartWords explains the handling of samples whose series the receiver rejects.
 func (e endpointView) ApartWords() string {
 	units, wait := e.Units(), "wait"
 	if e.Apart == 1 {
@@ -208,10 +206,10 @@ func (e endpointView) ApartWords() string {
 		human.Count(e.Apart), units, wait)
 }
 
-// recentRateWindow holds at least two scrapes, if they are not rarer than usual.
+// recentRateWindow covers at least two scrapes at usual intervals.
 const recentRateWindow = 3 * time.Minute
 
-// recentRate returns how many samples a second were sent in the last minutes.
+// recentRate returns the samples sent per second during the last recentRateWindow.
 func recentRate(points []status.Point) float64 {
 	points = points[max(0, len(points)-int(recentRateWindow/status.PointEvery)):]
 	if len(points) == 0 {
@@ -224,8 +222,8 @@ func recentRate(points []status.Point) float64 {
 	return float64(sent) / (float64(len(points)) * status.PointEvery.Seconds())
 }
 
-// endpointPlots returns the last hour of an endpoint that gets units, such as samples.
-// What never happened has no plot, but for the first three.
+// endpointPlots returns the plots for the last hour of an endpoint. units names its items, such as
+// samples. The plot of dropped items is omitted if there were none.
 func endpointPlots(id, units string, points []status.Point) []plot {
 	var times []time.Time
 	for _, p := range points {
@@ -237,14 +235,14 @@ func endpointPlots(id, units string, points []status.Point) []plot {
 			values[i] = value(p)
 		}
 		if !slices.ContainsFunc(values, func(v float64) bool { return v > 0 }) {
-			tone = "" // what did not happen is not alarming
+			tone = "" // an all-zero series needs no warning colour
 		}
 		return plot{
 			ID: id + "-" + name, Title: title, Unit: unit, Times: times,
 			Curves: []plotSeries{{Name: strings.ToLower(title), Values: values, Tone: tone}},
 		}
 	}
-	// Counts are of the time between two points; people think in seconds.
+	// Convert the counts per interval to rates per second.
 	every := status.PointEvery.Seconds()
 	plots := []plot{
 		draw("lag", "Lag", "seconds", "", func(p status.Point) float64 { return p.Lag.Seconds() }),

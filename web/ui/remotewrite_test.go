@@ -71,7 +71,7 @@ func TestRecentRateIgnoresOldPoints(t *testing.T) {
 		t.Errorf("%g a second", got)
 	}
 	if recentRate(nil) != 0 {
-		t.Error("nothing was sent")
+		t.Error("the rate without points is not 0")
 	}
 }
 

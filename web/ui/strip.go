@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// listProblems returns what the strip at the top of each page says: all that is
-// wrong with the fleet, or with this node if nobody speaks for the fleet.
+// listProblems returns the problems for the status banner at the top of each page. They cover the
+// fleet, or only this node if Config.Fleet is nil.
 func (u *UI) listProblems(ctx context.Context) []report.Problem {
 	if u.cfg.Fleet != nil {
 		return u.cfg.Fleet.Problems(ctx)

@@ -13,22 +13,21 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// targetPage is all about one target.
+// targetPage is the model of a target's page.
 type targetPage struct {
 	targetRow
-	Asked   string // the node that answers
+	Asked   string // the node that serves the page
 	Plots   []plot
 	Scrapes []status.Scrape // the latest first
-	Failed  int             // of them
-	Came    []labelPair     // labels that it came with to the scrape
-	Series  []labelChange   // labels of its series, against those that it came with
-	Ways    []relabelTrace  // through the rules before
+	Failed  int             // number of failed Scrapes
+	Came    []labelPair     // target labels as the scrape component received them
+	Series  []labelChange   // labels of its series, compared with Came
+	Ways    []relabelTrace  // relabelling in upstream components
 
 	CanTry bool // other nodes can fetch it
 	Trials []report.Trial
 }
 
-// targetModel is the model of a target's page.
 func (u *UI) targetModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
@@ -52,7 +51,7 @@ func (u *UI) targetModel(r *http.Request) (any, error) {
 	return page, nil
 }
 
-// capitalise returns text with a capital at its beginning.
+// capitalise converts the first letter of text to upper case.
 func capitalise(text string) string {
 	if text == "" {
 		return text
@@ -71,7 +70,7 @@ func describeTarget(d report.Detail, f report.Fleet) targetPage {
 		Plots:     scrapePlots(d.Scrapes),
 	}
 	slices.Reverse(page.Scrapes)
-	// The list of the fleet's targets is a little older than the node's memory.
+	// The owner's scrape history may be newer than the fleet's target list.
 	if len(page.Scrapes) > 0 && page.Scrapes[0].At.After(page.At) {
 		page.Scrape = page.Scrapes[0]
 	}
@@ -86,8 +85,8 @@ func describeTarget(d report.Detail, f report.Fleet) targetPage {
 	return page
 }
 
-// scrapePlots returns how long recent scrapes took and what they brought. Those
-// that failed are apart from the others, so that they can be seen.
+// scrapePlots plots the durations and sample counts of recent scrapes. Failed scrapes form a
+// separate series, so that they stand out.
 func scrapePlots(scrapes []status.Scrape) []plot {
 	if len(scrapes) == 0 {
 		return nil
@@ -100,7 +99,7 @@ func scrapePlots(scrapes []status.Scrape) []plot {
 	for _, s := range scrapes {
 		times = append(times, s.At)
 		good, bad := s.Duration.Seconds(), math.NaN()
-		if s.Err != "" { // NaN is a gap: a scrape is in one of the curves
+		if s.Err != "" { // NaN is a gap: each scrape is in only one series
 			good, bad, anyFailed = bad, good, true
 		}
 		succeeded, failed = append(succeeded, good), append(failed, bad)

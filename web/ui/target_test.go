@@ -39,8 +39,7 @@ func TestTraceNamesDroppingRule(t *testing.T) {
 	}
 }
 
-// What compare tells suffices to make the labels after out of those before, and
-// tells of each label once.
+// diffLabels reports each label once, and its result suffices to reconstruct the new labels.
 func TestChangesLeadFromBeforeToAfter(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -55,7 +54,7 @@ func TestChangesLeadFromBeforeToAfter(t *testing.T) {
 		got, seen := map[string]string{}, map[string]bool{}
 		for _, c := range diffLabels(labels.FromMap(before), labels.FromMap(after)) {
 			if seen[c.Name] || c.Old != before[c.Name] {
-				t.Fatalf("seed %d: %+v is wrong or told twice", seed, c)
+				t.Fatalf("seed %d: %+v is wrong or reported twice", seed, c)
 			}
 			seen[c.Name] = true
 			if c.Kind != "removed" {
@@ -80,7 +79,7 @@ func TestFailedScrapesArePlottedSeparately(t *testing.T) {
 		t.Error("all samples were kept, and the plot shows that twice")
 	}
 	if scrapePlots(nil) != nil {
-		t.Error("nothing was scraped, and there is a plot")
+		t.Error("got plots without scrapes")
 	}
 }
 

@@ -11,32 +11,31 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A relabelTrace is how one target went through the rules of one component.
+// A relabelTrace shows the effect of each rule of one component on a target or series.
 type relabelTrace struct {
 	Component string
 	Before    []labelPair
 	Steps     []relabelStep
 	Dropped   bool
-	By        relabelStep // that dropped it, if one did
+	By        relabelStep // the step that dropped it, if any
 }
 
-// A relabelStep is one rule on a way.
+// A relabelStep is the result of one rule.
 type relabelStep struct {
 	Number  int // from 1
 	Rule    string
 	Kept    bool
-	Changes []labelChange // what the rule did; none: nothing
+	Changes []labelChange // empty if the rule had no effect
 	After   []labelPair
 }
 
-// A labelPair is a label.
 type labelPair struct{ Name, Value string }
 
-// A labelChange is what became of a label. Kind is added, removed, changed or same;
-// a label that was added has no Old, one that was removed no New.
+// A labelChange compares a label before and after relabelling. Kind is added, removed, changed or
+// same. An added label has no Old, and a removed one no New.
 type labelChange struct{ Name, Kind, Old, New string }
 
-// newRelabelTrace returns r with what each rule changed.
+// newRelabelTrace computes the changes that each rule of r made.
 func newRelabelTrace(r status.Relabelling) relabelTrace {
 	trace := relabelTrace{Component: r.Component, Before: labelPairs(r.Before)}
 	before := r.Before
@@ -53,8 +52,7 @@ func newRelabelTrace(r status.Relabelling) relabelTrace {
 	return trace
 }
 
-// Name is the instance that the target is called, its address, or whatever else it has
-// that tells it apart.
+// Name returns the target's instance label, its address, or else all its label values.
 func (w relabelTrace) Name() string {
 	for _, name := range []string{"instance", "__address__"} {
 		for _, l := range w.Before {
@@ -70,7 +68,7 @@ func (w relabelTrace) Name() string {
 	return strings.Join(text, " ")
 }
 
-// ID is the way's own among those of a component.
+// ID returns an element ID that is unique among the traces of a component.
 func (w relabelTrace) ID() string {
 	sum := fnv.New64a()
 	for _, l := range w.Before {
@@ -86,9 +84,9 @@ func labelPairs(ls telemetry.Labels) []labelPair {
 	return list
 }
 
-// diffLabels returns what became of each label, by name.
+// diffLabels returns a labelChange for every label, sorted by name.
 func diffLabels(before, after telemetry.Labels) []labelChange {
-	// Both are sorted by name: walk along them side by side.
+	// Merge the two lists, which are sorted by name.
 	was, is := labelPairs(before), labelPairs(after)
 	var list []labelChange
 	for len(was) > 0 || len(is) > 0 {
@@ -111,7 +109,7 @@ func diffLabels(before, after telemetry.Labels) []labelChange {
 	return list
 }
 
-// changedLabels returns what compare does, without labels that stayed as they were.
+// changedLabels is like diffLabels, but omits unchanged labels.
 func changedLabels(before, after telemetry.Labels) []labelChange {
 	var list []labelChange
 	for _, c := range diffLabels(before, after) {

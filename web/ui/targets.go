@@ -12,35 +12,34 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// targetRows is how many targets are listed at once.
+// targetRows is the page size of the target list.
 const targetRows = 50
 
-// targetsPage is a part of the list of the fleet's targets.
+// targetsPage is one page of the fleet's target list.
 type targetsPage struct {
 	Link       pageURL
 	Search     string
 	Components []selectOption
 	Owners     []selectOption
 	Healths    []selectOption
-	Filtered   bool // some targets may be left out
+	Filtered   bool // a filter is active
 	Rows       []targetRow
-	Counts     []countLink // by health, of those that the other filters leave
-	NoLabel    string      // labels that the search asks for and no target has
+	Counts     []countLink // by health, after the other filters
+	NoLabel    string      // labels in the search that no target has
 	Pager      pager
 	Silent     []report.Silent
-	Fault      string           // why the search was not understood
-	Unwell     []report.Problem // of components that find or scrape targets: some may be missing here
+	Fault      string           // why the search is invalid
+	Unwell     []report.Problem // discovery and scrape problems, due to which targets may be missing
 	Droppers   []string         // components whose rules may drop targets
 	Dropped    droppedMatches
 }
 
-// A countLink is how many targets have a health, and where they are listed.
+// A countLink is the number of rows in a state, with a link that toggles this filter.
 type countLink struct {
 	Text, Tone, URL string
-	Current         bool // the page shows just those
+	Current         bool // the filter is active
 }
 
-// targetsModel is the model of the list of targets.
 func (u *UI) targetsModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
@@ -63,11 +62,11 @@ func (u *UI) targetsModel(r *http.Request) (any, error) {
 	return page, nil
 }
 
-// errNoFleet is what pages about the fleet say where nobody answers for it.
+// errNoFleet is returned by the fleet pages if Config.Fleet is nil.
 var errNoFleet = pageErrorf(http.StatusNotFound, "This node has no reports about a fleet.")
 
-// targetsQuery returns the query that a link asks for. What is searched for is
-// a selector if it looks like one, and else a part of a URL or label.
+// targetsQuery converts the URL parameters to a query. The search text is used as a selector if it
+// looks like one, and otherwise as a substring of URLs and labels.
 func targetsQuery(l pageURL) report.Query {
 	q := report.Query{
 		Component: l.Get("component"),
@@ -86,8 +85,7 @@ func targetsQuery(l pageURL) report.Query {
 	return q
 }
 
-// listTargets returns the page that l asks for, with what was found for it and
-// with what f offers as filters.
+// listTargets builds the page from the query result. The filter options come from f.
 func listTargets(l pageURL, f report.Fleet, found report.Page) targetsPage {
 	page := targetsPage{
 		Link:   l,
@@ -95,7 +93,7 @@ func listTargets(l pageURL, f report.Fleet, found report.Page) targetsPage {
 		Pager:  l.newPager(targetRows, found.Matched, found.Total),
 		Silent: found.Silent,
 	}
-	// What was chosen stays on offer when it has gone.
+	// A selected value remains an option when it no longer exists.
 	var components, owners []string
 	for _, n := range f.Nodes {
 		owners = append(owners, n.Name)
@@ -154,19 +152,19 @@ func countLinks(l pageURL, c report.Counts) []countLink {
 type targetRow struct {
 	report.Placement
 	Self  bool // this node scrapes it
-	Nodes int  // that could know it
+	Nodes int  // number of responding nodes
 }
 
-// ID is the row's own, whatever its place in the list.
+// ID returns an element ID that is independent of the row's position.
 func (t targetRow) ID() string { return "target-" + t.Component + "-" + t.KeyText() + "-" + t.Owner }
 
-// KeyText is the key as links have it.
+// KeyText formats the key for URLs.
 func (t targetRow) KeyText() string { return strconv.FormatUint(uint64(t.Key), 10) }
 
-// Name is the label that tells targets of a job apart, or the URL.
+// Name returns the instance label, or else the URL.
 func (t targetRow) Name() string { return cmp.Or(t.Labels.Get("instance"), t.URL) }
 
-// State is the health in a word; a target that nobody scrapes has none.
+// State returns the target's health, or "unowned" if no node scrapes it.
 func (t targetRow) State() string {
 	if t.Owner == "" {
 		return "unowned"
@@ -174,7 +172,7 @@ func (t targetRow) State() string {
 	return cmp.Or(t.Health, status.Unknown)
 }
 
-// Shared names those who scrape the target, if they are several.
+// Shared lists the nodes that scrape the target, if there are several.
 func (t targetRow) Shared() string {
 	if len(t.Owners) < 2 {
 		return ""
@@ -182,10 +180,10 @@ func (t targetRow) Shared() string {
 	return joinNames(t.Owners)
 }
 
-// Scraped reports whether anything is known of a scrape.
+// Scraped reports whether a scrape result is available.
 func (t targetRow) Scraped() bool { return !t.At.IsZero() }
 
-// KnownOn names the nodes that know the target, unless all do.
+// KnownOn lists the nodes that have discovered the target, or returns "all" or "none".
 func (t targetRow) KnownOn() string {
 	if len(t.Known) >= t.Nodes {
 		return "all"

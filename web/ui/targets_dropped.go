@@ -15,10 +15,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// droppedRows is how many dropped targets are listed at once.
+// droppedRows is the page size of the list of dropped targets.
 const droppedRows = 50
 
-// droppedPage is the targets that the rules of a component drop on this node.
+// droppedPage lists the targets that the rules of a component drop on this node.
 type droppedPage struct {
 	Link       pageURL
 	Self       string
@@ -45,8 +45,7 @@ func (u *UI) relabellerIDs() []string {
 	return ids
 }
 
-// droppedModel is the model of the list of dropped targets. Without a component it
-// shows those of the first one.
+// droppedModel returns the Dropped targets page. It defaults to the first relabelling component.
 func (u *UI) droppedModel(r *http.Request) (any, error) {
 	l, ids := newPageURL(r), u.relabellerIDs()
 	id := l.Get("component")
@@ -55,8 +54,7 @@ func (u *UI) droppedModel(r *http.Request) (any, error) {
 	}
 	var traces []status.Relabelling
 	if relabeller, ok := pipeline.PowerOf[component.Relabeller](u.cfg.Pipeline, id); ok {
-		// The ways are made for this page and forgotten; only those that end
-		// without labels are asked for.
+		// Traces are computed for each request, and only for dropped targets.
 		traces = relabeller.Explain(func(_, after telemetry.Labels) bool { return after.IsEmpty() })
 	} else if id != "" {
 		return nil, pageErrorf(http.StatusNotFound, "This node has no component %q that relabels targets.", id)
@@ -76,8 +74,7 @@ func (u *UI) droppedModel(r *http.Request) (any, error) {
 	return page, nil
 }
 
-// listDropped returns the page that l asks for out of the ways of targets that
-// were dropped.
+// listDropped filters, sorts and paginates the traces of dropped targets according to l.
 func listDropped(l pageURL, all []status.Relabelling) droppedPage {
 	var rows []relabelTrace
 	counts := map[string]int{}

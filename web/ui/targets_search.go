@@ -17,18 +17,17 @@ import (
 // shownDropped is how many dropped targets a search shows.
 const shownDropped = 10
 
-// droppedMatches is the targets that a search finds among those that rules have
-// dropped.
+// droppedMatches holds the dropped targets that match a search.
 type droppedMatches struct {
 	Rows  []relabelTrace // the first ones
 	Count int
 }
 
-// More is how many are not shown.
+// More returns the number of omitted matches.
 func (f droppedMatches) More() int { return f.Count - len(f.Rows) }
 
-// droppedSearchCache remembers the last search among dropped targets: all rules are
-// applied to all targets for it, and an open page asks again and again.
+// A droppedSearchCache caches the last search among dropped targets. A search applies all rules to
+// all targets, and an open page repeats it at every refresh.
 type droppedSearchCache struct {
 	mu    sync.Mutex
 	text  string
@@ -37,7 +36,7 @@ type droppedSearchCache struct {
 	found droppedMatches
 }
 
-// searchDropped returns the dropped targets that text finds, a few seconds old.
+// searchDropped returns the dropped targets that match text. The result may be a few seconds old.
 func (u *UI) searchDropped(ctx context.Context, text string) droppedMatches {
 	if text == "" {
 		return droppedMatches{}
@@ -63,8 +62,8 @@ type dropFinder interface {
 	IsReportedByPeer(before telemetry.Labels) bool
 }
 
-// findDropped returns the first dropped targets that text finds on this node and on each peer, up to
-// a limit for each, and the number of all.
+// findDropped returns the dropped targets that match text, up to limit from this node and from each
+// peer, and the total number of matches.
 func (u *UI) findDropped(ctx context.Context, text string, limit int) (found report.Dropped) {
 	matches, count := selector.ParseSearch(text), 0
 	if matches == nil {

@@ -40,7 +40,7 @@ func TestURLParametersBecomeTargetQuery(t *testing.T) {
 	f("?offset=x", report.Query{Sort: "health"})
 }
 
-// A search also finds targets that rules have dropped, and says which rule did.
+// A search also finds dropped targets, and names the rule that dropped them.
 func TestSearchFindsDroppedTargets(t *testing.T) {
 	u, fleet := partsUI(t, "/divvy"), new(storedFleet)
 	u.cfg.Fleet = fleet
@@ -66,11 +66,11 @@ func TestSearchFindsDroppedTargets(t *testing.T) {
 	f("nothing", "", false)
 }
 
-// What looks like a selector and selects nothing may be a part of a URL.
+// Text that looks like a selector but matches no target may be part of a URL.
 func TestUnmatchedSelectorFallsBackToTextSearch(t *testing.T) {
 	u, fleet := loadFixture(t, "whole")
 	if getMain(t, u, "/targets?q=module%3Dhttp"); fleet.lastQuery.Text != "module=http" || fleet.lastQuery.Matchers != "" {
-		t.Errorf("asked for %+v", fleet.lastQuery)
+		t.Errorf("got the query %+v", fleet.lastQuery)
 	}
 }
 
@@ -110,8 +110,8 @@ func TestDroppedTargetsAreCountedByRule(t *testing.T) {
 	f("?q=nothing", nil)
 }
 
-// manyTargets returns a UI over n targets that three nodes share, and of which
-// this one tells the scrapes, at the time that now points to.
+// manyTargets returns a UI for n targets shared by three nodes, with scrape results from this node.
+// It reads the time from clock.
 func manyTargets(b testing.TB, n int, clock *time.Time) *UI {
 	now := *clock
 	list := make([]status.Target, n)
@@ -133,8 +133,8 @@ func manyTargets(b testing.TB, n int, clock *time.Time) *UI {
 	return u
 }
 
-// A page of 10,000 targets, with everything made anew: what the reporter keeps
-// for a second is not used again.
+// Renders a page for 10,000 targets. The clock advances past the reporter's one-second cache in
+// each iteration.
 func BenchmarkTargetsPage(b *testing.B) {
 	for _, query := range []string{"", "?q=10.0.39", `?q={env="prod"}&sort=-samples`, "?sort=owner&offset=5000"} {
 		b.Run("query="+query, func(b *testing.B) {

@@ -15,28 +15,28 @@ import (
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
-// Config says what a UI shows.
+// Config configures a UI.
 type Config struct {
 	Pipeline *pipeline.Pipeline
-	Fleet    Fleet // nil: the pages about the fleet say that there is none
+	Fleet    Fleet // nil disables the fleet pages
 	Log      *slog.Logger
 
 	Self    string // this node's name
 	Version string // of the program
 	Prefix  string // path below which everything is served; "" or "/": the root
 
-	// Notices returns what is wrong with this node's part in the cluster; it is
-	// shown as long as Fleet is nil. nil returns nothing.
+	// Notices returns the problems with this node's cluster membership. They are shown if Fleet is
+	// nil. Notices may be nil.
 	Notices func() []string
 
-	// TrySnippet returns what stages or OTTL statements do to an input. If it is nil, Try rules
-	// accepts only relabeling rules.
+	// TrySnippet applies stages or OTTL statements to an input and describes the result. If it is
+	// nil, Try rules accepts only relabelling rules.
 	TrySnippet func(context.Context, snippet.Request) (string, error)
 
 	Now func() time.Time // nil: time.Now
 }
 
-// A Fleet answers for all nodes: a *report.Reporter, or stored answers in tests.
+// A Fleet provides the state of all nodes. It is implemented by *report.Reporter.
 type Fleet interface {
 	Fleet(ctx context.Context) report.Fleet
 	Problems(ctx context.Context) []report.Problem
@@ -52,7 +52,7 @@ type Trier interface {
 	Try(ctx context.Context, component string, key owner.Key) ([]report.Trial, error)
 }
 
-// A UI is an http.Handler of all pages and of what they load.
+// A UI is the http.Handler for all pages and their assets.
 type UI struct {
 	cfg          Config
 	assets       assetServer
@@ -61,14 +61,14 @@ type UI struct {
 	mux          *http.ServeMux
 }
 
-// A pageRoute is one page.
+// A pageRoute defines one page.
 type pageRoute struct {
-	path    string // pattern below the prefix, as http.ServeMux has them
+	path    string // http.ServeMux pattern below the prefix
 	file    string // name of the template, without .html
-	section string // entry of the navigation that is marked; "": none
+	section string // highlighted navigation link; "": none
 
-	// model returns what the template is executed with. A *refusal says what is
-	// shown instead; any other error is shown as one of the server.
+	// model returns the template's data. An error is shown as an error page, with status 500 unless
+	// it is a *pageError.
 	model func(*http.Request) (any, error)
 }
 
@@ -94,7 +94,7 @@ func (u *UI) pageRoutes() []pageRoute {
 	}
 }
 
-// New returns a UI that shows what cfg says.
+// New returns a UI for cfg.
 func New(cfg Config) *UI {
 	cfg.Prefix = strings.TrimSuffix(cfg.Prefix, "/")
 	if cfg.Now == nil {
@@ -117,8 +117,7 @@ func New(cfg Config) *UI {
 	return u
 }
 
-// ServeHTTP answers with a page. What asks for an API that is not there is told
-// so in plain text.
+// ServeHTTP serves a page. Unknown API paths get a plain-text 404.
 func (u *UI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	path := strings.TrimPrefix(r.URL.Path, u.cfg.Prefix)
 	if strings.HasPrefix(path, "/api/") || strings.HasPrefix(path, "/-/") {
@@ -128,11 +127,11 @@ func (u *UI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	u.mux.ServeHTTP(w, r)
 }
 
-// A lazyTemplate is made when somebody asks for it first: most nodes are never looked at,
-// and templates take more than a megabyte.
+// A lazyTemplate is parsed on first use: the UI of most nodes is never opened, and the templates
+// need more than a megabyte.
 type lazyTemplate func() *template.Template
 
-// newLazyTemplate returns the layout with the page that file holds.
+// newLazyTemplate returns the template that combines the layout with the page in file.
 func newLazyTemplate(functions template.FuncMap, file string) lazyTemplate {
 	return sync.OnceValue(func() *template.Template {
 		t := template.New("layout.html").Funcs(functions)

@@ -18,10 +18,9 @@ type volumePage struct {
 	Link       pageURL
 	Components []selectOption
 	Limits     []selectOption
-	Fault      string // of the selector
+	Fault      string // query error
 }
 
-// volumeModel is the model of the page Volume.
 func (u *UI) volumeModel(r *http.Request) (any, error) {
 	fleet, ok := u.cfg.Fleet.(Accounts)
 	if !ok {

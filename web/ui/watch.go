@@ -9,12 +9,11 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// healthPollInterval is how often the components are looked at while no page is open.
+// healthPollInterval is how often component health is polled in the background.
 const healthPollInterval = 5 * time.Second
 
-// Watch keeps what pages tell of the past, until ctx is done: what was wrong with
-// components. Where there are so many that
-// looking takes long, it looks less often.
+// Watch records when components are unhealthy, for display on their pages, until ctx is done. It
+// polls less often if polling is slow because of many components.
 func (u *UI) Watch(ctx context.Context) {
 	for {
 		start := time.Now()
@@ -28,20 +27,20 @@ func (u *UI) Watch(ctx context.Context) {
 	}
 }
 
-// An incident is a time for which a component was unhealthy.
+// An incident is a period in which a component was unhealthy.
 type incident struct {
 	Message     string
-	From, Until time.Time // Until zero: it lasts
+	From, Until time.Time // Until is zero while it is ongoing
 }
 
-// incidentTracker remembers the last trouble of each component that runs, by ID. Any
-// number of goroutines may use it.
+// An incidentTracker holds the last incident of each existing component, by ID. It is safe for
+// concurrent use.
 type incidentTracker struct {
 	mu   sync.Mutex
 	last map[string]incident
 }
 
-// recordHealth takes in how the components are now.
+// recordHealth starts and ends incidents according to the current health.
 func (t *incidentTracker) recordHealth(all []pipeline.ComponentState, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +69,7 @@ func (t *incidentTracker) recordHealth(all []pipeline.ComponentState, now time.T
 	t.last = next
 }
 
-// lastIncident returns the last trouble of a component; false if it had none.
+// lastIncident returns the last incident of a component, or false if it had none.
 func (t *incidentTracker) lastIncident(id string) (incident, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,7 +10,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// What was wrong with a component has a beginning and an end.
 func TestIncidentsStartAndEnd(t *testing.T) {
 	var list incidentTracker
 	f := func(second int, health component.HealthState, message string, want incident) {
@@ -29,14 +28,13 @@ func TestIncidentsStartAndEnd(t *testing.T) {
 	f(25, component.Exited, "gone", incident{"gone", at(25), time.Time{}})
 	list.recordHealth(nil, at(30))
 	if _, ok := list.lastIncident("a"); ok {
-		t.Error("the trouble of a component that is gone is remembered")
+		t.Error("the incident of a removed component was kept")
 	}
 }
 
 // at returns a time some seconds after noon.
 func at(second int) time.Time { return noon.Add(time.Duration(second) * time.Second) }
 
-// A page says since when something is wrong, and until when it was.
 func TestPagesShowIncidentTimes(t *testing.T) {
 	u := partsUI(t, "")
 	if page := getPage(u, "/component/test.part.two").Body.String(); !strings.Contains(page, `as told <span class="dim num">since <time`) || !strings.Contains(page, "12:00:00 UTC") {
@@ -51,7 +49,7 @@ func TestPagesShowIncidentTimes(t *testing.T) {
 	}
 }
 
-// A rate is taken over two scrapes at least: between them nothing comes.
+// A rate covers at least two scrapes, because no samples arrive between scrapes.
 func TestRatesAreTakenOverTwoScrapes(t *testing.T) {
 	type arguments struct {
 		Every time.Duration `alloy:"scrape_interval,attr,optional"`
