@@ -10,19 +10,19 @@ const (
 	// heartbeat is the time between two messages of a queue that is behind and does not change.
 	heartbeat = 5 * time.Second
 
-	// remindEvery is the time between two messages to the peer that a queue waits for. The reply
+	// reminderInterval is the time between two messages to the peer that a queue waits for. The reply
 	// replaces a lost message about that peer's progress.
-	remindEvery = time.Second
+	reminderInterval = time.Second
 )
 
 // An announcer remembers what the peers were told.
 type announcer struct {
-	last     Message         // the latest one to all peers
-	told     []string        // the audience of the last Update, sorted
-	replies  map[string]bool // peers that wait for a reply; true after a query
-	reminded time.Time       // the latest message to the awaited peer
-	taker    string          // has received records since the last message
-	oldest   time.Time       // of those records
+	last      Message         // the latest one to all peers
+	notified  []string        // the audience of the last Update, sorted
+	replies   map[string]bool // peers that wait for a reply; true after a query
+	reminded  time.Time       // the latest message to the awaited peer
+	successor string          // has received records since the last message
+	oldest    time.Time       // of those records
 }
 
 func (a *announcer) addReply(to string, query bool) {
@@ -33,24 +33,24 @@ func (a *announcer) addReply(to string, query bool) {
 }
 
 // NoteHandover records that a peer has stored records of this queue, the oldest of the given time.
-func (t *Tracker) NoteHandover(taker string, oldest time.Time) {
-	if t.taker != taker {
-		t.taker, t.oldest = taker, oldest
+func (t *Tracker) NoteHandover(successor string, oldest time.Time) {
+	if t.successor != successor {
+		t.successor, t.oldest = successor, oldest
 	}
 }
 
 // composeMessage returns the state of the local queue.
 func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now time.Time) Message {
-	m := Message{Sent: now, WaitsFor: waitsFor, Stalled: stalled, Reached: l.findReached(), Probe: l.findProbeResult(now)}
-	m.Query = l.PeerTimeout > 0 && now.Sub(t.started) < listenFor // the zero Policy needs no heads
+	m := Message{Sent: now, WaitsFor: waitsFor, Stalled: stalled, Reached: l.lastSuccess(), Probe: l.findProbeResult(now)}
+	m.Query = l.PeerTimeout > 0 && now.Sub(t.started) < startupWait // the zero Policy needs no heads
 	if !l.Head.IsZero() && now.Sub(l.Head) >= behindAfter {
 		m.setBacklog(l)
 	}
 	m.Failing = l.Failed.After(l.Accepted) && l.Answered && m.Probe != ProbeUnknown
-	if l.Window > 0 && t.taker != "" && now.Sub(t.oldest) >= behindAfter {
-		m.Taker, m.TakerHead = t.taker, t.oldest
+	if l.Window > 0 && t.successor != "" && now.Sub(t.oldest) >= behindAfter {
+		m.Taker, m.TakerHead = t.successor, t.oldest
 	}
-	t.taker = ""
+	t.successor = ""
 	return m
 }
 
@@ -83,7 +83,7 @@ func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.
 func (t *Tracker) listAudience(l Local, now time.Time) []string {
 	all := slices.Clone(l.Peers)
 	for name, p := range t.peers {
-		if now.Sub(p.heard) < 2*heartbeat {
+		if now.Sub(p.lastSeen) < 2*heartbeat {
 			all = append(all, name)
 		}
 	}
@@ -99,8 +99,8 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 		t.last = m
 	}
 	for _, name := range audience {
-		_, told := slices.BinarySearch(t.told, name)
-		if broadcast || !told && (m.isNotable() || m.Query) {
+		_, notified := slices.BinarySearch(t.notified, name)
+		if broadcast || !notified && (m.isNotable() || m.Query) {
 			recipients[name] = true
 		}
 	}
@@ -112,10 +112,10 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 			recipients[name] = true
 		}
 	}
-	if m.WaitsFor != "" && (recipients[m.WaitsFor] || now.Sub(t.reminded) >= remindEvery) {
+	if m.WaitsFor != "" && (recipients[m.WaitsFor] || now.Sub(t.reminded) >= reminderInterval) {
 		recipients[m.WaitsFor], t.reminded = true, now
 	}
-	t.told, t.replies = audience, nil
+	t.notified, t.replies = audience, nil
 	return slices.Sorted(maps.Keys(recipients))
 }
 

@@ -33,25 +33,25 @@ type Barriers struct {
 	// MinInterval is the shortest scrape interval of the shared targets; 0: it is not known.
 	MinInterval time.Duration
 
-	view   owner.View
-	seen   time.Time   // when view was last known to be current
-	dates  []time.Time // future changes of ownership
-	change time.Time   // the latest change so far
-	dated  time.Time   // the latest one that was announced, and so is a barrier on all nodes
-	last   time.Time   // the latest barrier
+	view          owner.View
+	seen          time.Time   // when view was last known to be current
+	scheduled     []time.Time // future changes of ownership
+	change        time.Time   // the latest change so far
+	lastScheduled time.Time   // the latest one that was announced, and so is a barrier on all nodes
+	last          time.Time   // the latest barrier
 }
 
 // SetView records the view of the cluster. It must be called before Next whenever the view
 // has changed. It should be called at once: a change without a date becomes a barrier at now, and
 // nodes whose barriers differ deliver one after the other.
 func (b *Barriers) SetView(view owner.View, now time.Time) {
-	b.passDates(now)
+	b.applyDueChanges(now)
 	// The change may have taken effect already, as that after a crash does. A caller that has
 	// not looked recently may also have missed a change and its reversal.
 	if now.Sub(b.seen) > maxViewGap || !hasSameOwners(view, b.view, now) {
 		b.change = now
 	}
-	b.view, b.seen, b.dates = view, now, view.Dates(now, now.AddDate(1, 0, 0))
+	b.view, b.seen, b.scheduled = view, now, view.Dates(now, now.AddDate(1, 0, 0))
 }
 
 // Confirm records that the view is still current.
@@ -73,7 +73,7 @@ func hasSameOwners(a, b owner.View, now time.Time) bool {
 
 // Next returns the barrier of a record that is written now, or the zero time if it needs none.
 func (b *Barriers) Next(now time.Time) time.Time {
-	b.passDates(now)
+	b.applyDueChanges(now)
 	if b.change.IsZero() {
 		return time.Time{}
 	}
@@ -100,9 +100,9 @@ func (b *Barriers) findGridPoint(now time.Time, step, span time.Duration) time.T
 // IsOrdered reports whether the samples that a target's new owner writes from now on will wait for
 // a record with the given write time, in a queue with the given head.
 func (b *Barriers) IsOrdered(written, head, now time.Time) bool {
-	b.passDates(now)
+	b.applyDueChanges(now)
 	slowest := now.Add(-maxClockSkew)
-	separated := slowest.Truncate(barrierStep).After(written) || b.dated.After(written) && !b.dated.After(slowest)
+	separated := slowest.Truncate(barrierStep).After(written) || b.lastScheduled.After(written) && !b.lastScheduled.After(slowest)
 	// A queue that catches up stops announcing its head at the age of behindAfter.
 	announced := !head.IsZero() && now.Sub(head) >= knownAfter && now.Sub(written) >= behindAfter
 	return separated && announced
@@ -111,8 +111,8 @@ func (b *Barriers) IsOrdered(written, head, now time.Time) bool {
 // Repeat makes Next return the latest barrier again, because its record was not stored.
 func (b *Barriers) Repeat() { b.last = time.Time{} }
 
-func (b *Barriers) passDates(now time.Time) {
-	for len(b.dates) > 0 && !b.dates[0].After(now) {
-		b.change, b.dated, b.dates = b.dates[0], b.dates[0], b.dates[1:]
+func (b *Barriers) applyDueChanges(now time.Time) {
+	for len(b.scheduled) > 0 && !b.scheduled[0].After(now) {
+		b.change, b.lastScheduled, b.scheduled = b.scheduled[0], b.scheduled[0], b.scheduled[1:]
 	}
 }

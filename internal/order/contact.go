@@ -32,15 +32,15 @@ const (
 )
 
 // NoteProbe records the result of a probe that has started at begin.
-func (c *Contact) NoteProbe(result ProbeResult, begin, now time.Time) {
+func (c *Contact) NoteProbe(result ProbeResult, start, now time.Time) {
 	switch result {
 	case ProbeUnknown:
-		c.ProbeFailed, c.ProbeFailures, c.ProbeRejections = begin, c.ProbeFailures+1, 0
+		c.ProbeFailed, c.ProbeFailures, c.ProbeRejections = start, c.ProbeFailures+1, 0
 	case ProbeAccepted:
 		c.ProbeOK, c.ProbeFailures, c.ProbeRejections = now, 0, 0
 	case ProbeRejected:
 		c.ProbeOK, c.ProbeFailures = now, 0
-		c.ProbeRejected, c.ProbeRejections = begin, c.ProbeRejections+1
+		c.ProbeRejected, c.ProbeRejections = start, c.ProbeRejections+1
 	}
 }
 
@@ -50,7 +50,7 @@ func (c *Contact) NoteAccepted(now time.Time) { c.Accepted, c.ProbeFailures = no
 // findProbeResult returns the result of the latest probe, if that is recent.
 func (c Contact) findProbeResult(now time.Time) ProbeResult {
 	switch {
-	case c.ProbeFailures > 0 || now.Sub(c.ProbeOK) >= 3*probeEvery:
+	case c.ProbeFailures > 0 || now.Sub(c.ProbeOK) >= 3*probeInterval:
 		return ProbeUnknown
 	case c.ProbeRejections > 0:
 		return ProbeRejected
@@ -64,14 +64,14 @@ func (c Contact) hasFailedAfter(t time.Time) bool {
 	return rejected || c.ProbeFailures >= 2 && c.ProbeFailed.After(t)
 }
 
-// findReached returns the time of the latest contact if that was successful, or else the zero time.
-func (c Contact) findReached() time.Time {
-	if reached := latest(c.Accepted, c.ProbeOK); reached.After(c.findUnreached()) {
+// lastSuccess returns the time of the latest contact if that was successful, or else the zero time.
+func (c Contact) lastSuccess() time.Time {
+	if reached := latest(c.Accepted, c.ProbeOK); reached.After(c.lastFailure()) {
 		return reached
 	}
 	return time.Time{}
 }
 
-func (c Contact) findUnreached() time.Time { return latest(c.Failed, c.ProbeFailed) }
+func (c Contact) lastFailure() time.Time { return latest(c.Failed, c.ProbeFailed) }
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

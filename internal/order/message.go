@@ -47,8 +47,8 @@ const (
 	fieldQuery
 	fieldFailing
 	fieldReached
-	fieldTaker
-	fieldTakerHead
+	fieldSuccessor
+	fieldSuccessorHead
 	fieldProbe
 )
 
@@ -82,8 +82,8 @@ func (m Message) Encode() (b []byte) {
 	putNumber(fieldQuery, int64(protowire.EncodeBool(m.Query)))
 	putNumber(fieldFailing, int64(protowire.EncodeBool(m.Failing)))
 	putTime(fieldReached, m.Reached)
-	putText(fieldTaker, m.Taker)
-	putTime(fieldTakerHead, m.TakerHead)
+	putText(fieldSuccessor, m.Taker)
+	putTime(fieldSuccessorHead, m.TakerHead)
 	putNumber(fieldProbe, int64(m.Probe))
 	return b
 }
@@ -122,7 +122,7 @@ func (m *Message) setText(field protowire.Number, s string) {
 		m.Queue = s
 	case fieldWaitsFor:
 		m.WaitsFor = s
-	case fieldTaker:
+	case fieldSuccessor:
 		m.Taker = s
 	}
 }
@@ -150,7 +150,7 @@ func (m *Message) setNumber(field protowire.Number, n int64) {
 		m.Failing = true
 	case fieldReached:
 		m.Reached = time.UnixMilli(n)
-	case fieldTakerHead:
+	case fieldSuccessorHead:
 		m.TakerHead = time.UnixMilli(n)
 	case fieldProbe:
 		if n <= int64(ProbeRejected) {

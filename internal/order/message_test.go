@@ -59,13 +59,13 @@ func TestDecodeRejectsMalformedInput(t *testing.T) {
 // Package turn has the message of commit c98868d.
 func TestMessagesAreCompatibleWithReleasedNodes(t *testing.T) {
 	for _, head := range []time.Time{{}, fullMessage.Head} {
-		word, m := turn.Word{Log: fullMessage.Queue, Head: head}, fullMessage
+		released, m := turn.Word{Log: fullMessage.Queue, Head: head}, fullMessage
 		m.Head = head
-		if got, err := turn.Decode(m.Encode()); err != nil || got != word {
-			t.Errorf("a released node reads %+v, %v; want %+v", got, err, word)
+		if got, err := turn.Decode(m.Encode()); err != nil || got != released {
+			t.Errorf("a released node reads %+v, %v; want %+v", got, err, released)
 		}
-		if got, err := Decode(turn.Encode(word)); err != nil || got != (Message{Queue: word.Log, Head: head}) {
-			t.Errorf("%+v of a released node is read as %+v, %v", word, got, err)
+		if got, err := Decode(turn.Encode(released)); err != nil || got != (Message{Queue: released.Log, Head: head}) {
+			t.Errorf("%+v of a released node is read as %+v, %v", released, got, err)
 		}
 	}
 }

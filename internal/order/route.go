@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// probeEvery is the time between two empty requests of a node that needs to know whether it
+// probeInterval is the time between two empty requests of a node that needs to know whether it
 // reaches the receiver.
-const probeEvery = 4 * time.Second
+const probeInterval = 4 * time.Second
 
 // planRoute decides about probes, retries and relaying.
 func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
 	var informed, peerStalled, peerRejected, awaited bool
 	for name, p := range t.peers {
-		fresh := now.Sub(p.heard) < 3*heartbeat && !p.Sent.IsZero()
+		fresh := now.Sub(p.lastSeen) < 3*heartbeat && !p.Sent.IsZero()
 		informed, peerStalled = informed || fresh, peerStalled || fresh && p.Stalled
 		peerRejected = peerRejected || fresh && p.Stalled && p.Probe == ProbeRejected
 		awaited = awaited || fresh && p.WaitsFor == t.self
 		// The peer's contact must be later than the stall, or both have just seen an outage begin.
-		reaches := stalled && fresh && !p.Reached.IsZero() && p.Sent.Sub(p.Reached) < 3*probeEvery &&
-			p.heard.Add(p.Reached.Sub(p.Sent)).Sub(t.advanced) > stalledAfter/2 && !p.Failing &&
+		reaches := stalled && fresh && !p.Reached.IsZero() && p.Sent.Sub(p.Reached) < 3*probeInterval &&
+			p.lastSeen.Add(p.Reached.Sub(p.Sent)).Sub(t.advanced) > stalledAfter/2 && !p.Failing &&
 			(l.ProbeRejections == 0 || p.Probe == ProbeAccepted)
 		switch {
 		case !reaches:
@@ -36,8 +36,8 @@ func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
 	plan.Relay = t.RankTakers(plan.Relay)
 	waits := plan.WaitsFor != "" && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
 	// Accepted data replaces a probe, unless a peer needs to compare the results of probes.
-	needed := (stalled && informed || peerStalled || waits) && now.Sub(l.Accepted) >= probeEvery || peerRejected
-	if needed && now.Sub(t.probed) >= probeEvery {
+	needed := (stalled && informed || peerStalled || waits) && now.Sub(l.Accepted) >= probeInterval || peerRejected
+	if needed && now.Sub(t.probed) >= probeInterval {
 		plan.Probe, t.probed = true, now
 	}
 	recovered := l.ProbeFailed.After(t.retried) || l.ProbeRejections == 0 && l.ProbeRejected.After(t.retried)

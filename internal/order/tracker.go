@@ -15,20 +15,20 @@ const (
 	// stalledAfter is the time without progress from which a queue looks for another route.
 	stalledAfter = 5 * time.Second
 
-	// listenFor is the longest time that an inherited backlog waits for the heads of the peers.
-	listenFor = 5 * time.Second
+	// startupWait is the longest time that an inherited backlog waits for the heads of the peers.
+	startupWait = 5 * time.Second
 
-	// forgetAfter is the time for which a silent peer counts. It may restart with its disk.
-	forgetAfter = 2 * time.Minute
+	// peerExpiry is the time for which a silent peer counts. It may restart with its disk.
+	peerExpiry = 2 * time.Minute
 
-	// showSilentFor is the time for which the last backlog of a silent peer is reported.
-	showSilentFor = 24 * time.Hour
+	// silentBacklogTTL is the time for which the last backlog of a silent peer is reported.
+	silentBacklogTTL = 24 * time.Hour
 
-	// takerHeadFor is the time for which Message.TakerHead counts.
-	takerHeadFor = 2 * time.Second
+	// successorHeadTTL is the time for which Message.TakerHead counts.
+	successorHeadTTL = 2 * time.Second
 
-	// excusedFactor multiplies the timeout of a peer that has an excuse; see peer.excused.
-	excusedFactor = 8
+	// blockedFactor multiplies the timeout of a peer that has an excuse; see peer.excused.
+	blockedFactor = 8
 
 	// outageFactor multiplies it while the receiver may be down although it accepts probes.
 	// Each pass of such a peer risks its samples, if the outage has just ended.
@@ -97,10 +97,10 @@ func (p Policy) ComputeLimits(head time.Time) (barrier, written time.Time) {
 // A Tracker is the knowledge of one node about one queue on all nodes.
 // It is not safe for concurrent use.
 type Tracker struct {
-	self    string
-	started time.Time
-	peers   map[string]*peer
-	takers  map[string]takerHead
+	self       string
+	started    time.Time
+	peers      map[string]*peer
+	successors map[string]successorHead
 
 	head     time.Time // of the last Update
 	advanced time.Time // when the head last changed or had to wait
@@ -114,26 +114,26 @@ type Tracker struct {
 // A peer is the latest state of another node.
 type peer struct {
 	Message
-	heard time.Time
+	lastSeen time.Time
 
-	moved      time.Time // when its head last changed
-	checkpoint time.Time // its head when it last proved progress
-	waited     time.Time // start of the wait for its next proof
-	passed     time.Time // when it timed out; zero: it has not
-	passedHead time.Time // its head then
-	reached    time.Time // when it first reported a contact during this node's stall
+	moved        time.Time // when its head last changed
+	checkpoint   time.Time // its head when it last proved progress
+	waited       time.Time // start of the wait for its next proof
+	bypassed     time.Time // when it timed out; zero: it has not
+	bypassedHead time.Time // its head then
+	reached      time.Time // when it first reported a contact during this node's stall
 
 	// The timeout starts anew when a peer gives an excuse for its lack of progress.
-	excused   time.Time // when it last waited for a third node
+	blocked   time.Time // when it last waited for a third node
 	failing   time.Time // when it last reported failures that may be an outage
 	restarted bool      // it has restarted at this head; another restart is no excuse
 }
 
-type takerHead struct{ head, expires time.Time }
+type successorHead struct{ head, expires time.Time }
 
 // NewTracker returns the Tracker of the node self, whose queue was opened now.
 func NewTracker(self string, now time.Time) *Tracker {
-	return &Tracker{self: self, started: now, advanced: now, peers: map[string]*peer{}, takers: map[string]takerHead{}}
+	return &Tracker{self: self, started: now, advanced: now, peers: map[string]*peer{}, successors: map[string]successorHead{}}
 }
 
 // Receive records a message of a peer.
@@ -144,13 +144,13 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 		t.peers[from] = p
 	}
 	if m.Taker != "" && m.Taker != t.self && !m.TakerHead.IsZero() {
-		t.takers[m.Taker] = takerHead{m.TakerHead, now.Add(takerHeadFor)}
+		t.successors[m.Taker] = successorHead{m.TakerHead, now.Add(successorHeadTTL)}
 	}
-	if !m.Sent.IsZero() && m.Sent.Before(p.Sent) && now.Sub(p.heard) < 2*heartbeat {
+	if !m.Sent.IsZero() && m.Sent.Before(p.Sent) && now.Sub(p.lastSeen) < 2*heartbeat {
 		return // it was overtaken
 	}
 	// Queries in quick succession get one reply, or two new nodes would never stop replying.
-	query := m.Query && (!p.Query || now.Sub(p.heard) >= time.Second)
+	query := m.Query && (!p.Query || now.Sub(p.lastSeen) >= time.Second)
 	if query || m.Stalled || m.isWaitingFor(t.self) {
 		t.addReply(from, query)
 	}
@@ -158,7 +158,7 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 		t.resumed = t.resumed || now.Sub(p.moved) >= behindAfter
 	}
 	if m.WaitsFor != "" && m.WaitsFor != t.self {
-		p.excused = now
+		p.blocked = now
 	}
 	p.recordMessage(m, now)
 }
@@ -171,9 +171,9 @@ func (p *peer) recordMessage(m Message, now time.Time) {
 	restarted := m.Query && !p.Query && !p.restarted
 	p.restarted = p.restarted || restarted
 	if m.Head.IsZero() || p.Head.IsZero() || restarted {
-		p.checkpoint, p.waited, p.passed = m.Head, now, time.Time{}
+		p.checkpoint, p.waited, p.bypassed = m.Head, now, time.Time{}
 	}
-	p.Message, p.heard = m, now
+	p.Message, p.lastSeen = m, now
 }
 
 // Update returns the plan for the state of the local queue.
@@ -183,15 +183,15 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	}
 	t.head = l.Head
 	stalled := l.MayRelay && (l.Relaying || now.Sub(t.advanced) >= stalledAfter)
-	maps.DeleteFunc(t.takers, func(_ string, h takerHead) bool { return now.After(h.expires) })
+	maps.DeleteFunc(t.successors, func(_ string, h successorHead) bool { return now.After(h.expires) })
 	maps.DeleteFunc(t.peers, func(_ string, p *peer) bool {
-		return now.Sub(p.heard) > showSilentFor || now.Sub(p.heard) > forgetAfter && p.Items == 0
+		return now.Sub(p.lastSeen) > silentBacklogTTL || now.Sub(p.lastSeen) > peerExpiry && p.Items == 0
 	})
 	if l.Window > 0 {
 		plan.Listening = t.isListening(l, now)
 		plan.Head, plan.WaitsFor = t.findOldestHead(l, now)
 		for name, p := range t.peers {
-			if p.passed.Equal(now) {
+			if p.bypassed.Equal(now) {
 				plan.Passed = name
 			}
 		}
@@ -199,7 +199,7 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	t.planRoute(&plan, l, stalled, now)
 	plan.Message = t.composeMessage(l, plan.WaitsFor, stalled, now)
 	plan.SendTo = t.listRecipients(plan.Message, l, now)
-	plan.Busy = plan.Listening || l.Strict && l.Window > 0 && (!plan.Message.Head.IsZero() && !stalled || len(t.takers) > 0)
+	plan.Busy = plan.Listening || l.Strict && l.Window > 0 && (!plan.Message.Head.IsZero() && !stalled || len(t.successors) > 0)
 	return plan
 }
 
@@ -209,7 +209,7 @@ func (t *Tracker) isListening(l Local, now time.Time) bool {
 	if !l.Strict {
 		inherited = inherited.Add(-l.Window / 12)
 	}
-	if l.Head.IsZero() || !l.Head.Before(inherited) || now.Sub(t.started) >= listenFor {
+	if l.Head.IsZero() || !l.Head.Before(inherited) || now.Sub(t.started) >= startupWait {
 		return false
 	}
 	return len(l.Peers) == 0 || slices.ContainsFunc(l.Peers, func(name string) bool { return t.peers[name] == nil })
@@ -222,21 +222,21 @@ func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsF
 	for _, p := range t.peers {
 		// A receiver that rejects only the peer's probes is not down.
 		if p.Failing && (p.Probe != ProbeRejected || !accepted) {
-			p.failing = p.heard
+			p.failing = p.lastSeen
 		}
-		p.reviewPass(l, now)
+		p.reviewBypass(l, now)
 	}
 	name, first := t.findFirstPeer(now)
 	blocks := first != nil && l.HeldBack && first.Head.Before(l.Head)
-	hasPassed := blocks && first.hasTimedOut(l, now)
-	if hasPassed {
-		first.passed, first.passedHead = now, first.Head
+	hasBypassed := blocks && first.hasTimedOut(l, now)
+	if hasBypassed {
+		first.bypassed, first.bypassedHead = now, first.Head
 		name, first = t.findFirstPeer(now)
 		blocks = false
 	}
 	for _, p := range t.peers {
 		// Other peers may themselves be waiting, unless they are silent.
-		isAwaited := blocks && p == first || (blocks || hasPassed) && now.Sub(p.heard) >= 2*heartbeat
+		isAwaited := blocks && p == first || (blocks || hasBypassed) && now.Sub(p.lastSeen) >= 2*heartbeat
 		if !isAwaited {
 			p.checkpoint, p.waited = p.Head, now
 		}
@@ -244,7 +244,7 @@ func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsF
 	if first != nil {
 		head = first.Head
 	}
-	for _, h := range t.takers {
+	for _, h := range t.successors {
 		if head.IsZero() || h.head.Before(head) {
 			head = h.head
 		}
@@ -255,23 +255,23 @@ func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsF
 	return head, waitsFor
 }
 
-// reviewPass ends a pass if it has led only to failures, since the receiver is down then, or if
+// reviewBypass ends a pass if it has led only to failures, since the receiver is down then, or if
 // the peer has recovered and has almost caught up with the local queue.
-func (p *peer) reviewPass(l Local, now time.Time) {
-	if p.passed.IsZero() {
+func (p *peer) reviewBypass(l Local, now time.Time) {
+	if p.bypassed.IsZero() {
 		return
 	}
-	down := l.Accepted.Before(p.passed) && l.Failed.After(p.passed)
-	recovered := p.Head.Sub(p.passedHead) >= l.PeerTimeout/2 && cmp.Or(l.Head, now).Sub(p.Head) < l.PeerTimeout/2
+	down := l.Accepted.Before(p.bypassed) && l.Failed.After(p.bypassed)
+	recovered := p.Head.Sub(p.bypassedHead) >= l.PeerTimeout/2 && cmp.Or(l.Head, now).Sub(p.Head) < l.PeerTimeout/2
 	if down || recovered {
-		p.passed, p.waited = time.Time{}, now
+		p.bypassed, p.waited = time.Time{}, now
 	}
 }
 
 // findFirstPeer returns the peer with the oldest head that counts, or nil.
 func (t *Tracker) findFirstPeer(now time.Time) (name string, first *peer) {
 	for n, p := range t.peers {
-		if p.Head.IsZero() || !p.passed.IsZero() || now.Sub(p.heard) > forgetAfter {
+		if p.Head.IsZero() || !p.bypassed.IsZero() || now.Sub(p.lastSeen) > peerExpiry {
 			continue
 		}
 		if first == nil || cmp.Or(p.Head.Compare(first.Head), cmp.Compare(n, name)) < 0 {
@@ -287,17 +287,17 @@ func (p *peer) hasTimedOut(l Local, now time.Time) bool {
 	if p.Head.Sub(p.checkpoint) >= l.PeerTimeout/2 {
 		p.checkpoint, p.waited = p.Head, now
 	}
-	if reached := l.findReached(); reached.IsZero() || now.Sub(reached) > 2*probeEvery {
+	if reached := l.lastSuccess(); reached.IsZero() || now.Sub(reached) > 2*probeInterval {
 		return false
 	}
-	since, excused, longest := latest(p.waited, l.findUnreached()), p.excused, excusedFactor*l.PeerTimeout
+	since, extended, longest := latest(p.waited, l.lastFailure()), p.blocked, blockedFactor*l.PeerTimeout
 	if l.Accepted.Sub(p.moved) < stalledAfter {
 		// Some receivers accept empty requests during an outage, and no data proves otherwise.
-		if excused = latest(excused, p.failing); p.failing.After(since) {
+		if extended = latest(extended, p.failing); p.failing.After(since) {
 			longest = outageFactor * l.PeerTimeout
 		}
 	}
-	return now.Sub(latest(since, excused)) >= l.PeerTimeout || now.Sub(since) >= longest
+	return now.Sub(latest(since, extended)) >= l.PeerTimeout || now.Sub(since) >= longest
 }
 
 // A Backlog is the last known backlog of a peer.
@@ -310,8 +310,8 @@ type Backlog struct {
 // ListSilent returns the backlogs of the peers that have stopped reporting them, by name.
 func (t *Tracker) ListSilent(now time.Time) (list []Backlog) {
 	for _, name := range slices.Sorted(maps.Keys(t.peers)) {
-		if p := t.peers[name]; p.Items > 0 && now.Sub(p.heard) > 2*heartbeat {
-			list = append(list, Backlog{name, p.Oldest, p.heard, p.Items, p.Bytes})
+		if p := t.peers[name]; p.Items > 0 && now.Sub(p.lastSeen) > 2*heartbeat {
+			list = append(list, Backlog{name, p.Oldest, p.lastSeen, p.Items, p.Bytes})
 		}
 	}
 	return list

@@ -77,7 +77,7 @@ func waitingState(now time.Time) Local {
 	return Local{Policy: policy, Peers: []string{"b"}, Head: at(-10), HeldBack: true, Contact: Contact{ProbeOK: now}}
 }
 
-func TestAPeerWithoutProgressIsPassed(t *testing.T) {
+func TestPeerWithoutProgressIsBypassed(t *testing.T) {
 	// The peer sends a message every second. want is the second of the pass; -1: none in 1000 s.
 	f := func(name string, want int, edit func(second int, m *Message, l *Local)) {
 		t.Helper()
@@ -119,7 +119,7 @@ func TestAPeerWithoutProgressIsPassed(t *testing.T) {
 	f("restarting every 8 s", 27, func(s int, m *Message, _ *Local) { m.Query = s%8 == 7 })
 }
 
-func TestTwoCrawlingPeersArePassed(t *testing.T) {
+func TestTwoSlowPeersAreBypassed(t *testing.T) {
 	tracker := NewTracker("a", at(-100))
 	for second := range 200 {
 		now := at(float64(second))
@@ -132,7 +132,7 @@ func TestTwoCrawlingPeersArePassed(t *testing.T) {
 	t.Error("the queue still waits after 200 s")
 }
 
-func TestAPassEnds(t *testing.T) {
+func TestBypassEnds(t *testing.T) {
 	head := at(-60)
 	f := func(name string, contact Contact, messages []Message, wantWait bool) {
 		t.Helper()
@@ -220,7 +220,7 @@ func TestAWaitingQueueRecoversALostMessage(t *testing.T) {
 	}
 }
 
-func TestAnOvertakenMessageIsIgnored(t *testing.T) {
+func TestOutOfOrderMessageIsIgnored(t *testing.T) {
 	tracker := NewTracker("a", at(-100))
 	tracker.Receive("b", Message{Head: at(-20), Sent: at(1)}, at(1))
 	tracker.Receive("b", Message{Head: at(-60), Sent: epoch}, at(2))

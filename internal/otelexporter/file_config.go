@@ -15,25 +15,25 @@ import (
 
 // fileConfig has the settings of the Collector's exporter for files.
 type fileConfig struct {
-	Path          string                              `mapstructure:"path"`
-	Append        bool                                `mapstructure:"append"`
-	Format        string                              `mapstructure:"format"`
-	Compression   string                              `mapstructure:"compression"`
-	Parameters    configcompression.CompressionParams `mapstructure:"compression_params"`
-	FlushInterval time.Duration                       `mapstructure:"flush_interval"`   // no effect: there is no buffer
-	CreateFolder  bool                                `mapstructure:"create_directory"` // no effect: it is always created
-	Rotation      configoptional.Optional[rotation]   `mapstructure:"rotation"`
-	GroupBy       grouping                            `mapstructure:"group_by"`
+	Path          string                                  `mapstructure:"path"`
+	Append        bool                                    `mapstructure:"append"`
+	Format        string                                  `mapstructure:"format"`
+	Compression   string                                  `mapstructure:"compression"`
+	Parameters    configcompression.CompressionParams     `mapstructure:"compression_params"`
+	FlushInterval time.Duration                           `mapstructure:"flush_interval"`   // no effect: there is no buffer
+	CreateFolder  bool                                    `mapstructure:"create_directory"` // no effect: it is always created
+	Rotation      configoptional.Optional[rotationConfig] `mapstructure:"rotation"`
+	GroupBy       groupByConfig                           `mapstructure:"group_by"`
 }
 
-type rotation struct {
+type rotationConfig struct {
 	MaxMegabytes int  `mapstructure:"max_megabytes"` // 0: the default
 	MaxDays      int  `mapstructure:"max_days"`      // 0: no limit
 	MaxBackups   int  `mapstructure:"max_backups"`   // 0: no limit
 	LocalTime    bool `mapstructure:"localtime"`
 }
 
-type grouping struct {
+type groupByConfig struct {
 	Enabled      bool   `mapstructure:"enabled"`
 	Attribute    string `mapstructure:"resource_attribute"`
 	MaxOpenFiles int    `mapstructure:"max_open_files"` // no effect: a file is open only during a write
@@ -43,8 +43,8 @@ const defaultMegabytes = 100
 
 func newFileConfig() component.Config {
 	return &fileConfig{
-		Format: "json", FlushInterval: time.Second, Rotation: configoptional.Default(rotation{MaxMegabytes: defaultMegabytes, MaxBackups: 100}),
-		GroupBy: grouping{Attribute: "fileexporter.path_segment", MaxOpenFiles: 100},
+		Format: "json", FlushInterval: time.Second, Rotation: configoptional.Default(rotationConfig{MaxMegabytes: defaultMegabytes, MaxBackups: 100}),
+		GroupBy: groupByConfig{Attribute: "fileexporter.path_segment", MaxOpenFiles: 100},
 	}
 }
 

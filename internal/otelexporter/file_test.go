@@ -54,7 +54,7 @@ func TestOnlyARestartWithoutAppendEmptiesTheFile(t *testing.T) {
 	}
 }
 
-func TestGroupsStayInTheirFolder(t *testing.T) {
+func TestGroupsStayInTheirDirectory(t *testing.T) {
 	dir := t.TempDir()
 	cfg := &fileConfig{Path: dir + "/out/*.json", Format: "json", GroupBy: grouping{Enabled: true, Attribute: "segment"}}
 	ledger := writeLogs(t, new(sync.Map), cfg, "a/b", "../c", "..", "a/b")

@@ -15,9 +15,9 @@ import (
 
 // A fileWriter appends frames to files. It keeps no file open, so others may move or delete them.
 type fileWriter struct {
-	rotation *rotation // may be nil
-	keepsOld bool      // otherwise a file is emptied when it is first opened
-	opened   *sync.Map // its keys are the absolute paths of the files so far
+	rotation *rotationConfig // may be nil
+	keepsOld bool            // otherwise a file is emptied when it is first opened
+	opened   *sync.Map       // its keys are the absolute paths of the files so far
 }
 
 // appendFrame writes a frame whole or not at all.
@@ -76,7 +76,7 @@ func openLocked(name string) (*os.File, fs.FileInfo, error) {
 const backupLayout = "-2006-01-02T15-04-05.000-size"
 
 // rotateFile renames a file to a backup, and deletes the backups beyond the limits.
-func (r *rotation) rotateFile(name string, now time.Time) error {
+func (r *rotationConfig) rotateFile(name string, now time.Time) error {
 	if !r.LocalTime {
 		now = now.UTC()
 	}

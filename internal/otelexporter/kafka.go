@@ -124,7 +124,7 @@ func (e *kafkaExporter) Post(ctx context.Context, request wire.Request) otel.Rep
 	if err := batch.addRequest(request); err != nil {
 		return newReply(deliver.Rejected, "encoding", err)
 	}
-	ctx, cancel := limitTime(ctx, e.cfg.TimeoutSettings.Timeout)
+	ctx, cancel := withAttemptTimeout(ctx, e.cfg.TimeoutSettings.Timeout)
 	defer cancel()
 	p := e.producer.Load()
 	err := p.checkTopics(ctx, batch.records, e.cfg.Producer.AllowAutoTopicCreation)

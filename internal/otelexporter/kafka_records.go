@@ -34,12 +34,12 @@ type recordBatch struct {
 }
 
 func newRecordBatch(cfg *kafkaexporter.Config, signal wire.Signal, sender client.Metadata) *recordBatch {
-	own := map[wire.Signal]kafkaexporter.SignalConfig{wire.Logs: cfg.Logs, wire.Metrics: cfg.Metrics, wire.Traces: cfg.Traces}[signal]
-	b := &recordBatch{cfg: cfg, encoding: own.Encoding, template: kgo.Record{Topic: own.Topic}, topicKey: cfg.TopicFromAttribute}
-	if topic := cmp.Or(sender.Get(own.TopicFromMetadataKey)...); topic != "" {
+	signalCfg := map[wire.Signal]kafkaexporter.SignalConfig{wire.Logs: cfg.Logs, wire.Metrics: cfg.Metrics, wire.Traces: cfg.Traces}[signal]
+	b := &recordBatch{cfg: cfg, encoding: signalCfg.Encoding, template: kgo.Record{Topic: signalCfg.Topic}, topicKey: cfg.TopicFromAttribute}
+	if topic := cmp.Or(sender.Get(signalCfg.TopicFromMetadataKey)...); topic != "" {
 		b.template.Topic, b.topicKey = topic, ""
 	}
-	if key := cmp.Or(sender.Get(own.MessageKeyFromMetadataKey)...); key != "" {
+	if key := cmp.Or(sender.Get(signalCfg.MessageKeyFromMetadataKey)...); key != "" {
 		b.template.Key = []byte(key)
 	}
 	for _, h := range cfg.RecordHeaders {
@@ -133,12 +133,12 @@ func (b *recordBatch) addPart(r wire.Request, template kgo.Record) {
 	if r.Items == 0 {
 		return
 	}
-	room := b.cfg.Producer.MaxMessageBytes - batchOverhead
+	maxBytes := b.cfg.Producer.MaxMessageBytes - batchOverhead
 	for _, h := range template.Headers {
-		room -= len(h.Key) + len(h.Value) + 2*binary.MaxVarintLen32
+		maxBytes -= len(h.Key) + len(h.Value) + 2*binary.MaxVarintLen32
 	}
 	records, err := encodeRecords(r, b.encoding, template)
-	if slices.ContainsFunc(records, func(r *kgo.Record) bool { return len(r.Key)+len(r.Value) > room }) {
+	if slices.ContainsFunc(records, func(r *kgo.Record) bool { return len(r.Key)+len(r.Value) > maxBytes }) {
 		err = errTooLarge
 	}
 	if err == nil {

@@ -56,7 +56,7 @@ func postLogs(t *testing.T, p otel.Poster, data plog.Logs) otel.Reply {
 	return p.Post(client.NewContext(t.Context(), sender), wire.Request{Signal: wire.Logs, Items: data.LogRecordCount(), Body: body})
 }
 
-func TestMissingTopicsAndOversizedItemsDoubleNothing(t *testing.T) {
+func TestMissingTopicsAndOversizedItemsCauseNoDuplicates(t *testing.T) {
 	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "a"))
 	p := startPoster(t, Kafka(), map[string]any{
 		"brokers": b.Address, "topic_from_attribute": "topic", "logs::encoding": "raw", "producer::max_message_bytes": 2000,

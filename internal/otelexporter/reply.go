@@ -49,7 +49,7 @@ func newReply(outcome deliver.Outcome, code string, err error) otel.Reply {
 	return otel.Reply{Answer: deliver.Answer{Outcome: outcome, Code: code, Text: deliver.Text([]byte(err.Error()))}}
 }
 
-// limitTime returns a context with the timeout of one attempt. Without one, a minute applies.
-func limitTime(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+// withAttemptTimeout returns a context with the timeout of one attempt. Without one, a minute applies.
+func withAttemptTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, cmp.Or(timeout, time.Minute))
 }

@@ -36,14 +36,14 @@ func Syslog() component.Factory {
 type syslogExporter struct {
 	component.ShutdownFunc
 	reporter
-	cfg    *syslogexporter.Config
-	secure *tls.Config // may be nil
+	cfg       *syslogexporter.Config
+	tlsConfig *tls.Config // may be nil
 }
 
 // Start implements component.Component.
 func (e *syslogExporter) Start(ctx context.Context, _ component.Host) (err error) {
 	if e.cfg.Network == "tcp" {
-		e.secure, err = e.cfg.TLS.LoadTLSConfig(ctx)
+		e.tlsConfig, err = e.cfg.TLS.LoadTLSConfig(ctx)
 	}
 	return err
 }
@@ -57,7 +57,7 @@ func (e *syslogExporter) Post(ctx context.Context, request wire.Request) otel.Re
 	if err != nil {
 		return newReply(deliver.Rejected, "encoding", err)
 	}
-	ctx, cancel := limitTime(ctx, e.cfg.TimeoutSettings.Timeout)
+	ctx, cancel := withAttemptTimeout(ctx, e.cfg.TimeoutSettings.Timeout)
 	defer cancel()
 	conn, err := e.dialServer(ctx)
 	if err != nil {
@@ -77,8 +77,8 @@ func (e *syslogExporter) dialServer(ctx context.Context) (net.Conn, error) {
 	if e.cfg.Network != "unix" {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), strconv.Itoa(e.cfg.Port))
 	}
-	if e.secure != nil {
-		return (&tls.Dialer{Config: e.secure}).DialContext(ctx, e.cfg.Network, address)
+	if e.tlsConfig != nil {
+		return (&tls.Dialer{Config: e.tlsConfig}).DialContext(ctx, e.cfg.Network, address)
 	}
 	return new(net.Dialer).DialContext(ctx, e.cfg.Network, address)
 }

@@ -101,7 +101,7 @@ func (in *input) Stop() error {
 func (in *input) readPacket(socket net.PacketConn, data []byte, from net.Addr) {
 	data = bytes.TrimRightFunc(data, func(r rune) bool { return r < ' ' })
 	if in.settings.OneLogPerPacket {
-		in.emit(data, socket.LocalAddr(), from)
+		in.emitLine(data, socket.LocalAddr(), from)
 		return
 	}
 	in.readLines(bytes.NewReader(data), in.split, socket.LocalAddr(), from)
@@ -130,14 +130,14 @@ func (in *input) readLines(r io.Reader, split bufio.SplitFunc, local, peer net.A
 	lines.Buffer(nil, int(in.settings.MaxLogSize))
 	lines.Split(listener.ReserveLines(in.cfg.servers.Context(), &reserved, split))
 	for lines.Scan() {
-		in.emit(lines.Bytes(), local, peer)
+		in.emitLine(lines.Bytes(), local, peer)
 	}
 	if err := lines.Err(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, net.ErrClosed) {
 		in.Logger().Error("cannot read the sender's lines", zap.Stringer("peer", peer), zap.Error(err))
 	}
 }
 
-func (in *input) emit(line []byte, local, peer net.Addr) {
+func (in *input) emitLine(line []byte, local, peer net.Addr) {
 	var e *entry.Entry
 	decoded, err := in.encoding.NewDecoder().Bytes(line)
 	if err == nil {

@@ -54,16 +54,16 @@ func (b *decodedBody) Close() error {
 	return nil
 }
 
-// zstdTurns bounds the decoders that are in use for HTTP, and so the memory of their windows.
-var zstdTurns = make(chan struct{}, runtime.GOMAXPROCS(0))
+// zstdSemaphore bounds the decoders that are in use for HTTP, and so the memory of their windows.
+var zstdSemaphore = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 func decodeZstd(body io.Reader, maxBytes int, reserved *memory.Reservation) (io.Reader, error) {
 	compressed, err := reserved.ReadAll(body, 0) // a slow sender must not hold a turn
 	if err != nil {
 		return nil, err
 	}
-	zstdTurns <- struct{}{}
-	defer func() { <-zstdTurns }()
+	zstdSemaphore <- struct{}{}
+	defer func() { <-zstdSemaphore }()
 	r, err := limitedZstd.Decompress(bytes.NewReader(compressed))
 	if err != nil {
 		return nil, err

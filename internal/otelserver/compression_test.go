@@ -54,9 +54,9 @@ func TestDecodersStayWithinTheirLimits(t *testing.T) {
 		f(name, c.decode, c.body[:len(c.body)-5], len(text), 0, http.StatusBadRequest)
 	}
 	f("snappy stream", decodeSnappy, compressStream(func(w io.Writer) io.WriteCloser { return snappy.NewBufferedWriter(w) })(text), len(text), 0, http.StatusOK)
-	packed := compressStream(func(w io.Writer) io.WriteCloser { return lz4.NewWriter(w) })(text)
-	f("lz4", decodeLZ4, packed, len(text), 0, http.StatusOK)
-	f("lz4", decodeLZ4, packed, len(text), 79<<20, http.StatusServiceUnavailable)
+	compressed := compressStream(func(w io.Writer) io.WriteCloser { return lz4.NewWriter(w) })(text)
+	f("lz4", decodeLZ4, compressed, len(text), 0, http.StatusOK)
+	f("lz4", decodeLZ4, compressed, len(text), 79<<20, http.StatusServiceUnavailable)
 }
 
 func TestAnnouncedWindowIsNotAllocated(t *testing.T) {

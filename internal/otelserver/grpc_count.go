@@ -21,16 +21,16 @@ import (
 
 // listCountingOptions returns the options with which a server counts its requests and handshakes.
 // They include the credentials for secure, unless that is nil.
-func listCountingOptions(ctx context.Context, secure *configtls.ServerConfig) ([]configgrpc.ToServerOption, error) {
+func listCountingOptions(ctx context.Context, tlsConfig *configtls.ServerConfig) ([]configgrpc.ToServerOption, error) {
 	ledger := accounting.FromContext(ctx)
 	options := []configgrpc.ToServerOption{
 		configgrpc.WithGrpcServerOption(grpc.StatsHandler(requestCounter{ledger})),
 		configgrpc.WithGrpcServerOption(grpc.UnknownServiceHandler(rejectUnknown)),
 	}
-	if secure == nil {
+	if tlsConfig == nil {
 		return options, nil
 	}
-	loaded, err := secure.LoadTLSConfig(ctx)
+	loaded, err := tlsConfig.LoadTLSConfig(ctx)
 	return append(options, configgrpc.WithGrpcServerOption(grpc.Creds(handshakeCounter{credentials.NewTLS(loaded), ledger}))), err
 }
 

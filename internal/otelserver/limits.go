@@ -29,8 +29,8 @@ func findMaxBodyBytes(cfg *confighttp.ServerConfig) int64 {
 // of package decodesize. The error is a status.
 func ReserveDecoded(reserved *memory.Reservation, body []byte, estimate func([]byte) (int, error)) error {
 	elements, err := estimate(body)
-	if most := max(maxDecodedBytes, 8*len(body)); err == nil && elements > most {
-		err = &memory.Error{Needed: int64(elements), Free: int64(most), TooLarge: true}
+	if limit := max(maxDecodedBytes, 8*len(body)); err == nil && elements > limit {
+		err = &memory.Error{Needed: int64(elements), Free: int64(limit), TooLarge: true}
 	}
 	if err == nil {
 		err = reserved.Grow(elements + 2*len(body)) // the strings, and the record for the queue

@@ -46,19 +46,19 @@ type Host interface {
 type Servers struct {
 	Telemetry component.TelemetrySettings
 
-	host    Host
-	ctx     context.Context
-	cancel  context.CancelFunc
-	work    context.Context
-	endWork context.CancelFunc
-	running supervise.Group
+	host       Host
+	ctx        context.Context
+	cancel     context.CancelFunc
+	work       context.Context
+	cancelWork context.CancelFunc
+	running    supervise.Group
 }
 
 // Start prepares s with the arguments of the receiver's Start.
 func (s *Servers) Start(ctx context.Context, host component.Host) {
 	s.host = host.(Host)
 	s.ctx, s.cancel = context.WithCancel(ctx)
-	s.work, s.endWork = listener.WithGrace(s.ctx, 2*streamGrace)
+	s.work, s.cancelWork = listener.WithGrace(s.ctx, 2*streamGrace)
 	s.running.Attach(ctx)
 }
 
@@ -75,16 +75,16 @@ func (s *Servers) Memory() *memory.Account { return s.host.MemoryAccount() }
 func (s *Servers) Shutdown(context.Context) error {
 	if s.cancel != nil {
 		s.cancel()
-		defer s.endWork()
+		defer s.cancelWork()
 	}
 	s.running.Wait()
 	return nil
 }
 
-func (s *Servers) listen(cfg listener.Config, secure *configtls.ServerConfig, protocols ...string) (*listener.Listener, error) {
+func (s *Servers) listen(cfg listener.Config, tlsConfig *configtls.ServerConfig, protocols ...string) (*listener.Listener, error) {
 	cfg.Memory = s.Memory()
-	if secure != nil {
-		loaded, err := secure.LoadTLSConfig(s.ctx)
+	if tlsConfig != nil {
+		loaded, err := tlsConfig.LoadTLSConfig(s.ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -155,8 +155,8 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 }
 
 // ServeConnections calls serve for each connection. secure may be nil.
-func (s *Servers) ServeConnections(cfg listener.Config, secure *configtls.ServerConfig, serve func(net.Conn)) error {
-	l, err := s.listen(cfg, secure)
+func (s *Servers) ServeConnections(cfg listener.Config, tlsConfig *configtls.ServerConfig, serve func(net.Conn)) error {
+	l, err := s.listen(cfg, tlsConfig)
 	if err == nil {
 		s.running.Go(func() { listener.ServeConnections(s.ctx, l, streamGrace, serve) })
 	}

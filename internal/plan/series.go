@@ -49,9 +49,9 @@ func (r route) collectRules(running graph, id string) (arrives bool) {
 	return arrives
 }
 
-// follow returns the labels with which a series would get from a component to the writer, or else
+// traceSeries returns the labels with which a series would get from a component to the writer, or else
 // the reason why it would not.
-func (r route) follow(id string, lset telemetry.Labels) (_ telemetry.Labels, cause string) {
+func (r route) traceSeries(id string, lset telemetry.Labels) (_ telemetry.Labels, cause string) {
 	c := r.graph[id]
 	if c == nil {
 		return lset, notForwarded + r.writer
@@ -71,7 +71,7 @@ func (r route) follow(id string, lset telemetry.Labels) (_ telemetry.Labels, cau
 		return lset, cause
 	}
 	for _, next := range c.ForwardTo {
-		sent, found := r.follow(next, lset)
+		sent, found := r.traceSeries(next, lset)
 		if found == "" {
 			return sent, ""
 		}
@@ -129,17 +129,17 @@ func (r route) detectCollision(now, sent telemetry.Labels) (cause string) {
 	return ""
 }
 
-// An origin is the component that a series comes from, now and in the new configuration.
-type origin struct{ before, after string }
+// A seriesOrigin is the component that a series comes from, now and in the new configuration.
+type seriesOrigin struct{ before, after string }
 
 // findOrigins returns the origins of scraped series by job and instance. The zero key has the
 // origins of all other series.
-func (p *Plan) findOrigins(before, after graph) map[[2]string][]origin {
+func (p *Plan) findOrigins(before, after graph) map[[2]string][]seriesOrigin {
 	moved := after.indexTargets()
 	for _, t := range p.Relabeled {
 		moved[targetKey{"prometheus.scrape", t.Target, t.Before}] = t.Component
 	}
-	origins, isReceiver := map[[2]string][]origin{}, map[string]bool{}
+	origins, isReceiver := map[[2]string][]seriesOrigin{}, map[string]bool{}
 	for _, c := range before {
 		for _, id := range c.ForwardTo {
 			isReceiver[id] = true
@@ -147,11 +147,11 @@ func (p *Plan) findOrigins(before, after graph) map[[2]string][]origin {
 	}
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		if !isReceiver[id] && len(before[id].ForwardTo) > 0 {
-			origins[[2]string{}] = append(origins[[2]string{}], origin{id, id})
+			origins[[2]string{}] = append(origins[[2]string{}], seriesOrigin{id, id})
 		}
 		for _, t := range before[id].Targets {
 			if key := identifyTarget(t); before[id].Kind == "prometheus.scrape" {
-				origins[key] = append(origins[key], origin{id, moved[newTargetKey("prometheus.scrape", t)]})
+				origins[key] = append(origins[key], seriesOrigin{id, moved[newTargetKey("prometheus.scrape", t)]})
 			}
 		}
 	}
@@ -166,7 +166,7 @@ func identifyTarget(lset telemetry.Labels) [2]string {
 type router struct {
 	plan          *Plan
 	before, after graph
-	origins       map[[2]string][]origin
+	origins       map[[2]string][]seriesOrigin
 	routes        map[[2]string]*route // by source and writer; nil if there is no way
 }
 
@@ -177,14 +177,14 @@ func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
 		origins = r.origins[[2]string{}]
 	}
 	for _, o := range origins {
-		switch way := r.findRoute(o.before, writer); {
-		case way == nil:
+		switch rt := r.findRoute(o.before, writer); {
+		case rt == nil:
 		case o.after == "":
 			cause = "targets that " + o.before + " loses"
 		default:
 			var sent telemetry.Labels
-			if sent, cause = way.follow(o.after, lset); cause == "" {
-				return way.detectCollision(lset, sent)
+			if sent, cause = rt.traceSeries(o.after, lset); cause == "" {
+				return rt.detectCollision(lset, sent)
 			}
 		}
 	}
@@ -192,15 +192,15 @@ func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
 }
 
 func (r router) findRoute(source, writer string) *route {
-	way, ok := r.routes[[2]string{source, writer}]
+	rt, ok := r.routes[[2]string{source, writer}]
 	if !ok {
-		way = &route{plan: r.plan, sent: map[uint64]uint64{}, graph: r.after, writer: writer, applied: map[string]bool{}, pending: map[*rules.Rule]*relabel.Config{}}
-		if !way.collectRules(r.before, source) {
-			way = nil
+		rt = &route{plan: r.plan, sent: map[uint64]uint64{}, graph: r.after, writer: writer, applied: map[string]bool{}, pending: map[*rules.Rule]*relabel.Config{}}
+		if !rt.collectRules(r.before, source) {
+			rt = nil
 		}
-		r.routes[[2]string{source, writer}] = way
+		r.routes[[2]string{source, writer}] = rt
 	}
-	return way
+	return rt
 }
 
 func (p *Plan) findDropped(samples []volume.Sample, before, after graph) {

@@ -42,13 +42,13 @@ type metrics struct {
 	failures prometheus.Counter
 }
 
-// A recorder is a Registerer that stores the counters in metrics.
-type recorder struct {
+// A capturingRegisterer is a Registerer that stores the counters in metrics.
+type capturingRegisterer struct {
 	prometheus.Registerer
 	metrics *metrics
 }
 
-func (r recorder) Register(c prometheus.Collector) error {
+func (r capturingRegisterer) Register(c prometheus.Collector) error {
 	switch c := c.(type) {
 	case *prometheus.CounterVec:
 		r.metrics.events = c
@@ -61,7 +61,7 @@ func (r recorder) Register(c prometheus.Collector) error {
 // NewDiscovererMetrics implements sd.Config. The metrics must be registered before NewDiscoverer.
 func (c Config) NewDiscovererMetrics(reg prometheus.Registerer, refresh sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	m := &metrics{}
-	m.DiscovererMetrics = c.SDConfig.NewDiscovererMetrics(recorder{reg, m}, refresh)
+	m.DiscovererMetrics = c.SDConfig.NewDiscovererMetrics(capturingRegisterer{reg, m}, refresh)
 	return m
 }
 

@@ -35,28 +35,28 @@ const (
 func (d *discoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Group) {
 	defer d.watches.Close()
 	d.watches.Attach(ctx)
-	updates := make(chan update)
-	s := newSession(d, func(u update) { send(ctx, updates, u) })
+	updates := make(chan watchUpdate)
+	s := newSession(d, func(u watchUpdate) { send(ctx, updates, u) })
 	check := time.NewTicker(startupCheck)
 	defer check.Stop()
-	viewChanged := s.plan(time.Now())
+	viewChanged := s.planWatches(time.Now())
 	for isFirst := true; ; {
 		wasComplete := s.isComplete
 		select {
 		case <-ctx.Done():
 			return
 		case u := <-updates:
-			if s.apply(u) {
-				viewChanged = s.plan(time.Now())
+			if s.applyUpdate(u) {
+				viewChanged = s.planWatches(time.Now())
 			}
 		case <-viewChanged:
-			viewChanged = s.plan(time.Now())
+			viewChanged = s.planWatches(time.Now())
 		case <-check.C:
-			viewChanged = s.plan(time.Now())
-			s.report()
+			viewChanged = s.planWatches(time.Now())
+			s.reportStatus()
 		}
 		if s.isComplete && (isFirst || !wasComplete) {
-			s.report()
+			s.reportStatus()
 		}
 		if isFirst && s.isComplete {
 			check.Reset(regularCheck)

@@ -40,8 +40,8 @@ func newDiscoverer(t *testing.T, c sd.Config) sd.Discoverer {
 	return d
 }
 
-// follow runs a discoverer until the test ends, and returns a function that lists its targets.
-func follow(t *testing.T, c sd.Config) func() []string {
+// startDiscoverer runs a discoverer until the test ends, and returns a function that lists its targets.
+func startDiscoverer(t *testing.T, c sd.Config) func() []string {
 	t.Helper()
 	d := newDiscoverer(t, c)
 	var mu sync.Mutex
@@ -101,7 +101,7 @@ func makePod(random *rand.Rand, namespace, name, node string) *corev1.Pod {
 }
 
 // The discoverer follows a random history, and Prometheus' discoverer lists the result once.
-func TestTargetsEqualThoseOfPrometheus(t *testing.T) {
+func TestTargetsMatchPrometheus(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -112,7 +112,7 @@ func TestTargetsEqualThoseOfPrometheus(t *testing.T) {
 				AttachMetadata:     kubernetes.AttachMetadataConfig{Node: seed&1 != 0, Namespace: seed&2 != 0},
 				NamespaceDiscovery: kubernetes.NamespaceDiscovery{Names: []string{"s0", "s1"}[:seed&4/2]},
 			}
-			ours := follow(t, Config{SDConfig: &c, API: kube.Config{Server: server.String()}})
+			ours := startDiscoverer(t, Config{SDConfig: &c, API: kube.Config{Server: server.String()}})
 			pick := func(prefix string, n int) string { return fmt.Sprint(prefix, random.IntN(n)) }
 			for step := range 300 {
 				if step == 100 { // the watches receive the later changes one by one
@@ -133,7 +133,7 @@ func TestTargetsEqualThoseOfPrometheus(t *testing.T) {
 				}
 			}
 			api.Set("nodes", &corev1.Node{ObjectMeta: makeMeta(random, "", "n0")})
-			theirs := follow(t, &c)
+			theirs := startDiscoverer(t, &c)
 			defer func() {
 				if t.Failed() {
 					t.Logf("-Prometheus +divvy:\n%s", cmp.Diff(theirs(), ours()))

@@ -44,7 +44,7 @@ func setEndpoints(api *kubefake.Server, random *rand.Rand, namespace, service st
 }
 
 // The discoverer follows a random history, and Prometheus' discoverer lists the result once.
-func TestEndpointsEqualThoseOfPrometheus(t *testing.T) {
+func TestEndpointsMatchPrometheus(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -62,7 +62,7 @@ func TestEndpointsEqualThoseOfPrometheus(t *testing.T) {
 			pick := func(prefix string, n int) string { return fmt.Sprint(prefix, random.IntN(n)) }
 			for step := range 300 {
 				if step == 100 {
-					ours = follow(t, Config{SDConfig: &c, API: kube.Config{Server: server.String()}})
+					ours = startDiscoverer(t, Config{SDConfig: &c, API: kube.Config{Server: server.String()}})
 					await(t, func() bool { return len(ours()) > 0 })
 				}
 				switch random.IntN(12) {
@@ -78,7 +78,7 @@ func TestEndpointsEqualThoseOfPrometheus(t *testing.T) {
 					api.Set("pods", makePod(random, pick("s", 3), pick("p", 8), pick("n", 3)))
 				}
 			}
-			theirs := follow(t, &c)
+			theirs := startDiscoverer(t, &c)
 			compare := func() string {
 				return cmp.Diff(slices.Sorted(slices.Values(theirs())), slices.Sorted(slices.Values(ours())))
 			}

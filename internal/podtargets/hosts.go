@@ -26,20 +26,20 @@ func restrictToHost(key watch.Key, host string) watch.Key {
 	return key
 }
 
-// keepDeleted is how long a deleted host still counts. Kubernetes removes its pods a minute later.
-const keepDeleted = 10 * time.Minute
+// deletedHostTTL is how long a deleted host still counts. Kubernetes removes its pods a minute later.
+const deletedHostTTL = 10 * time.Minute
 
 // A hostChooser chooses the hosts whose pods a shared discoverer watches.
 type hostChooser struct {
 	node     *hostshare.Node
-	nodes    *feed // of hostsKey
+	nodes    *activeWatch // of hostsKey
 	names    map[string]bool
 	deleted  map[string]time.Time // when hosts have left names
 	selector hostshare.Selector
 }
 
-// apply applies a change of the Kubernetes nodes, and reports whether their names may have changed.
-func (h *hostChooser) apply(c change) bool {
+// applyChange applies a change of the Kubernetes nodes, and reports whether their names may have changed.
+func (h *hostChooser) applyChange(c change) bool {
 	if c.isComplete {
 		listed := c.listKeys()
 		for name := range h.names {
@@ -61,15 +61,15 @@ func (h *hostChooser) apply(c change) bool {
 	return c.event != "update"
 }
 
-// choose returns the hosts to watch, where "" stands for one watch of all. It reports false if it
+// chooseHosts returns the hosts to watch, where "" stands for one watch of all. It reports false if it
 // cannot tell yet. watched says whether each host that is watched now has pods.
-func (h *hostChooser) choose(now time.Time, watched map[string]bool) (hosts []string, isKnown bool) {
+func (h *hostChooser) chooseHosts(now time.Time, watched map[string]bool) (hosts []string, isKnown bool) {
 	view, ok := h.node.Preview()
 	if !ok {
 		return nil, false
 	}
 	names := maps.Clone(h.names)
-	maps.DeleteFunc(h.deleted, func(host string, at time.Time) bool { return now.Sub(at) > keepDeleted && !watched[host] })
+	maps.DeleteFunc(h.deleted, func(host string, at time.Time) bool { return now.Sub(at) > deletedHostTTL && !watched[host] })
 	for host := range h.deleted {
 		names[host] = true
 	}

@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// meta begins the name of every label that a rule can look at.
-const meta = model.MetaLabelPrefix + "kubernetes_"
+// metaPrefix begins the name of every label that a rule can look at.
+const metaPrefix = model.MetaLabelPrefix + "kubernetes_"
 
 // Build returns the targets of a pod, which has none before it has an address:
 // those of its containers, then those of its init containers.
@@ -29,10 +29,10 @@ func listPorts(pod *corev1.Pod) (out []model.LabelSet) {
 	if pod.Status.PodIP == "" {
 		return nil
 	}
-	add := func(list []corev1.Container, states []corev1.ContainerStatus, first bool) {
+	add := func(list []corev1.Container, states []corev1.ContainerStatus, isInit bool) {
 		for i := range list {
-			own := containerLabels(&list[i], states, first)
-			for _, address := range addresses(&list[i], pod.Status.PodIP) {
+			own := containerLabels(&list[i], states, isInit)
+			for _, address := range portLabels(&list[i], pod.Status.PodIP) {
 				out = append(out, own.Merge(address))
 			}
 		}
@@ -45,43 +45,43 @@ func listPorts(pod *corev1.Pod) (out []model.LabelSet) {
 // podLabels returns the labels that all targets of the pod have.
 func podLabels(pod *corev1.Pod) model.LabelSet {
 	out := model.LabelSet{
-		meta + "namespace":     model.LabelValue(pod.Namespace),
-		meta + "pod_name":      model.LabelValue(pod.Name),
-		meta + "pod_ip":        model.LabelValue(pod.Status.PodIP),
-		meta + "pod_ready":     ready(pod),
-		meta + "pod_phase":     model.LabelValue(pod.Status.Phase),
-		meta + "pod_node_name": model.LabelValue(pod.Spec.NodeName),
-		meta + "pod_host_ip":   model.LabelValue(pod.Status.HostIP),
-		meta + "pod_uid":       model.LabelValue(pod.UID),
+		metaPrefix + "namespace":     model.LabelValue(pod.Namespace),
+		metaPrefix + "pod_name":      model.LabelValue(pod.Name),
+		metaPrefix + "pod_ip":        model.LabelValue(pod.Status.PodIP),
+		metaPrefix + "pod_ready":     podReadiness(pod),
+		metaPrefix + "pod_phase":     model.LabelValue(pod.Status.Phase),
+		metaPrefix + "pod_node_name": model.LabelValue(pod.Spec.NodeName),
+		metaPrefix + "pod_host_ip":   model.LabelValue(pod.Status.HostIP),
+		metaPrefix + "pod_uid":       model.LabelValue(pod.UID),
 	}
-	addAll(out, "pod_label", pod.Labels)
-	addAll(out, "pod_annotation", pod.Annotations)
+	addMapLabels(out, "pod_label", pod.Labels)
+	addMapLabels(out, "pod_annotation", pod.Annotations)
 	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
-		addSome(out, "pod_controller_kind", owner.Kind)
-		addSome(out, "pod_controller_name", owner.Name)
+		addIfNotEmpty(out, "pod_controller_kind", owner.Kind)
+		addIfNotEmpty(out, "pod_controller_name", owner.Name)
 	}
 	return out
 }
 
-// addAll adds two labels for each entry: its value, and that it is there. Their
+// addMapLabels adds two labels for each entry: its value, and that it is there. Their
 // names have an underscore for what a label's name cannot have.
-func addAll(out model.LabelSet, kind string, entries map[string]string) {
+func addMapLabels(out model.LabelSet, kind string, entries map[string]string) {
 	for name, value := range entries {
 		name = strutil.SanitizeLabelName(name)
-		out[model.LabelName(meta+kind+"_"+name)] = model.LabelValue(value)
-		out[model.LabelName(meta+kind+"present_"+name)] = "true"
+		out[model.LabelName(metaPrefix+kind+"_"+name)] = model.LabelValue(value)
+		out[model.LabelName(metaPrefix+kind+"present_"+name)] = "true"
 	}
 }
 
-// addSome adds a label unless it would be empty.
-func addSome(out model.LabelSet, name, value string) {
+// addIfNotEmpty adds a label unless it would be empty.
+func addIfNotEmpty(out model.LabelSet, name, value string) {
 	if value != "" {
-		out[model.LabelName(meta+name)] = model.LabelValue(value)
+		out[model.LabelName(metaPrefix+name)] = model.LabelValue(value)
 	}
 }
 
-// ready returns true, false or unknown.
-func ready(pod *corev1.Pod) model.LabelValue {
+// podReadiness returns true, false or unknown.
+func podReadiness(pod *corev1.Pod) model.LabelValue {
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodReady {
 			return model.LabelValue(strings.ToLower(string(c.Status)))
@@ -91,25 +91,25 @@ func ready(pod *corev1.Pod) model.LabelValue {
 }
 
 // containerLabels returns the labels that all ports of a container have.
-func containerLabels(c *corev1.Container, states []corev1.ContainerStatus, first bool) model.LabelSet {
+func containerLabels(c *corev1.Container, states []corev1.ContainerStatus, isInit bool) model.LabelSet {
 	out := model.LabelSet{
-		meta + "pod_container_name":  model.LabelValue(c.Name),
-		meta + "pod_container_image": model.LabelValue(c.Image),
-		meta + "pod_container_id":    "",
-		meta + "pod_container_init":  model.LabelValue(strconv.FormatBool(first)),
+		metaPrefix + "pod_container_name":  model.LabelValue(c.Name),
+		metaPrefix + "pod_container_image": model.LabelValue(c.Image),
+		metaPrefix + "pod_container_id":    "",
+		metaPrefix + "pod_container_init":  model.LabelValue(strconv.FormatBool(isInit)),
 	}
 	for i := range states {
 		if states[i].Name == c.Name {
-			out[meta+"pod_container_id"] = model.LabelValue(states[i].ContainerID)
+			out[metaPrefix+"pod_container_id"] = model.LabelValue(states[i].ContainerID)
 			break
 		}
 	}
 	return out
 }
 
-// addresses returns the labels of each port of a container, or the address of
+// portLabels returns the labels of each port of a container, or the address of
 // the pod if it names none.
-func addresses(c *corev1.Container, ip string) []model.LabelSet {
+func portLabels(c *corev1.Container, ip string) []model.LabelSet {
 	if len(c.Ports) == 0 {
 		return []model.LabelSet{{model.AddressLabel: model.LabelValue(ip)}}
 	}
@@ -117,10 +117,10 @@ func addresses(c *corev1.Container, ip string) []model.LabelSet {
 	for _, p := range c.Ports {
 		port := strconv.FormatInt(int64(p.ContainerPort), 10)
 		out = append(out, model.LabelSet{
-			model.AddressLabel:                   model.LabelValue(net.JoinHostPort(ip, port)),
-			meta + "pod_container_port_name":     model.LabelValue(p.Name),
-			meta + "pod_container_port_number":   model.LabelValue(port),
-			meta + "pod_container_port_protocol": model.LabelValue(p.Protocol),
+			model.AddressLabel:                         model.LabelValue(net.JoinHostPort(ip, port)),
+			metaPrefix + "pod_container_port_name":     model.LabelValue(p.Name),
+			metaPrefix + "pod_container_port_number":   model.LabelValue(port),
+			metaPrefix + "pod_container_port_protocol": model.LabelValue(p.Protocol),
 		})
 	}
 	return out

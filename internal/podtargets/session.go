@@ -16,8 +16,8 @@ import (
 // bounds the memory that these lists take.
 const maxListing = 8
 
-// A feed is a running watch.
-type feed struct {
+// An activeWatch is a running watch.
+type activeWatch struct {
 	*watch.Watch
 	stop     func()
 	host     string // of its pods; "": any
@@ -25,63 +25,63 @@ type feed struct {
 }
 
 // isSettled reports whether waiting for the feed is of no further use.
-func (f *feed) isSettled() bool { return f.isListed || f.Denied() }
+func (f *activeWatch) isSettled() bool { return f.isListed || f.Denied() }
 
-// An update is a change with its feed.
-type update struct {
-	feed *feed
+// A watchUpdate is a change with its feed.
+type watchUpdate struct {
+	source *activeWatch
 	change
 }
 
 // A session is the state of a running discoverer. It starts and stops the watches of pods.
 type session struct {
 	*discoverer
-	deliver  func(update) // is called by the watches
-	table    table
-	metadata []*feed // of the attachments
-	feeds    map[watch.Key]*feed
-	hosts    *hostChooser // nil: the node always needs all pods
+	deliver    func(watchUpdate) // is called by the watches
+	table      targetTable
+	metadata   []*activeWatch // of the attachments
+	podWatches map[watch.Key]*activeWatch
+	hosts      *hostChooser // nil: the node always needs all pods
 
-	wanted     map[watch.Key]string // the watches of pods, with their hosts; nil: not known yet
+	desired    map[watch.Key]string // the watches of pods, with their hosts; nil: not known yet
 	isComplete bool                 // all wanted watches are settled
 	groups     []targetlist.Group   // that have changed and were not sent yet
 }
 
-func newSession(d *discoverer, deliver func(update)) *session {
+func newSession(d *discoverer, deliver func(watchUpdate)) *session {
 	s := &session{
-		discoverer: d, deliver: deliver, feeds: map[watch.Key]*feed{},
-		table: table{pods: map[watch.Key]podSet{}, attachments: slices.Collect(maps.Values(d.attached))},
+		discoverer: d, deliver: deliver, podWatches: map[watch.Key]*activeWatch{},
+		table: targetTable{pods: map[watch.Key]podSet{}, attachments: slices.Collect(maps.Values(d.attached))},
 	}
 	for key := range d.attached {
-		s.metadata = append(s.metadata, s.startFeed(key, ""))
+		s.metadata = append(s.metadata, s.startWatch(key, ""))
 	}
 	if d.sharing != nil && d.sharing.Node != nil {
 		s.hosts = &hostChooser{
-			node: d.sharing.Node, nodes: s.startFeed(hostsKey, ""), names: map[string]bool{}, deleted: map[string]time.Time{},
+			node: d.sharing.Node, nodes: s.startWatch(hostsKey, ""), names: map[string]bool{}, deleted: map[string]time.Time{},
 		}
 	}
 	return s
 }
 
-func (s *session) startFeed(key watch.Key, host string) *feed {
-	f := &feed{host: host}
-	receive := func(c change) { s.deliver(update{f, c}) }
-	f.Watch, f.stop = s.watches.Reflect(key, store{receive, converter{host: host, marksHost: s.sharing != nil}}, s.failures.Inc)
+func (s *session) startWatch(key watch.Key, host string) *activeWatch {
+	f := &activeWatch{host: host}
+	receive := func(c change) { s.deliver(watchUpdate{f, c}) }
+	f.Watch, f.stop = s.watches.Reflect(key, forwardingStore{receive, converter{host: host, marksHost: s.sharing != nil}}, s.failures.Inc)
 	return f
 }
 
-// apply applies an update, and reports whether the wanted watches may have changed.
-func (s *session) apply(u update) (needsPlan bool) {
-	f := u.feed
+// applyUpdate applies an update, and reports whether the wanted watches may have changed.
+func (s *session) applyUpdate(u watchUpdate) (needsPlan bool) {
+	f := u.source
 	isFirst := u.isComplete && !f.isListed
 	f.isListed = f.isListed || isFirst
 	switch a := s.attached[f.Key]; {
 	case f.Key == hostsKey:
-		return s.hosts.apply(u.change) || isFirst
+		return s.hosts.applyChange(u.change) || isFirst
 	case a != nil:
 		s.groups = append(s.groups, s.table.applyAttached(a, u.change)...)
 		return isFirst
-	case s.feeds[f.Key] != f: // it has been stopped
+	case s.podWatches[f.Key] != f: // it has been stopped
 		return false
 	}
 	s.events.WithLabelValues("pod", u.event).Add(float64(len(u.objects)))
@@ -95,21 +95,21 @@ func (s *session) apply(u update) (needsPlan bool) {
 	return false
 }
 
-// plan decides which watches are wanted. The result is closed when the View changes, or is nil.
-func (s *session) plan(now time.Time) (viewChanged <-chan struct{}) {
+// planWatches decides which watches are wanted. The result is closed when the View changes, or is nil.
+func (s *session) planWatches(now time.Time) (viewChanged <-chan struct{}) {
 	hosts, isKnown := []string{""}, true
 	if s.hosts != nil {
 		_, viewChanged = s.hosts.node.View.Get()
-		hosts, isKnown = s.hosts.choose(now.Round(0), s.listWatchedHosts())
+		hosts, isKnown = s.hosts.chooseHosts(now.Round(0), s.listWatchedHosts())
 	}
 	// The pods are listed last, so that no target appears without its attached labels.
-	if !isKnown || slices.ContainsFunc(s.metadata, func(f *feed) bool { return !f.isListed }) {
+	if !isKnown || slices.ContainsFunc(s.metadata, func(f *activeWatch) bool { return !f.isListed }) {
 		return viewChanged
 	}
-	s.wanted = make(map[watch.Key]string, len(hosts)*len(s.pods))
+	s.desired = make(map[watch.Key]string, len(hosts)*len(s.pods))
 	for _, key := range s.pods {
 		for _, host := range hosts {
-			s.wanted[restrictToHost(key, host)] = host
+			s.desired[restrictToHost(key, host)] = host
 		}
 	}
 	s.reconcile()
@@ -119,7 +119,7 @@ func (s *session) plan(now time.Time) (viewChanged <-chan struct{}) {
 // listWatchedHosts returns whether the watches of each watched host have pods.
 func (s *session) listWatchedHosts() map[string]bool {
 	hasPods := map[string]bool{}
-	for key, f := range s.feeds {
+	for key, f := range s.podWatches {
 		hasPods[f.host] = hasPods[f.host] || len(s.table.pods[key]) > 0
 	}
 	return hasPods
@@ -129,38 +129,38 @@ func (s *session) listWatchedHosts() map[string]bool {
 // because the watches of single hosts and that of all hosts replace each other.
 func (s *session) reconcile() {
 	listing := 0
-	for key := range s.wanted {
-		if f := s.feeds[key]; f != nil && !f.isSettled() {
+	for key := range s.desired {
+		if f := s.podWatches[key]; f != nil && !f.isSettled() {
 			listing++
 		}
 	}
-	for key, host := range s.wanted {
-		if listing < maxListing && s.feeds[key] == nil {
-			s.feeds[key] = s.startFeed(key, host)
+	for key, host := range s.desired {
+		if listing < maxListing && s.podWatches[key] == nil {
+			s.podWatches[key] = s.startWatch(key, host)
 			listing++
 		}
 	}
 	s.isComplete = listing == 0
-	for key, f := range s.feeds {
-		if _, isWanted := s.wanted[key]; !isWanted && (s.isComplete || !f.isListed) {
+	for key, f := range s.podWatches {
+		if _, isDesired := s.desired[key]; !isDesired && (s.isComplete || !f.isListed) {
 			f.stop()
-			delete(s.feeds, key)
+			delete(s.podWatches, key)
 			s.groups = append(s.groups, s.table.applyPods(key, change{isComplete: true})...)
 		}
 	}
 }
 
-// report passes the status to Sharing.Report.
-func (s *session) report() {
+// reportStatus passes the status to Sharing.Report.
+func (s *session) reportStatus() {
 	if s.sharing != nil {
-		s.sharing.Report(s.describe())
+		s.sharing.Report(s.buildStatus())
 	}
 }
 
-// describe returns the status. A denial of some watches does not make the node unfit, because its
+// buildStatus returns the status. A denial of some watches does not make the node unfit, because its
 // peers have the same rights.
-func (s *session) describe() (status hostshare.Status) {
-	all := slices.AppendSeq(slices.Clone(s.metadata), maps.Values(s.feeds))
+func (s *session) buildStatus() (status hostshare.Status) {
+	all := slices.AppendSeq(slices.Clone(s.metadata), maps.Values(s.podWatches))
 	if s.hosts != nil {
 		all = append(all, s.hosts.nodes)
 	}
@@ -173,18 +173,18 @@ func (s *session) describe() (status hostshare.Status) {
 	}
 	isCovered := map[string]bool{} // namespaces whose watch of all hosts has not been replaced yet
 	for _, key := range s.pods {
-		isCovered[key.Namespace] = s.feeds[key] != nil && s.feeds[key].isListed
+		isCovered[key.Namespace] = s.podWatches[key] != nil && s.podWatches[key].isListed
 	}
 	denied := 0
-	for key, host := range s.wanted {
-		switch f := s.feeds[key]; {
+	for key, host := range s.desired {
+		switch f := s.podWatches[key]; {
 		case f != nil && f.Denied():
 			denied++
 		case host != "" && (f == nil || !f.isListed) && !isCovered[key.Namespace]:
 			status.Unlisted = append(status.Unlisted, host)
 		}
 	}
-	status.IsUnfit = status.IsUnfit || denied > 0 && denied == len(s.wanted)
+	status.IsUnfit = status.IsUnfit || denied > 0 && denied == len(s.desired)
 	status.Unlisted = slices.Compact(slices.Sorted(slices.Values(status.Unlisted)))
 	return status
 }

@@ -69,7 +69,7 @@ func (c *sharingCluster) setNodes(t *testing.T, shares bool, names ...string) {
 			Preview: func() (owner.View, bool) { return c.view.Load(), true }, Linger: func() time.Duration { return 0 },
 		}
 		c.status[name] = cell.New(hostshare.Status{})
-		c.lists[name] = follow(t, Config{
+		c.lists[name] = startDiscoverer(t, Config{
 			SDConfig: &kubernetes.SDConfig{Role: kubernetes.RolePod}, API: kube.Config{Server: c.api.Config().Host},
 			Sharing: &Sharing{Node: node, Report: c.status[name].Set},
 		})
@@ -95,7 +95,7 @@ func (c *sharingCluster) awaitCopies(t *testing.T, targets, copies int) {
 	})
 }
 
-func TestEachPodIsListedByItsOwnerAndItsHeir(t *testing.T) {
+func TestEachPodIsListedByOwnerAndSuccessor(t *testing.T) {
 	c := newSharingCluster(t)
 	c.setNodes(t, true, "a", "b", "c", "d")
 	c.awaitCopies(t, sharedHosts, 2)

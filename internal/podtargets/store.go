@@ -28,7 +28,7 @@ type converter struct {
 	marksHost bool   // targets get owner.PodHostLabel
 }
 
-func (c converter) convert(item any) *object {
+func (c converter) convertItem(item any) *object {
 	set := model.LabelSet{}
 	switch x := item.(type) {
 	case *corev1.Pod:
@@ -39,7 +39,7 @@ func (c converter) convert(item any) *object {
 	case *metav1.PartialObjectMetadata:
 		return &object{key: x.Name}
 	case *corev1.Node:
-		set[meta+"node_name"] = model.LabelValue(x.Name)
+		set[metaPrefix+"node_name"] = model.LabelValue(x.Name)
 		return convertAttached("node", &x.ObjectMeta, set)
 	case *corev1.Namespace:
 		return convertAttached("namespace", &x.ObjectMeta, set)
@@ -48,8 +48,8 @@ func (c converter) convert(item any) *object {
 }
 
 func convertAttached(kind string, m *metav1.ObjectMeta, set model.LabelSet) *object {
-	addAll(set, kind+"_label", m.Labels)
-	addAll(set, kind+"_annotation", m.Annotations)
+	addMapLabels(set, kind+"_label", m.Labels)
+	addMapLabels(set, kind+"_annotation", m.Annotations)
 	return &object{m.Name, targetlist.Pack(nil, []model.LabelSet{set})}
 }
 
@@ -68,44 +68,44 @@ func (c change) listKeys() map[string]bool {
 	return keys
 }
 
-// A store is a cache.TransformingStore that keeps nothing, and passes each change to a function.
-type store struct {
+// A forwardingStore is a cache.TransformingStore that keeps nothing, and passes each change to a function.
+type forwardingStore struct {
 	receive func(change)
 	converter
 }
 
 // Add passes a new item on.
-func (s store) Add(item any) error {
-	s.receive(change{event: "add", objects: []*object{s.convert(item)}})
+func (s forwardingStore) Add(item any) error {
+	s.receive(change{event: "add", objects: []*object{s.convertItem(item)}})
 	return nil
 }
 
 // Update passes a changed item on.
-func (s store) Update(item any) error {
-	s.receive(change{event: "update", objects: []*object{s.convert(item)}})
+func (s forwardingStore) Update(item any) error {
+	s.receive(change{event: "update", objects: []*object{s.convertItem(item)}})
 	return nil
 }
 
 // Delete passes the key of an item on.
-func (s store) Delete(item any) error {
-	s.receive(change{event: "delete", objects: []*object{{key: s.convert(item).key}}})
+func (s forwardingStore) Delete(item any) error {
+	s.receive(change{event: "delete", objects: []*object{{key: s.convertItem(item).key}}})
 	return nil
 }
 
 // Replace passes a complete list on.
-func (s store) Replace(items []any, _ string) error {
+func (s forwardingStore) Replace(items []any, _ string) error {
 	objects := make([]*object, len(items))
 	for i, item := range items {
-		objects[i] = s.convert(item)
+		objects[i] = s.convertItem(item)
 	}
 	s.receive(change{event: "add", objects: objects, isComplete: true})
 	return nil
 }
 
 // Resync does nothing.
-func (store) Resync() error { return nil }
+func (forwardingStore) Resync() error { return nil }
 
 // Transformer makes client-go convert the items of a streamed list as they arrive.
-func (s store) Transformer() cache.TransformFunc {
-	return func(item any) (any, error) { return s.convert(item), nil }
+func (s forwardingStore) Transformer() cache.TransformFunc {
+	return func(item any) (any, error) { return s.convertItem(item), nil }
 }

@@ -20,15 +20,15 @@ type attachment struct {
 }
 
 func attachNodes() *attachment {
-	return &attachment{prefix: meta + "node_", nameLabel: meta + "pod_node_name", isRequired: true, objects: map[string]telemetry.Labels{}}
+	return &attachment{prefix: metaPrefix + "node_", nameLabel: metaPrefix + "pod_node_name", isRequired: true, objects: map[string]telemetry.Labels{}}
 }
 
 func attachNamespaces() *attachment {
-	return &attachment{prefix: meta + "namespace_", nameLabel: meta + "namespace", objects: map[string]telemetry.Labels{}}
+	return &attachment{prefix: metaPrefix + "namespace_", nameLabel: metaPrefix + "namespace", objects: map[string]telemetry.Labels{}}
 }
 
-// A table has the targets of all pods. It does no I/O.
-type table struct {
+// A targetTable has the targets of all pods. It does no I/O.
+type targetTable struct {
 	pods        map[watch.Key]podSet
 	attachments []*attachment
 }
@@ -37,7 +37,7 @@ type table struct {
 type podSet map[string][]telemetry.Target
 
 // applyPods applies a change of a watch of pods. It returns the groups that may have changed.
-func (t *table) applyPods(key watch.Key, c change) (groups []targetlist.Group) {
+func (t *targetTable) applyPods(key watch.Key, c change) (groups []targetlist.Group) {
 	pods := t.pods[key]
 	if pods == nil {
 		pods = podSet{}
@@ -61,7 +61,7 @@ func (t *table) applyPods(key watch.Key, c change) (groups []targetlist.Group) {
 }
 
 // applyAttached applies a change of the objects of an attachment, and returns the groups of their pods.
-func (t *table) applyAttached(a *attachment, c change) (groups []targetlist.Group) {
+func (t *targetTable) applyAttached(a *attachment, c change) (groups []targetlist.Group) {
 	isChanged := map[string]bool{}
 	if c.isComplete {
 		listed := c.listKeys()
@@ -94,7 +94,7 @@ func (t *table) applyAttached(a *attachment, c change) (groups []targetlist.Grou
 }
 
 // setPod stores the targets of a pod with the current attached labels.
-func (t *table) setPod(pods podSet, source string, targets []telemetry.Target) targetlist.Group {
+func (t *targetTable) setPod(pods podSet, source string, targets []telemetry.Target) targetlist.Group {
 	if len(targets) == 0 {
 		delete(pods, source)
 		return targetlist.Group{Source: source}

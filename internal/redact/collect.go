@@ -54,10 +54,10 @@ func HasCredentials(headers map[string]string) bool {
 	return len(f.secrets) > 0
 }
 
-// collect returns the sorted findings in arguments, which have alloy tags.
-func collect(id string, arguments any) (f findings) {
+// collectFindings returns the sorted findings in arguments, which have alloy tags.
+func collectFindings(id string, arguments any) (f findings) {
 	f.addWords(id)
-	f.visit(reflect.ValueOf(arguments), "")
+	f.visitValue(reflect.ValueOf(arguments), "")
 	slices.Sort(f.secrets)
 	slices.Sort(f.words)
 	return findings{secrets: slices.Compact(f.secrets), files: f.files, words: slices.Compact(f.words)}
@@ -71,12 +71,12 @@ func (f *findings) addWords(name string) {
 	}
 }
 
-// visit examines the value of the argument with the given name. It does not enter fields without a
+// visitValue examines the value of the argument with the given name. It does not enter fields without a
 // tag, so it never reads the running components that capsules point to.
-func (f *findings) visit(v reflect.Value, name string) {
+func (f *findings) visitValue(v reflect.Value, name string) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		f.visit(v.Elem(), name)
+		f.visitValue(v.Elem(), name)
 	case reflect.String:
 		if v.Type() == reflect.TypeFor[alloytypes.Secret]() {
 			f.addSecret(v.String())
@@ -87,7 +87,7 @@ func (f *findings) visit(v reflect.Value, name string) {
 		}
 	case reflect.Slice:
 		for i := 0; i < v.Len() && !isOpaque(v.Type().Elem()); i++ {
-			f.visit(v.Index(i), name)
+			f.visitValue(v.Index(i), name)
 		}
 	case reflect.Map:
 		for key, value := range v.Seq2() {
@@ -102,7 +102,7 @@ func (f *findings) visit(v reflect.Value, name string) {
 			if tag, tagged := field.Tag.Lookup("alloy"); tagged {
 				inner, _, _ := strings.Cut(tag, ",")
 				f.addWords(inner)
-				f.visit(value, inner)
+				f.visitValue(value, inner)
 			}
 		}
 	}
@@ -130,7 +130,7 @@ func (f *findings) visitEntry(name, key string, value reflect.Value) {
 	case isHeader:
 		f.addURL(value.String()) // as in Referer
 	default:
-		f.visit(value, name)
+		f.visitValue(value, name)
 	}
 }
 
@@ -146,7 +146,7 @@ func (f *findings) addAll(v reflect.Value) {
 			f.addAll(item)
 		}
 	default:
-		f.visit(v, "")
+		f.visitValue(v, "")
 	}
 }
 
@@ -161,44 +161,44 @@ func (f *findings) addPlain(text string) {
 
 // addSecret adds a secret, and the credentials inside it.
 func (f *findings) addSecret(text string) {
-	f.add(text)
+	f.addLiteral(text)
 	f.addURL(text)
 	for _, m := range assignment.FindAllStringSubmatch(text, -1) {
-		f.add(m[1] + m[2] + m[3])
+		f.addLiteral(m[1] + m[2] + m[3])
 	}
 	for _, m := range keywordPassword.FindAllStringSubmatch(text, -1) {
-		f.add(m[1])
+		f.addLiteral(m[1])
 	}
 }
 
 // addURL adds the credentials of a URL, or of an address like user:password@host.
 func (f *findings) addURL(text string) {
 	if m := userinfo.FindStringSubmatch(text); m != nil && !portPath.MatchString(m[1]) { // url.Parse rejects many passwords
-		f.add(m[1])
+		f.addLiteral(m[1])
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" {
 		return
 	}
 	if password, has := u.User.Password(); has {
-		f.add(password)
+		f.addLiteral(password)
 	} else if strings.HasPrefix(u.Scheme, "http") {
-		f.add(u.User.Username()) // a token
+		f.addLiteral(u.User.Username()) // a token
 	}
 	for parameter := range strings.SplitSeq(u.RawQuery, "&") {
 		if name, raw, _ := strings.Cut(parameter, "="); status.SecretName("__param_" + name) {
 			value, _ := url.QueryUnescape(raw) // "" if it is invalid
-			f.add(value)
-			f.add(raw) // the URL may be escaped again, as a parameter or a path
+			f.addLiteral(value)
+			f.addLiteral(raw) // the URL may be escaped again, as a parameter or a path
 		}
 	}
 }
 
-func (f *findings) add(secret string) {
+func (f *findings) addLiteral(secret string) {
 	if secret = strings.TrimSpace(secret); len(secret) >= minLength {
 		f.secrets = append(f.secrets, secret)
 	}
 	if m := scheme.FindStringSubmatch(secret); m != nil {
-		f.add(m[1])
+		f.addLiteral(m[1])
 	}
 }

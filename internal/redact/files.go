@@ -44,8 +44,8 @@ func (s *Set) addFilesLocked(paths []string) {
 
 func (s *Set) removeUnusedFilesLocked() {
 	used := map[string]bool{}
-	for _, o := range s.owners {
-		for _, path := range o.files {
+	for _, c := range s.components {
+		for _, path := range c.files {
 			used[path] = true
 		}
 	}

@@ -29,10 +29,10 @@ type matcher struct {
 func newMatcher(secrets iter.Seq[string]) *matcher {
 	m := &matcher{isWord: map[string]bool{}}
 	for secret := range secrets {
-		for _, form := range escape(listSpellings(secret)) {
+		for _, form := range listEscapedForms(listSpellings(secret)) {
 			m.isWord[form] = len(form) <= wordLength
 		}
-		for _, form := range escape(append(listBase64(secret), listParts(secret)...)) {
+		for _, form := range listEscapedForms(append(listBase64(secret), listParts(secret)...)) {
 			m.isWord[form] = false
 		}
 	}
@@ -84,8 +84,8 @@ func listParts(secret string) (parts []string) {
 	return append(parts, secret[len(secret)-size:])
 }
 
-// escape returns the spellings as they are, and as they are inside logfmt, JSON and HTML.
-func escape(spellings []string) (forms []string) {
+// listEscapedForms returns the spellings as they are, and as they are inside logfmt, JSON and HTML.
+func listEscapedForms(spellings []string) (forms []string) {
 	slices.Sort(spellings)
 	for _, s := range slices.Compact(spellings) {
 		asHTML := html.EscapeString(s)
@@ -104,9 +104,9 @@ func quoteJSON(s string) string {
 	return string(quoted[1 : len(quoted)-1])
 }
 
-// replace masks the patterns in text; overlapping ones get one mask. It copies text only if a
+// maskPatterns masks the patterns in text; overlapping ones get one mask. It copies text only if a
 // pattern occurs.
-func (m *matcher) replace(text []byte) []byte {
+func (m *matcher) maskPatterns(text []byte) []byte {
 	if len(m.patterns) == 0 {
 		return text
 	}

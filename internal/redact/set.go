@@ -32,42 +32,44 @@ var commonWords = strings.Fields(`alloy block class component config divvy error
 
 // A Set has the secrets of all components. It is safe for concurrent use. A nil Set masks nothing.
 type Set struct {
-	mu      sync.Mutex
-	owners  map[string]*owner
-	files   map[string]*credentialFile // by path
-	matcher *matcher                   // nil: to be computed
+	mu         sync.Mutex
+	components map[string]*componentSecrets
+	files      map[string]*credentialFile // by path
+	matcher    *matcher                   // nil: to be computed
 }
 
-type owner struct {
+type componentSecrets struct {
 	versions [][]string // the latest is last
 	words    []string   // of its arguments that are no secrets
 	files    []string   // paths of its credentials
 }
 
 // NewSet returns an empty Set.
-func NewSet() *Set { return &Set{owners: map[string]*owner{}, files: map[string]*credentialFile{}} }
+func NewSet() *Set {
+	return &Set{components: map[string]*componentSecrets{}, files: map[string]*credentialFile{}}
+}
 
 // Add records the secrets in the arguments of the component with the given ID.
 func (s *Set) Add(id string, arguments any) {
 	if s == nil {
 		return
 	}
-	found := collect(id, arguments)
+	found := collectFindings(id, arguments)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	o := s.owners[id]
-	if o == nil {
-		o = &owner{}
-		s.owners[id] = o
+	c := s.components[id]
+	if c == nil {
+		c = &componentSecrets{}
+		s.components[id] = c
 	}
-	o.files = found.files
+	c.files = found.files
 	s.addFilesLocked(found.files)
 	isSame := func(v []string) bool { return slices.Equal(v, found.secrets) }
-	if slices.Equal(o.words, found.words) && len(o.versions) > 0 && isSame(o.versions[len(o.versions)-1]) {
+	if slices.Equal(c.words, found.words) && len(c.versions) > 0 && isSame(c.versions[len(c.versions)-1]) {
 		return
 	}
-	o.versions = append(slices.DeleteFunc(o.versions, isSame), found.secrets)
-	o.versions, o.words, s.matcher = o.versions[max(0, len(o.versions)-maxVersions):], found.words, nil
+	c.versions = append(slices.DeleteFunc(c.versions, isSame), found.secrets)
+	c.versions, c.words, s.matcher = c.versions[max(0, len(c.versions)-maxVersions):], found.words, nil
 }
 
 // Retain forgets the components for which keep returns false.
@@ -77,7 +79,7 @@ func (s *Set) Retain(keep func(id string) bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.owners, func(id string, _ *owner) bool { return !keep(id) })
+	maps.DeleteFunc(s.components, func(id string, _ *componentSecrets) bool { return !keep(id) })
 	s.removeUnusedFilesLocked()
 	s.matcher = nil
 }
@@ -87,7 +89,7 @@ func (s *Set) Mask(text []byte) []byte {
 	if s == nil {
 		return text
 	}
-	return s.loadMatcher().replace(text)
+	return s.loadMatcher().maskPatterns(text)
 }
 
 func (s *Set) loadMatcher() *matcher {
@@ -102,8 +104,8 @@ func (s *Set) loadMatcher() *matcher {
 		return s.matcher
 	}
 	secrets := map[string]bool{}
-	for _, o := range s.owners {
-		for _, secret := range slices.Concat(o.versions...) {
+	for _, c := range s.components {
+		for _, secret := range slices.Concat(c.versions...) {
 			secrets[secret] = true
 		}
 	}
@@ -115,8 +117,8 @@ func (s *Set) loadMatcher() *matcher {
 	for _, word := range commonWords {
 		delete(secrets, word)
 	}
-	for _, o := range s.owners {
-		for _, word := range o.words {
+	for _, c := range s.components {
+		for _, word := range c.words {
 			delete(secrets, word)
 		}
 	}

@@ -55,7 +55,7 @@ func (r *Redis) listen(ctx context.Context, address string) (string, error) {
 		}
 		r.nodes.addClient()
 		defer r.nodes.removeClient()
-		if err := r.serve(ctx, client, address); err != nil {
+		if err := r.serveClient(ctx, client, address); err != nil {
 			writeError(client, "-", err)
 		}
 	})
@@ -71,8 +71,8 @@ func (r *Redis) authenticate(client net.Conn) bool {
 	return err == nil && subtle.ConstantTimeCompare(got, want) == 1
 }
 
-// serve responds to AUTH with the result of the login, and then passes commands and replies on.
-func (r *Redis) serve(ctx context.Context, client net.Conn, address string) error {
+// serveClient responds to AUTH with the result of the login, and then passes commands and replies on.
+func (r *Redis) serveClient(ctx context.Context, client net.Conn, address string) error {
 	server, replies, err := r.connect(ctx, address)
 	if err != nil {
 		return err
@@ -86,20 +86,20 @@ func (r *Redis) serve(ctx context.Context, client net.Conn, address string) erro
 	if err != nil {
 		return err
 	}
-	unanswered := make(chan struct{}, maxPipelined)
+	pending := make(chan struct{}, maxPipelined)
 	r.group.Go(func() {
-		defer close(unanswered)
+		defer close(pending)
 		defer server.Close()
 		for command, err := first, error(nil); err == nil; command, err = readValue(commands, nil) {
-			unanswered <- struct{}{}
+			pending <- struct{}{}
 			_, _ = server.Write(command) // the missing reply reports a failure
 		}
 	})
 	// The client for clusters opens a connection for each request of the slots.
 	isSlots := bytes.Equal(first, encodeCommand("CLUSTER", "SLOTS"))
-	for range unanswered {
+	for range pending {
 		if err == nil {
-			err = r.passReply(client, server, replies, isSlots)
+			err = r.forwardReply(client, server, replies, isSlots)
 		}
 		// All further commands get the same error, because the exporter reports only that of INFO.
 		if isSlots = false; err != nil {
@@ -113,7 +113,7 @@ func (r *Redis) serve(ctx context.Context, client net.Conn, address string) erro
 // maxPipelined is the number of commands that a client may send before it reads a reply.
 const maxPipelined = 1 << 30
 
-func (r *Redis) passReply(client, server net.Conn, replies *bufio.Reader, isSlots bool) error {
+func (r *Redis) forwardReply(client, server net.Conn, replies *bufio.Reader, isSlots bool) error {
 	if r.config.Timeout > 0 {
 		_ = server.SetReadDeadline(time.Now().Add(r.config.Timeout))
 	}
@@ -142,7 +142,7 @@ func (r *Redis) connect(ctx context.Context, address string) (net.Conn, *bufio.R
 	defer stop()
 	replies := bufio.NewReader(server)
 	for _, command := range r.config.Login {
-		if err := r.execute(server, replies, command); err != nil {
+		if err := r.executeCommand(server, replies, command); err != nil {
 			_ = server.Close()
 			return nil, nil, err
 		}
@@ -150,8 +150,8 @@ func (r *Redis) connect(ctx context.Context, address string) (net.Conn, *bufio.R
 	return server, replies, nil
 }
 
-// execute sends a command, and returns the error in its reply.
-func (r *Redis) execute(server net.Conn, replies *bufio.Reader, command []string) error {
+// executeCommand sends a command, and returns the error in its reply.
+func (r *Redis) executeCommand(server net.Conn, replies *bufio.Reader, command []string) error {
 	if _, err := server.Write(encodeCommand(command...)); err != nil {
 		return err
 	}

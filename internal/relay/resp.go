@@ -102,7 +102,7 @@ func (v *redisValue) readLine() ([]byte, error) {
 	start := len(v.bytes)
 	for {
 		part, readErr := v.reader.ReadSlice('\n')
-		if err := v.append(part); err != nil {
+		if err := v.appendBytes(part); err != nil {
 			return nil, err
 		}
 		if readErr == nil {
@@ -125,7 +125,7 @@ func (v *redisValue) readBytes(n int) error {
 		if err != nil {
 			return err
 		}
-		if err := v.append(part); err != nil {
+		if err := v.appendBytes(part); err != nil {
 			return err
 		}
 		_, _ = v.reader.Discard(len(part))
@@ -134,7 +134,7 @@ func (v *redisValue) readBytes(n int) error {
 	return nil
 }
 
-func (v *redisValue) append(part []byte) (err error) {
+func (v *redisValue) appendBytes(part []byte) (err error) {
 	if need := len(v.bytes) + len(part); need > cap(v.bytes) {
 		// The client copies the reply, and the exporter copies it into strings.
 		if err := v.memory.Grow(2 * (2*need - cap(v.bytes))); err != nil {

@@ -39,19 +39,19 @@ func (c *Config) Explain(ctx context.Context, in Input) (lines []string, err err
 // explainStages returns the live data of the component.
 func (c *Config) explainStages(ctx context.Context, first Component, in Input) (lines []string, err error) {
 	r := c.newRun("")
-	i, err := r.start(ctx, first)
+	i, err := r.startComponent(ctx, first)
 	if err != nil {
 		return nil, err
 	}
 	watcher := i.env.Live.Watch(1)
 	defer watcher.Close()
 	r.afterLine = func() {
-		stories, _ := watcher.Take()
-		for _, story := range stories {
-			lines = append(append(lines, splitLines(story)...), "")
+		traces, _ := watcher.Take()
+		for _, trace := range traces {
+			lines = append(append(lines, splitLines(trace)...), "")
 		}
 	}
-	_, err = r.process(ctx, first, in)
+	_, err = r.processInput(ctx, first, in)
 	r.afterLine()
 	return lines, err
 }
@@ -169,7 +169,7 @@ func (c *Config) explainStatements(ctx context.Context, first Component, in Inpu
 	for n := range len(statements) + 1 {
 		partial := first
 		partial.Arguments, _ = keepStatements(first.Arguments, n)
-		after, err := c.newRun("").process(ctx, partial, in)
+		after, err := c.newRun("").processInput(ctx, partial, in)
 		if err != nil {
 			return nil, err
 		}

@@ -32,12 +32,12 @@ func flattenRequest(request []byte, isCurrent func(int64) bool) []string {
 	var root map[string]any
 	_ = decoder.Decode(&root)
 	f := flattener{isCurrent: isCurrent}
-	f.visit("", root, nil)
+	f.flattenObject("", root, nil)
 	return f.items
 }
 
-// visit passes the fields of a group on to its items.
-func (f *flattener) visit(item string, object map[string]any, inherited []string) {
+// flattenObject passes the fields of a group on to its items.
+func (f *flattener) flattenObject(item string, object map[string]any, inherited []string) {
 	for _, kind := range []string{"gauge", "sum", "histogram", "exponentialHistogram", "summary"} {
 		if data, ok := object[kind].(map[string]any); ok {
 			delete(object, kind)
@@ -59,7 +59,7 @@ func (f *flattener) visit(item string, object map[string]any, inherited []string
 	}
 	children, _ := object[list].([]any)
 	for _, child := range children {
-		f.visit(nestedLists[list], child.(map[string]any), fields)
+		f.flattenObject(nestedLists[list], child.(map[string]any), fields)
 	}
 }
 

@@ -123,14 +123,14 @@ func appendSamples(sink telemetry.Sink, list []sample, at time.Time) error {
 	return sink.Append(&b)
 }
 
-// A request sends decoded OTLP to a component.
-type request func(context.Context, *otel.Gate) error
+// A sendFunc sends decoded OTLP to a component.
+type sendFunc func(context.Context, *otel.Gate) error
 
 // parseRequests reads one or more requests of OTLP in JSON.
-func parseRequests(text string) (list []request, err error) {
+func parseRequests(text string) (list []sendFunc, err error) {
 	for decoder := json.NewDecoder(strings.NewReader(text)); ; {
 		var body json.RawMessage
-		var r request
+		var r sendFunc
 		if err = decoder.Decode(&body); err == io.EOF {
 			return list, nil
 		} else if err == nil {
@@ -143,7 +143,7 @@ func parseRequests(text string) (list []request, err error) {
 	}
 }
 
-func parseRequest(body []byte) (request, error) {
+func parseRequest(body []byte) (sendFunc, error) {
 	traces, err1 := new(ptrace.JSONUnmarshaler).UnmarshalTraces(body)
 	records, err2 := new(plog.JSONUnmarshaler).UnmarshalLogs(body)
 	metrics, err3 := new(pmetric.JSONUnmarshaler).UnmarshalMetrics(body)
@@ -151,11 +151,11 @@ func parseRequest(body []byte) (request, error) {
 	case err != nil:
 		return nil, err
 	case traces.SpanCount() > 0:
-		return func(ctx context.Context, d *otel.Gate) error { return d.Traces(ctx, traces) }, nil
+		return func(ctx context.Context, gate *otel.Gate) error { return gate.Traces(ctx, traces) }, nil
 	case records.LogRecordCount() > 0:
-		return func(ctx context.Context, d *otel.Gate) error { return d.Logs(ctx, records) }, nil
+		return func(ctx context.Context, gate *otel.Gate) error { return gate.Logs(ctx, records) }, nil
 	case metrics.MetricCount() > 0:
-		return func(ctx context.Context, d *otel.Gate) error { return d.Metrics(ctx, metrics) }, nil
+		return func(ctx context.Context, gate *otel.Gate) error { return gate.Metrics(ctx, metrics) }, nil
 	}
 	return nil, errors.New(`it has no items; write for example {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`)
 }

@@ -47,8 +47,8 @@ func (r *recorder) newInput(t reflect.Type) any {
 	case reflect.TypeFor[args.Receiver]():
 		return args.Receiver{Sink: echo.New(r, echo.Text)}
 	case reflect.TypeFor[otelcol.Consumer]():
-		door := otel.NewGate("the output")
-		door.Open(otel.Input{
+		gate := otel.NewGate("the output")
+		gate.Open(otel.Input{
 			Metrics: func(_ context.Context, d pmetric.Metrics) error {
 				return r.addOTLP(new(pmetric.JSONMarshaler).MarshalMetrics(d))
 			},
@@ -57,12 +57,12 @@ func (r *recorder) newInput(t reflect.Type) any {
 				return r.addOTLP(new(ptrace.JSONMarshaler).MarshalTraces(d))
 			},
 		})
-		return otelcol.Consumer{Door: door}
+		return otelcol.Consumer{Door: gate}
 	}
 	return nil
 }
 
-func (r *recorder) add(items ...string) {
+func (r *recorder) addItems(items ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.items = append(r.items, items...)
@@ -84,7 +84,7 @@ func (r *recorder) addOTLP(request []byte, err error) error {
 	if err != nil {
 		return err
 	}
-	r.add(flattenRequest(request, r.isCurrent)...)
+	r.addItems(flattenRequest(request, r.isCurrent)...)
 	return nil
 }
 
@@ -118,7 +118,7 @@ func (r lineRecorder) Append(_ context.Context, list []logs.Entry) error {
 		if !e.Meta.IsEmpty() {
 			text += " metadata=" + e.Meta.String()
 		}
-		r.add(fmt.Sprintf("%s %s", text, e.Line))
+		r.addItems(fmt.Sprintf("%s %s", text, e.Line))
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ type profileRecorder struct{ *recorder }
 
 func (r profileRecorder) Append(_ context.Context, list []profiles.Profile) error {
 	for _, p := range list {
-		r.add(p.Labels.String())
+		r.addItems(p.Labels.String())
 	}
 	return nil
 }

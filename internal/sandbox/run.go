@@ -60,15 +60,15 @@ func (c *Config) Run(ctx context.Context, in Input) ([]string, error) {
 	if in.Until != "" && (in.Until == in.Component || !c.leadsTo(in.Component, in.Until)) {
 		return nil, fmt.Errorf("%s does not forward data to %q", in.Component, in.Until)
 	}
-	return c.newRun(in.Until).process(ctx, first, in)
+	return c.newRun(in.Until).processInput(ctx, first, in)
 }
 
 func (c *Config) newRun(until string) *run {
 	return &run{config: c, until: until, recorder: &recorder{start: time.Now()}}
 }
 
-func (r *run) process(ctx context.Context, first Component, in Input) ([]string, error) {
-	err := r.feed(ctx, first, in)
+func (r *run) processInput(ctx context.Context, first Component, in Input) ([]string, error) {
+	err := r.feedInput(ctx, first, in)
 	for _, i := range slices.Backward(r.started) {
 		i.stop()
 	}
@@ -79,12 +79,12 @@ func (r *run) process(ctx context.Context, first Component, in Input) ([]string,
 	return lines, cmp.Or(err, ctx.Err())
 }
 
-// feed returns the errors of the input and of the start. Processing errors are in the ledgers.
-func (r *run) feed(ctx context.Context, first Component, in Input) error {
+// feedInput returns the errors of the input and of the start. Processing errors are in the ledgers.
+func (r *run) feedInput(ctx context.Context, first Component, in Input) error {
 	if first.Kind.Data == live.Targets {
 		return r.feedTargets(ctx, first, in)
 	}
-	i, err := r.start(ctx, first)
+	i, err := r.startComponent(ctx, first)
 	if err != nil {
 		return err
 	}
@@ -135,18 +135,18 @@ func (r *run) feedTargets(ctx context.Context, c Component, in Input) error {
 		}
 		return value
 	})
-	i, err := r.start(ctx, c)
+	i, err := r.startComponent(ctx, c)
 	if err != nil {
 		return err
 	}
 	for _, t := range rules.Field(i.exports, "output").Interface().([]args.Target) {
-		r.recorder.add(t.Target.String())
+		r.recorder.addItems(t.Target.String())
 	}
 	return nil
 }
 
-// start runs a component, after its receivers. A component is started only once.
-func (r *run) start(ctx context.Context, c Component) (_ *instance, err error) {
+// startComponent runs a component, after its receivers. A component is started only once.
+func (r *run) startComponent(ctx context.Context, c Component) (_ *instance, err error) {
 	if at := slices.IndexFunc(r.started, func(i *instance) bool { return i.env.ID == c.ID }); at >= 0 {
 		return r.started[at], nil
 	}
@@ -156,7 +156,7 @@ func (r *run) start(ctx context.Context, c Component) (_ *instance, err error) {
 			return reflect.New(list.Type().Elem()) // it does not flush when it stops, and 0 flushes after each request
 		}
 		if isInputList(list) && err == nil && (list.Len() > 0 || isUnwired) {
-			list, err = r.connect(ctx, list)
+			list, err = r.connectOutputs(ctx, list)
 		}
 		return list
 	})
@@ -183,8 +183,8 @@ func (r *run) start(ctx context.Context, c Component) (_ *instance, err error) {
 	return i, nil
 }
 
-// connect replaces a list of placeholders by inputs that lead to the recorder, or discard their data.
-func (r *run) connect(ctx context.Context, placeholders reflect.Value) (reflect.Value, error) {
+// connectOutputs replaces a list of placeholders by inputs that lead to the recorder, or discard their data.
+func (r *run) connectOutputs(ctx context.Context, placeholders reflect.Value) (reflect.Value, error) {
 	list, inputType := reflect.Zero(placeholders.Type()), placeholders.Type().Elem()
 	if r.until == "" {
 		return reflect.Append(list, reflect.ValueOf(r.recorder.newInput(inputType))), nil
@@ -198,7 +198,7 @@ func (r *run) connect(ctx context.Context, placeholders reflect.Value) (reflect.
 			if err != nil {
 				return list, err
 			}
-			i, err := r.start(ctx, next)
+			i, err := r.startComponent(ctx, next)
 			if err != nil {
 				return list, err
 			}

@@ -65,10 +65,10 @@ type Store struct {
 	loading singleflight.Group
 
 	mu   sync.Mutex
-	maps *cache.Cache[string, *entry]
+	maps *cache.Cache[string, *cacheEntry]
 }
 
-type entry struct {
+type cacheEntry struct {
 	consumer *sourcemap.Consumer // nil: the script has no usable map
 	since    time.Time           // of the last use of a map, or of the failure
 	ttl      time.Duration
@@ -76,7 +76,7 @@ type entry struct {
 
 // NewStore returns an empty Store.
 func NewStore(cfg Config) *Store {
-	return &Store{cfg: cfg, maps: cache.New[string, *entry](maxCacheMaps, int(min(maxCacheBytes, cfg.Memory.Limit()/4)))}
+	return &Store{cfg: cfg, maps: cache.New[string, *cacheEntry](maxCacheMaps, int(min(maxCacheBytes, cfg.Memory.Limit()/4)))}
 }
 
 // ResolveStacks replaces frames in minified scripts with their positions in the sources. A frame
@@ -140,10 +140,10 @@ func (s *Store) findCached(key string) (*sourcemap.Consumer, bool) {
 }
 
 // loadEntry returns the entry for a script, and its size in memory.
-func (s *Store) loadEntry(ctx context.Context, script, release string) (e *entry, size int) {
+func (s *Store) loadEntry(ctx context.Context, script, release string) (e *cacheEntry, size int) {
 	reserved := s.cfg.Memory.ReserveForScrape() // a failure does not reject the request
 	defer reserved.Release()
-	e = &entry{since: time.Now(), ttl: s.cfg.TTL}
+	e = &cacheEntry{since: time.Now(), ttl: s.cfg.TTL}
 	content, base, err := loader{&s.cfg, &reserved}.loadMap(ctx, script, release)
 	if err == nil && content != nil {
 		e.consumer, size, err = parseMap(content, base, &reserved)
@@ -183,7 +183,7 @@ func parseMap(content []byte, base string, reserved *memory.Reservation) (consum
 func estimateMap(content []byte, baseBytes int) (int, error) {
 	type sources struct {
 		SourceRoot string
-		Sources    []ignored
+		Sources    []ignoredValue
 	}
 	var m struct {
 		sources
@@ -204,7 +204,7 @@ func estimateMap(content []byte, baseBytes int) (int, error) {
 	return size, nil
 }
 
-// ignored is a JSON value that is only counted.
-type ignored struct{}
+// ignoredValue is a JSON value that is only counted.
+type ignoredValue struct{}
 
-func (*ignored) UnmarshalJSON([]byte) error { return nil }
+func (*ignoredValue) UnmarshalJSON([]byte) error { return nil }

@@ -48,7 +48,7 @@ func (c connector) Open(source string) (driver.Conn, error) {
 }
 
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
-	guarded := new(conn)
+	guarded := new(guardedConn)
 	err := supervise.Catch(func() error {
 		original, err := c.connect(ctx, c.source)
 		if err == nil {
@@ -74,14 +74,14 @@ type fullConn interface {
 	driver.Validator
 }
 
-type conn struct {
+type guardedConn struct {
 	fullConn
 	broken atomic.Bool
 }
 
-// call returns the error or the panic of f. A panic closes the connection, because the position
+// catchPanic returns the error or the panic of f. A panic closes the connection, because the position
 // in its stream is unknown.
-func (c *conn) call(f func() error) error {
+func (c *guardedConn) catchPanic(f func() error) error {
 	err := supervise.Catch(f)
 	if _, ok := errors.AsType[*supervise.Panic](err); ok && !c.broken.Swap(true) {
 		_ = supervise.Catch(c.fullConn.Close)
@@ -89,60 +89,60 @@ func (c *conn) call(f func() error) error {
 	return err
 }
 
-func (c *conn) IsValid() bool { return !c.broken.Load() && c.fullConn.IsValid() }
+func (c *guardedConn) IsValid() bool { return !c.broken.Load() && c.fullConn.IsValid() }
 
-func (c *conn) Ping(ctx context.Context) error {
-	return c.call(func() error { return c.fullConn.Ping(ctx) })
+func (c *guardedConn) Ping(ctx context.Context) error {
+	return c.catchPanic(func() error { return c.fullConn.Ping(ctx) })
 }
 
-func (c *conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (result driver.Result, err error) {
-	err = c.call(func() error { result, err = c.fullConn.ExecContext(ctx, query, args); return err })
+func (c *guardedConn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (result driver.Result, err error) {
+	err = c.catchPanic(func() error { result, err = c.fullConn.ExecContext(ctx, query, args); return err })
 	return result, err
 }
 
-func (c *conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
+func (c *guardedConn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
 	return c.openRows(func() (driver.Rows, error) { return c.fullConn.QueryContext(ctx, query, args) })
 }
 
-func (c *conn) PrepareContext(ctx context.Context, query string) (driver.Stmt, error) {
-	s := stmt{conn: c}
-	if err := c.call(func() (err error) { s.Stmt, err = c.fullConn.PrepareContext(ctx, query); return err }); err != nil {
+func (c *guardedConn) PrepareContext(ctx context.Context, query string) (driver.Stmt, error) {
+	s := guardedStmt{conn: c}
+	if err := c.catchPanic(func() (err error) { s.Stmt, err = c.fullConn.PrepareContext(ctx, query); return err }); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-func (c *conn) openRows(query func() (driver.Rows, error)) (driver.Rows, error) {
-	r := rows{conn: c}
-	if err := c.call(func() (err error) { r.Rows, err = query(); return err }); err != nil {
+func (c *guardedConn) openRows(query func() (driver.Rows, error)) (driver.Rows, error) {
+	r := guardedRows{conn: c}
+	if err := c.catchPanic(func() (err error) { r.Rows, err = query(); return err }); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-type stmt struct {
+type guardedStmt struct {
 	driver.Stmt
-	conn *conn
+	conn *guardedConn
 }
 
-func (s stmt) Close() error { return s.conn.call(s.Stmt.Close) }
+func (s guardedStmt) Close() error { return s.conn.catchPanic(s.Stmt.Close) }
 
-func (s stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (result driver.Result, err error) {
-	err = s.conn.call(func() error { result, err = s.Stmt.(driver.StmtExecContext).ExecContext(ctx, args); return err })
+func (s guardedStmt) ExecContext(ctx context.Context, args []driver.NamedValue) (result driver.Result, err error) {
+	err = s.conn.catchPanic(func() error { result, err = s.Stmt.(driver.StmtExecContext).ExecContext(ctx, args); return err })
 	return result, err
 }
 
-func (s stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
+func (s guardedStmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
 	return s.conn.openRows(func() (driver.Rows, error) { return s.Stmt.(driver.StmtQueryContext).QueryContext(ctx, args) })
 }
 
-type rows struct {
+type guardedRows struct {
 	driver.Rows
-	conn *conn
+	conn *guardedConn
 }
 
-func (r rows) Close() error { return r.conn.call(r.Rows.Close) }
+func (r guardedRows) Close() error { return r.conn.catchPanic(r.Rows.Close) }
 
-func (r rows) Next(dest []driver.Value) error {
-	return r.conn.call(func() error { return r.Rows.Next(dest) })
+func (r guardedRows) Next(dest []driver.Value) error {
+	return r.conn.catchPanic(func() error { return r.Rows.Next(dest) })
 }

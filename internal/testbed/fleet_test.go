@@ -317,7 +317,7 @@ func TestHistoryDropsOnlyOldestScrapes(t *testing.T) {
 	}
 }
 
-func BenchmarkAnswer(b *testing.B) {
+func BenchmarkServeScrape(b *testing.B) {
 	for _, zip := range []bool{false, true} {
 		b.Run(fmt.Sprintf("gzip=%t", zip), func(b *testing.B) {
 			fleet := NewFleet(FleetConfig{Series: 1000, Gzip: zip})
