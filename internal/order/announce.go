@@ -7,22 +7,22 @@ import (
 )
 
 const (
-	// heartbeat is the time between two messages of a queue that is behind and does not change.
+	// heartbeat is the message interval of a queue that is behind and does not change.
 	heartbeat = 5 * time.Second
 
-	// reminderInterval is the time between two messages to the peer that a queue waits for. The reply
+	// reminderInterval is the interval of messages to the peer that a queue waits for. The reply
 	// replaces a lost message about that peer's progress.
 	reminderInterval = time.Second
 )
 
-// An announcer remembers what the peers were told.
+// An announcer tracks the messages that were sent to peers.
 type announcer struct {
-	last      Message         // the latest one to all peers
+	last      Message         // the latest broadcast
 	notified  []string        // the audience of the last Update, sorted
 	replies   map[string]bool // peers that wait for a reply; true after a query
 	reminded  time.Time       // the latest message to the awaited peer
-	successor string          // has received records since the last message
-	oldest    time.Time       // of those records
+	successor string          // peer that has received records since the last message
+	oldest    time.Time       // write time of the oldest of these records
 }
 
 func (a *announcer) addReply(to string, query bool) {
@@ -32,7 +32,8 @@ func (a *announcer) addReply(to string, query bool) {
 	a.replies[to] = a.replies[to] || query
 }
 
-// NoteHandover records that a peer has stored records of this queue, the oldest of the given time.
+// NoteHandover records that a peer has stored records of this queue. oldest is their earliest write
+// time.
 func (t *Tracker) NoteHandover(successor string, oldest time.Time) {
 	if t.successor != successor {
 		t.successor, t.oldest = successor, oldest
@@ -76,7 +77,7 @@ func (t *Tracker) Finish(l Local, now time.Time) (Message, []string) {
 // isWaitingFor reports whether the sender of m waits for a node. A node may have no name.
 func (m Message) isWaitingFor(node string) bool { return node != "" && m.WaitsFor == node }
 
-// isNotable reports whether m says more than that all is well.
+// isNotable reports whether m announces a backlog, a stall or a handover.
 func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.Taker != "" }
 
 // listAudience returns the peers, and the nodes that have sent messages without being members yet.

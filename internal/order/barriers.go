@@ -15,16 +15,17 @@ const (
 	barrierStep = 4 * time.Second
 	barrierSpan = 64 * time.Second // after a change; longer than the scrapes that cross it
 
-	// A hold also ends when the target moves on, which may be one short interval after a change.
-	// Each barrier costs a round of messages, so a node without such intervals leaves these out.
+	// A hold also ends when the target moves again, which may be one short interval after a change.
+	// Each barrier costs a round of messages, so a node without such intervals omits the fine
+	// barriers.
 	fineStep      = time.Second
 	fineSpan      = 10 * time.Second
-	shortInterval = 10 * time.Second // and above is long
+	shortInterval = 10 * time.Second // exclusive upper bound
 
 	maxClockSkew = 500 * time.Millisecond
 	maxViewGap   = 2 * time.Second // too short for a change and its reversal
 
-	// knownAfter is the age of a head at which the peers have got two messages about it.
+	// knownAfter is the age of a head at which the peers have received two messages about it.
 	knownAfter = behindAfter + heartbeat + time.Second
 )
 
@@ -35,19 +36,19 @@ type Barriers struct {
 
 	view          owner.View
 	seen          time.Time   // when view was last known to be current
-	scheduled     []time.Time // future changes of ownership
+	scheduled     []time.Time // effective times of future ownership changes
 	change        time.Time   // the latest change so far
-	lastScheduled time.Time   // the latest one that was announced, and so is a barrier on all nodes
+	lastScheduled time.Time   // the latest announced change, which is a barrier on all nodes
 	last          time.Time   // the latest barrier
 }
 
-// SetView records the view of the cluster. It must be called before Next whenever the view
-// has changed. It should be called at once: a change without a date becomes a barrier at now, and
-// nodes whose barriers differ deliver one after the other.
+// SetView records the view of the cluster. It must be called before Next whenever the view has
+// changed. It should be called immediately: a change without an effective time becomes a barrier at
+// now, and nodes whose barriers differ deliver one after the other.
 func (b *Barriers) SetView(view owner.View, now time.Time) {
 	b.applyDueChanges(now)
-	// The change may have taken effect already, as that after a crash does. A caller that has
-	// not looked recently may also have missed a change and its reversal.
+	// The change may have taken effect already, for example after a crash. A caller that has not
+	// checked the view recently may also have missed a change and its reversal.
 	if now.Sub(b.seen) > maxViewGap || !hasSameOwners(view, b.view, now) {
 		b.change = now
 	}

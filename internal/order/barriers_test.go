@@ -69,7 +69,7 @@ func TestRecordIsOrderedBehindASharedBarrierAndAKnownHead(t *testing.T) {
 	f(99, 0, 101.4, true)   // behind the barrier at 100 s
 	f(100, 0, 101.9, false) // the queue may catch up, and no longer announce this record
 	f(100, 0, 102, true)
-	f(100, 95, 102, false)  // the peers may not know the head
+	f(100, 95, 102, false)  // the peers may not have received the head
 	f(101, 0, 104.4, false) // a peer's clock may not have reached the barrier
 	f(101, 0, 104.5, true)
 	f(104, 0, 108, false)

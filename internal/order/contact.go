@@ -5,18 +5,19 @@ import (
 	"time"
 )
 
-// Contact has the times of the latest requests to the receiver, by result.
+// Contact holds the times of the latest requests to the receiver, by result.
 type Contact struct {
-	Accepted time.Time // data was accepted, or rejected for good
+	Accepted time.Time // data was accepted or permanently rejected
 	Failed   time.Time // data was not accepted
 	Answered bool      // that failure was a response
 
 	ProbeOK       time.Time // an empty request has reached the receiver
-	ProbeFailed   time.Time // the start of one that has not
+	ProbeFailed   time.Time // start of a probe that did not reach it
 	ProbeFailures int       // consecutive
 
-	// An internal error or a rate limit counts as ProbeOK, because some receivers respond so to
-	// every empty request. It shows a fault of this node only if a peer's probes are accepted.
+	// An internal error or a rate limit counts as ProbeOK, because some receivers respond that way
+	// to every empty request. It indicates a fault of this node only if a peer's probes are
+	// accepted.
 	ProbeRejected   time.Time // the start of such a probe
 	ProbeRejections int       // consecutive
 }
@@ -31,7 +32,7 @@ const (
 	ProbeRejected                    // with an internal error or a rate limit
 )
 
-// NoteProbe records the result of a probe that has started at begin.
+// NoteProbe records the result of a probe that ran from start until now.
 func (c *Contact) NoteProbe(result ProbeResult, start, now time.Time) {
 	switch result {
 	case ProbeUnknown:
@@ -44,7 +45,7 @@ func (c *Contact) NoteProbe(result ProbeResult, start, now time.Time) {
 	}
 }
 
-// NoteAccepted records that the receiver has accepted data, or rejected it for good.
+// NoteAccepted records that the receiver has accepted or permanently rejected data.
 func (c *Contact) NoteAccepted(now time.Time) { c.Accepted, c.ProbeFailures = now, 0 }
 
 // findProbeResult returns the result of the latest probe, if that is recent.

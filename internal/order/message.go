@@ -18,8 +18,8 @@ type Message struct {
 	Items, Bytes int64
 
 	WaitsFor string // a peer, or empty
-	Stalled  bool   // the sender makes no progress, and asks whether its peers reach the receiver
-	Query    bool   // the sender asks for a reply
+	Stalled  bool   // the sender makes no progress; peers reply with whether they reach the receiver
+	Query    bool   // the sender requests a reply
 	Failing  bool   // the sender reaches the receiver, which fails its requests
 
 	Probe ProbeResult // of the sender's latest probe
@@ -27,8 +27,8 @@ type Message struct {
 	// Reached is the time of the latest contact with the receiver, if that was successful.
 	Reached time.Time
 
-	// Taker has just received records from the sender, the oldest of which has the time TakerHead.
-	// Its own message about them may still be on its way.
+	// Taker is a peer that has just received records from the sender. The next field is the write
+	// time of the oldest of them. The peer's own message about them may still be in flight.
 	Taker     string
 	TakerHead time.Time
 }

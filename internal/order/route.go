@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// probeInterval is the time between two empty requests of a node that needs to know whether it
-// reaches the receiver.
+// probeInterval is the time between the empty requests that test whether the receiver is reachable.
 const probeInterval = 4 * time.Second
 
 // planRoute decides about probes, retries and relaying.
@@ -45,7 +44,7 @@ func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
 		plan.Retry, t.retried = true, now
 	}
 	// A peer's progress shows that an outage has ended. A queue that spent a short recovery in
-	// backoff would look sick to that peer.
+	// backoff would appear unhealthy to that peer.
 	plan.Retry, t.resumed = plan.Retry || t.resumed && l.Failed.After(l.Accepted), false
 }
 
@@ -63,7 +62,7 @@ func (t *Tracker) RankTakers(nodes []string) []string {
 		h.Write([]byte(name + "\x00" + t.self))
 		return h.Sum64()
 	}
-	unknown := func(name string) int { // it may be of a version that takes no backlog
+	unknown := func(name string) int { // its version may not accept backlogs
 		if t.peers[name] == nil {
 			return 1
 		}

@@ -18,24 +18,26 @@ const (
 	// startupWait is the longest time that an inherited backlog waits for the heads of the peers.
 	startupWait = 5 * time.Second
 
-	// peerExpiry is the time for which a silent peer counts. It may restart with its disk.
+	// peerExpiry is how long a silent peer is still considered. It may restart with its queue
+	// intact.
 	peerExpiry = 2 * time.Minute
 
 	// silentBacklogTTL is the time for which the last backlog of a silent peer is reported.
 	silentBacklogTTL = 24 * time.Hour
 
-	// successorHeadTTL is the time for which Message.TakerHead counts.
+	// successorHeadTTL is how long a head that a peer announces for its successor is valid.
 	successorHeadTTL = 2 * time.Second
 
-	// blockedFactor multiplies the timeout of a peer that has an excuse; see peer.excused.
+	// blockedFactor multiplies the timeout of a peer that waits for a third node; see peer.blocked.
 	blockedFactor = 8
 
-	// outageFactor multiplies it while the receiver may be down although it accepts probes.
-	// Each pass of such a peer risks its samples, if the outage has just ended.
+	// outageFactor multiplies the timeout while the receiver may be down although it accepts
+	// probes. Bypassing the peer then risks its samples, if the outage has just ended.
 	outageFactor = 45
 )
 
-// A Policy says what the receiver of a queue demands. The zero Policy waits for nobody.
+// A Policy describes the ordering that the receiver of a queue requires. The zero Policy never
+// waits.
 type Policy struct {
 	// Strict is true if the receiver rejects samples that are older than the newest of their series.
 	Strict bool
@@ -43,12 +45,13 @@ type Policy struct {
 	// Window is how much older than the newest data an item may be; 0: any age and any order.
 	Window time.Duration
 
-	// PeerTimeout is how long a peer without progress is waited for while the receiver is reachable.
+	// PeerTimeout is how long to wait for a peer without progress while the receiver is reachable.
 	PeerTimeout time.Duration
 }
 
 // ForSamples returns the Policy for a receiver of samples with the given window. Its timeout keeps
-// the delay by a sick node below 30 s, including the 5 s for which a new owner holds samples.
+// the delay caused by an unhealthy node below 30 s, including the 5 s for which a new owner holds
+// samples.
 func ForSamples(window time.Duration) Policy {
 	return Policy{Strict: window > 0, Window: window, PeerTimeout: 20 * time.Second}
 }
@@ -65,11 +68,11 @@ type Local struct {
 	Contact
 }
 
-// A Plan says what to do until the next Update.
+// A Plan holds the caller's actions and limits until the next Update.
 type Plan struct {
-	// Head is the oldest head of the peers; zero: none counts. See Policy.ComputeLimits.
+	// Head is the oldest relevant head of the peers; zero: none. See Policy.ComputeLimits.
 	Head      time.Time
-	Listening bool   // the heads of the peers are not known yet, so nothing may be sent
+	Listening bool   // the heads of the peers are not known yet, so no data may be sent
 	WaitsFor  string // the peer that holds back this queue
 	Passed    string // a peer that has just timed out
 
@@ -82,8 +85,8 @@ type Plan struct {
 	Busy  bool     // the next Update should follow soon
 }
 
-// ComputeLimits returns the latest barrier and the latest write time that may be sent while
-// another queue has the given head. Zero times are no limits.
+// ComputeLimits returns the latest barrier and the latest write time that may be sent while another
+// queue has the given head. A zero time means no limit.
 func (p Policy) ComputeLimits(head time.Time) (barrier, written time.Time) {
 	if head.IsZero() || p.Window <= 0 {
 		return time.Time{}, time.Time{}
@@ -91,11 +94,11 @@ func (p Policy) ComputeLimits(head time.Time) (barrier, written time.Time) {
 	if p.Strict {
 		barrier = head
 	}
-	return barrier, head.Add(p.Window / 4) // the rest is room for items that were read late
+	return barrier, head.Add(p.Window / 4) // the rest is a margin for items that were read late
 }
 
-// A Tracker is the knowledge of one node about one queue on all nodes.
-// It is not safe for concurrent use.
+// A Tracker holds the state of one queue on all nodes, as seen by one node. It is not safe for
+// concurrent use.
 type Tracker struct {
 	self       string
 	started    time.Time
@@ -123,10 +126,10 @@ type peer struct {
 	bypassedHead time.Time // its head then
 	reached      time.Time // when it first reported a contact during this node's stall
 
-	// The timeout starts anew when a peer gives an excuse for its lack of progress.
+	// The timeout is reset when a peer reports one of these reasons for its lack of progress.
 	blocked   time.Time // when it last waited for a third node
 	failing   time.Time // when it last reported failures that may be an outage
-	restarted bool      // it has restarted at this head; another restart is no excuse
+	restarted bool      // it has restarted at this head; further restarts do not reset the timeout
 }
 
 type successorHead struct{ head, expires time.Time }
@@ -147,7 +150,7 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 		t.successors[m.Taker] = successorHead{m.TakerHead, now.Add(successorHeadTTL)}
 	}
 	if !m.Sent.IsZero() && m.Sent.Before(p.Sent) && now.Sub(p.lastSeen) < 2*heartbeat {
-		return // it was overtaken
+		return // a newer message has already arrived
 	}
 	// Queries in quick succession get one reply, or two new nodes would never stop replying.
 	query := m.Query && (!p.Query || now.Sub(p.lastSeen) >= time.Second)
@@ -215,8 +218,8 @@ func (t *Tracker) isListening(l Local, now time.Time) bool {
 	return len(l.Peers) == 0 || slices.ContainsFunc(l.Peers, func(name string) bool { return t.peers[name] == nil })
 }
 
-// findOldestHead returns the oldest head that counts, and its peer if that holds back the queue.
-// It passes that peer if it has timed out.
+// findOldestHead returns the oldest relevant head, and its peer if that holds back the queue. It
+// bypasses the peer if it has timed out.
 func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsFor string) {
 	accepted := l.findProbeResult(now) == ProbeAccepted
 	for _, p := range t.peers {
@@ -255,8 +258,8 @@ func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsF
 	return head, waitsFor
 }
 
-// reviewBypass ends a pass if it has led only to failures, since the receiver is down then, or if
-// the peer has recovered and has almost caught up with the local queue.
+// reviewBypass stops bypassing p if all later requests have failed, which means that the receiver
+// is down, or if p has recovered and has almost caught up with the local queue.
 func (p *peer) reviewBypass(l Local, now time.Time) {
 	if p.bypassed.IsZero() {
 		return
@@ -268,7 +271,7 @@ func (p *peer) reviewBypass(l Local, now time.Time) {
 	}
 }
 
-// findFirstPeer returns the peer with the oldest head that counts, or nil.
+// findFirstPeer returns the peer with the oldest head, or nil. It skips bypassed and expired peers.
 func (t *Tracker) findFirstPeer(now time.Time) (name string, first *peer) {
 	for n, p := range t.peers {
 		if p.Head.IsZero() || !p.bypassed.IsZero() || now.Sub(p.lastSeen) > peerExpiry {

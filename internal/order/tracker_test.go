@@ -61,8 +61,8 @@ func TestRepliesCauseNoEndlessReplies(t *testing.T) {
 	}
 }
 
-// A writer that is configured only with functions for its messages has no name. A peer that
-// waits for nobody does not wait for it.
+// A writer that is configured only with functions for its messages has no name. An empty WaitsFor
+// must not match it.
 func TestNodeWithoutANameDoesNotReplyToEveryMessage(t *testing.T) {
 	tracker, l := NewTracker("", at(-100)), Local{Policy: policy, Peers: []string{"b"}, Head: at(-60), MayRelay: true}
 	tracker.Update(l, at(0))
@@ -78,7 +78,8 @@ func waitingState(now time.Time) Local {
 }
 
 func TestPeerWithoutProgressIsBypassed(t *testing.T) {
-	// The peer sends a message every second. want is the second of the pass; -1: none in 1000 s.
+	// The peer sends a message every second. want is the second in which it is bypassed; -1: not
+	// within 1000 s.
 	f := func(name string, want int, edit func(second int, m *Message, l *Local)) {
 		t.Helper()
 		tracker, got := NewTracker("a", at(-100)), -1
@@ -92,7 +93,7 @@ func TestPeerWithoutProgressIsBypassed(t *testing.T) {
 			}
 		}
 		if got != want {
-			t.Errorf("%s: passed in second %d, want %d", name, got, want)
+			t.Errorf("%s: bypassed in second %d, want %d", name, got, want)
 		}
 	}
 	f("stuck", 20, func(int, *Message, *Local) {})
@@ -139,7 +140,7 @@ func TestBypassEnds(t *testing.T) {
 		tracker := NewTracker("a", at(-100))
 		tracker.Receive("b", Message{Head: head}, epoch)
 		if plan := tracker.Update(waitingState(at(20)), at(20)); !plan.Head.IsZero() {
-			t.Fatalf("%s: the peer was not passed", name)
+			t.Fatalf("%s: the peer was not bypassed", name)
 		}
 		for _, m := range messages {
 			tracker.Receive("b", m, at(22))

@@ -21,9 +21,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// File returns the factory of an exporter for files in the Collector's formats. The Collector's own
-// acknowledges buffered data, and empties its file at each reload. Without append and rotation, this
-// one empties only a file that is not in opened, which must last as long as the process.
+// File returns the factory of an exporter for files in the Collector's formats. The Collector's
+// exporter acknowledges buffered data and truncates its file at each reload. Without append and
+// rotation, this one truncates only a file that is not in opened, which must live as long as the
+// process.
 func File(opened *sync.Map) component.Factory {
 	return exporter.NewFactory(component.MustNewType("file"), newFileConfig,
 		exporter.WithLogs(createFileExporter[exporter.Logs](opened), component.StabilityLevelBeta),
@@ -52,7 +53,7 @@ type fileExporter struct {
 	ledger     *accounting.Ledger
 }
 
-// Start creates the file, so that a wrong path shows before data arrives.
+// Start creates the file, so that an invalid path is detected before data arrives.
 func (e *fileExporter) Start(ctx context.Context, host component.Host) error {
 	if e.host, e.ledger = host, accounting.FromContext(ctx); e.cfg.GroupBy.Enabled {
 		return nil
@@ -60,7 +61,7 @@ func (e *fileExporter) Start(ctx context.Context, host component.Host) error {
 	return e.writer.appendFrame(e.cfg.Path, nil)
 }
 
-// Capabilities implements the consumers.
+// Capabilities implements the consumer interfaces.
 func (*fileExporter) Capabilities() consumer.Capabilities {
 	return consumer.Capabilities{MutatesData: true}
 }
@@ -95,7 +96,7 @@ func (e *fileExporter) ConsumeTraces(_ context.Context, data ptrace.Traces) erro
 	return err
 }
 
-// encodeFrame returns a request as a line of JSON, or else with its length before it.
+// encodeFrame returns a request as a line of JSON, or else with a length prefix.
 //
 //	| length: 4, big-endian | request, compressed or not |
 func (e *fileExporter) encodeFrame(request []byte) []byte {

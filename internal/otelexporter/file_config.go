@@ -69,7 +69,8 @@ func (c *fileConfig) Validate() error {
 	return errors.Join(errs...)
 }
 
-// choosePath returns the file for a resource. Its attribute cannot lead out of the configured folder.
+// choosePath returns the file for a resource. The attribute value cannot escape the configured
+// directory.
 func (c *fileConfig) choosePath(r pcommon.Resource) (string, error) {
 	value, ok := r.Attributes().Get(c.GroupBy.Attribute)
 	if !ok {

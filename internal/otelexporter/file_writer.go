@@ -13,11 +13,12 @@ import (
 	"time"
 )
 
-// A fileWriter appends frames to files. It keeps no file open, so others may move or delete them.
+// A fileWriter appends frames to files. It keeps no file open, so other processes may move or
+// delete them.
 type fileWriter struct {
 	rotation *rotationConfig // may be nil
-	keepsOld bool            // otherwise a file is emptied when it is first opened
-	opened   *sync.Map       // its keys are the absolute paths of the files so far
+	keepsOld bool            // otherwise a file is truncated when it is first opened
+	opened   *sync.Map       // set of the absolute paths opened so far
 }
 
 // appendFrame writes a frame whole or not at all.

@@ -118,7 +118,7 @@ func (e *kafkaExporter) Shutdown(context.Context) error {
 	return nil
 }
 
-// Post implements otel.Poster. It writes nothing unless all topics of the request exist.
+// Post implements otel.Poster. It writes no records unless all topics of the request exist.
 func (e *kafkaExporter) Post(ctx context.Context, request wire.Request) otel.Reply {
 	batch := newRecordBatch(e.cfg, request.Signal, client.FromContext(ctx).Metadata)
 	if err := batch.addRequest(request); err != nil {

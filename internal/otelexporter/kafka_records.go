@@ -53,7 +53,8 @@ func newRecordBatch(cfg *kafkaexporter.Config, signal wire.Signal, sender client
 	return b
 }
 
-// addRequest splits a request by topic and key. It decodes the request only where these need that.
+// addRequest splits a request by topic and key. It decodes the request only if they depend on its
+// contents.
 func (b *recordBatch) addRequest(r wire.Request) error {
 	c := b.cfg
 	if b.topicKey == "" && !c.PartitionTracesByID && !c.PartitionLogsByTraceID && !c.PartitionLogsByResourceAttributes && !c.PartitionMetricsByResourceAttributes {

@@ -1,4 +1,4 @@
-// Package otelexporter has the OpenTelemetry exporters for Kafka, syslog and files, with the
+// Package otelexporter implements the OpenTelemetry exporters for Kafka, syslog and files, with the
 // Collector's settings and formats.
 //
 // The first two make one attempt for an otel.Store, which retries. A request without items is a
@@ -49,7 +49,8 @@ func newReply(outcome deliver.Outcome, code string, err error) otel.Reply {
 	return otel.Reply{Answer: deliver.Answer{Outcome: outcome, Code: code, Text: deliver.Text([]byte(err.Error()))}}
 }
 
-// withAttemptTimeout returns a context with the timeout of one attempt. Without one, a minute applies.
+// withAttemptTimeout returns a context with the timeout of one attempt. A zero timeout means a
+// minute.
 func withAttemptTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, cmp.Or(timeout, time.Minute))
 }

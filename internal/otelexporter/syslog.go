@@ -23,8 +23,8 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// Syslog returns the factory of an exporter for syslog. The Collector's own has no timeout for
-// writes, and lets values end a field or a message.
+// Syslog returns the factory of an exporter for syslog. The Collector's exporter has no write
+// timeout and does not escape field and message delimiters in values.
 func Syslog() component.Factory {
 	return otel.Posting{Factory: syslogexporter.NewFactory(), Create: func(set exporter.Settings, c component.Config) (otel.Poster, error) {
 		return &syslogExporter{reporter: reporter{set}, cfg: c.(*syslogexporter.Config)}, nil
@@ -83,7 +83,7 @@ func (e *syslogExporter) dialServer(ctx context.Context) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, e.cfg.Network, address)
 }
 
-// writeMessages drops the messages that exceed a datagram.
+// writeMessages sends the log records. It drops messages that do not fit in a datagram.
 func (e *syslogExporter) writeMessages(conn net.Conn, data plog.Logs) (dropped int, err error) {
 	stream, isStream := conn.(halfCloser)
 	var pending []byte

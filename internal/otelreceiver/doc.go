@@ -3,5 +3,5 @@
 // package otelserver. The collector's own servers have no limit on connections, and allocate the
 // sizes that a message announces.
 //
-// Invariant: a decoder of a library gets only a message whose memory has been reserved.
+// Invariant: a message is passed to a library's decoder only after its memory has been reserved.
 package otelreceiver

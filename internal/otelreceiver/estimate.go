@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/decodesize"
 )
 
-// The memory of elements, in the sender's model and in pdata together.
+// Estimated memory per element, for the sender's model and pdata together.
 const (
 	spanBytes      = 1024
 	attributeBytes = 256
@@ -83,7 +83,8 @@ func (c *thriftCounter) ReadListBegin(ctx context.Context) (thrift.TType, int, e
 	return element, size, err
 }
 
-// estimateThrift returns the memory of the next value. Each list has been found as long as it says.
+// estimateThrift returns the decoded size of the next value. It verifies the declared length of
+// each list.
 func estimateThrift(in thrift.TProtocol, value thrift.TType) (int, error) {
 	counter := &thriftCounter{TProtocol: in}
 	err := thrift.Skip(context.Background(), counter, value, thrift.DEFAULT_RECURSION_DEPTH)

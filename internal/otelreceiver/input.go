@@ -90,7 +90,7 @@ func (in *input) Start(operator.Persister) error {
 	return in.cfg.servers.ServePackets(socket, in.readPacket)
 }
 
-// Stop implements operator.Operator. The receiver has shut the servers down before.
+// Stop implements operator.Operator. The receiver has already shut the servers down.
 func (in *input) Stop() error {
 	if in.resolver != nil {
 		in.resolver.Stop()
@@ -122,7 +122,7 @@ func (in *input) readConnection(conn net.Conn) {
 	_, _ = io.Copy(io.Discard, conn)
 }
 
-// readLines emits the lines of r. It reserves its buffer before that grows.
+// readLines emits the lines of r. It reserves memory before growing its buffer.
 func (in *input) readLines(r io.Reader, split bufio.SplitFunc, local, peer net.Addr) {
 	reserved := in.cfg.servers.Memory().ReserveForConnection()
 	defer reserved.Release()

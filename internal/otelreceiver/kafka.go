@@ -121,8 +121,8 @@ type kafkaReceiver[D any] struct {
 	report   *receiverhelper.ObsReport
 	log      *zap.Logger
 
-	memory                 *memory.Account // is set by Start
-	component.ShutdownFunc                 // the same
+	memory                 *memory.Account // set by Start
+	component.ShutdownFunc                 // set by Start
 }
 
 func newKafkaReceiver[D any](set receiver.Settings, cfg component.Config, signal wire.Signal, find func(string) (recordEncoding[D], error)) (r *kafkaReceiver[D], err error) {

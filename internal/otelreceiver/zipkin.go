@@ -43,7 +43,7 @@ func (r *zipkinReceiver) Start(ctx context.Context, host component.Host) error {
 	return r.ServeHTTP(&r.cfg.ServerConfig, admitRequests(&r.Servers, chooseZipkinEstimate, r.library))
 }
 
-// chooseZipkinEstimate tells the formats apart as the library does.
+// chooseZipkinEstimate detects the format in the same way as the library.
 func chooseZipkinEstimate(r *http.Request) func([]byte) (int, error) {
 	switch isV1, format := strings.Contains(r.URL.Path, "api/v1/spans"), r.Header.Get("Content-Type"); {
 	case isV1 && format == "application/x-thrift":

@@ -17,10 +17,11 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// A decoder returns the decompressed body, and reserves the memory that it takes.
+// A decoder returns the decompressed body and reserves memory for it.
 type decoder func(body io.Reader, maxBytes int, reserved *memory.Reservation) (io.Reader, error)
 
-// listDecoders replaces the library's decoders that allocate the size which a body announces.
+// listDecoders replaces the library's decoders that allocate memory based on the size declared in a
+// body.
 func (s *Servers) listDecoders(cfg *confighttp.ServerConfig) (options []confighttp.ToServerOption) {
 	for name, decode := range map[string]decoder{"zstd": decodeZstd, "snappy": decodeSnappy, "lz4": decodeLZ4} {
 		if cfg.CompressionAlgorithms != nil && !slices.Contains(cfg.CompressionAlgorithms, name) {
@@ -29,7 +30,7 @@ func (s *Servers) listDecoders(cfg *confighttp.ServerConfig) (options []confight
 		options = append(options, confighttp.WithDecoder(name, func(body io.ReadCloser) (io.ReadCloser, error) {
 			b := &decodedBody{reserved: s.Memory().ReserveForRequest()}
 			b.reader, b.err = decode(body, int(findMaxBodyBytes(cfg)), &b.reserved)
-			return b, nil // the library would answer each error with 400
+			return b, nil // the library would respond to every error with 400
 		}))
 	}
 	return options
@@ -58,7 +59,7 @@ func (b *decodedBody) Close() error {
 var zstdSemaphore = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 func decodeZstd(body io.Reader, maxBytes int, reserved *memory.Reservation) (io.Reader, error) {
-	compressed, err := reserved.ReadAll(body, 0) // a slow sender must not hold a turn
+	compressed, err := reserved.ReadAll(body, 0) // a slow sender must not hold the semaphore
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +99,7 @@ func decodeSnappy(body io.Reader, maxBytes int, reserved *memory.Reservation) (i
 }
 
 func decodeLZ4(body io.Reader, _ int, reserved *memory.Reservation) (io.Reader, error) {
-	return lz4.NewReader(body), reserved.Grow(2 * int(lz4.Block4Mb)) // a block before and after
+	return lz4.NewReader(body), reserved.Grow(2 * int(lz4.Block4Mb)) // one input and one output block
 }
 
 // maxZstdWindow is the limit of RFC 9659.
@@ -106,7 +107,7 @@ const maxZstdWindow = 8 << 20
 
 var limitedZstd = &zstdCompressor{Compressor: encoding.GetCompressor("zstd")}
 
-// The registry of gRPC is global, and may only be changed during initialization.
+// The gRPC registry is global and may only be changed during initialisation.
 func init() { encoding.RegisterCompressor(limitedZstd) }
 
 // A zstdCompressor is the library's compressor with a limit on the window of its decoders.

@@ -67,7 +67,8 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 	return &grpc.ServiceDesc{ServiceName: service, Streams: []grpc.StreamDesc{{StreamName: method, Handler: handle}}}
 }
 
-// receiveMessage reads a request. gRPC does not reveal its length before, so the largest one is reserved.
+// receiveMessage reads a request. gRPC does not expose the length in advance, so the maximum size
+// is reserved.
 func (s *Servers) receiveMessage(stream grpc.ServerStream, maxBytes int) ([]byte, error) {
 	reserved := s.Memory().ReserveForArrival()
 	defer reserved.Release()

@@ -20,7 +20,7 @@ import (
 )
 
 // listCountingOptions returns the options with which a server counts its requests and handshakes.
-// They include the credentials for secure, unless that is nil.
+// They include the credentials for tlsConfig, unless it is nil.
 func listCountingOptions(ctx context.Context, tlsConfig *configtls.ServerConfig) ([]configgrpc.ToServerOption, error) {
 	ledger := accounting.FromContext(ctx)
 	options := []configgrpc.ToServerOption{
@@ -46,8 +46,8 @@ func (c handshakeCounter) ServerHandshake(raw net.Conn) (net.Conn, credentials.A
 	return conn, info, err
 }
 
-// A requestCounter counts gRPC requests. As a stats.Handler it also sees those that the
-// authentication rejects.
+// A requestCounter counts gRPC requests. As a stats.Handler it also sees requests that fail
+// authentication.
 type requestCounter struct{ ledger *accounting.Ledger }
 
 type methodKey struct{}

@@ -25,7 +25,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// The time that a server has after Shutdown.
+// Grace periods of a server after Shutdown.
 const (
 	requestGrace = 20 * time.Second // for requests in progress
 	streamGrace  = 2 * time.Second  // for senders that have no responses to wait for
@@ -121,7 +121,7 @@ func (s *Servers) ServeHTTP(cfg *confighttp.ServerConfig, handler http.Handler, 
 	return err
 }
 
-// ServeGRPC serves methods, each of a service of its own.
+// ServeGRPC serves methods, each of which must belong to a different service.
 func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) error {
 	limited := *cfg
 	limited.ReadBufferSize = min(cfg.ReadBufferSize, maxReadBuffer)
@@ -154,7 +154,7 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 	return nil
 }
 
-// ServeConnections calls serve for each connection. secure may be nil.
+// ServeConnections calls serve for each connection. tlsConfig may be nil.
 func (s *Servers) ServeConnections(cfg listener.Config, tlsConfig *configtls.ServerConfig, serve func(net.Conn)) error {
 	l, err := s.listen(cfg, tlsConfig)
 	if err == nil {

@@ -31,7 +31,7 @@ import (
 // A Model is the part of a configuration that plans depend on. It has no secrets.
 type Model struct {
 	Text       configdiff.Block `json:"text"`
-	Components []Component      `json:"components"` // each comes after those that it refers to
+	Components []Component      `json:"components"` // in dependency order
 	Notes      []string         `json:"notes"`      // about missing input
 }
 
@@ -40,7 +40,7 @@ type State struct {
 	Model
 	Node   string            `json:"node"`
 	Queues []status.Endpoint `json:"queues"` // of all nodes
-	Series []volume.Sample   `json:"series"` // the same
+	Series []volume.Sample   `json:"series"` // of all nodes
 }
 
 // A Component is one component of a Model.
@@ -52,7 +52,7 @@ type Component struct {
 	ForwardTo []string           `json:"forwardTo,omitempty"`
 	Rules     [][]*rules.Rule    `json:"rules,omitempty"` // on series; one list for each endpoint
 	Fetched   sandbox.Fetched    `json:"fetched,omitzero"`
-	Targets   []telemetry.Target `json:"targets,omitempty"` // that it scrapes or reads
+	Targets   []telemetry.Target `json:"targets,omitempty"` // scraped or read by the component
 
 	isUnknown bool     // its arguments could not be evaluated
 	fetches   bool     // its exports come from the network
@@ -119,7 +119,8 @@ func (c *Component) addFetched(i Instance) {
 	}
 }
 
-// addTargets adds the targets with the labels that their data gets, or that determine what is read.
+// addTargets adds the targets, keeping the labels that are attached to their data or that locate
+// them.
 func (c *Component) addTargets(i Instance) {
 	if !strings.HasSuffix(c.Kind, ".scrape") && !strings.HasPrefix(c.Kind, "loki.source.") {
 		return
@@ -176,7 +177,7 @@ func (c *Component) addRules(i Instance) {
 	}
 }
 
-// ListFetched returns the exports that components have from the network, by ID.
+// ListFetched returns the exports that components have fetched from the network, by ID.
 func (m Model) ListFetched() map[string]sandbox.Fetched {
 	byID := map[string]sandbox.Fetched{}
 	for _, c := range m.Components {
@@ -185,7 +186,7 @@ func (m Model) ListFetched() map[string]sandbox.Fetched {
 	return byID
 }
 
-// A graph has the components of a Model by ID.
+// A graph indexes the components of a Model by ID.
 type graph map[string]*Component
 
 func (m Model) buildGraph() graph {

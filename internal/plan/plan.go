@@ -15,20 +15,21 @@ import (
 
 // A Plan lists the effects of a new configuration.
 type Plan struct {
-	Node    string              `json:"node"` // whose configuration is the base
+	Node    string              `json:"node"` // the node whose configuration is the base
 	Changes []configdiff.Change `json:"changes"`
 
 	Gained    []TargetChange `json:"targetsGained"`
 	Lost      []TargetChange `json:"targetsLost"`
 	Relabeled []TargetChange `json:"targetsRelabeled"`
 
-	Series  int64        `json:"series"` // that the fleet sends now
+	Series  int64        `json:"series"` // number of series that the fleet sends now
 	Dropped []SeriesDrop `json:"seriesDropped"`
 	Orphans []Orphan     `json:"orphans"`
 	Notes   []string     `json:"notes"` // the limits of this prediction
 }
 
-// A TargetChange is a target with its labels. They are empty where it does not exist.
+// A TargetChange is a target with its old and new labels. Before is empty for a gained target, and
+// After for a lost one.
 type TargetChange struct {
 	Component string           `json:"component"`
 	Target    string           `json:"target"`

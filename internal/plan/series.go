@@ -16,24 +16,25 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 
-// A SeriesDrop is the series that would end for one reason.
+// A SeriesDrop counts the series that would end for one reason.
 type SeriesDrop struct {
 	Cause   string           `json:"cause"`
 	Series  int64            `json:"series"`
-	Metrics map[string]int64 `json:"metrics"` // the same by name
+	Metrics map[string]int64 `json:"metrics"` // series by metric name
 }
 
 // A route follows the series of one source through the new configuration.
 type route struct {
 	plan    *Plan // for notes
 	graph   graph
-	writer  string                          // that sends them now
-	applied map[string]bool                 // the rules that they have passed already
-	pending map[*rules.Rule]*relabel.Config // the others, compiled; nil for those to skip
-	sent    map[uint64]uint64               // the hash of the current labels by that of the new ones
+	writer  string                          // the component that sends the series now
+	applied map[string]bool                 // rules that the series have already passed
+	pending map[*rules.Rule]*relabel.Config // the other rules, compiled; nil: skip the rule
+	sent    map[uint64]uint64               // hash of the new labels -> hash of the current labels
 }
 
-// collectRules adds the rules between a component and the writer, and reports whether there is a way.
+// collectRules adds the rules between a component and the writer, and reports whether a path
+// connects them.
 func (r route) collectRules(running graph, id string) (arrives bool) {
 	c := running[id]
 	if c == nil {
@@ -102,8 +103,8 @@ func (r route) applyRules(c *Component, list []*rules.Rule, b *labels.Builder) s
 	return ""
 }
 
-// isChangedLater reports whether a running rule in rest or behind c sets or removes a label, so that
-// its earlier value is not known.
+// isChangedLater reports whether a running rule in rest or downstream of c sets or removes a label,
+// so that its earlier value is not known.
 func (r route) isChangedLater(name string, rest []*rules.Rule, c *Component) bool {
 	return slices.ContainsFunc(rest, func(rule *rules.Rule) bool {
 		compiled, err := rule.Compile()
@@ -162,12 +163,12 @@ func identifyTarget(lset telemetry.Labels) [2]string {
 	return [2]string{lset.Get(model.JobLabel), lset.Get(model.InstanceLabel)}
 }
 
-// A router finds the fate of series.
+// A router determines whether series would still reach their writer.
 type router struct {
 	plan          *Plan
 	before, after graph
 	origins       map[[2]string][]seriesOrigin
-	routes        map[[2]string]*route // by source and writer; nil if there is no way
+	routes        map[[2]string]*route // by source and writer; nil if there is no path
 }
 
 // findCause returns why a series would end, or "" if it continues from any of its possible origins.

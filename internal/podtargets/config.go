@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// Config configures Kubernetes discovery. The roles that read pods get the discoverers of this
-// package, and the other roles those of Prometheus. All count in Prometheus' metrics.
+// Config configures Kubernetes discovery. Roles that read pods use the discoverers of this package,
+// and the other roles use Prometheus' discoverers. All of them update Prometheus' metrics.
 type Config struct {
 	*kubernetes.SDConfig
 	API kube.Config // the server of SDConfig
@@ -35,7 +35,7 @@ type Sharing struct {
 // listsPerSecond is the rate limit of a shared discoverer, which lists each host separately.
 const listsPerSecond = 200
 
-// metrics are those of Prometheus, with the counters that it has registered.
+// metrics wraps Prometheus' discoverer metrics and exposes their counters.
 type metrics struct {
 	sd.DiscovererMetrics
 	events   *prometheus.CounterVec // by role and event
@@ -128,7 +128,7 @@ func (c Config) openEndpoints(api *rest.Config, log *slog.Logger, m *metrics) (s
 	return d, nil
 }
 
-// openWatches returns a Set that logs nothing, because the component reports failures of the server.
+// openWatches returns a Set that does not log, because the component reports server failures.
 func openWatches(api *rest.Config) (*watch.Set, error) {
 	return watch.Open(api, slog.New(slog.DiscardHandler))
 }

@@ -13,7 +13,7 @@ import (
 // hostsKey is the watch of the names of all hosts.
 var hostsKey = watch.Key{Resource: "nodes", MetadataOnly: true, IsSmall: true}
 
-// restrictToHost returns the watch of those pods of key that run on a host; "" stands for all hosts.
+// restrictToHost restricts the watch key to the pods on a host; "" means all hosts.
 func restrictToHost(key watch.Key, host string) watch.Key {
 	if host == "" {
 		return key
@@ -26,7 +26,8 @@ func restrictToHost(key watch.Key, host string) watch.Key {
 	return key
 }
 
-// deletedHostTTL is how long a deleted host still counts. Kubernetes removes its pods a minute later.
+// deletedHostTTL is how long a deleted host is still considered. Kubernetes removes its pods a
+// minute later.
 const deletedHostTTL = 10 * time.Minute
 
 // A hostChooser chooses the hosts whose pods a shared discoverer watches.
@@ -34,7 +35,7 @@ type hostChooser struct {
 	node     *hostshare.Node
 	nodes    *activeWatch // of hostsKey
 	names    map[string]bool
-	deleted  map[string]time.Time // when hosts have left names
+	deleted  map[string]time.Time // when each host was removed from names
 	selector hostshare.Selector
 }
 
@@ -61,8 +62,9 @@ func (h *hostChooser) applyChange(c change) bool {
 	return c.event != "update"
 }
 
-// chooseHosts returns the hosts to watch, where "" stands for one watch of all. It reports false if it
-// cannot tell yet. watched says whether each host that is watched now has pods.
+// chooseHosts returns the hosts to watch, where "" means a single watch of all hosts. isKnown is
+// false if they cannot be determined yet. watched maps each currently watched host to whether it
+// has pods.
 func (h *hostChooser) chooseHosts(now time.Time, watched map[string]bool) (hosts []string, isKnown bool) {
 	view, ok := h.node.Preview()
 	if !ok {

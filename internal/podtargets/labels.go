@@ -11,11 +11,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// metaPrefix begins the name of every label that a rule can look at.
+// metaPrefix is the prefix of all Kubernetes meta labels.
 const metaPrefix = model.MetaLabelPrefix + "kubernetes_"
 
-// Build returns the targets of a pod, which has none before it has an address:
-// those of its containers, then those of its init containers.
+// Build returns the targets of a pod's containers, followed by the targets of its init containers.
+// A pod without an IP address has none.
 func Build(pod *corev1.Pod) []model.LabelSet {
 	targets, shared := listPorts(pod), podLabels(pod)
 	for i, own := range targets {
@@ -63,8 +63,8 @@ func podLabels(pod *corev1.Pod) model.LabelSet {
 	return out
 }
 
-// addMapLabels adds two labels for each entry: its value, and that it is there. Their
-// names have an underscore for what a label's name cannot have.
+// addMapLabels adds a value label and a "present" label for each entry. Characters that are invalid
+// in a label name become underscores.
 func addMapLabels(out model.LabelSet, kind string, entries map[string]string) {
 	for name, value := range entries {
 		name = strutil.SanitizeLabelName(name)
@@ -73,7 +73,6 @@ func addMapLabels(out model.LabelSet, kind string, entries map[string]string) {
 	}
 }
 
-// addIfNotEmpty adds a label unless it would be empty.
 func addIfNotEmpty(out model.LabelSet, name, value string) {
 	if value != "" {
 		out[model.LabelName(metaPrefix+name)] = model.LabelValue(value)
@@ -107,8 +106,8 @@ func containerLabels(c *corev1.Container, states []corev1.ContainerStatus, isIni
 	return out
 }
 
-// portLabels returns the labels of each port of a container, or the address of
-// the pod if it names none.
+// portLabels returns the labels of each port of a container, or only the pod's address if the
+// container declares no ports.
 func portLabels(c *corev1.Container, ip string) []model.LabelSet {
 	if len(c.Ports) == 0 {
 		return []model.LabelSet{{model.AddressLabel: model.LabelValue(ip)}}

@@ -24,10 +24,10 @@ type activeWatch struct {
 	isListed bool   // it has sent a complete list
 }
 
-// isSettled reports whether waiting for the feed is of no further use.
+// isSettled reports whether the watch has been listed or denied.
 func (f *activeWatch) isSettled() bool { return f.isListed || f.Denied() }
 
-// A watchUpdate is a change with its feed.
+// A watchUpdate is a change with the watch that received it.
 type watchUpdate struct {
 	source *activeWatch
 	change
@@ -36,15 +36,15 @@ type watchUpdate struct {
 // A session is the state of a running discoverer. It starts and stops the watches of pods.
 type session struct {
 	*discoverer
-	deliver    func(watchUpdate) // is called by the watches
+	deliver    func(watchUpdate) // called by the watches
 	table      targetTable
 	metadata   []*activeWatch // of the attachments
 	podWatches map[watch.Key]*activeWatch
 	hosts      *hostChooser // nil: the node always needs all pods
 
 	desired    map[watch.Key]string // the watches of pods, with their hosts; nil: not known yet
-	isComplete bool                 // all wanted watches are settled
-	groups     []targetlist.Group   // that have changed and were not sent yet
+	isComplete bool                 // all desired watches are settled
+	groups     []targetlist.Group   // changed groups that have not been sent yet
 }
 
 func newSession(d *discoverer, deliver func(watchUpdate)) *session {
@@ -70,7 +70,7 @@ func (s *session) startWatch(key watch.Key, host string) *activeWatch {
 	return f
 }
 
-// applyUpdate applies an update, and reports whether the wanted watches may have changed.
+// applyUpdate applies u, and reports whether the desired watches may have changed.
 func (s *session) applyUpdate(u watchUpdate) (needsPlan bool) {
 	f := u.source
 	isFirst := u.isComplete && !f.isListed
@@ -95,7 +95,7 @@ func (s *session) applyUpdate(u watchUpdate) (needsPlan bool) {
 	return false
 }
 
-// planWatches decides which watches are wanted. The result is closed when the View changes, or is nil.
+// planWatches computes the desired watches. The result is closed when the View changes, or is nil.
 func (s *session) planWatches(now time.Time) (viewChanged <-chan struct{}) {
 	hosts, isKnown := []string{""}, true
 	if s.hosts != nil {
@@ -125,8 +125,8 @@ func (s *session) listWatchedHosts() map[string]bool {
 	return hasPods
 }
 
-// reconcile starts wanted watches. It stops the others only when all wanted ones are settled,
-// because the watches of single hosts and that of all hosts replace each other.
+// reconcile starts the desired watches. It stops the others only when all desired ones are settled,
+// because per-host watches and the watch of all hosts replace each other.
 func (s *session) reconcile() {
 	listing := 0
 	for key := range s.desired {
@@ -157,8 +157,8 @@ func (s *session) reportStatus() {
 	}
 }
 
-// buildStatus returns the status. A denial of some watches does not make the node unfit, because its
-// peers have the same rights.
+// buildStatus returns the sharing status. A denial of some watches does not make the node unfit,
+// because its peers have the same permissions.
 func (s *session) buildStatus() (status hostshare.Status) {
 	all := slices.AppendSeq(slices.Clone(s.metadata), maps.Values(s.podWatches))
 	if s.hosts != nil {

@@ -76,7 +76,8 @@ func (c *sharingCluster) setNodes(t *testing.T, shares bool, names ...string) {
 	}
 }
 
-// awaitCopies waits until the nodes together list that many different targets, each so often.
+// awaitCopies waits until the nodes together list the given number of distinct targets, each copies
+// times.
 func (c *sharingCluster) awaitCopies(t *testing.T, targets, copies int) {
 	t.Helper()
 	await(t, func() bool {

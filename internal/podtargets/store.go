@@ -22,9 +22,9 @@ type object struct {
 // GetObjectMeta lets client-go keep objects by key while it receives a list.
 func (o *object) GetObjectMeta() metav1.Object { return &metav1.ObjectMeta{Name: o.key} }
 
-// A converter makes objects of the items of one watch.
+// A converter converts the items of one watch to objects.
 type converter struct {
-	host      string // of all pods, which makes their sources differ from those of other watches; "": any
+	host      string // host of all pods, which makes their sources unique among watches; "": any
 	marksHost bool   // targets get owner.PodHostLabel
 }
 
@@ -68,31 +68,31 @@ func (c change) listKeys() map[string]bool {
 	return keys
 }
 
-// A forwardingStore is a cache.TransformingStore that keeps nothing, and passes each change to a function.
+// A forwardingStore is a stateless cache.TransformingStore that passes each change to a function.
 type forwardingStore struct {
 	receive func(change)
 	converter
 }
 
-// Add passes a new item on.
+// Add forwards a new item.
 func (s forwardingStore) Add(item any) error {
 	s.receive(change{event: "add", objects: []*object{s.convertItem(item)}})
 	return nil
 }
 
-// Update passes a changed item on.
+// Update forwards a changed item.
 func (s forwardingStore) Update(item any) error {
 	s.receive(change{event: "update", objects: []*object{s.convertItem(item)}})
 	return nil
 }
 
-// Delete passes the key of an item on.
+// Delete forwards the key of a deleted item.
 func (s forwardingStore) Delete(item any) error {
 	s.receive(change{event: "delete", objects: []*object{{key: s.convertItem(item).key}}})
 	return nil
 }
 
-// Replace passes a complete list on.
+// Replace forwards a complete list.
 func (s forwardingStore) Replace(items []any, _ string) error {
 	objects := make([]*object, len(items))
 	for i, item := range items {
@@ -102,7 +102,7 @@ func (s forwardingStore) Replace(items []any, _ string) error {
 	return nil
 }
 
-// Resync does nothing.
+// Resync is a no-op.
 func (forwardingStore) Resync() error { return nil }
 
 // Transformer makes client-go convert the items of a streamed list as they arrive.

@@ -1,4 +1,4 @@
-// Package probe tests the way from this node to a target, without producing telemetry.
+// Package probe tests whether this node can reach a target, without producing telemetry.
 package probe
 
 import (

@@ -74,7 +74,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			s.mu.Lock()
 			s.rejected++
 			s.mu.Unlock()
-			http.Error(w, "as the test has it", code)
+			http.Error(w, "simulated failure", code)
 			return
 		}
 	}

@@ -70,7 +70,7 @@ func Find(message []byte, tag uint64) (found []byte) {
 	return found
 }
 
-// All yields the tag and the content of each field. A malformed one is the last.
+// All yields the tag and the content of each field. It stops after a malformed field.
 func All(message []byte) iter.Seq2[uint64, []byte] {
 	return func(yield func(uint64, []byte) bool) {
 		for rest := message; len(rest) > 0; {

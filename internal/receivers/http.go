@@ -60,7 +60,7 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 		return
 	}
 	if enc := hr.Header.Get("Content-Encoding"); enc != "snappy" {
-		http.Error(w, "only snappy is taken", http.StatusUnsupportedMediaType)
+		http.Error(w, "only snappy is supported", http.StatusUnsupportedMediaType)
 		return
 	}
 	req := Request{Version: protocolVersion(hr.Header), Bytes: len(body)}

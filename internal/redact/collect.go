@@ -16,7 +16,7 @@ import (
 type findings struct {
 	secrets []string
 	files   []string // paths of files that hold a credential
-	words   []string // plain words in names and in values that are no secrets
+	words   []string // plain words in names and in non-secret values
 }
 
 var (
@@ -150,7 +150,7 @@ func (f *findings) addAll(v reflect.Value) {
 	}
 }
 
-// addPlain examines a string that is no secret as a whole.
+// addPlain examines a string that is not itself a secret.
 func (f *findings) addPlain(text string) {
 	if plainWord.MatchString(text) {
 		f.words = append(f.words, text)

@@ -15,8 +15,8 @@ import (
 	"strings"
 )
 
-// maxEncodedLength is the length up to which a secret is also searched for in base64. Longer ones
-// are documents, whose credentials are secrets of their own.
+// maxEncodedLength is the length up to which a secret is also searched for in base64. Longer
+// secrets are documents, whose credentials are matched separately.
 const maxEncodedLength = 4096
 
 // A matcher finds all spellings of many secrets in one pass over a text. It is immutable.
@@ -71,8 +71,8 @@ func listBase64(secret string) (forms []string) {
 // longToken matches a secret such as a JWT, whose parts do not occur in ordinary text.
 var longToken = regexp.MustCompile(`^\w[\w.~+/=-]{31,}$`)
 
-// listParts returns overlapping parts of a long token. They mask what remains of it in an error
-// message that was shortened, except for up to seven bytes at each cut.
+// listParts returns overlapping parts of a long token. They mask the remainder of the token in a
+// truncated error message, except for up to seven bytes at each cut.
 func listParts(secret string) (parts []string) {
 	const size = 16
 	if len(secret) > maxFileBytes || !longToken.MatchString(secret) {

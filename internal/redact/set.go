@@ -1,10 +1,10 @@
 // Package redact masks the secrets of the configuration in the text that divvy shows or logs.
 // It works by value, so it also finds a password in the error message of a library.
 //
-// Limitations: a secret is found as it is, in the usual escapes and in base64, but not if it was
-// encoded otherwise. Only a long token is also found if it was cut. A secret of less than
-// minLength bytes is not masked, nor a plain word that the pages use anyway, since the masks would
-// give it away. Types and names still hide such arguments.
+// Limitations: a secret is found verbatim, in the usual escapes and in base64, but not in other
+// encodings. Only long tokens are also found when truncated. A secret shorter than minLength bytes
+// is not masked, nor is a plain word that the pages use anyway, since the masks would reveal it.
+// Such arguments are still hidden based on their types and names.
 package redact
 
 import (
@@ -21,8 +21,8 @@ const (
 	// wordLength is the length up to which a secret is not masked inside a longer word.
 	wordLength = 11
 
-	// maxVersions is the number of sets of secrets that are kept for one owner. An older one may
-	// still be in use after a failed reload, or be part of an error that is still shown.
+	// maxVersions is the number of sets of secrets that are kept for one component. An older one
+	// may still be in use after a failed reload, or be part of an error that is still shown.
 	maxVersions = 8
 )
 
@@ -30,7 +30,8 @@ const (
 var commonWords = strings.Fields(`alloy block class component config divvy error false health label labels level
 	message metrics password prometheus public redacted secret state status string target token value`)
 
-// A Set has the secrets of all components. It is safe for concurrent use. A nil Set masks nothing.
+// A Set holds the secrets of all components. It is safe for concurrent use. A nil Set leaves text
+// unchanged.
 type Set struct {
 	mu         sync.Mutex
 	components map[string]*componentSecrets
@@ -40,7 +41,7 @@ type Set struct {
 
 type componentSecrets struct {
 	versions [][]string // the latest is last
-	words    []string   // of its arguments that are no secrets
+	words    []string   // non-secret words in its arguments
 	files    []string   // paths of its credentials
 }
 
@@ -72,7 +73,7 @@ func (s *Set) Add(id string, arguments any) {
 	c.versions, c.words, s.matcher = c.versions[max(0, len(c.versions)-maxVersions):], found.words, nil
 }
 
-// Retain forgets the components for which keep returns false.
+// Retain removes the components for which keep returns false.
 func (s *Set) Retain(keep func(id string) bool) {
 	if s == nil {
 		return

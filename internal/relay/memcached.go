@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// memcachedCommands are all that the relay passes on.
+// memcachedCommands are the only commands that the relay forwards.
 var memcachedCommands = []string{"stats\r\n", "stats slabs\r\n", "stats items\r\n", "stats settings\r\n"}
 
 // maxMemcachedBytes limits a response. A server with all 63 slab classes sends about 70 KiB.

@@ -25,8 +25,9 @@ type RedisConfig struct {
 	Memory  *memory.Account
 }
 
-// A Redis is a relay for redigo, which allocates by the lengths in a reply and reads nested
-// arrays by recursion. The relay passes on only complete replies that fit into the memory budget.
+// A Redis is a relay for redigo, which allocates memory based on the lengths in a reply and reads
+// nested arrays recursively. The relay forwards only complete replies that fit into the memory
+// budget.
 type Redis struct {
 	Address  string // for the client
 	Password string // for the client
@@ -71,7 +72,8 @@ func (r *Redis) authenticate(client net.Conn) bool {
 	return err == nil && subtle.ConstantTimeCompare(got, want) == 1
 }
 
-// serveClient responds to AUTH with the result of the login, and then passes commands and replies on.
+// serveClient responds to AUTH with the result of the login, and then forwards commands and
+// replies.
 func (r *Redis) serveClient(ctx context.Context, client net.Conn, address string) error {
 	server, replies, err := r.connect(ctx, address)
 	if err != nil {
@@ -95,7 +97,7 @@ func (r *Redis) serveClient(ctx context.Context, client net.Conn, address string
 			_, _ = server.Write(command) // the missing reply reports a failure
 		}
 	})
-	// The client for clusters opens a connection for each request of the slots.
+	// The cluster client opens a new connection for each CLUSTER SLOTS request.
 	isSlots := bytes.Equal(first, encodeCommand("CLUSTER", "SLOTS"))
 	for range pending {
 		if err == nil {

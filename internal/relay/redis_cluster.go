@@ -14,7 +14,7 @@ import (
 
 const (
 	redisSlots    = 16384 // the client indexes an array of this size without a check
-	maxRedisNodes = 2000  // twice the size that Redis recommends as the largest
+	maxRedisNodes = 2000  // twice the largest cluster size that Redis recommends
 )
 
 // redisNodes has a port for each node that a reply has named. The ports close with the last
@@ -73,7 +73,8 @@ func (n *redisNodes) openPort(node string) (string, error) {
 	return address, nil
 }
 
-// replaceAddresses makes a redirection, or the reply to CLUSTER SLOTS, name ports of the relay.
+// replaceAddresses rewrites the node addresses in a redirection or a CLUSTER SLOTS reply to ports
+// of the relay.
 func (n *redisNodes) replaceAddresses(reply []byte, isSlots bool) ([]byte, error) {
 	switch {
 	case reply[0] == '-':

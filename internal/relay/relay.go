@@ -1,8 +1,9 @@
 // Package relay puts a validated connection between a server and a client library that accepts
 // no dialer. The library connects to a port on loopback, and the relay connects to the server.
 //
-// Other processes can reach that port, while the relay may hold credentials. So the relay for
-// Redis demands a random password, and that for Memcached passes only requests for statistics.
+// Other processes can reach that port, and the relay may hold credentials. The Redis relay
+// therefore requires a random password, and the Memcached relay forwards only requests for
+// statistics.
 package relay
 
 import (

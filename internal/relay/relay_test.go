@@ -63,7 +63,8 @@ func TestReadValueRejectsAValueAboveTheBudget(t *testing.T) {
 	}
 }
 
-// exchange sends a request to a relay, and returns all that arrives until the relay closes.
+// exchange sends a request to a relay, and reads the response until the relay closes the
+// connection.
 func exchange(t *testing.T, address, request string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", address)

@@ -97,7 +97,7 @@ func (v *redisValue) read(depth int) error {
 	return err
 }
 
-// readLine returns a line that is not empty, without its end.
+// readLine returns a non-empty line without its CRLF.
 func (v *redisValue) readLine() ([]byte, error) {
 	start := len(v.bytes)
 	for {

@@ -3,10 +3,10 @@
 //
 //	files ─► Load ─► arguments ─► Run: input ─► component ─► … ─► recorder ─► one line per item
 //
-// Load builds nothing that uses the network. Run builds the real components anew for each input,
-// and stops them at its end, so that they forward what they hold.
+// Load builds no component that uses the network. Run builds new instances of the real components
+// for each input and stops them afterwards, so that they flush their buffers.
 //
-// Invariant: the output has no time that depends on when it is made.
+// Invariant: the output contains no timestamp that depends on the time of the run.
 package sandbox
 
 import (
@@ -43,14 +43,14 @@ type Component struct {
 	Exports any
 }
 
-// Fetched is the data that a running component has from the network and exports.
+// Fetched is the data that a running component has fetched from the network and exports.
 type Fetched struct {
 	Targets []telemetry.Target `json:"targets,omitempty"`
 	Values  map[string]string  `json:"values,omitempty"` // a single value has the key ""
 }
 
-// Load evaluates a configuration. fetched has the exports of components by ID; those of other
-// components that need the network are empty. The error is that of pipeline.Validate.
+// Load evaluates a configuration. fetched holds the exports of components by ID; other components
+// that need the network get empty exports. Load returns the same errors as pipeline.Validate.
 func Load(cfg pipeline.Config, sources map[string][]byte, fetched map[string]Fetched) (*Config, error) {
 	c := &Config{byID: map[string]int{}, byInput: map[any]string{}}
 	err := pipeline.Evaluate(cfg, sources, func(e pipeline.Evaluated) any {
@@ -99,7 +99,7 @@ func newEnv(id string, exports *any) component.Env {
 	}
 }
 
-// canRun reports whether a kind transforms data without the network.
+// canRun reports whether a component type transforms data without the network.
 func canRun(kind string) bool {
 	switch kind {
 	case "discovery.relabel", "prometheus.relabel", "prometheus.enrich", "loki.process", "loki.relabel", "loki.enrich", "loki.secretfilter",

@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 
-// Explain returns what each stage, rule or statement of a component does to the input.
+// Explain returns the effect of each stage, rule or statement of a component on the input.
 func (c *Config) Explain(ctx context.Context, in Input) (lines []string, err error) {
 	first, err := c.findRunnable(in.Component)
 	switch kind := first.Kind.Name; {
@@ -101,8 +101,8 @@ func describeChange(before, after []string) string {
 	return cmp.Or(strings.Join(changes, " "), "no change")
 }
 
-// Diff returns the lines of both lists behind "- ", "+ " or two spaces. Unchanged lines appear only
-// near a change.
+// Diff returns the lines of both lists, prefixed with "- ", "+ " or two spaces. Unchanged lines
+// appear only near a change.
 func Diff(before, after []string) (lines []string) {
 	add := func(prefix string, list []string) {
 		for _, line := range list {
@@ -147,8 +147,8 @@ func keepStatements(arguments any, n int) (_ any, all []string) {
 
 var whereClause = regexp.MustCompile(`^((?:[^"]|"(?:[^"\\]|\\.)*")*?\))\s*where\b((?s).*)$`)
 
-// disableStatement keeps the paths of a statement or condition, from which the library infers the
-// context of its neighbours.
+// disableStatement makes a statement or condition never match. It keeps the paths, from which the
+// library infers the context of the neighbouring statements.
 func disableStatement(text string, isStatement bool) string {
 	if !isStatement {
 		return "false and (" + text + ")"

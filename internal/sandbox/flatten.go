@@ -36,7 +36,7 @@ func flattenRequest(request []byte, isCurrent func(int64) bool) []string {
 	return f.items
 }
 
-// flattenObject passes the fields of a group on to its items.
+// flattenObject adds the items at or below object. Items inherit the fields of their groups.
 func (f *flattener) flattenObject(item string, object map[string]any, inherited []string) {
 	for _, kind := range []string{"gauge", "sum", "histogram", "exponentialHistogram", "summary"} {
 		if data, ok := object[kind].(map[string]any); ok {

@@ -30,11 +30,11 @@ import (
 type Input struct {
 	Component string
 	Until     string           // the component whose input is the output; empty: the next one
-	Labels    telemetry.Labels // of the lines, or in addition to those in Text
+	Labels    telemetry.Labels // labels of the lines, or added to the labels in Text
 	Text      string
 }
 
-// A run is the components that one Input passes.
+// A run holds the components that one Input passes through.
 type run struct {
 	config   *Config
 	until    string
@@ -51,7 +51,7 @@ type instance struct {
 	stop    func()
 }
 
-// Run returns the items that come out, and then a line for each stage or component with errors.
+// Run returns the output items, followed by a line for each stage or component with errors.
 func (c *Config) Run(ctx context.Context, in Input) ([]string, error) {
 	first, err := c.findRunnable(in.Component)
 	if err != nil {
@@ -79,7 +79,8 @@ func (r *run) processInput(ctx context.Context, first Component, in Input) ([]st
 	return lines, cmp.Or(err, ctx.Err())
 }
 
-// feedInput returns the errors of the input and of the start. Processing errors are in the ledgers.
+// feedInput starts the components and sends the input. It returns parse and start-up errors;
+// processing errors are in the ledgers.
 func (r *run) feedInput(ctx context.Context, first Component, in Input) error {
 	if first.Kind.Data == live.Targets {
 		return r.feedTargets(ctx, first, in)

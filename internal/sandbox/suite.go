@@ -37,7 +37,7 @@ type Test struct {
 	node *yaml.Node
 }
 
-// ParseSuite reads a test file. Errors have the number of their line.
+// ParseSuite parses a test file. Errors include the line number.
 func ParseSuite(text []byte) (*Suite, error) {
 	s := &Suite{hasCRLF: bytes.Contains(text, []byte("\r\n"))}
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))

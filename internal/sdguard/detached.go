@@ -14,9 +14,9 @@ import (
 // detachAfter is how long a detached discoverer may take to return.
 const detachAfter = time.Second
 
-// A detached discoverer does not delay a reload or a shutdown. Its goroutine may outlive Run: those
-// for Consul and Kuma notice a cancelled context only at their next refresh, and that for Nomad
-// only after the response to its request.
+// A detached discoverer does not delay a reload or a shutdown. Its goroutine may outlive Run: the
+// Consul and Kuma discoverers notice a cancelled context only at their next refresh, and the Nomad
+// discoverer only after its request completes.
 type detached struct{ sd.Discoverer }
 
 func (d detached) Run(ctx context.Context, updates chan<- []*targetgroup.Group) {

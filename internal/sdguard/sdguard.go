@@ -1,4 +1,4 @@
-// Package sdguard builds Prometheus' discoverers so that a faulty server can neither end the
+// Package sdguard builds Prometheus' discoverers so that a faulty server can neither crash the
 // process nor delay its shutdown.
 package sdguard
 

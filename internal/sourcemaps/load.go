@@ -26,8 +26,8 @@ type loader struct {
 	reserved *memory.Reservation
 }
 
-// loadMap tries the folders, then the remote locations, then the script itself. It returns no
-// content if there is no map. base is the URL from which the sources in the map start.
+// loadMap tries the directories, then the remote locations, then the script itself. It returns no
+// content if there is no map. base is the base URL of the sources in the map.
 func (l loader) loadMap(ctx context.Context, script, release string) (content []byte, base string, err error) {
 	for _, isRemote := range []bool{false, true} {
 		for _, location := range l.Locations {

@@ -13,7 +13,7 @@ import (
 
 // A Location holds the maps of the scripts whose URLs have a prefix.
 type Location struct {
-	Path   string // a folder or a URL; a template with the field Release
+	Path   string // a directory or a URL; a template with the field Release
 	Prefix string
 }
 

@@ -34,17 +34,17 @@ type Frame struct {
 	Column                     int `json:"colno"`
 }
 
-// Config is the setting of a Store. Metrics is required.
+// Config configures a Store. Metrics is required.
 type Config struct {
 	Locations []Location
 	Origins   []string      // from which scripts and their maps are downloaded; * matches any text
-	Timeout   time.Duration // of one download; 0: that of all stacks
-	TTL       time.Duration // an unused map is loaded again after it; 0: never
-	ErrorTTL  time.Duration // a missing map is looked for again after it; 0: never
+	Timeout   time.Duration // of one download; 0: only resolveTimeout applies
+	TTL       time.Duration // idle time after which a map is reloaded; 0: never
+	ErrorTTL  time.Duration // time after which a missing map is retried; 0: never
 
 	Metrics *Metrics
 	Memory  *memory.Account
-	Ledger  *accounting.Ledger // gets the errors of loading
+	Ledger  *accounting.Ledger // records load errors
 }
 
 const (
@@ -53,7 +53,7 @@ const (
 	maxCacheMaps   = 4000
 	maxNameBytes   = 2048 // of a URL with its release, and of the names in a resolved frame
 	maxScripts     = 50   // in one call of ResolveStacks
-	maxFrames      = 5000 // the same
+	maxFrames      = 5000 // in one call of ResolveStacks
 	resolveTimeout = 10 * time.Second
 	transientTTL   = 10 * time.Second // of a timeout, a network error or a lack of memory
 	mappingBytes   = 48               // of a parsed segment, with the growth of its slice
@@ -162,7 +162,7 @@ func (s *Store) loadEntry(ctx context.Context, script, release string) (e *cache
 	return e, size
 }
 
-// parseMap returns a map whose relative sources start from the URL base, and its size in memory.
+// parseMap returns a map whose sources are resolved against the URL base, and its size in memory.
 func parseMap(content []byte, base string, reserved *memory.Reservation) (consumer *sourcemap.Consumer, size int, err error) {
 	if size, err = estimateMap(content, len(base)); err == nil {
 		err = reserved.Grow(size)

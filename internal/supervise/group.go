@@ -66,8 +66,8 @@ func (p *Parallel) Go(f func()) {
 	})
 }
 
-// Wait waits for the goroutines. It panics if one of them has, so that the caller never continues
-// with a partial result.
+// Wait waits for the goroutines. It panics if one of them panicked, so that the caller never
+// continues with a partial result.
 func (p *Parallel) Wait() {
 	p.running.Wait()
 	if first := p.first.Swap(nil); first != nil {

@@ -17,7 +17,8 @@ type Panic struct {
 	reported bool
 }
 
-// NewPanic describes the result of recover. The deferred function that has recovered must call it.
+// NewPanic describes the result of recover. It must be called from the deferred function that
+// recovered.
 func NewPanic(value any) *Panic {
 	if p, ok := value.(*Panic); ok {
 		return p
@@ -27,7 +28,7 @@ func NewPanic(value any) *Panic {
 
 func (p *Panic) Error() string { return fmt.Sprintf("panic in %s: %s", p.Origin, p.Value) }
 
-// findOrigin returns the function, file and line that has panicked.
+// findOrigin returns the function, file and line of the panic.
 func findOrigin() string {
 	pcs := make([]uintptr, 64)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs)])

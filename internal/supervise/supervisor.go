@@ -1,4 +1,4 @@
-// Package supervise keeps the panic of a component from ending the process.
+// Package supervise keeps a panic in a component from crashing the process.
 //
 // The pipeline gives each component a Supervisor, in the context of its Run. The component starts
 // its goroutines in one of two ways:
@@ -22,7 +22,7 @@ import (
 )
 
 // A Supervisor receives the panics of one component. It is safe for concurrent use. A nil
-// Supervisor lets them continue.
+// Supervisor lets them propagate.
 type Supervisor struct {
 	log     *slog.Logger
 	onPanic func(p *Panic, restart bool)
@@ -46,7 +46,7 @@ func FromContext(ctx context.Context) *Supervisor {
 	return s
 }
 
-// Recover must be deferred. It stops a panic, and has the component restarted.
+// Recover must be deferred. It stops a panic and triggers a restart of the component.
 func (s *Supervisor) Recover() {
 	if s == nil {
 		return
@@ -56,7 +56,7 @@ func (s *Supervisor) Recover() {
 	}
 }
 
-// Catch returns the error of f, or its panic as a *Panic. It reports nothing.
+// Catch returns the error of f, or its panic as a *Panic. It does not report the panic.
 func Catch(f func() error) error { return (*Supervisor)(nil).Call(f) }
 
 // Call is like Catch, and reports the panic unless s is nil. The component does not restart.

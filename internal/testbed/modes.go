@@ -74,7 +74,7 @@ func (t *target) serve(w http.ResponseWriter, r *http.Request) {
 	case Down:
 		panic(http.ErrAbortHandler)
 	case Failing:
-		http.Error(w, "told to fail", http.StatusInternalServerError)
+		http.Error(w, "simulated failure", http.StatusInternalServerError)
 	default:
 		w.Header().Set("Content-Type", textType)
 		t.writeBadResponse(w, r, mode.Kind)

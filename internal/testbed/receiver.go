@@ -184,7 +184,7 @@ func (c writtenCounts) writeTo(h http.Header) {
 	h.Set("X-Prometheus-Remote-Write-Exemplars-Written", strconv.Itoa(c.exemplars))
 }
 
-var errEncoding = errors.New("only snappy is taken")
+var errEncoding = errors.New("only snappy is supported")
 
 // ingestRequest decodes and counts a request. On error, no part of the request is counted, and
 // status is the HTTP status to respond with.
@@ -234,5 +234,5 @@ func (f Fault) checkSeries(s *series) error {
 	if f.Text != "" {
 		return fmt.Errorf("%s: {%s}", f.Text, text.Bytes())
 	}
-	return fmt.Errorf("refuse a series with the label %s: {%s}", f.RejectLabel, text.Bytes())
+	return fmt.Errorf("rejected a series with the label %s: {%s}", f.RejectLabel, text.Bytes())
 }
