@@ -156,6 +156,9 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 		ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: follow,
 		Since: fmt.Sprintf("%d.%09d", at/int64(time.Second), at%int64(time.Second)),
 	})
+	if err != nil && readCtx.Err() != nil { // the target was removed; the next poll reads the rest
+		return pollResult{followed: follow}
+	}
 	if err != nil {
 		return f.handleRequestError(err)
 	}
