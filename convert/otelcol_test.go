@@ -40,3 +40,13 @@ func TestMissingReceiverIsOmittedWithoutItsPipeline(t *testing.T) {
 		t.Errorf("%v %v %v\n%s", err, r.Mistakes, r.Notes, r.Text)
 	}
 }
+
+func TestRulesReadAJobNameFromTheEnvironment(t *testing.T) {
+	t.Setenv("JOB", "shop")
+	r, err := convert.Collector(convert.Source{Text: []byte(`{receivers: {prometheus: {config: {scrape_configs: [{job_name: "${env:JOB}",
+  static_configs: [{targets: ["a:1"]}], relabel_configs: [{source_labels: [job], target_label: app}]}]}}}, exporters: {debug: },
+  service: {pipelines: {metrics: {receivers: [prometheus], exporters: [debug]}}}}`)}, components.All())
+	if err != nil || len(r.Mistakes) > 0 || !strings.Contains(string(r.Text), `string.replace(sys.env("JOB"), "$", "$$")`) {
+		t.Errorf("%v %v\n%s", err, r.Mistakes, r.Text)
+	}
+}

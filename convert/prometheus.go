@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -248,12 +249,21 @@ func (p *prometheusConverter) writeTargetRules(s, rules *yaml.Node, label, job, 
 	}
 	for _, name := range listReadLabels(rules, slices.Sorted(maps.Keys(given))) {
 		if value, ok := given[name]; ok {
-			fmt.Fprintf(&p.out, "rule {\nsource_labels = [%q]\nregex = \"\"\ntarget_label = %[1]q\nreplacement = %q\n}\n", name, strings.ReplaceAll(value, "$", "$$"))
+			fmt.Fprintf(&p.out, "rule {\nsource_labels = [%q]\nregex = \"\"\ntarget_label = %[1]q\nreplacement = %s\n}\n", name, p.quoteReplacement(value))
 		}
 	}
 	p.writeRules(rules)
 	p.out.WriteString("}\n\n")
 	return "discovery.relabel." + label + ".output"
+}
+
+// quoteReplacement returns an expression for the replacement of a rule that sets a label to text.
+func (p *prometheusConverter) quoteReplacement(text string) string {
+	expression := p.quote(text)
+	if _, err := strconv.Unquote(expression); err == nil {
+		return strings.ReplaceAll(expression, "$", "$$")
+	}
+	return fmt.Sprintf(`string.replace(%s, "$", "$$")`, expression)
 }
 
 // noteManualSharding reports hashmod rules that divide the targets among several servers.
