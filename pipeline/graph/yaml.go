@@ -10,7 +10,7 @@ import (
 
 // yamlFormats lists the formats that users migrate from, each with a distinguishing top-level key
 // and its name for --source-format.
-var yamlFormats = []struct{ key, what, name string }{
+var yamlFormats = []struct{ key, description, name string }{
 	{"exporters", "a configuration of the OpenTelemetry Collector", "otelcol"},
 	{"positions", "a configuration of Promtail", "promtail"},
 	{"clients", "a configuration of Promtail", "promtail"},
@@ -42,12 +42,12 @@ func diagnoseYAML(name string, source []byte) diag.Diagnostics {
 	message := "this is YAML; divvy reads configurations in the language of Alloy"
 	for _, f := range yamlFormats {
 		if slices.Contains(keys, f.key) {
-			tool := "alloy"
-			if f.name == "prometheus" || f.name == "promtail" {
-				tool = "divvy"
+			tool := "divvy"
+			if f.name == "static" {
+				tool = "alloy"
 			}
 			message = fmt.Sprintf("this is %s, in YAML; convert it first: %s convert --source-format=%s --output=config.alloy %s",
-				f.what, tool, f.name, name)
+				f.description, tool, f.name, name)
 			break
 		}
 	}
