@@ -187,7 +187,7 @@ func (s *Server) registerUI(mux *http.ServeMux) {
 }
 
 // serveReady responds with 200 if a configuration is loaded, its components are listening, and this
-// node either serves its share of the cluster's work or is on standby. Otherwise it responds with
+// node either serves its share of the cluster's work or stands aside. Otherwise it responds with
 // 503. A failed reload does not affect readiness, because the previous configuration keeps running.
 // Neither does a cluster with too few nodes, because nodes that start one at a time would never
 // reach the minimum.

@@ -112,7 +112,7 @@ func coverageSentence(f report.Fleet) string {
 	switch {
 	case targets > 0:
 	case own > 0:
-		return "No targets are shared out: each node scrapes its own."
+		return "No targets are clustered: each node scrapes its own."
 	default:
 		return "No component has targets yet."
 	}
@@ -132,7 +132,7 @@ func newQuorumView(q report.Quorum, now time.Time) quorumView {
 	case q.Serving >= q.Needed:
 		return quorumView{"good", fmt.Sprintf("%s serve; at least %d are needed.", plural(q.Serving, "node"), q.Needed)}
 	case q.Admits:
-		return quorumView{"busy", serving + ". They scrape all targets, because the others did not come in time."}
+		return quorumView{"busy", serving + ". They scrape all targets, because the others did not join in time."}
 	case q.Deadline.IsZero():
 		return quorumView{"bad", fmt.Sprintf("%s. No node scrapes until %d do.", serving, q.Needed)}
 	default:
@@ -199,7 +199,7 @@ func describeCoverage(c report.Coverage, now time.Time) string {
 	switch {
 	case len(parts) > 0:
 	case !c.Clustered:
-		return "not shared out: each node scrapes its own"
+		return "not clustered: each node scrapes its own"
 	default:
 		return "each scraped once"
 	}

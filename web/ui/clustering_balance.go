@@ -53,7 +53,7 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 	}
 	v.Tone, v.Words = describeBalance(s, sharesDiscovery)
 	if v.At = s.At; len(s.Giants) > 0 && s.Busiest != "" {
-		v.Words += " These figures count a target that is too large for one node as one fair share; the column Load has its whole size."
+		v.Words += " These figures count a target that is too large for one node as one fair share; the Load column shows its full size."
 	}
 	for _, l := range s.Loads {
 		if v.Loads == nil {
@@ -78,7 +78,7 @@ func describeHeavyTarget(g balance.Heavy) string {
 	case status.Lines:
 		subject, remedy = fmt.Sprintf("%s on %s costs", capitalise(g.URL), g.Node), "Write fewer lines, read the log from its file with loki.source.file"
 	default:
-		subject, remedy = fmt.Sprintf("The %s of %s on %s cost", g.Unit, g.URL, g.Node), "Take fewer types of profiles, or take them less often"
+		subject, remedy = fmt.Sprintf("The %s of %s on %s cost", g.Unit, g.URL, g.Node), "Collect fewer profile types, or collect them less often"
 	}
 	return fmt.Sprintf("%s %.1f times the fair share of a node, so no placement helps. %s, or run fewer and larger nodes.", subject, g.Share, remedy)
 }
@@ -109,7 +109,7 @@ func describeBalance(s *balance.State, sharesDiscovery bool) (tone, text string)
 	case s.Targets == 0 && s.Worst <= maxEvenLoad:
 		return "good", fmt.Sprintf("The load is even: the busiest node, %s, carries %.2f times its fair share.", s.Busiest, s.Worst)
 	case s.Targets == 0:
-		return "busy", busiest + ". No move of targets is worth it."
+		return "busy", busiest + ". No move of targets would help enough."
 	case s.After > s.Worst-0.005 && s.Paused == "":
 		return "busy", fmt.Sprintf("%s. Moving %s helps other nodes or zones, but not that one.", busiest, moves)
 	case s.Acts:

@@ -46,7 +46,7 @@ func TestBalanceViewSuggestsRemedies(t *testing.T) {
 		"Write fewer lines, read the log from its file with loki.source.file, or run fewer and larger nodes.",
 		heavy(balance.Heavy{URL: "the log of shop/web-1:app", Unit: "lines", Node: "b", Share: 1.3}))
 	f("The profiles of http://x/ on b cost 2.0 times the fair share of a node, so no placement helps. "+
-		"Take fewer types of profiles, or take them less often, or run fewer and larger nodes.",
+		"Collect fewer profile types, or collect them less often, or run fewer and larger nodes.",
 		heavy(balance.Heavy{URL: "http://x/", Unit: "profiles", Node: "b", Share: 2}))
 	f("There is no room for 1.2M series: run 2 more nodes of this size, or give the nodes more memory.",
 		balance.State{Full: []string{"a", "b"}, Room: balance.Room{Needed: 4, Missing: 2, Series: 1_200_000}})

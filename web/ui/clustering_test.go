@@ -153,9 +153,9 @@ func TestCoverageCountsOnlyClusteredTargets(t *testing.T) {
 		}
 	}
 	f(true, "each scraped once")
-	f(false, "not shared out: each node scrapes its own")
+	f(false, "not clustered: each node scrapes its own")
 	fleet := report.Fleet{Coverage: []report.Coverage{{Targets: 2}}, Nodes: []report.Node{{Stage: "serving"}, {Stage: "serving"}}}
-	if got := coverageSentence(fleet); got != "No targets are shared out: each node scrapes its own." {
+	if got := coverageSentence(fleet); got != "No targets are clustered: each node scrapes its own." {
 		t.Errorf("got %q", got)
 	}
 	fleet.Coverage = append(fleet.Coverage, report.Coverage{Targets: 3, Clustered: true})
@@ -179,7 +179,7 @@ func TestCoverageIsIncompleteWithoutQuorum(t *testing.T) {
 	f(report.Quorum{Needed: 3, Serving: 2}, false, "bad", "2 of 3 required nodes serve. No node scrapes until 3 do.")
 	f(report.Quorum{Needed: 3, Serving: 1, Deadline: now.Add(time.Minute)}, false, "bad",
 		"1 of 3 required nodes serves. No node scrapes until 3 do, or until 03:01:00 UTC.")
-	f(report.Quorum{Needed: 3, Serving: 2, Admits: true}, true, "busy", "2 of 3 required nodes serve. They scrape all targets, because the others did not come in time.")
+	f(report.Quorum{Needed: 3, Serving: 2, Admits: true}, true, "busy", "2 of 3 required nodes serve. They scrape all targets, because the others did not join in time.")
 }
 
 // Each problem in the status banner links to the page with its details.

@@ -138,5 +138,5 @@ func (u *UI) writePage(w http.ResponseWriter, r *http.Request, status int, text 
 // remoteConfigModel points visitors of Alloy's remotecfg page to the location of remotely
 // configured components.
 func (u *UI) remoteConfigModel(*http.Request) (any, error) {
-	return nil, pageErrorf(http.StatusNotFound, "Components from a remotecfg server are among the others, in loaded_by.remotecfg.")
+	return nil, pageErrorf(http.StatusNotFound, "Components from a remotecfg server are on the Components page, under loaded_by.remotecfg.")
 }

@@ -202,7 +202,7 @@ func (e endpointView) ApartWords() string {
 	if e.Apart == 1 {
 		units, wait = strings.TrimSuffix(units, "s"), "waits"
 	}
-	return fmt.Sprintf("%s %s of rejected series %s; divvy offers them to the receiver again every minute, and discards what it rejects again. All other series are delivered meanwhile.",
+	return fmt.Sprintf("%s %s of rejected series %s; divvy retries them every minute, and drops any that are rejected again. All other series are delivered meanwhile.",
 		human.Count(e.Apart), units, wait)
 }
 

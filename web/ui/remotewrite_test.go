@@ -82,7 +82,7 @@ func TestSamplesOfRejectedSeriesAreExplained(t *testing.T) {
 			t.Errorf("%q; want it to begin with %q", got, want)
 		}
 	}
-	f(status.Endpoint{Apart: 1}, "1 sample of rejected series waits; divvy offers")
-	f(status.Endpoint{Apart: 1200}, "1,200 samples of rejected series wait; divvy offers them to the receiver again every minute")
+	f(status.Endpoint{Apart: 1}, "1 sample of rejected series waits; divvy retries")
+	f(status.Endpoint{Apart: 1200}, "1,200 samples of rejected series wait; divvy retries them every minute")
 	f(status.Endpoint{Apart: 2, Unit: "profiles"}, "2 profiles of rejected series wait;")
 }

@@ -35,7 +35,7 @@ func (u *UI) targetModel(r *http.Request) (any, error) {
 	l := newPageURL(r)
 	key, err := strconv.ParseUint(l.Get("key"), 10, 64)
 	if err != nil || l.Get("component") == "" {
-		return nil, pageErrorf(http.StatusBadRequest, "A target is named by its component and the number that is its key.")
+		return nil, pageErrorf(http.StatusBadRequest, "A target is identified by its component and its numeric key.")
 	}
 	d, err := u.cfg.Fleet.Detail(r.Context(), l.Get("component"), owner.Key(key))
 	if err != nil {

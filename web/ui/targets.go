@@ -63,7 +63,7 @@ func (u *UI) targetsModel(r *http.Request) (any, error) {
 }
 
 // errNoFleet is returned by the fleet pages if Config.Fleet is nil.
-var errNoFleet = pageErrorf(http.StatusNotFound, "This node has no reports about a fleet.")
+var errNoFleet = pageErrorf(http.StatusNotFound, "This node has no fleet reports.")
 
 // targetsQuery converts the URL parameters to a query. The search text is used as a selector if it
 // looks like one, and otherwise as a substring of URLs and labels.

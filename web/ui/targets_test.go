@@ -59,9 +59,9 @@ func TestSearchFindsDroppedTargets(t *testing.T) {
 		}
 	}
 	f("", "", false)
-	f("tills", "12 dropped targets fit the search", true)
-	f("10.0.0.1:80", "1 dropped target fits the search", false)
-	f("team=tills __address__=~10.0.0.1:.*", "1 dropped target fits the search", false)
+	f("tills", "12 dropped targets match the search", true)
+	f("10.0.0.1:80", "1 dropped target matches the search", false)
+	f("team=tills __address__=~10.0.0.1:.*", "1 dropped target matches the search", false)
 	f("team=other", "", false)
 	f("nothing", "", false)
 }

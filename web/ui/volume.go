@@ -24,7 +24,7 @@ type volumePage struct {
 func (u *UI) volumeModel(r *http.Request) (any, error) {
 	fleet, ok := u.cfg.Fleet.(Accounts)
 	if !ok {
-		return volumePage{Link: newPageURL(r), Fault: "This node does not report on its fleet."}, nil
+		return volumePage{Link: newPageURL(r), Fault: "show the volume: this node has no fleet reports"}, nil
 	}
 	var writers []string
 	for id := range pipeline.Powers[component.VolumeSource](u.cfg.Pipeline) {
