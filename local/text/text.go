@@ -21,7 +21,7 @@ import (
 )
 
 // unsupportedFormats lists the magic numbers of files that Decode rejects.
-var unsupportedFormats = []struct{ start, what string }{
+var unsupportedFormats = []struct{ magic, reason string }{
 	{"\x1f\x8b", "is compressed with gzip: unpack it first"},
 	{"PK\x03\x04", "is a spreadsheet or a zip archive: export it as plain text"},
 	{"\x00\x00\xfe\xff", "is encoded in UTF-32: save it as UTF-8"},
@@ -32,8 +32,8 @@ var unsupportedFormats = []struct{ start, what string }{
 // conversion is needed.
 func Decode(b []byte) ([]byte, error) {
 	for _, f := range unsupportedFormats {
-		if bytes.HasPrefix(b, []byte(f.start)) {
-			return nil, errors.New("file " + f.what)
+		if bytes.HasPrefix(b, []byte(f.magic)) {
+			return nil, errors.New("file " + f.reason)
 		}
 	}
 	switch {
