@@ -1,22 +1,22 @@
-// Keeps the page that is open current: asks for its own URL again and morphs the
-// strip and the content into what comes.
+// Refreshes the open page: fetches its URL again, and morphs the status banner and the
+// content into the response.
 //
-// What belongs to the reader is left alone:
-//   data-own           the element and all in it, except its data-… attributes
+// Client-side state is preserved:
+//   data-own           the element and its content, except its data-… attributes
 //   data-keep="a b"    these attributes of the element
-//   a form field that the reader has changed, text while some of it is selected
+//   form fields that the user has edited, and the content while text is selected
 //
-// Pages fill elements that are data-own on the event "refreshed" of document.
+// Scripts update their data-own elements on the document's "refreshed" event.
 import { Idiomorph } from "./vendored/idiomorph.esm.js";
 
-const every = 2000; // ms between the end of one refresh and the next
+const refreshInterval = 2000; // ms between the end of one refresh and the next
 const pause = document.getElementById("pause");
 const stale = document.getElementById("stale");
 let paused = sessionStorage.getItem("divvy-paused") === "yes";
-let tag = null; // of what is shown
+let etag = null; // of the displayed page
 let timer = 0;
-let current = null; // the request under way
-let answered = new Date();
+let current = null; // the request in flight
+let lastResponse = new Date();
 
 const callbacks = {
   beforeNodeMorphed(node, next) {
@@ -26,84 +26,84 @@ const callbacks = {
       if (next.ariaLabel) node.ariaLabel = next.ariaLabel;
       return false;
     }
-    return !(node.matches("input, select, textarea") && changed(node));
+    return !(node.matches("input, select, textarea") && isEdited(node));
   },
   beforeAttributeUpdated(name, node) {
     return !(node.dataset?.keep ?? "").split(" ").includes(name);
   },
 };
 
-// changed tells whether the reader has given a form field another value.
-function changed(field) {
+// isEdited reports whether the user has changed a form field.
+function isEdited(field) {
   if (field.type === "hidden") return false;
   if (field instanceof HTMLSelectElement)
     return [...field.options].some((o) => o.selected !== o.defaultSelected);
   return field.value !== field.defaultValue || field.checked !== field.defaultChecked;
 }
 
-// selecting tells whether some text of the content is selected.
-function selecting() {
+// hasSelection reports whether text in the content is selected.
+function hasSelection() {
   const s = getSelection();
   return s && !s.isCollapsed && document.getElementById("main").contains(s.anchorNode);
 }
 
-// refresh shows what the server has now at the URL of this page.
+// refresh fetches and displays the current version of the page.
 async function refresh() {
   current?.abort();
-  const mine = (current = new AbortController());
+  const request = (current = new AbortController());
   clearTimeout(timer);
-  const began = performance.now();
+  const start = performance.now();
   try {
-    const answer = await fetch(location.href.split("#")[0], {
-      headers: tag ? { "If-None-Match": tag } : {},
+    const response = await fetch(location.href.split("#")[0], {
+      headers: etag ? { "If-None-Match": etag } : {},
       cache: "no-store",
-      signal: AbortSignal.any([mine.signal, AbortSignal.timeout(10_000)]),
+      signal: AbortSignal.any([request.signal, AbortSignal.timeout(10_000)]),
     });
-    if (answer.status !== 304) {
-      const text = await answer.text();
-      if (mine.signal.aborted) return;
-      tag = answer.headers.get("ETag");
-      if (!(answer.headers.get("Content-Type") ?? "").startsWith("text/html"))
-        throw new Error(`status ${answer.status}`);
-      show(text);
+    if (response.status !== 304) {
+      const text = await response.text();
+      if (request.signal.aborted) return;
+      etag = response.headers.get("ETag");
+      if (!(response.headers.get("Content-Type") ?? "").startsWith("text/html"))
+        throw new Error(`status ${response.status}`);
+      morphPage(text);
     }
-    answered = new Date();
-    say("");
-  } catch (fault) {
-    if (mine.signal.aborted) return;
-    tag = null;
-    say(`No answer since ${answered.toLocaleTimeString()}: what is shown is of then.`);
+    lastResponse = new Date();
+    setStaleNotice("");
+  } catch (err) {
+    if (request.signal.aborted) return;
+    etag = null;
+    setStaleNotice(`No response since ${lastResponse.toLocaleTimeString()}: this page is out of date.`);
   }
-  // A page that takes long is asked for less often. Where a node is silent the
-  // others wait for it: that must not keep the page from being current.
-  schedule(Math.max(every, Math.min(5000, 10 * (performance.now() - began))));
+  // Poll slow pages less often, but cap the delay: an unresponsive node slows down the
+  // pages of the other nodes, which must still stay current.
+  schedule(Math.max(refreshInterval, Math.min(5000, 10 * (performance.now() - start))));
 }
 
-// show morphs this page into the one in text.
-function show(text) {
+// morphPage morphs this page into the HTML in text.
+function morphPage(text) {
   const next = new DOMParser().parseFromString(text, "text/html");
   for (const id of ["strip", "main"]) {
     const fresh = next.getElementById(id);
     if (fresh) Idiomorph.morph(document.getElementById(id), fresh, { ignoreActiveValue: true, callbacks });
   }
   document.title = next.title;
-  load();
+  loadPageScripts();
   document.dispatchEvent(new Event("refreshed"));
 }
 
-// say shows that the page is out of date, or not any more.
-function say(text) {
+// setStaleNotice marks the page as out of date; "" removes the notice.
+function setStaleNotice(text) {
   if (stale.textContent !== text) stale.textContent = text;
 }
 
 function schedule(ms) {
   clearTimeout(timer);
-  timer = setTimeout(due, ms);
+  timer = setTimeout(refreshIfActive, ms);
 }
 
-// due refreshes if the reader would want that now.
-function due() {
-  if (paused || document.hidden || selecting()) schedule(every);
+// refreshIfActive refreshes the page unless it is paused, hidden or has selected text.
+function refreshIfActive() {
+  if (paused || document.hidden || hasSelection()) schedule(refreshInterval);
   else refresh();
 }
 
@@ -120,26 +120,26 @@ pause.addEventListener("click", () => {
 });
 document.addEventListener("visibilitychange", () => document.hidden || paused || refresh());
 
-// Filters apply while they are typed. The URL follows, so that it can be shared.
+// Filters apply as the user types. The URL is updated, so that it can be shared.
 let typing = 0;
-function filter(form, ms) {
+function applyFilters(form, ms) {
   clearTimeout(typing);
   typing = setTimeout(() => {
     const query = new URLSearchParams();
     for (const [name, value] of new FormData(form)) if (value) query.set(name, value);
     history.replaceState(null, "", location.pathname + (query.size ? "?" + query : ""));
-    tag = null;
+    etag = null;
     refresh();
   }, ms);
 }
 document.addEventListener("input", (e) => {
   const form = e.target.closest("form[data-filters]");
-  if (form) filter(form, e.target.matches("input, textarea") ? 200 : 0);
+  if (form) applyFilters(form, e.target.matches("input, textarea") ? 200 : 0);
 });
 document.addEventListener("submit", (e) => {
   if (!e.target.matches("form[data-filters]")) return;
   e.preventDefault();
-  filter(e.target, 0);
+  applyFilters(e.target, 0);
 });
 
 // "/" goes to the search field, as in many tools.
@@ -153,8 +153,8 @@ document.addEventListener("keydown", (e) => {
   field.select();
 });
 
-// What few pages need is loaded by those.
-function load() {
+// loadPageScripts loads the optional scripts that this page needs.
+function loadPageScripts() {
   for (const [selector, script] of [
     ["[data-plot]", "./plot.js"],
     ["svg.graph", "./graph.js"],
@@ -163,7 +163,7 @@ function load() {
     if (document.querySelector(selector)) import(script);
 }
 
-load();
+loadPageScripts();
 pause.hidden = false;
 showPaused();
-schedule(every);
+schedule(refreshInterval);

@@ -1,7 +1,6 @@
-// Shows the live data of a component: text that ends with the delimiter, item by
-// item, for as long as the page is open. At most so many lines are kept; what is
-// older is forgotten.
-const most = 5000;
+// Streams the live debugging data of a component while the page is open. Each item ends
+// with the delimiter. Only the latest maxLines lines are kept.
+const maxLines = 5000;
 const delimiter = "|;|";
 
 const pane = document.querySelector("[data-stream]");
@@ -9,90 +8,90 @@ const form = document.querySelector("[data-stream-form]");
 const state = document.getElementById("stream-state");
 const fields = { q: form.elements.q, sample: form.elements.sample, follow: form.querySelector('[data-do="follow"]') };
 
-let lines = []; // all that are kept
-let fresh = []; // of them, those that are not shown yet
+let lines = []; // retained lines, unfiltered
+let pending = []; // received, but not rendered yet
 let missed = 0; // while paused
 let paused = false;
 let connection = null;
 
-const fits = (line) => line.toLowerCase().includes(fields.q.value.trim().toLowerCase());
+const matchesFilter = (line) => line.toLowerCase().includes(fields.q.value.trim().toLowerCase());
 
-function element(line) {
+function lineElement(line) {
   const e = document.createElement("pre");
   e.textContent = line;
   return e;
 }
 
-function say(text) {
+function setStatus(text) {
   if (state.textContent !== text) state.textContent = text;
 }
 
-function count() {
+function showCount() {
   const text = `${lines.length.toLocaleString("en")} ${lines.length === 1 ? "line" : "lines"}`;
-  say(paused ? `Paused at ${text}; ${missed.toLocaleString("en")} not kept` : text);
+  setStatus(paused ? `Paused at ${text}; ${missed.toLocaleString("en")} not kept` : text);
 }
 
-// take keeps an item. What comes while the reader has paused is only counted.
-function take(item) {
+// addItem queues an item for rendering. While paused, items are only counted.
+function addItem(item) {
   if (paused) {
     missed++;
     return;
   }
-  if (!fresh.length) requestAnimationFrame(show);
-  fresh.push(item);
+  if (!pending.length) requestAnimationFrame(renderPending);
+  pending.push(item);
 }
 
-// show adds what has come since the last frame.
-function show() {
-  lines.push(...fresh);
-  pane.append(...fresh.filter(fits).map(element));
-  fresh = [];
-  if (lines.length > most) lines.splice(0, lines.length - most);
-  while (pane.childElementCount > most) pane.firstElementChild.remove();
+// renderPending appends the items received since the last frame.
+function renderPending() {
+  lines.push(...pending);
+  pane.append(...pending.filter(matchesFilter).map(lineElement));
+  pending = [];
+  if (lines.length > maxLines) lines.splice(0, lines.length - maxLines);
+  while (pane.childElementCount > maxLines) pane.firstElementChild.remove();
   if (fields.follow.checked) pane.scrollTop = pane.scrollHeight;
-  count();
+  showCount();
 }
 
-// again shows the lines that fit the filter now.
-function again() {
-  pane.replaceChildren(...lines.filter(fits).map(element));
+// applyFilter renders the lines that match the current filter.
+function applyFilter() {
+  pane.replaceChildren(...lines.filter(matchesFilter).map(lineElement));
   if (fields.follow.checked) pane.scrollTop = pane.scrollHeight;
 }
 
-// connect reads the stream until it ends or another one is wanted, and tries
-// again where it broke.
+// connect reads the stream until the next call replaces it, and reconnects when the
+// stream ends or fails.
 async function connect() {
   connection?.abort();
-  const mine = (connection = new AbortController());
+  const request = (connection = new AbortController());
   const url = `${pane.dataset.stream}?sampleProb=${fields.sample.value / 100}`;
-  while (!mine.signal.aborted) {
+  while (!request.signal.aborted) {
     try {
-      const answer = await fetch(url, { signal: mine.signal, cache: "no-store" });
-      if (!answer.ok) throw new Error((await answer.text()).trim() || `status ${answer.status}`);
-      count();
-      await read(answer.body.pipeThrough(new TextDecoderStream()).getReader());
-      say("The stream has ended; trying again");
-    } catch (fault) {
-      if (mine.signal.aborted) return;
-      say(`${fault.message}; trying again`);
+      const response = await fetch(url, { signal: request.signal, cache: "no-store" });
+      if (!response.ok) throw new Error((await response.text()).trim() || `status ${response.status}`);
+      showCount();
+      await readItems(response.body.pipeThrough(new TextDecoderStream()).getReader());
+      setStatus("The stream has ended; reconnecting");
+    } catch (err) {
+      if (request.signal.aborted) return;
+      setStatus(`${err.message}; reconnecting`);
     }
-    await new Promise((wake) => setTimeout(wake, 2000));
+    await new Promise((resolve) => setTimeout(resolve, 2000));
   }
 }
 
-async function read(reader) {
+async function readItems(reader) {
   let rest = "";
   for (;;) {
     const { value, done } = await reader.read();
     if (done) return;
     const items = (rest + value).split(delimiter);
     rest = items.pop();
-    for (const item of items) take(item.replaceAll("\\u007c;", "|;"));
+    for (const item of items) addItem(item.replaceAll("\\u007c;", "|;"));
   }
 }
 
-// The URL says what is shown, so that it can be shared.
-function remember() {
+// updateURL stores the filter and the sample rate in the URL, so that it can be shared.
+function updateURL() {
   const query = new URLSearchParams();
   if (fields.q.value) query.set("q", fields.q.value);
   if (fields.sample.value !== "100") query.set("sample", fields.sample.value);
@@ -105,21 +104,21 @@ const actions = {
     missed = 0;
     button.setAttribute("aria-pressed", String(paused));
     button.textContent = paused ? "Resume" : "Pause";
-    count();
+    showCount();
   },
   clear() {
     lines = [];
     pane.replaceChildren();
-    count();
+    showCount();
   },
   async copy(button) {
-    const text = lines.filter(fits).join("\n");
+    const text = lines.filter(matchesFilter).join("\n");
     try {
       await navigator.clipboard.writeText(text);
       button.textContent = "Copied";
     } catch {
-      // Browsers lend the clipboard only to pages that came over TLS or from this
-      // host: select the text, so that a key press copies it.
+      // The clipboard API is available only over TLS or on localhost. Select the text
+      // instead, so that the user can copy it.
       getSelection().selectAllChildren(pane);
       button.textContent = "Selected";
     }
@@ -135,12 +134,12 @@ form.addEventListener("submit", (e) => e.preventDefault());
 let typing = 0;
 form.addEventListener("input", (e) => {
   form.querySelector("output").textContent = `${fields.sample.value} %`;
-  remember();
+  updateURL();
   clearTimeout(typing);
-  if (e.target === fields.q) typing = setTimeout(again, 150);
+  if (e.target === fields.q) typing = setTimeout(applyFilter, 150);
   if (e.target === fields.sample) typing = setTimeout(connect, 300);
 });
-// Who scrolls back reads; the end is not followed until they return to it.
+// Scrolling up suspends auto-scroll until the user returns to the end.
 pane.addEventListener("scroll", () => {
   const end = pane.scrollHeight - pane.scrollTop - pane.clientHeight < 4;
   if (fields.follow.checked && !end) return;
