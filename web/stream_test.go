@@ -172,7 +172,7 @@ func TestInvalidStreamRequestsAreRejected(t *testing.T) {
 		f("/debug/test.talker.a", http.StatusForbidden, "livedebugging { enabled = true }")
 		fx.p.ShowLive(true)
 		f("/debug/test.talker.x", http.StatusNotFound, `no component "test.talker.x"`)
-		f("/debug/test.mute.c", http.StatusNotFound, "components of its kind show none")
+		f("/debug/test.mute.c", http.StatusNotFound, "this component type does not support live debugging")
 		f("/debug/test.talker.a?sampleProb=1.1", http.StatusBadRequest, "from 0 to 1")
 		f("/debug/test.talker.a?sampleProb=-1", http.StatusBadRequest, "from 0 to 1")
 		f("/debug/test.talker.a?sampleProb=NaN", http.StatusBadRequest, "from 0 to 1")

@@ -272,7 +272,7 @@ type nodeView struct {
 	Words  string        // its state
 	Behind time.Duration // of its slowest endpoint
 	Cause  string        // of that lag, if it is a peer or rejected data
-	Late   bool          // the lag exceeds lagAlarm and is not caused by a peer
+	Late   bool          // the lag has reached lagCritical and is not caused by a peer
 	Clock  clockView
 	Hash   string // abbreviated configuration hash
 	Drifts bool   // its configuration differs from the majority's
