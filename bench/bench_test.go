@@ -33,13 +33,13 @@ func TestMedianOfRounds(t *testing.T) {
 // What happened before the first reading does not count.
 func TestMeasurementIsADifference(t *testing.T) {
 	at := time.Unix(1000, 0)
-	a := reading{at: at, agentCPU: 5, bedCPU: 1}
+	a := snapshot{at: at, agentCPU: 5, testbedCPU: 1}
 	a.status = testbed.Status{Answered: 1000, Receiver: testbed.Report{Samples: 1e6, WireBytes: 9e9}}
-	b := reading{at: at.Add(10 * time.Second), agentCPU: 8, bedCPU: 3}
+	b := snapshot{at: at.Add(10 * time.Second), agentCPU: 8, testbedCPU: 3}
 	b.status = testbed.Status{Answered: 3000, Receiver: testbed.Report{Samples: 3e6, WireBytes: 9e9 + 40e6, Duplicates: 1}}
-	a.machine, b.machine = machine{busy: 100, stolen: 7}, machine{busy: 109, stolen: 7.5}
+	a.machine, b.machine = machineCPU{busy: 100, stolen: 7}, machineCPU{busy: 109, stolen: 7.5}
 	a.ownCPU, b.ownCPU = 1, 2
-	m := between(a, b, 1000)
+	m := diffSnapshots(a, b, 1000)
 	want := measurement{Samples: 2e6, Share: 1, CPU: 1.5, Core: 0.3, Wire: 20, Again: 1, Bed: 0.2, Others: 0.3, Stolen: 0.05}
 	if m != want {
 		t.Errorf("%+v\nwant %+v", m, want)
@@ -47,33 +47,33 @@ func TestMeasurementIsADifference(t *testing.T) {
 }
 
 // Rounding may leave less than nothing for the others.
-func TestOthersTakeNoLessThanNothing(t *testing.T) {
-	a := reading{at: time.Unix(1000, 0)}
-	b := reading{at: time.Unix(1010, 0), agentCPU: 3, bedCPU: 1, machine: machine{busy: 3.99}}
-	if m := between(a, b, 1); m.Others != 0 {
+func TestOtherCPUIsNeverNegative(t *testing.T) {
+	a := snapshot{at: time.Unix(1000, 0)}
+	b := snapshot{at: time.Unix(1010, 0), agentCPU: 3, testbedCPU: 1, machine: machineCPU{busy: 3.99}}
+	if m := diffSnapshots(a, b, 1); m.Others != 0 {
 		t.Errorf("%g; want 0", m.Others)
 	}
 }
 
-func TestMachineIsReadFromItsFirstLine(t *testing.T) {
-	f := func(text string, want machine, fails bool) {
+func TestMachineCPUIsParsedFromFirstLine(t *testing.T) {
+	f := func(text string, want machineCPU, fails bool) {
 		t.Helper()
-		got, err := parseMachine(text)
+		got, err := parseMachineCPU(text)
 		if got != want || (err != nil) != fails {
 			t.Errorf("%q: %+v, %v; want %+v", text, got, err, want)
 		}
 	}
-	f("cpu  200 100 300 9999 500 10 40 70 0 0\ncpu0 1 2 3 4 5 6 7 8 0 0\n", machine{busy: 6.5, stolen: 0.7}, false)
-	f("cpu0 1 2 3 4 5 6 7 8 0 0\n", machine{}, true)
-	f("cpu 1 2 3\n", machine{}, true)
-	f("cpu 1 2 x 4 5 6 7 8 0 0\n", machine{}, true)
-	f("", machine{}, true)
+	f("cpu  200 100 300 9999 500 10 40 70 0 0\ncpu0 1 2 3 4 5 6 7 8 0 0\n", machineCPU{busy: 6.5, stolen: 0.7}, false)
+	f("cpu0 1 2 3 4 5 6 7 8 0 0\n", machineCPU{}, true)
+	f("cpu 1 2 3\n", machineCPU{}, true)
+	f("cpu 1 2 x 4 5 6 7 8 0 0\n", machineCPU{}, true)
+	f("", machineCPU{}, true)
 }
 
-func TestOnlyWhatHadTimeToArriveIsLost(t *testing.T) {
+func TestRecentScrapesDoNotCountAsLost(t *testing.T) {
 	at := time.Unix(1000, 0)
 	lost := []testbed.Scrape{{Time: at.Add(-2 * time.Second)}, {Time: at.Add(-time.Second)}, {Time: at}, {Time: at.Add(time.Second)}}
-	if n := lostBefore(lost, at); n != 2 {
+	if n := countLostBefore(lost, at); n != 2 {
 		t.Errorf("%d are lost; want 2", n)
 	}
 }
@@ -81,7 +81,7 @@ func TestOnlyWhatHadTimeToArriveIsLost(t *testing.T) {
 func TestSamplesAreCountedAgainstScrapes(t *testing.T) {
 	f := func(r testbed.Report, want int64) {
 		t.Helper()
-		if got := missing(r, 100); got != want {
+		if got := missingSamples(r, 100); got != want {
 			t.Errorf("%+v: %d; want %d", r, got, want)
 		}
 	}
@@ -91,14 +91,14 @@ func TestSamplesAreCountedAgainstScrapes(t *testing.T) {
 	f(testbed.Report{Scrapes: 3, Samples: 400}, -100)
 }
 
-func TestPeakIsOfWholeIntervals(t *testing.T) {
+func TestPeakUsesWholeIntervals(t *testing.T) {
 	f := func(before int, want float64, cpu ...float64) {
 		t.Helper()
-		u := usage{}
+		u := usageSamples{}
 		for _, c := range cpu {
 			u = append(u, map[string]float64{"CPU": c})
 		}
-		if got := u.peak(2, before); got != want {
+		if got := u.peakCPURatio(2, before); got != want {
 			t.Errorf("%v: %g; want %g", cpu, got, want)
 		}
 	}
@@ -115,7 +115,7 @@ func TestMeasuredTimeIsWholeIntervals(t *testing.T) {
 	f := func(measure, interval time.Duration, want int) {
 		t.Helper()
 		s := scenario{interval: interval, measure: 40 * time.Second}
-		if got := (plan{measure: measure}).seconds(s); got != want {
+		if got := (plan{measure: measure}).measuredSeconds(s); got != want {
 			t.Errorf("%s in intervals of %s: %d s; want %d", measure, interval, got, want)
 		}
 	}
@@ -126,34 +126,34 @@ func TestMeasuredTimeIsWholeIntervals(t *testing.T) {
 }
 
 // Whatever is measured, every target has been scraped before.
-func TestWarmUpIsAnInterval(t *testing.T) {
-	for _, s := range scenarios() {
-		if p := (plan{}); p.warm(s, collector{}) < s.interval || p.seconds(s) < int(s.interval.Seconds()) {
-			t.Errorf("%s: %s of warm-up and %d s for intervals of %s", s.name, p.warm(s, collector{}), p.seconds(s), s.interval)
+func TestWarmUpCoversAnInterval(t *testing.T) {
+	for _, s := range metricScenarios() {
+		if p := (plan{}); p.warmupTime(s, collector{}) < s.interval || p.measuredSeconds(s) < int(s.interval.Seconds()) {
+			t.Errorf("%s: %s of warm-up and %d s for intervals of %s", s.name, p.warmupTime(s, collector{}), p.measuredSeconds(s), s.interval)
 		}
 	}
-	if warm := (plan{warmup: time.Second}).warm(scenarios()[0], collector{late: time.Minute}); warm != time.Second+time.Minute {
+	if warm := (plan{warmup: time.Second}).warmupTime(metricScenarios()[0], collector{startDelay: time.Minute}); warm != time.Second+time.Minute {
 		t.Errorf("warm-up of %s; want what was asked for", warm)
 	}
 }
 
 // Five rounds of two collectors can be waited for.
-func TestFiveRoundsAreAffordable(t *testing.T) {
-	f := func(names string, most time.Duration) {
+func TestFiveRoundsFitTheTimeBudget(t *testing.T) {
+	f := func(names string, limit time.Duration) {
 		t.Helper()
-		list, err := choose(names)
+		list, err := selectScenarios(names)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, s := range list {
-			var takes time.Duration
-			for _, c := range collectors(plan{}) {
-				if (plan{}).wants(s, c) {
-					takes += 5 * (plan{}).estimate(s, c)
+			var duration time.Duration
+			for _, c := range listCollectors(plan{}) {
+				if (plan{}).shouldMeasure(s, c) {
+					duration += 5 * (plan{}).estimateDuration(s, c)
 				}
 			}
-			if takes > most {
-				t.Errorf("%s takes %s; want at most %s", s.name, takes, most)
+			if duration > limit {
+				t.Errorf("%s takes %s; want at most %s", s.name, duration, limit)
 			}
 		}
 	}
@@ -163,16 +163,16 @@ func TestFiveRoundsAreAffordable(t *testing.T) {
 	f("tiny,idle", 22*time.Minute)
 }
 
-func TestDivvyAndThePeerAreMeasuredUnlessSaidOtherwise(t *testing.T) {
+func TestDivvyAndPeerAreMeasuredByDefault(t *testing.T) {
 	f := func(only, name, want string) {
 		t.Helper()
-		list, err := choose(name)
+		list, err := selectScenarios(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got []string
-		for _, c := range collectors(plan{}) {
-			if (plan{only: only}).wants(list[0], c) {
+		for _, c := range listCollectors(plan{}) {
+			if (plan{only: only}).shouldMeasure(list[0], c) {
 				got = append(got, c.name)
 			}
 		}
@@ -191,7 +191,7 @@ func TestDivvyAndThePeerAreMeasuredUnlessSaidOtherwise(t *testing.T) {
 }
 
 func TestRulesDropThreeInTen(t *testing.T) {
-	share := float64(kept(1000)) / 1000
+	share := float64(countKeptSamples(1000)) / 1000
 	if share < 0.68 || share > 0.72 {
 		t.Errorf("%g are kept", share)
 	}
@@ -201,7 +201,7 @@ func TestRulesDropThreeInTen(t *testing.T) {
 }
 
 // Every target of the fleet is alike to the rules: kept looks at one.
-func TestRulesKeepAsManyOfEveryTarget(t *testing.T) {
+func TestRulesTreatAllTargetsEqually(t *testing.T) {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Targets: 20, Series: 999})
 	shape := func(n int) string {
 		var b strings.Builder
@@ -220,18 +220,18 @@ func TestRulesKeepAsManyOfEveryTarget(t *testing.T) {
 }
 
 // Alloy's configuration is divvy's, byte for byte.
-func TestAlloyReadsWhatDivvyReads(t *testing.T) {
+func TestAlloyAndDivvyConfigsAreIdentical(t *testing.T) {
 	texts := map[string]string{}
-	for _, c := range collectors(plan{}) {
-		for _, s := range scenarios() {
-			text, err := c.configure(s, 1)
+	for _, c := range listCollectors(plan{}) {
+		for _, s := range metricScenarios() {
+			text, err := c.renderConfig(s, 1)
 			if err != nil {
 				t.Fatal(err)
 			}
 			texts[c.name+" "+s.name] = text
 		}
 	}
-	for _, s := range scenarios() {
+	for _, s := range metricScenarios() {
 		if diff := cmp.Diff(texts["divvy "+s.name], texts["alloy "+s.name]); diff != "" {
 			t.Errorf("%s: %s", s.name, diff)
 		}
@@ -240,12 +240,12 @@ func TestAlloyReadsWhatDivvyReads(t *testing.T) {
 
 // Prometheus reads what is written for it and for vmagent, and finds the rules.
 func TestPrometheusReadsItsConfiguration(t *testing.T) {
-	for _, c := range collectors(plan{}) {
+	for _, c := range listCollectors(plan{}) {
 		if c.name != "prometheus" {
 			continue
 		}
-		for _, s := range scenarios() {
-			text, err := c.configure(s, 7)
+		for _, s := range metricScenarios() {
+			text, err := c.renderConfig(s, 7)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -266,7 +266,7 @@ func TestPrometheusReadsItsConfiguration(t *testing.T) {
 func TestScenariosAreChosenByName(t *testing.T) {
 	f := func(names, want string) {
 		t.Helper()
-		list, err := choose(names)
+		list, err := selectScenarios(names)
 		var got []string
 		for _, s := range list {
 			got = append(got, s.name)
@@ -284,10 +284,10 @@ func TestScenariosAreChosenByName(t *testing.T) {
 	f("rw3", `find scenario "rw3": use -list to see them`)
 }
 
-func TestRatioStandsBesideItsLimit(t *testing.T) {
+func TestRatioIsFormattedWithItsLimit(t *testing.T) {
 	f := func(ratio, limit float64, want string) {
 		t.Helper()
-		if got := against(ratio, limit); got != want {
+		if got := formatWithLimit(ratio, limit); got != want {
 			t.Errorf("%g, %g: %s; want %s", ratio, limit, got, want)
 		}
 	}
@@ -297,13 +297,13 @@ func TestRatioStandsBesideItsLimit(t *testing.T) {
 	f(0.26, 0.25, "**0.26** (≤ 0.25)")
 }
 
-// someRuns returns two rounds of every collector in every scenario that it can
+// makeSampleRuns returns two rounds of every collector in every scenario that it can
 // do. Divvy takes what the others take.
-func someRuns() (runs []run) {
+func makeSampleRuns() (runs []run) {
 	at := time.Date(2026, 11, 22, 23, 5, 0, 0, time.UTC)
-	for _, s := range known() {
-		for _, c := range collectors(plan{}) {
-			if !c.can(s) {
+	for _, s := range allScenarios() {
+		for _, c := range listCollectors(plan{}) {
+			if !c.supportsScenario(s) {
 				continue
 			}
 			r := run{Scenario: s.name, Collector: c.name, Build: "3f2a", Size: 75e6, At: at, Seconds: 15, Series: 200_000}
@@ -316,14 +316,14 @@ func someRuns() (runs []run) {
 	return runs
 }
 
-func ofLogs(r run) bool {
+func isLogOrOTLPRun(r run) bool {
 	return strings.HasPrefix(r.Scenario, "logs") || strings.HasPrefix(r.Scenario, "otlp")
 }
 
-func TestTableHasAsManyCellsAsHeads(t *testing.T) {
-	lines := strings.Split(strings.TrimSpace(markdown(slices.DeleteFunc(someRuns(), ofLogs))), "\n")[2:]
+func TestTableRowsMatchHeadings(t *testing.T) {
+	lines := strings.Split(strings.TrimSpace(formatTables(slices.DeleteFunc(makeSampleRuns(), isLogOrOTLPRun))), "\n")[2:]
 	for _, line := range lines {
-		if n := strings.Count(line, "|"); n != len(columns())+1 {
+		if n := strings.Count(line, "|"); n != len(metricColumns())+1 {
 			t.Errorf("%d cells in %s", n-1, line)
 		}
 	}
@@ -344,8 +344,8 @@ func TestTableHasAsManyCellsAsHeads(t *testing.T) {
 	f(6, "15 (10 to 20) | **1.00** (≤ 0.1) |")
 }
 
-func TestRunsAreReadAsTheyWereWritten(t *testing.T) {
-	want := someRuns()
+func TestRunsRoundTrip(t *testing.T) {
+	want := makeSampleRuns()
 	got, err := decodeRuns(bytes.NewReader(encodeRuns(want)))
 	if err != nil {
 		t.Fatal(err)
@@ -360,7 +360,7 @@ func TestRunsAreReadAsTheyWereWritten(t *testing.T) {
 
 // Rounds of another build do not stand beside those of this one.
 func TestEarlierRunsStayUnlessTheyAreReplaced(t *testing.T) {
-	p := plan{out: filepath.Join(t.TempDir(), "table.md"), keep: true}
+	p := plan{out: filepath.Join(t.TempDir(), "table.md"), keepRuns: true}
 	runs := []run{
 		{Scenario: "rw1", Collector: "divvy", Build: "old"},
 		{Scenario: "rw1", Collector: "divvy", Build: "new"},
@@ -369,20 +369,20 @@ func TestEarlierRunsStayUnlessTheyAreReplaced(t *testing.T) {
 	}
 	f := func(names string, want ...run) {
 		t.Helper()
-		p.scenarios, _ = choose(names)
-		got, err := p.earlier([]collector{{name: "divvy", build: "new"}})
+		p.scenarios, _ = selectScenarios(names)
+		got, err := p.loadEarlierRuns([]collector{{name: "divvy", buildID: "new"}})
 		if diff := cmp.Diff(want, got, cmp.AllowUnexported(run{})); diff != "" || err != nil {
 			t.Errorf("%s: %v\n%s", names, err, diff)
 		}
 	}
 	f("rw1") // nothing yet
-	if err := p.save(runs); err != nil {
+	if err := p.saveResults(runs); err != nil {
 		t.Fatal(err)
 	}
 	f("rw1", runs[1:]...)
 	f("gzip", runs[:3]...)
 	f("tiny", runs...)
-	p.keep = false
+	p.keepRuns = false
 	f("tiny")
 }
 
@@ -394,7 +394,7 @@ func TestStatusIsRead(t *testing.T) {
 }
 
 func TestOwnProcessIsRead(t *testing.T) {
-	seconds, err := cpu(os.Getpid())
+	seconds, err := readCPUSeconds(os.Getpid())
 	if err != nil {
 		t.Skip(err)
 	}

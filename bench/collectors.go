@@ -14,47 +14,47 @@ import (
 
 // Where a collector under test listens, and where it writes to.
 const (
-	addr      = "127.0.0.1:12399"
-	writePath = "/api/v1/write"
+	collectorAddr = "127.0.0.1:12399"
+	writePath     = "/api/v1/write"
 )
 
 // A collector is one of the programs that are compared.
 type collector struct {
-	name      string
-	binary    string
-	source    string // what to build; empty: the binary is somebody else's
-	dir       string // where to build it
-	cgo       bool   // built with it where there is a C compiler, as its releases are
-	config    string // a template of setting
-	quick     string // that of the quickstart
-	logs      string // that for logs; empty: it reads none, or its arguments say all
-	otlp      string // that for OTLP; empty: it takes none
-	otlpWrite string // that for OTLP to remote write; empty: it cannot convert
-	otlpURL   string // where it then receives data points
-	args      func(config, storage string, s scenario) []string
-	env       []string      // besides that of the runner
-	late      time.Duration // after which it scrapes at the latest; it is warmed up for so much longer
-	build     string        // what tells the binary from others, once it is there
+	name       string
+	binary     string
+	source     string // what to build; empty: the binary is somebody else's
+	dir        string // where to build it
+	cgo        bool   // built with it where there is a C compiler, as its releases are
+	config     string // a template of setting
+	quickstart string // that of the quickstart
+	logs       string // that for logs; empty: it reads none, or its arguments say all
+	otlp       string // that for OTLP; empty: it takes none
+	otlpWrite  string // that for OTLP to remote write; empty: it cannot convert
+	otlpURL    string // where it then receives data points
+	args       func(config, storage string, s scenario) []string
+	env        []string      // besides that of the runner
+	startDelay time.Duration // after which it scrapes at the latest; it is warmed up for so much longer
+	buildID    string        // what tells the binary from others, once it is there
 }
 
-// build returns the collectors that can be run. Divvy and the testbed are
+// buildCollectors returns the collectors that can be run. Divvy and the testbed are
 // built anew; the peers, which take minutes, once. A peer that cannot be built
 // is left out and named.
-func build(ctx context.Context, p plan) ([]collector, error) {
+func buildCollectors(ctx context.Context, p plan) ([]collector, error) {
 	if err := os.MkdirAll(p.cache, 0o755); err != nil {
 		return nil, err
 	}
-	if err := compile(ctx, collector{dir: p.root, binary: p.cache + "/testbed", source: "./internal/testbed/cmd/testbed"}); err != nil {
+	if err := compileBinary(ctx, collector{dir: p.root, binary: p.cache + "/testbed", source: "./internal/testbed/cmd/testbed"}); err != nil {
 		return nil, err
 	}
 	var list []collector
-	for _, c := range collectors(p) {
-		if !slices.ContainsFunc(p.scenarios, func(s scenario) bool { return p.wants(s, c) }) {
+	for _, c := range listCollectors(p) {
+		if !slices.ContainsFunc(p.scenarios, func(s scenario) bool { return p.shouldMeasure(s, c) }) {
 			continue
 		}
-		err := prepare(ctx, c)
+		err := ensureBinary(ctx, c)
 		if err == nil {
-			c.build, err = buildOf(c.binary)
+			c.buildID, err = computeBuildID(c.binary)
 		}
 		switch {
 		case err == nil:
@@ -71,24 +71,24 @@ func build(ctx context.Context, p plan) ([]collector, error) {
 	return list, nil
 }
 
-// prepare sees to it that the binary of c is there.
-func prepare(ctx context.Context, c collector) error {
+// ensureBinary sees to it that the binary of c is there.
+func ensureBinary(ctx context.Context, c collector) error {
 	switch {
 	case c.name == "divvy":
-		return compile(ctx, c)
-	case size(c.binary) > 0:
+		return compileBinary(ctx, c)
+	case fileSize(c.binary) > 0:
 		return nil
 	case c.source == "":
 		return fmt.Errorf("find the binary of %s: there is none at %q", c.name, c.binary)
 	default:
-		return compile(ctx, c)
+		return compileBinary(ctx, c)
 	}
 }
 
-// wants reports whether c is to be measured in s: by default divvy and the peer
+// shouldMeasure reports whether c is to be measured in s: by default divvy and the peer
 // that it is compared with.
-func (p plan) wants(s scenario, c collector) bool {
-	if !c.can(s) {
+func (p plan) shouldMeasure(s scenario, c collector) bool {
+	if !c.supportsScenario(s) {
 		return false
 	}
 	switch p.only {
@@ -101,9 +101,9 @@ func (p plan) wants(s scenario, c collector) bool {
 	}
 }
 
-// compile builds c like its release, with two exceptions. A recorded commit would make another
+// compileBinary builds c like its release, with two exceptions. A recorded commit would make another
 // build of a change in the documentation, and -trimpath would compile all dependencies again.
-func compile(ctx context.Context, c collector) error {
+func compileBinary(ctx context.Context, c collector) error {
 	binary, err := filepath.Abs(c.binary)
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func compile(ctx context.Context, c collector) error {
 	return nil
 }
 
-// collectors returns all that are known, each set to do the same work: remote
+// listCollectors returns all that are known, each set to do the same work: remote
 // write with snappy, timestamps honoured, staleness markers on, no metadata
 // (which divvy passes on only where honor_metadata asks for it), requests of
 // the same size. What else they do is their default, except where a documented
@@ -131,14 +131,14 @@ func compile(ctx context.Context, c collector) error {
 // vmagent as its documentation tunes it for the least CPU, with its staleness
 // markers left on. Prometheus and Alloy, which scrapes with Prometheus' code, pass
 // on what discovery finds every 5 s, twice.
-func collectors(p plan) []collector {
+func listCollectors(p plan) []collector {
 	peers := filepath.Join(p.root, "bench", "peers")
 	vmagent := collector{
 		name:   "vmagent",
 		binary: filepath.Join(p.cache, "vmagent"), dir: peers,
 		source: "github.com/VictoriaMetrics/VictoriaMetrics/app/vmagent", cgo: true,
-		config: promConfig, quick: promQuick, args: vmagentArgs,
-		otlpWrite: "scrape_configs: []\n", otlpURL: "http://" + addr + "/opentelemetry/v1/metrics",
+		config: promConfig, quickstart: promQuickstart, args: vmagentArgs,
+		otlpWrite: "scrape_configs: []\n", otlpURL: "http://" + collectorAddr + "/opentelemetry/v1/metrics",
 	}
 	tuned := vmagent
 	tuned.name, tuned.args = "vmagent-tuned", vmagentTunedArgs
@@ -146,20 +146,20 @@ func collectors(p plan) []collector {
 	list := []collector{{
 		name:   "divvy",
 		binary: filepath.Join(p.cache, "divvy"), source: "./cmd/divvy", dir: p.root,
-		config: alloyConfig, quick: alloyQuick, logs: lokiConfig, otlp: otlpConfig, args: divvyArgs,
+		config: alloyConfig, quickstart: alloyQuickstart, logs: lokiConfig, otlp: otlpConfig, args: divvyArgs,
 		otlpWrite: otlpWriteConfig, otlpURL: "http://" + otlpIn + "/v1/metrics",
 	}, vmagent, tuned, {
 		name:   "prometheus",
 		binary: filepath.Join(p.cache, "prometheus"), dir: peers,
 		source: "github.com/prometheus/prometheus/cmd/prometheus",
-		config: promConfig + promWrite, quick: promQuick + promWrite, args: prometheusArgs,
-		otlpWrite: promWrite, otlpURL: "http://" + addr + "/api/v1/otlp/v1/metrics",
-		late: 10 * time.Second,
+		config: promConfig + promWrite, quickstart: promQuickstart + promWrite, args: prometheusArgs,
+		otlpWrite: promWrite, otlpURL: "http://" + collectorAddr + "/api/v1/otlp/v1/metrics",
+		startDelay: 10 * time.Second,
 	}, {
 		name: "alloy", binary: p.alloy,
-		config: alloyConfig, quick: alloyQuick, logs: lokiConfig, otlp: otlpConfig, args: alloyArgs,
+		config: alloyConfig, quickstart: alloyQuickstart, logs: lokiConfig, otlp: otlpConfig, args: alloyArgs,
 		otlpWrite: otlpWriteConfig, otlpURL: "http://" + otlpIn + "/v1/metrics",
-		late: 10 * time.Second,
+		startDelay: 10 * time.Second,
 	}, {
 		name:   "vlagent",
 		binary: filepath.Join(p.cache, "vlagent"), dir: filepath.Join(peers, "logs"),
@@ -178,8 +178,8 @@ func collectors(p plan) []collector {
 	return list
 }
 
-// can reports whether c can do what s asks.
-func (c collector) can(s scenario) bool {
+// supportsScenario reports whether c can do what s asks.
+func (c collector) supportsScenario(s scenario) bool {
 	switch {
 	case s.convertsOTLP():
 		return c.otlpWrite != ""
@@ -192,7 +192,7 @@ func (c collector) can(s scenario) bool {
 }
 
 func divvyArgs(config, storage string, _ scenario) []string {
-	return []string{"run", "--server.http.listen-addr=" + addr, "--storage.path=" + storage, config}
+	return []string{"run", "--server.http.listen-addr=" + collectorAddr, "--storage.path=" + storage, config}
 }
 
 // alloyArgs are divvy's. Remote write 2.0 is an experiment there.
@@ -206,7 +206,7 @@ func alloyArgs(config, storage string, s scenario) []string {
 
 func vmagentArgs(config, storage string, s scenario) []string {
 	return append(s.victoriaCredentialArgs(),
-		"-httpListenAddr="+addr, "-promscrape.config="+config,
+		"-httpListenAddr="+collectorAddr, "-promscrape.config="+config,
 		"-remoteWrite.tmpDataPath="+storage, "-remoteWrite.forcePromProto", "-enableMetadata=false",
 		"-promscrape.dropOriginalLabels", "-promscrape.maxScrapeSize=64MB",
 		fmt.Sprintf("-promscrape.disableCompression=%t", !s.gzip),
@@ -223,6 +223,6 @@ func vmagentTunedArgs(config, storage string, s scenario) []string {
 func prometheusArgs(config, storage string, _ scenario) []string {
 	return []string{
 		"--agent", "--config.file=" + config, "--storage.agent.path=" + storage,
-		"--web.listen-address=" + addr, "--web.enable-lifecycle", "--web.enable-otlp-receiver",
+		"--web.listen-address=" + collectorAddr, "--web.enable-lifecycle", "--web.enable-otlp-receiver",
 	}
 }

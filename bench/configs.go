@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A setting fills in the templates of the configurations.
-type setting struct {
+// A templateData fills in the templates of the configurations.
+type templateData struct {
 	SD, Write, Addr, Message    string
 	Gzip, Rules                 bool
 	Interval, Timeout           string
@@ -19,38 +19,38 @@ type setting struct {
 	Receiver, Credentials       string
 }
 
-// configure returns the configuration of c for s. Variants differ in a rule
+// renderConfig returns the configuration of c for s. Variants differ in a rule
 // that finds nothing.
-func (c collector) configure(s scenario, variant int) (string, error) {
-	set := setting{
-		SD: "http://" + bed + "/sd", Write: s.receiverURL() + writePath, Addr: addr, Message: "prometheus.WriteRequest",
+func (c collector) renderConfig(s scenario, variant int) (string, error) {
+	data := templateData{
+		SD: "http://" + testbedAddr + "/sd", Write: s.receiverURL() + writePath, Addr: collectorAddr, Message: "prometheus.WriteRequest",
 		Gzip: s.gzip, Rules: s.rules, HTTPS: s.https, Protobuf: s.protobuf, Receiver: s.receiverURL(), Credentials: s.credentials,
 		Interval: s.interval.String(), Timeout: min(s.interval, 10*time.Second).String(),
 	}
 	if s.v2 {
-		set.Message = "io.prometheus.write.v2.Request"
+		data.Message = "io.prometheus.write.v2.Request"
 	}
 	if s.rules {
 		rules := relabelRules(variant)
-		set.AlloyRules, set.PrometheusRules = alloyRules(rules), prometheusRules(rules)
+		data.AlloyRules, data.PrometheusRules = alloyRules(rules), prometheusRules(rules)
 	}
 	text := c.config
 	switch {
 	case s.idle:
-		text = c.quick
+		text = c.quickstart
 	case s.convertsOTLP():
 		text = c.otlpWrite
 	case s.logs != nil && s.logs.otlp != nil:
-		text, set.Batch = c.otlp, s.logs.otlp.batch
+		text, data.Batch = c.otlp, s.logs.otlp.batch
 	case s.logs != nil:
-		text, set.Dir, set.Stages = c.logs, s.dir, s.logs.stages
+		text, data.Dir, data.Stages = c.logs, s.dir, s.logs.stages
 	}
 	t, err := template.New(c.name).Parse(text + credentialTemplates)
 	if err != nil {
 		return "", fmt.Errorf("read the configuration of %s: %w", c.name, err)
 	}
 	var b strings.Builder
-	err = t.Execute(&b, set)
+	err = t.Execute(&b, data)
 	return b.String(), err
 }
 
@@ -99,7 +99,7 @@ const alloyWrite = `prometheus.remote_write "sink" {
 }
 `
 
-const alloyQuick = `prometheus.exporter.self "me" { }
+const alloyQuickstart = `prometheus.exporter.self "me" { }
 
 prometheus.scrape "me" {
   targets    = prometheus.exporter.self.me.targets
@@ -135,7 +135,7 @@ scrape_configs:
 {{- end}}
 `
 
-const promQuick = `global:
+const promQuickstart = `global:
   scrape_interval: 60s
 scrape_configs:
   - job_name: me

@@ -7,23 +7,23 @@ import (
 	"github.com/divvy-collector/divvy/internal/testcert"
 )
 
-// secureBed is where the testbed listens with TLS.
-const secureBed = "127.0.0.1:12395"
+// testbedTLSAddr is where the testbed listens with TLS.
+const testbedTLSAddr = "127.0.0.1:12395"
 
 // describeHTTPS returns the server for HTTPS that s needs, if any.
 func (s scenario) describeHTTPS() testbed.HTTPS {
 	if !s.https {
 		return testbed.HTTPS{}
 	}
-	return testbed.HTTPS{Addr: secureBed, Dir: s.credentials}
+	return testbed.HTTPS{Addr: testbedTLSAddr, Dir: s.credentials}
 }
 
 // receiverURL returns the URL of the receiver without a path.
 func (s scenario) receiverURL() string {
 	if s.https {
-		return "https://" + secureBed
+		return "https://" + testbedTLSAddr
 	}
-	return "http://" + bed
+	return "http://" + testbedAddr
 }
 
 // victoriaCredentialArgs returns the flags that vmagent and vlagent need for the receiver.

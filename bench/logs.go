@@ -13,20 +13,20 @@ import (
 	"github.com/divvy-collector/divvy/bench/logfarm"
 )
 
-// A flow is the lines of a scenario and what divvy does with them. Its peer always sends
+// A workload is the lines of a scenario and what divvy does with them. Its peer always sends
 // them as they are.
-type flow struct {
-	kind   string // of the lines, as logfarm knows it
-	files  int
-	rate   int    // lines a second
-	burst  int    // lines that each file gets at once when it is measured
-	stages string // of loki.process; empty: there is none
-	drops  bool   // the stages drop the probes
-	otlp   *otlp  // items of OpenTelemetry instead of lines; see there
+type workload struct {
+	kind        string // of the lines, as logfarm knows it
+	files       int
+	rate        int           // lines a second
+	burst       int           // lines that each file gets at once when it is measured
+	stages      string        // of loki.process; empty: there is none
+	dropsProbes bool          // the stages drop the probes
+	otlp        *otlpWorkload // items of OpenTelemetry instead of lines; see there
 }
 
 // String describes f in a few words.
-func (f *flow) String() string {
+func (f *workload) String() string {
 	text := fmt.Sprintf("%6d files, ", f.files)
 	switch {
 	case f.otlp != nil:
@@ -40,13 +40,13 @@ func (f *flow) String() string {
 }
 
 // isIdle reports whether nobody writes.
-func (f *flow) isIdle() bool { return f.rate == 0 && f.burst == 0 && f.otlp == nil }
+func (f *workload) isIdle() bool { return f.rate == 0 && f.burst == 0 && f.otlp == nil }
 
 // logScenarios lists what can be measured with logs.
 func logScenarios() []scenario {
-	of := func(name, about string, l limits, f flow) scenario {
+	newScenario := func(name, description string, l limits, f workload) scenario {
 		s := scenario{
-			name: name, about: about, limits: l, logs: &f, peer: "vlagent",
+			name: name, description: description, limits: l, logs: &f, peer: "vlagent",
 			interval: time.Second, warmup: 12 * time.Second, measure: 15 * time.Second,
 		}
 		if f.isIdle() { // each file is looked at every 30 s
@@ -55,18 +55,18 @@ func logScenarios() []scenario {
 		return s
 	}
 	half, whole := limits{cpu: 0.5, memory: 1}, limits{cpu: 1}
-	plain := of("logs", "lines of a web server, 200 bytes each", limits{cpu: 0.35, memory: 0.5}, flow{kind: "access", files: 10, rate: 50_000})
+	plain := newScenario("logs", "lines of a web server, 200 bytes each", limits{cpu: 0.35, memory: 0.5}, workload{kind: "access", files: 10, rate: 50_000})
 	secure := plain
-	secure.name, secure.about, secure.https = "logs-https", "the same with HTTPS and a bearer token", true
+	secure.name, secure.description, secure.https = "logs-https", "the same with HTTPS and a bearer token", true
 	return []scenario{
 		plain, secure,
-		of("logs-json", "JSON objects, passed on as they are", half, flow{kind: "json", files: 10, rate: 50_000}),
-		of("logs-stages", "the same as containers write them, through cri, json and labels", limits{cpu: 0.6, memory: 0.5},
-			flow{kind: "cri", files: 10, rate: 50_000, stages: threeStages}),
-		of("logs-drop", "lines of a web server, a drop with three words", whole,
-			flow{kind: "access", files: 10, rate: 50_000, stages: dropStage, drops: true}),
-		of("logs-burst", "lines of a web server, all at once", half, flow{kind: "access", files: 500, burst: 4000}),
-		of("logs-idle", "nobody writes", whole, flow{kind: "access", files: 10_000}),
+		newScenario("logs-json", "JSON objects, passed on as they are", half, workload{kind: "json", files: 10, rate: 50_000}),
+		newScenario("logs-stages", "the same as containers write them, through cri, json and labels", limits{cpu: 0.6, memory: 0.5},
+			workload{kind: "cri", files: 10, rate: 50_000, stages: threeStages}),
+		newScenario("logs-drop", "lines of a web server, a drop with three words", whole,
+			workload{kind: "access", files: 10, rate: 50_000, stages: dropStage, dropsProbes: true}),
+		newScenario("logs-burst", "lines of a web server, all at once", half, workload{kind: "access", files: 500, burst: 4000}),
+		newScenario("logs-idle", "nobody writes", whole, workload{kind: "access", files: 10_000}),
 	}
 }
 
@@ -111,7 +111,7 @@ loki.write "sink" {
 // vlagentArgs make vlagent send its own format, which costs it the least.
 func vlagentArgs(_, storage string, s scenario) []string {
 	return append(s.victoriaCredentialArgs(),
-		"-httpListenAddr="+addr, "-tmpDataPath="+storage,
+		"-httpListenAddr="+collectorAddr, "-tmpDataPath="+storage,
 		"-fileCollector.glob="+s.dir+"/*.log",
 		"-remoteWrite.url="+s.receiverURL()+"/insert/native",
 	)
@@ -124,29 +124,29 @@ func startFarm(s scenario, agent collector) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := logfarm.Config{Addr: bed, Dir: s.dir, Kind: s.logs.kind, Files: s.logs.files, Rate: s.logs.rate, HTTPS: s.describeHTTPS()}
+	c := logfarm.Config{Addr: testbedAddr, Dir: s.dir, Kind: s.logs.kind, Files: s.logs.files, Rate: s.logs.rate, HTTPS: s.describeHTTPS()}
 	args := append([]string{"logfarm"}, c.Args()...)
 	if s.logs.otlp != nil {
-		args = append([]string{"otlpfarm"}, s.logs.otlp.farm(agent).Args()...)
+		args = append([]string{"otlpfarm"}, s.logs.otlp.farmConfig(agent).Args()...)
 	}
-	cmd := pinned(1, self, args...)
+	cmd := newPinnedCommand(1, self, args...)
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 	for range 500 {
-		if _, err := tally(); err == nil {
+		if _, err := fetchFarmReport(); err == nil {
 			return cmd, nil
 		}
 		sleep(context.Background(), 20*time.Millisecond)
 	}
-	stop(cmd)
-	return nil, fmt.Errorf("start the farm of logs: %s does not answer", bed)
+	stopProcess(cmd)
+	return nil, fmt.Errorf("start the farm of logs: %s does not answer", testbedAddr)
 }
 
-// tally returns what the farm has counted.
-func tally() (r logfarm.Report, err error) {
-	resp, err := http.Get("http://" + bed + "/report")
+// fetchFarmReport returns what the farm has counted.
+func fetchFarmReport() (r logfarm.Report, err error) {
+	resp, err := http.Get("http://" + testbedAddr + "/report")
 	if err != nil {
 		return r, err
 	}
@@ -157,22 +157,22 @@ func tally() (r logfarm.Report, err error) {
 	return r, nil
 }
 
-// tell asks the farm to do something.
-func tell(what string) error {
-	resp, err := http.Post("http://"+bed+what, "", nil)
+// postToFarm asks the farm to do something.
+func postToFarm(path string) error {
+	resp, err := http.Post("http://"+testbedAddr+path, "", nil)
 	if err != nil {
 		return err
 	}
 	resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("post %s: status %s", what, resp.Status)
+		return fmt.Errorf("post %s: status %s", path, resp.Status)
 	}
 	return nil
 }
 
-// loadLogs runs c in s and measures it.
-func (p plan) loadLogs(ctx context.Context, s scenario, c collector) (m measurement, err error) {
-	if err := free(); err != nil {
+// measureLogs runs c in s and measures it.
+func (p plan) measureLogs(ctx context.Context, s scenario, c collector) (m measurement, err error) {
+	if err := checkPortsFree(); err != nil {
 		return m, err
 	}
 	if s.dir, err = filepath.Abs(filepath.Join(p.cache, "run", "logs")); err != nil {
@@ -189,73 +189,73 @@ func (p plan) loadLogs(ctx context.Context, s scenario, c collector) (m measurem
 	if err != nil {
 		return m, err
 	}
-	defer stop(farm)
-	agent, err := p.start(s, c)
+	defer stopProcess(farm)
+	agent, err := p.startCollector(s, c)
 	if err != nil {
 		return m, err
 	}
-	defer stop(agent)
-	if err := sleep(ctx, p.warm(s, c)); err != nil {
+	defer stopProcess(agent)
+	if err := sleep(ctx, p.warmupTime(s, c)); err != nil {
 		return m, err
 	}
-	before, err := readLogs(agent, farm)
+	before, err := takeLogSnapshot(agent, farm)
 	if err != nil {
 		return m, err
 	}
-	usage, err := p.watch(ctx, agent, p.seconds(s), func(second int) error {
+	usage, err := p.sampleUsage(ctx, agent, p.measuredSeconds(s), func(second int) error {
 		if second > 0 || s.logs.burst == 0 {
 			return nil
 		}
-		return tell(fmt.Sprintf("/write?lines=%d", s.logs.burst))
+		return postToFarm(fmt.Sprintf("/write?lines=%d", s.logs.burst))
 	})
 	if err != nil {
 		return m, err
 	}
-	after, err := readLogs(agent, farm)
+	after, err := takeLogSnapshot(agent, farm)
 	if err != nil {
 		return m, err
 	}
-	end, err := settled(ctx, agent, c.drops(s))
+	end, err := drainAndStop(ctx, agent, c.dropsProbes(s))
 	if err != nil {
 		return m, err
 	}
-	m = betweenLogs(before, after, c.drops(s))
+	m = diffLogSnapshots(before, after, c.dropsProbes(s))
 	if m.Samples == 0 && !s.logs.isIdle() {
-		return m, fmt.Errorf("no line arrived: see the log in %s", p.dir(c))
+		return m, fmt.Errorf("no line arrived: see the log in %s", p.runDir(c))
 	}
-	m.Lost, m.Again = int(missingLines(end, c.drops(s))), end.Doubled
+	m.Lost, m.Again = int(missingLines(end, c.dropsProbes(s))), end.Doubled
 	m.MeanRSS, m.MaxRSS, m.Anonymous = usage.mean("VmRSS"), usage.max("VmRSS"), usage.mean("RssAnon")
 	return m, nil
 }
 
-// drops reports whether c drops the probes in s.
-func (c collector) drops(s scenario) bool { return s.logs.drops && c.logs != "" }
+// dropsProbes reports whether c drops the probes in s.
+func (c collector) dropsProbes(s scenario) bool { return s.logs.dropsProbes && c.logs != "" }
 
-// readLogs reads all counters.
-func readLogs(agent, farm *exec.Cmd) (r reading, err error) {
-	if r.lines, err = tally(); err != nil {
+// takeLogSnapshot reads all counters.
+func takeLogSnapshot(agent, farm *exec.Cmd) (r snapshot, err error) {
+	if r.lines, err = fetchFarmReport(); err != nil {
 		return r, err
 	}
 	err = r.readClocks(agent, farm)
 	return r, err
 }
 
-// settled ends the flow, waits until all lines have arrived, but not for ever, and ends
+// drainAndStop ends the flow, waits until all lines have arrived, but not for ever, and ends
 // the collector: what it still has arrives.
-func settled(ctx context.Context, agent *exec.Cmd, drops bool) (r logfarm.Report, err error) {
-	if err := tell("/pause"); err != nil {
+func drainAndStop(ctx context.Context, agent *exec.Cmd, drops bool) (r logfarm.Report, err error) {
+	if err := postToFarm("/pause"); err != nil {
 		return r, err
 	}
-	for end := time.Now().Add(settle); time.Now().Before(end); {
-		if r, err = tally(); err != nil || missingLines(r, drops) == 0 {
+	for end := time.Now().Add(deliveryTimeout); time.Now().Before(end); {
+		if r, err = fetchFarmReport(); err != nil || missingLines(r, drops) == 0 {
 			break
 		}
 		if err := sleep(ctx, 200*time.Millisecond); err != nil {
 			return r, err
 		}
 	}
-	stop(agent)
-	return tally()
+	stopProcess(agent)
+	return fetchFarmReport()
 }
 
 // missingLines returns how many lines have not arrived that should have; what should have
@@ -267,14 +267,14 @@ func missingLines(r logfarm.Report, drops bool) int64 {
 	return r.Written - r.Arrived
 }
 
-// betweenLogs returns what the counters say of the time between two readings. Lines that
+// diffLogSnapshots returns what the counters say of the time between two readings. Lines that
 // were dropped on purpose count as those that arrived.
-func betweenLogs(a, b reading, drops bool) measurement {
+func diffLogSnapshots(a, b snapshot, drops bool) measurement {
 	lines := float64(b.lines.Arrived - a.lines.Arrived)
 	if drops {
 		lines += float64(b.lines.Probes - a.lines.Probes)
 	}
-	m := spent(a, b)
+	m := computeCPUShares(a, b)
 	if m.Samples = lines; lines > 0 {
 		m.Share = lines / float64(b.lines.Written-a.lines.Written)
 		m.CPU = (b.agentCPU - a.agentCPU) / lines * 1e6

@@ -11,12 +11,12 @@ import (
 // Lines that were dropped on purpose were work, too. Those that should have been and were
 // not are wrong.
 func TestDroppedLinesCountAsRead(t *testing.T) {
-	a := reading{at: time.Unix(1000, 0), agentCPU: 1}
-	b := reading{at: time.Unix(1010, 0), agentCPU: 2}
+	a := snapshot{at: time.Unix(1000, 0), agentCPU: 1}
+	b := snapshot{at: time.Unix(1010, 0), agentCPU: 2}
 	b.lines = logfarm.Report{Written: 1000, Probes: 50, Arrived: 950, Bytes: 19_000}
 	f := func(drops bool, lines, cpu float64, missing int64) {
 		t.Helper()
-		m := betweenLogs(a, b, drops)
+		m := diffLogSnapshots(a, b, drops)
 		if m.Samples != lines || m.CPU != cpu || missingLines(b.lines, drops) != missing {
 			t.Errorf("%g lines, %g s, %d missing; want %g, %g, %d", m.Samples, m.CPU, missingLines(b.lines, drops), lines, cpu, missing)
 		}
@@ -29,8 +29,8 @@ func TestDroppedLinesCountAsRead(t *testing.T) {
 }
 
 func TestTableOfLogs(t *testing.T) {
-	runs := someRuns()
-	text := markdown(runs)
+	runs := makeSampleRuns()
+	text := formatTables(runs)
 	_, text, _ = strings.Cut(text, "| "+strings.Join(logColumns("line"), " | ")+" |\n")
 	text, _, _ = strings.Cut(text, "\n\n")
 	lines := strings.Split(text, "\n")[1:]

@@ -7,25 +7,25 @@ import (
 	"strings"
 )
 
-// A machine is what all processors together have done so far, in seconds.
-type machine struct {
+// A machineCPU is what all processors together have done so far, in seconds.
+type machineCPU struct {
 	busy   float64 // user, system and interrupts, of all processes
 	stolen float64 // by the host of a virtual machine
 }
 
-// readMachine reads it from /proc/stat.
-func readMachine() (machine, error) {
+// readMachineCPU reads it from /proc/stat.
+func readMachineCPU() (machineCPU, error) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {
-		return machine{}, fmt.Errorf("read the load of the machine: %w", err)
+		return machineCPU{}, fmt.Errorf("read the load of the machine: %w", err)
 	}
-	return parseMachine(string(text))
+	return parseMachineCPU(string(text))
 }
 
-// parseMachine reads the first line of /proc/stat, in hundredths of a second:
+// parseMachineCPU reads the first line of /proc/stat, in hundredths of a second:
 //
 //	cpu user nice system idle iowait irq softirq steal guest guest_nice
-func parseMachine(text string) (m machine, err error) {
+func parseMachineCPU(text string) (m machineCPU, err error) {
 	line, _, _ := strings.Cut(text, "\n")
 	fields := strings.Fields(line)
 	if len(fields) < 9 || fields[0] != "cpu" {
@@ -40,5 +40,5 @@ func parseMachine(text string) (m machine, err error) {
 		seconds[i] = float64(n) / 100
 	}
 	user, nice, system, irq, softirq, steal := seconds[0], seconds[1], seconds[2], seconds[5], seconds[6], seconds[7]
-	return machine{busy: user + nice + system + irq + softirq, stolen: steal}, nil
+	return machineCPU{busy: user + nice + system + irq + softirq, stolen: steal}, nil
 }

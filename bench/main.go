@@ -38,15 +38,15 @@ import (
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "logfarm" {
-		fail(farm(os.Args[2:]))
+		exitOnError(runLogFarm(os.Args[2:]))
 		return
 	}
 	if len(os.Args) > 1 && os.Args[1] == "otlpfarm" {
-		fail(farmOTLP(os.Args[2:]))
+		exitOnError(runOTLPFarm(os.Args[2:]))
 		return
 	}
-	p := plan{rounds: fromEnv("BENCH_ROUNDS", 1), alloy: os.Getenv("BENCH_ALLOY")}
-	seconds := fromEnv("BENCH_SECONDS", 0)
+	p := plan{rounds: intFromEnv("BENCH_ROUNDS", 1), alloy: os.Getenv("BENCH_ALLOY")}
+	seconds := intFromEnv("BENCH_SECONDS", 0)
 	names := flag.String("scenario", "rw1", "measure these `names`, comma-separated, or all")
 	list := flag.Bool("list", false, "list the scenarios and measure nothing")
 	targets := flag.Int("targets", 0, "`number` of targets; 0: as the scenario says")
@@ -56,13 +56,13 @@ func main() {
 	flag.StringVar(&p.before, "before", "", "measure this `binary`, an earlier build of divvy, as divvy-before")
 	flag.StringVar(&p.alloy, "alloy", p.alloy, "measure this `binary` as Grafana Alloy; the default is $BENCH_ALLOY")
 	flag.StringVar(&p.out, "o", "", "write the table to `file` as well, after each scenario, and the runs to one beside it that ends in .jsonl")
-	flag.BoolVar(&p.keep, "append", false, "keep the earlier runs of -o: those of other scenarios, and those of the same builds as further rounds")
+	flag.BoolVar(&p.keepRuns, "append", false, "keep the earlier runs of -o: those of other scenarios, and those of the same builds as further rounds")
 	flag.IntVar(&p.rounds, "rounds", p.rounds, "`number` of rounds; the default is $BENCH_ROUNDS")
 	flag.IntVar(&seconds, "seconds", seconds, "`time` to measure, rounded up to whole intervals; 0: as the scenario says; the default is $BENCH_SECONDS")
 	flag.DurationVar(&p.warmup, "warmup", 0, "`time` before that; 0: as the scenario says")
 	flag.Parse()
 	if *list {
-		for _, s := range known() {
+		for _, s := range allScenarios() {
 			fmt.Println(s)
 		}
 		return
@@ -72,23 +72,23 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var err error
-	if p.scenarios, err = choose(*names); err == nil {
-		resize(p.scenarios, *targets, *series)
+	if p.scenarios, err = selectScenarios(*names); err == nil {
+		resizeScenarios(p.scenarios, *targets, *series)
 		err = p.run(ctx)
 	}
-	fail(err)
+	exitOnError(err)
 }
 
-// fail ends the program with an error, if there is one.
-func fail(err error) {
+// exitOnError ends the program with an error, if there is one.
+func exitOnError(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
-// farm is the program that writes and takes logs.
-func farm(args []string) error {
+// runLogFarm is the program that writes and takes logs.
+func runLogFarm(args []string) error {
 	var c logfarm.Config
 	flags := flag.NewFlagSet("logfarm", flag.ExitOnError)
 	c.Flags(flags)
@@ -96,16 +96,16 @@ func farm(args []string) error {
 	return logfarm.Run(c)
 }
 
-// fromEnv returns the number in the variable name, or otherwise.
-func fromEnv(name string, otherwise int) int {
+// intFromEnv returns the number in the variable name, or otherwise.
+func intFromEnv(name string, fallback int) int {
 	if n, err := strconv.Atoi(os.Getenv(name)); err == nil && n > 0 {
 		return n
 	}
-	return otherwise
+	return fallback
 }
 
-// resize changes the fleets; 0 leaves a number as it is.
-func resize(list []scenario, targets, series int) {
+// resizeScenarios changes the fleets; 0 leaves a number as it is.
+func resizeScenarios(list []scenario, targets, series int) {
 	for i := range list {
 		if targets > 0 {
 			list[i].targets = targets

@@ -40,121 +40,121 @@ func (m measurement) String() string {
 		m.CPU, 100*m.Core, m.Peak, m.MeanRSS, m.MaxRSS, m.Anonymous, m.Wire, 100*m.Share, m.Lost, m.Again, m.Off, m.LagP99, 100*m.Bed, 100*m.Others, 100*m.Stolen)
 }
 
-// load runs c in s and measures it.
-func (p plan) load(ctx context.Context, s scenario, c collector) (m measurement, err error) {
+// measureCollector runs c in s and measures it.
+func (p plan) measureCollector(ctx context.Context, s scenario, c collector) (m measurement, err error) {
 	if s.credentials, err = filepath.Abs(p.cache); err != nil {
 		return m, err
 	}
 	if s.logs != nil {
-		return p.loadLogs(ctx, s, c)
+		return p.measureLogs(ctx, s, c)
 	}
-	world, err := p.startBed(s)
+	generator, err := p.startTestbed(s)
 	if err != nil {
 		return m, err
 	}
-	defer stop(world)
-	agent, err := p.start(s, c)
+	defer stopProcess(generator)
+	agent, err := p.startCollector(s, c)
 	if err != nil {
 		return m, err
 	}
-	defer stop(agent)
-	if err := sleep(ctx, p.warm(s, c)); err != nil {
+	defer stopProcess(agent)
+	if err := sleep(ctx, p.warmupTime(s, c)); err != nil {
 		return m, err
 	}
-	before, err := p.read(agent, world)
+	before, err := p.takeSnapshot(agent, generator)
 	if err != nil {
 		return m, err
 	}
-	usage, err := p.watch(ctx, agent, p.seconds(s), p.events(s, c))
+	usage, err := p.sampleUsage(ctx, agent, p.measuredSeconds(s), p.newReloadHook(s, c))
 	if err != nil {
 		return m, err
 	}
-	after, err := p.read(agent, world)
+	after, err := p.takeSnapshot(agent, generator)
 	if err != nil {
 		return m, err
 	}
-	stop(agent) // what it still has arrives
-	end, err := report()
+	stopProcess(agent) // what it still has arrives
+	end, err := fetchTestbedStatus()
 	if err != nil {
 		return m, err
 	}
-	m = between(before, after, s.kept())
+	m = diffSnapshots(before, after, s.samplesPerScrape())
 	if m.Samples == 0 && !s.idle {
-		return m, fmt.Errorf("no sample arrived: see the log in %s", p.dir(c))
+		return m, fmt.Errorf("no sample arrived: see the log in %s", p.runDir(c))
 	}
-	m.Lost = lostBefore(end.Verdict.Lost, after.at.Add(-settle))
-	m.Off = missing(end.Receiver, s.kept())
+	m.Lost = countLostBefore(end.Verdict.Lost, after.at.Add(-deliveryTimeout))
+	m.Off = missingSamples(end.Receiver, s.samplesPerScrape())
 	if s.idle {
 		m = measurement{Others: m.Others, Stolen: m.Stolen}
 	}
-	m.Peak = usage.peak(int(s.interval.Seconds()), s.firstEvent(p.seconds(s)))
+	m.Peak = usage.peakCPURatio(int(s.interval.Seconds()), s.firstReloadSecond(p.measuredSeconds(s)))
 	m.MeanRSS, m.MaxRSS, m.Anonymous = usage.mean("VmRSS"), usage.max("VmRSS"), usage.mean("RssAnon")
 	return m, nil
 }
 
-// events returns what is done in a second of the measurement besides looking:
+// newReloadHook returns what is done in a second of the measurement besides looking:
 // c is told to reload where s asks for it, once in three intervals.
-func (p plan) events(s scenario, c collector) func(second int) error {
+func (p plan) newReloadHook(s scenario, c collector) func(second int) error {
 	every := 3 * int(s.interval.Seconds())
 	return func(second int) error {
-		if !s.reload || second%every != s.firstEvent(0) {
+		if !s.reload || second%every != s.firstReloadSecond(0) {
 			return nil
 		}
-		return p.reload(s, c, second)
+		return p.reloadCollector(s, c, second)
 	}
 }
 
-// firstEvent returns the second before which nothing is done to a collector
+// firstReloadSecond returns the second before which nothing is done to a collector
 // but looking, or otherwise if nothing ever is.
-func (s scenario) firstEvent(otherwise int) int {
+func (s scenario) firstReloadSecond(fallback int) int {
 	if !s.reload {
-		return otherwise
+		return fallback
 	}
 	return 3 * int(s.interval.Seconds()) / 2
 }
 
-// A reading is the state of the counters at one moment.
-type reading struct {
-	at       time.Time
-	agentCPU float64 // s
-	bedCPU   float64 // s
-	ownCPU   float64 // s, of this process
-	machine  machine
-	status   testbed.Status
-	lines    logfarm.Report
+// A snapshot is the state of the counters at one moment.
+type snapshot struct {
+	at         time.Time
+	agentCPU   float64 // s
+	testbedCPU float64 // s
+	ownCPU     float64 // s, of this process
+	machine    machineCPU
+	status     testbed.Status
+	lines      logfarm.Report
 }
 
-// read reads all counters.
-func (p plan) read(agent, world *exec.Cmd) (r reading, err error) {
-	if r.status, err = report(); err != nil {
+// takeSnapshot reads all counters.
+func (p plan) takeSnapshot(agent, generator *exec.Cmd) (r snapshot, err error) {
+	if r.status, err = fetchTestbedStatus(); err != nil {
 		return r, err
 	}
-	err = r.readClocks(agent, world)
+	err = r.readClocks(agent, generator)
 	return r, err
 }
 
 // readClocks reads what all have used so far.
-func (r *reading) readClocks(agent, world *exec.Cmd) (err error) {
+func (r *snapshot) readClocks(agent, generator *exec.Cmd) (err error) {
 	r.at = time.Now()
-	if r.agentCPU, err = cpu(agent.Process.Pid); err != nil {
+	if r.agentCPU, err = readCPUSeconds(agent.Process.Pid); err != nil {
 		return err
 	}
-	if r.bedCPU, err = cpu(world.Process.Pid); err != nil {
+	if r.testbedCPU, err = readCPUSeconds(generator.Process.Pid); err != nil {
 		return err
 	}
-	if r.ownCPU, err = cpu(os.Getpid()); err != nil {
+	if r.ownCPU, err = readCPUSeconds(os.Getpid()); err != nil {
 		return err
 	}
-	r.machine, err = readMachine()
+	r.machine, err = readMachineCPU()
 	return err
 }
 
-// settle is how long a scrape may take to arrive before it counts as lost.
-const settle = 10 * time.Second
+// deliveryTimeout is how long a scrape may take to arrive before it counts as lost.
+const deliveryTimeout = 10 * time.Second
 
-// report returns what the testbed has counted.
-func report() (s testbed.Status, err error) {
-	resp, err := http.Get("http://" + bed + "/report?settle=" + settle.String())
+// fetchTestbedStatus returns what the testbed has counted.
+func fetchTestbedStatus() (s testbed.Status, err error) {
+	resp, err := http.Get("http://" + testbedAddr + "/report?settle=" + deliveryTimeout.String())
 	if err != nil {
 		return s, err
 	}
@@ -165,34 +165,34 @@ func report() (s testbed.Status, err error) {
 	return s, nil
 }
 
-// between returns what the counters say of the time between two readings, when
+// diffSnapshots returns what the counters say of the time between two readings, when
 // a scrape has so many samples.
-func between(a, b reading, perScrape int) measurement {
+func diffSnapshots(a, b snapshot, perScrape int) measurement {
 	samples := float64(b.status.Receiver.Samples - a.status.Receiver.Samples)
-	due := float64(b.status.Answered-a.status.Answered) * float64(perScrape)
-	m := spent(a, b)
-	m.Samples, m.Share = samples, samples/due
+	expected := float64(b.status.Answered-a.status.Answered) * float64(perScrape)
+	m := computeCPUShares(a, b)
+	m.Samples, m.Share = samples, samples/expected
 	m.CPU = (b.agentCPU - a.agentCPU) / samples * 1e6
 	m.Wire = float64(b.status.Receiver.WireBytes-a.status.Receiver.WireBytes) / samples
 	m.Again, m.LagP99 = b.status.Receiver.Duplicates, b.status.Receiver.LagP99
 	return m
 }
 
-// spent returns who took how much of the machine between two readings.
-func spent(a, b reading) measurement {
+// computeCPUShares returns who took how much of the machine between two readings.
+func computeCPUShares(a, b snapshot) measurement {
 	elapsed := b.at.Sub(a.at).Seconds()
-	agent, bed, own := b.agentCPU-a.agentCPU, b.bedCPU-a.bedCPU, b.ownCPU-a.ownCPU
+	agent, generator, own := b.agentCPU-a.agentCPU, b.testbedCPU-a.testbedCPU, b.ownCPU-a.ownCPU
 	return measurement{
 		Core:   agent / elapsed,
-		Bed:    bed / elapsed,
-		Others: max(0, b.machine.busy-a.machine.busy-agent-bed-own) / elapsed,
+		Bed:    generator / elapsed,
+		Others: max(0, b.machine.busy-a.machine.busy-agent-generator-own) / elapsed,
 		Stolen: (b.machine.stolen - a.machine.stolen) / elapsed,
 	}
 }
 
-// lostBefore returns how many of the scrapes that never arrived were before t:
+// countLostBefore returns how many of the scrapes that never arrived were before t:
 // what a collector was about to send when it was stopped does not count.
-func lostBefore(lost []testbed.Scrape, t time.Time) (n int) {
+func countLostBefore(lost []testbed.Scrape, t time.Time) (n int) {
 	for _, s := range lost {
 		if s.Time.Before(t) {
 			n++
@@ -201,8 +201,8 @@ func lostBefore(lost []testbed.Scrape, t time.Time) (n int) {
 	return n
 }
 
-// missing returns how many samples fewer arrived than the scrapes that arrived
+// missingSamples returns how many samples fewer arrived than the scrapes that arrived
 // had. All that arrived is counted, from the start.
-func missing(r testbed.Report, perScrape int) int64 {
+func missingSamples(r testbed.Report, perScrape int) int64 {
 	return (r.Scrapes+r.Duplicates)*int64(perScrape) - r.Samples
 }

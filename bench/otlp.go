@@ -14,8 +14,8 @@ const (
 	otlpOut = "127.0.0.1:12397"
 )
 
-// An otlp is what programs send with the SDKs of OpenTelemetry.
-type otlp struct {
+// An otlpWorkload is what programs send with the SDKs of OpenTelemetry.
+type otlpWorkload struct {
 	kind  string // of the items, as otlpfarm knows it
 	rate  int    // items a second
 	batch bool   // the processor of that name is on the way
@@ -26,19 +26,21 @@ type otlp struct {
 const senders = 10
 
 // String describes o in a few words.
-func (o *otlp) String() string { return fmt.Sprintf("%6d senders, %d %s/s", senders, o.rate, o.kind) }
+func (o *otlpWorkload) String() string {
+	return fmt.Sprintf("%6d senders, %d %s/s", senders, o.rate, o.kind)
+}
 
-// farm says what the sender and receiver does.
-func (o *otlp) farm(c collector) otlpfarm.Config {
+// farmConfig says what the sender and receiver does.
+func (o *otlpWorkload) farmConfig(c collector) otlpfarm.Config {
 	to := otlpIn
 	if o.write {
 		to = c.otlpURL
 	}
-	return otlpfarm.Config{Addr: bed, To: to, Sink: otlpOut, Kind: o.kind, Senders: senders, Rate: o.rate}
+	return otlpfarm.Config{Addr: testbedAddr, To: to, Sink: otlpOut, Kind: o.kind, Senders: senders, Rate: o.rate}
 }
 
-// farmOTLP is the program that sends and takes OTLP.
-func farmOTLP(args []string) error {
+// runOTLPFarm is the program that sends and takes OTLP.
+func runOTLPFarm(args []string) error {
 	var c otlpfarm.Config
 	flags := flag.NewFlagSet("otlpfarm", flag.ExitOnError)
 	c.Flags(flags)
@@ -48,19 +50,19 @@ func farmOTLP(args []string) error {
 
 // otlpScenarios lists what can be measured with OTLP.
 func otlpScenarios() []scenario {
-	of := func(name, about string, o otlp) scenario {
+	newScenario := func(name, description string, o otlpWorkload) scenario {
 		return scenario{
-			name: name, about: about, logs: &flow{otlp: &o}, peer: "otelcol", limits: limits{cpu: 0.5, memory: 1},
+			name: name, description: description, logs: &workload{otlp: &o}, peer: "otelcol", limits: limits{cpu: 0.5, memory: 1},
 			interval: time.Second, warmup: 12 * time.Second, measure: 15 * time.Second,
 		}
 	}
-	write := of("otlp-write", "points over HTTP, converted to remote write", otlp{kind: "points", rate: 40_000, write: true})
+	write := newScenario("otlp-write", "points over HTTP, converted to remote write", otlpWorkload{kind: "points", rate: 40_000, write: true})
 	write.peer, write.limits = "vmagent", limits{cpu: 0.6, memory: 1}
 	return []scenario{
-		of("otlp-spans", "512 in a request, passed on as they are", otlp{kind: "spans", rate: 20_000}),
-		of("otlp-points", "512 in a request, passed on as they are", otlp{kind: "points", rate: 40_000}),
-		of("otlp-batch", "spans, through the processor batch", otlp{kind: "spans", rate: 20_000, batch: true}),
-		of("otlp-batch-points", "points, through the processor batch", otlp{kind: "points", rate: 40_000, batch: true}),
+		newScenario("otlp-spans", "512 in a request, passed on as they are", otlpWorkload{kind: "spans", rate: 20_000}),
+		newScenario("otlp-points", "512 in a request, passed on as they are", otlpWorkload{kind: "points", rate: 40_000}),
+		newScenario("otlp-batch", "spans, through the processor batch", otlpWorkload{kind: "spans", rate: 20_000, batch: true}),
+		newScenario("otlp-batch-points", "points, through the processor batch", otlpWorkload{kind: "points", rate: 40_000, batch: true}),
 		write,
 	}
 }

@@ -19,7 +19,7 @@ type plan struct {
 	before    string // an earlier build of divvy; empty: there is none
 	only      string // names of collectors, comma-separated, or all; empty: divvy and the scenario's peer
 	out       string // file for the table as well; empty: none
-	keep      bool   // what out's runs were stays in the table
+	keepRuns  bool   // what out's runs were stays in the table
 	scenarios []scenario
 	rounds    int
 	warmup    time.Duration // 0: as the scenario says
@@ -32,47 +32,47 @@ type plan struct {
 // rest from being measured.
 func (p plan) run(ctx context.Context) error {
 	p.cache = filepath.Join(p.root, "bench", ".cache")
-	list, err := build(ctx, p)
+	list, err := buildCollectors(ctx, p)
 	if err != nil {
 		return err
 	}
-	known, err := p.earlier(list)
+	allRuns, err := p.loadEarlierRuns(list)
 	if err != nil {
 		return err
 	}
-	fmt.Print(p.estimates(list))
+	fmt.Print(p.formatEstimates(list))
 	var failures []error
 	for _, s := range p.scenarios {
 		for round := range p.rounds {
-			runs, err := p.round(ctx, s, round, list)
-			known = append(known, runs...)
+			runs, err := p.runRound(ctx, s, round, list)
+			allRuns = append(allRuns, runs...)
 			if ctx.Err() != nil {
 				failures = append(failures, errors.New("interrupted"))
 				break
 			}
 			failures = append(failures, err)
 		}
-		failures = append(failures, p.save(known))
+		failures = append(failures, p.saveResults(allRuns))
 		if ctx.Err() != nil {
 			break
 		}
 		if len(p.scenarios) == 1 {
 			continue
 		}
-		fmt.Printf("\n%s\n", markdown(slices.DeleteFunc(slices.Clone(known), func(r run) bool { return r.Scenario != s.name })))
+		fmt.Printf("\n%s\n", formatTables(slices.DeleteFunc(slices.Clone(allRuns), func(r run) bool { return r.Scenario != s.name })))
 	}
-	fmt.Printf("\n%s", markdown(known))
+	fmt.Printf("\n%s", formatTables(allRuns))
 	return errors.Join(failures...)
 }
 
-// round measures every collector once in s. Another one begins each round.
-func (p plan) round(ctx context.Context, s scenario, round int, list []collector) (runs []run, err error) {
-	list = slices.DeleteFunc(slices.Clone(list), func(c collector) bool { return !p.wants(s, c) })
+// runRound measures every collector once in s. Another one begins each round.
+func (p plan) runRound(ctx context.Context, s scenario, round int, list []collector) (runs []run, err error) {
+	list = slices.DeleteFunc(slices.Clone(list), func(c collector) bool { return !p.shouldMeasure(s, c) })
 	var failures []error
 	for i := range list {
 		c := list[(i+round)%len(list)]
 		at := time.Now()
-		m, err := p.load(ctx, s, c)
+		m, err := p.measureCollector(ctx, s, c)
 		if ctx.Err() != nil {
 			return runs, ctx.Err()
 		}
@@ -84,23 +84,23 @@ func (p plan) round(ctx context.Context, s scenario, round int, list []collector
 		}
 		fmt.Printf("%s %s round %d %-13s %s\n", at.Format(time.TimeOnly), s.name, round+1, c.name, m)
 		runs = append(runs, run{
-			Scenario: s.name, Collector: c.name, Build: c.build, Size: size(c.binary),
-			At: at, Seconds: p.seconds(s), Series: s.targets * s.kept(), measurement: m,
+			Scenario: s.name, Collector: c.name, Build: c.buildID, Size: fileSize(c.binary),
+			At: at, Seconds: p.measuredSeconds(s), Series: s.targets * s.samplesPerScrape(), measurement: m,
 		})
 	}
 	return runs, errors.Join(failures...)
 }
 
-// warm returns how long c runs in s before it is measured.
-func (p plan) warm(s scenario, c collector) time.Duration {
+// warmupTime returns how long c runs in s before it is measured.
+func (p plan) warmupTime(s scenario, c collector) time.Duration {
 	if p.warmup > 0 {
-		return p.warmup + c.late
+		return p.warmup + c.startDelay
 	}
-	return s.warmup + c.late
+	return s.warmup + c.startDelay
 }
 
-// seconds returns for how long s is measured: whole intervals.
-func (p plan) seconds(s scenario) int {
+// measuredSeconds returns for how long s is measured: whole intervals.
+func (p plan) measuredSeconds(s scenario) int {
 	measure := s.measure
 	if p.measure > 0 {
 		measure = p.measure
@@ -115,34 +115,34 @@ const (
 	perSeries = 4 * time.Microsecond
 )
 
-// estimate returns how long a run of c in s takes.
-func (p plan) estimate(s scenario, c collector) time.Duration {
-	return p.warm(s, c) + time.Duration(p.seconds(s))*time.Second + overhead + time.Duration(s.targets*s.series)*perSeries
+// estimateDuration returns how long a run of c in s takes.
+func (p plan) estimateDuration(s scenario, c collector) time.Duration {
+	return p.warmupTime(s, c) + time.Duration(p.measuredSeconds(s))*time.Second + overhead + time.Duration(s.targets*s.series)*perSeries
 }
 
-// estimates says how long each scenario takes, and all of them.
-func (p plan) estimates(list []collector) string {
+// formatEstimates says how long each scenario takes, and all of them.
+func (p plan) formatEstimates(list []collector) string {
 	var text string
 	var total time.Duration
 	for _, s := range p.scenarios {
 		var names []string
 		var round time.Duration
 		for _, c := range list {
-			if p.wants(s, c) {
+			if p.shouldMeasure(s, c) {
 				names = append(names, c.name)
-				round += p.estimate(s, c)
+				round += p.estimateDuration(s, c)
 			}
 		}
-		takes := time.Duration(p.rounds) * round
-		total += takes
+		duration := time.Duration(p.rounds) * round
+		total += duration
 		text += fmt.Sprintf("%s\n          %d × %s, %d s each: about %s\n",
-			s, p.rounds, strings.Join(names, ", "), p.seconds(s), takes.Round(10*time.Second))
+			s, p.rounds, strings.Join(names, ", "), p.measuredSeconds(s), duration.Round(10*time.Second))
 	}
 	return fmt.Sprintf("%stogether about %s, until %s\n\n", text, total.Round(10*time.Second), time.Now().Add(total).Format(time.TimeOnly))
 }
 
-// size returns the size of a file, or 0.
-func size(name string) int64 {
+// fileSize returns the size of a file, or 0.
+func fileSize(name string) int64 {
 	st, err := os.Stat(name)
 	if err != nil {
 		return 0

@@ -14,12 +14,12 @@ import (
 	"time"
 )
 
-// bed is where the testbed listens.
-const bed = "127.0.0.1:12398"
+// testbedAddr is where the testbed listens.
+const testbedAddr = "127.0.0.1:12398"
 
-// free returns an error if somebody listens where the programs of a run will.
-func free() error {
-	for _, address := range []string{bed, addr} {
+// checkPortsFree returns an error if somebody listens where the programs of a run will.
+func checkPortsFree() error {
+	for _, address := range []string{testbedAddr, collectorAddr} {
 		if conn, err := net.Dial("tcp", address); err == nil {
 			conn.Close()
 			return fmt.Errorf("start the testbed: somebody listens at %s already", address)
@@ -28,34 +28,34 @@ func free() error {
 	return nil
 }
 
-// startBed starts the testbed on the second core and waits until it answers.
-func (p plan) startBed(s scenario) (*exec.Cmd, error) {
-	if err := free(); err != nil {
+// startTestbed starts the testbed on the second core and waits until it answers.
+func (p plan) startTestbed(s scenario) (*exec.Cmd, error) {
+	if err := checkPortsFree(); err != nil {
 		return nil, err
 	}
 	args := []string{
-		"-addr", bed, "-targets", strconv.Itoa(s.targets), "-series", strconv.Itoa(s.series - 1),
+		"-addr", testbedAddr, "-targets", strconv.Itoa(s.targets), "-series", strconv.Itoa(s.series - 1),
 		"-hosts", strconv.Itoa(s.targets), fmt.Sprintf("-gzip=%t", s.gzip), fmt.Sprintf("-protobuf=%t", s.protobuf),
 	}
-	cmd := pinned(1, p.cache+"/testbed", slices.Concat(args, s.bed, s.describeHTTPS().Args())...)
+	cmd := newPinnedCommand(1, p.cache+"/testbed", slices.Concat(args, s.testbedFlags, s.describeHTTPS().Args())...)
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 	for range 1500 { // a million series take seconds to render
-		if resp, err := http.Post("http://"+bed+"/mode?"+s.mode, "", nil); err == nil {
+		if resp, err := http.Post("http://"+testbedAddr+"/mode?"+s.mode, "", nil); err == nil {
 			resp.Body.Close()
 			return cmd, nil
 		}
 		sleep(context.Background(), 20*time.Millisecond)
 	}
-	stop(cmd)
-	return nil, fmt.Errorf("start the testbed: %s does not answer", bed)
+	stopProcess(cmd)
+	return nil, fmt.Errorf("start the testbed: %s does not answer", testbedAddr)
 }
 
-// start runs c on the first core, on empty storage.
-func (p plan) start(s scenario, c collector) (*exec.Cmd, error) {
-	dir := p.dir(c)
+// startCollector runs c on the first core, on empty storage.
+func (p plan) startCollector(s scenario, c collector) (*exec.Cmd, error) {
+	dir := p.runDir(c)
 	if err := os.RemoveAll(dir); err != nil {
 		return nil, err
 	}
@@ -70,33 +70,33 @@ func (p plan) start(s scenario, c collector) (*exec.Cmd, error) {
 		return nil, err
 	}
 	defer log.Close()
-	cmd := pinned(0, c.binary, c.args(p.file(c), filepath.Join(dir, "storage"), s)...)
+	cmd := newPinnedCommand(0, c.binary, c.args(p.configPath(c), filepath.Join(dir, "storage"), s)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(os.Environ(), c.env...)
 	return cmd, cmd.Start()
 }
 
-// dir returns where c keeps what it writes.
-func (p plan) dir(c collector) string { return filepath.Join(p.cache, "run", c.name) }
+// runDir returns where c keeps what it writes.
+func (p plan) runDir(c collector) string { return filepath.Join(p.cache, "run", c.name) }
 
-// file returns where c finds its configuration.
-func (p plan) file(c collector) string { return filepath.Join(p.dir(c), "config") }
+// configPath returns where c finds its configuration.
+func (p plan) configPath(c collector) string { return filepath.Join(p.runDir(c), "config") }
 
 // writeConfig writes the configuration of c.
 func (p plan) writeConfig(s scenario, c collector, variant int) error {
-	text, err := c.configure(s, variant)
+	text, err := c.renderConfig(s, variant)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(p.file(c), []byte(text), 0o644)
+	return os.WriteFile(p.configPath(c), []byte(text), 0o644)
 }
 
-// reload gives c another variant of its configuration while it runs.
-func (p plan) reload(s scenario, c collector, variant int) error {
+// reloadCollector gives c another variant of its configuration while it runs.
+func (p plan) reloadCollector(s scenario, c collector, variant int) error {
 	if err := p.writeConfig(s, c, variant); err != nil {
 		return err
 	}
-	resp, err := http.Post("http://"+addr+"/-/reload", "", nil)
+	resp, err := http.Post("http://"+collectorAddr+"/-/reload", "", nil)
 	if err != nil {
 		return fmt.Errorf("reload: %w", err)
 	}
@@ -107,14 +107,14 @@ func (p plan) reload(s scenario, c collector, variant int) error {
 	return nil
 }
 
-// pinned returns a command that runs on one core only. taskset becomes the
+// newPinnedCommand returns a command that runs on one core only. taskset becomes the
 // program, so that its process is the program's.
-func pinned(core int, binary string, args ...string) *exec.Cmd {
+func newPinnedCommand(core int, binary string, args ...string) *exec.Cmd {
 	return exec.Command("taskset", append([]string{"-c", strconv.Itoa(core), binary}, args...)...)
 }
 
-// stop ends a program and waits for it.
-func stop(cmd *exec.Cmd) {
+// stopProcess ends a program and waits for it.
+func stopProcess(cmd *exec.Cmd) {
 	if cmd.ProcessState != nil {
 		return
 	}

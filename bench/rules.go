@@ -41,8 +41,8 @@ func relabelRules(variant int) []rule {
 	}
 }
 
-// prometheus returns r as Prometheus reads it.
-func (r rule) prometheus() *relabel.Config {
+// toPrometheus returns r as Prometheus reads it.
+func (r rule) toPrometheus() *relabel.Config {
 	c := relabel.DefaultRelabelConfig
 	c.Action, c.TargetLabel = relabel.Action(r.Action), r.Target
 	c.NameValidationScheme = model.UTF8Validation
@@ -58,13 +58,13 @@ func (r rule) prometheus() *relabel.Config {
 	return &c
 }
 
-// kept returns how many samples of a target of the testbed with that many
+// countKeptSamples returns how many samples of a target of the testbed with that many
 // series pass the rules, by Prometheus' own relabelling. All targets are alike.
-func kept(series int) (n int) {
+func countKeptSamples(series int) (n int) {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Series: series - 1})
 	var rules []*relabel.Config
 	for _, r := range relabelRules(0) {
-		rules = append(rules, r.prometheus())
+		rules = append(rules, r.toPrometheus())
 	}
 	p := textparse.NewPromParser(fleet.Exposition(0, 1), labels.NewSymbolTable(), false)
 	for {
@@ -75,9 +75,9 @@ func kept(series int) (n int) {
 		if entry != textparse.EntrySeries {
 			continue
 		}
-		var of labels.Labels
-		p.Labels(&of)
-		if relabel.ProcessBuilder(labels.NewBuilder(of), rules...) {
+		var lset labels.Labels
+		p.Labels(&lset)
+		if relabel.ProcessBuilder(labels.NewBuilder(lset), rules...) {
 			n++
 		}
 	}

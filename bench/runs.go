@@ -30,18 +30,18 @@ type run struct {
 	measurement
 }
 
-// record returns the file of the runs behind the table out.
-func (p plan) record() string {
+// runsPath returns the file of the runs behind the table out.
+func (p plan) runsPath() string {
 	return strings.TrimSuffix(p.out, filepath.Ext(p.out)) + ".jsonl"
 }
 
-// earlier returns the runs that the table is to keep: all of the scenarios that
+// loadEarlierRuns returns the runs that the table is to keep: all of the scenarios that
 // are not measured now, and of those that are, the ones of the same builds.
-func (p plan) earlier(list []collector) ([]run, error) {
-	if !p.keep {
+func (p plan) loadEarlierRuns(list []collector) ([]run, error) {
+	if !p.keepRuns {
 		return nil, nil
 	}
-	file, err := os.Open(p.record())
+	file, err := os.Open(p.runsPath())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
@@ -51,27 +51,27 @@ func (p plan) earlier(list []collector) ([]run, error) {
 	defer file.Close()
 	runs, err := decodeRuns(file)
 	if err != nil {
-		return nil, fmt.Errorf("read earlier runs from %s: %w", p.record(), err)
+		return nil, fmt.Errorf("read earlier runs from %s: %w", p.runsPath(), err)
 	}
-	return slices.DeleteFunc(runs, func(r run) bool { return p.replaces(r, list) }), nil
+	return slices.DeleteFunc(runs, func(r run) bool { return p.isSuperseded(r, list) }), nil
 }
 
-// replaces reports whether r is measured again now, with another build.
-func (p plan) replaces(r run, list []collector) bool {
+// isSuperseded reports whether r is measured again now, with another build.
+func (p plan) isSuperseded(r run, list []collector) bool {
 	return slices.ContainsFunc(p.scenarios, func(s scenario) bool {
 		return s.name == r.Scenario && slices.ContainsFunc(list, func(c collector) bool {
-			return c.name == r.Collector && c.build != r.Build && p.wants(s, c)
+			return c.name == r.Collector && c.buildID != r.Build && p.shouldMeasure(s, c)
 		})
 	})
 }
 
-// save writes the table and the runs behind it, if it is wanted as a file.
-func (p plan) save(runs []run) error {
+// saveResults writes the table and the runs behind it, if it is wanted as a file.
+func (p plan) saveResults(runs []run) error {
 	if p.out == "" {
 		return nil
 	}
-	err := os.WriteFile(p.out, []byte(markdown(runs)), 0o644)
-	return errors.Join(err, os.WriteFile(p.record(), encodeRuns(runs), 0o644))
+	err := os.WriteFile(p.out, []byte(formatTables(runs)), 0o644)
+	return errors.Join(err, os.WriteFile(p.runsPath(), encodeRuns(runs), 0o644))
 }
 
 // encodeRuns returns runs as lines of JSON.
@@ -101,8 +101,8 @@ func decodeRuns(r io.Reader) (runs []run, err error) {
 	}
 }
 
-// buildOf returns what tells a binary from others.
-func buildOf(binary string) (string, error) {
+// computeBuildID returns what tells a binary from others.
+func computeBuildID(binary string) (string, error) {
 	file, err := os.Open(binary)
 	if err != nil {
 		return "", err

@@ -10,24 +10,24 @@ import (
 // A scenario is a fleet and what is asked of the collectors with it. All do the
 // same.
 type scenario struct {
-	name  string
-	about string
+	name        string
+	description string
 
-	targets     int
-	series      int // of each target
-	interval    time.Duration
-	gzip        bool     // scrape with compression
-	https       bool     // targets and receiver require TLS and a bearer token
-	protobuf    bool     // targets respond in protobuf, with native histograms
-	v2          bool     // remote write 2.0, by those who speak it
-	rules       bool     // the ten of relabelRules between scrape and write
-	reload      bool     // a rule changes every three intervals while measured
-	idle        bool     // the quickstart's configuration instead of the fleet
-	bed         []string // more flags of the testbed
-	mode        string   // of the targets, as the testbed's /mode takes it
-	logs        *flow    // lines instead of the fleet
-	dir         string   // where those are, once it is measured
-	credentials string   // directory of the token and the certificate, likewise
+	targets      int
+	series       int // of each target
+	interval     time.Duration
+	gzip         bool      // scrape with compression
+	https        bool      // targets and receiver require TLS and a bearer token
+	protobuf     bool      // targets respond in protobuf, with native histograms
+	v2           bool      // remote write 2.0, by those who speak it
+	rules        bool      // the ten of relabelRules between scrape and write
+	reload       bool      // a rule changes every three intervals while measured
+	idle         bool      // the quickstart's configuration instead of the fleet
+	testbedFlags []string  // more flags of the testbed
+	mode         string    // of the targets, as the testbed's /mode takes it
+	logs         *workload // lines instead of the fleet
+	dir          string    // where those are, once it is measured
+	credentials  string    // directory of the token and the certificate, likewise
 
 	warmup  time.Duration // before it is measured
 	measure time.Duration // for how long it is measured
@@ -39,9 +39,9 @@ type scenario struct {
 // of its own median for peak. 0: there is no limit.
 type limits struct{ cpu, memory, wire, peak float64 }
 
-// limitsBeside returns what divvy may take beside the named collector: the
+// limitsAgainst returns what divvy may take beside the named collector: the
 // scenario's limits beside its peer, and a tenth of Alloy's memory.
-func (s scenario) limitsBeside(collector string) limits {
+func (s scenario) limitsAgainst(collector string) limits {
 	switch {
 	case collector == s.peer:
 		return s.limits
@@ -52,81 +52,83 @@ func (s scenario) limitsBeside(collector string) limits {
 	}
 }
 
-// scenarios lists what can be measured, in the order of the table. Before it is
+// metricScenarios lists what can be measured, in the order of the table. Before it is
 // measured every target has been scraped, twice where the interval is short;
 // measured are three intervals of 5 s, two of 15 s, one of a minute.
-func scenarios() []scenario {
+func metricScenarios() []scenario {
 	app := scenario{
 		targets: 200, series: 1000, interval: 5 * time.Second, peer: "vmagent",
 		warmup: 12 * time.Second, measure: 15 * time.Second,
 	}
-	of := func(name, about string, change func(*scenario)) scenario {
+	newScenario := func(name, description string, change func(*scenario)) scenario {
 		s := app
-		s.name, s.about = name, about
+		s.name, s.description = name, description
 		change(&s)
 		return s
 	}
 	return []scenario{
-		of("rw1", "remote write 1.0, no compression of scrapes", func(s *scenario) {
+		newScenario("rw1", "remote write 1.0, no compression of scrapes", func(s *scenario) {
 			s.limits = limits{cpu: 0.2, memory: 0.8}
 		}),
-		of("gzip", "the same, targets answer gzip", func(s *scenario) {
+		newScenario("gzip", "the same, targets answer gzip", func(s *scenario) {
 			s.gzip, s.limits = true, limits{cpu: 0.3}
 		}),
-		of("rw2", "the same by remote write 2.0, which vmagent does not speak", func(s *scenario) {
+		newScenario("rw2", "the same by remote write 2.0, which vmagent does not speak", func(s *scenario) {
 			s.v2, s.peer, s.limits = true, "prometheus", limits{cpu: 0.1, wire: 1}
 		}),
-		of("https", "HTTPS, a bearer token and gzip, to targets and receiver", func(s *scenario) {
+		newScenario("https", "HTTPS, a bearer token and gzip, to targets and receiver", func(s *scenario) {
 			s.https, s.gzip, s.limits = true, true, limits{cpu: 0.3, memory: 0.9}
 		}),
-		of("https-small", "the same with many small targets", func(s *scenario) {
+		newScenario("https-small", "the same with many small targets", func(s *scenario) {
 			s.targets, s.series = 2000, 100
 			s.https, s.gzip, s.limits = true, true, limits{cpu: 0.35, memory: 0.7}
 		}),
-		of("protobuf", "protobuf pages; one series in nine is a native histogram", func(s *scenario) {
+		newScenario("protobuf", "protobuf pages; one series in nine is a native histogram", func(s *scenario) {
 			s.protobuf, s.peer, s.limits = true, "prometheus", limits{cpu: 0.15, memory: 0.25}
 		}),
-		of("rules", "ten relabelling rules, which drop three series in ten", func(s *scenario) {
+		newScenario("rules", "ten relabelling rules, which drop three series in ten", func(s *scenario) {
 			s.rules, s.limits = true, limits{cpu: 0.15}
 		}),
-		of("ksm", "like kube-state-metrics: few large targets, 2 % of the pods replaced each minute", func(s *scenario) {
+		newScenario("ksm", "like kube-state-metrics: few large targets, 2 % of the pods replaced each minute", func(s *scenario) {
 			s.targets, s.series, s.interval = 10, 100_000, 15*time.Second
 			s.warmup, s.measure = 30*time.Second, 30*time.Second
-			s.bed = []string{"-kube", "-renew=200"}
+			s.testbedFlags = []string{"-kube", "-renew=200"}
 			s.limits = limits{cpu: 0.35, memory: 1}
 		}),
-		of("tiny", "many small targets, each at an address of its own", func(s *scenario) {
+		newScenario("tiny", "many small targets, each at an address of its own", func(s *scenario) {
 			s.targets, s.series, s.interval = 10_000, 50, time.Minute
 			s.warmup, s.measure = 62*time.Second, time.Minute
 			s.limits = limits{memory: 0.4}
 		}),
-		of("shuffled", "every scrape in another order, a tenth of the series new every three scrapes", func(s *scenario) {
+		newScenario("shuffled", "every scrape in another order, a tenth of the series new every three scrapes", func(s *scenario) {
 			s.mode, s.limits = "kind=unsteady", limits{cpu: 0.4}
 		}),
-		of("million", "a million series", func(s *scenario) {
+		newScenario("million", "a million series", func(s *scenario) {
 			s.targets, s.interval = 1000, 15*time.Second
 			s.warmup, s.measure = 30*time.Second, 30*time.Second
 		}),
-		of("reload", "ten rules, of which one changes every three intervals", func(s *scenario) {
+		newScenario("reload", "ten rules, of which one changes every three intervals", func(s *scenario) {
 			s.rules, s.reload, s.limits = true, true, limits{peak: 2}
 		}),
-		of("delay", "targets answer after 5 to 500 ms", func(s *scenario) {
+		newScenario("delay", "targets answer after 5 to 500 ms", func(s *scenario) {
 			s.mode, s.limits = "kind=ok&delay=5ms&until=500ms", limits{cpu: 0.25, memory: 1}
 		}),
-		of("idle", "the quickstart: nothing to scrape but oneself", func(s *scenario) {
+		newScenario("idle", "the quickstart: nothing to scrape but oneself", func(s *scenario) {
 			s.targets, s.series, s.interval, s.idle = 1, 1, 10*time.Second, true
 			s.warmup, s.measure = 70*time.Second, 10*time.Second
 		}),
 	}
 }
 
-// known lists all scenarios, those of metrics first.
-func known() []scenario { return slices.Concat(scenarios(), logScenarios(), otlpScenarios()) }
+// allScenarios lists all scenarios, those of metrics first.
+func allScenarios() []scenario {
+	return slices.Concat(metricScenarios(), logScenarios(), otlpScenarios())
+}
 
-// choose returns the scenarios that the comma-separated names ask for; "all" is
+// selectScenarios returns the scenarios that the comma-separated names ask for; "all" is
 // all of them.
-func choose(names string) ([]scenario, error) {
-	list := known()
+func selectScenarios(names string) ([]scenario, error) {
+	list := allScenarios()
 	if names == "all" {
 		return list, nil
 	}
@@ -141,18 +143,18 @@ func choose(names string) ([]scenario, error) {
 	return chosen, nil
 }
 
-// kept returns how many samples of a scrape arrive: those that the rules leave.
-func (s scenario) kept() int {
+// samplesPerScrape returns how many samples of a scrape arrive: those that the rules leave.
+func (s scenario) samplesPerScrape() int {
 	if !s.rules {
 		return s.series
 	}
-	return kept(s.series)
+	return countKeptSamples(s.series)
 }
 
 // String describes s in a line.
 func (s scenario) String() string {
 	if s.logs != nil {
-		return fmt.Sprintf("%-17s %s: %s", s.name, s.logs, s.about)
+		return fmt.Sprintf("%-17s %s: %s", s.name, s.logs, s.description)
 	}
-	return fmt.Sprintf("%-17s %6d × %6d series, %3.0f s: %s", s.name, s.targets, s.series, s.interval.Seconds(), s.about)
+	return fmt.Sprintf("%-17s %6d × %6d series, %3.0f s: %s", s.name, s.targets, s.series, s.interval.Seconds(), s.description)
 }

@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// files are the files of a configuration by name. DIR stands for where they are.
-type files map[string]string
+// configFiles are the files of a configuration by name. DIR stands for where they are.
+type configFiles map[string]string
 
 // mainFile is the configuration itself.
 const mainFile = "main.alloy"
 
-// rare is how often targets are scraped: hardly ever, for that is not measured.
-const rare = "scrape_interval = \"24h\"\n\tscrape_timeout = \"10s\""
+// rareScrapeSettings is how often targets are scraped: hardly ever, for that is not measured.
+const rareScrapeSettings = "scrape_interval = \"24h\"\n\tscrape_timeout = \"10s\""
 
 // manyComponents returns a configuration of n components: pairs of a relabelling
 // and a scrape, which all send to one component.
-func manyComponents(n int, address string) files {
+func manyComponents(n int, address string) configFiles {
 	var b strings.Builder
 	b.WriteString("prometheus.relabel \"all\" {\n\tforward_to = []\n}\n")
 	for i := 1; i < n; i += 2 {
@@ -33,13 +33,13 @@ prometheus.scrape "s%d" {
 	forward_to = [prometheus.relabel.all.receiver]
 	%s
 }
-`, i, address, i, i, i, rare)
+`, i, address, i, i, i, rareScrapeSettings)
 	}
-	return files{mainFile: b.String()}
+	return configFiles{mainFile: b.String()}
 }
 
 // manyTargets returns a configuration with n targets in one file.
-func manyTargets(n int, address string) files {
+func manyTargets(n int, address string) configFiles {
 	type group struct {
 		Targets []string          `json:"targets"`
 		Labels  map[string]string `json:"labels"`
@@ -52,7 +52,7 @@ func manyTargets(n int, address string) files {
 	if err != nil {
 		panic("BUG: encode targets: " + err.Error())
 	}
-	return files{"targets.json": string(text), mainFile: fmt.Sprintf(`discovery.file "all" {
+	return configFiles{"targets.json": string(text), mainFile: fmt.Sprintf(`discovery.file "all" {
 	files = ["DIR/targets.json"]
 }
 discovery.relabel "all" {
@@ -67,5 +67,5 @@ prometheus.scrape "s1" {
 	forward_to = []
 	%s
 }
-`, rare)}
+`, rareScrapeSettings)}
 }

@@ -40,8 +40,8 @@ func printInputTable(ctx context.Context, binary string, node senders.Node) erro
 			return fmt.Errorf("measure %s: %w", in.Name, err)
 		}
 		usual, large := costs[0], costs[1]
-		fmt.Printf("| %s | %s | %.1f ms | × %.1f | %s KiB | × %.1f |\n", in.Name, thousands(items), usual.cpu.Seconds()*1000,
-			float64(large.cpu)/float64(usual.cpu), thousands(int(usual.allocated)>>10), large.allocated/usual.allocated)
+		fmt.Printf("| %s | %s | %.1f ms | × %.1f | %s KiB | × %.1f |\n", in.Name, formatThousands(items), usual.cpu.Seconds()*1000,
+			float64(large.cpu)/float64(usual.cpu), formatThousands(int(usual.allocated)>>10), large.allocated/usual.allocated)
 	}
 	return nil
 }
@@ -53,22 +53,22 @@ func measureInput(ctx context.Context, binary string, node senders.Node, sink st
 		return costs, err
 	}
 	defer os.RemoveAll(dir)
-	if err := (files{mainFile: node.FormatConfig(sink)}).write(dir); err != nil {
+	if err := (configFiles{mainFile: node.FormatConfig(sink)}).write(dir); err != nil {
 		return costs, err
 	}
-	p, err := start(ctx, binary, dir)
+	p, err := startDivvy(ctx, binary, dir)
 	if err != nil {
 		return costs, err
 	}
 	defer func() { _, _ = p.stop(nil) }()
-	if err := p.ready(ctx); err != nil {
+	if err := p.waitReady(ctx); err != nil {
 		return costs, err
 	}
-	p.idle(ctx)
+	p.waitIdle(ctx)
 	first := 0
 	for i, n := range []int{items, 10 * items} {
 		allocated := p.readAllocated(ctx)
-		cpu := p.cpu()
+		cpu := p.readCPUTime()
 		for range messages {
 			result, err := in.Send(ctx, node, in.Encode(first, n), "")
 			if err != nil || !senders.IsAccepted(result) {
@@ -76,7 +76,7 @@ func measureInput(ctx context.Context, binary string, node senders.Node, sink st
 			}
 			first += n
 		}
-		costs[i] = inputCost{(p.idle(ctx) - cpu) / messages, (p.readAllocated(ctx) - allocated) / messages}
+		costs[i] = inputCost{(p.waitIdle(ctx) - cpu) / messages, (p.readAllocated(ctx) - allocated) / messages}
 	}
 	return costs, nil
 }

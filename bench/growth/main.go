@@ -37,8 +37,8 @@ func main() {
 	defer page.Close()
 	address := page.Listener.Addr().String()
 	err := errors.Join(
-		table(ctx, *binary, "components", *components, func(n int) files { return manyComponents(n, address) }),
-		table(ctx, *binary, "targets", *targets, func(n int) files { return manyTargets(n, address) }),
+		printTable(ctx, *binary, "components", *components, func(n int) configFiles { return manyComponents(n, address) }),
+		printTable(ctx, *binary, "targets", *targets, func(n int) configFiles { return manyTargets(n, address) }),
 	)
 	if *inputs != 0 && err == nil {
 		err = printInputTable(ctx, *binary, senders.Node{Host: "127.0.0.1", BasePort: *inputs})
@@ -49,30 +49,30 @@ func main() {
 	}
 }
 
-// table measures each of the sizes and prints what it found.
-func table(ctx context.Context, binary, what, sizes string, config func(n int) files) error {
+// printTable measures each of the sizes and prints what it found.
+func printTable(ctx context.Context, binary, unit, sizes string, config func(n int) configFiles) error {
 	rows := map[string][]string{}
 	var order []string
-	header, rule := "| CPU time with … "+what, "|---"
+	header, rule := "| CPU time with … "+unit, "|---"
 	for text := range strings.SplitSeq(sizes, ",") {
 		if text == "" {
 			continue
 		}
 		n, err := strconv.Atoi(text)
 		if err != nil {
-			return fmt.Errorf("read the number of %s: %w", what, err)
+			return fmt.Errorf("read the number of %s: %w", unit, err)
 		}
-		found, err := measure(ctx, binary, config(n))
+		cells, err := measureConfig(ctx, binary, config(n))
 		if err != nil {
-			return fmt.Errorf("measure %d %s: %w", n, what, err)
+			return fmt.Errorf("measure %d %s: %w", n, unit, err)
 		}
 		order = order[:0]
-		for _, f := range found {
+		for _, f := range cells {
 			order = append(order, f.name)
 			rows[f.name] = append(rows[f.name], f.value)
 		}
-		header, rule = header+" | "+thousands(n), rule+"|--:"
-		fmt.Fprintf(os.Stderr, "%s %s: done\n", thousands(n), what)
+		header, rule = header+" | "+formatThousands(n), rule+"|--:"
+		fmt.Fprintf(os.Stderr, "%s %s: done\n", formatThousands(n), unit)
 	}
 	if len(order) == 0 {
 		return nil
@@ -85,8 +85,8 @@ func table(ctx context.Context, binary, what, sizes string, config func(n int) f
 	return nil
 }
 
-// thousands returns n with commas.
-func thousands(n int) string {
+// formatThousands returns n with commas.
+func formatThousands(n int) string {
 	text := strconv.Itoa(n)
 	for at := len(text) - 3; at > 0; at -= 3 {
 		text = text[:at] + "," + text[at:]

@@ -17,11 +17,11 @@ import (
 	"time"
 )
 
-// A figure is one cell of a table.
-type figure struct{ name, value string }
+// A tableCell is one cell of a table.
+type tableCell struct{ name, value string }
 
-// paths are what is asked for, by the names of the rows.
-var paths = []struct{ name, path string }{
+// measuredPaths are what is asked for, by the names of the rows.
+var measuredPaths = []struct{ name, path string }{
 	{"`/metrics`", "/metrics"},
 	{"overview page", "/"},
 	{"graph page", "/graph"},
@@ -32,8 +32,8 @@ var paths = []struct{ name, path string }{
 	{"reload, nothing changed", "/-/reload"},
 }
 
-// freshFor is how long divvy uses an answer about the fleet again.
-const freshFor = 1100 * time.Millisecond
+// fleetCacheTTL is how long divvy uses an answer about the fleet again.
+const fleetCacheTTL = 1100 * time.Millisecond
 
 // A process is a divvy that is measured.
 type process struct {
@@ -41,8 +41,8 @@ type process struct {
 	url string
 }
 
-// measure runs divvy with a configuration and returns what everything costs.
-func measure(ctx context.Context, binary string, config files) ([]figure, error) {
+// measureConfig runs divvy with a configuration and returns what everything costs.
+func measureConfig(ctx context.Context, binary string, config configFiles) ([]tableCell, error) {
 	dir, err := os.MkdirTemp("", "growth")
 	if err != nil {
 		return nil, fmt.Errorf("make a directory: %w", err)
@@ -51,82 +51,84 @@ func measure(ctx context.Context, binary string, config files) ([]figure, error)
 	if err := config.write(dir); err != nil {
 		return nil, err
 	}
-	found, err := validate(ctx, binary, dir)
+	cells, err := measureValidation(ctx, binary, dir)
 	if err != nil {
 		return nil, err
 	}
-	p, err := start(ctx, binary, dir)
+	p, err := startDivvy(ctx, binary, dir)
 	if err != nil {
 		return nil, err
 	}
 	defer p.cmd.Process.Kill() // it has ended, unless something failed
-	if err := p.ready(ctx); err != nil {
+	if err := p.waitReady(ctx); err != nil {
 		return nil, err
 	}
-	found = append(found, figure{"start", milliseconds(p.idle(ctx))})
-	for _, row := range paths {
-		least := time.Hour
+	cells = append(cells, tableCell{"start", formatMilliseconds(p.waitIdle(ctx))})
+	for _, row := range measuredPaths {
+		minCPU := time.Hour
 		for range 3 {
-			time.Sleep(freshFor)
-			before := p.cpu()
+			time.Sleep(fleetCacheTTL)
+			before := p.readCPUTime()
 			if err := p.get(ctx, row.path); err != nil {
 				return nil, err
 			}
-			least = min(least, p.cpu()-before)
+			minCPU = min(minCPU, p.readCPUTime()-before)
 		}
-		found = append(found, figure{row.name, milliseconds(least)})
+		cells = append(cells, tableCell{row.name, formatMilliseconds(minCPU)})
 	}
-	least, err := p.measureChange(ctx, dir, config[mainFile])
+	minCPU, err := p.measureChange(ctx, dir, config[mainFile])
 	if err != nil {
 		return nil, err
 	}
-	return p.stop(append(found, figure{"reload, one component changed", milliseconds(least)}))
+	return p.stop(append(cells, tableCell{"reload, one component changed", formatMilliseconds(minCPU)}))
 }
 
 // measureChange returns the least CPU time of three reloads that each change the first scrape of
 // text. A single reload may include a garbage collection of the whole heap, which can cost more
 // than the reload.
 func (p *process) measureChange(ctx context.Context, dir, text string) (time.Duration, error) {
-	least := time.Hour
+	minCPU := time.Hour
 	for _, interval := range []string{`"23h"`, `"22h"`, `"21h"`} {
-		if err := (files{mainFile: strings.Replace(text, `"24h"`, interval, 1)}).write(dir); err != nil {
+		if err := (configFiles{mainFile: strings.Replace(text, `"24h"`, interval, 1)}).write(dir); err != nil {
 			return 0, err
 		}
-		p.idle(ctx)
-		before := p.cpu()
+		p.waitIdle(ctx)
+		before := p.readCPUTime()
 		if err := p.get(ctx, "/-/reload"); err != nil {
 			return 0, err
 		}
-		least = min(least, p.idle(ctx)-before)
+		minCPU = min(minCPU, p.waitIdle(ctx)-before)
 	}
-	return least, nil
+	return minCPU, nil
 }
 
-// validate returns what it costs to check the configuration in dir, as it is and
+// measureValidation returns what it costs to check the configuration in dir, as it is and
 // with a mistake in each scrape.
-func validate(ctx context.Context, binary, dir string) ([]figure, error) {
+func measureValidation(ctx context.Context, binary, dir string) ([]tableCell, error) {
 	text, err := os.ReadFile(filepath.Join(dir, mainFile))
 	if err != nil {
 		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
-	wrong := filepath.Join(dir, "wrong.alloy")
-	if err := os.WriteFile(wrong, bytes.ReplaceAll(text, []byte("scrape_timeout"), []byte("scrape_timeuot")), 0o600); err != nil {
+	invalidPath := filepath.Join(dir, "wrong.alloy")
+	if err := os.WriteFile(invalidPath, bytes.ReplaceAll(text, []byte("scrape_timeout"), []byte("scrape_timeuot")), 0o600); err != nil {
 		return nil, fmt.Errorf("write the configuration: %w", err)
 	}
-	right := exec.CommandContext(ctx, binary, "validate", filepath.Join(dir, mainFile))
-	if out, err := right.CombinedOutput(); err != nil {
+	validCmd := exec.CommandContext(ctx, binary, "validate", filepath.Join(dir, mainFile))
+	if out, err := validCmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("validate the configuration: %w\n%s", err, out)
 	}
-	mistaken := exec.CommandContext(ctx, binary, "validate", wrong)
-	if out, err := mistaken.CombinedOutput(); mistaken.ProcessState == nil || mistaken.ProcessState.ExitCode() != 1 {
+	invalidCmd := exec.CommandContext(ctx, binary, "validate", invalidPath)
+	if out, err := invalidCmd.CombinedOutput(); invalidCmd.ProcessState == nil || invalidCmd.ProcessState.ExitCode() != 1 {
 		return nil, fmt.Errorf("validate a configuration with mistakes: %v, not exit code 1\n%s", err, out)
 	}
-	cost := func(c *exec.Cmd) string { return milliseconds(c.ProcessState.UserTime() + c.ProcessState.SystemTime()) }
-	return []figure{{"`divvy validate`", cost(right)}, {"the same, a mistake in each scrape", cost(mistaken)}}, nil
+	cost := func(c *exec.Cmd) string {
+		return formatMilliseconds(c.ProcessState.UserTime() + c.ProcessState.SystemTime())
+	}
+	return []tableCell{{"`divvy validate`", cost(validCmd)}, {"the same, a mistake in each scrape", cost(invalidCmd)}}, nil
 }
 
 // write writes the files of a configuration to dir.
-func (f files) write(dir string) error {
+func (f configFiles) write(dir string) error {
 	for name, text := range f {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(strings.ReplaceAll(text, "DIR", dir)), 0o600); err != nil {
 			return fmt.Errorf("write the configuration: %w", err)
@@ -135,8 +137,8 @@ func (f files) write(dir string) error {
 	return nil
 }
 
-// start starts divvy at a free port of loopback.
-func start(ctx context.Context, binary, dir string) (*process, error) {
+// startDivvy starts divvy at a free port of loopback.
+func startDivvy(ctx context.Context, binary, dir string) (*process, error) {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("find a free port: %w", err)
@@ -157,8 +159,8 @@ func start(ctx context.Context, binary, dir string) (*process, error) {
 	return &process{cmd, "http://" + address}, nil
 }
 
-// ready waits until the configuration is loaded.
-func (p *process) ready(ctx context.Context) error {
+// waitReady waits until the configuration is loaded.
+func (p *process) waitReady(ctx context.Context) error {
 	var err error
 	for range 3000 {
 		if err = p.get(ctx, "/-/ready"); err == nil || ctx.Err() != nil {
@@ -193,13 +195,13 @@ func (p *process) copyPage(ctx context.Context, path string, to io.Writer) error
 	return nil
 }
 
-// idle waits until the process has done next to nothing for a second, and
+// waitIdle waits until the process has done next to nothing for a second, and
 // returns the CPU time that it has taken by then, without that second.
-func (p *process) idle(ctx context.Context) time.Duration {
-	last := p.cpu()
+func (p *process) waitIdle(ctx context.Context) time.Duration {
+	last := p.readCPUTime()
 	for ctx.Err() == nil {
 		time.Sleep(time.Second)
-		now := p.cpu()
+		now := p.readCPUTime()
 		if now-last < 20*time.Millisecond {
 			return last
 		}
@@ -208,8 +210,8 @@ func (p *process) idle(ctx context.Context) time.Duration {
 	return last
 }
 
-// cpu returns the CPU time that the threads of the process have taken.
-func (p *process) cpu() time.Duration {
+// readCPUTime returns the CPU time that the threads of the process have taken.
+func (p *process) readCPUTime() time.Duration {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.cmd.Process.Pid))
 	sum := time.Duration(0)
 	for _, name := range threads {
@@ -225,8 +227,8 @@ func (p *process) cpu() time.Duration {
 }
 
 // stop ends the process and adds what that took, and the most memory it had.
-func (p *process) stop(found []figure) ([]figure, error) {
-	before, asked := p.cpu(), time.Now()
+func (p *process) stop(cells []tableCell) ([]tableCell, error) {
+	before, signalledAt := p.readCPUTime(), time.Now()
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return nil, fmt.Errorf("stop divvy: %w", err)
 	}
@@ -236,14 +238,14 @@ func (p *process) stop(found []figure) ([]figure, error) {
 		return nil, fmt.Errorf("wait for divvy: %w", err)
 	}
 	used := p.cmd.ProcessState
-	most := used.SysUsage().(*syscall.Rusage).Maxrss >> 10
-	return append(found,
-		figure{"stop", milliseconds(used.UserTime() + used.SystemTime() - before)},
-		figure{"stop, seconds on the clock", fmt.Sprintf("%.1f s", time.Since(asked).Seconds())},
-		figure{"most memory", thousands(int(most)) + " MiB"}), nil
+	peakMiB := used.SysUsage().(*syscall.Rusage).Maxrss >> 10
+	return append(cells,
+		tableCell{"stop", formatMilliseconds(used.UserTime() + used.SystemTime() - before)},
+		tableCell{"stop, seconds on the clock", fmt.Sprintf("%.1f s", time.Since(signalledAt).Seconds())},
+		tableCell{"most memory", formatThousands(int(peakMiB)) + " MiB"}), nil
 }
 
-// milliseconds returns d as a cell.
-func milliseconds(d time.Duration) string {
-	return thousands(int(max(d, 0).Round(time.Millisecond)/time.Millisecond)) + " ms"
+// formatMilliseconds returns d as a cell.
+func formatMilliseconds(d time.Duration) string {
+	return formatThousands(int(max(d, 0).Round(time.Millisecond)/time.Millisecond)) + " ms"
 }

@@ -67,10 +67,10 @@ func makeSlice(first, substitute int) *discoveryv1.EndpointSlice {
 	return slice
 }
 
-// An object has the fields of a resource. There is one of each that has a spec.
-type object struct{ apiVersion, kind, namespace, spec string }
+// A resourceType has the fields of a resource. There is one of each that has a spec.
+type resourceType struct{ apiVersion, kind, namespace, spec string }
 
-var objects = map[string]object{
+var resourceTypes = map[string]resourceType{
 	"pods":            {apiVersion: "v1", kind: "Pod"},
 	"namespaces":      {"v1", "Namespace", "", `{}`},
 	"podmonitors":     {"monitoring.coreos.com/v1", "PodMonitor", "shop", `{"selector": {}, "podMetricsEndpoints": [{"port": "web", "interval": "15s"}]}`},
@@ -80,7 +80,7 @@ var objects = map[string]object{
 	"podlogs":         {"monitoring.grafana.com/v1alpha2", "PodLogs", "shop", `{"selector": {}}`},
 }
 
-type event struct {
+type watchEvent struct {
 	Type   string `json:"type"`
 	Object any    `json:"object"`
 }
@@ -88,13 +88,13 @@ type event struct {
 // An apiServer streams generated objects to one client. Its plain lists are empty.
 type apiServer struct {
 	pods    int
-	changes map[string]chan event // by kind
+	changes map[string]chan watchEvent // by kind
 
 	isListed atomic.Bool // all pods have been sent
 }
 
 func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	o, ok := objects[path.Base(r.URL.Path)]
+	o, ok := resourceTypes[path.Base(r.URL.Path)]
 	if !ok {
 		http.NotFound(w, r)
 		return
@@ -119,10 +119,10 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *apiServer) sendInitialEvents(out *json.Encoder, o object) {
+func (s *apiServer) sendInitialEvents(out *json.Encoder, o resourceType) {
 	send := func(kind, format string, args ...any) {
 		body := fmt.Sprintf(`{"apiVersion": %q, "kind": %q, %s}`, o.apiVersion, o.kind, fmt.Sprintf(format, args...))
-		_ = out.Encode(event{kind, json.RawMessage(body)})
+		_ = out.Encode(watchEvent{kind, json.RawMessage(body)})
 	}
 	if o.spec != "" {
 		send("ADDED", `"metadata": {"namespace": %q, "name": "shop", "resourceVersion": "1"}, "spec": %s`, o.namespace, o.spec)
@@ -130,10 +130,10 @@ func (s *apiServer) sendInitialEvents(out *json.Encoder, o object) {
 	for n := range s.pods {
 		switch {
 		case o.kind == "Pod":
-			_ = out.Encode(event{"ADDED", makePod(n)})
+			_ = out.Encode(watchEvent{"ADDED", makePod(n)})
 		case n%podsPerService != 0:
 		case o.kind == "EndpointSlice":
-			_ = out.Encode(event{"ADDED", makeSlice(n, n)})
+			_ = out.Encode(watchEvent{"ADDED", makeSlice(n, n)})
 		case o.kind == "Service":
 			send("ADDED", `"metadata": {"namespace": "shop", "name": "shop-%d", "resourceVersion": "1"}, "spec": {"ipFamilies": ["IPv4"]}`, n/podsPerService)
 		}

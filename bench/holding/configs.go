@@ -32,17 +32,17 @@ const (
 
 // configs has the scenarios by name. API and DIR are replaced.
 var configs = map[string]string{
-	"kubernetes":     discoverPods + relabel("kubernetes") + scrape,
-	"endpointslice":  strings.Replace(discoverPods, `"pod"`, `"endpointslice"`, 1) + relabel("kubernetes") + scrape,
-	"file":           discoverFiles + relabel("file") + scrape,
+	"kubernetes":     discoverPods + formatRelabelComponent("kubernetes") + scrape,
+	"endpointslice":  strings.Replace(discoverPods, `"pod"`, `"endpointslice"`, 1) + formatRelabelComponent("kubernetes") + scrape,
+	"file":           discoverFiles + formatRelabelComponent("file") + scrape,
 	"podmonitor":     "prometheus.operator.podmonitors \"pods\" {\n" + client + shared,
 	"servicemonitor": "prometheus.operator.servicemonitors \"pods\" {\n  kubernetes_role = \"endpointslice\"\n" + client + shared,
-	"logs":           discoverPods + relabel("kubernetes") + "loki.source.kubernetes \"pods\" {\n  targets = discovery.relabel.pods.output\n" + client + shared,
+	"logs":           discoverPods + formatRelabelComponent("kubernetes") + "loki.source.kubernetes \"pods\" {\n  targets = discovery.relabel.pods.output\n" + client + shared,
 	"podlogs":        "loki.source.podlogs \"pods\" {\n" + client + shared,
 }
 
-// relabel returns six rules, which keep all targets of a kind of discovery.
-func relabel(kind string) string {
+// formatRelabelComponent returns six rules, which keep all targets of a kind of discovery.
+func formatRelabelComponent(kind string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "discovery.relabel \"pods\" {\n  targets = discovery.%s.pods.targets\n", kind)
 	for _, rule := range [][2]string{

@@ -41,15 +41,15 @@ func main() {
 	fmt.Printf("%d targets with %d labels of %d bytes\n\n", *pods, target.Len(), target.ByteSize())
 	fmt.Println("| scenario | CPU to start | anonymous memory at rest | after changes | CPU at rest | CPU for a change |\n|---|--:|--:|--:|--:|--:|")
 	for name := range strings.SplitSeq(*names, ",") {
-		if err := run(ctx, *binary, name, *pods); err != nil {
+		if err := runScenario(ctx, *binary, name, *pods); err != nil {
 			fmt.Fprintf(os.Stderr, "holding: %s: %v\n", name, err)
 			os.Exit(1)
 		}
 	}
 }
 
-// run starts divvy with one scenario, and prints its row.
-func run(ctx context.Context, binary, name string, pods int) error {
+// runScenario starts divvy with one scenario, and prints its row.
+func runScenario(ctx context.Context, binary, name string, pods int) error {
 	if configs[name] == "" {
 		return errors.New("there is no such scenario")
 	}
@@ -58,16 +58,16 @@ func run(ctx context.Context, binary, name string, pods int) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	api := &apiServer{pods: pods, changes: map[string]chan event{
-		"Pod": make(chan event, 2*changes), "EndpointSlice": make(chan event, changes),
+	api := &apiServer{pods: pods, changes: map[string]chan watchEvent{
+		"Pod": make(chan watchEvent, 2*changes), "EndpointSlice": make(chan watchEvent, changes),
 	}}
 	server := httptest.NewServer(api)
 	defer server.Close()
 	change := func(n int) error {
 		replaced := n * pods / changes / podsPerService * podsPerService
-		api.changes["Pod"] <- event{"DELETED", makePod(replaced)}
-		api.changes["Pod"] <- event{"ADDED", makePod(pods + n)}
-		api.changes["EndpointSlice"] <- event{"MODIFIED", makeSlice(replaced, pods+n)}
+		api.changes["Pod"] <- watchEvent{"DELETED", makePod(replaced)}
+		api.changes["Pod"] <- watchEvent{"ADDED", makePod(pods + n)}
+		api.changes["EndpointSlice"] <- watchEvent{"MODIFIED", makeSlice(replaced, pods+n)}
 		return nil
 	}
 	if name == "file" {
@@ -84,7 +84,7 @@ func run(ctx context.Context, binary, name string, pods int) error {
 		return err
 	}
 	defer node.Kill()
-	row, err := measure(&meter{node: node}, api.isListed.Load, change)
+	row, err := measureRow(&usageMeter{node: node}, api.isListed.Load, change)
 	if err == nil {
 		fmt.Printf("| `%s` | %s |\n", name, row)
 	}
@@ -106,8 +106,8 @@ func startNode(ctx context.Context, binary, dir, config string) (*nodes.Group, e
 	})
 }
 
-// measure returns the cells of a row. change replaces one target.
-func measure(m *meter, isListed func() bool, change func(n int) error) (string, error) {
+// measureRow returns the cells of a row. change replaces one target.
+func measureRow(m *usageMeter, isListed func() bool, change func(n int) error) (string, error) {
 	for isBusy := true; isBusy && m.err == nil; {
 		isBusy = !isListed() || m.measureCPU(3*time.Second) > 0.2
 		m.measureCPU(time.Second)
@@ -127,13 +127,13 @@ func measure(m *meter, isListed func() bool, change func(n int) error) (string, 
 	return fmt.Sprintf("%.0f s | %d MB | %d MB | %.1f %% | %.2f s", started, memory/1e6, m.readMemory()/1e6, 100*rest, busy/changes), m.err
 }
 
-// A meter reads the usage of a process. After an error it returns zeros.
-type meter struct {
+// A usageMeter reads the usage of a process. After an error it returns zeros.
+type usageMeter struct {
 	node *nodes.Group
 	err  error
 }
 
-func (m *meter) readUsage() (u nodes.Usage) {
+func (m *usageMeter) readUsage() (u nodes.Usage) {
 	if m.err == nil {
 		u, m.err = m.node.ReadUsage()
 	}
@@ -141,13 +141,13 @@ func (m *meter) readUsage() (u nodes.Usage) {
 }
 
 // readCPU returns the CPU seconds since the start.
-func (m *meter) readCPU() float64 { return m.readUsage().CPUSeconds }
+func (m *usageMeter) readCPU() float64 { return m.readUsage().CPUSeconds }
 
 // readMemory returns the anonymous memory in bytes.
-func (m *meter) readMemory() uint64 { return m.readUsage().MemoryBytes }
+func (m *usageMeter) readMemory() uint64 { return m.readUsage().MemoryBytes }
 
 // measureCPU waits, and returns the CPU seconds of that time.
-func (m *meter) measureCPU(d time.Duration) float64 {
+func (m *usageMeter) measureCPU(d time.Duration) float64 {
 	before := m.readCPU()
 	if m.err == nil {
 		m.err = m.node.Sleep(d)

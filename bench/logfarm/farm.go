@@ -59,7 +59,7 @@ func Run(c Config) error {
 	if err != nil {
 		return err
 	}
-	handler := routes(w, newLedger(c.Files))
+	handler := newHandler(w, newLineCounter(c.Files))
 	if c.HTTPS.Addr != "" {
 		secure, err := c.HTTPS.Serve(0, handler)
 		if err != nil {
@@ -69,18 +69,18 @@ func Run(c Config) error {
 	}
 	failed := make(chan error, 2)
 	if c.Rate > 0 {
-		go func() { failed <- w.flow(c.Rate) }()
+		go func() { failed <- w.writeAtRate(c.Rate) }()
 	}
 	go func() { failed <- http.ListenAndServe(c.Addr, handler) }()
 	return <-failed
 }
 
-// routes returns what the farm answers.
-func routes(w *writer, l *ledger) http.Handler {
+// newHandler returns what the farm answers.
+func newHandler(w *writer, l *lineCounter) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /report", func(rw http.ResponseWriter, _ *http.Request) {
 		r := l.report()
-		r.Written, r.Probes = w.count()
+		r.Written, r.Probes = w.countLines()
 		json.NewEncoder(rw).Encode(r)
 	})
 	mux.HandleFunc("POST /write", func(rw http.ResponseWriter, r *http.Request) {
@@ -96,7 +96,7 @@ func routes(w *writer, l *ledger) http.Handler {
 	mux.HandleFunc("POST /", func(rw http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err == nil {
-			err = l.take(body, r.Header.Get("Content-Encoding"))
+			err = l.countRequest(body, r.Header.Get("Content-Encoding"))
 		}
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "logfarm:", err)

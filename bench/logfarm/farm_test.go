@@ -13,7 +13,7 @@ import (
 
 // Whatever the format, each line is known by its number, and comes once.
 func TestLinesAreCountedInAnyFormat(t *testing.T) {
-	pack, err := zstd.NewWriter(nil)
+	encoder, err := zstd.NewWriter(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestLinesAreCountedInAnyFormat(t *testing.T) {
 			}
 			body := snappy.Encode(nil, text)
 			if encoding != "" {
-				body = pack.EncodeAll(text, nil)
+				body = encoder.EncodeAll(text, nil)
 			}
 			if err := l.take(body, encoding); err != nil {
 				t.Fatal(err)
@@ -50,7 +50,7 @@ func TestLinesAreCountedInAnyFormat(t *testing.T) {
 	}
 }
 
-func TestRequestThatCannotBeReadIsRefused(t *testing.T) {
+func TestMalformedRequestIsRejected(t *testing.T) {
 	f := func(body, encoding, want string) {
 		t.Helper()
 		if err := newLedger(1).take([]byte(body), encoding); err == nil || !strings.Contains(err.Error(), want) {
@@ -64,7 +64,7 @@ func TestRequestThatCannotBeReadIsRefused(t *testing.T) {
 }
 
 // What drops probes finds all of them, and nothing else.
-func TestProbesAreKnownByTheirWords(t *testing.T) {
+func TestOnlyProbeLinesMatchTheDropExpression(t *testing.T) {
 	p, err := newPool("access")
 	if err != nil {
 		t.Fatal(err)

@@ -21,37 +21,37 @@ type Report struct {
 	Bytes   int64 // of the requests' bodies
 }
 
-// A ledger notes which lines arrived. Any number of goroutines may use it.
-type ledger struct {
-	unpack *zstd.Decoder
+// A lineCounter notes which lines arrived. Any number of goroutines may use it.
+type lineCounter struct {
+	decoder *zstd.Decoder
 
 	mu    sync.Mutex
 	sum   Report
 	files [][]uint64 // a bit for each line of each file
 }
 
-func newLedger(files int) *ledger {
-	unpack, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+func newLineCounter(files int) *lineCounter {
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		panic("BUG: " + err.Error())
 	}
-	return &ledger{unpack: unpack, files: make([][]uint64, files)}
+	return &lineCounter{decoder: decoder, files: make([][]uint64, files)}
 }
 
 // report returns what arrived so far.
-func (l *ledger) report() Report {
+func (l *lineCounter) report() Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.sum
 }
 
-// take counts the lines of a request.
-func (l *ledger) take(body []byte, encoding string) error {
+// countRequest counts the lines of a request.
+func (l *lineCounter) countRequest(body []byte, encoding string) error {
 	var text []byte
 	var err error
 	switch encoding {
 	case "zstd":
-		text, err = l.unpack.DecodeAll(body, nil)
+		text, err = l.decoder.DecodeAll(body, nil)
 	case "":
 		text, err = snappy.Decode(nil, body)
 	default:
@@ -64,26 +64,26 @@ func (l *ledger) take(body []byte, encoding string) error {
 	defer l.mu.Unlock()
 	l.sum.Bytes += int64(len(body))
 	for {
-		at := bytes.Index(text, []byte(mark))
+		at := bytes.Index(text, []byte(idPrefix))
 		if at < 0 {
 			return nil
 		}
-		if text = text[at+len(mark):]; len(text) < numberSize {
+		if text = text[at+len(idPrefix):]; len(text) < idSize {
 			return errors.New("a line ends in its number")
 		}
-		if err := l.noteLocked(string(text[:numberSize])); err != nil {
+		if err := l.countLineLocked(string(text[:idSize])); err != nil {
 			return err
 		}
-		text = text[numberSize:]
+		text = text[idSize:]
 	}
 }
 
-// noteLocked counts the line with a number, FFFF-NNNNNNNN. l.mu is held.
-func (l *ledger) noteLocked(number string) error {
-	file, err1 := strconv.ParseUint(number[:4], 16, 32)
-	line, err2 := strconv.ParseUint(number[5:], 16, 32)
+// countLineLocked counts the line with a number, FFFF-NNNNNNNN. l.mu is held.
+func (l *lineCounter) countLineLocked(id string) error {
+	file, err1 := strconv.ParseUint(id[:4], 16, 32)
+	line, err2 := strconv.ParseUint(id[5:], 16, 32)
 	if err := errors.Join(err1, err2); err != nil || file >= uint64(len(l.files)) {
-		return fmt.Errorf("find line %q: %w", number, err)
+		return fmt.Errorf("find line %q: %w", id, err)
 	}
 	for uint64(len(l.files[file])) <= line/64 {
 		l.files[file] = append(l.files[file], 0)

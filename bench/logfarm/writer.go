@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// tick is how often the steady flow goes on.
-const tick = 10 * time.Millisecond
+// writeInterval is how often the steady flow goes on.
+const writeInterval = 10 * time.Millisecond
 
 // maxOpen is how many files are kept open.
 const maxOpen = 1000
 
 // A writer appends lines to files.
 type writer struct {
-	lines *pool
+	lines *templatePool
 
 	mu      sync.Mutex
 	paths   []string
@@ -29,7 +29,7 @@ type writer struct {
 
 // newWriter makes the files, each with one line, so that collectors know them.
 func newWriter(c Config) (*writer, error) {
-	lines, err := newPool(c.Kind)
+	lines, err := newTemplatePool(c.Kind)
 	if err != nil {
 		return nil, err
 	}
@@ -40,8 +40,8 @@ func newWriter(c Config) (*writer, error) {
 	return w, w.writeAll(1)
 }
 
-// count returns how many lines there are, and how many of them are probes.
-func (w *writer) count() (lines, probes int64) {
+// countLines returns how many lines there are, and how many of them are probes.
+func (w *writer) countLines() (lines, probes int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, n := range w.written {
@@ -72,7 +72,7 @@ func (w *writer) appendLocked(file, n int) error {
 	if file >= maxOpen {
 		defer f.Close()
 	}
-	now := w.lines.now(time.Now())
+	now := w.lines.formatTime(time.Now())
 	w.buf = w.buf[:0]
 	for i := range n {
 		w.buf = w.lines.appendLine(w.buf, file, w.written[file], now)
@@ -80,7 +80,7 @@ func (w *writer) appendLocked(file, n int) error {
 			w.probes++
 		}
 		w.written[file]++
-		if n < few || i == n-1 {
+		if n < minBatchLines || i == n-1 {
 			if _, err := f.Write(w.buf); err != nil {
 				return fmt.Errorf("write lines: %w", err)
 			}
@@ -90,8 +90,8 @@ func (w *writer) appendLocked(file, n int) error {
 	return nil
 }
 
-// few lines are written one by one.
-const few = 1000
+// minBatchLines lines are written one by one.
+const minBatchLines = 1000
 
 // openLocked returns a file to append to. w.mu is held.
 func (w *writer) openLocked(file int) (*os.File, error) {
@@ -112,12 +112,12 @@ func (w *writer) pause() {
 	w.paused = true
 }
 
-// flow writes so many lines a second, until it is paused, and returns only with an error.
-func (w *writer) flow(rate int) error {
-	begun, done := time.Now(), 0
-	for range time.Tick(tick) {
-		due := int(time.Since(begun).Seconds() * float64(rate) / float64(len(w.paths)))
-		if err := w.each(due - done); err != nil {
+// writeAtRate writes so many lines a second, until it is paused, and returns only with an error.
+func (w *writer) writeAtRate(rate int) error {
+	start, done := time.Now(), 0
+	for range time.Tick(writeInterval) {
+		due := int(time.Since(start).Seconds() * float64(rate) / float64(len(w.paths)))
+		if err := w.writeUnlessPaused(due - done); err != nil {
 			return err
 		}
 		done = due
@@ -125,8 +125,8 @@ func (w *writer) flow(rate int) error {
 	return nil
 }
 
-// each appends n lines to each file, unless the flow is paused.
-func (w *writer) each(n int) error {
+// writeUnlessPaused appends n lines to each file, unless the flow is paused.
+func (w *writer) writeUnlessPaused(n int) error {
 	w.mu.Lock()
 	paused := w.paused
 	w.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// segment is how large a file grows before it is begun anew.
-const segment = 64 << 20
+// segmentSize is how large a file grows before it is begun anew.
+const segmentSize = 64 << 20
 
 // BenchmarkAppend writes blocks to the end of a file, without fsync.
 func BenchmarkAppend(b *testing.B) {
@@ -27,8 +27,8 @@ func BenchmarkAppend(b *testing.B) {
 			defer file.Close()
 			b.SetBytes(int64(size))
 			at := int64(0)
-			measure(b, "kB", size/1000, func() {
-				if at >= segment {
+			measureCPU(b, "kB", size/1000, func() {
+				if at >= segmentSize {
 					at = 0
 					if err := file.Truncate(0); err != nil {
 						b.Fatal(err)
@@ -43,7 +43,7 @@ func BenchmarkAppend(b *testing.B) {
 		b.Run(fmt.Sprintf("checksum/%dkB", size/1000), func(b *testing.B) {
 			b.SetBytes(int64(size))
 			sum := uint32(0)
-			measure(b, "kB", size/1000, func() { sum += crc32.Checksum(block, table) })
+			measureCPU(b, "kB", size/1000, func() { sum += crc32.Checksum(block, table) })
 			if sum == 1 {
 				b.Log("an odd sum")
 			}

@@ -17,8 +17,8 @@ type resetter interface {
 	Reset(io.Reader) error
 }
 
-// unpack returns a decoder that reads whole bodies with r.
-func unpack(r resetter) func(dst, src []byte) ([]byte, error) {
+// newDecodeFunc returns a decoder that reads whole bodies with r.
+func newDecodeFunc(r resetter) func(dst, src []byte) ([]byte, error) {
 	var in bytes.Reader
 	return func(dst, src []byte) ([]byte, error) {
 		in.Reset(src)
@@ -44,18 +44,18 @@ type decoder struct {
 	decode func(dst, src []byte) ([]byte, error)
 }
 
-// decoders returns what is compared.
-func decoders() []decoder {
+// listDecoders returns what is compared.
+func listDecoders() []decoder {
 	own := new(inflate.Decoder)
 	return []decoder{
-		{"standard", unpack(new(gzip.Reader))},
-		{"klauspost", unpack(new(kgzip.Reader))},
+		{"standard", newDecodeFunc(new(gzip.Reader))},
+		{"klauspost", newDecodeFunc(new(kgzip.Reader))},
 		{"own", func(dst, src []byte) ([]byte, error) { return own.Gzip(dst, src, inflate.Bounds{Bytes: len(dst)}) }},
 	}
 }
 
-// zip compresses text as exporters do.
-func zip(tb testing.TB, text []byte) []byte {
+// compressGzip compresses text as exporters do.
+func compressGzip(tb testing.TB, text []byte) []byte {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	if _, err := w.Write(text); err != nil {
@@ -75,17 +75,17 @@ func BenchmarkGunzip(b *testing.B) {
 		kube bool
 	}{{"application", false}, {"kube", true}} {
 		var bodies [][]byte
-		size, most := 0, 0
-		for _, page := range pages(targets, corpus.kube) {
-			bodies = append(bodies, zip(b, page))
+		size, maxSize := 0, 0
+		for _, page := range renderPages(targets, corpus.kube) {
+			bodies = append(bodies, compressGzip(b, page))
 			size += len(page)
-			most = max(most, len(page))
+			maxSize = max(maxSize, len(page))
 		}
-		dst := make([]byte, most+1)
-		for _, d := range decoders() {
+		dst := make([]byte, maxSize+1)
+		for _, d := range listDecoders() {
 			b.Run(corpus.name+"/"+d.name, func(b *testing.B) {
 				b.SetBytes(int64(size))
-				measure(b, "sample", targets*perTarget, func() {
+				measureCPU(b, "sample", targets*perTarget, func() {
 					for _, body := range bodies {
 						if _, err := d.decode(dst, body); err != nil {
 							b.Fatal(err)
@@ -98,9 +98,9 @@ func BenchmarkGunzip(b *testing.B) {
 }
 
 func TestDecodersAgree(t *testing.T) {
-	page := pages(1, false)[0]
-	for _, d := range decoders() {
-		got, err := d.decode(make([]byte, len(page)+1), zip(t, page))
+	page := renderPages(1, false)[0]
+	for _, d := range listDecoders() {
+		got, err := d.decode(make([]byte, len(page)+1), compressGzip(t, page))
 		if err != nil || !bytes.Equal(got, page) {
 			t.Errorf("%s: %d bytes, %v; want %d", d.name, len(got), err, len(page))
 		}

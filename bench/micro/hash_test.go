@@ -12,35 +12,35 @@ import (
 // What has just arrived is in the cache; what was kept from the scrape before
 // is not, when there are thousands of targets.
 const (
-	arrived = 64 << 10
-	kept    = 64 << 20
+	hotBytes  = 64 << 10
+	coldBytes = 64 << 20
 )
 
 // BenchmarkHash recognises text of three usual lengths by its hash, and by
 // comparing it with a copy that was kept.
 func BenchmarkHash(b *testing.B) {
-	text := pages(1, false)[0][:arrived]
-	copies := bytes.Repeat(text, kept/arrived)
+	text := renderPages(1, false)[0][:hotBytes]
+	copies := bytes.Repeat(text, coldBytes/hotBytes)
 	seed := maphash.MakeSeed()
 	for _, size := range []int{40, 75, 120} {
-		of := func(name string, look func(piece []byte, at int)) {
+		run := func(name string, check func(chunk []byte, at int)) {
 			b.Run(fmt.Sprintf("%s/%dB", name, size), func(b *testing.B) {
-				b.SetBytes(arrived)
+				b.SetBytes(hotBytes)
 				scrape := 0
-				measure(b, "line", arrived/size, func() {
-					for at := 0; at+size <= arrived; at += size {
-						look(text[at:at+size], scrape+at)
+				measureCPU(b, "line", hotBytes/size, func() {
+					for at := 0; at+size <= hotBytes; at += size {
+						check(text[at:at+size], scrape+at)
 					}
-					scrape = (scrape + arrived) % kept
+					scrape = (scrape + hotBytes) % coldBytes
 				})
 			})
 		}
 		var sum uint64
 		same := 0
-		of("maphash", func(piece []byte, _ int) { sum += maphash.Bytes(seed, piece) })
-		of("xxhash", func(piece []byte, _ int) { sum += xxhash.Sum64(piece) })
-		of("compare", func(piece []byte, at int) {
-			if bytes.Equal(piece, copies[at:at+len(piece)]) {
+		run("maphash", func(chunk []byte, _ int) { sum += maphash.Bytes(seed, chunk) })
+		run("xxhash", func(chunk []byte, _ int) { sum += xxhash.Sum64(chunk) })
+		run("compare", func(chunk []byte, at int) {
+			if bytes.Equal(chunk, copies[at:at+len(chunk)]) {
 				same++
 			}
 		})

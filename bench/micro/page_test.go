@@ -12,8 +12,8 @@ import (
 // perTarget is the number of samples of a target.
 const perTarget = 1000
 
-// pages returns what n targets show in a scrape.
-func pages(n int, kube bool) (texts [][]byte) {
+// renderPages returns what n targets show in a scrape.
+func renderPages(n int, kube bool) (texts [][]byte) {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Targets: n, Series: perTarget - 1, Kube: kube})
 	for i := range n {
 		texts = append(texts, bytes.Clone(fleet.Exposition(i, 7)))
@@ -21,17 +21,17 @@ func pages(n int, kube bool) (texts [][]byte) {
 	return texts
 }
 
-// A line is a sample as the text has it.
-type line struct{ series, value []byte }
+// A sampleLine is a sample as the text has it.
+type sampleLine struct{ series, value []byte }
 
-// lines returns the samples of a page.
-func lines(page []byte) (list []line) {
+// splitSamples returns the samples of a page.
+func splitSamples(page []byte) (list []sampleLine) {
 	for text := range bytes.Lines(page) {
 		if text[0] == '#' {
 			continue
 		}
 		i := bytes.LastIndexByte(text, ' ')
-		list = append(list, line{text[:i], bytes.TrimSpace(text[i+1:])})
+		list = append(list, sampleLine{text[:i], bytes.TrimSpace(text[i+1:])})
 	}
 	return list
 }
@@ -45,9 +45,9 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// measure calls do, which handles so many units, over and over and reports the
+// measureCPU calls do, which handles so many units, over and over and reports the
 // CPU time of one.
-func measure(b *testing.B, unit string, units int, do func()) {
+func measureCPU(b *testing.B, unit string, units int, do func()) {
 	b.Helper()
 	start := cpuTime()
 	for b.Loop() {
@@ -59,8 +59,8 @@ func measure(b *testing.B, unit string, units int, do func()) {
 func TestPagesHaveTheirSamples(t *testing.T) {
 	f := func(kube bool) {
 		t.Helper()
-		for _, page := range pages(3, kube) {
-			if n := len(lines(page)); n != perTarget {
+		for _, page := range renderPages(3, kube) {
+			if n := len(splitSamples(page)); n != perTarget {
 				t.Errorf("%d samples; want %d", n, perTarget)
 			}
 		}

@@ -18,9 +18,9 @@ import (
 // samples is how many a request carries: those of ten targets.
 const samples = 10 * perTarget
 
-// series calls visit with the labels and the value of each sample of a request.
-func series(tb testing.TB, visit func(labels.Labels, float64)) {
-	for i, page := range pages(samples/perTarget, false) {
+// forEachSample calls visit with the labels and the value of each sample of a request.
+func forEachSample(tb testing.TB, visit func(labels.Labels, float64)) {
+	for i, page := range renderPages(samples/perTarget, false) {
 		p := textparse.NewPromParser(page, labels.NewSymbolTable(), false)
 		for {
 			entry, err := p.Next()
@@ -30,10 +30,10 @@ func series(tb testing.TB, visit func(labels.Labels, float64)) {
 			if entry != textparse.EntrySeries {
 				continue
 			}
-			var of labels.Labels
-			p.Labels(&of)
+			var lset labels.Labels
+			p.Labels(&lset)
 			_, _, value := p.Series()
-			b := labels.NewBuilder(of)
+			b := labels.NewBuilder(lset)
 			b.Set("instance", "t000"+strconv.Itoa(i))
 			b.Set("job", "fleet")
 			visit(b.Labels(), value)
@@ -41,12 +41,12 @@ func series(tb testing.TB, visit func(labels.Labels, float64)) {
 	}
 }
 
-// request1 returns a request of remote write 1.0.
-func request1(tb testing.TB) []byte {
+// encodeV1Request returns a request of remote write 1.0.
+func encodeV1Request(tb testing.TB) []byte {
 	var r prompb.WriteRequest
-	series(tb, func(of labels.Labels, v float64) {
+	forEachSample(tb, func(lset labels.Labels, v float64) {
 		r.Timeseries = append(r.Timeseries, prompb.TimeSeries{
-			Labels:  prompb.FromLabels(of, nil),
+			Labels:  prompb.FromLabels(lset, nil),
 			Samples: []prompb.Sample{{Value: v, Timestamp: 1_700_000_000_123}},
 		})
 	})
@@ -57,13 +57,13 @@ func request1(tb testing.TB) []byte {
 	return body
 }
 
-// request2 returns the same in remote write 2.0.
-func request2(tb testing.TB) []byte {
+// encodeV2Request returns the same in remote write 2.0.
+func encodeV2Request(tb testing.TB) []byte {
 	table := writev2.NewSymbolTable()
 	var r writev2.Request
-	series(tb, func(of labels.Labels, v float64) {
+	forEachSample(tb, func(lset labels.Labels, v float64) {
 		r.Timeseries = append(r.Timeseries, writev2.TimeSeries{
-			LabelsRefs: table.SymbolizeLabels(of, nil),
+			LabelsRefs: table.SymbolizeLabels(lset, nil),
 			Samples:    []writev2.Sample{{Value: v, Timestamp: 1_700_000_000_123}},
 		})
 	})
@@ -81,34 +81,34 @@ func BenchmarkSnappy(b *testing.B) {
 	for _, request := range []struct {
 		name string
 		body []byte
-	}{{"1.0", request1(b)}, {"2.0", request2(b)}} {
-		for _, piece := range []int{4 << 10, 16 << 10, 64 << 10, len(request.body)} {
-			name := fmt.Sprintf("%dKiB", piece>>10)
-			if piece == len(request.body) {
+	}{{"1.0", encodeV1Request(b)}, {"2.0", encodeV2Request(b)}} {
+		for _, chunkSize := range []int{4 << 10, 16 << 10, 64 << 10, len(request.body)} {
+			name := fmt.Sprintf("%dKiB", chunkSize>>10)
+			if chunkSize == len(request.body) {
 				name = "whole"
 			}
-			of := func(encoder string, encode func(dst, src []byte) []byte) {
+			run := func(encoder string, encode func(dst, src []byte) []byte) {
 				b.Run(fmt.Sprintf("%s/%s/%s", request.name, name, encoder), func(b *testing.B) {
-					dst := make([]byte, snappy.MaxEncodedLen(piece))
+					dst := make([]byte, snappy.MaxEncodedLen(chunkSize))
 					size := 0
 					b.SetBytes(int64(len(request.body)))
-					measure(b, "sample", samples, func() {
+					measureCPU(b, "sample", samples, func() {
 						size = 0
-						for rest := request.body; len(rest) > 0; rest = rest[min(piece, len(rest)):] {
-							size += len(encode(dst, rest[:min(piece, len(rest))]))
+						for rest := request.body; len(rest) > 0; rest = rest[min(chunkSize, len(rest)):] {
+							size += len(encode(dst, rest[:min(chunkSize, len(rest))]))
 						}
 					})
 					b.ReportMetric(float64(size)/samples, "B/sample")
 				})
 			}
-			of("s2", s2.EncodeSnappy)
-			of("golang", snappy.Encode)
+			run("s2", s2.EncodeSnappy)
+			run("golang", snappy.Encode)
 		}
 	}
 }
 
 func TestEncodersAgree(t *testing.T) {
-	for name, body := range map[string][]byte{"1.0": request1(t), "2.0": request2(t)} {
+	for name, body := range map[string][]byte{"1.0": encodeV1Request(t), "2.0": encodeV2Request(t)} {
 		for encoder, encoded := range map[string][]byte{"s2": s2.EncodeSnappy(nil, body), "golang": snappy.Encode(nil, body)} {
 			if got, err := snappy.Decode(nil, encoded); err != nil || !bytes.Equal(got, body) {
 				t.Errorf("%s by %s is not what it was: %v", name, encoder, err)
@@ -119,7 +119,7 @@ func TestEncodersAgree(t *testing.T) {
 
 // BenchmarkZstd compresses a request as for VictoriaMetrics' variant of remote write.
 func BenchmarkZstd(b *testing.B) {
-	body := request1(b)
+	body := encodeV1Request(b)
 	for _, level := range []zstd.EncoderLevel{zstd.SpeedFastest, zstd.SpeedDefault} {
 		b.Run(level.String(), func(b *testing.B) {
 			encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderCRC(false), zstd.WithEncoderConcurrency(1))
@@ -127,7 +127,7 @@ func BenchmarkZstd(b *testing.B) {
 				b.Fatal(err)
 			}
 			out := encoder.EncodeAll(body, nil)
-			measure(b, "sample", samples, func() { out = encoder.EncodeAll(body, out[:0]) })
+			measureCPU(b, "sample", samples, func() { out = encoder.EncodeAll(body, out[:0]) })
 			b.ReportMetric(float64(len(out))/samples, "B/sample")
 		})
 	}

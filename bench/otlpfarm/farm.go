@@ -64,18 +64,18 @@ func Run(c Config) error {
 	if err != nil {
 		return err
 	}
-	l := &ledger{}
-	sink := grpc.NewServer(grpc.StatsHandler(l), grpc.MaxRecvMsgSize(64<<20))
-	l.register(sink)
-	f := &flow{Config: c}
+	counter := &itemCounter{}
+	sink := grpc.NewServer(grpc.StatsHandler(counter), grpc.MaxRecvMsgSize(64<<20))
+	counter.registerServers(sink)
+	g := &loadGenerator{Config: c}
 	failed := make(chan error, 3)
 	go func() { failed <- sink.Serve(listener) }()
-	go func() { failed <- http.ListenAndServe(c.Addr, routes(f, l)) }()
+	go func() { failed <- http.ListenAndServe(c.Addr, newHandler(g, counter)) }()
 	go func() {
 		var senders sync.WaitGroup
 		for i := range c.Senders {
 			senders.Go(func() {
-				if err := f.send(i); err != nil {
+				if err := g.runSender(i); err != nil {
 					failed <- err
 				}
 			})
@@ -85,16 +85,16 @@ func Run(c Config) error {
 	return <-failed
 }
 
-// routes returns what the farm answers.
-func routes(f *flow, l *ledger) http.Handler {
+// newHandler returns what the farm answers.
+func newHandler(g *loadGenerator, counter *itemCounter) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /report", func(w http.ResponseWriter, _ *http.Request) {
 		var r logfarm.Report
-		r.Arrived, r.Doubled, r.Bytes = l.report()
-		r.Written = f.sent.Load()
+		r.Arrived, r.Doubled, r.Bytes = counter.report()
+		r.Written = g.sent.Load()
 		json.NewEncoder(w).Encode(r)
 	})
-	mux.HandleFunc("POST /pause", func(http.ResponseWriter, *http.Request) { f.pause() })
-	mux.HandleFunc("POST /api/v1/write", l.serveRemoteWrite)
+	mux.HandleFunc("POST /pause", func(http.ResponseWriter, *http.Request) { g.pause() })
+	mux.HandleFunc("POST /api/v1/write", counter.serveRemoteWrite)
 	return mux
 }

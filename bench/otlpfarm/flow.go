@@ -25,8 +25,8 @@ import (
 // perRequest is how many items a request has: as many spans as the SDKs send at once.
 const perRequest = 512
 
-// A flow is what all senders send.
-type flow struct {
+// A loadGenerator is what all senders send.
+type loadGenerator struct {
 	Config
 	next atomic.Uint64 // number of the next request
 	sent atomic.Int64  // items that were taken
@@ -36,43 +36,43 @@ type flow struct {
 }
 
 // pause ends the flow. When it returns, nothing is on its way.
-func (f *flow) pause() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.paused = true
+func (g *loadGenerator) pause() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.paused = true
 }
 
-// send sends requests at a steady rate, those that the collector cannot take now again.
-func (f *flow) send(sender int) error {
-	conn, err := grpc.NewClient("passthrough:///"+f.To, grpc.WithTransportCredentials(insecure.NewCredentials()),
+// runSender sends requests at a steady rate, those that the collector cannot take now again.
+func (g *loadGenerator) runSender(sender int) error {
+	conn, err := grpc.NewClient("passthrough:///"+g.To, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	export := f.exporter(conn, sender)
-	tick := time.NewTicker(time.Duration(float64(perRequest*f.Senders) / float64(f.Rate) * float64(time.Second)))
+	export := g.newExportFunc(conn, sender)
+	tick := time.NewTicker(time.Duration(float64(perRequest*g.Senders) / float64(g.Rate) * float64(time.Second)))
 	defer tick.Stop()
 	for range tick.C {
-		if done, err := f.one(export); done || err != nil {
+		if done, err := g.sendRequest(export); done || err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// one sends one request until it is taken.
-func (f *flow) one(export func(first uint64) error) (done bool, err error) {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	if f.paused {
+// sendRequest sends one request until it is taken.
+func (g *loadGenerator) sendRequest(export func(first uint64) error) (done bool, err error) {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if g.paused {
 		return true, nil
 	}
-	first := (f.next.Add(1) - 1) * perRequest
+	first := (g.next.Add(1) - 1) * perRequest
 	for {
 		switch err := export(first); status.Code(err) {
 		case codes.OK:
-			f.sent.Add(perRequest)
+			g.sent.Add(perRequest)
 			return false, nil
 		case codes.Unavailable, codes.ResourceExhausted:
 			time.Sleep(10 * time.Millisecond)
@@ -82,22 +82,22 @@ func (f *flow) one(export func(first uint64) error) (done bool, err error) {
 	}
 }
 
-// exporter returns what sends a request whose items are numbered from first.
-func (f *flow) exporter(conn *grpc.ClientConn, sender int) func(first uint64) error {
+// newExportFunc returns what sends a request whose items are numbered from first.
+func (g *loadGenerator) newExportFunc(conn *grpc.ClientConn, sender int) func(first uint64) error {
 	r := rand.New(rand.NewPCG(1, uint64(sender)))
-	if f.Kind == "points" {
-		data, client := points(r, sender), pmetricotlp.NewGRPCClient(conn)
+	if g.Kind == "points" {
+		data, client := generatePoints(r, sender), pmetricotlp.NewGRPCClient(conn)
 		web := &http.Client{Transport: new(http.Transport)}
 		return func(first uint64) error {
 			numberPoints(data, first)
-			if strings.HasPrefix(f.To, "http://") {
-				return postPoints(web, f.To, data)
+			if strings.HasPrefix(g.To, "http://") {
+				return postPoints(web, g.To, data)
 			}
 			_, err := client.Export(context.Background(), pmetricotlp.NewExportRequestFromMetrics(data))
 			return err
 		}
 	}
-	data, client := spans(r, sender), ptraceotlp.NewGRPCClient(conn)
+	data, client := generateSpans(r, sender), ptraceotlp.NewGRPCClient(conn)
 	return func(first uint64) error {
 		numberSpans(data, first)
 		_, err := client.Export(context.Background(), ptraceotlp.NewExportRequestFromTraces(data))
@@ -105,8 +105,8 @@ func (f *flow) exporter(conn *grpc.ClientConn, sender int) func(first uint64) er
 	}
 }
 
-// describe fills in a resource as the SDKs and an operator do.
-func describe(r pcommon.Resource, sender int) {
+// fillResource fills in a resource as the SDKs and an operator do.
+func fillResource(r pcommon.Resource, sender int) {
 	a := r.Attributes()
 	a.PutStr("service.name", fmt.Sprintf("checkout-%d", sender))
 	a.PutStr("service.namespace", "shop")
@@ -119,12 +119,12 @@ func describe(r pcommon.Resource, sender int) {
 	a.PutStr("k8s.namespace.name", "production")
 }
 
-// spans returns a request of an HTTP service.
-func spans(r *rand.Rand, sender int) ptrace.Traces {
+// generateSpans returns a request of an HTTP service.
+func generateSpans(r *rand.Rand, sender int) ptrace.Traces {
 	data := ptrace.NewTraces()
-	of := data.ResourceSpans().AppendEmpty()
-	describe(of.Resource(), sender)
-	scope := of.ScopeSpans().AppendEmpty()
+	resource := data.ResourceSpans().AppendEmpty()
+	fillResource(resource.Resource(), sender)
+	scope := resource.ScopeSpans().AppendEmpty()
 	scope.Scope().SetName("go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp")
 	scope.Scope().SetVersion("0.69.0")
 	for range perRequest {
@@ -163,12 +163,12 @@ func numberSpans(data ptrace.Traces, first uint64) {
 	}
 }
 
-// points returns a request with counters of an HTTP service, eight series each.
-func points(r *rand.Rand, sender int) pmetric.Metrics {
+// generatePoints returns a request with counters of an HTTP service, eight series each.
+func generatePoints(r *rand.Rand, sender int) pmetric.Metrics {
 	data := pmetric.NewMetrics()
-	of := data.ResourceMetrics().AppendEmpty()
-	describe(of.Resource(), sender)
-	scope := of.ScopeMetrics().AppendEmpty()
+	resource := data.ResourceMetrics().AppendEmpty()
+	fillResource(resource.Resource(), sender)
+	scope := resource.ScopeMetrics().AppendEmpty()
 	scope.Scope().SetName("go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp")
 	for i := range perRequest / 8 {
 		m := scope.Metrics().AppendEmpty()

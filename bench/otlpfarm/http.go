@@ -36,7 +36,7 @@ func postPoints(client *http.Client, url string, data pmetric.Metrics) error {
 }
 
 // serveRemoteWrite counts the samples that were data points, which excludes target_info.
-func (l *ledger) serveRemoteWrite(w http.ResponseWriter, r *http.Request) {
+func (l *itemCounter) serveRemoteWrite(w http.ResponseWriter, r *http.Request) {
 	var request prompb.WriteRequest
 	body, err := io.ReadAll(r.Body)
 	size := len(body)
@@ -56,7 +56,7 @@ func (l *ledger) serveRemoteWrite(w http.ResponseWriter, r *http.Request) {
 	for _, series := range request.Timeseries {
 		if slices.ContainsFunc(series.Labels, func(l prompb.Label) bool { return l.Name == "http_route" }) {
 			for _, s := range series.Samples {
-				l.noteLocked(uint64(s.Value))
+				l.countItemLocked(uint64(s.Value))
 			}
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/stats"
 )
 
-// A ledger notes which items arrived. Any number of goroutines may use it.
-type ledger struct {
+// An itemCounter notes which items arrived. Any number of goroutines may use it.
+type itemCounter struct {
 	mu                      sync.Mutex
 	arrived, doubled, bytes int64
 	seen                    []uint64 // a bit for each item
@@ -20,14 +20,14 @@ type ledger struct {
 
 // report returns how many items arrived, each once, how many came again, and how many
 // bytes the requests had.
-func (l *ledger) report() (arrived, doubled, bytes int64) {
+func (l *itemCounter) report() (arrived, doubled, bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.arrived, l.doubled, l.bytes
 }
 
-// noteLocked counts an item. l.mu is held.
-func (l *ledger) noteLocked(n uint64) {
+// countItemLocked counts an item. l.mu is held.
+func (l *itemCounter) countItemLocked(n uint64) {
 	for uint64(len(l.seen)) <= n/64 {
 		l.seen = append(l.seen, 0)
 	}
@@ -39,46 +39,46 @@ func (l *ledger) noteLocked(n uint64) {
 	}
 }
 
-// register lets a server count what it is sent.
-func (l *ledger) register(s *grpc.Server) {
-	ptraceotlp.RegisterGRPCServer(s, &spanLedger{l: l})
-	pmetricotlp.RegisterGRPCServer(s, &pointLedger{l: l})
+// registerServers lets a server count what it is sent.
+func (l *itemCounter) registerServers(s *grpc.Server) {
+	ptraceotlp.RegisterGRPCServer(s, &traceServer{counter: l})
+	pmetricotlp.RegisterGRPCServer(s, &metricsServer{counter: l})
 }
 
-type spanLedger struct {
+type traceServer struct {
 	ptraceotlp.UnimplementedGRPCServer
-	l *ledger
+	counter *itemCounter
 }
 
 // Export counts spans.
-func (s *spanLedger) Export(_ context.Context, r ptraceotlp.ExportRequest) (ptraceotlp.ExportResponse, error) {
-	s.l.mu.Lock()
-	defer s.l.mu.Unlock()
-	for _, of := range r.Traces().ResourceSpans().All() {
-		for _, scope := range of.ScopeSpans().All() {
+func (s *traceServer) Export(_ context.Context, r ptraceotlp.ExportRequest) (ptraceotlp.ExportResponse, error) {
+	s.counter.mu.Lock()
+	defer s.counter.mu.Unlock()
+	for _, resource := range r.Traces().ResourceSpans().All() {
+		for _, scope := range resource.ScopeSpans().All() {
 			for _, span := range scope.Spans().All() {
 				id := span.SpanID()
-				s.l.noteLocked(binary.BigEndian.Uint64(id[:]) - 1)
+				s.counter.countItemLocked(binary.BigEndian.Uint64(id[:]) - 1)
 			}
 		}
 	}
 	return ptraceotlp.NewExportResponse(), nil
 }
 
-type pointLedger struct {
+type metricsServer struct {
 	pmetricotlp.UnimplementedGRPCServer
-	l *ledger
+	counter *itemCounter
 }
 
 // Export counts data points.
-func (s *pointLedger) Export(_ context.Context, r pmetricotlp.ExportRequest) (pmetricotlp.ExportResponse, error) {
-	s.l.mu.Lock()
-	defer s.l.mu.Unlock()
-	for _, of := range r.Metrics().ResourceMetrics().All() {
-		for _, scope := range of.ScopeMetrics().All() {
+func (s *metricsServer) Export(_ context.Context, r pmetricotlp.ExportRequest) (pmetricotlp.ExportResponse, error) {
+	s.counter.mu.Lock()
+	defer s.counter.mu.Unlock()
+	for _, resource := range r.Metrics().ResourceMetrics().All() {
+		for _, scope := range resource.ScopeMetrics().All() {
 			for _, m := range scope.Metrics().All() {
 				for _, p := range m.Sum().DataPoints().All() {
-					s.l.noteLocked(uint64(p.IntValue()))
+					s.counter.countItemLocked(uint64(p.IntValue()))
 				}
 			}
 		}
@@ -87,7 +87,7 @@ func (s *pointLedger) Export(_ context.Context, r pmetricotlp.ExportRequest) (pm
 }
 
 // HandleRPC counts the bytes of requests, as they came.
-func (l *ledger) HandleRPC(_ context.Context, s stats.RPCStats) {
+func (l *itemCounter) HandleRPC(_ context.Context, s stats.RPCStats) {
 	if in, ok := s.(*stats.InPayload); ok {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -96,10 +96,10 @@ func (l *ledger) HandleRPC(_ context.Context, s stats.RPCStats) {
 }
 
 // TagRPC returns ctx.
-func (*ledger) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
+func (*itemCounter) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
 
 // TagConn returns ctx.
-func (*ledger) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (*itemCounter) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
 
 // HandleConn has nothing to count.
-func (*ledger) HandleConn(context.Context, stats.ConnStats) {}
+func (*itemCounter) HandleConn(context.Context, stats.ConnStats) {}

@@ -23,8 +23,8 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// turns is how many profiles of memory there are, one after the other.
-const turns = 40
+// snapshotCount is how many profiles of memory there are, one after the other.
+const snapshotCount = 40
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
@@ -45,42 +45,42 @@ func run(args []string) error {
 	serve := func(addr string, h http.Handler) {
 		go func() { failed <- http.ListenAndServe(addr+":"+args[1], h) }()
 	}
-	f := newFarm()
+	f := newTargetHandler()
 	for i := range targets {
 		serve(fmt.Sprintf("127.2.%d.%d", i/250, i%250+1), f)
 	}
-	serve("127.2.255.1", &server{})
+	serve("127.2.255.1", &countingReceiver{})
 	fmt.Printf("memory %d, mutex %d, goroutine %d, process_cpu %d bytes\n",
 		len(f.memory[0]), len(f.mutex[0]), len(f.goroutine), len(f.cpu))
 	return <-failed
 }
 
-// A farm answers for all targets alike.
-type farm struct {
-	begun           time.Time
+// A targetHandler answers for all targets alike.
+type targetHandler struct {
+	startedAt       time.Time
 	memory, mutex   [][]byte // by turn
 	goroutine, cpu  []byte
-	memory0, mutex0 *service
+	memory0, mutex0 *profileGenerator
 }
 
-func newFarm() *farm {
-	f := &farm{begun: time.Now(), memory0: newService(1000, "alloc_objects", "alloc_space", "inuse_objects", "inuse_space")}
-	f.mutex0 = newService(60, "contentions", "delay")
-	for range turns {
-		f.memory, f.mutex = append(f.memory, f.memory0.run()), append(f.mutex, f.mutex0.run())
+func newTargetHandler() *targetHandler {
+	f := &targetHandler{startedAt: time.Now(), memory0: newProfileGenerator(1000, "alloc_objects", "alloc_space", "inuse_objects", "inuse_space")}
+	f.mutex0 = newProfileGenerator(60, "contentions", "delay")
+	for range snapshotCount {
+		f.memory, f.mutex = append(f.memory, f.memory0.nextProfile()), append(f.mutex, f.mutex0.nextProfile())
 	}
-	f.goroutine = newService(200, "goroutine").run()
-	f.cpu = newService(300, "samples", "cpu").run()
+	f.goroutine = newProfileGenerator(200, "goroutine").nextProfile()
+	f.cpu = newProfileGenerator(300, "samples", "cpu").nextProfile()
 	return f
 }
 
-func (f *farm) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	turn := min(int(time.Since(f.begun)/(15*time.Second)), turns-1)
+func (f *targetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	snapshot := min(int(time.Since(f.startedAt)/(15*time.Second)), snapshotCount-1)
 	switch r.URL.Path {
 	case "/debug/pprof/allocs":
-		_, _ = w.Write(f.memory[turn])
+		_, _ = w.Write(f.memory[snapshot])
 	case "/debug/pprof/mutex":
-		_, _ = w.Write(f.mutex[turn])
+		_, _ = w.Write(f.mutex[snapshot])
 	case "/debug/pprof/goroutine":
 		_, _ = w.Write(f.goroutine)
 	case "/debug/pprof/profile":
@@ -95,16 +95,16 @@ func (f *farm) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// A service is a program whose profile goes on.
-type service struct {
+// A profileGenerator is a program whose profile goes on.
+type profileGenerator struct {
 	r *rand.Rand
 	p *profile.Profile
 }
 
-// newService has a number of stacks of some 15 frames, with names as long as
+// newProfileGenerator has a number of stacks of some 15 frames, with names as long as
 // they are.
-func newService(stacks int, types ...string) *service {
-	s := &service{r: rand.New(rand.NewPCG(1, 2)), p: &profile.Profile{}}
+func newProfileGenerator(stacks int, types ...string) *profileGenerator {
+	s := &profileGenerator{r: rand.New(rand.NewPCG(1, 2)), p: &profile.Profile{}}
 	for _, t := range types {
 		s.p.SampleType = append(s.p.SampleType, &profile.ValueType{Type: t, Unit: "count"})
 	}
@@ -130,8 +130,8 @@ func newService(stacks int, types ...string) *service {
 	return s
 }
 
-// run lets a third of the stacks do something and returns the profile.
-func (s *service) run() []byte {
+// nextProfile lets a third of the stacks do something and returns the profile.
+func (s *profileGenerator) nextProfile() []byte {
 	s.p.TimeNanos = time.Now().UnixNano()
 	for _, x := range s.p.Sample {
 		if s.r.IntN(3) > 0 && x.Value[0] > 0 {
@@ -148,10 +148,10 @@ func (s *service) run() []byte {
 	return b.Bytes()
 }
 
-// A server takes everything that is pushed.
-type server struct{ count, bytes atomic.Int64 }
+// A countingReceiver takes everything that is pushed.
+type countingReceiver struct{ count, bytes atomic.Int64 }
 
-func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *countingReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/taken" {
 		fmt.Fprintln(w, s.count.Load(), s.bytes.Load())
 		return
