@@ -30,7 +30,7 @@ func TestMedianOfRounds(t *testing.T) {
 	f(2, 9, 2, 1)
 }
 
-// What happened before the first reading does not count.
+// Usage before the first snapshot is excluded.
 func TestMeasurementIsADifference(t *testing.T) {
 	at := time.Unix(1000, 0)
 	a := snapshot{at: at, agentCPU: 5, testbedCPU: 1}
@@ -46,7 +46,7 @@ func TestMeasurementIsADifference(t *testing.T) {
 	}
 }
 
-// Rounding may leave less than nothing for the others.
+// Rounding can make the computed CPU time of other processes negative.
 func TestOtherCPUIsNeverNegative(t *testing.T) {
 	a := snapshot{at: time.Unix(1000, 0)}
 	b := snapshot{at: time.Unix(1010, 0), agentCPU: 3, testbedCPU: 1, machine: machineCPU{busy: 3.99}}
@@ -107,7 +107,7 @@ func TestPeakUsesWholeIntervals(t *testing.T) {
 	f(9, 1, 1, 2, 3, 4)
 	f(9, 1, 0, 2, 2, 4, 4) // busy every other second: steady
 	f(9, 3, 0, 1, 2, 3, 8, 9, 10, 11, 12)
-	f(4, 3, 0, 1, 2, 3, 6, 9, 12, 15) // what is usual is what was before second 4
+	f(4, 3, 0, 1, 2, 3, 6, 9, 12, 15) // the baseline ends before second 4
 	f(2, 0, 0, 1, 2, 3, 6, 9)
 }
 
@@ -125,7 +125,7 @@ func TestMeasuredTimeIsWholeIntervals(t *testing.T) {
 	f(0, 15*time.Second, 45)
 }
 
-// Whatever is measured, every target has been scraped before.
+// Every target must be scraped before the measurement starts.
 func TestWarmUpCoversAnInterval(t *testing.T) {
 	for _, s := range metricScenarios() {
 		if p := (plan{}); p.warmupTime(s, collector{}) < s.interval || p.measuredSeconds(s) < int(s.interval.Seconds()) {
@@ -133,11 +133,10 @@ func TestWarmUpCoversAnInterval(t *testing.T) {
 		}
 	}
 	if warm := (plan{warmup: time.Second}).warmupTime(metricScenarios()[0], collector{startDelay: time.Minute}); warm != time.Second+time.Minute {
-		t.Errorf("warm-up of %s; want what was asked for", warm)
+		t.Errorf("warm-up of %s; want the configured time plus the start delay", warm)
 	}
 }
 
-// Five rounds of two collectors can be waited for.
 func TestFiveRoundsFitTheTimeBudget(t *testing.T) {
 	f := func(names string, limit time.Duration) {
 		t.Helper()
@@ -200,7 +199,7 @@ func TestRulesDropThreeInTen(t *testing.T) {
 	}
 }
 
-// Every target of the fleet is alike to the rules: kept looks at one.
+// countKeptSamples relies on this, because it checks only one target.
 func TestRulesTreatAllTargetsEqually(t *testing.T) {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Targets: 20, Series: 999})
 	shape := func(n int) string {
@@ -219,7 +218,6 @@ func TestRulesTreatAllTargetsEqually(t *testing.T) {
 	}
 }
 
-// Alloy's configuration is divvy's, byte for byte.
 func TestAlloyAndDivvyConfigsAreIdentical(t *testing.T) {
 	texts := map[string]string{}
 	for _, c := range listCollectors(plan{}) {
@@ -238,7 +236,7 @@ func TestAlloyAndDivvyConfigsAreIdentical(t *testing.T) {
 	}
 }
 
-// Prometheus reads what is written for it and for vmagent, and finds the rules.
+// Prometheus loads the template that it shares with vmagent, including the rules.
 func TestPrometheusReadsItsConfiguration(t *testing.T) {
 	for _, c := range listCollectors(plan{}) {
 		if c.name != "prometheus" {
@@ -297,8 +295,8 @@ func TestRatioIsFormattedWithItsLimit(t *testing.T) {
 	f(0.26, 0.25, "**0.26** (≤ 0.25)")
 }
 
-// makeSampleRuns returns two rounds of every collector in every scenario that it can
-// do. Divvy takes what the others take.
+// makeSampleRuns returns two rounds of every collector in every scenario that it supports. All
+// collectors have the same usage.
 func makeSampleRuns() (runs []run) {
 	at := time.Date(2026, 11, 22, 23, 5, 0, 0, time.UTC)
 	for _, s := range allScenarios() {
@@ -354,11 +352,11 @@ func TestRunsRoundTrip(t *testing.T) {
 		t.Error(diff)
 	}
 	if _, err := decodeRuns(strings.NewReader("{\"Scenario\":\"rw1\"}\n{\"Scen")); err == nil {
-		t.Error("half a line is a run")
+		t.Error("got no error for a truncated line")
 	}
 }
 
-// Rounds of another build do not stand beside those of this one.
+// Runs of different builds are not mixed in one row.
 func TestEarlierRunsStayUnlessTheyAreReplaced(t *testing.T) {
 	p := plan{out: filepath.Join(t.TempDir(), "table.md"), keepRuns: true}
 	runs := []run{
@@ -375,7 +373,7 @@ func TestEarlierRunsStayUnlessTheyAreReplaced(t *testing.T) {
 			t.Errorf("%s: %v\n%s", names, err, diff)
 		}
 	}
-	f("rw1") // nothing yet
+	f("rw1") // no runs are stored yet
 	if err := p.saveResults(runs); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Where a collector under test listens, and where it writes to.
+// The listen address of the collector under test, and the path that it writes to.
 const (
 	collectorAddr = "127.0.0.1:12399"
 	writePath     = "/api/v1/write"
@@ -22,24 +22,24 @@ const (
 type collector struct {
 	name       string
 	binary     string
-	source     string // what to build; empty: the binary is somebody else's
-	dir        string // where to build it
-	cgo        bool   // built with it where there is a C compiler, as its releases are
-	config     string // a template of setting
-	quickstart string // that of the quickstart
-	logs       string // that for logs; empty: it reads none, or its arguments say all
-	otlp       string // that for OTLP; empty: it takes none
-	otlpWrite  string // that for OTLP to remote write; empty: it cannot convert
-	otlpURL    string // where it then receives data points
+	source     string // package to build; empty for a prebuilt binary
+	dir        string // directory to build in
+	cgo        bool   // use cgo if there is a C compiler, as its releases do
+	config     string // configuration template, executed with a templateData
+	quickstart string // template for the quickstart
+	logs       string // template for logs; empty if unsupported or configured by flags alone
+	otlp       string // template for OTLP; empty if unsupported
+	otlpWrite  string // template for OTLP to remote write; empty if unsupported
+	otlpURL    string // URL that receives data points with otlpWrite
 	args       func(config, storage string, s scenario) []string
-	env        []string      // besides that of the runner
-	startDelay time.Duration // after which it scrapes at the latest; it is warmed up for so much longer
-	buildID    string        // what tells the binary from others, once it is there
+	env        []string      // added to the runner's environment
+	startDelay time.Duration // maximum delay before scraping starts; extends the warm-up
+	buildID    string        // hash of the binary; set by buildCollectors
 }
 
-// buildCollectors returns the collectors that can be run. Divvy and the testbed are
-// built anew; the peers, which take minutes, once. A peer that cannot be built
-// is left out and named.
+// buildCollectors returns the collectors that can be run. Divvy and the testbed are always rebuilt;
+// the peers, which take minutes, are built once. A peer that cannot be built is reported and
+// skipped.
 func buildCollectors(ctx context.Context, p plan) ([]collector, error) {
 	if err := os.MkdirAll(p.cache, 0o755); err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func buildCollectors(ctx context.Context, p plan) ([]collector, error) {
 	return list, nil
 }
 
-// ensureBinary sees to it that the binary of c is there.
+// ensureBinary builds the binary of c if necessary.
 func ensureBinary(ctx context.Context, c collector) error {
 	switch {
 	case c.name == "divvy":
@@ -85,8 +85,7 @@ func ensureBinary(ctx context.Context, c collector) error {
 	}
 }
 
-// shouldMeasure reports whether c is to be measured in s: by default divvy and the peer
-// that it is compared with.
+// shouldMeasure reports whether c is measured in s. The default is divvy and the scenario's peer.
 func (p plan) shouldMeasure(s scenario, c collector) bool {
 	if !c.supportsScenario(s) {
 		return false
@@ -101,8 +100,8 @@ func (p plan) shouldMeasure(s scenario, c collector) bool {
 	}
 }
 
-// compileBinary builds c like its release, with two exceptions. A recorded commit would make another
-// build of a change in the documentation, and -trimpath would compile all dependencies again.
+// compileBinary builds c like its release, with two exceptions: VCS stamping would change the build
+// ID with every commit, and -trimpath would recompile all dependencies.
 func compileBinary(ctx context.Context, c collector) error {
 	binary, err := filepath.Abs(c.binary)
 	if err != nil {
@@ -122,15 +121,17 @@ func compileBinary(ctx context.Context, c collector) error {
 	return nil
 }
 
-// listCollectors returns all that are known, each set to do the same work: remote
-// write with snappy, timestamps honoured, staleness markers on, no metadata
-// (which divvy passes on only where honor_metadata asks for it), requests of
-// the same size. What else they do is their default, except where a documented
-// setting makes a peer leaner: vmagent drops the labels that only its pages
-// show, and Alloy's cache for relabelling holds all series. vmagent-tuned is
-// vmagent as its documentation tunes it for the least CPU, with its staleness
-// markers left on. Prometheus and Alloy, which scrapes with Prometheus' code, pass
-// on what discovery finds every 5 s, twice.
+// listCollectors returns all collectors, configured for the same work: remote write with snappy,
+// timestamps honoured, staleness markers on, no metadata (which divvy forwards only with
+// honor_metadata), and requests of the same size.
+//
+// Other settings have their defaults, unless a documented one makes a peer more efficient: vmagent
+// drops the labels that only its pages show, and Alloy's relabelling cache holds all series.
+// vmagent-tuned follows vmagent's documentation for minimal CPU use, with staleness markers left
+// on.
+//
+// Prometheus and Alloy, which scrapes with Prometheus' code, delay discovered targets twice by up
+// to 5 s.
 func listCollectors(p plan) []collector {
 	peers := filepath.Join(p.root, "bench", "peers")
 	vmagent := collector{
@@ -178,7 +179,6 @@ func listCollectors(p plan) []collector {
 	return list
 }
 
-// supportsScenario reports whether c can do what s asks.
 func (c collector) supportsScenario(s scenario) bool {
 	switch {
 	case s.convertsOTLP():
@@ -195,7 +195,7 @@ func divvyArgs(config, storage string, _ scenario) []string {
 	return []string{"run", "--server.http.listen-addr=" + collectorAddr, "--storage.path=" + storage, config}
 }
 
-// alloyArgs are divvy's. Remote write 2.0 is an experiment there.
+// alloyArgs extends divvy's arguments. Remote write 2.0 is experimental in Alloy.
 func alloyArgs(config, storage string, s scenario) []string {
 	args := []string{"run", "--disable-reporting"}
 	if s.v2 {

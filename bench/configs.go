@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// A templateData fills in the templates of the configurations.
+// templateData holds the values for the configuration templates.
 type templateData struct {
 	SD, Write, Addr, Message    string
 	Gzip, Rules                 bool
 	Interval, Timeout           string
 	AlloyRules, PrometheusRules string
-	Dir, Stages                 string // of logs
-	Batch                       bool   // of OTLP
+	Dir, Stages                 string // for log scenarios
+	Batch                       bool   // for OTLP scenarios
 	HTTPS, Protobuf             bool
 	Receiver, Credentials       string
 }
 
-// renderConfig returns the configuration of c for s. Variants differ in a rule
-// that finds nothing.
+// renderConfig returns the configuration of c for s. Variants differ in a rule that matches no
+// series.
 func (c collector) renderConfig(s scenario, variant int) (string, error) {
 	data := templateData{
 		SD: "http://" + testbedAddr + "/sd", Write: s.receiverURL() + writePath, Addr: collectorAddr, Message: "prometheus.WriteRequest",
@@ -54,8 +54,8 @@ func (c collector) renderConfig(s scenario, variant int) (string, error) {
 	return b.String(), err
 }
 
-// alloyConfig is divvy's and Alloy's: one file for both. Divvy has no cache for
-// max_cache_size and no buffer for capacity.
+// alloyConfig is used by both divvy and Alloy. Divvy has no cache for max_cache_size and no buffer
+// for capacity.
 const alloyConfig = `discovery.http "fleet" {
   url = "{{.SD}}"
 }

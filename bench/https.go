@@ -7,7 +7,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/testcert"
 )
 
-// testbedTLSAddr is where the testbed listens with TLS.
 const testbedTLSAddr = "127.0.0.1:12395"
 
 // describeHTTPS returns the server for HTTPS that s needs, if any.

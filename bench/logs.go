@@ -13,19 +13,19 @@ import (
 	"github.com/divvy-collector/divvy/bench/logfarm"
 )
 
-// A workload is the lines of a scenario and what divvy does with them. Its peer always sends
-// them as they are.
+// A workload describes the log lines of a scenario and how divvy processes them. The peer always
+// forwards them unchanged.
 type workload struct {
-	kind        string // of the lines, as logfarm knows it
+	kind        string // line format; see logfarm.Config
 	files       int
-	rate        int           // lines a second
-	burst       int           // lines that each file gets at once when it is measured
-	stages      string        // of loki.process; empty: there is none
-	dropsProbes bool          // the stages drop the probes
-	otlp        *otlpWorkload // items of OpenTelemetry instead of lines; see there
+	rate        int           // lines per second
+	burst       int           // lines appended to each file at the start of the measurement
+	stages      string        // stages of loki.process; empty omits the component
+	dropsProbes bool          // the stages drop the lines of health probes
+	otlp        *otlpWorkload // if set, OTLP items replace the lines
 }
 
-// String describes f in a few words.
+// String returns a short description.
 func (f *workload) String() string {
 	text := fmt.Sprintf("%6d files, ", f.files)
 	switch {
@@ -39,17 +39,17 @@ func (f *workload) String() string {
 	return text + fmt.Sprintf("%d lines/s", f.rate)
 }
 
-// isIdle reports whether nobody writes.
+// isIdle reports whether the workload produces no data.
 func (f *workload) isIdle() bool { return f.rate == 0 && f.burst == 0 && f.otlp == nil }
 
-// logScenarios lists what can be measured with logs.
+// logScenarios returns the scenarios for logs.
 func logScenarios() []scenario {
 	newScenario := func(name, description string, l limits, f workload) scenario {
 		s := scenario{
 			name: name, description: description, limits: l, logs: &f, peer: "vlagent",
 			interval: time.Second, warmup: 12 * time.Second, measure: 15 * time.Second,
 		}
-		if f.isIdle() { // each file is looked at every 30 s
+		if f.isIdle() { // each file is polled every 30 s
 			s.warmup, s.measure = 40*time.Second, 30*time.Second
 		}
 		return s
@@ -60,13 +60,13 @@ func logScenarios() []scenario {
 	secure.name, secure.description, secure.https = "logs-https", "the same with HTTPS and a bearer token", true
 	return []scenario{
 		plain, secure,
-		newScenario("logs-json", "JSON objects, passed on as they are", half, workload{kind: "json", files: 10, rate: 50_000}),
-		newScenario("logs-stages", "the same as containers write them, through cri, json and labels", limits{cpu: 0.6, memory: 0.5},
+		newScenario("logs-json", "JSON objects, forwarded unchanged", half, workload{kind: "json", files: 10, rate: 50_000}),
+		newScenario("logs-stages", "the same in the CRI format, through cri, json and labels", limits{cpu: 0.6, memory: 0.5},
 			workload{kind: "cri", files: 10, rate: 50_000, stages: threeStages}),
-		newScenario("logs-drop", "lines of a web server, a drop with three words", whole,
+		newScenario("logs-drop", "lines of a web server, a drop stage that matches three words", whole,
 			workload{kind: "access", files: 10, rate: 50_000, stages: dropStage, dropsProbes: true}),
 		newScenario("logs-burst", "lines of a web server, all at once", half, workload{kind: "access", files: 500, burst: 4000}),
-		newScenario("logs-idle", "nobody writes", whole, workload{kind: "access", files: 10_000}),
+		newScenario("logs-idle", "no new lines", whole, workload{kind: "access", files: 10_000}),
 	}
 }
 
@@ -86,7 +86,7 @@ const dropStage = `  stage.drop {
   }
 `
 
-// lokiConfig is divvy's and Alloy's where there are logs.
+// lokiConfig is the configuration of divvy and Alloy in the log scenarios.
 const lokiConfig = `local.file_match "logs" {
   path_targets = [{__path__ = "{{.Dir}}/*.log", job = "bench"}]
 }
@@ -108,7 +108,7 @@ loki.write "sink" {
 }
 `
 
-// vlagentArgs make vlagent send its own format, which costs it the least.
+// vlagentArgs makes vlagent send its native format, which is its cheapest.
 func vlagentArgs(_, storage string, s scenario) []string {
 	return append(s.victoriaCredentialArgs(),
 		"-httpListenAddr="+collectorAddr, "-tmpDataPath="+storage,
@@ -117,8 +117,7 @@ func vlagentArgs(_, storage string, s scenario) []string {
 	)
 }
 
-// startFarm starts the writer and receiver of lines on the second core and waits until
-// it answers.
+// startFarm starts the load generator and receiver on the second core, and waits until it responds.
 func startFarm(s scenario, agent collector) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -141,10 +140,10 @@ func startFarm(s scenario, agent collector) (*exec.Cmd, error) {
 		sleep(context.Background(), 20*time.Millisecond)
 	}
 	stopProcess(cmd)
-	return nil, fmt.Errorf("start the farm of logs: %s does not answer", testbedAddr)
+	return nil, fmt.Errorf("start the load generator: %s does not respond", testbedAddr)
 }
 
-// fetchFarmReport returns what the farm has counted.
+// fetchFarmReport returns the farm's counters.
 func fetchFarmReport() (r logfarm.Report, err error) {
 	resp, err := http.Get("http://" + testbedAddr + "/report")
 	if err != nil {
@@ -157,7 +156,7 @@ func fetchFarmReport() (r logfarm.Report, err error) {
 	return r, nil
 }
 
-// postToFarm asks the farm to do something.
+// postToFarm sends a control request to the farm.
 func postToFarm(path string) error {
 	resp, err := http.Post("http://"+testbedAddr+path, "", nil)
 	if err != nil {
@@ -170,7 +169,7 @@ func postToFarm(path string) error {
 	return nil
 }
 
-// measureLogs runs c in s and measures it.
+// measureLogs measures c in a log or OTLP scenario.
 func (p plan) measureLogs(ctx context.Context, s scenario, c collector) (m measurement, err error) {
 	if err := checkPortsFree(); err != nil {
 		return m, err
@@ -240,8 +239,8 @@ func takeLogSnapshot(agent, farm *exec.Cmd) (r snapshot, err error) {
 	return r, err
 }
 
-// drainAndStop ends the flow, waits until all lines have arrived, but not for ever, and ends
-// the collector: what it still has arrives.
+// drainAndStop pauses the load and waits up to deliveryTimeout for all lines to arrive. It then
+// stops the collector, which flushes its remaining data, and returns the final report.
 func drainAndStop(ctx context.Context, agent *exec.Cmd, drops bool) (r logfarm.Report, err error) {
 	if err := postToFarm("/pause"); err != nil {
 		return r, err
@@ -258,8 +257,8 @@ func drainAndStop(ctx context.Context, agent *exec.Cmd, drops bool) (r logfarm.R
 	return fetchFarmReport()
 }
 
-// missingLines returns how many lines have not arrived that should have; what should have
-// been dropped and arrived counts, too.
+// missingLines returns the number of expected lines that did not arrive, plus the lines that
+// arrived but should have been dropped.
 func missingLines(r logfarm.Report, drops bool) int64 {
 	if drops {
 		return r.Written - r.Probes - (r.Arrived - r.Probed) + r.Probed
@@ -267,8 +266,8 @@ func missingLines(r logfarm.Report, drops bool) int64 {
 	return r.Written - r.Arrived
 }
 
-// diffLogSnapshots returns what the counters say of the time between two readings. Lines that
-// were dropped on purpose count as those that arrived.
+// diffLogSnapshots returns the measurement between two snapshots. Lines dropped on purpose count as
+// processed.
 func diffLogSnapshots(a, b snapshot, drops bool) measurement {
 	lines := float64(b.lines.Arrived - a.lines.Arrived)
 	if drops {

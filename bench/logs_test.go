@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/bench/logfarm"
 )
 
-// Lines that were dropped on purpose were work, too. Those that should have been and were
-// not are wrong.
+// Lines dropped on purpose count as processed. Lines that should have been dropped but arrived
+// count as errors.
 func TestDroppedLinesCountAsRead(t *testing.T) {
 	a := snapshot{at: time.Unix(1000, 0), agentCPU: 1}
 	b := snapshot{at: time.Unix(1010, 0), agentCPU: 2}

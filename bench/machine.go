@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// A machineCPU is what all processors together have done so far, in seconds.
+// machineCPU holds the cumulative time of all processors, in seconds.
 type machineCPU struct {
 	busy   float64 // user, system and interrupts, of all processes
 	stolen float64 // by the host of a virtual machine
 }
 
-// readMachineCPU reads it from /proc/stat.
+// readMachineCPU reads /proc/stat.
 func readMachineCPU() (machineCPU, error) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -29,7 +29,7 @@ func parseMachineCPU(text string) (m machineCPU, err error) {
 	line, _, _ := strings.Cut(text, "\n")
 	fields := strings.Fields(line)
 	if len(fields) < 9 || fields[0] != "cpu" {
-		return m, fmt.Errorf("read the load of the machine: %q is not what /proc/stat begins with", line)
+		return m, fmt.Errorf("read the load of the machine: unexpected first line %q in /proc/stat", line)
 	}
 	var seconds [8]float64
 	for i := range seconds {

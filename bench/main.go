@@ -1,26 +1,24 @@
-// Command bench measures divvy, vmagent, the Prometheus agent and Grafana Alloy
-// on the same targets and the same receiver, one after the other, and prints one
-// table. Alloy is not built here, since that takes long: -alloy says where it is.
+// Command bench measures divvy, vmagent, the Prometheus agent and Grafana Alloy on the same targets
+// and the same receiver, one after the other, and prints one table. Alloy is slow to build, so
+// -alloy must name an existing binary.
 //
 //	cpu 0: the collector under test
 //	cpu 1: package testbed as a program: targets and receiver
 //
-// A scenario says what the targets show and what is asked of the collectors
-// (-list). About two in five values change with every scrape, and the targets'
-// labels differ. Samples are counted where they arrive: only those of the
-// targets, without up and its like. CPU is what the kernel booked for the
-// collector's process, user and system, while it was measured; memory is read
-// once a second. The warm-up is not measured. The order of the collectors
-// rotates from round to round; the table holds medians, with the least and the
-// most where there is more than one round, and what other programs took of the
-// machine meanwhile.
+// A scenario defines the targets and the collectors' configuration (-list). About two in five
+// values change with every scrape, and the targets' labels differ. Samples are counted at the
+// receiver, excluding up and the other generated series. CPU is the user and system time of the
+// collector's process during the measurement; memory is read once a second. The warm-up is not
+// measured. The order of the collectors rotates from round to round. The table shows medians, the
+// range if there are several rounds, and the CPU use of other programs.
 //
-// What the collectors promise differs: divvy's samples, the Prometheus agent's
-// and Alloy's are on disk before they are sent, vmagent's are in memory.
+// The collectors differ in durability: divvy, the Prometheus agent and Alloy write samples to disk
+// before sending them, while vmagent keeps them in memory.
 //
-// Invariant: nothing is downloaded or built while a collector is measured.
-// Invariant: the collectors of a row group did the same work: each is checked
-// for scrapes that were lost and for samples that a scrape lacks.
+// Invariant: no download or build runs during a measurement.
+//
+// Invariant: the collectors of a row group did the same work: each is checked for lost scrapes and
+// missing samples.
 package main
 
 import (
@@ -48,18 +46,18 @@ func main() {
 	p := plan{rounds: intFromEnv("BENCH_ROUNDS", 1), alloy: os.Getenv("BENCH_ALLOY")}
 	seconds := intFromEnv("BENCH_SECONDS", 0)
 	names := flag.String("scenario", "rw1", "measure these `names`, comma-separated, or all")
-	list := flag.Bool("list", false, "list the scenarios and measure nothing")
-	targets := flag.Int("targets", 0, "`number` of targets; 0: as the scenario says")
-	series := flag.Int("series", 0, "`number` of series of each target; 0: as the scenario says")
+	list := flag.Bool("list", false, "list the scenarios and exit")
+	targets := flag.Int("targets", 0, "`number` of targets; 0: the scenario's value")
+	series := flag.Int("series", 0, "`number` of series of each target; 0: the scenario's value")
 	flag.StringVar(&p.root, "root", ".", "`directory` of the module divvy")
 	flag.StringVar(&p.only, "only", "", "measure these `collectors`, comma-separated, or all; without it divvy and the scenario's peer")
 	flag.StringVar(&p.before, "before", "", "measure this `binary`, an earlier build of divvy, as divvy-before")
 	flag.StringVar(&p.alloy, "alloy", p.alloy, "measure this `binary` as Grafana Alloy; the default is $BENCH_ALLOY")
-	flag.StringVar(&p.out, "o", "", "write the table to `file` as well, after each scenario, and the runs to one beside it that ends in .jsonl")
+	flag.StringVar(&p.out, "o", "", "write the table to `file` as well, after each scenario, and the runs to a .jsonl file next to it")
 	flag.BoolVar(&p.keepRuns, "append", false, "keep the earlier runs of -o: those of other scenarios, and those of the same builds as further rounds")
 	flag.IntVar(&p.rounds, "rounds", p.rounds, "`number` of rounds; the default is $BENCH_ROUNDS")
-	flag.IntVar(&seconds, "seconds", seconds, "`time` to measure, rounded up to whole intervals; 0: as the scenario says; the default is $BENCH_SECONDS")
-	flag.DurationVar(&p.warmup, "warmup", 0, "`time` before that; 0: as the scenario says")
+	flag.IntVar(&seconds, "seconds", seconds, "`time` to measure, rounded up to whole intervals; 0: the scenario's value; the default is $BENCH_SECONDS")
+	flag.DurationVar(&p.warmup, "warmup", 0, "warm-up `time`; 0: the scenario's value")
 	flag.Parse()
 	if *list {
 		for _, s := range allScenarios() {
@@ -79,7 +77,6 @@ func main() {
 	exitOnError(err)
 }
 
-// exitOnError ends the program with an error, if there is one.
 func exitOnError(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -87,7 +84,7 @@ func exitOnError(err error) {
 	}
 }
 
-// runLogFarm is the program that writes and takes logs.
+// runLogFarm runs the logfarm subcommand, which writes and receives logs.
 func runLogFarm(args []string) error {
 	var c logfarm.Config
 	flags := flag.NewFlagSet("logfarm", flag.ExitOnError)
@@ -96,7 +93,7 @@ func runLogFarm(args []string) error {
 	return logfarm.Run(c)
 }
 
-// intFromEnv returns the number in the variable name, or otherwise.
+// intFromEnv returns the positive integer in an environment variable, or fallback.
 func intFromEnv(name string, fallback int) int {
 	if n, err := strconv.Atoi(os.Getenv(name)); err == nil && n > 0 {
 		return n
@@ -104,7 +101,7 @@ func intFromEnv(name string, fallback int) int {
 	return fallback
 }
 
-// resizeScenarios changes the fleets; 0 leaves a number as it is.
+// resizeScenarios overrides the numbers of targets and series; 0 keeps the scenario's value.
 func resizeScenarios(list []scenario, targets, series int) {
 	for i := range list {
 		if targets > 0 {

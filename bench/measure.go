@@ -14,27 +14,27 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A measurement is what one run of one collector cost.
+// A measurement is the cost of one run of one collector.
 type measurement struct {
-	Samples   float64 // that arrived while measured
-	Share     float64 // of the samples that were due
+	Samples   float64 // received during the measurement
+	Share     float64 // fraction of the expected samples that arrived
 	CPU       float64 // s per million samples
-	Core      float64 // share of the core that the collector took
-	Peak      float64 // CPU of the dearest interval by that of the median one; 0: not known
+	Core      float64 // fraction of a core used by the collector
+	Peak      float64 // CPU of the busiest interval divided by the median; 0 if unknown
 	MeanRSS   float64 // MiB
 	MaxRSS    float64 // MiB
-	Anonymous float64 // MiB, mean: the part that is not a file's
+	Anonymous float64 // MiB, mean; excludes file-backed pages
 	Wire      float64 // bytes of remote write body per sample
-	Lost      int     // scrapes that the targets answered and that never arrived
+	Lost      int     // scrapes that the targets served but that never arrived
 	Again     int64   // scrapes that arrived twice
 	Off       int64   // samples that are missing from the scrapes that arrived, over the whole run
 	LagP99    time.Duration
-	Bed       float64 // share of its core that the testbed took
-	Others    float64 // what other processes took meanwhile, as a share of one core
-	Stolen    float64 // what the host of a virtual machine took, as a share of one core
+	Bed       float64 // fraction of a core used by the testbed
+	Others    float64 // fraction of a core used by other processes
+	Stolen    float64 // steal time, as a fraction of a core
 }
 
-// String returns the measurement as a line of the log.
+// String formats the measurement as a log line.
 func (m measurement) String() string {
 	return fmt.Sprintf("%.2f CPU s/M, %.1f %% of a core (peak %.1f), RSS %.0f MiB (max %.0f, anonymous %.0f), %.1f B/sample, %.1f %% arrived, %d lost, %d twice, %d samples off, lag p99 %s, testbed at %.0f %%, others at %.0f %%, %.0f %% stolen",
 		m.CPU, 100*m.Core, m.Peak, m.MeanRSS, m.MaxRSS, m.Anonymous, m.Wire, 100*m.Share, m.Lost, m.Again, m.Off, m.LagP99, 100*m.Bed, 100*m.Others, 100*m.Stolen)
@@ -73,7 +73,7 @@ func (p plan) measureCollector(ctx context.Context, s scenario, c collector) (m 
 	if err != nil {
 		return m, err
 	}
-	stopProcess(agent) // what it still has arrives
+	stopProcess(agent) // flushes its remaining data
 	end, err := fetchTestbedStatus()
 	if err != nil {
 		return m, err
@@ -92,8 +92,8 @@ func (p plan) measureCollector(ctx context.Context, s scenario, c collector) (m 
 	return m, nil
 }
 
-// newReloadHook returns what is done in a second of the measurement besides looking:
-// c is told to reload where s asks for it, once in three intervals.
+// newReloadHook returns the function to call in each second of the measurement. If s.reload is set,
+// it reloads c once every three intervals.
 func (p plan) newReloadHook(s scenario, c collector) func(second int) error {
 	every := 3 * int(s.interval.Seconds())
 	return func(second int) error {
@@ -104,8 +104,8 @@ func (p plan) newReloadHook(s scenario, c collector) func(second int) error {
 	}
 }
 
-// firstReloadSecond returns the second before which nothing is done to a collector
-// but looking, or otherwise if nothing ever is.
+// firstReloadSecond returns the second of the first reload, or fallback if the scenario has no
+// reloads.
 func (s scenario) firstReloadSecond(fallback int) int {
 	if !s.reload {
 		return fallback
@@ -133,7 +133,7 @@ func (p plan) takeSnapshot(agent, generator *exec.Cmd) (r snapshot, err error) {
 	return r, err
 }
 
-// readClocks reads what all have used so far.
+// readClocks reads the CPU times of the processes and the machine.
 func (r *snapshot) readClocks(agent, generator *exec.Cmd) (err error) {
 	r.at = time.Now()
 	if r.agentCPU, err = readCPUSeconds(agent.Process.Pid); err != nil {
@@ -152,7 +152,7 @@ func (r *snapshot) readClocks(agent, generator *exec.Cmd) (err error) {
 // deliveryTimeout is how long a scrape may take to arrive before it counts as lost.
 const deliveryTimeout = 10 * time.Second
 
-// fetchTestbedStatus returns what the testbed has counted.
+// fetchTestbedStatus returns the testbed's counters.
 func fetchTestbedStatus() (s testbed.Status, err error) {
 	resp, err := http.Get("http://" + testbedAddr + "/report?settle=" + deliveryTimeout.String())
 	if err != nil {
@@ -165,8 +165,8 @@ func fetchTestbedStatus() (s testbed.Status, err error) {
 	return s, nil
 }
 
-// diffSnapshots returns what the counters say of the time between two readings, when
-// a scrape has so many samples.
+// diffSnapshots returns the measurement between two snapshots. perScrape is the number of samples
+// in a scrape.
 func diffSnapshots(a, b snapshot, perScrape int) measurement {
 	samples := float64(b.status.Receiver.Samples - a.status.Receiver.Samples)
 	expected := float64(b.status.Answered-a.status.Answered) * float64(perScrape)
@@ -178,7 +178,8 @@ func diffSnapshots(a, b snapshot, perScrape int) measurement {
 	return m
 }
 
-// computeCPUShares returns who took how much of the machine between two readings.
+// computeCPUShares returns the CPU use of the collector, the testbed and other processes between
+// two snapshots.
 func computeCPUShares(a, b snapshot) measurement {
 	elapsed := b.at.Sub(a.at).Seconds()
 	agent, generator, own := b.agentCPU-a.agentCPU, b.testbedCPU-a.testbedCPU, b.ownCPU-a.ownCPU
@@ -190,8 +191,8 @@ func computeCPUShares(a, b snapshot) measurement {
 	}
 }
 
-// countLostBefore returns how many of the scrapes that never arrived were before t:
-// what a collector was about to send when it was stopped does not count.
+// countLostBefore counts the lost scrapes that were served before t. This excludes data that a
+// collector was about to send when it was stopped.
 func countLostBefore(lost []testbed.Scrape, t time.Time) (n int) {
 	for _, s := range lost {
 		if s.Time.Before(t) {
@@ -201,8 +202,8 @@ func countLostBefore(lost []testbed.Scrape, t time.Time) (n int) {
 	return n
 }
 
-// missingSamples returns how many samples fewer arrived than the scrapes that arrived
-// had. All that arrived is counted, from the start.
+// missingSamples returns the number of samples missing from the received scrapes, since the start
+// of the run.
 func missingSamples(r testbed.Report, perScrape int) int64 {
 	return (r.Scrapes+r.Duplicates)*int64(perScrape) - r.Samples
 }

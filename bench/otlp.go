@@ -8,29 +8,29 @@ import (
 	"github.com/divvy-collector/divvy/bench/otlpfarm"
 )
 
-// Where a collector takes OTLP, and where it sends it.
+// The addresses that a collector receives OTLP on and exports it to.
 const (
 	otlpIn  = "127.0.0.1:12396"
 	otlpOut = "127.0.0.1:12397"
 )
 
-// An otlpWorkload is what programs send with the SDKs of OpenTelemetry.
+// An otlpWorkload describes the data that simulated OpenTelemetry SDKs send.
 type otlpWorkload struct {
-	kind  string // of the items, as otlpfarm knows it
-	rate  int    // items a second
-	batch bool   // the processor of that name is on the way
+	kind  string // item type; see otlpfarm.Config
+	rate  int    // items per second
+	batch bool   // the pipeline includes the batch processor
 	write bool   // the points arrive over HTTP and leave as remote write
 }
 
-// senders is how many programs send.
+// senders is the number of simulated applications.
 const senders = 10
 
-// String describes o in a few words.
+// String returns a short description.
 func (o *otlpWorkload) String() string {
 	return fmt.Sprintf("%6d senders, %d %s/s", senders, o.rate, o.kind)
 }
 
-// farmConfig says what the sender and receiver does.
+// farmConfig returns the configuration of the load generator for c.
 func (o *otlpWorkload) farmConfig(c collector) otlpfarm.Config {
 	to := otlpIn
 	if o.write {
@@ -39,7 +39,7 @@ func (o *otlpWorkload) farmConfig(c collector) otlpfarm.Config {
 	return otlpfarm.Config{Addr: testbedAddr, To: to, Sink: otlpOut, Kind: o.kind, Senders: senders, Rate: o.rate}
 }
 
-// runOTLPFarm is the program that sends and takes OTLP.
+// runOTLPFarm runs the otlpfarm subcommand, which sends and receives OTLP.
 func runOTLPFarm(args []string) error {
 	var c otlpfarm.Config
 	flags := flag.NewFlagSet("otlpfarm", flag.ExitOnError)
@@ -48,7 +48,7 @@ func runOTLPFarm(args []string) error {
 	return otlpfarm.Run(c)
 }
 
-// otlpScenarios lists what can be measured with OTLP.
+// otlpScenarios returns the scenarios for OTLP.
 func otlpScenarios() []scenario {
 	newScenario := func(name, description string, o otlpWorkload) scenario {
 		return scenario{
@@ -59,10 +59,10 @@ func otlpScenarios() []scenario {
 	write := newScenario("otlp-write", "points over HTTP, converted to remote write", otlpWorkload{kind: "points", rate: 40_000, write: true})
 	write.peer, write.limits = "vmagent", limits{cpu: 0.6, memory: 1}
 	return []scenario{
-		newScenario("otlp-spans", "512 in a request, passed on as they are", otlpWorkload{kind: "spans", rate: 20_000}),
-		newScenario("otlp-points", "512 in a request, passed on as they are", otlpWorkload{kind: "points", rate: 40_000}),
-		newScenario("otlp-batch", "spans, through the processor batch", otlpWorkload{kind: "spans", rate: 20_000, batch: true}),
-		newScenario("otlp-batch-points", "points, through the processor batch", otlpWorkload{kind: "points", rate: 40_000, batch: true}),
+		newScenario("otlp-spans", "512 in a request, forwarded unchanged", otlpWorkload{kind: "spans", rate: 20_000}),
+		newScenario("otlp-points", "512 in a request, forwarded unchanged", otlpWorkload{kind: "points", rate: 40_000}),
+		newScenario("otlp-batch", "spans, through the batch processor", otlpWorkload{kind: "spans", rate: 20_000, batch: true}),
+		newScenario("otlp-batch-points", "points, through the batch processor", otlpWorkload{kind: "points", rate: 40_000, batch: true}),
 		write,
 	}
 }
@@ -88,7 +88,7 @@ otelcol.exporter.prometheus "out" {
 
 ` + alloyWrite
 
-// otlpConfig is divvy's and Alloy's. Sizes of batches are the Collector's.
+// otlpConfig is used by divvy and Alloy. Its batch sizes match the OpenTelemetry Collector's.
 const otlpConfig = `otelcol.receiver.otlp "in" {
   grpc {
     endpoint = "` + otlpIn + `"
@@ -121,7 +121,7 @@ otelcol.exporter.otlp "out" {
 }
 `
 
-// collectorConfig is that of the OpenTelemetry Collector.
+// collectorConfig is the configuration of the OpenTelemetry Collector.
 const collectorConfig = `receivers:
   otlp:
     protocols:

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A plan is what to measure, and for how long.
+// A plan holds the scenarios, collectors and durations to measure.
 type plan struct {
 	root      string // of divvy's module
 	cache     string // for binaries and the collectors' storage
@@ -19,17 +19,16 @@ type plan struct {
 	before    string // an earlier build of divvy; empty: there is none
 	only      string // names of collectors, comma-separated, or all; empty: divvy and the scenario's peer
 	out       string // file for the table as well; empty: none
-	keepRuns  bool   // what out's runs were stays in the table
+	keepRuns  bool   // keep the earlier runs of out in the table
 	scenarios []scenario
 	rounds    int
-	warmup    time.Duration // 0: as the scenario says
-	measure   time.Duration // 0: as the scenario says
+	warmup    time.Duration // 0: the scenario's value
+	measure   time.Duration // 0: the scenario's value
 }
 
-// run builds what is missing and measures scenario by scenario and round by
-// round. The table is printed at the end, also when ctx is cancelled before that,
-// and the part of each scenario when it is done. What fails does not keep the
-// rest from being measured.
+// run builds the missing binaries and measures all rounds of each scenario. It prints each
+// scenario's table when it is done, and the full table at the end, even if ctx is cancelled. A
+// failed measurement does not stop the others.
 func (p plan) run(ctx context.Context) error {
 	p.cache = filepath.Join(p.root, "bench", ".cache")
 	list, err := buildCollectors(ctx, p)
@@ -65,7 +64,7 @@ func (p plan) run(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-// runRound measures every collector once in s. Another one begins each round.
+// runRound measures every collector once in s. The order rotates with round.
 func (p plan) runRound(ctx context.Context, s scenario, round int, list []collector) (runs []run, err error) {
 	list = slices.DeleteFunc(slices.Clone(list), func(c collector) bool { return !p.shouldMeasure(s, c) })
 	var failures []error
@@ -99,7 +98,7 @@ func (p plan) warmupTime(s scenario, c collector) time.Duration {
 	return s.warmup + c.startDelay
 }
 
-// measuredSeconds returns for how long s is measured: whole intervals.
+// measuredSeconds returns how long s is measured, rounded up to whole intervals.
 func (p plan) measuredSeconds(s scenario) int {
 	measure := s.measure
 	if p.measure > 0 {
@@ -108,8 +107,8 @@ func (p plan) measuredSeconds(s scenario) int {
 	return int((measure + s.interval - 1) / s.interval * s.interval / time.Second)
 }
 
-// Around warm-up and measurement a run starts and stops two programs, and the
-// testbed renders its targets.
+// Estimated time that a run needs to start and stop two programs, and to render the testbed's
+// targets.
 const (
 	overhead  = time.Second
 	perSeries = 4 * time.Microsecond
@@ -120,7 +119,7 @@ func (p plan) estimateDuration(s scenario, c collector) time.Duration {
 	return p.warmupTime(s, c) + time.Duration(p.measuredSeconds(s))*time.Second + overhead + time.Duration(s.targets*s.series)*perSeries
 }
 
-// formatEstimates says how long each scenario takes, and all of them.
+// formatEstimates lists the estimated duration of each scenario, and the total.
 func (p plan) formatEstimates(list []collector) string {
 	var text string
 	var total time.Duration

@@ -14,21 +14,20 @@ import (
 	"time"
 )
 
-// testbedAddr is where the testbed listens.
 const testbedAddr = "127.0.0.1:12398"
 
-// checkPortsFree returns an error if somebody listens where the programs of a run will.
+// checkPortsFree returns an error if the address of the testbed or the collector is in use.
 func checkPortsFree() error {
 	for _, address := range []string{testbedAddr, collectorAddr} {
 		if conn, err := net.Dial("tcp", address); err == nil {
 			conn.Close()
-			return fmt.Errorf("start the testbed: somebody listens at %s already", address)
+			return fmt.Errorf("start the testbed: %s is already in use", address)
 		}
 	}
 	return nil
 }
 
-// startTestbed starts the testbed on the second core and waits until it answers.
+// startTestbed starts the testbed on the second core and waits until it responds.
 func (p plan) startTestbed(s scenario) (*exec.Cmd, error) {
 	if err := checkPortsFree(); err != nil {
 		return nil, err
@@ -50,7 +49,7 @@ func (p plan) startTestbed(s scenario) (*exec.Cmd, error) {
 		sleep(context.Background(), 20*time.Millisecond)
 	}
 	stopProcess(cmd)
-	return nil, fmt.Errorf("start the testbed: %s does not answer", testbedAddr)
+	return nil, fmt.Errorf("start the testbed: %s does not respond", testbedAddr)
 }
 
 // startCollector runs c on the first core, on empty storage.
@@ -76,10 +75,9 @@ func (p plan) startCollector(s scenario, c collector) (*exec.Cmd, error) {
 	return cmd, cmd.Start()
 }
 
-// runDir returns where c keeps what it writes.
+// runDir returns the directory for the configuration, log and storage of c.
 func (p plan) runDir(c collector) string { return filepath.Join(p.cache, "run", c.name) }
 
-// configPath returns where c finds its configuration.
 func (p plan) configPath(c collector) string { return filepath.Join(p.runDir(c), "config") }
 
 // writeConfig writes the configuration of c.
@@ -107,13 +105,13 @@ func (p plan) reloadCollector(s scenario, c collector, variant int) error {
 	return nil
 }
 
-// newPinnedCommand returns a command that runs on one core only. taskset becomes the
-// program, so that its process is the program's.
+// newPinnedCommand returns a command that runs on one core only. taskset execs the program, so the
+// PID is the program's.
 func newPinnedCommand(core int, binary string, args ...string) *exec.Cmd {
 	return exec.Command("taskset", append([]string{"-c", strconv.Itoa(core), binary}, args...)...)
 }
 
-// stopProcess ends a program and waits for it.
+// stopProcess terminates a program and waits for it.
 func stopProcess(cmd *exec.Cmd) {
 	if cmd.ProcessState != nil {
 		return

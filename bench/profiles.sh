@@ -1,6 +1,6 @@
 #!/bin/sh
-# What it costs to take profiles: one divvy, 500 targets with four types of
-# profile at 15 s (bench/profilefarm), a server that forgets what it gets.
+# Measures profile scraping: one divvy, 500 targets with four types of
+# profile at 15 s (bench/profilefarm), and a receiver that discards them.
 # Prints RSS every 5 s, then the CPU time and the profiles of the last minute.
 #
 #   bench/profiles.sh [targets]

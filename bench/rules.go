@@ -12,8 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A rule is a relabelling rule that every collector understands. Empty fields
-// are left to their defaults.
+// A rule is a relabelling rule that every collector supports. Empty fields have their defaults.
 type rule struct {
 	Action      string
 	Source      []string
@@ -22,10 +21,9 @@ type rule struct {
 	Replacement string
 }
 
-// relabelRules returns what configurations of the field do to a series, ten
-// times over: eight of the testbed's 28 series are dropped, the rest is renamed
-// and labelled. The last rule finds nothing, whatever the variant: it is there
-// to be changed by a reload.
+// relabelRules returns ten rules that are typical of production configurations. They drop eight of
+// the testbed's 28 series, and rename or label the rest. The last rule matches no series in any
+// variant; it exists to be changed by a reload.
 func relabelRules(variant int) []rule {
 	return []rule{
 		{Action: "drop", Source: []string{"__name__", "code"}, Regex: `app_http_requests_.*_total;404`},
@@ -41,7 +39,6 @@ func relabelRules(variant int) []rule {
 	}
 }
 
-// toPrometheus returns r as Prometheus reads it.
 func (r rule) toPrometheus() *relabel.Config {
 	c := relabel.DefaultRelabelConfig
 	c.Action, c.TargetLabel = relabel.Action(r.Action), r.Target
@@ -58,8 +55,8 @@ func (r rule) toPrometheus() *relabel.Config {
 	return &c
 }
 
-// countKeptSamples returns how many samples of a target of the testbed with that many
-// series pass the rules, by Prometheus' own relabelling. All targets are alike.
+// countKeptSamples returns how many samples of a testbed target with that many series pass the
+// rules, using Prometheus' own relabelling. The result is the same for all targets.
 func countKeptSamples(series int) (n int) {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Series: series - 1})
 	var rules []*relabel.Config
@@ -83,7 +80,7 @@ func countKeptSamples(series int) (n int) {
 	}
 }
 
-// prometheusRules returns the rules as metric_relabel_configs holds them.
+// prometheusRules formats the rules for metric_relabel_configs.
 func prometheusRules(rules []rule) string {
 	var b strings.Builder
 	for _, r := range rules {
@@ -103,7 +100,7 @@ func prometheusRules(rules []rule) string {
 	return b.String()
 }
 
-// alloyRules returns the rules as prometheus.relabel holds them.
+// alloyRules formats the rules for prometheus.relabel.
 func alloyRules(rules []rule) string {
 	var b strings.Builder
 	for _, r := range rules {

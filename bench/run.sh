@@ -1,5 +1,5 @@
 #!/bin/sh
-# Measures divvy beside vmagent and the Prometheus agent: see main.go.
+# Measures divvy against vmagent and the Prometheus agent: see main.go.
 # BENCH_ROUNDS and BENCH_SECONDS set how often and how long; further arguments
 # are flags of the runner (-h lists them). With -micro as the first it runs the
 # micro-benchmarks instead; further arguments are then flags of go test.

@@ -16,27 +16,25 @@ import (
 	"time"
 )
 
-// A run is one measurement and what it is of. A table is made of runs. They are
-// kept beside it, as lines of JSON, so that what is measured later can be put
-// into the same table.
+// A run is one measurement with its scenario and collector. Runs are stored as JSON lines next to
+// the table, so that later measurements can be added to it.
 type run struct {
 	Scenario  string
 	Collector string
 	Build     string    // of the collector: the start of its binary's SHA-256
 	Size      int64     // of the binary, in bytes
-	At        time.Time // when it began
-	Seconds   int       // that were measured
-	Series    int       // that arrive
+	At        time.Time // start time
+	Seconds   int       // duration of the measurement
+	Series    int       // number of series after relabelling
 	measurement
 }
 
-// runsPath returns the file of the runs behind the table out.
+// runsPath returns the path of the file that stores the runs of the table p.out.
 func (p plan) runsPath() string {
 	return strings.TrimSuffix(p.out, filepath.Ext(p.out)) + ".jsonl"
 }
 
-// loadEarlierRuns returns the runs that the table is to keep: all of the scenarios that
-// are not measured now, and of those that are, the ones of the same builds.
+// loadEarlierRuns returns the stored runs that are not superseded, if p.keepRuns is set.
 func (p plan) loadEarlierRuns(list []collector) ([]run, error) {
 	if !p.keepRuns {
 		return nil, nil
@@ -65,7 +63,7 @@ func (p plan) isSuperseded(r run, list []collector) bool {
 	})
 }
 
-// saveResults writes the table and the runs behind it, if it is wanted as a file.
+// saveResults writes the table and its runs, if an output file is set.
 func (p plan) saveResults(runs []run) error {
 	if p.out == "" {
 		return nil
@@ -86,7 +84,7 @@ func encodeRuns(runs []run) []byte {
 	return b.Bytes()
 }
 
-// decodeRuns reads what encodeRuns wrote.
+// decodeRuns decodes the output of encodeRuns.
 func decodeRuns(r io.Reader) (runs []run, err error) {
 	d := json.NewDecoder(r)
 	for {
@@ -101,7 +99,7 @@ func decodeRuns(r io.Reader) (runs []run, err error) {
 	}
 }
 
-// computeBuildID returns what tells a binary from others.
+// computeBuildID returns the first eight hex digits of a binary's SHA-256.
 func computeBuildID(binary string) (string, error) {
 	file, err := os.Open(binary)
 	if err != nil {

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// A scenario is a fleet and what is asked of the collectors with it. All do the
-// same.
+// A scenario defines the targets and the work, which is the same for all collectors.
 type scenario struct {
 	name        string
 	description string
@@ -16,31 +15,31 @@ type scenario struct {
 	targets      int
 	series       int // of each target
 	interval     time.Duration
-	gzip         bool      // scrape with compression
-	https        bool      // targets and receiver require TLS and a bearer token
-	protobuf     bool      // targets respond in protobuf, with native histograms
-	v2           bool      // remote write 2.0, by those who speak it
-	rules        bool      // the ten of relabelRules between scrape and write
-	reload       bool      // a rule changes every three intervals while measured
-	idle         bool      // the quickstart's configuration instead of the fleet
-	testbedFlags []string  // more flags of the testbed
-	mode         string    // of the targets, as the testbed's /mode takes it
-	logs         *workload // lines instead of the fleet
-	dir          string    // where those are, once it is measured
-	credentials  string    // directory of the token and the certificate, likewise
+	gzip         bool // scrape with compression
+	https        bool // targets and receiver require TLS and a bearer token
+	protobuf     bool // targets respond in protobuf, with native histograms
+	v2           bool // remote write 2.0; skips collectors that lack it
+	rules        bool // apply relabelRules between scrape and write
+	reload       bool // a rule changes every three intervals while measured
+	idle         bool // the quickstart's configuration instead of the fleet
+	testbedFlags []string
+	mode         string    // query for the testbed's /mode endpoint
+	logs         *workload // if set, logs or OTLP replace the targets
+	dir          string    // directory of the log files; set for each run
+	credentials  string    // directory of the token and the certificate; set for each run
 
-	warmup  time.Duration // before it is measured
-	measure time.Duration // for how long it is measured
-	peer    string        // whom divvy is compared with
+	warmup  time.Duration
+	measure time.Duration // duration of the measurement
+	peer    string        // the collector that divvy is compared with
 	limits  limits
 }
 
-// limits is what divvy may at most take, as a share of what the peer takes, or
-// of its own median for peak. 0: there is no limit.
+// limits holds the maximum ratios of divvy's usage to the peer's; peak is relative to divvy's own
+// median. Zero means no limit.
 type limits struct{ cpu, memory, wire, peak float64 }
 
-// limitsAgainst returns what divvy may take beside the named collector: the
-// scenario's limits beside its peer, and a tenth of Alloy's memory.
+// limitsAgainst returns divvy's limits relative to a collector: the scenario's limits for its peer,
+// and a tenth of the memory for Alloy.
 func (s scenario) limitsAgainst(collector string) limits {
 	switch {
 	case collector == s.peer:
@@ -52,9 +51,9 @@ func (s scenario) limitsAgainst(collector string) limits {
 	}
 }
 
-// metricScenarios lists what can be measured, in the order of the table. Before it is
-// measured every target has been scraped, twice where the interval is short;
-// measured are three intervals of 5 s, two of 15 s, one of a minute.
+// metricScenarios returns the scenarios for metrics, in table order. The warm-up scrapes every
+// target, twice if the interval is short. The measurement covers three intervals of 5 s, two of 15
+// s or one of a minute.
 func metricScenarios() []scenario {
 	app := scenario{
 		targets: 200, series: 1000, interval: 5 * time.Second, peer: "vmagent",
@@ -70,10 +69,10 @@ func metricScenarios() []scenario {
 		newScenario("rw1", "remote write 1.0, no compression of scrapes", func(s *scenario) {
 			s.limits = limits{cpu: 0.2, memory: 0.8}
 		}),
-		newScenario("gzip", "the same, targets answer gzip", func(s *scenario) {
+		newScenario("gzip", "the same, targets respond with gzip", func(s *scenario) {
 			s.gzip, s.limits = true, limits{cpu: 0.3}
 		}),
-		newScenario("rw2", "the same by remote write 2.0, which vmagent does not speak", func(s *scenario) {
+		newScenario("rw2", "the same by remote write 2.0, which vmagent does not support", func(s *scenario) {
 			s.v2, s.peer, s.limits = true, "prometheus", limits{cpu: 0.1, wire: 1}
 		}),
 		newScenario("https", "HTTPS, a bearer token and gzip, to targets and receiver", func(s *scenario) {
@@ -110,23 +109,22 @@ func metricScenarios() []scenario {
 		newScenario("reload", "ten rules, of which one changes every three intervals", func(s *scenario) {
 			s.rules, s.reload, s.limits = true, true, limits{peak: 2}
 		}),
-		newScenario("delay", "targets answer after 5 to 500 ms", func(s *scenario) {
+		newScenario("delay", "targets respond after 5 to 500 ms", func(s *scenario) {
 			s.mode, s.limits = "kind=ok&delay=5ms&until=500ms", limits{cpu: 0.25, memory: 1}
 		}),
-		newScenario("idle", "the quickstart: nothing to scrape but oneself", func(s *scenario) {
+		newScenario("idle", "the quickstart: the collector scrapes only itself", func(s *scenario) {
 			s.targets, s.series, s.interval, s.idle = 1, 1, 10*time.Second, true
 			s.warmup, s.measure = 70*time.Second, 10*time.Second
 		}),
 	}
 }
 
-// allScenarios lists all scenarios, those of metrics first.
+// allScenarios returns the scenarios for metrics, logs and OTLP, in that order.
 func allScenarios() []scenario {
 	return slices.Concat(metricScenarios(), logScenarios(), otlpScenarios())
 }
 
-// selectScenarios returns the scenarios that the comma-separated names ask for; "all" is
-// all of them.
+// selectScenarios returns the scenarios with the comma-separated names; "all" selects all of them.
 func selectScenarios(names string) ([]scenario, error) {
 	list := allScenarios()
 	if names == "all" {
@@ -143,7 +141,7 @@ func selectScenarios(names string) ([]scenario, error) {
 	return chosen, nil
 }
 
-// samplesPerScrape returns how many samples of a scrape arrive: those that the rules leave.
+// samplesPerScrape returns the number of samples in a scrape after relabelling.
 func (s scenario) samplesPerScrape() int {
 	if !s.rules {
 		return s.series

@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// A row is what the table says of one collector in one scenario.
+// A row holds the runs of one collector in one scenario.
 type row struct {
 	collector string
 	runs      []run
 }
 
-// A rowGroup is the rows of one scenario.
+// A rowGroup holds the rows of one scenario.
 type rowGroup struct {
 	scenario scenario
 	rows     []row
 }
 
-// groupRuns puts the runs of some scenarios in the order of these and of the collectors.
+// groupRuns groups runs by scenario and collector, in table order.
 func groupRuns(scenarios []scenario, runs []run) (list []rowGroup) {
 	for _, s := range scenarios {
 		g := rowGroup{scenario: s}
@@ -40,7 +40,7 @@ func groupRuns(scenarios []scenario, runs []run) (list []rowGroup) {
 	return list
 }
 
-// values returns what of returns, run by run.
+// values returns the metric of each run.
 func (r row) values(metric func(run) float64) []float64 {
 	values := make([]float64, len(r.runs))
 	for i, one := range r.runs {
@@ -49,10 +49,10 @@ func (r row) values(metric func(run) float64) []float64 {
 	return values
 }
 
-// median returns the median over the runs of what of returns.
+// median returns the median of the metric over the runs.
 func (r row) median(metric func(run) float64) float64 { return median(r.values(metric)) }
 
-// findRow returns the row of the collector name.
+// findRow returns the row of the named collector.
 func (g rowGroup) findRow(name string) (row, bool) {
 	i := slices.IndexFunc(g.rows, func(r row) bool { return r.collector == name })
 	if i < 0 {
@@ -61,7 +61,8 @@ func (g rowGroup) findRow(name string) (row, bool) {
 	return g.rows[i], true
 }
 
-// metricColumns are the heads of the table. Each "divvy ×" is of the column before it.
+// metricColumns returns the headings of the metrics table. Each "divvy ×" refers to the column
+// before it.
 func metricColumns() []string {
 	return []string{
 		"scenario", "collector", "CPU s per 1M samples", "divvy ×", "core", "peak", "anonymous MiB", "divvy ×", "RSS", "MiB per 1M series",
@@ -69,8 +70,8 @@ func metricColumns() []string {
 	}
 }
 
-// formatTables returns a table each for metrics, logs and OTLP, as far as there are runs, with a
-// line before them that says what they hold.
+// formatTables returns a caption and one Markdown table each for metrics, logs and OTLP. Tables
+// without runs are omitted.
 func formatTables(runs []run) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Medians (least to most). Binaries: %s.\n", formatBinaries(runs))
@@ -94,7 +95,7 @@ func formatTables(runs []run) string {
 	return b.String()
 }
 
-// logColumns are the heads of the table of logs, or of what else is counted one by one.
+// logColumns returns the headings of the log or OTLP table. item names the counted unit.
 func logColumns(item string) []string {
 	return []string{
 		"scenario", "collector", "CPU s per 1M " + item + "s", "divvy ×", "core", "anonymous MiB", "divvy ×", "most RSS", "RSS",
@@ -102,8 +103,8 @@ func logColumns(item string) []string {
 	}
 }
 
-// logCells returns the line of r in the table of logs. Where nobody writes, the share of
-// the core is what counts.
+// logCells returns the cells of r in the log or OTLP table. Idle scenarios compare core usage
+// instead of CPU time per line.
 func (g rowGroup) logCells(r row) []string {
 	core := func(m run) float64 { return 100 * m.Core }
 	memory := func(m run) float64 { return m.Anonymous }
@@ -129,7 +130,7 @@ func (g rowGroup) logCells(r row) []string {
 		r.formatOtherCPU(), r.formatRunCount(), r.formatStartTime())
 }
 
-// formatBinaries says how large the collectors are, and which builds they were.
+// formatBinaries lists the size and build ID of each collector.
 func formatBinaries(runs []run) string {
 	var list []string
 	for _, r := range runs {
@@ -141,7 +142,7 @@ func formatBinaries(runs []run) string {
 	return strings.Join(list, ", ")
 }
 
-// metricCells returns the line of r.
+// metricCells returns the cells of r in the metrics table.
 func (g rowGroup) metricCells(r row) []string {
 	cpu := func(m run) float64 { return m.CPU }
 	memory := func(m run) float64 { return m.Anonymous }
@@ -168,21 +169,21 @@ func (g rowGroup) metricCells(r row) []string {
 	return append(cells, r.formatOtherCPU(), r.formatRunCount(), r.formatStartTime())
 }
 
-// formatOtherCPU says what other processes and the host took meanwhile.
+// formatOtherCPU formats the CPU use of other processes, plus steal time.
 func (r row) formatOtherCPU() string {
 	return formatSpread("%.0f %%", r.values(func(m run) float64 { return 100 * (m.Others + m.Stolen) }))
 }
 
-// formatStartTime says when r was measured first.
+// formatStartTime formats the start time of the first run.
 func (r row) formatStartTime() string { return r.runs[0].At.UTC().Format("01-02 15:04") }
 
-// formatRunCount says how often and how long r was measured.
+// formatRunCount formats the number and duration of the runs.
 func (r row) formatRunCount() string {
 	return fmt.Sprintf("%d × %.0f s", len(r.runs), r.median(func(m run) float64 { return float64(m.Seconds) }))
 }
 
-// formatLosses returns how many scrapes were lost and how many samples were missing
-// from the others, in all runs.
+// formatLosses formats the total numbers of lost scrapes and of samples missing from received
+// scrapes.
 func (r row) formatLosses() string {
 	lost, off := 0, int64(0)
 	for _, m := range r.runs {
@@ -192,8 +193,7 @@ func (r row) formatLosses() string {
 	return fmt.Sprintf("%d / %d", lost, off)
 }
 
-// formatSpread returns the median of values and, if there are several, the least and
-// the most.
+// formatSpread formats the median of values and, if there are several, their range.
 func formatSpread(format string, values []float64) string {
 	text := fmt.Sprintf(format, median(values))
 	if len(values) < 2 {
@@ -202,8 +202,8 @@ func formatSpread(format string, values []float64) string {
 	return fmt.Sprintf("%s (%s to %s)", text, fmt.Sprintf(format, slices.Min(values)), fmt.Sprintf(format, slices.Max(values)))
 }
 
-// formatRatio returns divvy's median by that of the row r, beside the limit; nothing
-// in divvy's own row.
+// formatRatio formats divvy's median divided by the median of r, with the limit. It returns "" for
+// divvy's own row.
 func (g rowGroup) formatRatio(r row, metric func(run) float64, limit float64) string {
 	divvy, ok := g.findRow("divvy")
 	if r.collector == "divvy" || !ok || r.median(metric) == 0 {
@@ -212,7 +212,7 @@ func (g rowGroup) formatRatio(r row, metric func(run) float64, limit float64) st
 	return formatWithLimit(divvy.median(metric)/r.median(metric), limit)
 }
 
-// formatPeak returns r's peak, in divvy's row beside the limit.
+// formatPeak formats the peak of r, with the limit in divvy's row.
 func (g rowGroup) formatPeak(r row) string {
 	limit := g.scenario.limits.peak
 	if r.collector != "divvy" {
@@ -221,7 +221,7 @@ func (g rowGroup) formatPeak(r row) string {
 	return formatWithLimit(r.median(func(m run) float64 { return m.Peak }), limit)
 }
 
-// formatWithLimit returns a ratio beside its limit, in bold if it is above it.
+// formatWithLimit formats a ratio and its limit. A ratio above the limit is bold.
 func formatWithLimit(ratio, limit float64) string {
 	switch text := fmt.Sprintf("%.2f", ratio); {
 	case ratio == 0:

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// usageSamples is what a process took, second by second: MiB by the names of
-// /proc/PID/status, and the CPU time so far as "CPU", in seconds.
+// usageSamples holds one sample per second of a process: sizes in MiB under their names in
+// /proc/PID/status, and cumulative CPU seconds under "CPU".
 type usageSamples []map[string]float64
 
-// sampleUsage looks at cmd at the end of each second, after what event does then.
+// sampleUsage calls event at the start of each second and samples cmd at its end.
 func (p plan) sampleUsage(ctx context.Context, cmd *exec.Cmd, seconds int, event func(second int) error) (usageSamples, error) {
 	var list usageSamples
 	end := time.Now()
@@ -73,9 +73,8 @@ func (u usageSamples) max(name string) float64 {
 	return most
 }
 
-// peakCPURatio returns the most CPU time that any span of so many seconds took, as a
-// multiple of what the median span took that ended before the given second; 0
-// if there are too few spans to say.
+// peakCPURatio returns the maximum CPU time of any window of span seconds, divided by the median of
+// the windows that end before the given second. It returns 0 if there are too few windows.
 func (u usageSamples) peakCPURatio(span, before int) float64 {
 	var spans, baseline []float64
 	for i := span; i < len(u); i++ {

@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// configFiles are the files of a configuration by name. DIR stands for where they are.
+// configFiles maps file names to contents. DIR in the contents is replaced by their directory.
 type configFiles map[string]string
 
-// mainFile is the configuration itself.
+// mainFile is the name of the main configuration file.
 const mainFile = "main.alloy"
 
-// rareScrapeSettings is how often targets are scraped: hardly ever, for that is not measured.
+// rareScrapeSettings avoids almost all scrapes, because they are not measured.
 const rareScrapeSettings = "scrape_interval = \"24h\"\n\tscrape_timeout = \"10s\""
 
 // manyComponents returns a configuration of n components: pairs of a relabelling

@@ -14,10 +14,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed/senders"
 )
 
-// messages is how many messages one figure is the mean of.
+// messages is the number of messages that each result is averaged over.
 const messages = 10
 
-// An inputCost is what one message costs.
+// An inputCost is the cost of one message.
 type inputCost struct {
 	cpu       time.Duration
 	allocated float64 // bytes

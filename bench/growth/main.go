@@ -4,9 +4,9 @@
 //
 //	make build && go run ./bench/growth
 //
-// It prints a Markdown table for each. A cell is the CPU time of the process, so
-// that other work on the machine hardly counts; of a request it is the least of
-// three. What grows with the work costs ten times as much from column to column.
+// It prints a Markdown table for each. Cells show the CPU time of the process, so that other work
+// on the machine has little effect; for a request they show the minimum of three. A linear cost
+// grows tenfold from column to column.
 package main
 
 import (
@@ -49,7 +49,7 @@ func main() {
 	}
 }
 
-// printTable measures each of the sizes and prints what it found.
+// printTable measures each size and prints the results.
 func printTable(ctx context.Context, binary, unit, sizes string, config func(n int) configFiles) error {
 	rows := map[string][]string{}
 	var order []string

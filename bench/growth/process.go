@@ -17,10 +17,10 @@ import (
 	"time"
 )
 
-// A tableCell is one cell of a table.
+// A tableCell is a value with the name of its row.
 type tableCell struct{ name, value string }
 
-// measuredPaths are what is asked for, by the names of the rows.
+// measuredPaths lists the HTTP paths to request, with their row names.
 var measuredPaths = []struct{ name, path string }{
 	{"`/metrics`", "/metrics"},
 	{"overview page", "/"},
@@ -32,16 +32,16 @@ var measuredPaths = []struct{ name, path string }{
 	{"reload, nothing changed", "/-/reload"},
 }
 
-// fleetCacheTTL is how long divvy uses an answer about the fleet again.
+// fleetCacheTTL is how long divvy caches the fleet status.
 const fleetCacheTTL = 1100 * time.Millisecond
 
-// A process is a divvy that is measured.
+// A process is the divvy process under test.
 type process struct {
 	cmd *exec.Cmd
 	url string
 }
 
-// measureConfig runs divvy with a configuration and returns what everything costs.
+// measureConfig runs divvy with a configuration and returns the cost of each action.
 func measureConfig(ctx context.Context, binary string, config configFiles) ([]tableCell, error) {
 	dir, err := os.MkdirTemp("", "growth")
 	if err != nil {
@@ -59,7 +59,7 @@ func measureConfig(ctx context.Context, binary string, config configFiles) ([]ta
 	if err != nil {
 		return nil, err
 	}
-	defer p.cmd.Process.Kill() // it has ended, unless something failed
+	defer p.cmd.Process.Kill() // needed only after an error
 	if err := p.waitReady(ctx); err != nil {
 		return nil, err
 	}
@@ -102,8 +102,8 @@ func (p *process) measureChange(ctx context.Context, dir, text string) (time.Dur
 	return minCPU, nil
 }
 
-// measureValidation returns what it costs to check the configuration in dir, as it is and
-// with a mistake in each scrape.
+// measureValidation returns the cost of validating the configuration in dir, both unchanged and
+// with an error in each scrape component.
 func measureValidation(ctx context.Context, binary, dir string) ([]tableCell, error) {
 	text, err := os.ReadFile(filepath.Join(dir, mainFile))
 	if err != nil {
@@ -119,7 +119,7 @@ func measureValidation(ctx context.Context, binary, dir string) ([]tableCell, er
 	}
 	invalidCmd := exec.CommandContext(ctx, binary, "validate", invalidPath)
 	if out, err := invalidCmd.CombinedOutput(); invalidCmd.ProcessState == nil || invalidCmd.ProcessState.ExitCode() != 1 {
-		return nil, fmt.Errorf("validate a configuration with mistakes: %v, not exit code 1\n%s", err, out)
+		return nil, fmt.Errorf("validate an invalid configuration: %v, not exit code 1\n%s", err, out)
 	}
 	cost := func(c *exec.Cmd) string {
 		return formatMilliseconds(c.ProcessState.UserTime() + c.ProcessState.SystemTime())
@@ -137,7 +137,7 @@ func (f configFiles) write(dir string) error {
 	return nil
 }
 
-// startDivvy starts divvy at a free port of loopback.
+// startDivvy starts divvy on a free loopback port.
 func startDivvy(ctx context.Context, binary, dir string) (*process, error) {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -171,7 +171,7 @@ func (p *process) waitReady(ctx context.Context) error {
 	return err
 }
 
-// get asks for a path and reads all of the answer.
+// get requests a path and discards the response body.
 func (p *process) get(ctx context.Context, path string) error {
 	return p.copyPage(ctx, path, io.Discard)
 }
@@ -179,24 +179,24 @@ func (p *process) get(ctx context.Context, path string) error {
 func (p *process) copyPage(ctx context.Context, path string, to io.Writer) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url+path, nil)
 	if err != nil {
-		return fmt.Errorf("ask for %s: %w", path, err)
+		return fmt.Errorf("request %s: %w", path, err)
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return fmt.Errorf("ask for %s: %w", path, err)
+		return fmt.Errorf("request %s: %w", path, err)
 	}
 	defer resp.Body.Close()
 	if _, err := io.Copy(to, resp.Body); err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("ask for %s: %s", path, resp.Status)
+		return fmt.Errorf("request %s: %s", path, resp.Status)
 	}
 	return nil
 }
 
-// waitIdle waits until the process has done next to nothing for a second, and
-// returns the CPU time that it has taken by then, without that second.
+// waitIdle waits until the process has been nearly idle for a second, and returns its total CPU
+// time before that second.
 func (p *process) waitIdle(ctx context.Context) time.Duration {
 	last := p.readCPUTime()
 	for ctx.Err() == nil {
@@ -226,7 +226,7 @@ func (p *process) readCPUTime() time.Duration {
 	return sum
 }
 
-// stop ends the process and adds what that took, and the most memory it had.
+// stop terminates the process, and appends the cost of the shutdown and the peak memory to cells.
 func (p *process) stop(cells []tableCell) ([]tableCell, error) {
 	before, signalledAt := p.readCPUTime(), time.Now()
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -245,7 +245,6 @@ func (p *process) stop(cells []tableCell) ([]tableCell, error) {
 		tableCell{"most memory", formatThousands(int(peakMiB)) + " MiB"}), nil
 }
 
-// formatMilliseconds returns d as a cell.
 func formatMilliseconds(d time.Duration) string {
 	return formatThousands(int(max(d, 0).Round(time.Millisecond)/time.Millisecond)) + " ms"
 }

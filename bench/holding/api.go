@@ -42,8 +42,8 @@ func makePod(n int) *corev1.Pod {
 	}
 }
 
-// makeSlice returns the endpoints of the service whose pods begin with first, with the pod substitute
-// in place of that one.
+// makeSlice returns the endpoint slice of the service whose pods start at index first. The pod
+// substitute replaces the first pod.
 func makeSlice(first, substitute int) *discoveryv1.EndpointSlice {
 	name := fmt.Sprintf("shop-%d", first/podsPerService)
 	slice := &discoveryv1.EndpointSlice{
@@ -67,7 +67,7 @@ func makeSlice(first, substitute int) *discoveryv1.EndpointSlice {
 	return slice
 }
 
-// A resourceType has the fields of a resource. There is one of each that has a spec.
+// A resourceType describes an API resource. If spec is set, the server has one object of the type.
 type resourceType struct{ apiVersion, kind, namespace, spec string }
 
 var resourceTypes = map[string]resourceType{

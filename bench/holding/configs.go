@@ -41,7 +41,8 @@ var configs = map[string]string{
 	"podlogs":        "loki.source.podlogs \"pods\" {\n" + client + shared,
 }
 
-// formatRelabelComponent returns six rules, which keep all targets of a kind of discovery.
+// formatRelabelComponent returns a discovery.relabel component whose six rules keep all targets of
+// the given discovery type.
 func formatRelabelComponent(kind string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "discovery.relabel \"pods\" {\n  targets = discovery.%s.pods.targets\n", kind)
@@ -60,8 +61,8 @@ func formatRelabelComponent(kind string) string {
 
 const podsPerFile = 10_000
 
-// writeFile writes the targets of the pods from first until before end, with the pod substitute in
-// place of the first.
+// writeFile writes the targets of the pods in [first, end). The pod substitute replaces the first
+// pod.
 func writeFile(dir string, first, end, substitute int) error {
 	list := make([]map[string]any, end-first)
 	for i := range list {

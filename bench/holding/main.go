@@ -1,4 +1,4 @@
-// Command holding measures what targets cost a node that owns none of them. It needs Linux.
+// Command holding measures the cost of targets on a node that owns none of them. It needs Linux.
 //
 //	make build && go run ./bench/holding
 //

@@ -1,16 +1,15 @@
-// Package logfarm writes log files for the collectors that are measured, and takes what
-// they send:
+// Package logfarm writes log files for the collectors under test, and receives their output:
 //
-//	files ─► collector ─► POST to any path but those below ─► ledger
+//	files ─► collector ─► POST to any path not listed below ─► lineCounter
 //
-// Every line has a number of its own, by which the ledger knows it in whatever format it
-// arrives: Loki's protocol with snappy, and what vlagent sends with zstd.
+// Every line has a unique ID, by which the receiver recognises it in both supported formats: Loki's
+// protocol with snappy, and vlagent's with zstd.
 //
-//	GET  /report        what was written and what arrived: a Report as JSON
+//	GET  /report        returns a Report as JSON
 //	POST /write?lines=N appends N lines to each file at once
-//	POST /pause         ends the steady flow
+//	POST /pause         stops the steady writes
 //
-// It runs in a process of its own, so that its CPU time is not the collector's.
+// It runs in a separate process, so that its CPU time is not attributed to the collector.
 package logfarm
 
 import (
@@ -25,13 +24,13 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A Config says what to write, and where to listen.
+// A Config describes the files to write and the listen address.
 type Config struct {
 	Addr  string
 	Dir   string // the files are app-00000.log and so on
-	Kind  string // of the lines: access, json or cri
+	Kind  string // line format: access, json or cri
 	Files int
-	Rate  int // lines a second, spread over the files; 0: none but those of /write
+	Rate  int // lines per second over all files; 0: only /write adds lines
 	HTTPS testbed.HTTPS
 }
 
@@ -45,7 +44,7 @@ func (c *Config) Flags(fs *flag.FlagSet) {
 	c.HTTPS.BindFlags(fs)
 }
 
-// Args returns c as Flags reads it.
+// Args returns c as command-line arguments for Flags.
 func (c Config) Args() []string {
 	return append(c.HTTPS.Args(),
 		"-addr="+c.Addr, "-dir="+c.Dir, "-kind="+c.Kind,
@@ -53,7 +52,7 @@ func (c Config) Args() []string {
 	)
 }
 
-// Run writes and listens until one of both fails.
+// Run writes files and serves HTTP until either fails.
 func Run(c Config) error {
 	w, err := newWriter(c)
 	if err != nil {
@@ -75,7 +74,6 @@ func Run(c Config) error {
 	return <-failed
 }
 
-// newHandler returns what the farm answers.
 func newHandler(w *writer, l *lineCounter) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /report", func(rw http.ResponseWriter, _ *http.Request) {

@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Whatever the format, each line is known by its number, and comes once.
+// In every format, a line is recognised by its ID and counted once.
 func TestLinesAreCountedInAnyFormat(t *testing.T) {
 	encoder, err := zstd.NewWriter(nil)
 	if err != nil {
@@ -58,12 +58,11 @@ func TestMalformedRequestIsRejected(t *testing.T) {
 		}
 	}
 	f("x", "gzip", "unknown encoding")
-	f("x", "zstd", "unpack a request")
-	f(string(snappy.Encode(nil, []byte("req-0000-0000"))), "", "a line ends in its number")
+	f("x", "zstd", "decompress a request")
+	f(string(snappy.Encode(nil, []byte("req-0000-0000"))), "", "a line ID is truncated")
 	f(string(snappy.Encode(nil, []byte("req-0001-00000000"))), "", "find line")
 }
 
-// What drops probes finds all of them, and nothing else.
 func TestOnlyProbeLinesMatchTheDropExpression(t *testing.T) {
 	p, err := newPool("access")
 	if err != nil {

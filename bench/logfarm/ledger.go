@@ -11,17 +11,17 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A Report is what the farm has counted so far.
+// A Report holds the farm's cumulative counters.
 type Report struct {
 	Written int64 // lines
-	Probes  int64 // of them those that the scenario drop drops
-	Arrived int64 // lines, each once
-	Probed  int64 // probes among them
-	Doubled int64 // lines that came again
-	Bytes   int64 // of the requests' bodies
+	Probes  int64 // written probe lines, which the scenario logs-drop drops
+	Arrived int64 // distinct lines received
+	Probed  int64 // distinct probe lines received
+	Doubled int64 // duplicate lines received
+	Bytes   int64 // total size of the request bodies
 }
 
-// A lineCounter notes which lines arrived. Any number of goroutines may use it.
+// A lineCounter records which lines have arrived. It is safe for concurrent use.
 type lineCounter struct {
 	decoder *zstd.Decoder
 
@@ -38,7 +38,7 @@ func newLineCounter(files int) *lineCounter {
 	return &lineCounter{decoder: decoder, files: make([][]uint64, files)}
 }
 
-// report returns what arrived so far.
+// report returns the counters of received data.
 func (l *lineCounter) report() Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,7 +58,7 @@ func (l *lineCounter) countRequest(body []byte, encoding string) error {
 		err = errors.New("unknown encoding " + encoding)
 	}
 	if err != nil {
-		return fmt.Errorf("unpack a request: %w", err)
+		return fmt.Errorf("decompress a request: %w", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -69,7 +69,7 @@ func (l *lineCounter) countRequest(body []byte, encoding string) error {
 			return nil
 		}
 		if text = text[at+len(idPrefix):]; len(text) < idSize {
-			return errors.New("a line ends in its number")
+			return errors.New("a line ID is truncated")
 		}
 		if err := l.countLineLocked(string(text[:idSize])); err != nil {
 			return err
@@ -78,7 +78,7 @@ func (l *lineCounter) countRequest(body []byte, encoding string) error {
 	}
 }
 
-// countLineLocked counts the line with a number, FFFF-NNNNNNNN. l.mu is held.
+// countLineLocked counts the line with an ID of the form FFFF-NNNNNNNN. The caller must hold mu.
 func (l *lineCounter) countLineLocked(id string) error {
 	file, err1 := strconv.ParseUint(id[:4], 16, 32)
 	line, err2 := strconv.ParseUint(id[5:], 16, 32)

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// A line's number stands behind its mark: the file and the line in it, as FFFF-NNNNNNNN.
+// A line's ID follows idPrefix. It holds the file and line numbers as FFFF-NNNNNNNN.
 const (
 	idPrefix = "req-"
 	idSize   = 13
 )
 
-// lineSize is that of every line with its newline, without the head of CRI.
+// lineSize is the length of every line, including the newline and excluding the CRI prefix.
 const lineSize = 200
 
-// isProbe reports whether a line is one that people drop: a probe of a load balancer.
+// isProbe reports whether a line logs a health probe, which users typically drop.
 func isProbe(line int) bool { return line%20 == 7 }
 
 var words = []string{
@@ -23,19 +23,19 @@ var words = []string{
 	"shipping", "worker", "queue", "retry", "backend", "frontend", "database", "index", "customer",
 }
 
-// A lineTemplate is a line but for what differs in each one.
+// A lineTemplate is a line with placeholders for its ID and timestamp.
 type lineTemplate struct {
 	text       []byte
-	idOffset   int // where the number begins
-	timeOffset int // where the time begins, in the form of the kind
+	idOffset   int
+	timeOffset int
 }
 
-// templateCount are so many that few repeat within a compressor's sight.
+// templateCount is large enough that few templates repeat within a compressor's window.
 const templateCount = 60_000
 
-// A lineFormat is how some programs write their lines.
+// A lineFormat generates the lines of one log format.
 type lineFormat struct {
-	timeLayout  string // form of the time, of a length that never changes
+	timeLayout  string // must have a fixed length
 	newTemplate func(r *rand.Rand, probe bool) lineTemplate
 }
 
@@ -45,20 +45,20 @@ var lineFormats = map[string]lineFormat{
 	"cri":    {criTime, newCRILine},
 }
 
-// Forms of the time.
+// Timestamp layouts.
 const (
 	accessTime = "02/Jan/2006:15:04:05 -0700"
 	jsonTime   = "2006-01-02T15:04:05.000Z"
 	criTime    = "2006-01-02T15:04:05.000000000Z"
 )
 
-// A templatePool has the lines of one kind: templates, and every so often a probe.
+// A templatePool holds the templates of one format, for regular lines and for probes.
 type templatePool struct {
 	lineFormat
 	regular, probes []lineTemplate
 }
 
-// newTemplatePool returns lines as services write them. They are the same in each run.
+// newTemplatePool returns realistic templates of the named format. They are the same in each run.
 func newTemplatePool(name string) (*templatePool, error) {
 	r := rand.New(rand.NewPCG(1, 2))
 	k, ok := lineFormats[name]
@@ -75,10 +75,9 @@ func newTemplatePool(name string) (*templatePool, error) {
 	return p, nil
 }
 
-// formatTime returns a time as the lines have it.
 func (p *templatePool) formatTime(t time.Time) []byte { return t.UTC().AppendFormat(nil, p.timeLayout) }
 
-// userAgents are the programs that ask a web server, of which there are not many.
+// userAgents is short because real traffic has few distinct user agents.
 var userAgents = []string{
 	"Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0",
 	"Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 Chrome/131.0.0.0",
@@ -87,7 +86,7 @@ var userAgents = []string{
 	"shop-app/4.12.1 (Android 15; Pixel 9) okhttp/4.12.0", "python-requests/2.32.3", "curl/8.11.1",
 }
 
-// newAccessLine returns a line of a web server.
+// newAccessLine returns a line of a web server's access log.
 func newAccessLine(r *rand.Rand, probe bool) lineTemplate {
 	path, agent := fmt.Sprintf("/api/v1/%s/%d", pick(r, words), r.IntN(100_000)), pick(r, userAgents)
 	if probe {
@@ -112,7 +111,7 @@ func newJSONLine(r *rand.Rand, probe bool) lineTemplate {
 	return padLine(r, text, `","id":"`, `"}`).withTimeOffset(len(head))
 }
 
-// newCRILine returns a line as container runtimes write those of object.
+// newCRILine returns a JSON line with the prefix that container runtimes add.
 func newCRILine(r *rand.Rand, probe bool) lineTemplate {
 	t := newJSONLine(r, probe)
 	written := time.Date(2026, 12, 18, 15, r.IntN(60), r.IntN(60), r.IntN(1e9), time.UTC)
@@ -121,7 +120,7 @@ func newCRILine(r *rand.Rand, probe bool) lineTemplate {
 	return lineTemplate{text: append([]byte(head), t.text...), idOffset: t.idOffset + len(head)}
 }
 
-// padLine returns a line of lineSize: head, words, before, the mark with a number, after.
+// padLine returns a line of lineSize bytes: head, random words, before, idPrefix and the ID, after.
 func padLine(r *rand.Rand, head, before, after string) lineTemplate {
 	text := []byte(head)
 	room := lineSize - 1 - len(before) - len(idPrefix) - idSize - len(after)
@@ -134,7 +133,6 @@ func padLine(r *rand.Rand, head, before, after string) lineTemplate {
 	return lineTemplate{text: text, idOffset: idOffset}
 }
 
-// withTimeOffset returns t with its time at a place.
 func (t lineTemplate) withTimeOffset(offset int) lineTemplate {
 	t.timeOffset = offset
 	return t
@@ -142,7 +140,7 @@ func (t lineTemplate) withTimeOffset(offset int) lineTemplate {
 
 func pick[T any](r *rand.Rand, list []T) T { return list[r.IntN(len(list))] }
 
-// appendLine appends a line of a file; now is what the method now returns.
+// appendLine appends a line of a file to b. now is a result of formatTime.
 func (p *templatePool) appendLine(b []byte, file, line int, now []byte) []byte {
 	from := p.regular
 	if isProbe(line) {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// writeInterval is how often the steady flow goes on.
+// writeInterval is the period of writeAtRate.
 const writeInterval = 10 * time.Millisecond
 
 // maxOpen is how many files are kept open.
@@ -20,14 +20,14 @@ type writer struct {
 
 	mu      sync.Mutex
 	paths   []string
-	files   []*os.File // those that are kept open, the first ones
-	written []int      // lines, of each file
+	files   []*os.File // the first maxOpen files, which stay open
+	written []int      // number of lines in each file
 	probes  int64
 	buf     []byte
 	paused  bool
 }
 
-// newWriter makes the files, each with one line, so that collectors know them.
+// newWriter creates the files with one line each, so that collectors start tailing them.
 func newWriter(c Config) (*writer, error) {
 	lines, err := newTemplatePool(c.Kind)
 	if err != nil {
@@ -62,8 +62,8 @@ func (w *writer) writeAll(n int) error {
 	return nil
 }
 
-// appendLocked appends n lines to a file: all at once if there are many, else one by one,
-// as programs do. w.mu is held.
+// appendLocked appends n lines to a file: in one write if there are many, otherwise one by one, as
+// applications do. The caller must hold mu.
 func (w *writer) appendLocked(file, n int) error {
 	f, err := w.openLocked(file)
 	if err != nil {
@@ -90,10 +90,10 @@ func (w *writer) appendLocked(file, n int) error {
 	return nil
 }
 
-// minBatchLines lines are written one by one.
+// minBatchLines is the smallest number of lines that is appended in a single write.
 const minBatchLines = 1000
 
-// openLocked returns a file to append to. w.mu is held.
+// openLocked returns a file to append to. The caller must hold mu.
 func (w *writer) openLocked(file int) (*os.File, error) {
 	if file < len(w.files) {
 		return w.files[file], nil
@@ -105,14 +105,14 @@ func (w *writer) openLocked(file int) (*os.File, error) {
 	return f, err
 }
 
-// pause ends the flow.
+// pause stops the writes of writeAtRate.
 func (w *writer) pause() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.paused = true
 }
 
-// writeAtRate writes so many lines a second, until it is paused, and returns only with an error.
+// writeAtRate writes rate lines per second until the writer is paused. It returns only on error.
 func (w *writer) writeAtRate(rate int) error {
 	start, done := time.Now(), 0
 	for range time.Tick(writeInterval) {
@@ -125,7 +125,7 @@ func (w *writer) writeAtRate(rate int) error {
 	return nil
 }
 
-// writeUnlessPaused appends n lines to each file, unless the flow is paused.
+// writeUnlessPaused appends n lines to each file, unless the writer is paused.
 func (w *writer) writeUnlessPaused(n int) error {
 	w.mu.Lock()
 	paused := w.paused

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// segmentSize is how large a file grows before it is begun anew.
+// segmentSize is the size at which the file is truncated.
 const segmentSize = 64 << 20
 
 // BenchmarkAppend writes blocks to the end of a file, without fsync.

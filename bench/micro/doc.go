@@ -1,22 +1,21 @@
-// Package micro holds the measurements that the design of the scrape path rests
-// on, as Go benchmarks, each beside what was not chosen:
+// Package micro holds the Go benchmarks behind the design of the scrape path. Each compares the
+// chosen approach with its alternatives:
 //
-//	hash     how text that has not changed is recognised
+//	hash     detection of unchanged text
 //	number   the parser of values
-//	snappy   the compressor, by protocol and by size of a piece
+//	snappy   the compressor, by protocol and chunk size
 //	gunzip   the decoder of compressed scrapes
-//	append   writing to a log, with its checksum
-//	wake     what it costs to wake up
+//	append   writing to a queue, with its checksum
+//	wake     the cost of a wake-up
 //
 //	make bench BENCH=-micro
 //	go test -run '^$' -bench Snappy ./bench/micro
 //
-// The text is that of package testbed: what the collectors of package bench
-// scrape. Results are CPU time of the process, as cpu-ns per sample, call or
-// wake-up, so that other work on the machine spoils them less than it does the
-// time on the wall.
+// The input comes from package testbed, as in the main benchmark. Results are CPU time of the
+// process, as cpu-ns per sample, call or wake-up, because other work on the machine affects that
+// less than wall time.
 //
-// Invariant: whatever is compared yields the same: the tests say so.
+// Invariant: the compared implementations return the same results, which the tests verify.
 //
-// There is nothing to import.
+// The package has no API.
 package micro

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/inflate"
 )
 
-// A resetter is a reader of gzip that can be used again.
+// A resetter is a reusable gzip reader.
 type resetter interface {
 	io.Reader
 	Reset(io.Reader) error
@@ -38,13 +38,13 @@ func newDecodeFunc(r resetter) func(dst, src []byte) ([]byte, error) {
 	}
 }
 
-// A decoder unpacks a body into dst, which has room for the text and a byte.
+// A decoder decompresses a body into dst, which must be at least one byte longer than the text.
 type decoder struct {
 	name   string
 	decode func(dst, src []byte) ([]byte, error)
 }
 
-// listDecoders returns what is compared.
+// listDecoders returns the implementations to compare.
 func listDecoders() []decoder {
 	own := new(inflate.Decoder)
 	return []decoder{
@@ -67,7 +67,7 @@ func compressGzip(tb testing.TB, text []byte) []byte {
 	return b.Bytes()
 }
 
-// BenchmarkGunzip unpacks the pages of ten targets.
+// BenchmarkGunzip decompresses the pages of ten targets.
 func BenchmarkGunzip(b *testing.B) {
 	const targets = 10
 	for _, corpus := range []struct {

@@ -9,8 +9,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// What has just arrived is in the cache; what was kept from the scrape before
-// is not, when there are thousands of targets.
+// A new response is in the CPU cache. With thousands of targets, the copy from the previous scrape
+// is not.
 const (
 	hotBytes  = 64 << 10
 	coldBytes = 64 << 20

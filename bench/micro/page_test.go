@@ -12,7 +12,7 @@ import (
 // perTarget is the number of samples of a target.
 const perTarget = 1000
 
-// renderPages returns what n targets show in a scrape.
+// renderPages returns the scrape responses of n targets.
 func renderPages(n int, kube bool) (texts [][]byte) {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Targets: n, Series: perTarget - 1, Kube: kube})
 	for i := range n {
@@ -21,7 +21,7 @@ func renderPages(n int, kube bool) (texts [][]byte) {
 	return texts
 }
 
-// A sampleLine is a sample as the text has it.
+// A sampleLine is a sample in the text format.
 type sampleLine struct{ series, value []byte }
 
 // splitSamples returns the samples of a page.
@@ -36,7 +36,7 @@ func splitSamples(page []byte) (list []sampleLine) {
 	return list
 }
 
-// cpuTime is what this process has used.
+// cpuTime returns the CPU time of this process.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -45,8 +45,8 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// measureCPU calls do, which handles so many units, over and over and reports the
-// CPU time of one.
+// measureCPU benchmarks do, which processes the given number of units, and reports the CPU time per
+// unit.
 func measureCPU(b *testing.B, unit string, units int, do func()) {
 	b.Helper()
 	start := cpuTime()

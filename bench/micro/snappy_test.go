@@ -15,7 +15,7 @@ import (
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 )
 
-// samples is how many a request carries: those of ten targets.
+// samples is the number of samples in a request, which covers ten targets.
 const samples = 10 * perTarget
 
 // forEachSample calls visit with the labels and the value of each sample of a request.
@@ -41,7 +41,7 @@ func forEachSample(tb testing.TB, visit func(labels.Labels, float64)) {
 	}
 }
 
-// encodeV1Request returns a request of remote write 1.0.
+// encodeV1Request returns a remote write 1.0 request.
 func encodeV1Request(tb testing.TB) []byte {
 	var r prompb.WriteRequest
 	forEachSample(tb, func(lset labels.Labels, v float64) {
@@ -57,7 +57,7 @@ func encodeV1Request(tb testing.TB) []byte {
 	return body
 }
 
-// encodeV2Request returns the same in remote write 2.0.
+// encodeV2Request returns the same samples as a remote write 2.0 request.
 func encodeV2Request(tb testing.TB) []byte {
 	table := writev2.NewSymbolTable()
 	var r writev2.Request
@@ -75,8 +75,7 @@ func encodeV2Request(tb testing.TB) []byte {
 	return body
 }
 
-// BenchmarkSnappy compresses requests in pieces, and reports how large a sample
-// becomes.
+// BenchmarkSnappy compresses requests in chunks, and reports the compressed bytes per sample.
 func BenchmarkSnappy(b *testing.B) {
 	for _, request := range []struct {
 		name string
@@ -111,7 +110,7 @@ func TestEncodersAgree(t *testing.T) {
 	for name, body := range map[string][]byte{"1.0": encodeV1Request(t), "2.0": encodeV2Request(t)} {
 		for encoder, encoded := range map[string][]byte{"s2": s2.EncodeSnappy(nil, body), "golang": snappy.Encode(nil, body)} {
 			if got, err := snappy.Decode(nil, encoded); err != nil || !bytes.Equal(got, body) {
-				t.Errorf("%s by %s is not what it was: %v", name, encoder, err)
+				t.Errorf("%s encoded by %s does not round-trip: %v", name, encoder, err)
 			}
 		}
 	}

@@ -10,8 +10,7 @@ import (
 // wakeInterval is the time between two wake-ups: 40 a second.
 const wakeInterval = 25 * time.Millisecond
 
-// BenchmarkWake wakes up from idleness: by a timer of the runtime, and by a
-// thread that the kernel wakes.
+// BenchmarkWake compares waking an idle process by a runtime timer and by a kernel timeout.
 func BenchmarkWake(b *testing.B) {
 	b.Run("timer", func(b *testing.B) {
 		timer := time.NewTimer(0)

@@ -1,14 +1,14 @@
-// Package otlpfarm sends spans and data points to the collectors that are measured, and
-// takes what they pass on:
+// Package otlpfarm sends spans and data points to the collectors under test, and receives their
+// output:
 //
-//	senders ─► OTLP ─► collector ─► OTLP ─► ledger
+//	senders ─► OTLP ─► collector ─► OTLP ─► itemCounter
 //
-// Every item has a number of its own, by which the ledger knows it. The farm reports what
-// it has counted as package logfarm does, and runs in a process of its own for the same
-// reason.
+// Every item has a unique number, by which the receiver recognises it. Like package logfarm, the
+// farm reports its counters over HTTP, and runs in a separate process so that its CPU time is not
+// attributed to the collector.
 //
-//	GET  /report  what was sent and what arrived: a logfarm.Report as JSON
-//	POST /pause   ends the flow
+//	GET  /report        returns a logfarm.Report as JSON
+//	POST /pause         stops the senders
 //	POST /api/v1/write  receives data points as remote write 1.0
 package otlpfarm
 
@@ -27,27 +27,27 @@ import (
 	"github.com/divvy-collector/divvy/bench/logfarm"
 )
 
-// A Config says what to send, and where to listen.
+// A Config describes the items to send and the listen addresses.
 type Config struct {
 	Addr    string // for reports
 	To      string // host:port of the collector for gRPC, or its URL for data points over HTTP
-	Sink    string // where it sends to
-	Kind    string // of the items: spans or points
+	Sink    string // address that the collector exports to
+	Kind    string // item type: spans or points
 	Senders int
-	Rate    int // items a second, of all senders
+	Rate    int // items per second over all senders
 }
 
 // Flags binds c to fs.
 func (c *Config) Flags(fs *flag.FlagSet) {
 	fs.StringVar(&c.Addr, "addr", c.Addr, "report at this `address`")
 	fs.StringVar(&c.To, "to", c.To, "send to this `address`")
-	fs.StringVar(&c.Sink, "sink", c.Sink, "take what is passed on at this `address`")
+	fs.StringVar(&c.Sink, "sink", c.Sink, "receive the collector's output at this `address`")
 	fs.StringVar(&c.Kind, "kind", c.Kind, "`kind` of the items: spans or points")
 	fs.IntVar(&c.Senders, "senders", c.Senders, "`number` of senders")
 	fs.IntVar(&c.Rate, "rate", c.Rate, "`items` a second, of all senders")
 }
 
-// Args returns c as Flags reads it.
+// Args returns c as command-line arguments for Flags.
 func (c Config) Args() []string {
 	return []string{
 		"-addr=" + c.Addr, "-to=" + c.To, "-sink=" + c.Sink, "-kind=" + c.Kind,
@@ -55,7 +55,7 @@ func (c Config) Args() []string {
 	}
 }
 
-// Run sends and listens until one of both fails.
+// Run sends and receives items until either fails.
 func Run(c Config) error {
 	if c.Kind != "spans" && c.Kind != "points" {
 		return fmt.Errorf("unknown kind of items %q", c.Kind)
@@ -85,7 +85,6 @@ func Run(c Config) error {
 	return <-failed
 }
 
-// newHandler returns what the farm answers.
 func newHandler(g *loadGenerator, counter *itemCounter) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /report", func(w http.ResponseWriter, _ *http.Request) {

@@ -22,27 +22,27 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// perRequest is how many items a request has: as many spans as the SDKs send at once.
+// perRequest is the number of items in a request. It equals the SDKs' batch size for spans.
 const perRequest = 512
 
-// A loadGenerator is what all senders send.
+// A loadGenerator holds the state shared by all senders.
 type loadGenerator struct {
 	Config
 	next atomic.Uint64 // number of the next request
-	sent atomic.Int64  // items that were taken
+	sent atomic.Int64  // accepted items
 
-	mu     sync.RWMutex // read-locked while a request is on its way
+	mu     sync.RWMutex // read-locked while a request is in flight
 	paused bool
 }
 
-// pause ends the flow. When it returns, nothing is on its way.
+// pause stops the senders. When it returns, no request is in flight.
 func (g *loadGenerator) pause() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.paused = true
 }
 
-// runSender sends requests at a steady rate, those that the collector cannot take now again.
+// runSender sends requests at a steady rate until the generator is paused.
 func (g *loadGenerator) runSender(sender int) error {
 	conn, err := grpc.NewClient("passthrough:///"+g.To, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))
@@ -61,7 +61,8 @@ func (g *loadGenerator) runSender(sender int) error {
 	return nil
 }
 
-// sendRequest sends one request until it is taken.
+// sendRequest sends one request, and retries temporary errors until it is accepted. done is true if
+// the generator is paused.
 func (g *loadGenerator) sendRequest(export func(first uint64) error) (done bool, err error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -82,7 +83,7 @@ func (g *loadGenerator) sendRequest(export func(first uint64) error) (done bool,
 	}
 }
 
-// newExportFunc returns what sends a request whose items are numbered from first.
+// newExportFunc returns a function that sends a request whose items are numbered from first.
 func (g *loadGenerator) newExportFunc(conn *grpc.ClientConn, sender int) func(first uint64) error {
 	r := rand.New(rand.NewPCG(1, uint64(sender)))
 	if g.Kind == "points" {
@@ -105,7 +106,7 @@ func (g *loadGenerator) newExportFunc(conn *grpc.ClientConn, sender int) func(fi
 	}
 }
 
-// fillResource fills in a resource as the SDKs and an operator do.
+// fillResource sets the attributes that SDKs and an operator typically add.
 func fillResource(r pcommon.Resource, sender int) {
 	a := r.Attributes()
 	a.PutStr("service.name", fmt.Sprintf("checkout-%d", sender))
@@ -119,7 +120,7 @@ func fillResource(r pcommon.Resource, sender int) {
 	a.PutStr("k8s.namespace.name", "production")
 }
 
-// generateSpans returns a request of an HTTP service.
+// generateSpans returns a request with the spans of an HTTP service.
 func generateSpans(r *rand.Rand, sender int) ptrace.Traces {
 	data := ptrace.NewTraces()
 	resource := data.ResourceSpans().AppendEmpty()
@@ -146,14 +147,14 @@ func generateSpans(r *rand.Rand, sender int) ptrace.Traces {
 	return data
 }
 
-// numberSpans gives spans new numbers, traces and times.
+// numberSpans assigns new span IDs, trace IDs and timestamps.
 func numberSpans(data ptrace.Traces, first uint64) {
 	now := time.Now()
 	for i, s := range data.ResourceSpans().At(0).ScopeSpans().At(0).Spans().All() {
 		var trace [16]byte
 		var span [8]byte
 		n := first + uint64(i)
-		binary.BigEndian.PutUint64(span[:], n+1) // zero is none
+		binary.BigEndian.PutUint64(span[:], n+1) // a zero ID is invalid
 		binary.BigEndian.PutUint64(trace[:], n*0x9e3779b97f4a7c15)
 		binary.BigEndian.PutUint64(trace[8:], n*0xbf58476d1ce4e5b9+1)
 		s.SetTraceID(trace)
@@ -189,7 +190,7 @@ func generatePoints(r *rand.Rand, sender int) pmetric.Metrics {
 	return data
 }
 
-// numberPoints gives points new numbers, which are their values, and times.
+// numberPoints sets the value of each point to its number, and updates the timestamps.
 func numberPoints(data pmetric.Metrics, first uint64) {
 	now := pcommon.NewTimestampFromTime(time.Now())
 	for _, m := range data.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().All() {

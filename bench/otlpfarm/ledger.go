@@ -11,22 +11,21 @@ import (
 	"google.golang.org/grpc/stats"
 )
 
-// An itemCounter notes which items arrived. Any number of goroutines may use it.
+// An itemCounter records which items have arrived. It is safe for concurrent use.
 type itemCounter struct {
 	mu                      sync.Mutex
 	arrived, doubled, bytes int64
 	seen                    []uint64 // a bit for each item
 }
 
-// report returns how many items arrived, each once, how many came again, and how many
-// bytes the requests had.
+// report returns the numbers of distinct items, duplicates and request bytes received.
 func (l *itemCounter) report() (arrived, doubled, bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.arrived, l.doubled, l.bytes
 }
 
-// countItemLocked counts an item. l.mu is held.
+// countItemLocked counts an item. The caller must hold mu.
 func (l *itemCounter) countItemLocked(n uint64) {
 	for uint64(len(l.seen)) <= n/64 {
 		l.seen = append(l.seen, 0)
@@ -39,7 +38,7 @@ func (l *itemCounter) countItemLocked(n uint64) {
 	}
 }
 
-// registerServers lets a server count what it is sent.
+// registerServers registers OTLP services on s that count the received items.
 func (l *itemCounter) registerServers(s *grpc.Server) {
 	ptraceotlp.RegisterGRPCServer(s, &traceServer{counter: l})
 	pmetricotlp.RegisterGRPCServer(s, &metricsServer{counter: l})
@@ -86,7 +85,7 @@ func (s *metricsServer) Export(_ context.Context, r pmetricotlp.ExportRequest) (
 	return pmetricotlp.NewExportResponse(), nil
 }
 
-// HandleRPC counts the bytes of requests, as they came.
+// HandleRPC counts the compressed bytes of requests.
 func (l *itemCounter) HandleRPC(_ context.Context, s stats.RPCStats) {
 	if in, ok := s.(*stats.InPayload); ok {
 		l.mu.Lock()
@@ -101,5 +100,5 @@ func (*itemCounter) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Con
 // TagConn returns ctx.
 func (*itemCounter) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
 
-// HandleConn has nothing to count.
+// HandleConn is a no-op.
 func (*itemCounter) HandleConn(context.Context, stats.ConnStats) {}

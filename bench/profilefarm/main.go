@@ -1,12 +1,11 @@
-// Command profilefarm is many targets of profiles, for measuring what taking
-// them costs, and a server that profiles are pushed to and that forgets them:
+// Command profilefarm simulates many profiling targets, to measure the cost of scraping them, and a
+// receiver that counts and discards profiles:
 //
 //	profilefarm targets port
 //
-// The targets are 127.2.0.1:port, 127.2.0.2:port, …, and have profiles of the
-// size that services have: 1,000 stacks of memory that count on, 60 of mutexes,
-// 200 of goroutines, 300 of the CPU. The server is 127.2.255.1:port; GET /taken
-// tells how many profiles came, and how many bytes.
+// The targets are 127.2.0.1:port, 127.2.0.2:port, …, and serve profiles of realistic size: 1,000
+// stacks for memory, with growing counters, 60 for mutexes, 200 for goroutines and 300 for CPU. The
+// receiver is 127.2.255.1:port; GET /taken returns the numbers of profiles and bytes received.
 package main
 
 import (
@@ -23,7 +22,7 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// snapshotCount is how many profiles of memory there are, one after the other.
+// snapshotCount is the number of successive memory and mutex profiles.
 const snapshotCount = 40
 
 func main() {
@@ -55,10 +54,10 @@ func run(args []string) error {
 	return <-failed
 }
 
-// A targetHandler answers for all targets alike.
+// A targetHandler serves the same profiles for all targets.
 type targetHandler struct {
 	startedAt       time.Time
-	memory, mutex   [][]byte // by turn
+	memory, mutex   [][]byte // by snapshot
 	goroutine, cpu  []byte
 	memory0, mutex0 *profileGenerator
 }
@@ -95,14 +94,14 @@ func (f *targetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// A profileGenerator is a program whose profile goes on.
+// A profileGenerator simulates the cumulative profile of a running program.
 type profileGenerator struct {
 	r *rand.Rand
 	p *profile.Profile
 }
 
-// newProfileGenerator has a number of stacks of some 15 frames, with names as long as
-// they are.
+// newProfileGenerator returns a generator with the given number of stacks. They have about 15
+// frames, with names of realistic length.
 func newProfileGenerator(stacks int, types ...string) *profileGenerator {
 	s := &profileGenerator{r: rand.New(rand.NewPCG(1, 2)), p: &profile.Profile{}}
 	for _, t := range types {
@@ -130,7 +129,7 @@ func newProfileGenerator(stacks int, types ...string) *profileGenerator {
 	return s
 }
 
-// nextProfile lets a third of the stacks do something and returns the profile.
+// nextProfile increases the values of a third of the stacks and returns the encoded profile.
 func (s *profileGenerator) nextProfile() []byte {
 	s.p.TimeNanos = time.Now().UnixNano()
 	for _, x := range s.p.Sample {
@@ -148,7 +147,7 @@ func (s *profileGenerator) nextProfile() []byte {
 	return b.Bytes()
 }
 
-// A countingReceiver takes everything that is pushed.
+// A countingReceiver accepts and counts all pushes.
 type countingReceiver struct{ count, bytes atomic.Int64 }
 
 func (s *countingReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -17,7 +17,7 @@ import (
 
 // A Group is a set of running processes. Their logs go to standard error.
 type Group struct {
-	ctx    context.Context // canceled when a process exits
+	ctx    context.Context // cancelled when a process exits
 	cancel context.CancelCauseFunc
 	pids   []int
 	wg     sync.WaitGroup

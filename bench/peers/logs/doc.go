@@ -1,4 +1,4 @@
-// Package logs pins vlagent, beside which divvy is measured with logs, and
-// VictoriaLogs, which stores what e2e sends. It has a module of its own because
-// they are built with another VictoriaMetrics than vmagent.
+// Package logs pins vlagent, which the log benchmarks compare divvy with, and VictoriaLogs, which
+// stores the logs of e2e tests. It is a separate module because they need a different version of
+// VictoriaMetrics from vmagent.
 package logs

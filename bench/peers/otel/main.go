@@ -1,6 +1,6 @@
-// Command otel is the OpenTelemetry Collector with the components that divvy's scenarios
-// for OTLP use, put together as the collector's own builder does it. It has a module of
-// its own, with the versions of divvy's, so that both run the same code where they share it.
+// Command otel is the OpenTelemetry Collector with the components that divvy's OTLP scenarios use,
+// assembled as by the Collector's own builder. It is a separate module with the same dependency
+// versions as divvy, so that their shared code is identical.
 package main
 
 import (
