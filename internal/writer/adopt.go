@@ -26,7 +26,7 @@ func (e *Endpoint) adoptBacklog(ctx context.Context) {
 	config := queue.Config{FS: e.cfg.FS, Dir: dir, MaxBytes: e.settings.Load().Place.MaxBytes, Log: e.log}
 	source, err := queue.Open(config)
 	for ; err != nil; source, err = queue.Open(config) { // the predecessor is still stopping
-		if !sleep(ctx, pollEvery) {
+		if !sleep(ctx, pollInterval) {
 			return
 		}
 	}
@@ -50,13 +50,13 @@ func (e *Endpoint) moveRecords(ctx context.Context, source *queue.Log) error {
 			if !ok {
 				break
 			}
-			e.noteTenant(entry.Record)
+			e.observeTenant(entry.Record)
 			batch, seqs, bytes = append(batch, entry.Record), append(seqs, entry.Seq), bytes+len(entry.Payload)
 		}
 		if len(batch) == 0 {
 			return nil
 		}
-		if err := e.main.append(batch, true); err != nil {
+		if err := e.main.appendRecords(batch, true); err != nil {
 			return err
 		}
 		if err := e.main.Sync(); err != nil {

@@ -21,7 +21,7 @@ func (f *fleet) startInOutage(names ...string) {
 		f.start(name, nil)
 	}
 	f.scrape(10 * time.Second)
-	f.beginOutage()
+	f.startOutage()
 	f.scrape(time.Minute)
 }
 
@@ -75,7 +75,7 @@ func TestAnyChangesDuringAnOutageLoseNothing(t *testing.T) {
 	}
 }
 
-func TestStatusShowsWhoHoldsAndWhoWaits(t *testing.T) {
+func TestStatusShowsHeldAwaitedAndStrandedBacklogs(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		f.startInOutage("a", "b")
 		backlog := f.nodes["a"].status().Backlog
@@ -97,7 +97,7 @@ func TestStatusShowsWhoHoldsAndWhoWaits(t *testing.T) {
 	})
 }
 
-func TestHealthyReceiverCostsNoMessagesAndNoWait(t *testing.T) {
+func TestHealthyReceiverCausesNoMessagesOrDelay(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		f.start("a", nil)
 		f.start("b", nil)
@@ -178,7 +178,7 @@ func TestNodeThatAloneGetsErrorsDelaysOthersByThirtySecondsAtMost(t *testing.T) 
 	}
 }
 
-func TestGuestQueueThatKeepsFailingIsPassed(t *testing.T) {
+func TestFailingGuestQueueIsBypassed(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		f.maxBackoff = 5 * time.Second
 		f.start("a", nil)
@@ -270,7 +270,7 @@ func TestKillAtAnyWriteOfAHandoverLosesNothing(t *testing.T) {
 			runFleet(t, func(t *testing.T, f *fleet) {
 				f.padding = 100_000 // two batches of several fragments
 				f.start("giver", nil)
-				f.beginOutage()
+				f.startOutage()
 				f.scrape(40 * time.Second)
 				f.start("taker", nil)
 				var ops atomic.Int64
@@ -283,24 +283,24 @@ func TestKillAtAnyWriteOfAHandoverLosesNothing(t *testing.T) {
 					if ops.Load() <= n {
 						return nil
 					}
-					f.cutOff(node)
+					f.disconnect(node)
 					return errors.New("the process is dead")
 				})
 				f.afterCall = func() {
 					if ops.Add(1) > n {
-						f.cutOff(node)
+						f.disconnect(node)
 					}
 				}
-				giver := f.stop("giver")
+				sourceDisk := f.stop("giver")
 				f.afterCall = nil
 				if reached = ops.Load() > n; victim == "giver" {
-					giver = giver.Crash()
+					sourceDisk = sourceDisk.Crash()
 				} else {
 					disk := node.disk.PowerCut(rand.New(rand.NewPCG(uint64(n), 1)))
 					f.kill("taker")
 					f.start("taker", disk)
 				}
-				f.start("giver", giver)
+				f.start("giver", sourceDisk)
 				f.wait(10 * time.Second)
 				f.setFault(nil)
 				f.wait(time.Minute)

@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	updateEvery     = time.Second
-	busyUpdateEvery = 50 * time.Millisecond
-	logWaitAfter    = 5 * time.Second
-	logWaitEvery    = 10 * time.Minute
+	updateInterval     = time.Second
+	busyUpdateInterval = 50 * time.Millisecond
+	logWaitAfter       = 5 * time.Second
+	logWaitInterval    = 10 * time.Minute
 
-	// messagesAtOnce is the number of messages before a pause. The cluster buffers a few hundred.
-	messagesAtOnce = 100
+	// messageBurst is the number of messages before a pause. The cluster buffers a few hundred.
+	messageBurst = 100
 )
 
 // A coordinator carries out the plans of an order.Tracker for one queue. That of the main queue
 // also covers the guest queues. A nil coordinator does nothing.
 type coordinator struct {
 	endpoint *Endpoint
-	queue    *runner
+	queue    *queueRunner
 	started  time.Time
 	wake     chan struct{}
 
@@ -40,7 +40,7 @@ type coordinator struct {
 }
 
 // newCoordinator returns nil if there is no cluster.
-func newCoordinator(e *Endpoint, r *runner) *coordinator {
+func newCoordinator(e *Endpoint, r *queueRunner) *coordinator {
 	if e.cfg.Cluster == nil {
 		return nil
 	}
@@ -58,7 +58,7 @@ func ReceiveMessage(from string, data []byte, find func(key string, needed bool)
 	if err != nil {
 		return err
 	}
-	var r *runner
+	var r *queueRunner
 	key, _, ofTenant := strings.Cut(m.Queue, tenantInfix)
 	if e := find(m.Queue, !ofTenant && !m.Oldest.IsZero()); e != nil {
 		r = e.main
@@ -72,12 +72,12 @@ func ReceiveMessage(from string, data []byte, find func(key string, needed bool)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tracker.Receive(from, m, time.Now().Round(0))
-	signal(c.wake)
+	notifyWaiter(c.wake)
 	return nil
 }
 
-// signal wakes the goroutine that waits for c, at the latest when it looks again.
-func signal(c chan struct{}) {
+// notifyWaiter wakes the goroutine that waits for c, at the latest when it looks again.
+func notifyWaiter(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
@@ -99,35 +99,35 @@ func (c *coordinator) run(ctx context.Context) {
 			return
 		}
 		c.endpoint.followView()
-		c.update()
+		c.updatePlan()
 		c.mu.Lock()
 		plan, recipients, probe := c.plan, slices.Sorted(maps.Keys(c.unsent)), c.probe
 		clear(c.unsent)
 		c.plan.Message.Taker, c.probe = "", false
 		c.mu.Unlock()
-		c.send(plan.Message, recipients)
+		c.sendMessage(plan.Message, recipients)
 		if probe {
 			probes.Go(func() {
-				c.endpoint.probe(ctx)
-				signal(c.wake)
+				c.endpoint.sendProbe(ctx)
+				notifyWaiter(c.wake)
 			})
 		}
-		if timer.Reset(updateEvery); plan.Busy {
-			timer.Reset(busyUpdateEvery)
+		if timer.Reset(updateInterval); plan.Busy {
+			timer.Reset(busyUpdateInterval)
 		}
 	}
 }
 
 // listQueues returns the open queues that the coordinator covers.
-func (c *coordinator) listQueues() []*runner {
+func (c *coordinator) listQueues() []*queueRunner {
 	if c.queue.role != mainRole {
-		return []*runner{c.queue}
+		return []*queueRunner{c.queue}
 	}
-	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), func(r *runner) bool { return !r.isReady() || r.unordered })
+	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), func(r *queueRunner) bool { return !r.isReady() || r.unordered })
 }
 
-// observe returns the state of the queues, and the head of each that counts. The caller holds c.mu.
-func (c *coordinator) observe(queues []*runner) (l order.Local, heads []time.Time) {
+// collectState returns the state of the queues, and the head of each that counts. The caller holds c.mu.
+func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads []time.Time) {
 	e := c.endpoint
 	l = order.Local{Policy: e.settings.Load().Order, Peers: e.cfg.Cluster.Peers(), MayRelay: c.queue.role == mainRole}
 	e.route.mu.Lock()
@@ -152,15 +152,15 @@ func (c *coordinator) observe(queues []*runner) (l order.Local, heads []time.Tim
 	return l, heads
 }
 
-// update makes a plan and applies it to the queues. Messages and probes are left to run.
-func (c *coordinator) update() {
+// updatePlan makes a plan and applies it to the queues. Messages and probes are left to run.
+func (c *coordinator) updatePlan() {
 	if c == nil {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	queues, now := c.listQueues(), time.Now().Round(0)
-	local, heads := c.observe(queues)
+	local, heads := c.collectState(queues)
 	plan := c.tracker.Update(local, now)
 	for i, r := range queues {
 		oldest := plan.Head
@@ -178,7 +178,7 @@ func (c *coordinator) update() {
 		// Another local queue sends no message when it has advanced.
 		plan.Busy = plan.Busy || local.Strict && len(queues) > 1 && r.IsHeldBack() && !plan.Message.Stalled
 		if plan.Retry {
-			retry(r, local, now)
+			retryStalled(r, local, now)
 		}
 	}
 	if last := c.plan.Message; plan.Message.Taker == "" { // it may not have been sent yet
@@ -192,8 +192,8 @@ func (c *coordinator) update() {
 	if e := c.endpoint; c.queue.role == mainRole && e.cfg.Cluster.Call != nil {
 		e.route.mu.Lock()
 		defer e.route.mu.Unlock()
-		if e.route.takers = plan.Relay; len(plan.Relay) > 0 {
-			signal(e.relayWanted)
+		if e.route.successors = plan.Relay; len(plan.Relay) > 0 {
+			notifyWaiter(e.relayWanted)
 		}
 	}
 }
@@ -201,9 +201,9 @@ func (c *coordinator) update() {
 // hangsAfter is the age at which a request counts as lost while the receiver answers probes.
 const hangsAfter = 8 * time.Second
 
-// retry makes a stalled queue try again, because the receiver is reachable. A hanging request is
+// retryStalled makes a stalled queue try again, because the receiver is reachable. A hanging request is
 // cancelled if peers would stop waiting before its timeout. That may repeat samples, which is harmless.
-func retry(r *runner, l order.Local, now time.Time) {
+func retryStalled(r *queueRunner, l order.Local, now time.Time) {
 	start := r.FindAttemptStart()
 	if l.Strict && !start.IsZero() && (now.Sub(start) >= hangsAfter || start.Before(l.ProbeFailed.Add(probeTimeout)) && now.Sub(start) >= time.Second) {
 		r.Interrupt()
@@ -218,49 +218,49 @@ func (c *coordinator) logWait(now time.Time) {
 	}
 	if c.plan.WaitsFor == "" {
 		c.waitFrom = now
-	} else if now.Sub(c.waitFrom) >= logWaitAfter && now.Sub(c.logged) >= logWaitEvery {
+	} else if now.Sub(c.waitFrom) >= logWaitAfter && now.Sub(c.logged) >= logWaitInterval {
 		c.logged = now
 		c.endpoint.log.Info(c.endpoint.cfg.Items+" wait on disk for older ones of another node, which have to arrive first", "node", c.plan.WaitsFor)
 	}
 }
 
-// send sends a message to some nodes.
-func (c *coordinator) send(m order.Message, nodes []string) {
+// sendMessage sends a message to some nodes.
+func (c *coordinator) sendMessage(m order.Message, nodes []string) {
 	if len(nodes) == 0 {
 		return
 	}
 	m.Queue = c.queue.name
 	data := m.Encode()
 	for i, node := range nodes {
-		if i > 0 && i%messagesAtOnce == 0 {
+		if i > 0 && i%messageBurst == 0 {
 			time.Sleep(100 * time.Millisecond)
 		}
 		c.endpoint.cfg.Cluster.Send(node, data)
 	}
 }
 
-// noteHandover makes the next message name the peer that has stored records.
-func (c *coordinator) noteHandover(taker string, oldest time.Time) {
+// recordHandover makes the next message name the peer that has stored records.
+func (c *coordinator) recordHandover(successor string, oldest time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.tracker.NoteHandover(taker, oldest)
+	c.tracker.NoteHandover(successor, oldest)
 }
 
-// rankTakers returns the peers in the order in which they are offered a backlog.
-func (c *coordinator) rankTakers() []string {
+// rankSuccessors returns the peers in the order in which they are offered a backlog.
+func (c *coordinator) rankSuccessors() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.tracker.RankTakers(c.endpoint.cfg.Cluster.Peers())
 }
 
-// finish tells the peers what remains in the queues, whose delivery has ended.
-func (c *coordinator) finish() {
+// sendFinalMessage tells the peers what remains in the queues, whose delivery has ended.
+func (c *coordinator) sendFinalMessage() {
 	if c == nil || !c.queue.isReady() {
 		return
 	}
 	c.mu.Lock()
-	local, _ := c.observe(c.listQueues())
+	local, _ := c.collectState(c.listQueues())
 	m, recipients := c.tracker.Finish(local, time.Now().Round(0))
 	c.mu.Unlock()
-	c.send(m, recipients)
+	c.sendMessage(m, recipients)
 }

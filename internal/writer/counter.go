@@ -29,7 +29,7 @@ type Counter struct {
 	byTenant map[string]*Counts
 }
 
-func (c *Counter) update(tenant string, change func(*Counts)) {
+func (c *Counter) updateTenant(tenant string, change func(*Counts)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byTenant[tenant] == nil {
@@ -43,21 +43,21 @@ func (c *Counter) update(tenant string, change func(*Counts)) {
 
 // AddSent counts items that the receiver has accepted.
 func (c *Counter) AddSent(tenant string, items, bytes int) {
-	c.update(tenant, func(n *Counts) { n.Sent = n.Sent.Plus(Amount{int64(items), int64(bytes)}) })
+	c.updateTenant(tenant, func(n *Counts) { n.Sent = n.Sent.Plus(Amount{int64(items), int64(bytes)}) })
 }
 
 // AddDropped counts items that were dropped.
 func (c *Counter) AddDropped(tenant, reason string, items, bytes int) {
-	c.update(tenant, func(n *Counts) { n.Dropped[reason] = n.Dropped[reason].Plus(Amount{int64(items), int64(bytes)}) })
+	c.updateTenant(tenant, func(n *Counts) { n.Dropped[reason] = n.Dropped[reason].Plus(Amount{int64(items), int64(bytes)}) })
 }
 
 // AddRetry counts a failed request.
-func (c *Counter) AddRetry(tenant string) { c.update(tenant, func(n *Counts) { n.Retries++ }) }
+func (c *Counter) AddRetry(tenant string) { c.updateTenant(tenant, func(n *Counts) { n.Retries++ }) }
 
 // AddAll adds the counts of another Counter.
 func (c *Counter) AddAll(other *Counter) {
 	for tenant, o := range other.ByTenant() {
-		c.update(tenant, func(n *Counts) {
+		c.updateTenant(tenant, func(n *Counts) {
 			n.Sent, n.Retries = n.Sent.Plus(o.Sent), n.Retries+o.Retries
 			for reason, amount := range o.Dropped {
 				n.Dropped[reason] = n.Dropped[reason].Plus(amount)

@@ -41,8 +41,8 @@ type Endpoint struct {
 	settings    atomic.Pointer[Settings]
 	client      atomic.Pointer[httpsend.Client]
 
-	main *runner
-	side *cell.Cell[[]*runner] // the other queues
+	main *queueRunner
+	side *cell.Cell[[]*queueRunner] // the other queues
 
 	// changing guards changes of side, and is held while the disk works.
 	changing sync.Mutex
@@ -66,7 +66,7 @@ type Endpoint struct {
 // NewEndpoint returns an Endpoint that does not run yet. newProtocol may keep its argument, but
 // can only call Logger on it.
 func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoint) Protocol) *Endpoint {
-	e := &Endpoint{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota, side: cell.New[[]*runner](nil)}
+	e := &Endpoint{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota, side: cell.New[[]*queueRunner](nil)}
 	e.log, e.relayWanted = e.cfg.Log, make(chan struct{}, 1)
 	e.retired.Store(&deliver.Status{})
 	e.drainCtx, e.abortDrain = context.WithCancel(context.Background())
@@ -102,11 +102,13 @@ func (e *Endpoint) Configure(s Settings) {
 }
 
 // listRunners returns all queues, the main one first.
-func (e *Endpoint) listRunners() []*runner { return slices.Concat([]*runner{e.main}, e.side.Load()) }
+func (e *Endpoint) listRunners() []*queueRunner {
+	return slices.Concat([]*queueRunner{e.main}, e.side.Load())
+}
 
 // listRunnersOf returns the queues that have one of the roles.
-func (e *Endpoint) listRunnersOf(roles ...role) []*runner {
-	return slices.DeleteFunc(e.listRunners(), func(r *runner) bool { return !slices.Contains(roles, r.role) })
+func (e *Endpoint) listRunnersOf(roles ...queueRole) []*queueRunner {
+	return slices.DeleteFunc(e.listRunners(), func(r *queueRunner) bool { return !slices.Contains(roles, r.role) })
 }
 
 // Opened is closed once Append no longer waits.
@@ -115,7 +117,7 @@ func (e *Endpoint) Opened() <-chan struct{} { return e.main.ready }
 // IsOpen reports whether all queues are open, so that appended records survive a crash and
 // Status is complete.
 func (e *Endpoint) IsOpen() bool {
-	return !slices.ContainsFunc(e.listRunners(), func(r *runner) bool { return !r.isReady() })
+	return !slices.ContainsFunc(e.listRunners(), func(r *queueRunner) bool { return !r.isReady() })
 }
 
 // WaitOpen waits until the main queue is open.
@@ -130,11 +132,11 @@ func (e *Endpoint) Append(ctx context.Context, recs ...queue.Record) error {
 		return err
 	}
 	for _, rec := range recs {
-		e.noteTenant(rec)
+		e.observeTenant(rec)
 	}
-	e.stamp(recs)
+	e.stampRecords(recs)
 	diskOnly := HasRetryingSender(ctx)
-	err := e.main.append(recs, diskOnly)
+	err := e.main.appendRecords(recs, diskOnly)
 	if err != nil && recs[0].Barrier != 0 {
 		e.route.repeatBarrier()
 	}
@@ -167,15 +169,15 @@ func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error 
 // errRelayed is the result of WaitOrdered for records that a peer may still have.
 var errRelayed = errors.New("records were passed to a peer, which may not have delivered them yet")
 
-// pollEvery is the time between two checks of a wait for the delivery.
-const pollEvery = 20 * time.Millisecond
+// pollInterval is the time between two checks of a wait for the delivery.
+const pollInterval = 20 * time.Millisecond
 
 // WaitOrdered returns nil once the receiver has accepted or rejected all records that were
 // appended before, except for those in side queues. If written is not zero, only the records up to
 // that write time matter, and it is enough that the peers' newer records will wait for them.
 func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
 	for end := e.main.End(); e.main.Stats().Watermark < end && !e.isOrdered(written); {
-		if !sleep(ctx, pollEvery) {
+		if !sleep(ctx, pollInterval) {
 			return ctx.Err()
 		}
 	}
@@ -197,7 +199,7 @@ func (e *Endpoint) WaitDurable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, durableTimeout)
 	defer cancel()
 	for end := e.main.End(); !e.main.Kept(end); {
-		if !sleep(ctx, pollEvery) {
+		if !sleep(ctx, pollInterval) {
 			return errRetryLater
 		}
 	}
@@ -209,7 +211,7 @@ func (e *Endpoint) WaitDurable(ctx context.Context) error {
 func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	defer e.closeClient()
 	e.supervisor.Store(supervise.FromContext(ctx))
-	e.main.attach(ctx)
+	e.main.attachContext(ctx)
 	if !e.main.open(ctx) {
 		e.stopIntake()
 		return
@@ -217,18 +219,18 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	defer e.closeQueues() // after a panic too, since the next Endpoint needs their locks
 	e.recoverSideQueues()
 	close(e.main.ready)
-	e.main.start()
+	e.main.startDelivery()
 	wg := supervise.NewGroup(ctx)
 	if e.protocol.Run != nil {
 		wg.Go(func() { e.protocol.Run(ctx) })
 	}
 	wg.Go(func() { e.runRelay(ctx) })
-	for look := time.Tick(status.PointEvery); ctx.Err() == nil; {
+	for tick := time.Tick(status.PointEvery); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
-		case now := <-look:
+		case now := <-tick:
 			e.removeIdleQueues(now)
-			e.inbox.expire(now)
+			e.inbox.expireStreams(now)
 		}
 	}
 	e.inbox.mu.Lock() // a batch that is being stored must be handed on too

@@ -19,9 +19,9 @@ func TestNewURLIsUsedAtOnceWhileTheOldReceiverHangs(t *testing.T) {
 		n.configure(t, testConfig{url: "http://hangs"})
 		f.scrape(10 * time.Second)
 		n.configure(t, testConfig{url: "http://receiver"})
-		begin := time.Now()
-		if err := f.write(t.Context(), "a", "/0"); err != nil || time.Since(begin) > 0 {
-			t.Errorf("append after the reload: %v after %s", err, time.Since(begin))
+		start := time.Now()
+		if err := f.write(t.Context(), "a", "/0"); err != nil || time.Since(start) > 0 {
+			t.Errorf("append after the reload: %v after %s", err, time.Since(start))
 		}
 		f.wait(time.Second)
 		if f.checkComplete(); n.status().URL != "http://receiver" {
@@ -100,7 +100,7 @@ func TestSenderKeepsItsDataWhileDiskAndReceiverFail(t *testing.T) {
 			t.Errorf("with a healthy receiver: %v", err)
 		}
 		f.checkComplete()
-		f.beginOutage()
+		f.startOutage()
 		if err := f.write(ctx, "a", "/0"); err == nil || n.status().Backlog > 0 {
 			t.Errorf("in an outage: %v, and %d samples in memory", err, n.status().Backlog)
 		}

@@ -22,19 +22,19 @@ const (
 // An inbox assembles the batches that peers send. It is safe for concurrent use.
 type inbox struct {
 	mu      sync.Mutex // held while a batch is stored
-	streams map[string]*incoming
+	streams map[string]*incomingStream
 }
 
-// An incoming is the state of one stream.
-type incoming struct {
+// An incomingStream is the state of one stream.
+type incomingStream struct {
 	stored int    // number of the latest stored batch
 	batch  int    // number of the batch in data
 	data   []byte // its fragments so far
 	active time.Time
 }
 
-// expire forgets the streams that have ended.
-func (in *inbox) expire(now time.Time) {
+// expireStreams forgets the streams that have ended.
+func (in *inbox) expireStreams(now time.Time) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, s := range in.streams {
@@ -42,7 +42,7 @@ func (in *inbox) expire(now time.Time) {
 			s.data = nil
 		}
 	}
-	maps.DeleteFunc(in.streams, func(_ string, s *incoming) bool { return now.Sub(s.active) > 2*maxRequestAge })
+	maps.DeleteFunc(in.streams, func(_ string, s *incomingStream) bool { return now.Sub(s.active) > 2*maxRequestAge })
 }
 
 // ReceiveBacklog stores a part of a peer's backlog for the endpoint that find returns for a key.
@@ -90,9 +90,9 @@ func (e *Endpoint) addFragmentLocked(ctx context.Context, h header, fragment []b
 	}
 	if in.streams[h.Stream] == nil {
 		if in.streams == nil {
-			in.streams = map[string]*incoming{}
+			in.streams = map[string]*incomingStream{}
 		}
-		in.streams[h.Stream] = &incoming{}
+		in.streams[h.Stream] = &incomingStream{}
 	}
 	s := in.streams[h.Stream]
 	if s.active = time.Now(); s.batch != h.Batch {
@@ -119,7 +119,7 @@ func (e *Endpoint) addFragmentLocked(ctx context.Context, h header, fragment []b
 
 // storeGuestRecords appends records to the guest queue of their stream and syncs it.
 func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue.Record) error {
-	r, err := e.ensureSideQueue(e.nameGuestQueue(h.Stream), func() *runner {
+	r, err := e.ensureSideQueue(e.nameGuestQueue(h.Stream), func() *queueRunner {
 		e.log.Info("taking over undelivered "+e.cfg.Items+" of a peer", "node", h.Origin)
 		return e.newGuestQueue(h.Stream, h.Origin)
 	})
@@ -129,13 +129,13 @@ func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue
 	if err := r.waitReady(ctx); err != nil {
 		return err
 	}
-	if err := r.append(recs, true); err != nil {
+	if err := r.appendRecords(recs, true); err != nil {
 		return err
 	}
 	// The local queues must wait for these records before the sender stops announcing them.
 	if c := e.main.coordinator; c != nil {
-		c.update()
-		signal(c.wake)
+		c.updatePlan()
+		notifyWaiter(c.wake)
 	}
 	return errors.Join(r.Sync(), e.cfg.FS.SyncDir(e.cfg.Dir))
 }

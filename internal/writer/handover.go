@@ -22,25 +22,25 @@ const (
 
 // A handover moves the records of some queues to peers. It is used by one goroutine.
 type handover struct {
-	endpoint *Endpoint
-	taker    string              // the peer that has stored records last
-	streams  map[*runner]*stream // to taker
-	resumes  map[*runner]func()  // of the suspended queues
-	items    int64               // handed over so far
+	endpoint  *Endpoint
+	successor string                           // the peer that has stored records last
+	streams   map[*queueRunner]*outgoingStream // to taker
+	resumes   map[*queueRunner]func()          // of the suspended queues
+	items     int64                            // handed over so far
 }
 
-// A stream is the transfer of consecutive records of one queue to one guest queue.
-type stream struct {
+// An outgoingStream is the transfer of consecutive records of one queue to one guest queue.
+type outgoingStream struct {
 	header
-	taker string
+	successor string
 }
 
 func newHandover(e *Endpoint) *handover {
-	return &handover{endpoint: e, streams: map[*runner]*stream{}, resumes: map[*runner]func(){}}
+	return &handover{endpoint: e, streams: map[*queueRunner]*outgoingStream{}, resumes: map[*queueRunner]func(){}}
 }
 
-// hasTakers reports whether there are peers that may take a backlog.
-func (e *Endpoint) hasTakers() bool {
+// canHandOver reports whether there are peers that may take a backlog.
+func (e *Endpoint) canHandOver() bool {
 	c := e.cfg.Cluster
 	return c != nil && c.Call != nil && len(c.Peers()) > 0
 }
@@ -50,12 +50,12 @@ func (e *Endpoint) handOverAll() bool {
 	ctx, cancel := context.WithTimeout(e.drainCtx, e.cfg.Cluster.HandoverTimeout)
 	defer cancel()
 	h := newHandover(e)
-	defer h.resume()
-	h.suspend(e.listRunnersOf(mainRole, guestRole))
-	h.suspend(e.listRunners()) // the first ones may have added side queues
-	err := h.exportAll(ctx, e.listRunners(), e.main.coordinator.rankTakers())
+	defer h.resumeQueues()
+	h.suspendQueues(e.listRunnersOf(mainRole, guestRole))
+	h.suspendQueues(e.listRunners()) // the first ones may have added side queues
+	err := h.exportAll(ctx, e.listRunners(), e.main.coordinator.rankSuccessors())
 	if h.items > 0 {
-		e.log.Info("handed undelivered "+e.cfg.Items+" to a peer", "node", h.taker, e.cfg.Items, h.items)
+		e.log.Info("handed undelivered "+e.cfg.Items+" to a peer", "node", h.successor, e.cfg.Items, h.items)
 	}
 	if err != nil {
 		e.log.Warn("no peer accepts the undelivered "+e.cfg.Items, "err", err)
@@ -63,9 +63,9 @@ func (e *Endpoint) handOverAll() bool {
 	return err == nil
 }
 
-// suspend stops the delivery of queues until resume is called.
-func (h *handover) suspend(queues []*runner) {
-	queues = slices.DeleteFunc(slices.Clone(queues), func(r *runner) bool { return h.resumes[r] != nil || !r.isReady() })
+// suspendQueues stops the delivery of queues until resume is called.
+func (h *handover) suspendQueues(queues []*queueRunner) {
+	queues = slices.DeleteFunc(slices.Clone(queues), func(r *queueRunner) bool { return h.resumes[r] != nil || !r.isReady() })
 	resumes := make([]func(), len(queues))
 	var wg supervise.Parallel
 	for i, r := range queues {
@@ -77,8 +77,8 @@ func (h *handover) suspend(queues []*runner) {
 	}
 }
 
-// resume continues the delivery of the suspended queues.
-func (h *handover) resume() {
+// resumeQueues continues the delivery of the suspended queues.
+func (h *handover) resumeQueues() {
 	for _, resume := range h.resumes {
 		resume()
 	}
@@ -86,36 +86,36 @@ func (h *handover) resume() {
 
 // exportAll moves the records of queues to the first of takers that stores them, the queue with
 // the oldest record first. The peer that was used last is preferred.
-func (h *handover) exportAll(ctx context.Context, queues []*runner, takers []string) error {
-	h.suspend(queues)
-	queues = slices.DeleteFunc(queues, func(r *runner) bool { return h.resumes[r] == nil || r.isEmpty() })
-	slices.SortStableFunc(queues, func(a, b *runner) int { return a.Head().Compare(b.Head()) })
-	if i := slices.Index(takers, h.taker); i > 0 {
-		takers = slices.Concat(takers[i:], takers[:i])
+func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, successors []string) error {
+	h.suspendQueues(queues)
+	queues = slices.DeleteFunc(queues, func(r *queueRunner) bool { return h.resumes[r] == nil || r.isEmpty() })
+	slices.SortStableFunc(queues, func(a, b *queueRunner) int { return a.Head().Compare(b.Head()) })
+	if i := slices.Index(successors, h.successor); i > 0 {
+		successors = slices.Concat(successors[i:], successors[:i])
 	}
 	var errs []error
 	for _, r := range queues {
-		for ; len(takers) > 0; takers = takers[1:] {
-			err := h.export(ctx, r, takers[0])
+		for ; len(successors) > 0; successors = successors[1:] {
+			err := h.exportQueue(ctx, r, successors[0])
 			if err == nil {
 				break
 			}
 			if delete(h.streams, r); len(errs) < 3 {
-				errs = append(errs, fmt.Errorf("%s: %w", takers[0], err))
+				errs = append(errs, fmt.Errorf("%s: %w", successors[0], err))
 			}
 		}
-		if len(takers) == 0 {
+		if len(successors) == 0 {
 			return cmp.Or(errors.Join(errs...), errors.New("no peer is known"))
 		}
 	}
 	return nil
 }
 
-// export moves the records of a suspended queue to one peer.
-func (h *handover) export(ctx context.Context, r *runner, taker string) error {
+// exportQueue moves the records of a suspended queue to one peer.
+func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor string) error {
 	if h.endpoint.stopping.Load() && r.Apart().Records > 0 {
 		// Series that are set apart have their older items there.
-		s, err := h.openStream(ctx, r, taker, unorderedPrefix)
+		s, err := h.openStream(ctx, r, successor, unorderedPrefix)
 		if err == nil {
 			err = r.ExportApart(time.Now(), func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
 		}
@@ -124,13 +124,13 @@ func (h *handover) export(ctx context.Context, r *runner, taker string) error {
 		}
 	}
 	s := h.streams[r]
-	if s == nil || s.taker != taker {
+	if s == nil || s.successor != successor {
 		prefix := orderedPrefix
 		if r.role == retryRole || r.unordered {
 			prefix = unorderedPrefix
 		}
 		var err error
-		if s, err = h.openStream(ctx, r, taker, prefix); err != nil {
+		if s, err = h.openStream(ctx, r, successor, prefix); err != nil {
 			return err
 		}
 		h.streams[r] = s
@@ -139,25 +139,25 @@ func (h *handover) export(ctx context.Context, r *runner, taker string) error {
 }
 
 // openStream asks a peer whether it takes the records of a queue.
-func (h *handover) openStream(ctx context.Context, r *runner, taker, prefix string) (*stream, error) {
+func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, prefix string) (*outgoingStream, error) {
 	e := h.endpoint
-	s := &stream{taker: taker, header: header{
+	s := &outgoingStream{successor: successor, header: header{
 		Queue: e.key, Destination: e.settings.Load().Destination, Stream: (prefix + rand.Text())[:streamIDLength], Origin: e.cfg.Cluster.Self,
 	}}
 	if r.role == guestRole {
 		s.Origin = r.label
 	}
-	return s, h.call(ctx, s, nil, offerTimeout)
+	return s, h.sendFragment(ctx, s, nil, offerTimeout)
 }
 
 // sendBatch returns nil once the taker has synced recs.
-func (h *handover) sendBatch(ctx context.Context, s *stream, recs []queue.Record) error {
+func (h *handover) sendBatch(ctx context.Context, s *outgoingStream, recs []queue.Record) error {
 	data := encodeRecords(recs)
 	s.Batch, s.Total = s.Batch+1, len(data)
 	for s.Offset = 0; s.Offset < len(data); s.Offset += maxFragment {
 		var err error
 		for range callAttempts {
-			if err = h.call(ctx, s, data[s.Offset:min(len(data), s.Offset+maxFragment)], callTimeout); err == nil {
+			if err = h.sendFragment(ctx, s, data[s.Offset:min(len(data), s.Offset+maxFragment)], callTimeout); err == nil {
 				break
 			}
 		}
@@ -166,21 +166,21 @@ func (h *handover) sendBatch(ctx context.Context, s *stream, recs []queue.Record
 		}
 	}
 	e, items := h.endpoint, countItems(recs)
-	h.taker, h.items = s.taker, h.items+items
+	h.successor, h.items = s.successor, h.items+items
 	e.handedOver.Add(items)
 	e.lastHandover.Store(time.Now().UnixNano())
 	if strings.HasPrefix(s.Stream, orderedPrefix) {
-		e.main.coordinator.noteHandover(s.taker, time.UnixMilli(max(1, recs[0].Written)))
+		e.main.coordinator.recordHandover(s.successor, time.UnixMilli(max(1, recs[0].Written)))
 	}
 	return nil
 }
 
-// call sends one fragment of the current batch.
-func (h *handover) call(ctx context.Context, s *stream, fragment []byte, timeout time.Duration) error {
+// sendFragment sends one fragment of the current batch.
+func (h *handover) sendFragment(ctx context.Context, s *outgoingStream, fragment []byte, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s.Sent = time.Now().UnixMilli()
-	return h.endpoint.cfg.Cluster.Call(ctx, s.taker, encodeRequest(s.header, fragment))
+	return h.endpoint.cfg.Cluster.Call(ctx, s.successor, encodeRequest(s.header, fragment))
 }
 
 func countItems(recs []queue.Record) (n int64) {

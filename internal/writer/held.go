@@ -40,7 +40,7 @@ func (e *Endpoint) SaveHeld(recs []queue.Record) error {
 }
 
 // recoverHeld moves the held records of an earlier process to the main queue, whose log is given.
-func (e *Endpoint) recoverHeld(log *queue.Log) {
+func (e *Endpoint) recoverHeld(q *queue.Log) {
 	name := e.main.dir + heldSuffix
 	recs, err := readHeld(e.cfg.FS, name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -49,12 +49,12 @@ func (e *Endpoint) recoverHeld(log *queue.Log) {
 	if len(recs) > 0 {
 		// A write time before a barrier of the same queue could make two nodes wait for each other.
 		written := recs[0].Written
-		log.Last(1<<20, func(rec queue.Record) { written = max(written, rec.Written) })
+		q.Last(1<<20, func(rec queue.Record) { written = max(written, rec.Written) })
 		for i := range recs {
 			recs[i].Written = written
 		}
 		recs[0].Barrier = written
-		err = e.main.append(recs, false)
+		err = e.main.appendRecords(recs, false)
 	}
 	if err == nil {
 		err = removeFile(e.cfg.FS, name)

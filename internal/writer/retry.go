@@ -30,12 +30,12 @@ type rejection struct {
 	since, at time.Time
 }
 
-// noteRejection records the response to a tenant, if the tenant has no queue that would show it.
-func (e *Endpoint) noteRejection(tenant string, a deliver.Answer) {
+// recordRejection records the response to a tenant, if the tenant has no queue that would show it.
+func (e *Endpoint) recordRejection(tenant string, a deliver.Answer) {
 	if e.findSideQueue(e.key+tenantInfix+tenant) != nil {
 		return
 	}
-	e.tenants.noteRejection(tenant)
+	e.tenants.recordRejection(tenant)
 	next := rejection{a.Text, time.Now(), time.Now()}
 	if last := e.rejection.Load(); last != nil && time.Since(last.at) < 2*maxRound {
 		next.since = last.since
@@ -79,7 +79,7 @@ func (e *Endpoint) postRetry(ctx context.Context, recs []queue.Record, try deliv
 			a.Outcome = deliver.Rejected
 			return a
 		case a.Outcome == deliver.Barred, a.Throttled && a.Size < 64<<10:
-			e.noteRejection(tenant, a)
+			e.recordRejection(tenant, a)
 		}
 	}
 	round, records := min(max(age/8, minRound), maxRound), int64(1)

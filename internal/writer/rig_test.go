@@ -188,7 +188,7 @@ func (f *fleet) stop(name string) *vfs.Mem {
 // kill ends a node at once, and returns its disk as it was then.
 func (f *fleet) kill(name string) *vfs.Mem {
 	n := f.nodes[name]
-	f.cutOff(n)
+	f.disconnect(n)
 	disk := n.disk.Crash()
 	f.changeMembers(func() { delete(f.nodes, name) })
 	n.abort()
@@ -203,7 +203,7 @@ func (n *node) abort() {
 	n.stop()
 }
 
-func (f *fleet) cutOff(n *node) {
+func (f *fleet) disconnect(n *node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n.dead = true
@@ -215,7 +215,7 @@ func (f *fleet) setFault(fault func(node, url, tenant string) deliver.Answer) {
 	f.fault = fault
 }
 
-func (f *fleet) beginOutage() { f.setFault(func(_, _, _ string) deliver.Answer { return unavailable }) }
+func (f *fleet) startOutage() { f.setFault(func(_, _, _ string) deliver.Answer { return unavailable }) }
 
 // write appends the next sample of a series on a node.
 func (f *fleet) write(ctx context.Context, name, series string) error {

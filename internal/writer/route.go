@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	probeTimeout = 4 * time.Second
-	relayEvery   = 500 * time.Millisecond
-	relayBackoff = 5 * time.Second // after no peer has taken the records
+	probeTimeout  = 4 * time.Second
+	relayInterval = 500 * time.Millisecond
+	relayBackoff  = 5 * time.Second // after no peer has taken the records
 )
 
 // A route is what an endpoint knows about its way to the receiver. It is safe for concurrent use.
@@ -23,7 +23,7 @@ type route struct {
 	probing         bool
 	probeError      string // of the latest failed probe
 	probeFailsSince time.Time
-	takers          []string // peers to relay through; none: send directly
+	successors      []string // peers to relay through; none: send directly
 	via             string   // the peer that is in use; empty: none
 	relaying        bool
 
@@ -31,8 +31,8 @@ type route struct {
 	viewChanged <-chan struct{} // nil: barriers has seen no view
 }
 
-// noteResult records the response to a request with data.
-func (r *route) noteResult(a deliver.Answer) {
+// recordResult records the response to a request with data.
+func (r *route) recordResult(a deliver.Answer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch a.Outcome {
@@ -50,8 +50,8 @@ func (r *route) hasAcceptedWithin(d time.Duration) bool {
 	return time.Since(r.contact.Accepted) < d
 }
 
-// probe sends an empty request, unless one is in progress.
-func (e *Endpoint) probe(ctx context.Context) {
+// sendProbe sends an empty request, unless one is in progress.
+func (e *Endpoint) sendProbe(ctx context.Context) {
 	r := &e.route
 	r.mu.Lock()
 	busy := r.probing
@@ -62,14 +62,14 @@ func (e *Endpoint) probe(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	begin, a := time.Now(), e.protocol.Probe(ctx)
+	start, a := time.Now(), e.protocol.Probe(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.probing = false
 	result := classifyProbe(a)
-	if r.contact.NoteProbe(result, begin, time.Now()); result == order.ProbeUnknown {
+	if r.contact.NoteProbe(result, start, time.Now()); result == order.ProbeUnknown {
 		if r.probeError = a.Text; r.contact.ProbeFailures == 1 {
-			r.probeFailsSince = begin
+			r.probeFailsSince = start
 		}
 	}
 }
@@ -84,8 +84,8 @@ func classifyProbe(a deliver.Answer) order.ProbeResult {
 	return order.ProbeUnknown
 }
 
-// stamp sets the write time of records, and the barrier of the first one.
-func (e *Endpoint) stamp(recs []queue.Record) {
+// stampRecords sets the write time of records, and the barrier of the first one.
+func (e *Endpoint) stampRecords(recs []queue.Record) {
 	now := time.Now().Truncate(time.Millisecond)
 	for i := range recs {
 		recs[i].Written, recs[i].Barrier = now.UnixMilli(), 0
@@ -146,10 +146,10 @@ func (r *route) repeatBarrier() {
 	r.barriers.Repeat()
 }
 
-func (r *route) loadTakers() []string {
+func (r *route) loadSuccessors() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.takers
+	return r.successors
 }
 
 // addStatus adds the relay to s, and the failure of probes if no request has failed: a queue that
@@ -183,39 +183,39 @@ func (e *Endpoint) runRelay(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if err := e.relay(ctx); err != nil && ctx.Err() == nil {
+		if err := e.relayRecords(ctx); err != nil && ctx.Err() == nil {
 			e.log.Warn("cannot reach the receiver, and no peer accepts the "+e.cfg.Items+"; they wait on disk", "err", err)
 			sleep(ctx, relayBackoff)
 		}
 	}
 }
 
-// relay hands all records to peers until there is no reason any more, or until that fails.
-func (e *Endpoint) relay(ctx context.Context) error {
-	if len(e.route.loadTakers()) == 0 {
+// relayRecords hands all records to peers until there is no reason any more, or until that fails.
+func (e *Endpoint) relayRecords(ctx context.Context) error {
+	if len(e.route.loadSuccessors()) == 0 {
 		return nil
 	}
 	e.route.setRelay(true, "")
 	defer e.route.setRelay(false, "")
 	h := newHandover(e)
-	defer h.resume()
+	defer h.resumeQueues()
 	for via := ""; ; {
-		takers := e.route.loadTakers()
-		if len(takers) == 0 {
+		successors := e.route.loadSuccessors()
+		if len(successors) == 0 {
 			if via != "" {
 				e.log.Info("sending "+e.cfg.Items+" to the receiver directly again", "node", via)
 			}
 			return nil
 		}
-		if err := h.exportAll(ctx, e.listRunnersOf(mainRole, guestRole), takers); err != nil {
+		if err := h.exportAll(ctx, e.listRunnersOf(mainRole, guestRole), successors); err != nil {
 			return err
 		}
-		if h.taker != via {
-			via = h.taker
+		if h.successor != via {
+			via = h.successor
 			e.route.setRelay(true, via)
 			e.log.Warn("cannot reach the receiver; sending "+e.cfg.Items+" through a peer that can", "node", via)
 		}
-		if !sleep(ctx, relayEvery) {
+		if !sleep(ctx, relayInterval) {
 			return nil
 		}
 	}

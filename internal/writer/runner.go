@@ -13,27 +13,27 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A role is the purpose of a queue.
-type role uint8
+// A queueRole is the purpose of a queue.
+type queueRole uint8
 
 const (
-	mainRole   role = iota
-	guestRole       // a backlog of another node
-	tenantRole      // the records of a rejected tenant
-	retryRole       // records that are retried in rotation
+	mainRole   queueRole = iota
+	guestRole            // a backlog of another node
+	tenantRole           // the records of a rejected tenant
+	retryRole            // records that are retried in rotation
 )
 
-// A runner is one queue of an endpoint with its delivery.
-type runner struct {
+// A queueRunner is one queue of an endpoint with its delivery.
+type queueRunner struct {
 	*deliver.Endpoint
-	role        role
+	role        queueRole
 	name        string       // the same on all nodes
 	dir         string       // of the queue
 	marker      string       // the file that makes the next process open a side queue
 	label       string       // the tenant, or the node whose backlog this is
 	coordinator *coordinator // nil without a cluster, and for the guest and retry roles
 	unordered   bool         // a guest queue that waits for no other, and for which none waits
-	progress    progress
+	progress    queueProgress
 	load        func(context.Context, *queue.Log)
 	openTimeout time.Duration
 
@@ -49,16 +49,16 @@ type runner struct {
 }
 
 // newRunner returns a queue with the given name below root. It is not open yet.
-func (e *Endpoint) newRunner(role role, name, root string, log *slog.Logger) *runner {
+func (e *Endpoint) newRunner(role queueRole, name, root string, log *slog.Logger) *queueRunner {
 	s, cfg := e.settings.Load(), e.protocol.Queue
 	cfg.Place, cfg.Root = deliver.Place{Name: name, URL: s.Place.URL}, root
 	cfg.FS, cfg.Log, cfg.Items, cfg.Budget, cfg.Resent = e.cfg.FS, log, e.cfg.Items, e.quota.disk, role == guestRole
-	r := &runner{role: role, name: name, dir: cfg.Dir(root), ready: make(chan struct{}), openTimeout: e.cfg.Drain + openGrace}
-	r.attach(supervise.NewContext(context.Background(), e.supervisor.Load()))
+	r := &queueRunner{role: role, name: name, dir: cfg.Dir(root), ready: make(chan struct{}), openTimeout: e.cfg.Drain + openGrace}
+	r.attachContext(supervise.NewContext(context.Background(), e.supervisor.Load()))
 	r.appended.Store(time.Now().UnixNano())
 	cfg.Came = e.findWriteTime
 	if e.protocol.Tenant != nil {
-		cfg.Tenant = e.noteTenant
+		cfg.Tenant = e.observeTenant
 	}
 	if e.protocol.Isolates {
 		cfg.Isolate = func(rec queue.Record) error { return e.appendToRetryQueue(r.ctx, []queue.Record{rec}) }
@@ -72,23 +72,23 @@ func (e *Endpoint) newRunner(role role, name, root string, log *slog.Logger) *ru
 	default:
 		cfg.MaxFlight /= 4 // there may be many side queues
 	}
-	r.Endpoint = deliver.New(cfg, sender{e.protocol.Signal, e, r}, s.Delivery)
+	r.Endpoint = deliver.New(cfg, queueSender{e.protocol.Signal, e, r}, s.Delivery)
 	return r
 }
 
-// attach derives the context of the delivery from ctx, whose end it outlives.
-func (r *runner) attach(ctx context.Context) {
+// attachContext derives the context of the delivery from ctx, whose end it outlives.
+func (r *queueRunner) attachContext(ctx context.Context) {
 	r.running.Attach(ctx)
 	r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 }
 
 // loadMainQueue runs when the main queue has been opened, before anything is appended.
-func (e *Endpoint) loadMainQueue(ctx context.Context, log *queue.Log) {
+func (e *Endpoint) loadMainQueue(ctx context.Context, q *queue.Log) {
 	e.adoptBacklog(ctx)
 	if e.protocol.Load != nil {
-		e.protocol.Load(log)
+		e.protocol.Load(q)
 	}
-	e.recoverHeld(log)
+	e.recoverHeld(q)
 }
 
 // findWriteTime returns the write time of a record. Older versions have stored none.
@@ -100,27 +100,27 @@ func (e *Endpoint) findWriteTime(rec queue.Record) int64 {
 }
 
 // open opens the queue, and retries while another process has it. It returns false if ctx ends first.
-func (r *runner) open(ctx context.Context) bool {
-	log := r.Open(ctx)
-	if log == nil {
+func (r *queueRunner) open(ctx context.Context) bool {
+	q := r.Open(ctx)
+	if q == nil {
 		return false
 	}
 	if r.load != nil {
-		r.load(ctx, log)
+		r.load(ctx, q)
 	}
 	return true
 }
 
-// start begins the delivery of an open queue.
-func (r *runner) start() {
+// startDelivery begins the delivery of an open queue.
+func (r *queueRunner) startDelivery() {
 	if c := r.coordinator; c != nil {
-		c.update() // the limits must be in place before the first request
+		c.updatePlan() // the limits must be in place before the first request
 		r.running.Go(func() { c.run(r.ctx) })
 	}
 	r.running.Go(func() { r.Run(r.ctx) })
 }
 
-func (r *runner) isReady() bool {
+func (r *queueRunner) isReady() bool {
 	select {
 	case <-r.ready:
 		return true
@@ -130,7 +130,7 @@ func (r *runner) isReady() bool {
 }
 
 // waitReady waits until the queue is open. That takes long only while a predecessor drains it.
-func (r *runner) waitReady(ctx context.Context) error {
+func (r *queueRunner) waitReady(ctx context.Context) error {
 	if r.isReady() {
 		return nil
 	}
@@ -144,8 +144,8 @@ func (r *runner) waitReady(ctx context.Context) error {
 	}
 }
 
-// append writes records to the open queue. With diskOnly it keeps nothing in memory.
-func (r *runner) append(recs []queue.Record, diskOnly bool) error {
+// appendRecords writes records to the open queue. With diskOnly it keeps nothing in memory.
+func (r *queueRunner) appendRecords(recs []queue.Record, diskOnly bool) error {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if r.rejects {
@@ -161,14 +161,14 @@ func (r *runner) append(recs []queue.Record, diskOnly bool) error {
 }
 
 // rejectAppends makes append fail from now on.
-func (r *runner) rejectAppends() {
+func (r *queueRunner) rejectAppends() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rejects = true
 }
 
 // rejectAppendsIfEmpty is like rejectAppends for an empty queue, and reports whether it was empty.
-func (r *runner) rejectAppendsIfEmpty() bool {
+func (r *queueRunner) rejectAppendsIfEmpty() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rejects = r.rejects || r.isEmpty()
@@ -176,16 +176,16 @@ func (r *runner) rejectAppendsIfEmpty() bool {
 }
 
 // isEmpty reports whether the queue is open and has no records.
-func (r *runner) isEmpty() bool { return r.isReady() && r.Stats().Records+r.Apart().Records == 0 }
+func (r *queueRunner) isEmpty() bool { return r.isReady() && r.Stats().Records+r.Apart().Records == 0 }
 
 // stopDelivery ends the delivery and waits for it.
-func (r *runner) stopDelivery() {
+func (r *queueRunner) stopDelivery() {
 	r.cancel()
 	r.running.Wait()
 }
 
 // close closes the queue after stopDelivery.
-func (r *runner) close() {
+func (r *queueRunner) close() {
 	r.rejectAppends()
 	if r.isReady() {
 		r.Close()

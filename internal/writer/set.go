@@ -71,7 +71,7 @@ func (s *Set[C, H]) Update(configs []C) error {
 	for i, c := range configs {
 		k := previous[i]
 		if k < 0 {
-			endpoints[i], handlers[i] = s.create(c, settings[i], clients[i], deliver.NamePlaceholder(i, len(configs)))
+			endpoints[i], handlers[i] = s.createEndpoint(c, settings[i], clients[i], deliver.NamePlaceholder(i, len(configs)))
 			continue
 		}
 		endpoints[i], handlers[i] = old[k], s.Handlers()[k]
@@ -96,8 +96,8 @@ func (s *Set[C, H]) Update(configs []C) error {
 	return nil
 }
 
-// create returns a new endpoint. A removed one that still has its queue stops draining.
-func (s *Set[C, H]) create(c C, settings Settings, client *httpsend.Client, placeholder string) (e *Endpoint, h H) {
+// createEndpoint returns a new endpoint. A removed one that still has its queue stops draining.
+func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Client, placeholder string) (e *Endpoint, h H) {
 	s.mu.Lock()
 	if predecessor := s.removed[settings.Place.Key()]; predecessor != nil {
 		predecessor.abortDrain()
@@ -121,17 +121,17 @@ func (s *Set[C, H]) create(c C, settings Settings, client *httpsend.Client, plac
 
 // Run runs the endpoints until ctx is done and they have stopped. It must be called once.
 func (s *Set[C, H]) Run(ctx context.Context) {
-	deliver.Keep(ctx, s.endpoints, func(life context.Context, e *Endpoint) {
+	deliver.Keep(ctx, s.endpoints, func(endpointCtx context.Context, e *Endpoint) {
 		history := supervise.NewGroup(ctx)
-		history.Go(func() { RecordHistory(life, e, e.Status) })
-		e.Run(life, func() bool { return ctx.Err() != nil })
+		history.Go(func() { RecordHistory(endpointCtx, e, e.Status) })
+		e.Run(endpointCtx, func() bool { return ctx.Err() != nil })
 		history.Wait()
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.removed[e.key] == e {
 			delete(s.removed, e.key)
 		}
-	}, s.reportStrays)
+	}, s.reportOrphanedQueues)
 }
 
 // RecordHistory adds points to the history of e until ctx is done.
@@ -148,8 +148,8 @@ func RecordHistory(ctx context.Context, e *Endpoint, statusAt func(time.Time) de
 	}
 }
 
-// reportStrays warns of queues on disk that no endpoint delivers.
-func (s *Set[C, H]) reportStrays() {
+// reportOrphanedQueues warns of queues on disk that no endpoint delivers.
+func (s *Set[C, H]) reportOrphanedQueues() {
 	var used []deliver.Place
 	for _, e := range s.endpoints.Load() {
 		used = append(append(used, e.settings.Load().Place, deliver.Place{Name: e.placeholder}), e.listGuestPlaces()...)
@@ -203,11 +203,11 @@ func (s *Set[C, H]) IsOpen() bool {
 // Health returns why an endpoint does not do its work, or nil, and since when that is so.
 func (s *Set[C, H]) Health() (since time.Time, err error) {
 	for _, e := range s.endpoints.Load() {
-		switch why, at, side := e.Trouble(); {
+		switch reason, at, side := e.Trouble(); {
 		case side:
-			return at, fmt.Errorf("endpoint %s, %s", e.key, why)
-		case why != "":
-			return at, fmt.Errorf("endpoint %s: %s", e.key, why)
+			return at, fmt.Errorf("endpoint %s, %s", e.key, reason)
+		case reason != "":
+			return at, fmt.Errorf("endpoint %s: %s", e.key, reason)
 		case at.After(since):
 			since = at
 		}

@@ -17,7 +17,7 @@ func (e *Endpoint) emptyQueues(handOver bool) {
 	if s := e.settings.Load(); e.protocol.SkipsDrain || s.HTTP != nil && !s.Place.HasUsableURL() {
 		deadline = time.Now()
 	}
-	if handOver && e.hasTakers() {
+	if handOver && e.canHandOver() {
 		e.drain(min(drainBeforeHandover, time.Until(deadline)))
 		e.stopIntake()
 		if !e.handOverAll() {
@@ -43,7 +43,7 @@ func (e *Endpoint) closeQueues() {
 		r.stopDelivery()
 	}
 	for _, r := range all {
-		r.coordinator.finish()
+		r.coordinator.sendFinalMessage()
 	}
 	for _, r := range all {
 		r.close()
@@ -74,9 +74,9 @@ func (e *Endpoint) stopIntake() {
 func (e *Endpoint) drain(limit time.Duration) {
 	ctx, cancel := context.WithTimeout(e.drainCtx, limit)
 	defer cancel()
-	drainAll := func(list []*runner) {
+	drainAll := func(list []*queueRunner) {
 		var wg supervise.Parallel
-		for _, r := range slices.DeleteFunc(list, func(r *runner) bool { return !r.isReady() }) {
+		for _, r := range slices.DeleteFunc(list, func(r *queueRunner) bool { return !r.isReady() }) {
 			flush := func() error { return nil }
 			if r == e.main {
 				flush = e.flush

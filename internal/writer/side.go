@@ -54,13 +54,13 @@ func parseGuestMarker(name string) (id, origin string, ok bool) {
 func (e *Endpoint) nameGuestQueue(id string) string { return e.key + "-from-" + id }
 
 // newTenantQueue returns the queue of a tenant, or the retry queue. It is not open yet.
-func (e *Endpoint) newTenantQueue(tenant string) *runner {
-	home, role := e.main.dir+tenantsSuffix, tenantRole
+func (e *Endpoint) newTenantQueue(tenant string) *queueRunner {
+	root, role := e.main.dir+tenantsSuffix, tenantRole
 	if tenant == retryTenant {
 		role = retryRole
 	}
-	r := e.newRunner(role, e.key+tenantInfix+tenant, home, e.log.With("tenant", tenant))
-	r.label, r.marker = tenant, path.Join(home, formatTenantMarker(tenant))
+	r := e.newRunner(role, e.key+tenantInfix+tenant, root, e.log.With("tenant", tenant))
+	r.label, r.marker = tenant, path.Join(root, formatTenantMarker(tenant))
 	if role == tenantRole {
 		r.coordinator = newCoordinator(e, r)
 	}
@@ -69,7 +69,7 @@ func (e *Endpoint) newTenantQueue(tenant string) *runner {
 
 // newGuestQueue returns a queue for a backlog of the node origin. It is not open yet, and sends
 // nothing before the coordinator has seen it.
-func (e *Endpoint) newGuestQueue(id, origin string) *runner {
+func (e *Endpoint) newGuestQueue(id, origin string) *queueRunner {
 	r := e.newRunner(guestRole, e.nameGuestQueue(id), e.cfg.Dir, e.log.With("backlog_of", origin))
 	r.label, r.marker = origin, path.Join(e.main.dir+guestsSuffix, formatGuestMarker(id, origin))
 	if r.unordered = strings.HasPrefix(id, unorderedPrefix); e.cfg.Cluster != nil && !r.unordered {
@@ -108,7 +108,7 @@ func (e *Endpoint) recoverSideQueues() {
 }
 
 // findSideQueue returns the side queue with the given name, or nil.
-func (e *Endpoint) findSideQueue(name string) *runner {
+func (e *Endpoint) findSideQueue(name string) *queueRunner {
 	for _, r := range e.side.Load() {
 		if r.name == name {
 			return r
@@ -121,7 +121,7 @@ func (e *Endpoint) findSideQueue(name string) *runner {
 var errTooManyTenants = errors.New("too many tenants have queues of their own")
 
 // ensureSideQueue returns the side queue with the given name. It creates a missing one.
-func (e *Endpoint) ensureSideQueue(name string, create func() *runner) (*runner, error) {
+func (e *Endpoint) ensureSideQueue(name string, create func() *queueRunner) (*queueRunner, error) {
 	e.changing.Lock()
 	defer e.changing.Unlock()
 	if r := e.findSideQueue(name); r != nil {
@@ -155,7 +155,7 @@ func (e *Endpoint) createMarker(name string) error {
 }
 
 // startSideQueueLocked opens and starts a side queue. The caller holds e.changing.
-func (e *Endpoint) startSideQueueLocked(r *runner) {
+func (e *Endpoint) startSideQueueLocked(r *queueRunner) {
 	if r.role == tenantRole {
 		e.quota.tenantQueues.Add(1)
 	}
@@ -166,13 +166,13 @@ func (e *Endpoint) startSideQueueLocked(r *runner) {
 	cancel()
 	if r.open(once) {
 		close(r.ready)
-		r.start()
+		r.startDelivery()
 		return
 	}
 	r.running.Go(func() {
 		if r.open(r.ctx) {
 			close(r.ready)
-			r.start()
+			r.startDelivery()
 		}
 	})
 }
@@ -186,7 +186,7 @@ func (e *Endpoint) removeIdleQueues(now time.Time) {
 			continue
 		}
 		r.stopDelivery()
-		r.coordinator.finish()
+		r.coordinator.sendFinalMessage()
 		r.close()
 		e.removeQueueLocked(r)
 	}
@@ -205,10 +205,10 @@ func (e *Endpoint) removeEmptyQueues() {
 
 // removeQueueLocked deletes a closed and empty side queue, except for damaged files. Files that
 // remain after an error are acknowledged, so they do no harm. The caller holds e.changing.
-func (e *Endpoint) removeQueueLocked(r *runner) {
+func (e *Endpoint) removeQueueLocked(r *queueRunner) {
 	totals := e.retired.Load().Plus(r.Status(deliver.Totals{}, time.Now()))
 	e.retired.Store(&deliver.Status{Endpoint: status.Endpoint{Retried: totals.Retried, Dropped: totals.Dropped}})
-	e.side.Set(slices.DeleteFunc(slices.Clone(e.side.Load()), func(other *runner) bool { return other == r }))
+	e.side.Set(slices.DeleteFunc(slices.Clone(e.side.Load()), func(other *queueRunner) bool { return other == r }))
 	if r.role == tenantRole {
 		e.quota.tenantQueues.Add(-1)
 	}

@@ -78,24 +78,24 @@ func addLosses(sum *queue.Stats, s queue.Stats) {
 
 // Trouble returns why the endpoint does not do its work, or "", and since when that is so.
 // side is true if the reason concerns only a tenant or a guest queue.
-func (e *Endpoint) Trouble() (why string, since time.Time, side bool) {
-	why, since = e.main.Trouble()
+func (e *Endpoint) Trouble() (reason string, since time.Time, side bool) {
+	reason, since = e.main.Trouble()
 	if e.route.loadVia() != "" && e.main.Stats().Degraded == nil {
 		return "", since, false // a peer delivers
 	}
-	if why != "" {
-		return why, since, false
+	if reason != "" {
+		return reason, since, false
 	}
-	for _, r := range slices.DeleteFunc(slices.Clone(e.side.Load()), (*runner).isEmpty) {
-		why, at := r.Trouble()
+	for _, r := range slices.DeleteFunc(slices.Clone(e.side.Load()), (*queueRunner).isEmpty) {
+		reason, at := r.Trouble()
 		switch last := e.rejection.Load(); {
 		case r.role == retryRole && last != nil && time.Since(last.at) < 2*maxRound:
 			return fmt.Sprintf("the receiver rejects more than %d tenants; their %s wait on disk: %s", maxTenantQueues, e.cfg.Items, last.text), last.since, true
-		case why == "":
+		case reason == "":
 		case r.role == guestRole:
-			return fmt.Sprintf("backlog of %s: %s", r.label, why), at, true
+			return fmt.Sprintf("backlog of %s: %s", r.label, reason), at, true
 		default:
-			return fmt.Sprintf("tenant %s: %s", r.label, why), at, true
+			return fmt.Sprintf("tenant %s: %s", r.label, reason), at, true
 		}
 	}
 	return "", since, false

@@ -21,19 +21,19 @@ const (
 	freshFailure = 200 * time.Millisecond
 )
 
-// progress is what a coordinator knows about the delivery of one local queue.
-type progress struct {
+// queueProgress is what a coordinator knows about the delivery of one local queue.
+type queueProgress struct {
 	failed  atomic.Int64 // latest failure, Unix ns
 	suspect atomic.Bool  // that failure may be due to the content of the request
 
 	// These fields belong to the coordinator.
-	head   time.Time
-	since  time.Time // when the head last changed or had to wait
-	passed time.Time // start of the trial; zero: none
+	head     time.Time
+	since    time.Time // when the head last changed or had to wait
+	bypassed time.Time // start of the trial; zero: none
 }
 
-// noteResult records a response, and reports whether it was a failure.
-func (p *progress) noteResult(a deliver.Answer) (failed bool) {
+// recordResult records a response, and reports whether it was a failure.
+func (p *queueProgress) recordResult(a deliver.Answer) (failed bool) {
 	unexplained := a.Outcome == deliver.Refused && a.Blame == deliver.Unnamed
 	if a.Outcome != deliver.Failed && a.Outcome != deliver.Barred && !unexplained {
 		return false
@@ -44,18 +44,20 @@ func (p *progress) noteResult(a deliver.Answer) (failed bool) {
 }
 
 // isStuck reports whether the other queues may pass r, whose head is given.
-func isStuck(r *runner, head time.Time, all []*runner, l order.Local, now time.Time) bool {
+func isStuck(r *queueRunner, head time.Time, all []*queueRunner, l order.Local, now time.Time) bool {
 	p := &r.progress
-	failedInTrial := func(other *runner) bool { return other != r && other.progress.failed.Load() > p.passed.UnixNano() }
+	failedInTrial := func(other *queueRunner) bool {
+		return other != r && other.progress.failed.Load() > p.bypassed.UnixNano()
+	}
 	switch {
 	case r.role != guestRole || !head.Equal(p.head) || r.IsHeldBack():
-		p.head, p.since, p.passed = head, now, time.Time{}
-	case !p.passed.IsZero():
-		if l.Accepted.Before(p.passed) && slices.ContainsFunc(all, failedInTrial) {
-			p.since, p.passed = now, time.Time{}
+		p.head, p.since, p.bypassed = head, now, time.Time{}
+	case !p.bypassed.IsZero():
+		if l.Accepted.Before(p.bypassed) && slices.ContainsFunc(all, failedInTrial) {
+			p.since, p.bypassed = now, time.Time{}
 		}
 	case now.Sub(p.since) >= min(stuckFactor*l.PeerTimeout, maxStuck) && p.suspect.Load() && now.Sub(time.Unix(0, p.failed.Load())) < freshFailure:
-		p.passed = now
+		p.bypassed = now
 	}
-	return !p.passed.IsZero()
+	return !p.bypassed.IsZero()
 }

@@ -33,8 +33,8 @@ type tenantState struct {
 	rejected map[string]time.Time // tenants without a queue
 }
 
-// noteTenant returns the tenant of a record, and notices when it is the second one.
-func (e *Endpoint) noteTenant(rec queue.Record) string {
+// observeTenant returns the tenant of a record, and notices when it is the second one.
+func (e *Endpoint) observeTenant(rec queue.Record) string {
 	if e.protocol.Tenant == nil {
 		return ""
 	}
@@ -43,7 +43,7 @@ func (e *Endpoint) noteTenant(rec queue.Record) string {
 	if first := t.first.Load(); first == nil {
 		name := tenant
 		if !t.first.CompareAndSwap(nil, &name) {
-			return e.noteTenant(rec)
+			return e.observeTenant(rec)
 		}
 	} else if *first != tenant && t.many.CompareAndSwap(false, true) {
 		e.main.RetryNow() // the first tenant may be rejected, and must make way now
@@ -51,7 +51,7 @@ func (e *Endpoint) noteTenant(rec queue.Record) string {
 	return tenant
 }
 
-func (t *tenantState) noteRejection(tenant string) {
+func (t *tenantState) recordRejection(tenant string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.rejected == nil || len(t.rejected) >= maxRejections {
@@ -71,18 +71,18 @@ func (t *tenantState) wasJustRejected(tenant string) bool {
 	return known
 }
 
-// A sender is the deliver.Signal of one queue. It adds the handling of tenants to the signal's own.
-type sender struct {
+// A queueSender is the deliver.Signal of one queue. It adds the handling of tenants to the signal's own.
+type queueSender struct {
 	deliver.Signal
 	endpoint *Endpoint
-	queue    *runner
+	queue    *queueRunner
 }
 
 // isTenantRejection reports whether a response may concern only the tenant of the request.
 func isTenantRejection(a deliver.Answer) bool { return a.Outcome == deliver.Barred || a.Throttled }
 
 // Post sends recs, or moves them to a side queue if their tenant is rejected.
-func (s sender) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
+func (s queueSender) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
 	e := s.endpoint
 	if s.queue.role == retryRole {
 		return e.postRetry(ctx, recs, try)
@@ -92,17 +92,17 @@ func (s sender) Post(ctx context.Context, recs []queue.Record, try deliver.Try) 
 		tenant, divertible = e.protocol.Tenant(recs[0])
 	}
 	if divertible && e.hasWaitingRecords(tenant) {
-		return e.divert(ctx, tenant, recs)
+		return e.divertRecords(ctx, tenant, recs)
 	}
 	a := s.Signal.Post(ctx, recs, try)
-	if divertible && isTenantRejection(a) && e.tenants.many.Load() && e.divert(ctx, tenant, recs).Outcome == deliver.Taken {
-		e.noteRejection(tenant, a)
+	if divertible && isTenantRejection(a) && e.tenants.many.Load() && e.divertRecords(ctx, tenant, recs).Outcome == deliver.Taken {
+		e.recordRejection(tenant, a)
 		return deliver.Answer{Outcome: deliver.Taken}
 	}
 	if ctx.Err() == nil && (s.queue.role != tenantRole || !isTenantRejection(a)) {
-		e.route.noteResult(a)
-		if c := e.main.coordinator; s.queue.progress.noteResult(a) && c != nil && len(e.side.Load()) > 0 {
-			signal(c.wake)
+		e.route.recordResult(a)
+		if c := e.main.coordinator; s.queue.progress.recordResult(a) && c != nil && len(e.side.Load()) > 0 {
+			notifyWaiter(c.wake)
 		}
 	}
 	return a
@@ -119,8 +119,8 @@ func (e *Endpoint) hasWaitingRecords(tenant string) bool {
 	return e.tenants.wasJustRejected(tenant)
 }
 
-// divert moves records to the queue of their tenant, or else to the retry queue.
-func (e *Endpoint) divert(ctx context.Context, tenant string, recs []queue.Record) deliver.Answer {
+// divertRecords moves records to the queue of their tenant, or else to the retry queue.
+func (e *Endpoint) divertRecords(ctx context.Context, tenant string, recs []queue.Record) deliver.Answer {
 	recs = slices.Clone(recs)
 	for i := range recs {
 		if recs[i].Written == 0 {
@@ -141,12 +141,12 @@ func (e *Endpoint) divert(ctx context.Context, tenant string, recs []queue.Recor
 // Memory would not do, because the queue that the records come from forgets them.
 func (e *Endpoint) appendToSideQueue(ctx context.Context, tenant string, recs []queue.Record) error {
 	for attempt := 0; ; attempt++ {
-		r, err := e.ensureSideQueue(e.key+tenantInfix+tenant, func() *runner { return e.newTenantQueue(tenant) })
+		r, err := e.ensureSideQueue(e.key+tenantInfix+tenant, func() *queueRunner { return e.newTenantQueue(tenant) })
 		if err == nil {
 			err = r.waitReady(ctx)
 		}
 		if err == nil {
-			err = r.append(recs, true)
+			err = r.appendRecords(recs, true)
 		}
 		if !errors.Is(err, ErrStopped) || attempt > 0 { // an idle queue may just have been removed
 			return err
