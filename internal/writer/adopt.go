@@ -10,11 +10,11 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// adoptBatchBytes is the data that is synced at once, and that a crash can make arrive twice.
+// adoptBatchBytes is the amount of data that is synced at once, and that a crash can duplicate.
 const adoptBatchBytes = 4 << 20
 
 // adoptBacklog moves the records that were collected while the endpoint had no usable URL to the
-// end of the main queue. It runs before anything else is appended, so the order stays.
+// end of the main queue. It runs before any other append, so the order is preserved.
 func (e *Endpoint) adoptBacklog(ctx context.Context) {
 	if e.placeholder == "" || e.placeholder == e.key {
 		return

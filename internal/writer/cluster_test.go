@@ -26,7 +26,7 @@ func (f *fleet) startInOutage(names ...string) {
 }
 
 func TestAnyChangesDuringAnOutageLoseNothing(t *testing.T) {
-	seeds := []uint64{36, 103, 104, 191} // these have failed
+	seeds := []uint64{36, 103, 104, 191} // regression seeds
 	for seed := range long.Pick[uint64](10, 1000) {
 		seeds = append(seeds, seed)
 	}
@@ -207,7 +207,8 @@ func TestOutageWithInternalErrorsKeepsTheOrder(t *testing.T) {
 	})
 }
 
-// The receiver returns at any moment of a request that hangs for longer than the peers wait.
+// The receiver recovers at various points during a request that hangs for longer than the peers
+// wait.
 func TestHangingRequestKeepsItsPlaceInTheOrder(t *testing.T) {
 	for extra := time.Duration(0); extra <= 35*time.Second; extra += 5 * time.Second {
 		runFleet(t, func(t *testing.T, f *fleet) {
@@ -258,8 +259,8 @@ func TestBacklogStaysIfNoPeerCanSendIt(t *testing.T) {
 	}
 }
 
-// The victim is killed at its n-th write or request, for each n. The taker loses its power
-// too, so only what it has synced counts.
+// The victim is killed at its n-th write or request, for each n. The receiving node also loses
+// power, so only its synced data survives.
 func TestKillAtAnyWriteOfAHandoverLosesNothing(t *testing.T) {
 	step := int64(1)
 	if testing.Short() {

@@ -24,13 +24,13 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Config is what the endpoints of one component share.
+// Config holds the settings that the endpoints of one component share.
 type Config struct {
 	Dir     string        // each queue has a directory below it
 	FS      vfs.FS        // nil: the disk
-	Log     *slog.Logger  // nil: silence
-	Items   string        // what is delivered, in the plural
-	Drain   time.Duration // how long the queues are delivered after the end of Run's context
+	Log     *slog.Logger  // nil: discard
+	Items   string        // plural name of the delivered items, such as "samples"
+	Drain   time.Duration // how long delivery continues after Run's context is done
 	Dial    httpsend.DialFunc
 	Cluster *Cluster // nil: there are no other nodes
 }
@@ -50,14 +50,14 @@ type Cluster struct {
 	Self string
 	View *cell.Cell[owner.View] // nil: no barriers are placed
 
-	// MinInterval returns order.Barriers.MinInterval at once. It may be nil.
+	// MinInterval returns order.Barriers.MinInterval without blocking. It may be nil.
 	MinInterval func() time.Duration
 
 	// Peers returns the other nodes that may receive messages.
 	Peers func() []string
 
-	// Send passes a message to ReceiveMessage on another node. It returns at once, and the
-	// message may be lost.
+	// Send passes a message to ReceiveMessage on another node. It does not block, and the message
+	// may be lost.
 	Send func(node string, message []byte)
 
 	// Call passes a request of at most 1 MiB to ReceiveBacklog on another node, and returns the
@@ -82,9 +82,9 @@ type Settings struct {
 // tenantHeader matches the names of headers that select a tenant.
 var tenantHeader = regexp.MustCompile(`(?i)org|tenant|account|project`)
 
-// HashDestination returns a Settings.Destination of the URL, the headers that select a tenant,
-// and other names of the tenant. Secrets do not count, so that a backlog can move to a node with
-// a new password.
+// HashDestination computes a Settings.Destination from the URL, the headers that select a tenant,
+// and other names of the tenant. Secrets are excluded, so that a backlog can move to a node with a
+// new password.
 func HashDestination(url string, headers map[string]string, tenant ...string) string {
 	parts := append([]string{deliver.Place{URL: url}.Redacted()}, tenant...)
 	if u, err := neturl.Parse(url); err == nil && u.User != nil {
@@ -98,7 +98,7 @@ func HashDestination(url string, headers map[string]string, tenant ...string) st
 	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q", parts)))
 }
 
-// FindUsername returns the name of basic authentication, which is the tenant at some services.
+// FindUsername returns the basic authentication username, which some services use as the tenant.
 func FindUsername(c config.HTTPClientConfig) string {
 	if c.BasicAuth == nil {
 		return ""
@@ -106,7 +106,7 @@ func FindUsername(c config.HTTPClientConfig) string {
 	return c.BasicAuth.Username
 }
 
-// A Protocol is what a signal supplies for one endpoint. The functions after Totals may be nil.
+// A Protocol is the signal-specific part of an endpoint. The functions after Totals may be nil.
 type Protocol struct {
 	// Signal encodes requests and interprets responses, for all queues of the endpoint.
 	Signal deliver.Signal
@@ -115,16 +115,17 @@ type Protocol struct {
 	// Came for records without a write time.
 	Queue deliver.Config
 
-	// Isolates allows an item that makes the receiver fail to leave its series.
+	// Isolates allows an item that makes the receiver fail to be moved to the retry queue, out of
+	// order with its series.
 	Isolates bool
 
-	// SkipsDrain ends the delivery at once at shutdown. The queue is still handed over.
+	// SkipsDrain stops delivery immediately at shutdown. The queue is still handed over.
 	SkipsDrain bool
 
 	// Probe sends a request without items.
 	Probe func(context.Context) deliver.Answer
 
-	// Totals returns what the signal has counted.
+	// Totals returns the counters of the signal.
 	Totals func() deliver.Totals
 
 	// Tenant returns the tenant of a record, or false if the record has several.
@@ -137,7 +138,7 @@ type Protocol struct {
 	// Load reads the main queue before anything is appended.
 	Load func(*queue.Log)
 
-	// Run runs beside the delivery until its context is done.
+	// Run runs concurrently with the delivery until its context is done.
 	Run func(context.Context)
 
 	// Flush appends the data that the signal holds in memory.
@@ -147,7 +148,7 @@ type Protocol struct {
 	Stop func()
 }
 
-// A Quota is the resources that one or more endpoints share.
+// A Quota limits the resources that one or more endpoints share.
 type Quota struct {
 	disk         *queue.Budget
 	tenantQueues atomic.Int32
@@ -158,8 +159,8 @@ func NewQuota() *Quota { return &Quota{disk: queue.NewBudget(0)} }
 
 type retryingSenderKey struct{}
 
-// WithRetryingSender marks the data of a request whose sender repeats it after an error. Such data
-// is never kept in memory only: while the disk is full, Append delivers it at once or fails.
+// WithRetryingSender marks the data of a request whose sender retries after an error. Such data is
+// never kept in memory only: while the disk is full, Append delivers it directly or fails.
 func WithRetryingSender(ctx context.Context) context.Context {
 	return context.WithValue(ctx, retryingSenderKey{}, true)
 }

@@ -22,8 +22,9 @@ const (
 	messageBurst = 100
 )
 
-// A coordinator carries out the plans of an order.Tracker for one queue. That of the main queue
-// also covers the guest queues. A nil coordinator does nothing.
+// A coordinator executes the plans of an order.Tracker for one queue. The coordinator of the main
+// queue also covers the guest queues. updatePlan and sendFinalMessage are no-ops on a nil
+// coordinator.
 type coordinator struct {
 	endpoint *Endpoint
 	queue    *queueRunner
@@ -76,7 +77,7 @@ func ReceiveMessage(from string, data []byte, find func(key string, needed bool)
 	return nil
 }
 
-// notifyWaiter wakes the goroutine that waits for c, at the latest when it looks again.
+// notifyWaiter wakes the goroutine that receives from c. It does not block.
 func notifyWaiter(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -126,7 +127,8 @@ func (c *coordinator) listQueues() []*queueRunner {
 	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), func(r *queueRunner) bool { return !r.isReady() || r.unordered })
 }
 
-// collectState returns the state of the queues, and the head of each that counts. The caller holds c.mu.
+// collectState returns the combined state of the queues and the head of each, which is zero for a
+// stuck queue. The caller must hold c.mu.
 func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads []time.Time) {
 	e := c.endpoint
 	l = order.Local{Policy: e.settings.Load().Order, Peers: e.cfg.Cluster.Peers(), MayRelay: c.queue.role == mainRole}
@@ -198,7 +200,8 @@ func (c *coordinator) updatePlan() {
 	}
 }
 
-// hangsAfter is the age at which a request counts as lost while the receiver answers probes.
+// hangsAfter is the age at which a request is considered lost while the receiver responds to
+// probes.
 const hangsAfter = 8 * time.Second
 
 // retryStalled makes a stalled queue try again, because the receiver is reachable. A hanging request is
@@ -211,7 +214,7 @@ func retryStalled(r *queueRunner, l order.Local, now time.Time) {
 	r.RetryNow()
 }
 
-// logWait logs now and then that the queue waits for a peer. The caller holds c.mu.
+// logWait periodically logs that the queue waits for a peer. The caller must hold c.mu.
 func (c *coordinator) logWait(now time.Time) {
 	if c.plan.Passed != "" {
 		c.endpoint.log.Warn("no longer waiting for a node that makes no progress; the receiver may reject its older "+c.endpoint.cfg.Items, "node", c.plan.Passed)
@@ -224,7 +227,6 @@ func (c *coordinator) logWait(now time.Time) {
 	}
 }
 
-// sendMessage sends a message to some nodes.
 func (c *coordinator) sendMessage(m order.Message, nodes []string) {
 	if len(nodes) == 0 {
 		return
@@ -253,7 +255,7 @@ func (c *coordinator) rankSuccessors() []string {
 	return c.tracker.RankTakers(c.endpoint.cfg.Cluster.Peers())
 }
 
-// sendFinalMessage tells the peers what remains in the queues, whose delivery has ended.
+// sendFinalMessage announces the remaining backlog to the peers after delivery has stopped.
 func (c *coordinator) sendFinalMessage() {
 	if c == nil || !c.queue.isReady() {
 		return

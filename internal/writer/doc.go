@@ -1,7 +1,7 @@
-// Package writer is the delivery that metrics, logs, profiles and OTLP share: endpoints and their
-// reload, queues, tenants, draining, status, and everything that nodes do together. A signal
-// supplies a Protocol, which encodes requests and interprets responses. Package deliver sends
-// one queue, and package order decides which queue of the cluster goes first.
+// Package writer implements the delivery that metrics, logs, profiles and OTLP share: endpoints and
+// their reload, queues, tenants, draining, status, and coordination between nodes. A signal
+// supplies a Protocol, which encodes requests and interprets responses. Package deliver sends one
+// queue, and package order decides which queue of the cluster goes first.
 //
 // An Endpoint has a main queue and, when needed, side queues, all under one disk budget:
 //
@@ -10,15 +10,16 @@
 //	KEY.tenants/of T.tenant               marks the queue of the rejected tenant T
 //	KEY.tenants/KEY, tenant T/            that queue; T is "*retry*" for the retry queue
 //	KEY.guests/ID NODE.guest              marks a guest queue: a backlog that NODE has handed over
-//	KEY-from-ID/                          that queue; older versions report it as a stray
+//	KEY-from-ID/                          that queue; older versions report it as orphaned
 //
 // At shutdown an Endpoint drains its queues and hands the rest to a peer. It does the same
 // continuously while only its peers reach the receiver.
 //
 // Invariant: a record leaves a queue only when the receiver has accepted or rejected it, when
 // another queue has it on disk, or when the budget is exceeded. A peer must have synced it.
-// Invariant: while a tenant's queue has records, no record of that tenant passes it.
 //
-// Limitations: records in the retry queue are in no order. A handover whose response is lost
-// may deliver up to one batch twice.
+// Invariant: while a tenant's queue has records, no record of that tenant bypasses it.
+//
+// Limitations: records in the retry queue are unordered. A handover whose response is lost may
+// deliver up to one batch twice.
 package writer

@@ -44,7 +44,7 @@ type Endpoint struct {
 	main *queueRunner
 	side *cell.Cell[[]*queueRunner] // the other queues
 
-	// changing guards changes of side, and is held while the disk works.
+	// changing guards changes of side, and is held during disk I/O.
 	changing sync.Mutex
 	retired  atomic.Pointer[deliver.Status] // the totals of removed side queues
 	frozen   bool                           // no side queue may be added any more
@@ -59,7 +59,7 @@ type Endpoint struct {
 	handedOver   atomic.Int64 // items
 	lastHandover atomic.Int64 // Unix ns
 
-	drainCtx   context.Context // ends when a successor needs the queue
+	drainCtx   context.Context // cancelled when a replacement endpoint needs the queue
 	abortDrain func()
 }
 
@@ -149,7 +149,7 @@ func (e *Endpoint) Append(ctx context.Context, recs ...queue.Record) error {
 // errRetryLater is the result of sendDirectly if the sender must keep the data.
 var errRetryLater = errors.New("cannot write to the disk or deliver to the receiver: retry later")
 
-// sendDirectly delivers records that the disk has not taken.
+// sendDirectly delivers records that could not be written to disk.
 func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error {
 	if e.main.Failures() > 0 || e.settings.Load().Order.Strict && e.Stats().Records > 0 {
 		return errRetryLater
@@ -169,12 +169,12 @@ func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error 
 // errRelayed is the result of WaitOrdered for records that a peer may still have.
 var errRelayed = errors.New("records were passed to a peer, which may not have delivered them yet")
 
-// pollInterval is the time between two checks of a wait for the delivery.
+// pollInterval is the time between checks while waiting for delivery.
 const pollInterval = 20 * time.Millisecond
 
-// WaitOrdered returns nil once the receiver has accepted or rejected all records that were
-// appended before, except for those in side queues. If written is not zero, only the records up to
-// that write time matter, and it is enough that the peers' newer records will wait for them.
+// WaitOrdered returns nil once the receiver has accepted or rejected all previously appended
+// records, except for records in side queues. If written is not zero, only the records up to that
+// write time matter, and it is enough that the peers' newer records will wait for them.
 func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
 	for end := e.main.End(); e.main.Stats().Watermark < end && !e.isOrdered(written); {
 		if !sleep(ctx, pollInterval) {
@@ -233,7 +233,7 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 			e.inbox.expireStreams(now)
 		}
 	}
-	e.inbox.mu.Lock() // a batch that is being stored must be handed on too
+	e.inbox.mu.Lock() // a batch that is being stored must be handed over too
 	e.stopping.Store(true)
 	e.inbox.mu.Unlock()
 	wg.Wait()

@@ -25,7 +25,7 @@ type inbox struct {
 	streams map[string]*incomingStream
 }
 
-// An incomingStream is the state of one stream.
+// An incomingStream is the receiving side of one handover stream.
 type incomingStream struct {
 	stored int    // number of the latest stored batch
 	batch  int    // number of the batch in data
@@ -33,7 +33,7 @@ type incomingStream struct {
 	active time.Time
 }
 
-// expireStreams forgets the streams that have ended.
+// expireStreams removes the state of inactive streams.
 func (in *inbox) expireStreams(now time.Time) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -23,8 +23,8 @@ const (
 // A handover moves the records of some queues to peers. It is used by one goroutine.
 type handover struct {
 	endpoint  *Endpoint
-	successor string                           // the peer that has stored records last
-	streams   map[*queueRunner]*outgoingStream // to taker
+	successor string                           // the peer that most recently stored records
+	streams   map[*queueRunner]*outgoingStream // to successor
 	resumes   map[*queueRunner]func()          // of the suspended queues
 	items     int64                            // handed over so far
 }
@@ -39,7 +39,7 @@ func newHandover(e *Endpoint) *handover {
 	return &handover{endpoint: e, streams: map[*queueRunner]*outgoingStream{}, resumes: map[*queueRunner]func(){}}
 }
 
-// canHandOver reports whether there are peers that may take a backlog.
+// canHandOver reports whether there are peers that may accept a backlog.
 func (e *Endpoint) canHandOver() bool {
 	c := e.cfg.Cluster
 	return c != nil && c.Call != nil && len(c.Peers()) > 0
@@ -63,7 +63,7 @@ func (e *Endpoint) handOverAll() bool {
 	return err == nil
 }
 
-// suspendQueues stops the delivery of queues until resume is called.
+// suspendQueues stops the delivery of queues until resumeQueues is called.
 func (h *handover) suspendQueues(queues []*queueRunner) {
 	queues = slices.DeleteFunc(slices.Clone(queues), func(r *queueRunner) bool { return h.resumes[r] != nil || !r.isReady() })
 	resumes := make([]func(), len(queues))
@@ -84,8 +84,8 @@ func (h *handover) resumeQueues() {
 	}
 }
 
-// exportAll moves the records of queues to the first of takers that stores them, the queue with
-// the oldest record first. The peer that was used last is preferred.
+// exportAll moves the records of queues to the first of successors that stores them, starting with
+// the queue that has the oldest record. It prefers the most recently used peer.
 func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, successors []string) error {
 	h.suspendQueues(queues)
 	queues = slices.DeleteFunc(queues, func(r *queueRunner) bool { return h.resumes[r] == nil || r.isEmpty() })
@@ -114,7 +114,7 @@ func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, success
 // exportQueue moves the records of a suspended queue to one peer.
 func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor string) error {
 	if h.endpoint.stopping.Load() && r.Apart().Records > 0 {
-		// Series that are set apart have their older items there.
+		// The older items of quarantined series are in the quarantine queue.
 		s, err := h.openStream(ctx, r, successor, unorderedPrefix)
 		if err == nil {
 			err = r.ExportApart(time.Now(), func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
@@ -138,7 +138,7 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 	return r.Export(func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
 }
 
-// openStream asks a peer whether it takes the records of a queue.
+// openStream checks that a peer accepts the records of a queue, and returns a stream to it.
 func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, prefix string) (*outgoingStream, error) {
 	e := h.endpoint
 	s := &outgoingStream{successor: successor, header: header{
@@ -150,7 +150,7 @@ func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, pr
 	return s, h.sendFragment(ctx, s, nil, offerTimeout)
 }
 
-// sendBatch returns nil once the taker has synced recs.
+// sendBatch returns nil once the successor has synced recs.
 func (h *handover) sendBatch(ctx context.Context, s *outgoingStream, recs []queue.Record) error {
 	data := encodeRecords(recs)
 	s.Batch, s.Total = s.Batch+1, len(data)

@@ -39,7 +39,7 @@ func (e *Endpoint) SaveHeld(recs []queue.Record) error {
 	return nil
 }
 
-// recoverHeld moves the held records of an earlier process to the main queue, whose log is given.
+// recoverHeld moves the held records of an earlier process to the main queue q.
 func (e *Endpoint) recoverHeld(q *queue.Log) {
 	name := e.main.dir + heldSuffix
 	recs, err := readHeld(e.cfg.FS, name)

@@ -15,7 +15,7 @@ const (
 	// retryTenant names the retry queue like a tenant's, so that commit c98868d delivers it too.
 	retryTenant = "*retry*"
 
-	// maxRetryAge is the age at which an item is dropped that still makes the receiver fail.
+	// maxRetryAge is the age at which an item that still makes the receiver fail is dropped.
 	maxRetryAge = 24 * time.Hour
 
 	// A round through the queue takes an eighth of its records' age, within these bounds.

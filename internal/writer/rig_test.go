@@ -33,14 +33,15 @@ var (
 	internalError = deliver.Answer{Outcome: deliver.Failed, Broken: true, Text: "500"}
 )
 
-// A fleet is nodes that write to one strict receiver. It lives in a synctest bubble. A record has
-// one sample, as the text "tenant/series number", and the numbers of a series count from 0.
+// A fleet is a set of nodes that write to one strict receiver. It lives in a synctest bubble. A
+// record has one sample, as the text "tenant/series number", and the numbers of a series count from
+// 0.
 type fleet struct {
 	t          *testing.T
 	view       *cell.Cell[owner.View]
 	padding    int // bytes in each record
 	maxBackoff time.Duration
-	hangs      atomic.Bool // requests time out, even if the receiver returns meanwhile
+	hangs      atomic.Bool // requests time out, even if the receiver recovers meanwhile
 	afterCall  func()      // may be nil
 
 	mu       sync.Mutex
@@ -75,7 +76,7 @@ func runFleet(t *testing.T, test func(*testing.T, *fleet)) {
 			for _, name := range f.listNodes() {
 				f.kill(name)
 			}
-			time.Sleep(time.Second) // for the messages on their way
+			time.Sleep(time.Second) // for messages in flight
 		}()
 		test(t, f)
 	})
@@ -177,7 +178,7 @@ func (f *fleet) changeMembers(change func()) {
 	f.view.Set(owner.NewView(members...))
 }
 
-// stop ends a node in order, and returns its disk.
+// stop shuts a node down gracefully, and returns its disk.
 func (f *fleet) stop(name string) *vfs.Mem {
 	n := f.nodes[name]
 	f.changeMembers(func() { delete(f.nodes, name) })
@@ -185,7 +186,7 @@ func (f *fleet) stop(name string) *vfs.Mem {
 	return n.disk
 }
 
-// kill ends a node at once, and returns its disk as it was then.
+// kill crashes a node, and returns its disk as of the crash.
 func (f *fleet) kill(name string) *vfs.Mem {
 	n := f.nodes[name]
 	f.disconnect(n)
@@ -195,7 +196,7 @@ func (f *fleet) kill(name string) *vfs.Mem {
 	return disk
 }
 
-// abort ends a node without a drain.
+// abort stops a node without draining.
 func (n *node) abort() {
 	for _, e := range n.endpoints.Load() {
 		e.abortDrain()
@@ -291,7 +292,7 @@ func readTestTenant(rec queue.Record) (string, bool) {
 	return tenant, true
 }
 
-// Post takes 20 ms. The receiver stores the samples that are in order; those of tenants may be in any.
+// Post takes 20 ms. The receiver rejects out-of-order samples, unless they have a tenant.
 func (s *testSignal) Post(ctx context.Context, recs []queue.Record, _ deliver.Try) deliver.Answer {
 	f, tenant, url := s.fleet, "", s.settings.Load().Place.URL
 	if len(recs) > 0 {

@@ -13,10 +13,11 @@ import (
 const (
 	probeTimeout  = 4 * time.Second
 	relayInterval = 500 * time.Millisecond
-	relayBackoff  = 5 * time.Second // after no peer has taken the records
+	relayBackoff  = 5 * time.Second // after no peer has accepted the records
 )
 
-// A route is what an endpoint knows about its way to the receiver. It is safe for concurrent use.
+// A route tracks how an endpoint reaches its receiver: directly or through a peer. It is safe for
+// concurrent use.
 type route struct {
 	mu              sync.Mutex
 	contact         order.Contact
@@ -129,7 +130,7 @@ func (e *Endpoint) placesBarriers() bool {
 	return e.cfg.Cluster != nil && e.cfg.Cluster.View != nil && e.settings.Load().Order.Strict
 }
 
-// isOrdered reports whether the peers' new records will wait for those up to a write time.
+// isOrdered reports whether the peers' new records will wait for local records up to a write time.
 func (e *Endpoint) isOrdered(written time.Time) bool {
 	if written.IsZero() || !e.placesBarriers() {
 		return false
@@ -175,7 +176,8 @@ func (r *route) setRelay(relaying bool, via string) {
 	r.relaying, r.via = relaying, via
 }
 
-// runRelay sends through peers whenever the coordinator says so, until ctx is done.
+// runRelay relays records through peers whenever the coordinator's plan requires it, until ctx is
+// done.
 func (e *Endpoint) runRelay(ctx context.Context) {
 	for {
 		select {
@@ -190,7 +192,7 @@ func (e *Endpoint) runRelay(ctx context.Context) {
 	}
 }
 
-// relayRecords hands all records to peers until there is no reason any more, or until that fails.
+// relayRecords hands all records to peers until relaying is no longer needed or fails.
 func (e *Endpoint) relayRecords(ctx context.Context) error {
 	if len(e.route.loadSuccessors()) == 0 {
 		return nil

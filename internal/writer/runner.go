@@ -30,7 +30,7 @@ type queueRunner struct {
 	name        string       // the same on all nodes
 	dir         string       // of the queue
 	marker      string       // the file that makes the next process open a side queue
-	label       string       // the tenant, or the node whose backlog this is
+	label       string       // the tenant, or the node that the backlog came from
 	coordinator *coordinator // nil without a cluster, and for the guest and retry roles
 	unordered   bool         // a guest queue that waits for no other, and for which none waits
 	progress    queueProgress
@@ -76,7 +76,7 @@ func (e *Endpoint) newRunner(role queueRole, name, root string, log *slog.Logger
 	return r
 }
 
-// attachContext derives the context of the delivery from ctx, whose end it outlives.
+// attachContext derives the delivery context from ctx, without inheriting its cancellation.
 func (r *queueRunner) attachContext(ctx context.Context) {
 	r.running.Attach(ctx)
 	r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -91,7 +91,7 @@ func (e *Endpoint) loadMainQueue(ctx context.Context, q *queue.Log) {
 	e.recoverHeld(q)
 }
 
-// findWriteTime returns the write time of a record. Older versions have stored none.
+// findWriteTime returns the write time of a record. Records of older versions lack one.
 func (e *Endpoint) findWriteTime(rec queue.Record) int64 {
 	if rec.Written == 0 && e.protocol.Queue.Came != nil {
 		return e.protocol.Queue.Came(rec)
@@ -111,7 +111,7 @@ func (r *queueRunner) open(ctx context.Context) bool {
 	return true
 }
 
-// startDelivery begins the delivery of an open queue.
+// startDelivery starts delivering an open queue.
 func (r *queueRunner) startDelivery() {
 	if c := r.coordinator; c != nil {
 		c.updatePlan() // the limits must be in place before the first request
@@ -144,7 +144,8 @@ func (r *queueRunner) waitReady(ctx context.Context) error {
 	}
 }
 
-// appendRecords writes records to the open queue. With diskOnly it keeps nothing in memory.
+// appendRecords writes records to the open queue. With diskOnly, it fails instead of buffering them
+// in memory.
 func (r *queueRunner) appendRecords(recs []queue.Record, diskOnly bool) error {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -160,7 +161,7 @@ func (r *queueRunner) appendRecords(recs []queue.Record, diskOnly bool) error {
 	return r.Append(recs...)
 }
 
-// rejectAppends makes append fail from now on.
+// rejectAppends makes appendRecords fail from now on.
 func (r *queueRunner) rejectAppends() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -178,7 +179,7 @@ func (r *queueRunner) rejectAppendsIfEmpty() bool {
 // isEmpty reports whether the queue is open and has no records.
 func (r *queueRunner) isEmpty() bool { return r.isReady() && r.Stats().Records+r.Apart().Records == 0 }
 
-// stopDelivery ends the delivery and waits for it.
+// stopDelivery stops the delivery and waits for it.
 func (r *queueRunner) stopDelivery() {
 	r.cancel()
 	r.running.Wait()

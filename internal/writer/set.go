@@ -23,7 +23,7 @@ type Handler[C any] interface {
 	Configure(C)
 }
 
-// A Set is the endpoints of one component. It is safe for concurrent use, except that Update
+// A Set holds the endpoints of one component. It is safe for concurrent use, except that Update
 // must not be called concurrently with itself.
 type Set[C any, H Handler[C]] struct {
 	cfg        Config
@@ -35,7 +35,7 @@ type Set[C any, H Handler[C]] struct {
 	configs   []C
 
 	mu      sync.Mutex
-	removed map[string]*Endpoint // those that still drain, by key
+	removed map[string]*Endpoint // removed endpoints that are still draining, by key
 }
 
 // NewSet returns a Set without endpoints. newHandler can only call Logger on its endpoint.
@@ -50,7 +50,7 @@ func NewSet[C any, H Handler[C]](cfg Config, settingsOf func(C) Settings, newHan
 func (s *Set[C, H]) Handlers() []H { return s.handlers.Load() }
 
 // Update replaces the endpoints. An endpoint with a known key keeps running with its queues. A
-// removed endpoint is drained, and the rest stays on disk. After an error nothing has changed.
+// removed endpoint is drained, and its remaining data stays on disk. On error, s is unchanged.
 func (s *Set[C, H]) Update(configs []C) error {
 	old, settings := s.endpoints.Load(), make([]Settings, len(configs))
 	previous, clients := make([]int, len(configs)), make([]*httpsend.Client, len(configs))
@@ -107,7 +107,7 @@ func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Clie
 	cfg.Log = cfg.Log.With("endpoint", settings.Place.Title())
 	if settings.Place.Key() == placeholder && cfg.Cluster != nil {
 		local := *cfg.Cluster
-		local.Call = nil // a peer that cannot deliver either must not take the backlog
+		local.Call = nil // a peer that cannot deliver either must not receive the backlog
 		cfg.Cluster = &local
 	}
 	e = NewEndpoint(cfg, settings, NewQuota(), func(e *Endpoint) Protocol {
@@ -200,7 +200,8 @@ func (s *Set[C, H]) IsOpen() bool {
 	return !slices.ContainsFunc(s.endpoints.Load(), func(e *Endpoint) bool { return !e.IsOpen() })
 }
 
-// Health returns why an endpoint does not do its work, or nil, and since when that is so.
+// Health returns an error if an endpoint is unhealthy, and the time at which the current state
+// began.
 func (s *Set[C, H]) Health() (since time.Time, err error) {
 	for _, e := range s.endpoints.Load() {
 		switch reason, at, side := e.Trouble(); {

@@ -8,7 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// drainBeforeHandover is how long the queues are delivered if a peer can take the rest.
+// drainBeforeHandover is the drain timeout if the remaining records can be handed over to a peer.
 const drainBeforeHandover = 3 * time.Second
 
 // emptyQueues delivers or hands over as much as possible, and stops the intake.
@@ -59,7 +59,7 @@ func (e *Endpoint) flush() error {
 	return e.protocol.Flush()
 }
 
-// stopIntake makes the endpoint reject further data, and appends what it has accepted.
+// stopIntake makes the endpoint reject further data, and flushes the accepted data to the queue.
 func (e *Endpoint) stopIntake() {
 	if e.protocol.Stop != nil {
 		e.protocol.Stop()
@@ -86,5 +86,5 @@ func (e *Endpoint) drain(limit time.Duration) {
 		wg.Wait()
 	}
 	drainAll(e.listRunnersOf(mainRole, guestRole, tenantRole))
-	drainAll(e.listRunnersOf(tenantRole)) // they may have got more records meanwhile
+	drainAll(e.listRunnersOf(tenantRole)) // they may have received more records meanwhile
 }

@@ -67,8 +67,8 @@ func (e *Endpoint) newTenantQueue(tenant string) *queueRunner {
 	return r
 }
 
-// newGuestQueue returns a queue for a backlog of the node origin. It is not open yet, and sends
-// nothing before the coordinator has seen it.
+// newGuestQueue returns a queue for a backlog of the node origin. It is not open yet, and does not
+// send until the coordinator has included it in a plan.
 func (e *Endpoint) newGuestQueue(id, origin string) *queueRunner {
 	r := e.newRunner(guestRole, e.nameGuestQueue(id), e.cfg.Dir, e.log.With("backlog_of", origin))
 	r.label, r.marker = origin, path.Join(e.main.dir+guestsSuffix, formatGuestMarker(id, origin))
@@ -78,7 +78,7 @@ func (e *Endpoint) newGuestQueue(id, origin string) *queueRunner {
 	return r
 }
 
-// listGuestPlaces returns the guest queues on disk, which are no strays.
+// listGuestPlaces returns the guest queues on disk, so that they are not reported as orphaned.
 func (e *Endpoint) listGuestPlaces() (places []deliver.Place) {
 	names, _ := e.cfg.FS.List(e.main.dir + guestsSuffix) // without the directory there are none
 	for _, name := range names {
@@ -117,7 +117,7 @@ func (e *Endpoint) findSideQueue(name string) *queueRunner {
 	return nil
 }
 
-// errTooManyTenants means that the Quota has no further queue for a tenant.
+// errTooManyTenants means that the Quota allows no more tenant queues.
 var errTooManyTenants = errors.New("too many tenants have queues of their own")
 
 // ensureSideQueue returns the side queue with the given name. It creates a missing one.
@@ -161,7 +161,7 @@ func (e *Endpoint) startSideQueueLocked(r *queueRunner) {
 	}
 	e.side.Set(append(slices.Clone(e.side.Load()), r))
 	r.Configure(e.settings.Load().Delivery) // a reload may have missed it
-	// The lock of the main queue covers the side queues, so the first attempt succeeds as a rule.
+	// The lock of the main queue covers the side queues, so the first attempt usually succeeds.
 	once, cancel := context.WithCancel(r.ctx)
 	cancel()
 	if r.open(once) {

@@ -37,7 +37,7 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 	return s
 }
 
-// addStatus adds the endpoint's part in the cluster to s.
+// addStatus adds the awaited peer and the backlogs of silent peers to s.
 func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,8 +47,8 @@ func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
 	}
 }
 
-// Stats returns the sums of the main, guest and tenant queues. OldestTime and the counts of losses
-// also cover the data that is set apart.
+// Stats returns the sums of the main, guest and tenant queues. OldestTime and the loss counters
+// also cover quarantined data.
 func (e *Endpoint) Stats() queue.Stats {
 	sum := e.main.Stats()
 	sum.DroppedItems += e.retired.Load().Dropped[deliver.FullReason]
@@ -76,7 +76,7 @@ func addLosses(sum *queue.Stats, s queue.Stats) {
 	}
 }
 
-// Trouble returns why the endpoint does not do its work, or "", and since when that is so.
+// Trouble returns why the endpoint is unhealthy, or "", and the time at which that state began.
 // side is true if the reason concerns only a tenant or a guest queue.
 func (e *Endpoint) Trouble() (reason string, since time.Time, side bool) {
 	reason, since = e.main.Trouble()

@@ -9,9 +9,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/order"
 )
 
-// A guest queue may end with an item that makes the receiver fail. Nothing in that queue tells this
-// from an outage, and the other queues would wait for it forever. So they are let past it for a
-// trial, which becomes final when the receiver accepts one of their requests.
+// A guest queue may end with an item that makes the receiver fail. Within that queue this cannot be
+// distinguished from an outage, and the other queues would wait for it forever. They therefore
+// bypass it as a trial, which becomes final when the receiver accepts one of their requests.
 const (
 	stuckFactor = 4 // times order.Policy.PeerTimeout, but at most maxStuck
 	maxStuck    = 10 * time.Minute
@@ -21,7 +21,7 @@ const (
 	freshFailure = 200 * time.Millisecond
 )
 
-// queueProgress is what a coordinator knows about the delivery of one local queue.
+// queueProgress tracks the delivery of one local queue for its coordinator.
 type queueProgress struct {
 	failed  atomic.Int64 // latest failure, Unix ns
 	suspect atomic.Bool  // that failure may be due to the content of the request
@@ -43,7 +43,7 @@ func (p *queueProgress) recordResult(a deliver.Answer) (failed bool) {
 	return true
 }
 
-// isStuck reports whether the other queues may pass r, whose head is given.
+// isStuck reports whether the other queues may bypass r, whose head is given.
 func isStuck(r *queueRunner, head time.Time, all []*queueRunner, l order.Local, now time.Time) bool {
 	p := &r.progress
 	failedInTrial := func(other *queueRunner) bool {

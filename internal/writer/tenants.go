@@ -12,9 +12,9 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A tenant that the receiver limits or does not admit gets a queue of its own, so that the other
-// tenants continue. Senders choose their tenants, so the number of such queues is limited. Further
-// rejected tenants share the retry queue.
+// A tenant that the receiver throttles or denies gets its own queue, so that the other tenants can
+// continue. Senders choose their tenants, so the number of such queues is limited. Further rejected
+// tenants share the retry queue.
 const (
 	maxTenantQueues = 100
 	tenantInfix     = ", tenant " // between the endpoint's key and the tenant in a queue's name
@@ -24,7 +24,7 @@ const (
 	maxRejections = 100_000
 )
 
-// tenantState is what an endpoint knows about its tenants. It is safe for concurrent use.
+// tenantState tracks the tenants of an endpoint. It is safe for concurrent use.
 type tenantState struct {
 	first atomic.Pointer[string]
 	many  atomic.Bool // a second tenant was seen
@@ -33,7 +33,7 @@ type tenantState struct {
 	rejected map[string]time.Time // tenants without a queue
 }
 
-// observeTenant returns the tenant of a record, and notices when it is the second one.
+// observeTenant returns the tenant of a record, and detects when a second tenant appears.
 func (e *Endpoint) observeTenant(rec queue.Record) string {
 	if e.protocol.Tenant == nil {
 		return ""
@@ -46,7 +46,7 @@ func (e *Endpoint) observeTenant(rec queue.Record) string {
 			return e.observeTenant(rec)
 		}
 	} else if *first != tenant && t.many.CompareAndSwap(false, true) {
-		e.main.RetryNow() // the first tenant may be rejected, and must make way now
+		e.main.RetryNow() // the first tenant may be rejected, and must now move to a side queue
 	}
 	return tenant
 }
@@ -55,7 +55,7 @@ func (t *tenantState) recordRejection(tenant string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.rejected == nil || len(t.rejected) >= maxRejections {
-		t.rejected = map[string]time.Time{} // a forgotten tenant costs one request
+		t.rejected = map[string]time.Time{} // each evicted tenant causes one extra request
 	}
 	t.rejected[tenant] = time.Now()
 }
@@ -137,8 +137,8 @@ func (e *Endpoint) divertRecords(ctx context.Context, tenant string, recs []queu
 	return deliver.Answer{Outcome: deliver.Taken}
 }
 
-// appendToSideQueue writes records to the disk of a tenant's queue, which it creates if necessary.
-// Memory would not do, because the queue that the records come from forgets them.
+// appendToSideQueue writes records to a tenant's queue, which it creates if necessary. They must
+// reach the disk, because the source queue then deletes them.
 func (e *Endpoint) appendToSideQueue(ctx context.Context, tenant string, recs []queue.Record) error {
 	for attempt := 0; ; attempt++ {
 		r, err := e.ensureSideQueue(e.key+tenantInfix+tenant, func() *queueRunner { return e.newTenantQueue(tenant) })

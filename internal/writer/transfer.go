@@ -10,21 +10,22 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A backlog travels as a stream of batches, and a batch as fragments, one per request:
+// A backlog is sent as a stream of batches, and a batch as fragments, one per request:
 //
 //	request = | version byte | length uvarint | header in JSON | fragment |
 //	batch   = records, each: | kind | lane | lanes | items | min | max | written | barrier | length | payload |
 //
-// The numbers of a record are varints. A request with Batch 0 only asks whether the peer would
-// take the stream. The response to the last fragment of a batch confirms that it is synced.
+// The numbers of a record are varints. A request with Batch 0 only checks whether the peer would
+// accept the stream. The response to the last fragment of a batch confirms that it is synced.
 const (
 	transferVersion = 1
 	maxFragment     = 1<<20 - 16<<10 // bytes; the rest of a request is for its header
 	maxBatch        = 128 << 20      // bytes
 	streamIDLength  = 12
 
-	// The first character of a stream's name says whether it has a place in the order of the
-	// cluster. Items that the receiver rejects or fails on have none, since they would block it.
+	// The first character of a stream's name indicates whether the stream takes part in the
+	// cluster's delivery order. Items that the receiver rejects or fails on do not, since they
+	// would block it.
 	orderedPrefix, unorderedPrefix = "A", "U"
 )
 
