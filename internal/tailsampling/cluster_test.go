@@ -259,8 +259,8 @@ func (c *cluster) requireNoTraces() {
 	}
 }
 
-// listTurns returns members that own all traces one after the other, and change after the intervals.
-func listTurns(names string, intervals ...time.Duration) (members []owner.Member) {
+// listSuccessiveOwners returns members that own all traces one after the other, and change after the intervals.
+func listSuccessiveOwners(names string, intervals ...time.Duration) (members []owner.Member) {
 	var from time.Time
 	at := time.Now()
 	for i, name := range strings.Fields(names) {

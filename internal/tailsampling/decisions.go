@@ -13,13 +13,13 @@ type decision struct {
 	isPrivate  bool // it is not sent: the owner has it already, or it rests on a part of the trace
 }
 
-// A history holds at least the latest limit decisions, and at most twice as many.
-type history struct {
+// A decisionHistory holds at least the latest limit decisions, and at most twice as many.
+type decisionHistory struct {
 	limit      int
 	young, old map[pcommon.TraceID]decision
 }
 
-func (h *history) get(id pcommon.TraceID) (decision, bool) {
+func (h *decisionHistory) get(id pcommon.TraceID) (decision, bool) {
 	if d, ok := h.young[id]; ok {
 		return d, true
 	}
@@ -28,7 +28,7 @@ func (h *history) get(id pcommon.TraceID) (decision, bool) {
 }
 
 // put adds a decision, or replaces one without changing its age.
-func (h *history) put(id pcommon.TraceID, d decision) {
+func (h *decisionHistory) put(id pcommon.TraceID, d decision) {
 	if _, ok := h.old[id]; ok {
 		h.old[id] = d
 		return
@@ -40,7 +40,7 @@ func (h *history) put(id pcommon.TraceID, d decision) {
 }
 
 // all yields the decisions. The caller may replace them meanwhile.
-func (h *history) all() iter.Seq2[pcommon.TraceID, decision] {
+func (h *decisionHistory) all() iter.Seq2[pcommon.TraceID, decision] {
 	return func(yield func(pcommon.TraceID, decision) bool) {
 		for _, generation := range []map[pcommon.TraceID]decision{h.old, h.young} {
 			for id, d := range generation {

@@ -18,14 +18,14 @@ const (
 	kindDecisions = 'd'
 	kindSpans     = 's'
 
-	verdictBytes = len(pcommon.TraceID{}) + 1
-	maxBodyBytes = 1000 << 10 // a request between nodes has 1 MiB, with the ID of the component
+	decisionBytes = len(pcommon.TraceID{}) + 1
+	maxBodyBytes  = 1000 << 10 // a request between nodes has 1 MiB, with the ID of the component
 )
 
 var errInvalidMessage = errors.New("the message has an unknown format")
 
-func encodeDecisions(list []verdict) []byte {
-	message := append(make([]byte, 0, 1+len(list)*verdictBytes), kindDecisions)
+func encodeDecisions(list []traceDecision) []byte {
+	message := append(make([]byte, 0, 1+len(list)*decisionBytes), kindDecisions)
 	for _, v := range list {
 		var sampled byte
 		if v.isSampled {
@@ -36,12 +36,12 @@ func encodeDecisions(list []verdict) []byte {
 	return message
 }
 
-func decodeDecisions(body []byte) (list []verdict, err error) {
-	for b := range slices.Chunk(body, verdictBytes) {
-		if len(b) < verdictBytes || b[verdictBytes-1] > 1 {
+func decodeDecisions(body []byte) (list []traceDecision, err error) {
+	for b := range slices.Chunk(body, decisionBytes) {
+		if len(b) < decisionBytes || b[decisionBytes-1] > 1 {
 			return nil, errInvalidMessage
 		}
-		list = append(list, verdict{pcommon.TraceID(b), b[verdictBytes-1] == 1})
+		list = append(list, traceDecision{pcommon.TraceID(b), b[decisionBytes-1] == 1})
 	}
 	return list, nil
 }

@@ -25,18 +25,20 @@ type mover struct {
 	sampler   *Sampler
 	processor consumer.Traces // nil: it has stopped
 	output    consumer.Traces
-	retries   map[string]*retry // by peer
+	retries   map[string]*retryState // by peer
 }
 
-// A retry is the state of the requests to one peer.
-type retry struct {
+// A retryState is the state of the requests to one peer.
+type retryState struct {
 	failures    int // in a row
 	first, next time.Time
 	isLogged    bool
 }
 
 // hasTimedOut reports whether the peer has failed for failureTimeout.
-func (r *retry) hasTimedOut() bool { return r.failures > 0 && time.Since(r.first) >= failureTimeout }
+func (r *retryState) hasTimedOut() bool {
+	return r.failures > 0 && time.Since(r.first) >= failureTimeout
+}
 
 // run executes plans until ctx is done.
 func (m *mover) run(ctx context.Context) {
@@ -44,10 +46,10 @@ func (m *mover) run(ctx context.Context) {
 		view, changed := m.sampler.cfg.View.Get()
 		now := time.Now()
 		var effective <-chan time.Time
-		if dates := view.Dates(now, now.AddDate(1, 0, 0)); len(dates) > 0 {
-			effective = time.After(dates[0].Sub(now))
+		if effectiveTimes := view.Dates(now, now.AddDate(1, 0, 0)); len(effectiveTimes) > 0 {
+			effective = time.After(effectiveTimes[0].Sub(now))
 		}
-		m.scan()
+		m.rescanOwnership()
 		m.runUntil(ctx, changed, effective)
 	}
 }
@@ -58,7 +60,7 @@ func (m *mover) runUntil(ctx context.Context, changed <-chan struct{}, effective
 		select {
 		case <-m.sampler.table.wake:
 			if peers := m.runRound(ctx); len(peers) > 0 {
-				m.sampler.table.signal()
+				m.sampler.table.wakeMover()
 			}
 			backoff.Sleep(ctx, roundInterval)
 		case <-changed:
@@ -73,7 +75,7 @@ func (m *mover) runUntil(ctx context.Context, changed <-chan struct{}, effective
 
 // flush sends the data of other nodes at shutdown, until only failing peers are left or ctx is done.
 func (m *mover) flush(ctx context.Context) {
-	for m.scan(); ctx.Err() == nil; {
+	for m.rescanOwnership(); ctx.Err() == nil; {
 		isDone := true
 		for _, r := range m.runRound(ctx) {
 			isDone = isDone && r.hasTimedOut()
@@ -85,21 +87,21 @@ func (m *mover) flush(ctx context.Context) {
 	}
 }
 
-func (m *mover) scan() {
-	m.retries = map[string]*retry{}
-	m.sampler.table.scan()
+func (m *mover) rescanOwnership() {
+	m.retries = map[string]*retryState{}
+	m.sampler.table.scanOwnership()
 }
 
 // runRound executes one plan. It returns the state of the peers that the plan has data for.
-func (m *mover) runRound(ctx context.Context) (peers []*retry) {
-	p := m.sampler.table.plan(m.processor != nil)
-	m.sampler.passAll(m.output, p.sampled)
-	m.sampler.passAll(m.processor, p.restarts)
+func (m *mover) runRound(ctx context.Context) (peers []*retryState) {
+	p := m.sampler.table.buildPlan(m.processor != nil)
+	m.sampler.forwardAll(m.output, p.sampled)
+	m.sampler.forwardAll(m.processor, p.restarts)
 	var all supervise.Parallel
 	defer all.Wait()
 	for peer, to := range p.transfers {
 		if m.retries[peer] == nil {
-			m.retries[peer] = &retry{}
+			m.retries[peer] = &retryState{}
 		}
 		r := m.retries[peer]
 		if peers = append(peers, r); !time.Now().Before(r.next) {
@@ -110,18 +112,18 @@ func (m *mover) runRound(ctx context.Context) (peers []*retry) {
 }
 
 // tryTransfer makes one attempt, and updates r.
-func (m *mover) tryTransfer(ctx context.Context, peer string, to *transfer, r *retry) {
-	begin := time.Now()
+func (m *mover) tryTransfer(ctx context.Context, peer string, to *transfer, r *retryState) {
+	start := time.Now()
 	err := m.sampler.sendTransfer(ctx, peer, to)
 	if ctx.Err() != nil {
 		return
 	}
 	if m.sampler.table.setFailing(peer, err != nil); err == nil {
-		*r = retry{}
+		*r = retryState{}
 		return
 	}
 	if r.failures == 0 {
-		r.first = begin
+		r.first = start
 	}
 	r.next = time.Now().Add(backoff.Delay(roundInterval, maxBackoff, r.failures))
 	if r.failures++; !r.isLogged && r.next.Sub(r.first) >= failureTimeout {
@@ -130,8 +132,8 @@ func (m *mover) tryTransfer(ctx context.Context, peer string, to *transfer, r *r
 	}
 }
 
-// passAll passes traces to a consumer, and releases their memory one by one.
-func (s *Sampler) passAll(to consumer.Traces, list []ptrace.Traces) {
+// forwardAll passes traces to a consumer, and releases their memory one by one.
+func (s *Sampler) forwardAll(to consumer.Traces, list []ptrace.Traces) {
 	for i, spans := range list {
 		list[i] = ptrace.Traces{}
 		if err := to.ConsumeTraces(context.Background(), spans); err != nil {

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// routedFor is how long requests of other senders do not end the transfers. Older versions of the
+	// routedGracePeriod is how long requests of other senders do not end the transfers. Older versions of the
 	// load balancer are such senders.
-	routedFor = time.Minute
+	routedGracePeriod = time.Minute
 
 	decisionTimeout = time.Minute // after which a decision is no longer offered to a failing peer
 	maxRestarts     = 2           // after which a trace is no longer offered to a failing peer
@@ -31,12 +31,12 @@ type plan struct {
 
 // A transfer lists the data that one peer should get.
 type transfer struct {
-	decisions []verdict
+	decisions []traceDecision
 	traces    []pcommon.TraceID
 }
 
-// A verdict is a decision between nodes.
-type verdict struct {
+// A traceDecision is a decision between nodes.
+type traceDecision struct {
 	id        pcommon.TraceID
 	isSampled bool
 }
@@ -48,35 +48,35 @@ func (p *plan) getTransfer(peer string) *transfer {
 	return p.transfers[peer]
 }
 
-// noteRequest notes whether a request has come from the cluster's load balancer.
-func (t *table) noteRequest(isRouted bool) {
+// recordRequest notes whether a request has come from the cluster's load balancer.
+func (t *table) recordRequest(isRouted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.noteRequestLocked(isRouted)
+	t.recordRequestLocked(isRouted)
 }
 
-func (t *table) noteRequestLocked(isRouted bool) {
+func (t *table) recordRequestLocked(isRouted bool) {
 	if !isRouted {
 		t.isRouted = t.isRouted && time.Now().Before(t.routedUntil)
 		return
 	}
-	if t.routedUntil = time.Now().Add(routedFor); !t.isRouted {
+	if t.routedUntil = time.Now().Add(routedGracePeriod); !t.isRouted {
 		t.isRouted = true
-		t.scanLocked()
+		t.scanOwnershipLocked()
 	}
 }
 
-// scan finds the traces and decisions of other nodes. It must follow each change of ownership.
-func (t *table) scan() {
+// scanOwnership finds the traces and decisions of other nodes. It must follow each change of ownership.
+func (t *table) scanOwnership() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	clear(t.failing)
 	if t.isRouted {
-		t.scanLocked()
+		t.scanOwnershipLocked()
 	}
 }
 
-func (t *table) scanLocked() {
+func (t *table) scanOwnershipLocked() {
 	for id := range t.traces {
 		if t.findDestinationLocked(id) != "" {
 			t.markDirtyLocked(id)
@@ -91,13 +91,13 @@ func (t *table) scanLocked() {
 func (t *table) queueDecisionLocked(id pcommon.TraceID, d decision) {
 	if _, isQueued := t.unsent[id]; t.isRouted && !isQueued && !d.isPrivate && t.findPeer(id) != "" {
 		t.unsent[id] = time.Now()
-		t.signal()
+		t.wakeMover()
 	}
 }
 
-// plan returns the next actions. It repeats a transfer until that has succeeded, so no transfer may
+// buildPlan returns the next actions. It repeats a transfer until that has succeeded, so no transfer may
 // be running. Without hasProcessor it restarts no trace.
-func (t *table) plan(hasProcessor bool) plan {
+func (t *table) buildPlan(hasProcessor bool) plan {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := plan{transfers: map[string]*transfer{}}
@@ -113,7 +113,7 @@ func (t *table) plan(hasProcessor bool) plan {
 			t.retireDecisionLocked(id)
 		default:
 			to := p.getTransfer(peer)
-			to.decisions = append(to.decisions, verdict{id, d.isSampled})
+			to.decisions = append(to.decisions, traceDecision{id, d.isSampled})
 		}
 	}
 	return p
@@ -167,7 +167,7 @@ func (t *table) endSend(id pcommon.TraceID, rest ptrace.Traces, hasSentAny bool)
 }
 
 // retireDecisions notes that a peer has accepted decisions.
-func (t *table) retireDecisions(list []verdict) {
+func (t *table) retireDecisions(list []traceDecision) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, v := range list {
@@ -190,7 +190,7 @@ func (t *table) setFailing(peer string, isFailing bool) {
 }
 
 // importDecisions stores the decisions of a peer, all or none. They also apply to waiting spans.
-func (t *table) importDecisions(list []verdict) error {
+func (t *table) importDecisions(list []traceDecision) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, v := range list {
@@ -198,7 +198,7 @@ func (t *table) importDecisions(list []verdict) error {
 			return errNotOwner
 		}
 	}
-	t.noteRequestLocked(true)
+	t.recordRequestLocked(true)
 	for _, v := range list {
 		if t.pinned[v.id] && !v.isSampled {
 			continue // the peer has not seen the spans on this node
@@ -234,6 +234,6 @@ func (t *table) admitTraces(ids []pcommon.TraceID) error {
 	if added > 0 && 2*(len(t.traces)+added) > t.maxTraces {
 		return errFull
 	}
-	t.noteRequestLocked(true)
+	t.recordRequestLocked(true)
 	return nil
 }

@@ -48,7 +48,7 @@ func (*runner) Capabilities() consumer.Capabilities { return consumer.Capabiliti
 // ConsumeTraces passes spans to the current processor, which may be that of a successor.
 func (r *runner) ConsumeTraces(ctx context.Context, d ptrace.Traces) error {
 	s := r.sampler
-	s.table.noteRequest(balance.IsRoutedByTrace(ctx))
+	s.table.recordRequest(balance.IsRoutedByTrace(ctx))
 	s.replacing.RLock()
 	defer s.replacing.RUnlock()
 	if s.current == nil {
@@ -76,7 +76,7 @@ func (r *runner) Start(ctx context.Context, host component.Host) (err error) {
 		s.stopProcessor(ctx, previous.processor)
 		// Frequent reloads must not postpone a decision forever, and the new limit must evict no trace.
 		r.decideNow(ctx, s.table.restartOldest(time.Now().Add(-cfg.DecisionWait), maxTraces))
-		s.passAll(r.processor, s.table.restartOldest(time.Time{}, 0))
+		s.forwardAll(r.processor, s.table.restartOldest(time.Time{}, 0))
 	}
 	s.current = r
 	r.startMover(ctx)
@@ -127,7 +127,7 @@ func (r *runner) decideNow(ctx context.Context, list []ptrace.Traces) {
 	if err != nil {
 		panic("BUG: start a processor whose configuration has started before: " + err.Error())
 	}
-	r.sampler.passAll(p, list)
+	r.sampler.forwardAll(p, list)
 	r.sampler.stopProcessor(ctx, p)
 }
 

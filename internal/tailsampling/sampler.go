@@ -74,7 +74,7 @@ func (s *Sampler) findPeer(id pcommon.TraceID) string {
 
 // NoteReplayed must precede spans that are replayed after a crash. Their traces are decided on this
 // node, because another node may have rejected the rest of them for lack of these spans.
-func (s *Sampler) NoteReplayed(d ptrace.Traces) { s.table.pin(listTraces(d)...) }
+func (s *Sampler) NoteReplayed(d ptrace.Traces) { s.table.pinTraces(listTraces(d)...) }
 
 // FindOldest returns the arrival time of the oldest undecided span, or the current time.
 func (s *Sampler) FindOldest() time.Time { return s.table.findOldest() }

@@ -36,7 +36,7 @@ func hangRequest(ctx context.Context) error {
 
 func TestTracesFollowTheirOwnerWhileTheProcessRuns(t *testing.T) {
 	forEachMode(t, func(t *testing.T, a arguments) {
-		c := newCluster(t, a, listTurns("a b", 3*time.Second)...)
+		c := newCluster(t, a, listSuccessiveOwners("a b", 3*time.Second)...)
 		defer c.stopAll()
 		c.routeSpans("a", 1, "1 first!")
 		c.routeSpans("a", 2, "2 first")
@@ -57,7 +57,7 @@ func TestTracesFollowTheirOwnerWhileTheProcessRuns(t *testing.T) {
 
 func TestLateSpansFollowTheDecisionsOfEarlierOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, nil, listTurns("a b c", 15*time.Second, 5*time.Second)...)
+		c := newCluster(t, nil, listSuccessiveOwners("a b c", 15*time.Second, 5*time.Second)...)
 		defer c.stopAll()
 		c.routeSpans("a", 1, "kept!")
 		c.routeSpans("a", 2, "rejected")
@@ -83,7 +83,7 @@ func TestLateSpansFollowTheDecisionsOfEarlierOwners(t *testing.T) {
 func TestReturningTraceIsDecidedWithEachSpanOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		three := arguments{"name": "three", "type": "span_count", "span_count": arguments{"min_spans": 3, "max_spans": 3}}
-		c := newCluster(t, arguments{"policies": []any{three}}, listTurns("a b a", 2*time.Second, 2*time.Second)...)
+		c := newCluster(t, arguments{"policies": []any{three}}, listSuccessiveOwners("a b a", 2*time.Second, 2*time.Second)...)
 		defer c.stopAll()
 		begin := time.Now()
 		for i, name := range []string{"a", "b", "a"} {
@@ -102,9 +102,9 @@ func TestReturningTraceIsDecidedWithEachSpanOnce(t *testing.T) {
 
 func TestTransferWaitsUntilTheViewsAgree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, nil, listTurns("a b", 2*time.Second)...)
+		c := newCluster(t, nil, listSuccessiveOwners("a b", 2*time.Second)...)
 		defer c.stopAll()
-		c.getNode("b").cfg.View.Set(owner.NewView(listTurns("a b", 3*time.Second)...)) // its clock is behind
+		c.getNode("b").cfg.View.Set(owner.NewView(listSuccessiveOwners("a b", 3*time.Second)...)) // its clock is behind
 		c.routeSpans("a", 1, "first")
 		time.Sleep(2 * time.Second)
 		c.routeSpans("b", 1, "second!")
@@ -116,10 +116,10 @@ func TestTransferWaitsUntilTheViewsAgree(t *testing.T) {
 
 func TestSpansOfOtherSendersStayOnTheirNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, nil, listTurns("a b", time.Second)...)
+		c := newCluster(t, nil, listSuccessiveOwners("a b", time.Second)...)
 		defer c.stopAll()
 		c.routeSpans("a", 0, "of a load balancer that is removed")
-		time.Sleep(2 * routedFor)
+		time.Sleep(2 * routedGracePeriod)
 		c.setFault(func(context.Context) error {
 			t.Error("a has sent a request")
 			return nil
@@ -137,7 +137,7 @@ func TestSpansOfOtherSendersStayOnTheirNode(t *testing.T) {
 // nor must a rejection of the replayed part discard the owner's.
 func TestReplayedSpansAreDecidedOnTheirNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, nil, listTurns("b a", 15*time.Second)...)
+		c := newCluster(t, nil, listSuccessiveOwners("b a", 15*time.Second)...)
 		defer c.stopAll()
 		c.routeSpans("b", 1, "1 during the crash")
 		for trace, name := range map[int]string{2: "2 replayed", 1: "1 replayed!"} {
@@ -160,7 +160,7 @@ func TestTracesAreDecidedLocallyIfTheOwnerFails(t *testing.T) {
 		for _, stops := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s,stops=%t", name, stops), func(t *testing.T) {
 				forEachMode(t, func(t *testing.T, a arguments) {
-					c := newCluster(t, a, listTurns("a b", time.Second)...)
+					c := newCluster(t, a, listSuccessiveOwners("a b", time.Second)...)
 					defer c.stopAll()
 					c.setFault(fault)
 					c.routeSpans("a", 1, "first")
@@ -180,9 +180,9 @@ func TestTracesAreDecidedLocallyIfTheOwnerFails(t *testing.T) {
 	}
 }
 
-func TestOwnerWithoutRoomEvictsNoTrace(t *testing.T) {
+func TestFullOwnerEvictsNoTrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, arguments{"num_traces": 2}, listTurns("a b", time.Second)...)
+		c := newCluster(t, arguments{"num_traces": 2}, listSuccessiveOwners("a b", time.Second)...)
 		defer c.stopAll()
 		c.setFault(failRequest)
 		c.routeSpans("a", 1, "1!")
@@ -199,7 +199,7 @@ func TestOwnerWithoutRoomEvictsNoTrace(t *testing.T) {
 
 func TestAcceptedTracesLeaveRoomForNewOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, arguments{"num_traces": 4}, listTurns("a b", time.Second)...)
+		c := newCluster(t, arguments{"num_traces": 4}, listSuccessiveOwners("a b", time.Second)...)
 		defer c.stopAll()
 		var want []string
 		for trace, node := range strings.Fields("a a a b b b") {
@@ -216,7 +216,7 @@ func TestAcceptedTracesLeaveRoomForNewOnes(t *testing.T) {
 
 func TestLargeTracesAreSentInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, nil, listTurns("a b", time.Second)...)
+		c := newCluster(t, nil, listSuccessiveOwners("a b", time.Second)...)
 		defer c.stopAll()
 		routeLarge := func(trace int, name string, bytes int) {
 			d, span := makeSpan(trace, name)
@@ -293,7 +293,7 @@ func TestLastNodeDecidesAtShutdown(t *testing.T) {
 	f := func(a arguments, want ...string) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, a, listTurns("a", time.Second)...)
+			c := newCluster(t, a, listSuccessiveOwners("a", time.Second)...)
 			c.routeSpans("a", 1, "first", "second!")
 			c.routeSpans("a", 2, "rejected")
 			time.Sleep(time.Second)
@@ -306,7 +306,7 @@ func TestLastNodeDecidesAtShutdown(t *testing.T) {
 }
 
 func TestHistoryKeepsTheLatestDecisions(t *testing.T) {
-	h := history{limit: 10}
+	h := decisionHistory{limit: 10}
 	for i := range 95 {
 		h.put(makeTraceID(i), decision{isSampled: true})
 		if d, ok := h.get(makeTraceID(max(0, i-9))); !ok || !d.isSampled || len(h.young)+len(h.old) > 20 {
@@ -319,7 +319,7 @@ func FuzzReceive(f *testing.F) {
 	d, _ := makeSpan(1, "span")
 	parts, _ := encodeSpans(d)
 	spans, _, _ := joinSpans(parts)
-	decisions := encodeDecisions([]verdict{{makeTraceID(1), true}})
+	decisions := encodeDecisions([]traceDecision{{makeTraceID(1), true}})
 	for _, seed := range [][]byte{nil, {'x'}, spans, spans[:len(spans)-1], decisions, decisions[:len(decisions)-1]} {
 		f.Add(seed)
 	}

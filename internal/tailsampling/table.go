@@ -53,7 +53,7 @@ type table struct {
 	mu          sync.Mutex
 	traces      map[pcommon.TraceID]*trace
 	maxTraces   int
-	decisions   history
+	decisions   decisionHistory
 	pinned      map[pcommon.TraceID]bool      // traces that are decided here, regardless of their owner
 	dirty       map[pcommon.TraceID]bool      // traces that plan examines
 	unsent      map[pcommon.TraceID]time.Time // decisions for other nodes, and since when they wait
@@ -76,7 +76,7 @@ func (t *table) setLimits(traces, decisions int) {
 	t.maxTraces, t.decisions.limit = traces, decisions
 }
 
-func (t *table) pin(ids ...pcommon.TraceID) {
+func (t *table) pinTraces(ids ...pcommon.TraceID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, id := range ids {
@@ -106,10 +106,10 @@ func (t *table) findDestinationLocked(id pcommon.TraceID) string {
 
 func (t *table) markDirtyLocked(id pcommon.TraceID) {
 	t.dirty[id] = true
-	t.signal()
+	t.wakeMover()
 }
 
-func (t *table) signal() {
+func (t *table) wakeMover() {
 	select {
 	case t.wake <- struct{}{}:
 	default:

@@ -60,7 +60,7 @@ func (s *Sampler) receiveSpans(ctx context.Context, body []byte, input consumer.
 
 // sendTransfer sends data to a peer until all are accepted, a request fails, or ctx is done.
 func (s *Sampler) sendTransfer(ctx context.Context, peer string, to *transfer) error {
-	for list := range slices.Chunk(to.decisions, maxBodyBytes/verdictBytes) {
+	for list := range slices.Chunk(to.decisions, maxBodyBytes/decisionBytes) {
 		if err := s.sendMessage(ctx, peer, encodeDecisions(list)); err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func (s *Sampler) encodeGroup(ids []pcommon.TraceID) (group []encodedTrace, rest
 		parts, ok := encodeSpans(spans)
 		if !ok {
 			s.cfg.Log.Warn("a span is too large for a transfer, so its trace is decided on this node", "trace_id", ids[0].String())
-			s.table.pin(ids[0])
+			s.table.pinTraces(ids[0])
 			s.table.endSend(ids[0], spans, false)
 			continue
 		}

@@ -21,7 +21,7 @@ var (
 	labelSet = regexp.MustCompile(`\{` + pairPattern + `(?:, ` + pairPattern + `)*\}|^(?:\w+: )?(?:span|metric|log): ` + pairPattern)
 
 	// The forms are those of OpenTelemetry, of rules and of stages.
-	dropMark = regexp.MustCompile(`^dropped: |^(?:entry: .*, labels: |target: )?\{.*\} => dropped$|\n +[\d.]+ stage\.\w+: dropped \([^\n]*$`)
+	dropMarker = regexp.MustCompile(`^dropped: |^(?:entry: .*, labels: |target: )?\{.*\} => dropped$|\n +[\d.]+ stage\.\w+: dropped \([^\n]*$`)
 )
 
 // parseLabels returns the first and the last value of each label in a text, which may show an item
@@ -57,7 +57,7 @@ func findOutcome(text string) string {
 	switch {
 	case strings.HasPrefix(text, "failed: "):
 		return Failed
-	case strings.Contains(text, "dropped") && dropMark.MatchString(text):
+	case strings.Contains(text, "dropped") && dropMarker.MatchString(text):
 		return Dropped
 	}
 	return Passed

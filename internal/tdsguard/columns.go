@@ -55,19 +55,19 @@ var fixedBytes = map[uint64]uint8{
 	typeMoney: 8, typeDateTime: 8, typeFloat8: 8, typeInt8: 8,
 }
 
-// A column is the format of a value: one of the following constants, or else its fixed size.
-type column uint8
+// A columnFormat is the format of a value: one of the following constants, or else its fixed size.
+type columnFormat uint8
 
 const (
-	byteLength  column = 0x80 + iota // length:1 data
-	shortLength                      // length:2 data; NULL is 0xffff
-	longLength                       // length:1 pointer timestamp:8 length:4 data; NULL has no pointer
-	chunked                          // total:8 {length:4 data} 0:4, which [MS-TDS] calls PLP
-	variant                          // length:4 type:1 length:1 properties data
+	byteLength  columnFormat = 0x80 + iota // length:1 data
+	shortLength                            // length:2 data; NULL is 0xffff
+	longLength                             // length:1 pointer timestamp:8 length:4 data; NULL has no pointer
+	chunked                                // total:8 {length:4 data} 0:4, which [MS-TDS] calls PLP
+	variant                                // length:4 type:1 length:1 properties data
 )
 
-// charge accounts for an allocation of the driver that no bytes of the response back.
-func (w *walker) charge(bytes uint64) {
+// chargeAllocation accounts for an allocation of the driver that no bytes of the response back.
+func (w *tokenWalker) chargeAllocation(bytes uint64) {
 	if bytes > w.budget {
 		w.failf("response declares sizes far beyond its own")
 		return
@@ -78,7 +78,7 @@ func (w *walker) charge(bytes uint64) {
 // readColumns reads:
 //
 //	count:2 {type name}
-func (w *walker) readColumns() {
+func (w *tokenWalker) readColumns() {
 	w.columns, w.sawColumns = w.columns[:0], true
 	count := w.readUint(2)
 	if count == math.MaxUint16 { // no metadata
@@ -93,11 +93,11 @@ func (w *walker) readColumns() {
 // readColumnType reads:
 //
 //	userType:4 flags:2 type:1 parameters
-func (w *walker) readColumnType() column {
+func (w *tokenWalker) readColumnType() columnFormat {
 	w.skip(6)
 	id := w.readUint(1)
 	if n, ok := fixedBytes[id]; ok {
-		return column(n)
+		return columnFormat(n)
 	}
 	switch id {
 	case typeDateN:
@@ -114,7 +114,7 @@ func (w *walker) readColumnType() column {
 		if size == math.MaxUint16 {
 			return chunked
 		}
-		w.charge(size)
+		w.chargeAllocation(size)
 		return shortLength
 	case typeXML:
 		if hasSchema := w.readUint(1) != 0; hasSchema {
@@ -124,7 +124,7 @@ func (w *walker) readColumnType() column {
 		}
 		return chunked
 	case typeUDT:
-		w.charge(w.readUint(2))
+		w.chargeAllocation(w.readUint(2))
 		w.skipText(1) // database
 		w.skipText(1) // schema
 		w.skipText(1) // type
@@ -149,7 +149,7 @@ func (w *walker) readColumnType() column {
 }
 
 // skipRow skips the values whose bit in nulls is not set. A nil bitmap has no set bit.
-func (w *walker) skipRow(nulls []byte) {
+func (w *tokenWalker) skipRow(nulls []byte) {
 	for i := 0; i < len(w.columns) && w.err == nil; i++ {
 		if nulls == nil || nulls[i/8]&(1<<(i%8)) == 0 {
 			w.skipValue(w.columns[i])
@@ -157,7 +157,7 @@ func (w *walker) skipRow(nulls []byte) {
 	}
 }
 
-func (w *walker) skipValue(c column) {
+func (w *tokenWalker) skipValue(c columnFormat) {
 	switch c {
 	case byteLength:
 		w.skipBinary(1)
@@ -177,13 +177,13 @@ func (w *walker) skipValue(c column) {
 	case variant:
 		w.skipVariant()
 	case 0:
-		w.charge(256) // a value without bytes still has an element in the row and in its copies
+		w.chargeAllocation(256) // a value without bytes still has an element in the row and in its copies
 	default:
 		w.skip(uint64(c))
 	}
 }
 
-func (w *walker) skipChunks() {
+func (w *tokenWalker) skipChunks() {
 	const null, unknownTotal = math.MaxUint64, math.MaxUint64 - 1
 	total := w.readUint(8)
 	if total == null {
@@ -195,13 +195,13 @@ func (w *walker) skipChunks() {
 		sum += n
 	}
 	if total != unknownTotal && total > sum {
-		w.charge(total - sum)
+		w.chargeAllocation(total - sum)
 	}
 }
 
 // skipVariant follows the driver, which takes the size of the properties from the type, and
 // ignores the length of an integer or a float.
-func (w *walker) skipVariant() {
+func (w *tokenWalker) skipVariant() {
 	length := w.readUint(4)
 	if length == 0 {
 		return

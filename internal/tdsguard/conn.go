@@ -9,9 +9,9 @@ import (
 	"github.com/microsoft/go-mssqldb/msdsn"
 )
 
-// A conn is a guarded connection. The driver writes one packet at a time. After the login, one
+// A guardedConn is a guarded connection. The driver writes one packet at a time. After the login, one
 // Read and one Write may run concurrently.
-type conn struct {
+type guardedConn struct {
 	net.Conn              // socket, or TLS above it
 	socket   net.Conn     // the connection without TLS
 	config   msdsn.Config // has the configured encryption
@@ -25,7 +25,7 @@ type conn struct {
 	err      error  // follows pending
 }
 
-func (c *conn) Write(packet []byte) (int, error) {
+func (c *guardedConn) Write(packet []byte) (int, error) {
 	var err error
 	switch packet[0] {
 	case packetPrelogin:
@@ -49,7 +49,7 @@ func (c *conn) Write(packet []byte) (int, error) {
 // writeLogin writes a packet of LOGIN7, whose payload starts with:
 //
 //	length:4 version:4
-func (c *conn) writeLogin(packet []byte) error {
+func (c *guardedConn) writeLogin(packet []byte) error {
 	const numberOffset, versionOffset, version8 = 6, headerBytes + 4, 0x08000000
 	if c.config.Encryption == msdsn.EncryptionStrict && packet[numberOffset] == 1 {
 		binary.LittleEndian.PutUint32(packet[versionOffset:], version8)
@@ -61,7 +61,7 @@ func (c *conn) writeLogin(packet []byte) error {
 	return err
 }
 
-func (c *conn) Read(p []byte) (int, error) {
+func (c *guardedConn) Read(p []byte) (int, error) {
 	if len(c.packet) == 0 {
 		if len(c.pending) == 0 && c.err == nil {
 			c.readResponse()
@@ -77,7 +77,7 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 // readResponse sets pending, err or both.
-func (c *conn) readResponse() {
+func (c *guardedConn) readResponse() {
 	message, readErr := readMessage(c.Conn)
 	tokens, tokenErr := validateTokens(message)
 	c.pending, c.started, c.complete, c.err = tokens, false, tokenErr == nil, readErr
@@ -94,7 +94,7 @@ func (c *conn) readResponse() {
 // The driver abandons a response at a value that it cannot decode, and would read the next packet
 // as a new response, from the middle of a token. It checks the type of only the first packet of a
 // response, so an invalid type in the other packets makes it reject them in just that case.
-func (c *conn) encodeNextPacket() {
+func (c *guardedConn) encodeNextPacket() {
 	n := min(len(c.pending), minPacketBytes-headerBytes)
 	h := header{last: c.complete && n == len(c.pending)}
 	if !c.started {

@@ -53,7 +53,7 @@ func findEncryption(message []byte) (value *byte, err error) {
 
 // negotiateEncryption exchanges PRELOGIN and starts TLS. The driver receives a response that
 // offers no encryption. The errors have the texts of the driver.
-func (c *conn) negotiateEncryption(packet []byte) error {
+func (c *guardedConn) negotiateEncryption(packet []byte) error {
 	strict := c.config.Encryption == msdsn.EncryptionStrict
 	if strict {
 		if err := c.startTLS(c.socket, "tds/8.0"); err != nil {
@@ -78,7 +78,7 @@ func (c *conn) negotiateEncryption(packet []byte) error {
 }
 
 // exchangePrelogin sends packet with the configured encryption, and returns that of the server.
-func (c *conn) exchangePrelogin(packet []byte) (offered byte, err error) {
+func (c *guardedConn) exchangePrelogin(packet []byte) (offered byte, err error) {
 	if packet[1] == 0 {
 		return 0, errors.New("instance name does not fit into a packet")
 	}
@@ -101,7 +101,7 @@ func (c *conn) exchangePrelogin(packet []byte) (offered byte, err error) {
 }
 
 // startTLS runs a handshake over transport, and encrypts the following packets.
-func (c *conn) startTLS(transport net.Conn, protocols ...string) error {
+func (c *guardedConn) startTLS(transport net.Conn, protocols ...string) error {
 	config := c.config.TLSConfig.Clone()
 	if config == nil { // encryption is disabled, but the server demands it
 		config = &tls.Config{ServerName: c.config.Host}
@@ -116,7 +116,7 @@ func (c *conn) startTLS(transport net.Conn, protocols ...string) error {
 	return nil
 }
 
-func (c *conn) startTLSInPackets() error {
+func (c *guardedConn) startTLSInPackets() error {
 	packetBytes := max(int(cmp.Or(c.config.PacketSize, defaultPacketBytes)), minPacketBytes)
 	transport := &handshakeConn{Conn: c.socket, payloadBytes: packetBytes - headerBytes}
 	if err := c.startTLS(transport); err != nil {

@@ -22,7 +22,7 @@ func TestGuardNegotiatesEncryptionLikeDriver(t *testing.T) {
 			for _, encrypt := range []string{"", "encrypt=disable", "encrypt=false", "encrypt=true"} {
 				for _, options := range []string{"", trusted, "&trustservercertificate=true", trusted + "&hostnameincertificate=other.test", trusted + "&tlsmin=1.3", trusted + "&packet+size=512"} {
 					t.Run(fmt.Sprintf("%x/%d", version, offered), func(t *testing.T) {
-						results, _ := compare(t, "db.test?"+encrypt+options, func() *mock { return &mock{encryption: offered, tls: server, chunkBytes: 300} })
+						results, _ := compareWithUnguarded(t, "db.test?"+encrypt+options, func() *mock { return &mock{encryption: offered, tls: server, chunkBytes: 300} })
 						if results == twoResults {
 							succeeded++
 						}
@@ -40,7 +40,7 @@ func TestConnectionsFollowParameters(t *testing.T) {
 	server, file := newCertificate(t, "db.test", "replica.test")
 	f := func(offered byte, address string, logins []string, wantResult, wantEvent string) {
 		t.Helper()
-		results, events := compare(t, address+"&certificate="+url.QueryEscape(file), func() *mock { return &mock{encryption: offered, tls: server, logins: logins} })
+		results, events := compareWithUnguarded(t, address+"&certificate="+url.QueryEscape(file), func() *mock { return &mock{encryption: offered, tls: server, logins: logins} })
 		if !strings.Contains(results[0], wantResult) || !strings.Contains(events, wantEvent) {
 			t.Errorf("%s: result %q; want %q, and the event %q in:\n%.1000s", address, results[0], wantResult, wantEvent, events)
 		}
@@ -91,7 +91,7 @@ func TestTimeoutAppliesToEachRead(t *testing.T) {
 		server, file := newCertificate(t, "db.test")
 		f := func(offered byte, encrypt string, delay time.Duration, want string) {
 			t.Helper()
-			results, _ := compare(t, "db.test?connection+timeout=10&encrypt="+encrypt+"&certificate="+url.QueryEscape(file),
+			results, _ := compareWithUnguarded(t, "db.test?connection+timeout=10&encrypt="+encrypt+"&certificate="+url.QueryEscape(file),
 				func() *mock {
 					return &mock{encryption: offered, tls: server, chunkBytes: 10, beforePacket: func() { time.Sleep(delay) }}
 				})

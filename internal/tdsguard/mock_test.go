@@ -306,8 +306,8 @@ func (m *mock) run(t testing.TB, address string, guarded bool) (results [2]strin
 	return results, strings.Join(m.events, "\n")
 }
 
-// compare fails the test unless the guard changes neither the results nor the requests.
-func compare(t *testing.T, address string, newMock func() *mock) (results [2]string, events string) {
+// compareWithUnguarded fails the test unless the guard changes neither the results nor the requests.
+func compareWithUnguarded(t *testing.T, address string, newMock func() *mock) (results [2]string, events string) {
 	t.Helper()
 	want, wantEvents := newMock().run(t, address, false)
 	results, events = newMock().run(t, address, true)

@@ -82,7 +82,7 @@ func (d protocolDialer) DialSqlConnection(ctx context.Context, c *mssql.Connecto
 	}
 	original := *config
 	original.Encryption = s.encryption
-	return &conn{Conn: socket, socket: socket, config: original}, nil
+	return &guardedConn{Conn: socket, socket: socket, config: original}, nil
 }
 
 // A timeoutConn renews its deadline for each read and write.

@@ -34,11 +34,11 @@ const (
 	doneServerError = 0x100
 )
 
-// A walker steps through the tokens of one response.
-type walker struct {
+// A tokenWalker steps through the tokens of one response.
+type tokenWalker struct {
 	cursor
 	budget     uint64 // the bytes that the driver may still allocate for declared sizes
-	columns    []column
+	columns    []columnFormat
 	sawColumns bool
 	sawError   bool
 }
@@ -47,7 +47,7 @@ type walker struct {
 // an incomplete response. It may modify message.
 func validateTokens(message []byte) ([]byte, error) {
 	// A column of 10 bytes may declare 8,000, for which the driver allocates a buffer.
-	w := walker{cursor: cursor{rest: message}, budget: min(4<<20+1024*uint64(len(message)), maxMessageBytes)}
+	w := tokenWalker{cursor: cursor{rest: message}, budget: min(4<<20+1024*uint64(len(message)), maxMessageBytes)}
 	for {
 		start := len(message) - len(w.rest)
 		token, last := w.readToken()
@@ -68,7 +68,7 @@ func validateTokens(message []byte) ([]byte, error) {
 // The driver returns at done, but its goroutine would parse the remaining tokens concurrently with
 // the next response, in the same buffer. Only changes of the environment and the acknowledgement of
 // a cancellation have an effect there, so these are kept.
-func (w *walker) finishResponse(tokens, done []byte) []byte {
+func (w *tokenWalker) finishResponse(tokens, done []byte) []byte {
 	for len(w.rest) > 0 {
 		switch token, _ := w.readToken(); {
 		case w.err != nil:
@@ -83,7 +83,7 @@ func (w *walker) finishResponse(tokens, done []byte) []byte {
 }
 
 // readToken returns the next token, and whether the driver stops after it.
-func (w *walker) readToken() (token []byte, last bool) {
+func (w *tokenWalker) readToken() (token []byte, last bool) {
 	before := w.rest
 	switch id := w.readUint(1); id {
 	case tokenDone, tokenDoneProc, tokenDoneInProc:
@@ -128,7 +128,7 @@ func (w *walker) readToken() (token []byte, last bool) {
 	return before[:len(before)-len(w.rest)], last
 }
 
-func (w *walker) skipDone(id uint64) (last bool) {
+func (w *tokenWalker) skipDone(id uint64) (last bool) {
 	status := w.readUint(2)
 	w.skip(10)
 	if status&doneMore == 0 {
@@ -141,7 +141,7 @@ func (w *walker) skipDone(id uint64) (last bool) {
 // skipFeatures skips:
 //
 //	{feature:1 length:4 data} 0xff
-func (w *walker) skipFeatures() {
+func (w *tokenWalker) skipFeatures() {
 	const columnEncryption, terminator = 4, 0xff
 	for id := w.readUint(1); id != terminator && w.err == nil; id = w.readUint(1) {
 		if id == columnEncryption { // changes the format of columns
@@ -154,7 +154,7 @@ func (w *walker) skipFeatures() {
 // skipFedAuthInfo skips:
 //
 //	length:4 count:4 {option:9} data
-func (w *walker) skipFedAuthInfo() {
+func (w *tokenWalker) skipFedAuthInfo() {
 	body := cursor{rest: w.readBytes(w.readUint(4))}
 	if body.skip(9 * body.readUint(4)); body.err != nil {
 		w.fail(body.err)
@@ -164,7 +164,7 @@ func (w *walker) skipFedAuthInfo() {
 // skipEnvChange skips the following. After an unknown type the driver reads the rest as tokens.
 //
 //	length:2 {type:1 new old}
-func (w *walker) skipEnvChange() {
+func (w *tokenWalker) skipEnvChange() {
 	length := w.readUint(2)
 	before := w.rest
 	body := cursor{rest: w.readBytes(length)}

@@ -18,7 +18,7 @@ func respondWith(responses ...string) *mock {
 func TestGuardKeepsValuesOfEveryType(t *testing.T) {
 	for _, d := range listDataTypes() {
 		for _, chunkBytes := range []int{7, 4088} {
-			results, _ := compare(t, plainAddress, func() *mock {
+			results, _ := compareWithUnguarded(t, plainAddress, func() *mock {
 				m := respondWith(d.encodeResult())
 				m.chunkBytes = chunkBytes
 				return m
@@ -32,7 +32,7 @@ func TestGuardKeepsValuesOfEveryType(t *testing.T) {
 
 func TestGuardKeepsOtherTokens(t *testing.T) {
 	for _, token := range listOtherTokens() {
-		results, _ := compare(t, plainAddress, func() *mock {
+		results, _ := compareWithUnguarded(t, plainAddress, func() *mock {
 			m := respondWith(token + intResult)
 			m.logins = []string{token + loginAck + done(0)}
 			return m
@@ -46,7 +46,7 @@ func TestGuardKeepsOtherTokens(t *testing.T) {
 func TestGuardKeepsResults(t *testing.T) {
 	f := func(response, want string) {
 		t.Helper()
-		if results, _ := compare(t, plainAddress, func() *mock { return respondWith(response) }); results != [2]string{want, "[7]"} {
+		if results, _ := compareWithUnguarded(t, plainAddress, func() *mock { return respondWith(response) }); results != [2]string{want, "[7]"} {
 			t.Errorf("results %.200q; want %.200q", results, want)
 		}
 	}

@@ -34,22 +34,22 @@ func (c Certificate) Start(s *httptest.Server, scheme string) Certificate {
 // RunWithHTTP2Only runs a subtest for each way in which servers reject HTTP/1.1. The server at
 // addr presents c, and passes only requests in HTTP/2 to h.
 func (c Certificate) RunWithHTTP2Only(t *testing.T, h http.HandlerFunc, test func(t *testing.T, addr string)) {
-	for _, way := range []string{"alert", "failed handshake", "closed connection", "status 505", "status 403 in HTTP 1.0"} {
-		t.Run(way, func(t *testing.T) {
+	for _, mode := range []string{"alert", "failed handshake", "closed connection", "status 505", "status 403 in HTTP 1.0"} {
+		t.Run(mode, func(t *testing.T) {
 			s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.ProtoMajor == 2 {
 					h(w, r)
 				} else {
-					rejectHTTP1(w, way)
+					rejectHTTP1(w, mode)
 				}
 			}))
 			s.TLS = c.NewServerConfig("h2")
 			s.TLS.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 				switch {
 				case slices.Contains(hello.SupportedProtos, "h2"):
-				case way == "alert":
+				case mode == "alert":
 					return c.NewServerConfig("other"), nil
-				case way == "failed handshake":
+				case mode == "failed handshake":
 					return nil, errors.New("only HTTP/2 is supported")
 				}
 				return nil, nil
@@ -61,11 +61,11 @@ func (c Certificate) RunWithHTTP2Only(t *testing.T, h http.HandlerFunc, test fun
 	}
 }
 
-func rejectHTTP1(w http.ResponseWriter, way string) {
-	if way == "status 505" {
+func rejectHTTP1(w http.ResponseWriter, mode string) {
+	if mode == "status 505" {
 		w.WriteHeader(http.StatusHTTPVersionNotSupported)
 	} else if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
-		if way != "closed connection" {
+		if mode != "closed connection" {
 			io.WriteString(conn, "HTTP/1.0 403 Forbidden\r\n\r\nMissing ALPN Protocol")
 		}
 		conn.Close()

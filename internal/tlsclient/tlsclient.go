@@ -32,10 +32,10 @@ func Handshake(ctx context.Context, conn net.Conn, addr string, config *tls.Conf
 	config = config.Clone()
 	config.ServerName, config.NextProtos = cmp.Or(config.ServerName, host), protocols
 	config.DynamicRecordSizingDisabled = true // servers need the whole request anyway
-	secure := tls.Client(conn, config)
-	err := secure.HandshakeContext(ctx)
+	tlsConn := tls.Client(conn, config)
+	err := tlsConn.HandshakeContext(ctx)
 	if err == nil {
-		return secure, nil
+		return tlsConn, nil
 	}
 	_ = conn.Close()
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted || ctx.Err() != nil {

@@ -33,8 +33,8 @@ func readNode(item any) (name, zone string) {
 	return node.Name, node.Labels[zoneLabel]
 }
 
-// change calls f with the lock, and signals a change if f reports one.
-func (s *zoneStore) change(f func() bool) error {
+// applyChange calls f with the lock, and signals a change if f reports one.
+func (s *zoneStore) applyChange(f func() bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f() && len(s.changed) == 0 {
@@ -46,7 +46,7 @@ func (s *zoneStore) change(f func() bool) error {
 func (s *zoneStore) Add(item any) error { return s.Update(item) }
 
 func (s *zoneStore) Update(item any) error {
-	return s.change(func() bool {
+	return s.applyChange(func() bool {
 		name, zone := readNode(item)
 		before, exists := s.zones[name]
 		s.zones[name] = zone
@@ -55,7 +55,7 @@ func (s *zoneStore) Update(item any) error {
 }
 
 func (s *zoneStore) Delete(item any) error {
-	return s.change(func() bool {
+	return s.applyChange(func() bool {
 		name, _ := readNode(item)
 		delete(s.zones, name)
 		return true
@@ -63,7 +63,7 @@ func (s *zoneStore) Delete(item any) error {
 }
 
 func (s *zoneStore) Replace(items []any, _ string) error {
-	return s.change(func() bool {
+	return s.applyChange(func() bool {
 		clear(s.zones)
 		for _, item := range items {
 			name, zone := readNode(item)

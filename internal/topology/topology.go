@@ -105,7 +105,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		if !ok {
 			continue
 		}
-		err := w.follow(ctx, api)
+		err := w.watchNodes(ctx, api)
 		if err == nil {
 			continue
 		}
@@ -134,8 +134,8 @@ func (w *Watcher) recordFailure(api kube.Config, err error) {
 	w.status.Set(status{location: s.location, api: &api, err: err})
 }
 
-// follow watches the nodes of a server until it denies that, another server replaces it, or ctx is done.
-func (w *Watcher) follow(ctx context.Context, api kube.Config) error {
+// watchNodes watches the nodes of a server until it denies that, another server replaces it, or ctx is done.
+func (w *Watcher) watchNodes(ctx context.Context, api kube.Config) error {
 	rest, err := api.REST()
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (w *Watcher) follow(ctx context.Context, api kube.Config) error {
 			zones := store.copyZones()
 			topology = topology.Follow(zones)
 			w.cfg.Node.SetTopology(topology)
-			w.status.Set(w.locate(ctx, watches, zones, &api))
+			w.status.Set(w.resolveLocation(ctx, watches, zones, &api))
 			check.Reset(regularCheck)
 		case <-check.C:
 			if nodes.Denied() {
@@ -170,8 +170,8 @@ func (w *Watcher) follow(ctx context.Context, api kube.Config) error {
 
 var errTooLate = errors.New("the node had joined before Kubernetes told its zone, so it needs a restart")
 
-// locate completes the location of this node. A zone, once set, does not change.
-func (w *Watcher) locate(ctx context.Context, watches *watch.Set, zones map[string]string, api *kube.Config) status {
+// resolveLocation completes the location of this node. A zone, once set, does not change.
+func (w *Watcher) resolveLocation(ctx context.Context, watches *watch.Set, zones map[string]string, api *kube.Config) status {
 	s := status{location: w.Location(), api: api}
 	found := s.location
 	if found.Host == "" {

@@ -73,13 +73,13 @@ func TestANodeFindsItsLocation(t *testing.T) {
 			t.Errorf("%+v: %+v, %v; want %+v, %q", flags, got, err, want, problem)
 		}
 	}
-	nothing := func(*kubefake.Server, *fakeNode) {}
+	noop := func(*kubefake.Server, *fakeNode) {}
 	forbid := func(api *kubefake.Server, _ *fakeNode) { api.Deny("nodes", http.StatusForbidden) }
 	onH1 := owner.Location{Host: "h1"}
-	f(onH1, owner.Location{Host: "h1", Zone: "a"}, nothing, "")
-	f(owner.Location{}, owner.Location{Host: "h2", Zone: "b"}, nothing, "")
+	f(onH1, owner.Location{Host: "h1", Zone: "a"}, noop, "")
+	f(owner.Location{}, owner.Location{Host: "h2", Zone: "b"}, noop, "")
 	f(owner.Location{Host: "h1", Zone: "x"}, owner.Location{Host: "h1", Zone: "x"}, forbid, "")
-	f(owner.Location{Host: "h9"}, owner.Location{Host: "h9"}, nothing, `no node "h9" with the label topology.kubernetes.io/zone`)
+	f(owner.Location{Host: "h9"}, owner.Location{Host: "h9"}, noop, `no node "h9" with the label topology.kubernetes.io/zone`)
 	f(onH1, onH1, forbid, "nodes")
 	f(onH1, onH1, func(_ *kubefake.Server, n *fakeNode) { n.hasJoined.Store(true) }, "needs a restart")
 }

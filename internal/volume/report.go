@@ -170,12 +170,12 @@ func (b *Builder) AddReport(r Report) {
 const maxLabels = 100
 
 // BuildPart returns the report of one node.
-func (b *Builder) BuildPart() Report { return b.build(MaxRows, maxLabels) }
+func (b *Builder) BuildPart() Report { return b.buildReport(MaxRows, maxLabels) }
 
 // Build returns the final report, with rules.
 func (b *Builder) Build() Report {
 	limit := cmp.Or(max(b.query.Limit, 0), 10)
-	r := b.build(limit, limit)
+	r := b.buildReport(limit, limit)
 	totals := map[string]int64{}
 	for _, t := range r.Tables {
 		totals[t.Signal] = t.Total.Count
@@ -197,7 +197,7 @@ func (b *Builder) Build() Report {
 	return r
 }
 
-func (b *Builder) build(rows, names int) Report {
+func (b *Builder) buildReport(rows, names int) Report {
 	r := Report{Span: b.span, Tables: []Table{}, Labels: []Label{}}
 	for key, t := range b.tables {
 		out := Table{Signal: key.signal, By: key.by, HasChanges: t.hasChanges, Total: t.total}

@@ -48,8 +48,8 @@ func (s Snapshot) DrawSample(n int) Sample {
 	return sample
 }
 
-// A scan counts the selected series of a Snapshot. It examines each label once, not once per series.
-type scan struct {
+// A seriesScan counts the selected series of a Snapshot. It examines each label once, not once per series.
+type seriesScan struct {
 	Snapshot
 	matchers []*labels.Matcher
 	labels   []scannedLabel // by number
@@ -71,7 +71,7 @@ const (
 	otherRole
 )
 
-func (s *scan) examineLabel(id uint32) *scannedLabel {
+func (s *seriesScan) examineLabel(id uint32) *scannedLabel {
 	l := &s.labels[id]
 	if l.role != 0 {
 		return l
@@ -89,7 +89,7 @@ func (s *scan) examineLabel(id uint32) *scannedLabel {
 	return l
 }
 
-func (s *scan) countSeries() {
+func (s *seriesScan) countSeries() {
 	required := len(slices.DeleteFunc(slices.Clone(s.matchers), func(m *labels.Matcher) bool { return m.Matches("") }))
 	for ids := range s.Series {
 		var byRole [otherRole + 1]uint32 // the number of a label plus one
@@ -120,17 +120,17 @@ func (b *Builder) listGroupings() []string {
 
 // AddSeries adds the selected series of a snapshot.
 func (b *Builder) AddSeries(snapshot Snapshot) {
-	s := scan{Snapshot: snapshot, matchers: b.selector, labels: make([]scannedLabel, snapshot.Labels), targets: map[[2]uint32]int64{}}
+	s := seriesScan{Snapshot: snapshot, matchers: b.selector, labels: make([]scannedLabel, snapshot.Labels), targets: map[[2]uint32]int64{}}
 	s.countSeries()
 	names := labelTally{}
 	for id, l := range s.labels {
 		if l.series > 0 {
 			name, value := s.Label(uint32(id))
-			names.add(name, value, int64(l.series))
+			names.addValue(name, value, int64(l.series))
 		}
 	}
 	delete(names, model.MetricNameLabel)
-	names.commit(b, Series)
+	names.addToBuilder(b, Series)
 	for _, by := range b.listGroupings() {
 		t := b.openTable(Series, by)
 		switch t.total.Count += s.total; by {
@@ -147,7 +147,7 @@ func (b *Builder) AddSeries(snapshot Snapshot) {
 }
 
 // addLargest adds rows for the most frequent values of a label, which may have millions.
-func (s *scan) addLargest(t *table, label string) {
+func (s *seriesScan) addLargest(t *table, label string) {
 	var ids []uint32
 	for id, l := range s.labels {
 		if l.series == 0 {
@@ -165,8 +165,8 @@ func (s *scan) addLargest(t *table, label string) {
 
 // Churn counts the series that begin and end. The zero value is ready, and is safe for concurrent use.
 type Churn struct {
-	metrics window[string]
-	targets window[[2]string]
+	metrics slidingWindow[string]
+	targets slidingWindow[[2]string]
 }
 
 // An Origin has the labels by which Churn counts a series.
@@ -182,8 +182,8 @@ func (c *Churn) Add(o Origin, a Amount) {
 // AddChurn adds changes to the tables by metric, job and target. It does nothing with a selector,
 // because the other labels of ended series are not known.
 func (b *Builder) AddChurn(c *Churn) {
-	metrics, total := c.metrics.read(b)
-	targets, _ := c.targets.read(b)
+	metrics, total := c.metrics.readSums(b)
+	targets, _ := c.targets.readSums(b)
 	for _, by := range b.listGroupings() {
 		switch t := b.openTable(Series, by); {
 		case len(b.selector) > 0:

@@ -11,7 +11,7 @@ import (
 
 // Traffic counts the items of one signal by their labels. The zero value is ready, and is safe for
 // concurrent use.
-type Traffic struct{ window window[labels.Labels] }
+type Traffic struct{ window slidingWindow[labels.Labels] }
 
 // Add counts items. It keeps lset.
 func (t *Traffic) Add(lset labels.Labels, items, bytes int) {
@@ -25,7 +25,7 @@ func (b *Builder) AddTraffic(signal string, traffic *Traffic) {
 		by = ByStream
 	}
 	t := b.openTable(signal, cmp.Or(b.query.By, by))
-	sums, total := traffic.window.read(b)
+	sums, total := traffic.window.readSums(b)
 	if len(b.selector) == 0 {
 		t.total = t.total.plus(total)
 	}
@@ -49,17 +49,17 @@ func (b *Builder) AddTraffic(signal string, traffic *Traffic) {
 			t.addRow(labels.New(l), a)
 		}
 		if signal == Lines {
-			names.add([]byte(l.Name), []byte(l.Value), a.Count)
+			names.addValue([]byte(l.Name), []byte(l.Value), a.Count)
 		}
 	}
-	names.commit(b, signal)
+	names.addToBuilder(b, signal)
 }
 
 // A labelTally counts values by the name of their label.
 type labelTally map[string]*Label
 
-// add must be called once for each value.
-func (t labelTally) add(name, value []byte, items int64) {
+// addValue must be called once for each value.
+func (t labelTally) addValue(name, value []byte, items int64) {
 	l := t[string(name)]
 	if l == nil {
 		l = &Label{Name: string(name)}
@@ -71,7 +71,7 @@ func (t labelTally) add(name, value []byte, items int64) {
 	}
 }
 
-func (t labelTally) commit(b *Builder, signal string) {
+func (t labelTally) addToBuilder(b *Builder, signal string) {
 	for _, l := range t {
 		l.Signal, l.Sketch = signal, newSketch(l.Sketch)
 		b.addLabel(*l)

@@ -14,9 +14,9 @@ const (
 	maxBucketBytes, entryBytes = 2 << 20, 100
 )
 
-// A window sums amounts by key over the last 50 to 60 minutes. The zero value is ready, and is safe
+// A slidingWindow sums amounts by key over the last 50 to 60 minutes. The zero value is ready, and is safe
 // for concurrent use.
-type window[K comparable] struct {
+type slidingWindow[K comparable] struct {
 	mu      sync.Mutex
 	buckets []bucket[K] // the oldest first
 }
@@ -28,7 +28,7 @@ type bucket[K comparable] struct {
 	bytes int
 }
 
-func (w *window[K]) add(now time.Time, key K, keyBytes int, a Amount) {
+func (w *slidingWindow[K]) add(now time.Time, key K, keyBytes int, a Amount) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if n := len(w.buckets); n == 0 || now.Sub(w.buckets[n-1].start) >= bucketSpan {
@@ -46,12 +46,12 @@ func (w *window[K]) add(now time.Time, key K, keyBytes int, a Amount) {
 	b.sums[key] = sum.plus(a)
 }
 
-func (w *window[K]) expireLocked(now time.Time) {
+func (w *slidingWindow[K]) expireLocked(now time.Time) {
 	w.buckets = slices.DeleteFunc(w.buckets, func(b bucket[K]) bool { return now.Sub(b.start) >= windowSpan })
 }
 
-// read returns the sums and their total, and extends the span of b.
-func (w *window[K]) read(b *Builder) (sums map[K]Amount, total Amount) {
+// readSums returns the sums and their total, and extends the span of b.
+func (w *slidingWindow[K]) readSums(b *Builder) (sums map[K]Amount, total Amount) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.expireLocked(time.Now())

@@ -26,7 +26,7 @@ func Open(ctx context.Context, servers []string, timeout time.Duration, dial Dia
 	}
 	c := &Client{s, make(chan struct{}), supervise.NewGroup(ctx)}
 	c.closing.Go(func() {
-		defer s.end()
+		defer s.cancel()
 		select {
 		case <-c.closed:
 		case <-s.ended: // requests must not wait for another connection
@@ -54,7 +54,7 @@ func (c *Client) wrapError(path string, err error) error {
 	if err == nil || errors.Is(err, zk.ErrNoNode) || errors.Is(err, zk.ErrNoAuth) || errors.Is(err, zk.ErrInvalidPath) {
 		return nil
 	}
-	return c.session.explain(fmt.Errorf("%.200s: %w", path, err))
+	return c.session.addCause(fmt.Errorf("%.200s: %w", path, err))
 }
 
 // Close ends the session, also on the server, and waits until the connection has ended. Without
@@ -63,7 +63,7 @@ func (c *Client) Close() {
 	s := c.session
 	close(c.closed)
 	if s.conn.State() != zk.StateHasSession {
-		s.end()
+		s.cancel()
 	}
 	c.closing.Wait()
 }

@@ -52,7 +52,7 @@ const retryInterval = 10 * time.Second
 func (d *Discoverer) Run(ctx context.Context, updates chan<- []*targetgroup.Group) {
 	retry := backoff.Backoff{Min: time.Second, Max: retryInterval}
 	for {
-		err := d.watch(ctx, func(group *targetgroup.Group) {
+		err := d.watchPaths(ctx, func(group *targetgroup.Group) {
 			retry.Reset()
 			select {
 			case updates <- []*targetgroup.Group{group}:
@@ -70,8 +70,8 @@ func (d *Discoverer) Run(ctx context.Context, updates chan<- []*targetgroup.Grou
 	}
 }
 
-// watch opens a session, reads all paths and follows their changes until the session fails.
-func (d *Discoverer) watch(ctx context.Context, send func(*targetgroup.Group)) error {
+// watchPaths opens a session, reads all paths and follows their changes until the session fails.
+func (d *Discoverer) watchPaths(ctx context.Context, send func(*targetgroup.Group)) error {
 	s, err := openSession(ctx, d.servers, d.timeout, d.dial)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (d *Discoverer) watch(ctx context.Context, send func(*targetgroup.Group)) e
 		var recheck <-chan time.Time
 		for _, path := range d.paths {
 			if err := t.addNode(path); err != nil {
-				return s.explain(err)
+				return s.addCause(err)
 			}
 			if !t.hasNode(path) {
 				d.log.Error("cannot read from ZooKeeper", "err", fmt.Errorf("the path %s does not exist in ZooKeeper", path))
@@ -94,11 +94,11 @@ func (d *Discoverer) watch(ctx context.Context, send func(*targetgroup.Group)) e
 		case <-recheck:
 		case <-s.changed:
 		case <-s.ended:
-			return s.explain(errors.New("the connection has ended"))
+			return s.addCause(errors.New("the connection has ended"))
 		}
 		for _, event := range s.takeEvents() {
 			if err := t.applyEvent(event); err != nil {
-				return s.explain(err)
+				return s.addCause(err)
 			}
 		}
 	}

@@ -16,7 +16,7 @@ type session struct {
 	conn    *zk.Conn
 	changed chan struct{} // has an element if events may be waiting
 	ended   <-chan struct{}
-	end     context.CancelFunc
+	cancel  context.CancelFunc
 
 	mu          sync.Mutex
 	established bool
@@ -29,7 +29,7 @@ type DialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 
 func openSession(ctx context.Context, servers []string, timeout time.Duration, dialContext DialFunc) (*session, error) {
 	ctx, end := context.WithCancel(ctx)
-	s := &session{changed: make(chan struct{}, 1), ended: ctx.Done(), end: end}
+	s := &session{changed: make(chan struct{}, 1), ended: ctx.Done(), cancel: end}
 	dial := func(network, address string, dialTimeout time.Duration) (net.Conn, error) {
 		dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
@@ -52,7 +52,7 @@ func openSession(ctx context.Context, servers []string, timeout time.Duration, d
 
 // close ends the session. The server removes it after its timeout; it owns no nodes.
 func (s *session) close() {
-	s.end()
+	s.cancel()
 	s.conn.Close()
 }
 
@@ -70,7 +70,7 @@ func (s *session) recordEvent(event zk.Event) {
 	case event.State == zk.StateHasSession:
 		s.established, s.lastError = true, ""
 	case event.State == zk.StateDisconnected && s.established:
-		s.end()
+		s.cancel()
 	}
 }
 
@@ -93,8 +93,8 @@ func (s *session) Printf(format string, args ...any) {
 	}
 }
 
-// explain adds the cause that the client has logged to err.
-func (s *session) explain(err error) error {
+// addCause adds the cause that the client has logged to err.
+func (s *session) addCause(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lastError != "" {
