@@ -10,7 +10,7 @@ import (
 type decision struct {
 	isSampled  bool
 	isExternal bool // the running processor has no entry with it, and finds it in its caches
-	isPrivate  bool // it is not sent: the owner has it already, or it rests on a part of the trace
+	isPrivate  bool // not sent to the owner, because the owner has it already or it is based on a partial trace
 }
 
 // A decisionHistory holds at least the latest limit decisions, and at most twice as many.

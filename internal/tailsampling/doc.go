@@ -14,12 +14,14 @@
 // spans. The owner accepts a transfer only if its own View agrees, so spans do not travel in circles.
 // A trace that cannot be transferred is decided where it is.
 //
-// The processor cannot forget an undecided trace. When spans have left the table, their trace is
-// stale: the processor gets an empty placeholder at the deadline, and its decision is discarded.
+// An undecided trace cannot be removed from the processor. When spans have left the table, their
+// trace is stale: the processor gets an empty placeholder at the deadline, and its decision is
+// discarded.
 //
 // Invariant: a span is in the table, in a request to a peer, or decided. FindOldest covers the
 // first two, so that the caller can keep their copy on disk.
-// Invariant: a span is doubled only if the response to a transfer is lost, or after a crash.
+//
+// Invariant: a span is duplicated only if the response to a transfer is lost, or after a crash.
 //
 // Limitations: the processor's metrics count a transferred trace on both nodes. A trace with a span
 // that does not fit into a message is not transferred.

@@ -30,7 +30,7 @@ type mover struct {
 
 // A retryState is the state of the requests to one peer.
 type retryState struct {
-	failures    int // in a row
+	failures    int // consecutive
 	first, next time.Time
 	isLogged    bool
 }

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// routedGracePeriod is how long requests of other senders do not end the transfers. Older versions of the
-	// load balancer are such senders.
+	// routedGracePeriod is how long after a routed request the requests of other senders do not
+	// disable transfers. Older versions of the load balancer are such senders.
 	routedGracePeriod = time.Minute
 
 	decisionTimeout = time.Minute // after which a decision is no longer offered to a failing peer
@@ -35,7 +35,7 @@ type transfer struct {
 	traces    []pcommon.TraceID
 }
 
-// A traceDecision is a decision between nodes.
+// A traceDecision is a decision in the form that nodes exchange.
 type traceDecision struct {
 	id        pcommon.TraceID
 	isSampled bool
@@ -48,7 +48,7 @@ func (p *plan) getTransfer(peer string) *transfer {
 	return p.transfers[peer]
 }
 
-// recordRequest notes whether a request has come from the cluster's load balancer.
+// recordRequest records whether a request came from the cluster's load balancer.
 func (t *table) recordRequest(isRouted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -166,7 +166,7 @@ func (t *table) endSend(id pcommon.TraceID, rest ptrace.Traces, hasSentAny bool)
 	t.markDirtyLocked(id)
 }
 
-// retireDecisions notes that a peer has accepted decisions.
+// retireDecisions records that a peer has accepted decisions.
 func (t *table) retireDecisions(list []traceDecision) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -217,8 +217,9 @@ func (t *table) importDecisions(list []traceDecision) error {
 	return nil
 }
 
-// admitTraces returns an error unless this node owns the traces of a peer and has room for them.
-// They wait for a whole decision_wait while as many new traces arrive, so half of the room must stay free.
+// admitTraces returns an error unless this node owns the traces of a peer and has capacity for
+// them. They wait for a whole decision_wait while as many new traces arrive, so half of the
+// capacity must stay free.
 func (t *table) admitTraces(ids []pcommon.TraceID) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 var errStopped = errors.New("the sampler has stopped")
 
 // NewFactory returns a factory with the configuration of the library's processor. Starting one of
-// its processors replaces the previous one, whose Shutdown then does nothing.
+// its processors replaces the previous one, whose Shutdown then becomes a no-op.
 func (s *Sampler) NewFactory() component.Factory {
 	f := library.NewFactory()
 	create := func(_ context.Context, settings processor.Settings, cfg component.Config, next consumer.Traces) (processor.Traces, error) {

@@ -57,7 +57,7 @@ func (t storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
 	return placeholder, nil
 }
 
-// Delete notes that the processor has deleted its entry, and the decision in it.
+// Delete records that the processor has deleted its entry, including any decision.
 func (t storage) Delete(id pcommon.TraceID) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 )
 
-// A trace is an undecided trace, or the rest of one that the processor still knows.
+// A trace is an undecided trace, or the remainder of one for which the processor still has an
+// entry.
 //
 //	         ┌──────── restart, if spans are left and cannot be sent ────────┐
 //	         ▼                                                               │
@@ -48,15 +49,15 @@ func (tr *trace) restart() ptrace.Traces {
 // A table holds the undecided traces and the recent decisions of a Sampler. It does no I/O.
 type table struct {
 	findPeer func(pcommon.TraceID) string
-	wake     chan struct{} // has an item if plan may have a result
+	wake     chan struct{} // signalled when buildPlan may have work
 
 	mu          sync.Mutex
 	traces      map[pcommon.TraceID]*trace
 	maxTraces   int
 	decisions   decisionHistory
 	pinned      map[pcommon.TraceID]bool      // traces that are decided here, regardless of their owner
-	dirty       map[pcommon.TraceID]bool      // traces that plan examines
-	unsent      map[pcommon.TraceID]time.Time // decisions for other nodes, and since when they wait
+	dirty       map[pcommon.TraceID]bool      // traces that buildPlan examines
+	unsent      map[pcommon.TraceID]time.Time // decisions for other nodes, with the time at which they were queued
 	failing     map[string]bool               // peers whose latest transfer has failed
 	isRouted    bool                          // the spans come from the cluster's load balancer
 	routedUntil time.Time                     // from then on, a request of another sender clears isRouted
@@ -122,7 +123,7 @@ func (t *table) removeLocked(id pcommon.TraceID) {
 	delete(t.dirty, id)
 }
 
-// unscheduleLocked notes that the processor will not decide a trace.
+// unscheduleLocked records that the processor will not decide a trace.
 func (t *table) unscheduleLocked(id pcommon.TraceID, tr *trace) {
 	tr.isScheduled, tr.isDiscarded, tr.isStale = false, false, true
 	if tr.hasSpans() || tr.isSending {
@@ -132,7 +133,7 @@ func (t *table) unscheduleLocked(id pcommon.TraceID, tr *trace) {
 	}
 }
 
-// detachProcessor notes that the processor has stopped, and its entries with it.
+// detachProcessor records that the processor has stopped and its entries are gone.
 func (t *table) detachProcessor() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -146,7 +147,7 @@ func (t *table) detachProcessor() {
 }
 
 // restartOldest removes and returns the spans of the oldest traces, until at most keep are left and
-// all of those have arrived after due. No processor may have entries, and no transfer may run.
+// all of them arrived after due. No processor may have entries, and no transfer may be running.
 func (t *table) restartOldest(due time.Time, keep int) (list []ptrace.Traces) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -58,7 +58,7 @@ func (s *Sampler) receiveSpans(ctx context.Context, body []byte, input consumer.
 	return nil
 }
 
-// sendTransfer sends data to a peer until all are accepted, a request fails, or ctx is done.
+// sendTransfer sends data to a peer until all of it is accepted, a request fails, or ctx is done.
 func (s *Sampler) sendTransfer(ctx context.Context, peer string, to *transfer) error {
 	for list := range slices.Chunk(to.decisions, maxBodyBytes/decisionBytes) {
 		if err := s.sendMessage(ctx, peer, encodeDecisions(list)); err != nil {
@@ -139,8 +139,8 @@ func (s *Sampler) sendGroup(ctx context.Context, peer string, group []encodedTra
 	return err
 }
 
-// sendMessage makes one request. The end of ctx does not cancel it, because the peer may have
-// accepted the spans already, and they would be doubled.
+// sendMessage makes one request. Cancelling ctx does not abort it, because the peer may have
+// accepted the spans already, and they would be duplicated.
 func (s *Sampler) sendMessage(ctx context.Context, peer string, message []byte) error {
 	if err := ctx.Err(); err != nil {
 		return err

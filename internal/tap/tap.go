@@ -1,7 +1,8 @@
 // Package tap lets other nodes read the live data of this node's components.
 //
-// The first poll of a request subscribes, and a subscription ends when it is not polled any more.
-// So a client or node that disappears leaves nothing behind, and a node that joins needs no setup.
+// The first poll of a request subscribes, and a subscription expires when it is no longer polled. A
+// client or node that disappears therefore leaves no state behind, and a node that joins needs no
+// setup.
 package tap
 
 import (

@@ -20,7 +20,7 @@ var (
 	pair     = regexp.MustCompile(pairPattern)
 	labelSet = regexp.MustCompile(`\{` + pairPattern + `(?:, ` + pairPattern + `)*\}|^(?:\w+: )?(?:span|metric|log): ` + pairPattern)
 
-	// The forms are those of OpenTelemetry, of rules and of stages.
+	// The alternatives match OpenTelemetry components, rules and stages.
 	dropMarker = regexp.MustCompile(`^dropped: |^(?:entry: .*, labels: |target: )?\{.*\} => dropped$|\n +[\d.]+ stage\.\w+: dropped \([^\n]*$`)
 )
 

@@ -2,7 +2,8 @@
 //
 // Components pass complete lists to each other. The labels of a target are one immutable string,
 // which stays the same from list to list, so that two equal targets compare in constant time. An
-// Index uses that to match a list with its predecessor, and a Memo to compute only what is new.
+// Index uses that to match a list with its predecessor, and a Memo to compute results only for new
+// targets.
 //
 // Invariant: a result depends only on the labels, never on whether two targets share their memory.
 package targetlist
@@ -50,7 +51,7 @@ func (x *Index) Match(targets []telemetry.Target) []int32 {
 func (x *Index) Replace(targets []telemetry.Target, positions []int32) {
 	x.entries = rearrange(x.entries, positions, func(i int) entry { return entry{hash: targets[i].Hash()} })
 	for i, t := range targets {
-		x.entries[i].target = t // an equal target may have other memory
+		x.entries[i].target = t // an equal target may be a different allocation
 	}
 }
 
@@ -116,15 +117,15 @@ func (f *hashFinder) find(t telemetry.Target) int32 {
 	return -1
 }
 
-// A Memo remembers the results of a function for the targets of the latest list. The zero value is
+// A Memo caches the results of a function for the targets of the latest list. The zero value is
 // empty. It is not safe for concurrent use.
 type Memo[T any] struct {
 	index   Index
 	results []T
 }
 
-// Map returns the result for each target, and calls compute for those that the previous list did
-// not have. The returned slice is read-only, and valid until the next call.
+// Map returns the result for each target, and calls compute for targets that were not in the
+// previous list. The returned slice is read-only, and valid until the next call.
 func (m *Memo[T]) Map(targets []telemetry.Target, compute func(telemetry.Target) T) []T {
 	positions := m.index.Match(targets)
 	m.index.Replace(targets, positions)

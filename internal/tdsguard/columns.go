@@ -66,7 +66,7 @@ const (
 	variant                                // length:4 type:1 length:1 properties data
 )
 
-// chargeAllocation accounts for an allocation of the driver that no bytes of the response back.
+// chargeAllocation accounts for a driver allocation that is not backed by bytes of the response.
 func (w *tokenWalker) chargeAllocation(bytes uint64) {
 	if bytes > w.budget {
 		w.failf("response declares sizes far beyond its own")

@@ -9,8 +9,8 @@ import (
 	"github.com/microsoft/go-mssqldb/msdsn"
 )
 
-// A guardedConn is a guarded connection. The driver writes one packet at a time. After the login, one
-// Read and one Write may run concurrently.
+// A guardedConn validates responses for the driver. The driver writes one packet at a time. After
+// the login, one Read and one Write may run concurrently.
 type guardedConn struct {
 	net.Conn              // socket, or TLS above it
 	socket   net.Conn     // the connection without TLS

@@ -82,7 +82,7 @@ func (m *mock) DialContext(_ context.Context, network, address string) (net.Conn
 	return client, nil
 }
 
-// stop closes the connections, which the driver does not after every error.
+// stop closes the connections, which the driver leaves open after some errors.
 func (m *mock) stop() {
 	for _, c := range m.conns {
 		_ = c.Close()

@@ -1,8 +1,8 @@
 // Package tdsguard validates the responses of SQL Server before go-mssqldb reads them.
 //
-// The driver allocates by the lengths that a response declares, so a few bytes can cost gigabytes.
-// A guarded connection reads a whole response, and passes on only the tokens whose bytes have
-// arrived. An invalid token fails the connection.
+// The driver allocates memory based on the lengths that a response declares, so a few bytes can
+// cost gigabytes. A guarded connection reads a whole response, and forwards only the tokens whose
+// bytes have arrived. An invalid token fails the connection.
 //
 // The driver adds TLS above the connection that it has dialed, where a guard cannot read. It
 // therefore runs without encryption, and the guarded connection negotiates TLS by the same rules.

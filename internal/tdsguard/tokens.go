@@ -43,8 +43,8 @@ type tokenWalker struct {
 	sawError   bool
 }
 
-// validateTokens returns the tokens of message that the driver may read. Beside an error they are
-// an incomplete response. It may modify message.
+// validateTokens returns the tokens of message that the driver may read. On error, they form an
+// incomplete response. It may modify message.
 func validateTokens(message []byte) ([]byte, error) {
 	// A column of 10 bytes may declare 8,000, for which the driver allocates a buffer.
 	w := tokenWalker{cursor: cursor{rest: message}, budget: min(4<<20+1024*uint64(len(message)), maxMessageBytes)}

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// The range lies below the ports that the kernel assigns by itself.
+// The range lies below the kernel's ephemeral ports.
 const firstPort, lastPort = 28000, 32000
 
 // Reserve returns a port of 127.0.0.1 that is free for TCP and UDP. No other test gets it before t

@@ -58,14 +58,14 @@ func IsAlert(err error) bool {
 // servers that only support HTTP/2 complete it anyway, and then close the connection.
 func MayRequireHTTP2(conn *tls.Conn) bool { return conn.ConnectionState().NegotiatedProtocol == "" }
 
-// IsVersionRejected reports whether a status asks for another version of HTTP.
+// IsVersionRejected reports whether a status means that the server requires another HTTP version.
 func IsVersionRejected(status int) bool {
 	const incompatibleProtocol = 464 // of AWS load balancers
 	return status == http.StatusHTTPVersionNotSupported || status == http.StatusUpgradeRequired ||
 		status == http.StatusMisdirectedRequest || status == incompatibleProtocol
 }
 
-// RejectsHTTP1 is like IsVersionRejected, and also knows the 403 in HTTP/1.0 of Node.js.
+// RejectsHTTP1 is like IsVersionRejected, and also recognises the HTTP/1.0 403 response of Node.js.
 func RejectsHTTP1(conn *tls.Conn, resp *http.Response) bool {
 	return IsVersionRejected(resp.StatusCode) || resp.StatusCode == http.StatusForbidden && resp.ProtoMinor == 0 && MayRequireHTTP2(conn)
 }

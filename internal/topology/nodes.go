@@ -33,7 +33,7 @@ func readNode(item any) (name, zone string) {
 	return node.Name, node.Labels[zoneLabel]
 }
 
-// applyChange calls f with the lock, and signals a change if f reports one.
+// applyChange calls f with mu held, and signals a change if f reports one.
 func (s *zoneStore) applyChange(f func() bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

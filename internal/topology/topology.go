@@ -43,19 +43,19 @@ const (
 	startupCheck = 250 * time.Millisecond // the interval of checks until the nodes are listed
 	regularCheck = 5 * time.Second
 
-	// The delays after a denial. Without a locality, the zones only serve statistics.
+	// Retry delays after a denial. Without a locality, the zones are only used for statistics.
 	retryWithLocality    = time.Minute
 	retryWithoutLocality = time.Hour
 )
 
-// A Watcher passes the zones to a Node. Any goroutine may call its methods.
+// A Watcher passes the zones to a Node. It is safe for concurrent use.
 type Watcher struct {
 	cfg    Config
 	status *cell.Cell[status]
 }
 
 type status struct {
-	location owner.Location // that peers know
+	location owner.Location // as announced to peers
 	api      *kube.Config   // the server that has listed or denied the nodes; nil: none has
 	err      error          // why the location is incomplete
 }
@@ -134,7 +134,8 @@ func (w *Watcher) recordFailure(api kube.Config, err error) {
 	w.status.Set(status{location: s.location, api: &api, err: err})
 }
 
-// watchNodes watches the nodes of a server until it denies that, another server replaces it, or ctx is done.
+// watchNodes watches the nodes until the server denies access, another server replaces it, or ctx
+// is done.
 func (w *Watcher) watchNodes(ctx context.Context, api kube.Config) error {
 	rest, err := api.REST()
 	if err != nil {

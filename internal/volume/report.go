@@ -20,7 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 )
 
-// The signals that have labels. Those of OpenTelemetry are named by their items.
+// The signals that have labels. OpenTelemetry signals are named after their items.
 const (
 	Series = "series"
 	Lines  = "lines"
@@ -38,7 +38,7 @@ const (
 type Query struct {
 	By        string `json:"by,omitempty"`        // a label or a grouping; empty: the usual tables
 	Selector  string `json:"selector,omitempty"`  // of series, streams, or the label service
-	Component string `json:"component,omitempty"` // that sends the data; empty: all
+	Component string `json:"component,omitempty"` // the sending component; empty: all
 	Limit     int    `json:"limit,omitempty"`     // of the rows in each table; 0: 10
 }
 
@@ -49,7 +49,7 @@ const MaxRows = 1000
 type Report struct {
 	Span   time.Duration `json:"span"` // of changes and traffic: about an hour, or the time since the start
 	Tables []Table       `json:"tables"`
-	Labels []Label       `json:"labels"` // those with most values first
+	Labels []Label       `json:"labels"` // sorted by number of values, descending
 }
 
 // A Table groups the items of a signal, the largest group first.
@@ -57,7 +57,7 @@ type Table struct {
 	Signal     string `json:"signal"`
 	By         string `json:"by"`
 	HasChanges bool   `json:"hasChanges,omitempty"` // Added and Ended are known
-	Total      Amount `json:"total"`                // of all selected items, also those in no row
+	Total      Amount `json:"total"`                // of all selected items, including items in no row
 	Rows       []Row  `json:"rows"`
 }
 
@@ -66,7 +66,7 @@ type Amount struct {
 	Count int64 `json:"count"`
 	Bytes int64 `json:"bytes,omitempty"` // before compression
 	Added int64 `json:"added,omitempty"` // series in Report.Span
-	Ended int64 `json:"ended,omitempty"` // the same; this is the churn
+	Ended int64 `json:"ended,omitempty"` // series that ended in Report.Span: the churn
 }
 
 func (a Amount) plus(b Amount) Amount {
@@ -76,7 +76,7 @@ func (a Amount) plus(b Amount) Amount {
 // Growth returns the change of the number of series.
 func (a Amount) Growth() int64 { return a.Added - a.Ended }
 
-// A Row is the items with certain labels.
+// A Row sums the items with certain labels.
 type Row struct {
 	Labels labels.Labels `json:"labels"`
 	Amount
@@ -123,7 +123,7 @@ type table struct {
 
 func (t *table) addRow(lset labels.Labels, a Amount) { t.rows[lset] = t.rows[lset].plus(a) }
 
-// NewBuilder returns an empty Builder. The error is about the selector.
+// NewBuilder returns an empty Builder. It fails if the selector is invalid.
 func NewBuilder(q Query) (*Builder, error) {
 	s, err := selector.Parse(q.Selector)
 	if q.By == model.MetricNameLabel {

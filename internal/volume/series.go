@@ -110,7 +110,7 @@ func (s *seriesScan) countSeries() {
 	}
 }
 
-// listGroupings returns those of the tables of series.
+// listGroupings returns the groupings of the series tables.
 func (b *Builder) listGroupings() []string {
 	if b.query.By != "" {
 		return []string{b.query.By}
@@ -179,8 +179,8 @@ func (c *Churn) Add(o Origin, a Amount) {
 	c.targets.add(now, [2]string{o.Job, o.Instance}, len(o.Job)+len(o.Instance), a)
 }
 
-// AddChurn adds changes to the tables by metric, job and target. It does nothing with a selector,
-// because the other labels of ended series are not known.
+// AddChurn adds changes to the tables by metric, job and target. It adds none if there is a
+// selector, because the other labels of ended series are not known.
 func (b *Builder) AddChurn(c *Churn) {
 	metrics, total := c.metrics.readSums(b)
 	targets, _ := c.targets.readSums(b)

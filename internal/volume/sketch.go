@@ -11,7 +11,7 @@ type sketch []uint64
 
 const sketchSize = 1024
 
-// newSketch reorders hashes.
+// newSketch returns the sketch of hashes. It modifies the slice.
 func newSketch(hashes []uint64) sketch {
 	slices.Sort(hashes)
 	hashes = slices.Compact(hashes)

@@ -1,4 +1,4 @@
-// Package yearless completes dates that have no year, such as those of syslog.
+// Package yearless completes dates that have no year, such as syslog timestamps.
 package yearless
 
 import "time"

@@ -62,7 +62,7 @@ func (d *Discoverer) Run(ctx context.Context, updates chan<- []*targetgroup.Grou
 		if ctx.Err() != nil {
 			return
 		}
-		// The provider recognizes a failed attempt by this message of Prometheus.
+		// The provider recognises a failed attempt by this Prometheus message.
 		d.log.Error("Unable to refresh target groups", "err", err)
 		if !retry.Wait(ctx) {
 			return

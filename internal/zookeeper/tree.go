@@ -19,7 +19,7 @@ const maxPathBytes = 4096
 type tree struct {
 	conn  *zk.Conn
 	parse memberParser
-	nodes map[string]model.LabelSet // by path; nil if the data is not a member, as in a folder
+	nodes map[string]model.LabelSet // by path; nil if the data is not a member, as in a parent node
 }
 
 func newTree(conn *zk.Conn, parse memberParser) *tree {
