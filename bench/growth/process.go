@@ -124,7 +124,7 @@ func measureValidation(ctx context.Context, binary, dir string) ([]tableCell, er
 	cost := func(c *exec.Cmd) string {
 		return formatMilliseconds(c.ProcessState.UserTime() + c.ProcessState.SystemTime())
 	}
-	return []tableCell{{"`divvy validate`", cost(validCmd)}, {"the same, a mistake in each scrape", cost(invalidCmd)}}, nil
+	return []tableCell{{"`divvy validate`", cost(validCmd)}, {"the same, an error in each scrape", cost(invalidCmd)}}, nil
 }
 
 // write writes the files of a configuration to dir.
