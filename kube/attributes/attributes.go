@@ -36,7 +36,7 @@ type Note struct {
 	Annotation bool           // false selects labels
 	Key        string         // key to extract; ignored if Pattern is set
 	Pattern    *regexp.Regexp // matches the whole key
-	Name       string         // attribute name, with $1 for a group of Pattern; empty: k8s.FROM.labels.KEY or k8s.FROM.annotations.KEY
+	Name       string         // attribute name, with $1 for a group of Pattern; empty: see attributeName
 }
 
 // A Rule associates a resource with the pod that matches all of its Sources.
