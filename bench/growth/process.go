@@ -241,8 +241,8 @@ func (p *process) stop(cells []tableCell) ([]tableCell, error) {
 	peakMiB := used.SysUsage().(*syscall.Rusage).Maxrss >> 10
 	return append(cells,
 		tableCell{"stop", formatMilliseconds(used.UserTime() + used.SystemTime() - before)},
-		tableCell{"stop, seconds on the clock", fmt.Sprintf("%.1f s", time.Since(signalledAt).Seconds())},
-		tableCell{"most memory", formatThousands(int(peakMiB)) + " MiB"}), nil
+		tableCell{"stop, elapsed time", fmt.Sprintf("%.1f s", time.Since(signalledAt).Seconds())},
+		tableCell{"peak memory", formatThousands(int(peakMiB)) + " MiB"}), nil
 }
 
 func formatMilliseconds(d time.Duration) string {
