@@ -149,7 +149,7 @@ func (c *Component) addTargets(i Instance) {
 	}
 }
 
-// isLocation reports whether a label determines what a component scrapes or reads.
+// isLocation reports whether a label is part of the location that a component scrapes or reads.
 func isLocation(kind, name string) bool {
 	switch name {
 	case "__address__", "__scheme__", "__metrics_path__":

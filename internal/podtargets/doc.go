@@ -11,6 +11,6 @@
 // With Sharing, there is one watch for each host that package hostshare selects. While one set of
 // watches replaces another, a pod may be in two groups.
 //
-// Invariant: the targets are a function of the pods, nodes and namespaces, whatever the order of
-// their changes.
+// Invariant: the targets are a function of the pods, nodes and namespaces, regardless of the order
+// of their changes.
 package podtargets

@@ -117,7 +117,7 @@ type guard struct{ err error }
 func (g *guard) Visit(node ast.Node) ast.Visitor {
 	switch n := node.(type) {
 	case *ast.IdentifierExpr:
-		g.err = fmt.Errorf("line %d: %s is not a plain value: write what it stands for", ast.StartPos(n).Position().Line, n.Ident.Name)
+		g.err = fmt.Errorf("line %d: %s is not a plain value: replace it with a literal", ast.StartPos(n).Position().Line, n.Ident.Name)
 	case *ast.BlockStmt:
 		if strings.HasSuffix(n.GetBlockName(), "geoip") {
 			g.err = fmt.Errorf("line %d: stage.geoip reads a file; use divvy try on the command line", ast.StartPos(n).Position().Line)

@@ -137,7 +137,7 @@ func (s *Sampler) forwardAll(to consumer.Traces, list []ptrace.Traces) {
 	for i, spans := range list {
 		list[i] = ptrace.Traces{}
 		if err := to.ConsumeTraces(context.Background(), spans); err != nil {
-			s.cfg.Log.Warn("cannot pass on the spans of a trace", "err", err)
+			s.cfg.Log.Warn("cannot forward the spans of a trace", "err", err)
 		}
 	}
 }

@@ -69,7 +69,7 @@ const (
 // chargeAllocation accounts for a driver allocation that is not backed by bytes of the response.
 func (w *tokenWalker) chargeAllocation(bytes uint64) {
 	if bytes > w.budget {
-		w.failf("response declares sizes far beyond its own")
+		w.failf("response declares sizes far beyond its own length")
 		return
 	}
 	w.budget -= bytes

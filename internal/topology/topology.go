@@ -169,7 +169,7 @@ func (w *Watcher) watchNodes(ctx context.Context, api kube.Config) error {
 	return nil
 }
 
-var errTooLate = errors.New("the node had joined before Kubernetes told its zone, so it needs a restart")
+var errTooLate = errors.New("the node joined before Kubernetes reported its zone, so it needs a restart")
 
 // resolveLocation completes the location of this node. A zone, once set, does not change.
 func (w *Watcher) resolveLocation(ctx context.Context, watches *watch.Set, zones map[string]string, api *kube.Config) status {

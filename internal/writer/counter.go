@@ -100,7 +100,7 @@ func NewBacklogMetrics(prefix, items string) BacklogMetrics {
 		return prometheus.NewDesc(prefix+name, help, append([]string{"endpoint", "name"}, labels...), nil)
 	}
 	return BacklogMetrics{
-		dropped: describe("dropped_"+items+"_total", "Dropped "+items+" by reason: what the receiver said, http_<status>, log_full, refused by the queue, or unreadable.", "reason"),
+		dropped: describe("dropped_"+items+"_total", "Dropped "+items+" by reason: the receiver's error code, http_<status>, log_full, refused by the queue, or unreadable.", "reason"),
 		items:   describe("backlog_"+items, "Undelivered "+items+" in the queues."),
 		bytes:   describe("backlog_bytes", "Bytes of the undelivered "+items+"."),
 		seconds: describe("backlog_seconds", "Age of the oldest of the undelivered "+items+", including side queues."),

@@ -137,7 +137,7 @@ func TestDestinationDependsOnTheTenantAndNotOnSecrets(t *testing.T) {
 	}
 }
 
-// The bytes are those that the first version of the format has written.
+// The first version of the format wrote these bytes.
 func TestTransferFormatIsStable(t *testing.T) {
 	const request = "\x01o" + `{"queue":"out","destination":"d","stream":"ABCDEFGHIJKL","origin":"a","sent":5,"batch":1,"offset":0,"total":12}` +
 		"\x02\x04\x06\x08\x0a\x0c\x0e\x10\x06abc"

@@ -68,11 +68,11 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 	case s != nil && h.Batch > 0 && h.Batch <= s.stored:
 		return nil // the response was lost
 	case h.Destination != e.settings.Load().Destination:
-		return fmt.Errorf("the endpoint %.100q has another URL or tenant", h.Queue)
+		return fmt.Errorf("the endpoint %.100q has a different URL or tenant", h.Queue)
 	case e.stopping.Load():
 		return errors.New("this node is stopping too")
 	case e.quota.disk.Free() < int64(h.Total)+1 || e.main.Stats().Degraded != nil:
-		return errors.New("there is no room on this node's disk")
+		return errors.New("not enough disk space on this node")
 	case s == nil && len(e.listRunnersOf(guestRole)) >= maxGuestQueues:
 		return errors.New("this node holds too many backlogs")
 	case h.Batch == 0:

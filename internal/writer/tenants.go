@@ -132,7 +132,7 @@ func (e *Endpoint) divertRecords(ctx context.Context, tenant string, recs []queu
 		err = e.appendToRetryQueue(ctx, recs)
 	}
 	if err != nil {
-		return deliver.Answer{Outcome: deliver.Failed, Unheard: true, Code: "apart", Text: "keep the " + e.cfg.Items + " of a tenant apart: " + err.Error()}
+		return deliver.Answer{Outcome: deliver.Failed, Unheard: true, Code: "apart", Text: "move a tenant's " + e.cfg.Items + " to a side queue: " + err.Error()}
 	}
 	return deliver.Answer{Outcome: deliver.Taken}
 }
