@@ -45,8 +45,8 @@ func TestBadTargetsDoNotAffectOthers(t *testing.T) {
 		}
 	})
 	endless := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for tc := make([]byte, 64<<10); r.Context().Err() == nil; {
-			if _, err := w.Write(tc); err != nil {
+		for b := make([]byte, 64<<10); r.Context().Err() == nil; {
+			if _, err := w.Write(b); err != nil {
 				return
 			}
 		}
