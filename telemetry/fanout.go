@@ -54,12 +54,12 @@ func (f *fanout) Epoch() Epoch {
 
 func (f *fanout) Resolve(lset Labels, md *Metadata) Handle {
 	list := make([]Handle, len(f.sinks))
-	taken := false
+	accepted := false
 	for i, s := range f.sinks {
 		list[i] = s.Resolve(lset, md)
-		taken = taken || list[i] != Dropped
+		accepted = accepted || list[i] != Dropped
 	}
-	if !taken {
+	if !accepted {
 		return Dropped
 	}
 	drop := f.joinDrops(lset, list)
@@ -136,7 +136,7 @@ func (f *fanout) CommitSoon() {
 }
 
 func (f *fanout) Release(handles []Handle) {
-	per := make([][]Handle, len(f.sinks))
+	perSink := make([][]Handle, len(f.sinks))
 	f.mu.Lock()
 	for _, h := range handles {
 		i, ours := f.id.Index(h)
@@ -144,7 +144,7 @@ func (f *fanout) Release(handles []Handle) {
 			continue
 		}
 		for k, next := range f.series[i] {
-			per[k] = append(per[k], next)
+			perSink[k] = append(perSink[k], next)
 		}
 		if f.holds[i]--; f.holds[i] == 0 {
 			delete(f.byKey, keyOf(f.series[i]))
@@ -154,7 +154,7 @@ func (f *fanout) Release(handles []Handle) {
 	}
 	f.mu.Unlock()
 	for k, s := range f.sinks {
-		s.Release(per[k])
+		s.Release(perSink[k])
 	}
 }
 
@@ -176,7 +176,7 @@ func (f *fanout) Append(b *Batch) error {
 	var errs []error
 	hasDrops := false
 	for k, s := range f.sinks {
-		part := f.translate(b, k)
+		part := f.translateBatch(b, k)
 		hasDrops = hasDrops || len(part.Samples)+len(part.Histograms) < len(b.Samples)+len(b.Histograms)
 		part.Epoch = epochs[k]
 		err := s.Append(part)
@@ -194,8 +194,8 @@ func (f *fanout) Append(b *Batch) error {
 	return errors.Join(errs...)
 }
 
-// translate returns b with the handles of sink k, without what it drops.
-func (f *fanout) translate(b *Batch, k int) *Batch {
+// translateBatch returns b with the handles of sink k, without what it drops.
+func (f *fanout) translateBatch(b *Batch, k int) *Batch {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	next := func(h Handle) Handle {

@@ -47,7 +47,7 @@ func TestFanoutOfNoneDrops(t *testing.T) {
 
 // A sink that refuses keeps neither the other sinks from taking the batch nor
 // the caller from hearing of it.
-func TestFanoutTellsWhoRefuses(t *testing.T) {
+func TestFanoutContinuesAfterSinkError(t *testing.T) {
 	bad, good := sinktest.NewRecorder(), sinktest.NewRecorder()
 	s := telemetry.Fanout([]telemetry.Sink{bad, good})
 	h := s.Resolve(labels.FromStrings("a", "b"), nil)

@@ -6,7 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-func TestHandleNamesItsSink(t *testing.T) {
+func TestHandleIdentifiesItsSink(t *testing.T) {
 	a, b := telemetry.NewSinkID(), telemetry.NewSinkID()
 	h := a.Handle(5)
 	if n, ours := a.Index(h); n != 5 || !ours {
@@ -23,13 +23,13 @@ func TestHandleNamesItsSink(t *testing.T) {
 	}
 }
 
-func TestEpochsRise(t *testing.T) {
+func TestEpochsIncrease(t *testing.T) {
 	if a, b := telemetry.NextEpoch(), telemetry.NextEpoch(); b <= a {
 		t.Errorf("epoch %d after %d", b, a)
 	}
 }
 
-func TestResetKeepsNothingButMemory(t *testing.T) {
+func TestResetKeepsOnlyCapacity(t *testing.T) {
 	b := telemetry.Batch{
 		Epoch: 1, Key: 2, Scope: "s",
 		Samples:    make([]telemetry.Sample, 3),

@@ -20,7 +20,7 @@ func SaveCopy(s Sink, b *Batch) (discard func()) {
 func (f *fanout) SaveCopy(b *Batch) (discard func()) {
 	discards := make([]func(), len(f.sinks))
 	for k, s := range f.sinks {
-		discards[k] = SaveCopy(s, f.translate(b, k))
+		discards[k] = SaveCopy(s, f.translateBatch(b, k))
 	}
 	return func() {
 		for _, discard := range discards {

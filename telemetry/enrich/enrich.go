@@ -27,29 +27,29 @@ type Config struct {
 
 // An Index has targets by the values that series are looked up by. It is not changed.
 type Index struct {
-	match   []string // labels of series, in the order of the key
-	give    []string
-	visible bool
-	byKeys  map[string]telemetry.Target
+	match      []string // labels of series, in the order of the key
+	copyNames  []string
+	publicOnly bool
+	byKeys     map[string]telemetry.Target
 }
 
 // New returns the index of cfg. Of targets with equal values the last one counts.
 func New(cfg Config) *Index {
-	x := &Index{give: cfg.Copy, visible: cfg.Visible, byKeys: make(map[string]telemetry.Target, len(cfg.Targets))}
+	x := &Index{copyNames: cfg.Copy, publicOnly: cfg.Visible, byKeys: make(map[string]telemetry.Target, len(cfg.Targets))}
 	names := slices.Sorted(maps.Keys(cfg.Match))
 	for _, name := range names {
 		x.match = append(x.match, cfg.Match[name])
 	}
 	for _, t := range cfg.Targets {
-		if k, ok := key(t, names); ok {
+		if k, ok := buildKey(t, names); ok {
 			x.byKeys[k] = t
 		}
 	}
 	return x
 }
 
-// key returns the values of names as one text, or false if one is missing.
-func key(lset telemetry.Labels, names []string) (string, bool) {
+// buildKey returns the values of names as one text, or false if one is missing.
+func buildKey(lset telemetry.Labels, names []string) (string, bool) {
 	var out []byte
 	for _, name := range names {
 		value := lset.Get(name)
@@ -64,7 +64,7 @@ func key(lset telemetry.Labels, names []string) (string, bool) {
 // Labels returns lset with the labels of its target, which replace others of the same name.
 // It never drops anything.
 func (x *Index) Labels(lset telemetry.Labels) (telemetry.Labels, bool) {
-	k, ok := key(lset, x.match)
+	k, ok := buildKey(lset, x.match)
 	if !ok {
 		return lset, true
 	}
@@ -74,7 +74,7 @@ func (x *Index) Labels(lset telemetry.Labels) (telemetry.Labels, bool) {
 	}
 	b := labels.NewBuilder(lset)
 	target.Range(func(l labels.Label) {
-		if len(x.give) == 0 && !(x.visible && strings.HasPrefix(l.Name, "__")) || slices.Contains(x.give, l.Name) {
+		if len(x.copyNames) == 0 && !(x.publicOnly && strings.HasPrefix(l.Name, "__")) || slices.Contains(x.copyNames, l.Name) {
 			b.Set(l.Name, l.Value)
 		}
 	})

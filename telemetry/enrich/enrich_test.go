@@ -15,9 +15,9 @@ func TestLinesGetLabelsOfTheirTarget(t *testing.T) {
 		labels.FromStrings("ip", "10.0.0.2", "tenant", "y", "rack", "b2"),
 		labels.FromStrings("rack", "no address"),
 	}
-	f := func(match map[string]string, give []string, line, want telemetry.Labels) {
+	f := func(match map[string]string, copyNames []string, line, want telemetry.Labels) {
 		t.Helper()
-		got, keep := New(Config{Targets: targets, Match: match, Copy: give}).Labels(line)
+		got, keep := New(Config{Targets: targets, Match: match, Copy: copyNames}).Labels(line)
 		if !keep || !labels.Equal(got, want) {
 			t.Errorf("%s: got %s, %v; want %s", line, got, keep, want)
 		}

@@ -80,8 +80,8 @@ func (f *Flow) Count() int64 {
 
 // A Feed is what one component says.
 type Feed struct {
-	watchers atomic.Pointer[[]*Watcher] // nil: nobody watches; never changed, but replaced
-	greeting atomic.Pointer[func(say func(line string))]
+	watchers     atomic.Pointer[[]*Watcher] // nil: nobody watches; never changed, but replaced
+	initialState atomic.Pointer[func(publish func(line string))]
 
 	mu sync.Mutex // held while watchers is replaced
 }
@@ -111,7 +111,7 @@ func (f *Feed) Ask() (to Audience) {
 		return nil
 	}
 	for _, w := range *list {
-		if w.draws() && w.hasRoom() {
+		if w.shouldSample() && w.hasRoom() {
 			to = append(to, w)
 		}
 	}
@@ -120,17 +120,17 @@ func (f *Feed) Ask() (to Audience) {
 
 // Say gives them a line that may have several rows.
 func (a Audience) Say(rows ...string) {
-	text := inRows(rows)
+	text := joinRows(rows)
 	for _, w := range a {
-		w.add(text)
+		w.addLine(text)
 	}
 }
 
 // Greet sets what those who begin to watch are told first: the state of a
 // component that has something to say only when it changes.
-func (f *Feed) Greet(greeting func(say func(line string))) {
+func (f *Feed) Greet(initialState func(publish func(line string))) {
 	if f != nil {
-		f.greeting.Store(&greeting)
+		f.initialState.Store(&initialState)
 	}
 }
 
@@ -148,18 +148,18 @@ func (f *Feed) WatchSelected(probability float64, selects func(line string) bool
 	}
 	f.watchers.Store(&list)
 	f.mu.Unlock()
-	if greet := f.greeting.Load(); greet != nil {
-		(*greet)(func(line string) {
-			if w.draws() {
-				w.add(oneLine(line))
+	if initialState := f.initialState.Load(); initialState != nil {
+		(*initialState)(func(line string) {
+			if w.shouldSample() {
+				w.addLine(sanitiseLine(line))
 			}
 		})
 	}
 	return w
 }
 
-// leave takes w off the list.
-func (f *Feed) leave(w *Watcher) {
+// removeWatcher takes w off the list.
+func (f *Feed) removeWatcher(w *Watcher) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	old := f.watchers.Load()
@@ -204,10 +204,10 @@ func (w *Watcher) Take() (lines []string, lost int) {
 }
 
 // Close ends watching; once more does nothing.
-func (w *Watcher) Close() { w.feed.leave(w) }
+func (w *Watcher) Close() { w.feed.removeWatcher(w) }
 
-// draws decides about one line.
-func (w *Watcher) draws() bool { return w.probability >= 1 || rand.Float64() < w.probability }
+// shouldSample decides about one line.
+func (w *Watcher) shouldSample() bool { return w.probability >= 1 || rand.Float64() < w.probability }
 
 // hasRoom reports whether another line may come, and counts one that may not.
 func (w *Watcher) hasRoom() bool {
@@ -220,8 +220,8 @@ func (w *Watcher) hasRoom() bool {
 	return false
 }
 
-// add keeps a line if there is room.
-func (w *Watcher) add(line string) {
+// addLine keeps a line if there is room.
+func (w *Watcher) addLine(line string) {
 	if w.selects != nil && !w.selects(line) {
 		return
 	}
@@ -235,10 +235,10 @@ func (w *Watcher) add(line string) {
 	w.bytes += len(line)
 }
 
-// inRows returns rows as one text that is not too long.
-func inRows(rows []string) string {
+// joinRows returns rows as one text that is not too long.
+func joinRows(rows []string) string {
 	if len(rows) == 1 {
-		return oneLine(rows[0])
+		return sanitiseLine(rows[0])
 	}
 	var b strings.Builder
 	for i, row := range rows {
@@ -249,13 +249,13 @@ func inRows(rows []string) string {
 			fmt.Fprintf(&b, "… and %d more rows", len(rows)-i)
 			break
 		}
-		b.WriteString(oneLine(row))
+		b.WriteString(sanitiseLine(row))
 	}
 	return b.String()
 }
 
-// oneLine returns text as a line that is not too long.
-func oneLine(text string) string {
+// sanitiseLine returns text as a line that is not too long.
+func sanitiseLine(text string) string {
 	if len(text) > maxLineBytes {
 		text = fmt.Sprintf("%s … and %d more bytes", strings.ToValidUTF8(text[:maxLineBytes], ""), len(text)-maxLineBytes)
 	}

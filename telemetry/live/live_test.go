@@ -12,22 +12,22 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// say says text.
-func say(f *Feed, text string) { f.Say(func() string { return text }) }
+// publishText says text.
+func publishText(f *Feed, text string) { f.Say(func() string { return text }) }
 
 // Lines go to those who watch while they are said, and to nobody else.
-func TestWatchersGetWhatIsSaidWhileTheyWatch(t *testing.T) {
+func TestWatchersReceiveLinesOnlyWhileOpen(t *testing.T) {
 	var f Feed
-	say(&f, "before")
+	publishText(&f, "before")
 	a := f.Watch(1)
-	say(&f, "one")
+	publishText(&f, "one")
 	b := f.Watch(1)
-	say(&f, "two")
+	publishText(&f, "two")
 	a.Close()
-	say(&f, "three")
+	publishText(&f, "three")
 	b.Close()
 	b.Close()
-	say(&f, "after")
+	publishText(&f, "after")
 	check := func(w *Watcher, want ...string) {
 		t.Helper()
 		if got, lost := w.Take(); !slices.Equal(got, want) || lost != 0 {
@@ -43,21 +43,21 @@ func TestWatchersGetWhatIsSaidWhileTheyWatch(t *testing.T) {
 }
 
 // No line is made for nobody, and one for many.
-func TestLinesAreMadeOnceAndOnlyIfWanted(t *testing.T) {
+func TestLinesAreFormattedOnceOnDemand(t *testing.T) {
 	var f Feed
-	made := 0
-	line := func() string { made++; return "x" }
+	formatted := 0
+	line := func() string { formatted++; return "x" }
 	f.Say(line)
 	never := f.Watch(0)
 	f.Say(line)
-	if made != 0 {
-		t.Errorf("made %d lines for nobody", made)
+	if formatted != 0 {
+		t.Errorf("made %d lines for nobody", formatted)
 	}
 	defer f.Watch(1).Close()
 	defer f.Watch(1).Close()
 	f.Say(line)
-	if made != 1 {
-		t.Errorf("made %d lines for two watchers", made)
+	if formatted != 1 {
+		t.Errorf("made %d lines for two watchers", formatted)
 	}
 	if got, _ := never.Take(); len(got) != 0 {
 		t.Errorf("somebody who wants nothing got %q", got)
@@ -70,7 +70,7 @@ func TestProbabilityIsTheShareOfLines(t *testing.T) {
 	w := f.Watch(0.25)
 	const n = 8000
 	for range n {
-		say(&f, "x")
+		publishText(&f, "x")
 	}
 	if got, _ := w.Take(); len(got) < n/5 || len(got) > n*3/10 {
 		t.Errorf("%d of %d lines", len(got), n)
@@ -78,11 +78,11 @@ func TestProbabilityIsTheShareOfLines(t *testing.T) {
 }
 
 // Who does not take loses the newest, and is told how many.
-func TestSlowWatcherLosesAndIsTold(t *testing.T) {
+func TestSlowWatcherReportsLostLines(t *testing.T) {
 	var f Feed
 	w := f.Watch(1)
 	for i := range maxLines + 7 {
-		say(&f, fmt.Sprint(i))
+		publishText(&f, fmt.Sprint(i))
 	}
 	got, lost := w.Take()
 	if len(got) != maxLines || got[maxLines-1] != fmt.Sprint(maxLines-1) || lost != 7 {
@@ -90,7 +90,7 @@ func TestSlowWatcherLosesAndIsTold(t *testing.T) {
 	}
 	long := strings.Repeat("x", 1<<20)
 	for range 100 {
-		say(&f, long)
+		publishText(&f, long)
 	}
 	got, lost = w.Take()
 	if n := len(strings.Join(got, "")); n > maxBytes || len(got)+lost != 100 {
@@ -102,7 +102,7 @@ func TestSlowWatcherLosesAndIsTold(t *testing.T) {
 func TestLinesHaveNoBreaks(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()
-		if got := oneLine(in); got != want {
+		if got := sanitiseLine(in); got != want {
 			t.Errorf("%q gives %q; want %q", in, got, want)
 		}
 	}
@@ -112,7 +112,7 @@ func TestLinesHaveNoBreaks(t *testing.T) {
 }
 
 // Text of targets cannot steer the terminal that shows it.
-func TestTextIsShownAndNotObeyed(t *testing.T) {
+func TestVisibleReplacesControlCharacters(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()
 		if got := Visible(in); got != want {
@@ -125,7 +125,7 @@ func TestTextIsShownAndNotObeyed(t *testing.T) {
 	f("\u009b31m", "\ufffd31m")
 	f("\x9b31m", "\ufffd31m")
 	f("gpj\u202eexe", "gpj\ufffdexe")
-	if got := oneLine("a\x1b[2J"); got != "a␛[2J" {
+	if got := sanitiseLine("a\x1b[2J"); got != "a␛[2J" {
 		t.Errorf("a line has %q", got)
 	}
 }
@@ -144,34 +144,34 @@ func TestLinesHaveRows(t *testing.T) {
 }
 
 // What nobody has room for is not made.
-func TestLinesThatComeTooFastAreNotMade(t *testing.T) {
+func TestLinesAreNotFormattedForFullBuffer(t *testing.T) {
 	var f Feed
 	w := f.Watch(1)
 	defer w.Close()
-	made := 0
+	formatted := 0
 	for range maxLines + 5 {
-		f.Say(func() string { made++; return "x" })
+		f.Say(func() string { formatted++; return "x" })
 	}
-	if _, lost := w.Take(); made != maxLines || lost != 5 {
-		t.Errorf("made %d lines, and %d are lost", made, lost)
+	if _, lost := w.Take(); formatted != maxLines || lost != 5 {
+		t.Errorf("made %d lines, and %d are lost", formatted, lost)
 	}
 }
 
 // A newcomer is told first what others have heard before.
-func TestNewcomersAreGreeted(t *testing.T) {
+func TestNewWatcherReceivesInitialState(t *testing.T) {
 	var f Feed
-	f.Greet(func(say func(string)) { say("state") })
+	f.Greet(func(publish func(string)) { publish("state") })
 	w := f.Watch(1)
-	say(&f, "news")
+	publishText(&f, "news")
 	if got, _ := w.Take(); !slices.Equal(got, []string{"state", "news"}) {
 		t.Errorf("got %q", got)
 	}
 }
 
 // What is not there is not watched, and counts nothing.
-func TestNothingIsNoFeed(t *testing.T) {
+func TestNilFeedAndFlowAreNoOps(t *testing.T) {
 	var f *Feed
-	say(f, "x")
+	publishText(f, "x")
 	f.Greet(nil)
 	var n *Flow
 	n.Add(1)
@@ -190,14 +190,14 @@ func TestFlowCounts(t *testing.T) {
 }
 
 // Watchers come and go while things are said.
-func TestWatchersComeAndGo(t *testing.T) {
+func TestConcurrentWatchAndPublish(t *testing.T) {
 	var f Feed
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
 			for range 200 {
 				w := f.Watch(0.5)
-				say(&f, "x")
+				publishText(&f, "x")
 				w.Take()
 				w.Close()
 			}

@@ -31,13 +31,13 @@ type Recorder struct {
 	mu     sync.Mutex
 	id     telemetry.SinkID
 	epoch  telemetry.Epoch
-	series []recorded
+	series []recordedSeries
 	byText map[string]int
 	points []Point
 	fail   error
 }
 
-type recorded struct {
+type recordedSeries struct {
 	lset  labels.Labels
 	md    telemetry.Metadata
 	holds int
@@ -45,7 +45,7 @@ type recorded struct {
 
 // NewRecorder returns an empty Recorder.
 func NewRecorder() *Recorder {
-	r := &Recorder{id: telemetry.NewSinkID(), series: make([]recorded, 1)}
+	r := &Recorder{id: telemetry.NewSinkID(), series: make([]recordedSeries, 1)}
 	r.Change()
 	return r
 }
@@ -104,7 +104,7 @@ func (r *Recorder) Resolve(lset telemetry.Labels, md *telemetry.Metadata) teleme
 	i, known := r.byText[text]
 	if !known {
 		i = len(r.series)
-		r.series = append(r.series, recorded{lset: lset.Copy()})
+		r.series = append(r.series, recordedSeries{lset: lset.Copy()})
 		r.byText[text] = i
 	}
 	r.series[i].holds++

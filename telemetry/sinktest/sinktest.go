@@ -32,31 +32,31 @@ type Fixture struct {
 // TestSink checks that the sinks which open returns keep the contract of
 // telemetry.Sink. They must take every series, and histograms and exemplars.
 func TestSink(t *testing.T, open func(t *testing.T) Fixture) {
-	for _, law := range []struct {
+	for _, tc := range []struct {
 		name string
 		test func(*testing.T, Fixture)
 	}{
-		{"EqualLabelsEqualHandles", equalHandles},
-		{"EverythingArrivesUnchanged", arrivesUnchanged},
-		{"BatchesOfOneKeyStayInOrder", staysInOrder},
-		{"BatchIsNotKept", batchNotKept},
-		{"UnknownHandlesAreSkipped", unknownSkipped},
-		{"OldEpochTakesNothing", oldEpoch},
-		{"OldHandlesMarkTheEnd", oldHandles},
-		{"ReleasedSeriesMayComeBack", comesBack},
-		{"ManyAtOnce", manyAtOnce},
+		{"EqualLabelsEqualHandles", testEqualHandles},
+		{"EverythingArrivesUnchanged", testArrivesUnchanged},
+		{"BatchesOfOneKeyStayInOrder", testBatchOrder},
+		{"BatchIsNotKept", testBatchNotRetained},
+		{"UnknownHandlesAreSkipped", testUnknownHandles},
+		{"OldEpochTakesNothing", testOldEpoch},
+		{"OldHandlesMarkTheEnd", testOldHandles},
+		{"ReleasedSeriesMayComeBack", testResolveAfterRelease},
+		{"ManyAtOnce", testConcurrentAppends},
 	} {
-		t.Run(law.name, func(t *testing.T) { law.test(t, open(t)) })
+		t.Run(tc.name, func(t *testing.T) { tc.test(t, open(t)) })
 	}
 }
 
-// series returns the labels of series n.
-func series(n int) labels.Labels {
+// seriesLabels returns the labels of series n.
+func seriesLabels(n int) labels.Labels {
 	return labels.FromStrings("__name__", "metric", "instance", "a:1", "n", fmt.Sprint(n))
 }
 
-// add appends one batch, or fails the test.
-func add(t *testing.T, s telemetry.Sink, b telemetry.Batch) {
+// mustAppend appends one batch, or fails the test.
+func mustAppend(t *testing.T, s telemetry.Sink, b telemetry.Batch) {
 	t.Helper()
 	b.Epoch = s.Epoch()
 	if err := s.Append(&b); err != nil {
@@ -64,45 +64,45 @@ func add(t *testing.T, s telemetry.Sink, b telemetry.Batch) {
 	}
 }
 
-func flush(t *testing.T, s telemetry.Sink) {
+func mustFlush(t *testing.T, s telemetry.Sink) {
 	t.Helper()
 	if err := s.Flush(t.Context()); err != nil {
 		t.Fatalf("flush: %v", err)
 	}
 }
 
-// samples returns the values of received points as "series t v".
-func samples(points []Point) (list []string) {
+// formatSamples returns the values of received points as "series t v".
+func formatSamples(points []Point) (list []string) {
 	for _, p := range points {
 		list = append(list, fmt.Sprintf("%s %d %v", p.Series, p.T, p.V))
 	}
 	return list
 }
 
-func sameLines(t *testing.T, got, want []string) {
+func checkLines(t *testing.T, got, want []string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("received %q; want %q", got, want)
 	}
 }
 
-func equalHandles(t *testing.T, f Fixture) {
-	a, b := f.Sink.Resolve(series(1), nil), f.Sink.Resolve(series(2), nil)
+func testEqualHandles(t *testing.T, f Fixture) {
+	a, b := f.Sink.Resolve(seriesLabels(1), nil), f.Sink.Resolve(seriesLabels(2), nil)
 	if a == telemetry.Dropped || b == telemetry.Dropped || a == b {
 		t.Fatalf("handles %x and %x; want two", a, b)
 	}
-	if again := f.Sink.Resolve(series(1), nil); again != a {
+	if again := f.Sink.Resolve(seriesLabels(1), nil); again != a {
 		t.Errorf("second Resolve gives %x; want %x", again, a)
 	}
 	f.Sink.Release([]telemetry.Handle{a})
-	if again := f.Sink.Resolve(series(1), nil); again != a {
+	if again := f.Sink.Resolve(seriesLabels(1), nil); again != a {
 		t.Errorf("Resolve while one hold is left gives %x; want %x", again, a)
 	}
 	f.Received()
 }
 
-func arrivesUnchanged(t *testing.T, f Fixture) {
-	h := f.Sink.Resolve(series(1), &telemetry.Metadata{Family: "metric", Type: "gauge", Help: "h"})
+func testArrivesUnchanged(t *testing.T, f Fixture) {
+	h := f.Sink.Resolve(seriesLabels(1), &telemetry.Metadata{Family: "metric", Type: "gauge", Help: "h"})
 	values := []float64{0, math.Copysign(0, -1), 1.5, math.Inf(1), math.Inf(-1), math.NaN(), math.Float64frombits(value.StaleNaN)}
 	var b telemetry.Batch
 	for i, v := range values {
@@ -112,8 +112,8 @@ func arrivesUnchanged(t *testing.T, f Fixture) {
 	floats := &histogram.FloatHistogram{Schema: -1, Count: 3.5, Sum: math.Float64frombits(value.StaleNaN), NegativeSpans: []histogram.Span{{Offset: 3, Length: 1}}, NegativeBuckets: []float64{3.5}}
 	b.Histograms = []telemetry.HistogramSample{{Handle: h, T: 2000, H: ints}, {Handle: h, T: 2001, FH: floats}}
 	b.Exemplars = []telemetry.ExemplarSample{{Handle: h, Exemplar: exemplar.Exemplar{Labels: labels.FromStrings("trace", "x"), Value: 7, Ts: 3000}}}
-	add(t, f.Sink, b)
-	flush(t, f.Sink)
+	mustAppend(t, f.Sink, b)
+	mustFlush(t, f.Sink)
 
 	points := f.Received()
 	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.T, b.T) }) // an exemplar may come with a sample
@@ -122,8 +122,8 @@ func arrivesUnchanged(t *testing.T, f Fixture) {
 	}
 	for i, v := range values {
 		p := points[i]
-		if p.Series != series(1).String() || p.T != int64(1000+i) || math.Float64bits(p.V) != math.Float64bits(v) {
-			t.Errorf("sample %d is %s %d %x; want %s %d %x", i, p.Series, p.T, math.Float64bits(p.V), series(1), 1000+i, math.Float64bits(v))
+		if p.Series != seriesLabels(1).String() || p.T != int64(1000+i) || math.Float64bits(p.V) != math.Float64bits(v) {
+			t.Errorf("sample %d is %s %d %x; want %s %d %x", i, p.Series, p.T, math.Float64bits(p.V), seriesLabels(1), 1000+i, math.Float64bits(v))
 		}
 	}
 	if p := points[len(values)]; p.T != 2000 || !p.H.Equals(ints) {
@@ -137,15 +137,15 @@ func arrivesUnchanged(t *testing.T, f Fixture) {
 	}
 }
 
-func staysInOrder(t *testing.T, f Fixture) {
-	h := f.Sink.Resolve(series(1), nil)
+func testBatchOrder(t *testing.T, f Fixture) {
+	h := f.Sink.Resolve(seriesLabels(1), nil)
 	for i := range 500 {
-		add(t, f.Sink, telemetry.Batch{Key: 7, Samples: []telemetry.Sample{{Handle: h, T: int64(i), V: float64(i)}}})
+		mustAppend(t, f.Sink, telemetry.Batch{Key: 7, Samples: []telemetry.Sample{{Handle: h, T: int64(i), V: float64(i)}}})
 		if i%100 == 0 {
-			flush(t, f.Sink)
+			mustFlush(t, f.Sink)
 		}
 	}
-	flush(t, f.Sink)
+	mustFlush(t, f.Sink)
 	points := f.Received()
 	if len(points) != 500 {
 		t.Fatalf("received %d points; want 500", len(points))
@@ -157,33 +157,33 @@ func staysInOrder(t *testing.T, f Fixture) {
 	}
 }
 
-func batchNotKept(t *testing.T, f Fixture) {
-	h := f.Sink.Resolve(series(1), nil)
+func testBatchNotRetained(t *testing.T, f Fixture) {
+	h := f.Sink.Resolve(seriesLabels(1), nil)
 	b := telemetry.Batch{Epoch: f.Sink.Epoch(), Samples: []telemetry.Sample{{Handle: h, T: 1, V: 1}}}
 	if err := f.Sink.Append(&b); err != nil {
 		t.Fatal(err)
 	}
 	b.Samples[0] = telemetry.Sample{Handle: h, T: 99, V: 99}
 	b.Reset()
-	flush(t, f.Sink)
-	sameLines(t, samples(f.Received()), []string{series(1).String() + " 1 1"})
+	mustFlush(t, f.Sink)
+	checkLines(t, formatSamples(f.Received()), []string{seriesLabels(1).String() + " 1 1"})
 }
 
-func unknownSkipped(t *testing.T, f Fixture) {
-	h := f.Sink.Resolve(series(1), nil)
-	stray := telemetry.NewSinkID().Handle(1)
-	never := h + 1000
-	add(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{
-		{Handle: telemetry.Dropped, T: 1}, {Handle: stray, T: 2}, {Handle: h, T: 3}, {Handle: never, T: 4},
+func testUnknownHandles(t *testing.T, f Fixture) {
+	h := f.Sink.Resolve(seriesLabels(1), nil)
+	foreign := telemetry.NewSinkID().Handle(1)
+	unassigned := h + 1000
+	mustAppend(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{
+		{Handle: telemetry.Dropped, T: 1}, {Handle: foreign, T: 2}, {Handle: h, T: 3}, {Handle: unassigned, T: 4},
 	}})
-	f.Sink.Release([]telemetry.Handle{telemetry.Dropped, stray, never, h, h, h})
+	f.Sink.Release([]telemetry.Handle{telemetry.Dropped, foreign, unassigned, h, h, h})
 	f.Sink.Release(nil)
-	flush(t, f.Sink)
-	sameLines(t, samples(f.Received()), []string{series(1).String() + " 3 0"})
+	mustFlush(t, f.Sink)
+	checkLines(t, formatSamples(f.Received()), []string{seriesLabels(1).String() + " 3 0"})
 }
 
-func oldEpoch(t *testing.T, f Fixture) {
-	h := f.Sink.Resolve(series(1), nil)
+func testOldEpoch(t *testing.T, f Fixture) {
+	h := f.Sink.Resolve(seriesLabels(1), nil)
 	before := f.Sink.Epoch()
 	f.Change()
 	if f.Sink.Epoch() == before {
@@ -193,50 +193,50 @@ func oldEpoch(t *testing.T, f Fixture) {
 	if err := f.Sink.Append(&b); !errors.Is(err, telemetry.ErrEpoch) {
 		t.Fatalf("append of an old epoch: %v; want ErrEpoch", err)
 	}
-	again := f.Sink.Resolve(series(1), nil)
-	add(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: again, T: 2}}})
+	again := f.Sink.Resolve(seriesLabels(1), nil)
+	mustAppend(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: again, T: 2}}})
 	f.Sink.Release([]telemetry.Handle{h})
-	add(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: again, T: 3}}})
-	flush(t, f.Sink)
-	sameLines(t, samples(f.Received()), []string{series(1).String() + " 2 0", series(1).String() + " 3 0"})
+	mustAppend(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: again, T: 3}}})
+	mustFlush(t, f.Sink)
+	checkLines(t, formatSamples(f.Received()), []string{seriesLabels(1).String() + " 2 0", seriesLabels(1).String() + " 3 0"})
 }
 
-func oldHandles(t *testing.T, f Fixture) {
-	h := f.Sink.Resolve(series(1), nil)
-	add(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: h, T: 1}}})
+func testOldHandles(t *testing.T, f Fixture) {
+	h := f.Sink.Resolve(seriesLabels(1), nil)
+	mustAppend(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: h, T: 1}}})
 	f.Change()
-	add(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: h, T: 2}}})
+	mustAppend(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: h, T: 2}}})
 	f.Sink.Release([]telemetry.Handle{h})
-	flush(t, f.Sink)
-	sameLines(t, samples(f.Received()), []string{series(1).String() + " 1 0", series(1).String() + " 2 0"})
+	mustFlush(t, f.Sink)
+	checkLines(t, formatSamples(f.Received()), []string{seriesLabels(1).String() + " 1 0", seriesLabels(1).String() + " 2 0"})
 }
 
-func comesBack(t *testing.T, f Fixture) {
+func testResolveAfterRelease(t *testing.T, f Fixture) {
 	for i := range 100 {
-		h := f.Sink.Resolve(series(i%3), nil)
-		add(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: h, T: int64(i)}}})
+		h := f.Sink.Resolve(seriesLabels(i%3), nil)
+		mustAppend(t, f.Sink, telemetry.Batch{Samples: []telemetry.Sample{{Handle: h, T: int64(i)}}})
 		f.Sink.Release([]telemetry.Handle{h})
 	}
-	flush(t, f.Sink)
+	mustFlush(t, f.Sink)
 	if n := len(f.Received()); n != 100 {
 		t.Errorf("received %d points; want 100", n)
 	}
 }
 
-// manyAtOnce has several goroutines that each scrape a target of their own
+// testConcurrentAppends has several goroutines that each scrape a target of their own
 // while the epoch changes: everything that was accepted arrives, in order.
-func manyAtOnce(t *testing.T, f Fixture) {
+func testConcurrentAppends(t *testing.T, f Fixture) {
 	const scrapers, rounds, size = 4, 50, 10
 	var wg sync.WaitGroup
 	for k := range scrapers {
-		wg.Go(func() { scrape(t, f.Sink, k, rounds, size) })
+		wg.Go(func() { simulateScrapes(t, f.Sink, k, rounds, size) })
 	}
 	for range 5 {
 		f.Change()
-		flush(t, f.Sink)
+		mustFlush(t, f.Sink)
 	}
 	wg.Wait()
-	flush(t, f.Sink)
+	mustFlush(t, f.Sink)
 	last, n := map[string]int64{}, 0
 	for _, p := range f.Received() {
 		if before, seen := last[p.Series]; seen && p.T != before+1 {
@@ -250,9 +250,9 @@ func manyAtOnce(t *testing.T, f Fixture) {
 	}
 }
 
-// scrape appends rounds batches of the series of target k as a scraper does:
+// simulateScrapes appends rounds batches of the series of target k as a scraper does:
 // it resolves again when it is told so.
-func scrape(t *testing.T, s telemetry.Sink, k, rounds, size int) {
+func simulateScrapes(t *testing.T, s telemetry.Sink, k, rounds, size int) {
 	var handles []telemetry.Handle
 	epoch := telemetry.Epoch(0)
 	for round := range rounds {
@@ -261,7 +261,7 @@ func scrape(t *testing.T, s telemetry.Sink, k, rounds, size int) {
 				old := handles
 				handles, epoch = nil, now
 				for i := range size {
-					handles = append(handles, s.Resolve(series(k*size+i), nil))
+					handles = append(handles, s.Resolve(seriesLabels(k*size+i), nil))
 				}
 				s.Release(old)
 			}

@@ -20,19 +20,19 @@ func SecretName(name string) bool {
 // "(redacted)" for the strings of fields that are secret by name, such as the
 // header Authorization, or the parameter of a target. Those of arguments stay:
 // types mark them.
-func HideFields(text []byte) ([]byte, error) { return hideInBody(text, hiding{}) }
+func HideFields(text []byte) ([]byte, error) { return hideInBody(text, hideOptions{}) }
 
 // HideArguments is like HideFields, and also hides the arguments that may be secrets but were given
 // as strings.
-func HideArguments(text []byte) ([]byte, error) { return hideInBody(text, hiding{optional: true}) }
+func HideArguments(text []byte) ([]byte, error) { return hideInBody(text, hideOptions{optional: true}) }
 
-// A hiding says which values are hidden besides those with a secret name.
-type hiding struct {
+// A hideOptions says which values are hidden besides those with a secret name.
+type hideOptions struct {
 	all      bool
 	optional bool // those of the type OptionalSecret
 }
 
-func hideInBody(text []byte, h hiding) ([]byte, error) {
+func hideInBody(text []byte, h hideOptions) ([]byte, error) {
 	if len(text) == 0 {
 		return text, nil
 	}
@@ -49,7 +49,7 @@ func hideInBody(text []byte, h hiding) ([]byte, error) {
 }
 
 // hideFields hides strings in v, and reports whether there were any.
-func hideFields(v any, h hiding) (found bool) {
+func hideFields(v any, h hideOptions) (found bool) {
 	switch v := v.(type) {
 	case []any:
 		for _, item := range v {

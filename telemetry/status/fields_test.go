@@ -7,7 +7,7 @@ import (
 	"github.com/grafana/alloy/syntax/encoding/alloyjson"
 )
 
-func TestHideFieldsKnowsSecretsByName(t *testing.T) {
+func TestHideFieldsDetectsSecretsByName(t *testing.T) {
 	f := func(fields map[string]any, hides bool) {
 		t.Helper()
 		text, err := alloyjson.MarshalBody(map[string]any{"targets": []any{fields}})
@@ -30,7 +30,7 @@ func TestHideFieldsKnowsSecretsByName(t *testing.T) {
 	f(map[string]any{"password_file": map[string]any{"x": "hunter2"}}, true)
 }
 
-func TestHideFieldsLeavesArgumentsToTheirTypes(t *testing.T) {
+func TestHideFieldsKeepsArguments(t *testing.T) {
 	text, err := alloyjson.MarshalBody(map[string]any{"bearer_token_file": "/run/x", "number": 123456789012345})
 	if err == nil {
 		text, err = HideFields(text)

@@ -12,7 +12,7 @@ import (
 
 // A past is what a list of the last scrapes is, but for errors that are not
 // those of the last failure.
-func TestPastIsTheLastScrapes(t *testing.T) {
+func TestPastListsRecentScrapes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var p Past
 	var all []Scrape
@@ -28,7 +28,7 @@ func TestPastIsTheLastScrapes(t *testing.T) {
 		}
 		p.Add(s)
 		all = append(all, s)
-		if diff := cmp.Diff(dumbPast(all), p.List()); diff != "" {
+		if diff := cmp.Diff(referenceList(all), p.List()); diff != "" {
 			t.Fatalf("after %d scrapes: %s", n+1, diff)
 		}
 		if diff := cmp.Diff(s, p.Last()); diff != "" {
@@ -37,8 +37,8 @@ func TestPastIsTheLastScrapes(t *testing.T) {
 	}
 }
 
-// dumbPast is what a past lists that all was added to.
-func dumbPast(all []Scrape) []Scrape {
+// referenceList is what a past lists that all was added to.
+func referenceList(all []Scrape) []Scrape {
 	out := append([]Scrape{}, all[max(0, len(all)-maxPast):]...)
 	last, other := "", false
 	for i := len(out) - 1; i >= 0; i-- {
@@ -55,7 +55,7 @@ func dumbPast(all []Scrape) []Scrape {
 	return out
 }
 
-func TestPastKnowsWhatATargetWeighed(t *testing.T) {
+func TestPastReportsSizeAndWeight(t *testing.T) {
 	var p Past
 	for _, s := range []Scrape{{Bytes: 5, Samples: 1}, {Bytes: 7, Samples: 2, Err: "in part"}, {Err: "down"}} {
 		p.Add(s)
@@ -67,7 +67,7 @@ func TestPastKnowsWhatATargetWeighed(t *testing.T) {
 
 // What is too large for an outcome becomes as large as it can be, and what
 // happened before its slot happened at it.
-func TestOutcomeIsCutToWhatFits(t *testing.T) {
+func TestPackScrapeClampsValues(t *testing.T) {
 	slot := time.UnixMilli(1_700_000_000_000)
 	f := func(in, want Scrape) {
 		t.Helper()

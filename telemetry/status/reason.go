@@ -5,14 +5,14 @@ import "strings"
 // DropReason says in words why samples, profiles or lines were dropped. reason is that
 // of Dropped.
 func (e Endpoint) DropReason(reason string) string {
-	if code, answered := strings.CutPrefix(reason, "http_"); answered {
+	if code, isHTTP := strings.CutPrefix(reason, "http_"); isHTTP {
 		return "the receiver answered HTTP " + code
 	}
-	words := dropWords
+	descriptions := dropDescriptions
 	if e.Unit == Lines {
-		words = lineDropWords
+		descriptions = lineDropDescriptions
 	}
-	if text, ok := words[reason]; ok {
+	if text, ok := descriptions[reason]; ok {
 		return text
 	}
 	return strings.ReplaceAll(reason, "_", " ")
@@ -21,13 +21,13 @@ func (e Endpoint) DropReason(reason string) string {
 // Lines is the Unit of an endpoint that gets logs.
 const Lines = "lines"
 
-var dropWords = map[string]string{
+var dropDescriptions = map[string]string{
 	"too_old":    "older than sample_age_limit",
 	"log_full":   "the log on disk was full",
 	"unreadable": "damaged on disk",
 }
 
-var lineDropWords = map[string]string{
+var lineDropDescriptions = map[string]string{
 	"too_old":             "older than the receiver takes",
 	"too_new":             "of a time that is still to come",
 	"too_far_behind":      "too far behind the newest line of their stream",

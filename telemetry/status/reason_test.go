@@ -2,7 +2,7 @@ package status
 
 import "testing"
 
-func TestReasonsAreSaidInWords(t *testing.T) {
+func TestDropReasonDescriptions(t *testing.T) {
 	f := func(unit, reason, want string) {
 		t.Helper()
 		if got := (Endpoint{Unit: unit}).DropReason(reason); got != want {

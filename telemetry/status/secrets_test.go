@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-func TestHidePasswordsTakesOutWhatIsSecret(t *testing.T) {
+func TestHidePasswordsRedactsSecrets(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()
 		if got := HidePasswords(in); got != want {
@@ -23,7 +23,7 @@ func TestHidePasswordsTakesOutWhatIsSecret(t *testing.T) {
 	f("keyed=1", "keyed=1")
 }
 
-func TestHideURLShowsWhatWasTyped(t *testing.T) {
+func TestHideURLRedactsOnlySecrets(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()
 		if got := HideURL(in); got != want {
@@ -37,7 +37,7 @@ func TestHideURLShowsWhatWasTyped(t *testing.T) {
 	f("https://token@host/write?client_assertion=x", "https://(redacted)@host/write?client_assertion=(redacted)")
 }
 
-func TestHideLabelsKeepsWhatIsNotSecret(t *testing.T) {
+func TestHideLabelsRedactsOnlySecrets(t *testing.T) {
 	f := func(name, value, want string) {
 		t.Helper()
 		in := labels.FromStrings(name, value, "job", "j")

@@ -68,13 +68,13 @@ func (l *Loss) Text() string {
 	if stage, ok := strings.CutPrefix(l.Reason, "stage "); ok {
 		return "dropped by a stage (" + stage + ")"
 	}
-	if text, ok := lossWords[l.Reason]; ok {
+	if text, ok := lossDescriptions[l.Reason]; ok {
 		return text
 	}
 	return strings.ReplaceAll(l.Reason, "_", " ")
 }
 
-var lossWords = map[string]string{
+var lossDescriptions = map[string]string{
 	"damaged":       "damaged where they are stored",
 	"deleted_files": "of deleted files, which were closed unread because they kept too much of the disk",
 	"empty_labels":  "without labels",
