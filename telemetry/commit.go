@@ -1,16 +1,14 @@
 package telemetry
 
-// A Committer is a Sink that collects what it takes before it commits, and may
-// be told that nothing more comes soon.
+// A Committer is a Sink that buffers batches before it commits them, and can commit early on
+// request.
 type Committer interface {
-	// CommitSoon makes the sink commit now what it would commit in a while. It
-	// returns at once.
+	// CommitSoon starts the pending commit without the usual delay. It does not block.
 	CommitSoon()
 }
 
-// CommitSoon tells s that a group of batches is complete, so that it is
-// committed in the wake-up in which it was made. Sinks that are no Committers do
-// not mind.
+// CommitSoon signals to s that a group of batches is complete, so that it is committed in the same
+// wake-up that produced it. It is a no-op unless s is a Committer.
 func CommitSoon(s Sink) {
 	if c, ok := s.(Committer); ok {
 		c.CommitSoon()

@@ -5,17 +5,16 @@ import (
 	"time"
 )
 
-// A Deliverer is a Sink that knows what has become of what it took.
+// A Deliverer is a Sink that tracks the delivery of the batches that it has accepted.
 type Deliverer interface {
-	// Delivered returns nil once nothing that was appended before the call can
-	// arrive any more after something that is sent from now on: receivers have
-	// it, or refused it. It returns the reason if that cannot be, or ctx's
-	// error.
+	// Delivered returns nil once the receivers have accepted or rejected all samples appended
+	// before the call, so that samples sent later cannot overtake them. Otherwise it returns the
+	// reason why that is impossible, or ctx's error.
 	Delivered(ctx context.Context) error
 }
 
-// Delivered waits until s has delivered what was appended to it before. A sink
-// that is no Deliverer has delivered what it has committed.
+// Delivered waits until s has delivered the batches appended before the call. If s is not a
+// Deliverer, committed batches count as delivered.
 func Delivered(ctx context.Context, s Sink) error {
 	if d, ok := s.(Deliverer); ok {
 		return d.Delivered(ctx)
@@ -25,8 +24,8 @@ func Delivered(ctx context.Context, s Sink) error {
 
 type lastAppendKey struct{}
 
-// WithLastAppend tells Delivered that only the batches that were appended up to t matter, and only
-// their order with the batches of other nodes. It may then return while they wait in a queue.
+// WithLastAppend restricts Delivered to the batches appended up to t, and to their order relative
+// to the batches of other nodes. Delivered may then return while they wait in a queue.
 func WithLastAppend(ctx context.Context, t time.Time) context.Context {
 	return context.WithValue(ctx, lastAppendKey{}, t)
 }

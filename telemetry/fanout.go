@@ -10,9 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Fanout returns a sink that passes everything on to each of sinks. With one
-// sink that is the sink itself, so that the common case costs nothing.
-// With none, every series is dropped.
+// Fanout returns a sink that forwards to each of sinks. A single sink is returned as it is, so the
+// common case has no overhead. With no sinks, every series is dropped.
 func Fanout(sinks []Sink) Sink {
 	if len(sinks) == 1 {
 		return sinks[0]
@@ -39,11 +38,11 @@ type fanout struct {
 	byKey  map[string]int    // encoded list of handles -> index into series
 	series [][]Handle        // index 0 is never used
 	holds  []int             // per entry of series
-	drops  []accounting.Drop // the same; for the sinks that drop the series
-	free   []int             // indexes into series that nobody holds
+	drops  []accounting.Drop // per entry of series, for the sinks that drop it
+	free   []int             // unused indexes into series
 }
 
-// Epoch is the newest of the sinks' epochs: any change there makes it another.
+// Epoch returns the newest of the sinks' epochs, so it changes whenever one of them does.
 func (f *fanout) Epoch() Epoch {
 	newest := f.epoch
 	for _, s := range f.sinks {
@@ -95,7 +94,7 @@ func (f *fanout) joinDrops(lset Labels, handles []Handle) (drop accounting.Drop)
 func (f *fanout) tallyDrops(b *Batch) (tally accounting.DropTally) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	last, run := accounting.Drop(nil), 0 // neighbours usually have the same one
+	last, run := accounting.Drop(nil), 0 // adjacent samples usually have the same Drop
 	add := func(h Handle) {
 		if i, ours := f.id.Index(h); ours && i < len(f.drops) && f.drops[i] != nil {
 			if f.drops[i] != last {
@@ -115,7 +114,7 @@ func (f *fanout) tallyDrops(b *Batch) (tally accounting.DropTally) {
 	return tally
 }
 
-// addLocked returns the index of a new entry of series. It needs mu.
+// addLocked adds an entry to series and returns its index. The caller must hold mu.
 func (f *fanout) addLocked(list []Handle) int {
 	if n := len(f.free); n > 0 {
 		i := f.free[n-1]
@@ -128,7 +127,7 @@ func (f *fanout) addLocked(list []Handle) int {
 	return len(f.series) - 1
 }
 
-// CommitSoon passes the word on.
+// CommitSoon implements Committer.
 func (f *fanout) CommitSoon() {
 	for _, s := range f.sinks {
 		CommitSoon(s)
@@ -158,11 +157,10 @@ func (f *fanout) Release(handles []Handle) {
 	}
 }
 
-// Append gives each sink its own handles. A sink that refuses does not keep
-// the others from taking the batch, except that with an epoch that is out of
-// date nothing is appended anywhere. A sink that changes after that has been
-// compared still takes its part, under the rules of before: the others have
-// theirs already, and the caller must not append once more.
+// Append appends b to each sink, with that sink's handles. An error from one sink does not affect
+// the others, but if b.Epoch is out of date no sink receives the batch. A sink whose epoch changes
+// after that check still receives its part, under the old rules, because other sinks already have
+// theirs and the caller must not retry.
 func (f *fanout) Append(b *Batch) error {
 	newest := f.epoch
 	epochs := make([]Epoch, len(f.sinks))
@@ -194,7 +192,8 @@ func (f *fanout) Append(b *Batch) error {
 	return errors.Join(errs...)
 }
 
-// translateBatch returns b with the handles of sink k, without what it drops.
+// translateBatch returns a copy of b with the handles of sink k, without the series that the sink
+// drops.
 func (f *fanout) translateBatch(b *Batch, k int) *Batch {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -241,7 +240,7 @@ func (f *fanout) Flush(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Delivered waits for all sinks at the same time.
+// Delivered waits for all sinks concurrently.
 func (f *fanout) Delivered(ctx context.Context) error {
 	errs := make([]error, len(f.sinks))
 	var wg supervise.Parallel

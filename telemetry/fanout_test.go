@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// Each of the sinks of a fan-out receives what a single one would.
+// Each sink of a fan-out receives the same data as a single sink would.
 func TestFanoutIsASink(t *testing.T) {
 	for which := range 2 {
 		sinktest.TestSink(t, func(*testing.T) sinktest.Fixture {
@@ -45,8 +45,7 @@ func TestFanoutOfNoneDrops(t *testing.T) {
 	}
 }
 
-// A sink that refuses keeps neither the other sinks from taking the batch nor
-// the caller from hearing of it.
+// If one sink fails, the others still receive the batch, and the error is returned.
 func TestFanoutContinuesAfterSinkError(t *testing.T) {
 	bad, good := sinktest.NewRecorder(), sinktest.NewRecorder()
 	s := telemetry.Fanout([]telemetry.Sink{bad, good})
@@ -62,7 +61,6 @@ func TestFanoutContinuesAfterSinkError(t *testing.T) {
 	}
 }
 
-// Every hold that a fan-out takes in its sinks is given back.
 func TestFanoutReleasesInEverySink(t *testing.T) {
 	a, b := sinktest.NewRecorder(), sinktest.NewRecorder()
 	s := telemetry.Fanout([]telemetry.Sink{a, b})
@@ -82,8 +80,7 @@ func TestFanoutReleasesInEverySink(t *testing.T) {
 	}
 }
 
-// A part keeps the start timestamps at its samples, also where others in
-// between go elsewhere.
+// Start timestamps stay with their samples when other samples are dropped.
 func TestFanoutKeepsStarts(t *testing.T) {
 	a, b := sinktest.NewRecorder(), sinktest.NewRecorder()
 	s := telemetry.Fanout([]telemetry.Sink{a, b})

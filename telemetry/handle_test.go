@@ -13,7 +13,7 @@ func TestHandleIdentifiesItsSink(t *testing.T) {
 		t.Errorf("index in its sink is %d, %v; want 5, true", n, ours)
 	}
 	if _, ours := b.Index(h); ours {
-		t.Error("another sink takes the handle for its own")
+		t.Error("another sink accepts the handle")
 	}
 	if h.Sink() != a {
 		t.Errorf("sink is %d; want %d", h.Sink(), a)
@@ -40,6 +40,6 @@ func TestResetKeepsOnlyCapacity(t *testing.T) {
 		t.Errorf("batch after Reset: %+v", b)
 	}
 	if cap(b.Samples) != 3 || cap(b.Histograms) != 3 {
-		t.Error("Reset gave memory away")
+		t.Error("Reset did not keep the capacity")
 	}
 }

@@ -1,29 +1,29 @@
 package telemetry
 
-// A Reviser is a Sink that can tell which series a change of its rules
-// concerns, so that the others need not be resolved again.
+// A Reviser is a Sink that can report which series a change of its rules affects, so that the
+// others need not be resolved again.
 type Reviser interface {
-	// Revise returns what became of the rules since an earlier Epoch, or nil if
-	// any series may have another handle now.
+	// Revise describes the rule changes since an earlier Epoch. It returns nil if the handle of any
+	// series may have changed.
 	Revise(since Epoch) *Revision
 }
 
-// A Revision tells series that a change of rules does not concern from those
-// that are to be resolved again. Any number of goroutines may use it.
+// A Revision determines which series must be resolved again after a rule change. It is safe for
+// concurrent use.
 type Revision struct {
-	// Names are those of the labels by which it is decided.
+	// Names lists the labels that the result depends on.
 	Names []string
 
-	// Same reports whether a series keeps its handle, or stays dropped. values
-	// are those of its labels with these Names, each followed by an EndOfValue;
-	// a label that it does not have has an empty one. It does not keep values.
+	// Same reports whether a series keeps its handle, or stays dropped. values holds its label
+	// values for Names, each followed by EndOfValue; a missing label has an empty value. Same does
+	// not retain values.
 	Same func(values []byte) bool
 }
 
-// EndOfValue is a byte that no label has.
+// EndOfValue is a byte that never occurs in a label.
 const EndOfValue = 0xFF
 
-// Revise asks s what has changed. A sink that is no Reviser does not know.
+// Revise calls the method of a Reviser. For other sinks it returns nil.
 func Revise(s Sink, since Epoch) *Revision {
 	if r, ok := s.(Reviser); ok {
 		return r.Revise(since)

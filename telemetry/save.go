@@ -8,7 +8,7 @@ type Saver interface {
 	SaveCopy(b *Batch) (discard func())
 }
 
-// SaveCopy calls the method of a Saver. Other sinks save nothing.
+// SaveCopy calls the method of a Saver. For other sinks it is a no-op.
 func SaveCopy(s Sink, b *Batch) (discard func()) {
 	if saver, ok := s.(Saver); ok {
 		return saver.SaveCopy(b)

@@ -10,51 +10,45 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 )
 
-// A Sink takes samples of series. It is the one seam between the components of
-// the metrics path. Label work is done once per series, in Resolve; Append
-// never sees a label.
+// A Sink accepts samples. It is the only interface between the components of the metrics pipeline.
+// Labels are processed once per series, in Resolve; Append uses only handles.
 //
-// Any number of goroutines may use a Sink at the same time. One caller's
-// batches with the same Key are kept in the order in which they were appended.
+// A Sink is safe for concurrent use. One caller's batches with the same Key stay in the order in
+// which they were appended.
 //
-// The life of a series in a Sink:
+// The life cycle of a series in a Sink:
 //
 //	Resolve ─► Handle ─► Append … Append ─► Release
 //	   │                   │
 //	   └► Dropped          └► ErrEpoch: resolve again, append again
 //
-// TestSink (package telemetry/sinktest) is the contract as a test.
+// TestSink in package telemetry/sinktest checks this contract.
 type Sink interface {
-	// Resolve returns the handle under which samples of the series with
-	// these labels are appended, or Dropped if the sink takes none of them.
-	// Equal labels give equal handles for as long as one of them is held;
-	// each successful Resolve is one hold and wants one Release.
-	// md describes the series and may be nil. The sink keeps neither lset
-	// nor md beyond the call unless it copies them.
+	// Resolve returns the handle for appending samples of the series lset, or Dropped if the sink
+	// drops the series. Handles are reference-counted: each successful Resolve acquires one hold,
+	// which needs one Release. Equal labels give equal handles while one is held. md describes the
+	// series and may be nil. The sink must copy lset and md to retain them.
 	Resolve(lset Labels, md *Metadata) Handle
 
-	// Epoch changes whenever Resolve might give another answer for labels
-	// that it has answered for before: rules, external labels or the next
-	// sinks changed. It never repeats a value. A Reviser can say for which
-	// labels the answer is still the same.
+	// Epoch changes whenever Resolve might return a different result for the same labels, that is,
+	// when rules, external labels or the next sinks change. It never repeats a value. A Reviser can
+	// report which series are unaffected.
 	Epoch() Epoch
 
-	// Append takes the whole batch, or none of it and returns an error. It
-	// does not keep b. ErrEpoch says that b.Epoch is out of date: the caller
-	// resolves its series again and appends once more. Handles of an earlier
-	// epoch that are still held stay good for staleness markers. Handles that
-	// the sink does not know are skipped. Samples are accepted, not yet
-	// committed, when Append returns: see Flush.
+	// Append accepts the whole batch, or none of it and returns an error. It does not retain b.
+	// ErrEpoch means that b.Epoch is out of date: the caller must resolve its series again and
+	// retry. Handles of an earlier epoch that are still held remain valid for staleness markers.
+	// Unknown handles are skipped. When Append returns, the samples are accepted but not yet
+	// committed: see Flush.
 	Append(b *Batch) error
 
-	// Flush returns nil once everything appended before the call is
-	// committed, that is, survives the process; or the reason why it cannot
-	// be. Without Flush, a sink commits by itself, at the latest 250 ms
-	// after the Append.
+	// Flush returns nil once all samples appended before the call are committed, that is, would
+	// survive a crash of the process. Otherwise it returns the reason for the failure. Without
+	// Flush, a sink commits at most 250 ms after the Append.
 	Flush(ctx context.Context) error
 
-	// Release gives up one hold on each of the handles: their series ended
-	// or moved away. Dropped and unknown handles are ignored.
+	// Release releases one hold on each handle, after its series has ended or moved. Dropped and
+	// unknown handles are ignored.
 	Release(handles []Handle)
 }
 
@@ -62,18 +56,17 @@ type Sink interface {
 // before the sink's rules changed.
 var ErrEpoch = errors.New("the series were resolved before the rules changed")
 
-// A Handle names a series inside the sink that resolved it. Its upper 24 bits
-// name the sink (SinkID), so that a handle that strays into another sink is
-// recognised; the lower 40 bits are the sink's own.
+// A Handle identifies a series within the sink that resolved it. The upper 24 bits are the SinkID,
+// so that a handle passed to the wrong sink is detected; the sink assigns the lower 40 bits.
 type Handle uint64
 
-// Dropped is the handle of a series that a sink does not take.
+// Dropped is the handle of a series that a sink drops.
 const Dropped Handle = 0
 
-// A SinkID tells the handles of one sink from those of another.
+// A SinkID distinguishes the handles of different sinks.
 type SinkID uint32
 
-// Epoch numbers the states of a sink's rules. Compare for equality only.
+// An Epoch is a version of a sink's rules. Compare for equality only.
 type Epoch uint64
 
 const handleBits = 40
@@ -83,32 +76,32 @@ var (
 	lastEpoch  atomic.Uint64
 )
 
-// NewSinkID returns an identity that no other sink of this process has.
+// NewSinkID returns an ID that is unique within the process.
 func NewSinkID() SinkID { return SinkID(lastSinkID.Add(1)) }
 
-// Handle returns the handle of the series with number index in sink id.
+// Handle returns the handle of the series with the given index in sink id.
 func (id SinkID) Handle(index int) Handle { return Handle(id)<<handleBits | Handle(index) }
 
-// Index returns the number of h in sink id, or false if h is another sink's.
+// Index returns the index of h in sink id, or false if h belongs to another sink.
 func (id SinkID) Index(h Handle) (int, bool) {
 	return int(h & (1<<handleBits - 1)), SinkID(h>>handleBits) == id && h != Dropped
 }
 
-// Sink returns the identity of the sink that resolved h.
+// Sink returns the ID of the sink that resolved h.
 func (h Handle) Sink() SinkID { return SinkID(h >> handleBits) }
 
 // NextEpoch returns an epoch that is greater than every one returned before,
 // so that the maximum over a chain of sinks changes when any of them does.
 func NextEpoch() Epoch { return Epoch(lastEpoch.Add(1)) }
 
-// A Batch is what one scrape or one received request adds: it is appended
-// whole or not at all. Times are Unix milliseconds.
+// A Batch holds the samples of one scrape or one received request. It is appended atomically. Times
+// are Unix milliseconds.
 type Batch struct {
 	Epoch Epoch  // of the sink when the handles were resolved
 	Key   uint64 // of the target; batches with equal keys stay in order
 	Scope string // "job/instance" or sender, for logs and live views only
 
-	Discovery *Discovery // nil unless the batch is of a scrape that passes metadata on
+	Discovery *Discovery // nil unless the batch is from a scrape that forwards metadata
 
 	Samples    []Sample
 	Histograms []HistogramSample

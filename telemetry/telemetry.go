@@ -1,11 +1,10 @@
-// Package telemetry holds the nouns that every domain shares: labels, targets,
-// series metadata, samples in batches, and Sink, the seam between the parts of
-// the metrics path.
+// Package telemetry defines the types that all domains share: labels, targets, series metadata,
+// batches of samples, and Sink, the interface between the components of the metrics pipeline.
 //
-// Labels and histograms are those of the Prometheus model packages, so that
-// rules, parsers and encoders of that world fit without a conversion.
+// Labels and histograms use the Prometheus model types, so that Prometheus rules, parsers and
+// encoders work without conversion.
 //
-// Invariant: this package imports nothing of ours and starts nothing.
+// Invariant: this package imports no pipeline components and runs no background goroutines.
 package telemetry
 
 import (
@@ -16,9 +15,9 @@ import (
 // Labels is a sorted set of labels; it is immutable.
 type Labels = labels.Labels
 
-// A Target is something to scrape, as discovery found it: labels, of which
-// those that begin with "__" steer the scrape (__address__, __scheme__,
-// __metrics_path__, __param_*, __meta_*) and the others end up on its series.
+// A Target is the label set of a discovered scrape target. Labels that start with "__" control the
+// scrape (__address__, __scheme__, __metrics_path__, __param_*, __meta_*); the others are added to
+// its series.
 type Target = labels.Labels
 
 // A Discovery describes the target that a batch was scraped from. It is immutable.

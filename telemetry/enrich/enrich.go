@@ -1,9 +1,9 @@
-// Package enrich finds the target that a series or a stream of lines comes from, and gives
-// it the target's labels.
+// Package enrich finds the target that a series or log stream comes from, and adds the target's
+// labels to it.
 //
-//	labels of a series ─► values of some ─► target with the same values ─► its labels, too
+//	series labels ─► values to match ─► target with the same values ─► merged labels
 //
-// Invariant: this package is pure. What has no target keeps its labels.
+// Invariant: this package is pure. A series without a matching target keeps its labels.
 package enrich
 
 import (
@@ -17,15 +17,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Config says which labels make a target that of a series, and which ones it gives.
+// Config specifies how series are matched to targets, and which labels are copied.
 type Config struct {
 	Targets []telemetry.Target
-	Match   map[string]string // from labels of targets to those of series; all must be equal
-	Copy    []string          // labels that series get; empty: all that the target has
-	Visible bool              // all but those that begin with __, which receivers of metrics refuse
+	Match   map[string]string // target label name -> series label name; all values must be equal
+	Copy    []string          // target labels to copy; empty: all
+	Visible bool              // if Copy is empty, skip labels starting with __, which metrics receivers reject
 }
 
-// An Index has targets by the values that series are looked up by. It is not changed.
+// An Index maps the values of the match labels to targets. It is immutable.
 type Index struct {
 	match      []string // labels of series, in the order of the key
 	copyNames  []string
@@ -33,7 +33,7 @@ type Index struct {
 	byKeys     map[string]telemetry.Target
 }
 
-// New returns the index of cfg. Of targets with equal values the last one counts.
+// New returns the index for cfg. If several targets have equal values, the last one wins.
 func New(cfg Config) *Index {
 	x := &Index{copyNames: cfg.Copy, publicOnly: cfg.Visible, byKeys: make(map[string]telemetry.Target, len(cfg.Targets))}
 	names := slices.Sorted(maps.Keys(cfg.Match))
@@ -48,7 +48,7 @@ func New(cfg Config) *Index {
 	return x
 }
 
-// buildKey returns the values of names as one text, or false if one is missing.
+// buildKey encodes the values of names as a map key, or returns false if one is missing.
 func buildKey(lset telemetry.Labels, names []string) (string, bool) {
 	var out []byte
 	for _, name := range names {
@@ -61,8 +61,8 @@ func buildKey(lset telemetry.Labels, names []string) (string, bool) {
 	return string(out), len(out) > 0
 }
 
-// Labels returns lset with the labels of its target, which replace others of the same name.
-// It never drops anything.
+// Labels returns lset with the labels of its target, which replace labels of the same name. It
+// never drops a series, so the second result is always true.
 func (x *Index) Labels(lset telemetry.Labels) (telemetry.Labels, bool) {
 	k, ok := buildKey(lset, x.match)
 	if !ok {

@@ -1,21 +1,20 @@
-// Package live lets people see what passes through a component, while it
-// passes.
+// Package live implements live debugging: it shows users the data that passes through a component.
 //
-// A component says things into its Feed, a line for each; whoever watches the
-// feed gets a share of them. While nobody watches, a feed costs the component
-// one load of a pointer: lines are made only for somebody who wants them. A
-// Flow counts what passes, watched or not.
+// A component publishes a line for each item to its Feed, and each Watcher receives a random sample
+// of the lines. Lines are formatted only on demand, so an unwatched feed costs one pointer load. A
+// Flow counts the items whether or not they are watched.
 //
 //	component ── Say(line) ──► Feed ──► Watcher ── Take ──► web page
 //	          ── Add(n) ─────► Flow ── Count ──► rates of the graph
 //
-// Invariant: a watcher never holds a component up. What it does not take in
-// time is dropped, and counted; then lines are not even made.
-// Invariant: lines hold nothing that steers a terminal, and no line break but
-// those between the rows of Audience.Say. So data cannot look like another row.
+// Invariant: a watcher never blocks a component. While its buffer is full, lines are counted as
+// lost without being formatted.
 //
-// The zero Feed and the zero Flow are ready to use; a nil one is never watched
-// and counts nothing. Any number of goroutines may use them.
+// Invariant: lines contain no terminal control characters, and no line breaks except between the
+// rows of Audience.Say, so data cannot imitate another row.
+//
+// The zero Feed and the zero Flow are ready to use. A nil Feed is never watched, and a nil Flow
+// does not count. Both are safe for concurrent use.
 package live
 
 import (
@@ -29,7 +28,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// What may pass through a component. The HTTP API calls it so.
+// The types of data that pass through components, as named in the HTTP API.
 const (
 	Metrics  = "prometheus_metric"
 	Profiles = "pyroscope_profile"
@@ -39,7 +38,7 @@ const (
 	OpenTelemetry = "otel" // metrics, logs and traces
 )
 
-// A Flow counts what a component passes on: samples, profiles or targets.
+// A Flow counts the items that a component forwards, such as samples, profiles or targets.
 type Flow struct {
 	n      atomic.Int64
 	ledger *accounting.Ledger
@@ -63,14 +62,14 @@ func (f *Flow) AddForwarded(unit accounting.Unit, n int, err error) {
 	}
 }
 
-// Add counts n more. It is called once per batch, not once per sample.
+// Add adds n to the count. It is called once per batch, not once per sample.
 func (f *Flow) Add(n int) {
 	if f != nil {
 		f.n.Add(int64(n))
 	}
 }
 
-// Count returns how many there were.
+// Count returns the total number of items.
 func (f *Flow) Count() int64 {
 	if f == nil {
 		return 0
@@ -78,30 +77,30 @@ func (f *Flow) Count() int64 {
 	return f.n.Load()
 }
 
-// A Feed is what one component says.
+// A Feed distributes the live debugging lines of one component.
 type Feed struct {
-	watchers     atomic.Pointer[[]*Watcher] // nil: nobody watches; never changed, but replaced
+	watchers     atomic.Pointer[[]*Watcher] // copy-on-write; nil: no watchers
 	initialState atomic.Pointer[func(publish func(line string))]
 
 	mu sync.Mutex // held while watchers is replaced
 }
 
-// Watched reports whether anybody is watching.
+// Watched reports whether f has a watcher.
 func (f *Feed) Watched() bool { return f != nil && f.watchers.Load() != nil }
 
-// Say gives a line to those who watch, each with the probability that it asked
-// for. line is called at most once, and only if somebody gets it.
+// Say sends a line to each watcher, with that watcher's probability. line is called at most once,
+// and only if a watcher is selected.
 func (f *Feed) Say(line func() string) {
 	if to := f.Ask(); len(to) > 0 {
 		to.Say(line())
 	}
 }
 
-// An Audience is those who get one line.
+// An Audience is the set of watchers selected for one line.
 type Audience []*Watcher
 
-// Ask returns who gets the next line, which the caller then has to say: nobody,
-// if nobody watches, wants this one or has room for it.
+// Ask selects the watchers for the next line, which the caller must then publish to them. It omits
+// watchers that do not sample this line or whose buffer is full.
 func (f *Feed) Ask() (to Audience) {
 	if f == nil {
 		return nil
@@ -118,7 +117,7 @@ func (f *Feed) Ask() (to Audience) {
 	return to
 }
 
-// Say gives them a line that may have several rows.
+// Say sends the watchers a line that may have several rows.
 func (a Audience) Say(rows ...string) {
 	text := joinRows(rows)
 	for _, w := range a {
@@ -126,16 +125,16 @@ func (a Audience) Say(rows ...string) {
 	}
 }
 
-// Greet sets what those who begin to watch are told first: the state of a
-// component that has something to say only when it changes.
+// Greet sets the function that publishes the first lines for each new watcher. It is for components
+// that otherwise publish only when their state changes.
 func (f *Feed) Greet(initialState func(publish func(line string))) {
 	if f != nil {
 		f.initialState.Store(&initialState)
 	}
 }
 
-// Watch returns a new watcher that gets a line with this probability, from 0 to
-// 1. It must be closed.
+// Watch returns a new watcher that receives each line with the given probability, from 0 to 1. It
+// must be closed.
 func (f *Feed) Watch(probability float64) *Watcher { return f.WatchSelected(probability, nil) }
 
 // WatchSelected is like Watch for the lines that selects accepts. Nil accepts all.
@@ -158,7 +157,6 @@ func (f *Feed) WatchSelected(probability float64, selects func(line string) bool
 	return w
 }
 
-// removeWatcher takes w off the list.
 func (f *Feed) removeWatcher(w *Watcher) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -174,7 +172,7 @@ func (f *Feed) removeWatcher(w *Watcher) {
 	f.watchers.Store(&list)
 }
 
-// What a watcher keeps between two Takes, and of one line.
+// Limits of a watcher's buffer and of one line.
 const (
 	maxLines     = 10_000
 	maxBytes     = 4 << 20
@@ -193,8 +191,8 @@ type Watcher struct {
 	lost  int
 }
 
-// Take returns the lines that came since the last Take, and how many more there
-// would have been had they not come too fast.
+// Take empties the buffer. It returns the lines received since the last call, and the number that
+// were lost because the buffer was full.
 func (w *Watcher) Take() (lines []string, lost int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -203,13 +201,13 @@ func (w *Watcher) Take() (lines []string, lost int) {
 	return lines, lost
 }
 
-// Close ends watching; once more does nothing.
+// Close stops watching. It is idempotent.
 func (w *Watcher) Close() { w.feed.removeWatcher(w) }
 
-// shouldSample decides about one line.
+// shouldSample decides at random whether w receives the next line.
 func (w *Watcher) shouldSample() bool { return w.probability >= 1 || rand.Float64() < w.probability }
 
-// hasRoom reports whether another line may come, and counts one that may not.
+// hasRoom reports whether the buffer has room for another line. If not, it counts the line as lost.
 func (w *Watcher) hasRoom() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -220,7 +218,7 @@ func (w *Watcher) hasRoom() bool {
 	return false
 }
 
-// addLine keeps a line if there is room.
+// addLine buffers a line if it passes the filter and there is room.
 func (w *Watcher) addLine(line string) {
 	if w.selects != nil && !w.selects(line) {
 		return
@@ -235,7 +233,7 @@ func (w *Watcher) addLine(line string) {
 	w.bytes += len(line)
 }
 
-// joinRows returns rows as one text that is not too long.
+// joinRows sanitises and joins rows, omitting the rest once maxLineBytes is reached.
 func joinRows(rows []string) string {
 	if len(rows) == 1 {
 		return sanitiseLine(rows[0])
@@ -254,7 +252,7 @@ func joinRows(rows []string) string {
 	return b.String()
 }
 
-// sanitiseLine returns text as a line that is not too long.
+// sanitiseLine truncates text and escapes its line breaks and control characters.
 func sanitiseLine(text string) string {
 	if len(text) > maxLineBytes {
 		text = fmt.Sprintf("%s … and %d more bytes", strings.ToValidUTF8(text[:maxLineBytes], ""), len(text)-maxLineBytes)

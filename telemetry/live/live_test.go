@@ -12,10 +12,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// publishText says text.
 func publishText(f *Feed, text string) { f.Say(func() string { return text }) }
 
-// Lines go to those who watch while they are said, and to nobody else.
 func TestWatchersReceiveLinesOnlyWhileOpen(t *testing.T) {
 	var f Feed
 	publishText(&f, "before")
@@ -38,11 +36,11 @@ func TestWatchersReceiveLinesOnlyWhileOpen(t *testing.T) {
 	check(b, "two", "three")
 	check(b)
 	if f.Watched() {
-		t.Error("watched by nobody")
+		t.Error("the feed is watched after all watchers were closed")
 	}
 }
 
-// No line is made for nobody, and one for many.
+// A line is not formatted without a recipient, and only once for several.
 func TestLinesAreFormattedOnceOnDemand(t *testing.T) {
 	var f Feed
 	formatted := 0
@@ -51,20 +49,20 @@ func TestLinesAreFormattedOnceOnDemand(t *testing.T) {
 	never := f.Watch(0)
 	f.Say(line)
 	if formatted != 0 {
-		t.Errorf("made %d lines for nobody", formatted)
+		t.Errorf("formatted %d lines without a recipient", formatted)
 	}
 	defer f.Watch(1).Close()
 	defer f.Watch(1).Close()
 	f.Say(line)
 	if formatted != 1 {
-		t.Errorf("made %d lines for two watchers", formatted)
+		t.Errorf("formatted %d lines for two watchers", formatted)
 	}
 	if got, _ := never.Take(); len(got) != 0 {
-		t.Errorf("somebody who wants nothing got %q", got)
+		t.Errorf("a watcher with probability 0 got %q", got)
 	}
 }
 
-// A watcher gets about the share that it asked for.
+// A watcher receives about the requested fraction of the lines.
 func TestProbabilityIsTheShareOfLines(t *testing.T) {
 	var f Feed
 	w := f.Watch(0.25)
@@ -77,7 +75,7 @@ func TestProbabilityIsTheShareOfLines(t *testing.T) {
 	}
 }
 
-// Who does not take loses the newest, and is told how many.
+// A watcher with a full buffer loses the newest lines and reports their number.
 func TestSlowWatcherReportsLostLines(t *testing.T) {
 	var f Feed
 	w := f.Watch(1)
@@ -98,7 +96,7 @@ func TestSlowWatcherReportsLostLines(t *testing.T) {
 	}
 }
 
-// A line is one line, and no longer than people can read.
+// Line breaks are escaped, and long lines are truncated.
 func TestLinesHaveNoBreaks(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()
@@ -111,7 +109,7 @@ func TestLinesHaveNoBreaks(t *testing.T) {
 	f(strings.Repeat("x", maxLineBytes-1)+"é", strings.Repeat("x", maxLineBytes-1)+" … and 1 more bytes")
 }
 
-// Text of targets cannot steer the terminal that shows it.
+// Text from targets cannot control the terminal that shows it.
 func TestVisibleReplacesControlCharacters(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()
@@ -130,7 +128,7 @@ func TestVisibleReplacesControlCharacters(t *testing.T) {
 	}
 }
 
-// A line may have rows. Only those break it, and together they are not too long.
+// Line breaks occur only between rows, and the total length is limited.
 func TestLinesHaveRows(t *testing.T) {
 	var f Feed
 	w := f.Watch(1)
@@ -143,7 +141,6 @@ func TestLinesHaveRows(t *testing.T) {
 	}
 }
 
-// What nobody has room for is not made.
 func TestLinesAreNotFormattedForFullBuffer(t *testing.T) {
 	var f Feed
 	w := f.Watch(1)
@@ -153,11 +150,10 @@ func TestLinesAreNotFormattedForFullBuffer(t *testing.T) {
 		f.Say(func() string { formatted++; return "x" })
 	}
 	if _, lost := w.Take(); formatted != maxLines || lost != 5 {
-		t.Errorf("made %d lines, and %d are lost", formatted, lost)
+		t.Errorf("formatted %d lines, and %d are lost", formatted, lost)
 	}
 }
 
-// A newcomer is told first what others have heard before.
 func TestNewWatcherReceivesInitialState(t *testing.T) {
 	var f Feed
 	f.Greet(func(publish func(string)) { publish("state") })
@@ -168,7 +164,6 @@ func TestNewWatcherReceivesInitialState(t *testing.T) {
 	}
 }
 
-// What is not there is not watched, and counts nothing.
 func TestNilFeedAndFlowAreNoOps(t *testing.T) {
 	var f *Feed
 	publishText(f, "x")
@@ -189,7 +184,6 @@ func TestFlowCounts(t *testing.T) {
 	}
 }
 
-// Watchers come and go while things are said.
 func TestConcurrentWatchAndPublish(t *testing.T) {
 	var f Feed
 	var wg sync.WaitGroup
@@ -205,11 +199,11 @@ func TestConcurrentWatchAndPublish(t *testing.T) {
 	}
 	wg.Wait()
 	if f.Watched() {
-		t.Error("somebody has stayed")
+		t.Error("the feed is watched after all watchers were closed")
 	}
 }
 
-// A feed that nobody watches costs next to nothing.
+// An unwatched feed has almost no overhead.
 func BenchmarkUnwatched(b *testing.B) {
 	var f Feed
 	for b.Loop() {

@@ -6,11 +6,10 @@ import (
 	"unicode/utf8"
 )
 
-// Visible returns text as a terminal may show it: no character of it moves the
-// cursor, changes a colour or turns the direction of writing. Characters from
-// U+0000 to U+001F, and DEL, become their pictures, such as ␛ for escape; others
-// of that kind, and bytes that are not UTF-8, become U+FFFD. Line feeds and tabs
-// stay.
+// Visible makes text safe to print on a terminal: no character of the result moves the cursor or
+// changes the colour or the text direction. U+0000 to U+001F and DEL become Unicode control
+// pictures, such as ␛ for escape; other control characters and invalid UTF-8 become U+FFFD. Line
+// feeds and tabs are kept.
 func Visible(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

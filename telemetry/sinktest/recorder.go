@@ -1,5 +1,5 @@
-// Package sinktest tests telemetry.Sink: TestSink is its contract, Recorder is
-// a Sink that remembers, for tests of what appends to one.
+// Package sinktest supports tests of telemetry.Sink. TestSink checks the contract of an
+// implementation, and Recorder is an in-memory Sink for testing code that appends.
 package sinktest
 
 import (
@@ -12,11 +12,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Point is one thing that a sink was given. Exactly one of the kinds is set:
-// a value, a histogram (H or FH) or an exemplar.
+// A Point is one appended item: exactly one of a value, a histogram (H or FH) or an exemplar.
 type Point struct {
 	Series   string // labels as text
-	Key      uint64 // of the batch; 0 where it is not known any more
+	Key      uint64 // of the batch; 0 if unknown
 	T        int64  // Unix ms
 	ST       int64  // start timestamp; 0: unknown
 	V        float64
@@ -25,8 +24,8 @@ type Point struct {
 	Exemplar string // labels of the exemplar as text; empty for a value
 }
 
-// A Recorder is a Sink that keeps everything in memory. Any number of
-// goroutines may use it at the same time. The zero Recorder is not usable.
+// A Recorder is a Sink that keeps all points in memory. It is safe for concurrent use. The zero
+// Recorder is not usable.
 type Recorder struct {
 	mu     sync.Mutex
 	id     telemetry.SinkID
@@ -50,7 +49,7 @@ func NewRecorder() *Recorder {
 	return r
 }
 
-// Change begins a new epoch: equal labels get other handles from now on.
+// Change starts a new epoch, in which the same labels get new handles.
 func (r *Recorder) Change() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,7 +64,7 @@ func (r *Recorder) Fail(err error) {
 	r.fail = err
 }
 
-// Points returns what was appended, in order.
+// Points returns the appended points, in order.
 func (r *Recorder) Points() []Point {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,7 +85,7 @@ func (r *Recorder) Held() map[string]int {
 	return held
 }
 
-// Metadata returns what was last said about the series with these labels.
+// Metadata returns the latest metadata of the series lset.
 func (r *Recorder) Metadata(lset labels.Labels) telemetry.Metadata {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -114,14 +113,14 @@ func (r *Recorder) Resolve(lset telemetry.Labels, md *telemetry.Metadata) teleme
 	return r.id.Handle(i)
 }
 
-// Epoch is the one that Change began.
+// Epoch returns the epoch that the last Change started.
 func (r *Recorder) Epoch() telemetry.Epoch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.epoch
 }
 
-// Append remembers b.
+// Append records b.
 func (r *Recorder) Append(b *telemetry.Batch) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -163,14 +162,14 @@ func (r *Recorder) addLocked(h telemetry.Handle, p Point) {
 	r.points = append(r.points, p)
 }
 
-// Flush has nothing to do.
+// Flush only returns the error set by Fail.
 func (r *Recorder) Flush(context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.fail
 }
 
-// Release gives up holds. A series without any is forgotten.
+// Release releases holds, and removes series that have none left.
 func (r *Recorder) Release(handles []telemetry.Handle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 )
 
-// Decode1 reads a remote write 1.0 request, uncompressed, with the library of Prometheus.
+// Decode1 decodes an uncompressed remote write 1.0 request with the Prometheus library.
 func Decode1(raw []byte) (points []Point, md []prompb.MetricMetadata, err error) {
 	var req prompb.WriteRequest
 	if err := req.Unmarshal(raw); err != nil {
@@ -36,7 +36,7 @@ func Decode1(raw []byte) (points []Point, md []prompb.MetricMetadata, err error)
 	return points, req.Metadata, nil
 }
 
-// Decode2 reads a remote write 2.0 request, uncompressed, with the library of Prometheus.
+// Decode2 decodes an uncompressed remote write 2.0 request with the Prometheus library.
 func Decode2(raw []byte) (points []Point, err error) {
 	var req writev2.Request
 	if err := req.Unmarshal(raw); err != nil {
@@ -50,7 +50,7 @@ func Decode2(raw []byte) (points []Point, err error) {
 		}
 		name := lset.String()
 		if len(ts.Samples)+len(ts.Histograms) == 0 {
-			return nil, fmt.Errorf("decode 2.0: %s has neither a sample nor a histogram, as the specification asks for", name)
+			return nil, fmt.Errorf("decode 2.0: %s has neither a sample nor a histogram, but the specification requires one", name)
 		}
 		for _, s := range ts.Samples {
 			points = append(points, Point{Series: name, T: s.Timestamp, V: s.Value, ST: s.StartTimestamp})

@@ -21,16 +21,16 @@ import (
 type Fixture struct {
 	Sink telemetry.Sink
 
-	// Change makes the epoch change, without other labels for any series.
+	// Change changes the epoch without changing the labels of any series.
 	Change func()
 
-	// Received ends the sink and returns everything that has come out of it,
-	// those of one series in the order in which they came.
+	// Received stops the sink and returns its output, with the points of each series in order of
+	// arrival.
 	Received func() []Point
 }
 
-// TestSink checks that the sinks which open returns keep the contract of
-// telemetry.Sink. They must take every series, and histograms and exemplars.
+// TestSink checks that the sinks which open returns satisfy the contract of telemetry.Sink. They
+// must accept every series, as well as histograms and exemplars.
 func TestSink(t *testing.T, open func(t *testing.T) Fixture) {
 	for _, tc := range []struct {
 		name string
@@ -41,10 +41,10 @@ func TestSink(t *testing.T, open func(t *testing.T) Fixture) {
 		{"BatchesOfOneKeyStayInOrder", testBatchOrder},
 		{"BatchIsNotKept", testBatchNotRetained},
 		{"UnknownHandlesAreSkipped", testUnknownHandles},
-		{"OldEpochTakesNothing", testOldEpoch},
-		{"OldHandlesMarkTheEnd", testOldHandles},
+		{"OldEpochIsRejected", testOldEpoch},
+		{"OldHandlesStayValid", testOldHandles},
 		{"ReleasedSeriesMayComeBack", testResolveAfterRelease},
-		{"ManyAtOnce", testConcurrentAppends},
+		{"ConcurrentAppends", testConcurrentAppends},
 	} {
 		t.Run(tc.name, func(t *testing.T) { tc.test(t, open(t)) })
 	}
@@ -223,8 +223,8 @@ func testResolveAfterRelease(t *testing.T, f Fixture) {
 	}
 }
 
-// testConcurrentAppends has several goroutines that each scrape a target of their own
-// while the epoch changes: everything that was accepted arrives, in order.
+// testConcurrentAppends scrapes several targets concurrently while the epoch changes. All accepted
+// samples must arrive in order.
 func testConcurrentAppends(t *testing.T, f Fixture) {
 	const scrapers, rounds, size = 4, 50, 10
 	var wg sync.WaitGroup
@@ -250,8 +250,8 @@ func testConcurrentAppends(t *testing.T, f Fixture) {
 	}
 }
 
-// simulateScrapes appends rounds batches of the series of target k as a scraper does:
-// it resolves again when it is told so.
+// simulateScrapes appends rounds batches for target k. Like a scraper, it resolves the series again
+// when the epoch changes.
 func simulateScrapes(t *testing.T, s telemetry.Sink, k, rounds, size int) {
 	var handles []telemetry.Handle
 	epoch := telemetry.Epoch(0)

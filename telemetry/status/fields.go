@@ -7,29 +7,28 @@ import (
 	"strings"
 )
 
-// secretName matches names whose values are secret whatever their type.
+// secretName matches names whose values are secret regardless of their type.
 var secretName = regexp.MustCompile(`(?i)passw|secret|assertion$|token|credential|bearer|authorization|cookie|key_pem|api[-_]?key|access[-_]?key|private[-_]?key|account[-_]?key|[-_]key$|connection_string|dsn|^body$`)
 
-// SecretName reports whether a name, such as that of an argument or of a header,
-// says that its value is secret.
+// SecretName reports whether the name of an argument, a header or the like indicates a secret
+// value.
 func SecretName(name string) bool {
 	return secretName.MatchString(name) || secretParameter.MatchString(name)
 }
 
-// HideFields returns text, a body in the encoding of package alloyjson, with
-// "(redacted)" for the strings of fields that are secret by name, such as the
-// header Authorization, or the parameter of a target. Those of arguments stay:
-// types mark them.
+// HideFields returns text, a body encoded by package alloyjson, with "(redacted)" in place of the
+// strings in object fields with a secret name, such as an Authorization header or a target
+// parameter. Arguments are unchanged, because their types mark secrets.
 func HideFields(text []byte) ([]byte, error) { return hideInBody(text, hideOptions{}) }
 
 // HideArguments is like HideFields, and also hides the arguments that may be secrets but were given
 // as strings.
 func HideArguments(text []byte) ([]byte, error) { return hideInBody(text, hideOptions{optional: true}) }
 
-// A hideOptions says which values are hidden besides those with a secret name.
+// hideOptions selects the values to hide in addition to fields with a secret name.
 type hideOptions struct {
 	all      bool
-	optional bool // those of the type OptionalSecret
+	optional bool // values of type OptionalSecret
 }
 
 func hideInBody(text []byte, h hideOptions) ([]byte, error) {

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// maxPoints is how much of an endpoint's past is remembered: an hour.
+// maxPoints is the length of an endpoint's history: one hour.
 const maxPoints = int(time.Hour / PointEvery)
 
-// An Hour is the last hour of an endpoint. The zero Hour has no points. Any
-// number of goroutines may use it at the same time.
+// An Hour holds the last hour of an endpoint's history. The zero Hour is empty. It is safe for
+// concurrent use.
 type Hour struct {
 	mu     sync.Mutex
 	points []Point
-	totals Point // what was counted until the last of them
+	totals Point // cumulative counts at the last point
 }
 
-// Add adds p, whose counts are totals.
+// Add adds p, whose counts are cumulative.
 func (h *Hour) Add(p Point) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -33,8 +33,7 @@ func (h *Hour) Add(p Point) {
 	h.points = append(h.points, p)
 }
 
-// Points returns the points, the oldest first. Their counts are those since the
-// point before.
+// Points returns the points, oldest first. Their counts are increases since the previous point.
 func (h *Hour) Points() []Point {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -2,26 +2,25 @@ package status
 
 import "time"
 
-// maxScrapes is how many scrapes of a target are remembered.
+// maxScrapes is the length of a target's history.
 const maxScrapes = 64
 
-// A Past is the recent scrapes of one target: a ring without pointers, which
-// grows as they come, so that a target of another node costs nothing. Of the
-// errors only the latest is kept as text, for the scrapes since which all that
-// failed have failed with it.
+// A Past is the recent scrape history of one target. It is a ring buffer without pointers that
+// grows on demand, so a target of another node allocates no memory. Only the text of the latest
+// error is kept; it applies to all failures since the error last changed.
 type Past struct {
 	ring    []packedScrape // scrape n is at n % maxScrapes
 	count   int            // scrapes so far
-	err     string         // why the last one that failed did
-	errFrom int            // the first scrape that it holds for
+	err     string         // error of the last failed scrape
+	errFrom int            // first scrape that err applies to
 }
 
 // A packedScrape is one scrape in 24 bytes:
 //
-//	when  | Unix ms of the slot, 42 bits | ms from there to the beginning, 22 bits |
+//	when  | Unix ms of the slot, 42 bits | ms from the slot to the start, 22 bits |
 //	took  | failed, 1 bit | µs, 31 bits |
 //
-// What does not fit is cut to the largest number that does.
+// Values that do not fit are clamped to the maximum.
 type packedScrape struct {
 	when                 uint64
 	took                 uint32
@@ -37,7 +36,7 @@ const (
 )
 
 // errNotRetained stands for an error whose text is not kept.
-const errNotRetained = "failed, for another reason than the last scrape that did"
+const errNotRetained = "failed with an earlier error, whose text was not kept"
 
 // packScrape packs s, without its error's text.
 func packScrape(s Scrape) packedScrape {
@@ -58,7 +57,7 @@ func packScrape(s Scrape) packedScrape {
 // clampToLimit returns n, but at least 0 and at most limit.
 func clampToLimit(n, limit int64) uint64 { return uint64(min(max(n, 0), limit)) }
 
-// toScrape unpacks o; err is the error that it has if it failed.
+// toScrape decodes the scrape, and sets its error to err if it failed.
 func (o packedScrape) toScrape(err string) Scrape {
 	slot := time.UnixMilli(int64(o.when >> lateBits))
 	s := Scrape{
@@ -73,7 +72,7 @@ func (o packedScrape) toScrape(err string) Scrape {
 	return s
 }
 
-// Add remembers s as the latest scrape.
+// Add records s as the latest scrape.
 func (p *Past) Add(s Scrape) {
 	if s.Err != "" && s.Err != p.err {
 		p.err, p.errFrom = s.Err, p.count
@@ -94,9 +93,8 @@ func (p *Past) Last() Scrape {
 	return p.ring[(p.count-1)%maxScrapes].toScrape(p.err)
 }
 
-// Size returns how many samples the target had when it was scraped last without an
-// error, if that is remembered: a target that is down for a while will cost the same
-// again.
+// Size returns the sample count of the last successful scrape in the history, or 0. A target that
+// is temporarily down will have the same cost when it recovers.
 func (p *Past) Size() int {
 	for n := p.count - 1; n >= p.count-len(p.ring); n-- {
 		if o := p.ring[n%maxScrapes]; o.took&failedBit == 0 {
@@ -106,8 +104,7 @@ func (p *Past) Size() int {
 	return 0
 }
 
-// Weight returns how many bytes the target answered with when it last gave any, if that is
-// remembered.
+// Weight returns the size in bytes of the last non-empty response in the history, or 0.
 func (p *Past) Weight() int {
 	for n := p.count - 1; n >= p.count-len(p.ring); n-- {
 		if o := p.ring[n%maxScrapes]; o.bytes > 0 {
@@ -117,7 +114,7 @@ func (p *Past) Weight() int {
 	return 0
 }
 
-// List returns what is remembered, the oldest first.
+// List returns the history, oldest first.
 func (p *Past) List() []Scrape {
 	out := make([]Scrape, 0, len(p.ring))
 	for n := p.count - len(p.ring); n < p.count; n++ {

@@ -10,8 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A past is what a list of the last scrapes is, but for errors that are not
-// those of the last failure.
+// A Past behaves like a list of the last scrapes, except that it keeps only the latest error text.
 func TestPastListsRecentScrapes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var p Past
@@ -37,7 +36,7 @@ func TestPastListsRecentScrapes(t *testing.T) {
 	}
 }
 
-// referenceList is what a past lists that all was added to.
+// referenceList returns the expected result of List after adding all.
 func referenceList(all []Scrape) []Scrape {
 	out := append([]Scrape{}, all[max(0, len(all)-maxPast):]...)
 	last, other := "", false
@@ -65,8 +64,7 @@ func TestPastReportsSizeAndWeight(t *testing.T) {
 	}
 }
 
-// What is too large for an outcome becomes as large as it can be, and what
-// happened before its slot happened at it.
+// Oversized values are clamped to the maximum, and a start before the slot is clamped to the slot.
 func TestPackScrapeClampsValues(t *testing.T) {
 	slot := time.UnixMilli(1_700_000_000_000)
 	f := func(in, want Scrape) {
@@ -80,6 +78,6 @@ func TestPackScrapeClampsValues(t *testing.T) {
 	f(Scrape{At: slot.Add(100 * time.Hour), Duration: 100 * time.Hour, Err: "e"},
 		Scrape{At: slot.Add(maxLate * time.Millisecond), Duration: maxTook * time.Microsecond, Err: "e"})
 	if size := unsafe.Sizeof(outcome{}); size != 24 {
-		t.Errorf("an outcome has %d bytes", size)
+		t.Errorf("a packedScrape has %d bytes", size)
 	}
 }

@@ -2,8 +2,7 @@ package status
 
 import "strings"
 
-// DropReason says in words why samples, profiles or lines were dropped. reason is that
-// of Dropped.
+// DropReason describes why samples, profiles or lines were dropped. reason is a key of Dropped.
 func (e Endpoint) DropReason(reason string) string {
 	if code, isHTTP := strings.CutPrefix(reason, "http_"); isHTTP {
 		return "the receiver answered HTTP " + code
@@ -18,22 +17,22 @@ func (e Endpoint) DropReason(reason string) string {
 	return strings.ReplaceAll(reason, "_", " ")
 }
 
-// Lines is the Unit of an endpoint that gets logs.
+// Lines is the Unit of an endpoint for logs.
 const Lines = "lines"
 
 var dropDescriptions = map[string]string{
 	"too_old":    "older than sample_age_limit",
-	"log_full":   "the log on disk was full",
+	"log_full":   "the queue on disk was full",
 	"unreadable": "damaged on disk",
 }
 
 var lineDropDescriptions = map[string]string{
-	"too_old":             "older than the receiver takes",
-	"too_new":             "of a time that is still to come",
+	"too_old":             "older than the receiver accepts",
+	"too_new":             "timestamped in the future",
 	"too_far_behind":      "too far behind the newest line of their stream",
-	"line_too_long":       "longer than the receiver takes",
+	"line_too_long":       "longer than the receiver accepts",
 	"labels":              "the receiver rejects their labels",
 	"structured_metadata": "the receiver rejects their metadata",
-	"log_full":            "the log on disk was full",
+	"log_full":            "the queue on disk was full",
 	"unreadable":          "damaged on disk",
 }

@@ -11,10 +11,10 @@ func TestDropReasonDescriptions(t *testing.T) {
 	}
 	f("", "http_400", "the receiver answered HTTP 400")
 	f("", "too_old", "older than sample_age_limit")
-	f("", "log_full", "the log on disk was full")
+	f("", "log_full", "the queue on disk was full")
 	f("", "unreadable", "damaged on disk")
 	f("", "of_next_year", "of next year")
 	f(Lines, "http_400", "the receiver answered HTTP 400")
-	f(Lines, "too_old", "older than the receiver takes")
-	f(Lines, "line_too_long", "longer than the receiver takes")
+	f(Lines, "too_old", "older than the receiver accepts")
+	f(Lines, "line_too_long", "longer than the receiver accepts")
 }

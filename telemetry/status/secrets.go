@@ -14,20 +14,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// hidden stands for text that was taken out.
+// hidden replaces redacted text.
 const hidden = "(redacted)"
 
-// password matches the user and the password of a URL, whatever surrounds it.
-// The @ may be encoded: so it is when a password is written in an address.
+// password matches the user and password of a URL in any text. The @ may be percent-encoded, as
+// happens when a target address contains a password.
 var password = regexp.MustCompile(`(://[^/\s:@"'` + "`" + `]*):[^/\s"'` + "`" + `]+(?:@|%40)`)
 
 // encodedPassword is like password, for a URL in a parameter of another one.
 var encodedPassword = regexp.MustCompile(`(?i)(%3A%2F%2F(?:[\w.~+-]|%25)*%3A)(?:[\w.~+-]|%2[^F]|%[^2].)+%40`)
 
-// token matches a user without a password, which services on the web take for a token.
+// token matches a user without a password, which web services treat as a token.
 var token = regexp.MustCompile(`(https?://)[^/\s:@"'` + "`" + `]+@`)
 
-// parameter matches a parameter of a URL whose name says that it is secret.
+// parameter matches a URL parameter whose name indicates a secret.
 var parameter = regexp.MustCompile(`(?i)((?:[?&]|\\u0026)(?:[\w.-]*[-_.])?(?:` + secretNames + `)=)[^&\s"'\\` + "`" + `]+`)
 
 // encodedParameter is like parameter, for a URL in a parameter of another one.
@@ -69,15 +69,15 @@ func HideURL(text string) string {
 	if err != nil {
 		return "(not a URL)"
 	}
-	if u.Host == "" && u.User == nil { // a name that stands for one; as it was typed
+	if u.Host == "" && u.User == nil { // a placeholder, shown as it was typed
 		return HidePasswords(text)
 	}
 	u.RawQuery = strings.TrimPrefix(HidePasswords("?"+u.RawQuery), "?")
 	return token.ReplaceAllString(u.Redacted(), "${1}"+hidden+"@")
 }
 
-// FindPasswords returns where the passwords of URLs in text are, each as the
-// index of the colon before it and that after the @ behind it.
+// FindPasswords returns the positions of URL passwords in text. Each span starts at the colon
+// before the password and ends after the following @.
 func FindPasswords(text []byte) (spans [][2]int) {
 	for _, at := range password.FindAllSubmatchIndex(text, -1) {
 		spans = append(spans, [2]int{at[3], at[1]})
@@ -85,10 +85,9 @@ func FindPasswords(text []byte) (spans [][2]int) {
 	return spans
 }
 
-// HideLabels returns labels of a target without the passwords of URLs and
-// addresses and without the parameters that are secret by name. Where a whole
-// value is taken out four digits of its hash are left, so that people see
-// whether two differ.
+// HideLabels returns target labels without the passwords in URLs and addresses, and without
+// parameters whose names indicate a secret. A fully redacted value keeps four digits of its hash,
+// so that users can see whether two values differ.
 func HideLabels(lset telemetry.Labels) telemetry.Labels {
 	var b *labels.Builder
 	lset.Range(func(l labels.Label) {
@@ -107,7 +106,7 @@ func HideLabels(lset telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
-// hideValue returns the value of l as it may be shown.
+// hideValue returns the value of l with secrets redacted.
 func hideValue(l labels.Label) string {
 	switch {
 	case (l.Name == model.AddressLabel || l.Name == model.InstanceLabel) && strings.IndexByte(l.Value, '@') >= 0:

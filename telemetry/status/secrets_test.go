@@ -54,7 +54,6 @@ func TestHideLabelsRedactsOnlySecrets(t *testing.T) {
 	f("__param_sig", "hush", "(redacted b312)")
 }
 
-// Two secrets that differ are still told apart.
 func TestHideLabelsShowsThatSecretsDiffer(t *testing.T) {
 	a, b := labels.FromStrings("__param_token", "a"), labels.FromStrings("__param_token", "b")
 	if labels.Equal(HideLabels(a), HideLabels(b)) {

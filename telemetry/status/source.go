@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// A Source is something that a component reads lines from: a file, a container, a
-// journal, an address at which others send them.
+// A Source is an input that a component reads log lines from: a file, a container, a journal or a
+// listening address.
 type Source struct {
 	Component string        `json:"component"`
 	Name      string        `json:"name"`              // path of the file, name of the container, address
-	Open      bool          `json:"open"`              // lines can come
-	Since     time.Time     `json:"since,omitzero"`    // when this node began to read it, if nodes share it
-	Lines     int64         `json:"lines"`             // that were passed on since the start, or since then
-	Lag       time.Duration `json:"lag"`               // for how long something has been waiting to be passed on; 0: nothing is
-	Bytes     int64         `json:"bytes"`             // that wait, as far as that is known
-	Err       string        `json:"error,omitempty"`   // why lines are not read, or not passed on
-	Skipped   string        `json:"skipped,omitempty"` // why it is left alone on purpose
+	Open      bool          `json:"open"`              // lines can arrive
+	Since     time.Time     `json:"since,omitzero"`    // when this node started reading, if the source is clustered
+	Lines     int64         `json:"lines"`             // forwarded since startup, or since the time in Since
+	Lag       time.Duration `json:"lag"`               // how long data has been waiting to be forwarded; 0: none is waiting
+	Bytes     int64         `json:"bytes"`             // waiting to be forwarded, if known
+	Err       string        `json:"error,omitempty"`   // why lines are not read or forwarded
+	Skipped   string        `json:"skipped,omitempty"` // why the source is deliberately not read
 }
 
 // LateSource is how long lines may wait to be read before their source is behind.
@@ -24,16 +24,16 @@ const LateSource = 10 * time.Second
 
 // States of a Source.
 const (
-	SourceFailing = "failing" // it cannot be read, or nobody takes its lines
+	SourceFailing = "failing" // it cannot be read, or no receiver accepts its lines
 	SourceBehind  = "behind"  // lines have been waiting for longer than LateSource
-	SourceCurrent = "current" // what was written is passed on
-	SourceClosed  = "closed"  // there is nothing to read
+	SourceCurrent = "current" // its lines are forwarded promptly
+	SourceClosed  = "closed"  // there is no data to read
 )
 
 // SourceStates are all states, the worst first.
 var SourceStates = [...]string{SourceFailing, SourceBehind, SourceCurrent, SourceClosed}
 
-// State returns in which state s is.
+// State returns one of SourceStates.
 func (s *Source) State() string {
 	switch {
 	case s.Err != "":
@@ -46,16 +46,16 @@ func (s *Source) State() string {
 	return SourceClosed
 }
 
-// A Loss is what a component of logs has not passed on since the start.
+// A Loss counts the data that a logs component has dropped since startup, for one reason.
 type Loss struct {
 	Component string `json:"component"`
 	Reason    string `json:"reason"`
 	Count     int64  `json:"count"`
-	Unit      string `json:"unit,omitempty"`   // what is counted; empty: lines
-	Wanted    bool   `json:"wanted,omitempty"` // the configuration says so
+	Unit      string `json:"unit,omitempty"`   // of Count; empty: lines
+	Wanted    bool   `json:"wanted,omitempty"` // dropped deliberately, by the configuration
 }
 
-// Units returns the name of what is counted, in the plural.
+// Units returns the unit of Count, in the plural.
 func (l *Loss) Units() string {
 	if l.Unit == "" {
 		return "lines"
@@ -63,7 +63,7 @@ func (l *Loss) Units() string {
 	return l.Unit
 }
 
-// Text says in words why.
+// Text describes the reason for the loss.
 func (l *Loss) Text() string {
 	if stage, ok := strings.CutPrefix(l.Reason, "stage "); ok {
 		return "dropped by a stage (" + stage + ")"
@@ -78,14 +78,14 @@ var lossDescriptions = map[string]string{
 	"damaged":       "damaged where they are stored",
 	"deleted_files": "of deleted files, which were closed unread because they kept too much of the disk",
 	"empty_labels":  "without labels",
-	"entry":         "refused for what they hold",
-	"incomplete":    "of which a part never came",
+	"entry":         "rejected because of their content",
+	"incomplete":    "incomplete, because a part never arrived",
 	"kernel":        "dropped by the kernel, because they came faster than they were read",
-	"labels":        "refused for their labels",
+	"labels":        "rejected because of their labels",
 	"no_message":    "without a message",
-	"not_taken":     "taken by no receiver before the component stopped",
+	"not_taken":     "not accepted by any receiver before the component stopped",
 	"removed":       "removed before they were read to their end",
-	"rotated":       "rotated while nobody followed them: lines may be missing",
+	"rotated":       "rotated while no node was reading them: lines may be missing",
 	"rules":         "dropped by relabeling rules",
-	"too_long":      "cut, because they were too long",
+	"too_long":      "truncated, because they were too long",
 }

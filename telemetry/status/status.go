@@ -1,12 +1,11 @@
-// Package status is the vocabulary in which components tell people what they
-// are doing: their targets, their scrapes, the endpoints they deliver to.
+// Package status defines the types with which components report the state of their targets, scrapes
+// and endpoints to users.
 //
-// The types are plain values with the names that the HTTP API gives them. They
-// are filled by the packages that do the work, carried unchanged by reports
-// between nodes, and shown by pages and commands.
+// The types are plain values with the field names of the HTTP API. The packages that do the work
+// fill them in, reports carry them unchanged between nodes, and pages and commands display them.
 //
-// Invariant: nothing here holds a secret. URLs and labels come without
-// passwords: see HidePasswords and HideLabels.
+// Invariant: these values contain no secrets. URLs and labels are redacted: see HidePasswords and
+// HideLabels.
 package status
 
 import (
@@ -23,29 +22,28 @@ const (
 	Down    = "down"
 )
 
-// A Target is something that a component scrapes, or that another node of the
-// cluster scrapes for it. What comes after Clustered is of the last scrape by
-// this node; on a node that has not scraped it, Health is Unknown and the rest
-// is zero.
+// A Target is a scrape target of a component, whichever node of the cluster scrapes it. The fields
+// from Health onwards describe this node's last scrape; if there was none, Health is Unknown and
+// the rest are zero.
 type Target struct {
 	Component string           `json:"component"` // ID, e.g. prometheus.scrape.default
 	Key       owner.Key        `json:"key,string"`
-	Foreign   owner.Key        `json:"foreign,string,omitempty"` // by which nodes of other software know it; zero: by Key
+	Foreign   owner.Key        `json:"foreign,string,omitempty"` // key on nodes that run other software; zero: same as Key
 	Fetch     owner.Key        `json:"fetch,string,omitempty"`   // as in owner.Spot
 	Place     owner.Place      `json:"place,omitzero"`
 	Job       string           `json:"job"`
 	URL       string           `json:"url"`
-	Labels    telemetry.Labels `json:"labels"` // that its series get
+	Labels    telemetry.Labels `json:"labels"` // added to its series
 	Interval  time.Duration    `json:"interval"`
-	Clustered bool             `json:"clustered"`     // shared out among the nodes; else each node scrapes it
-	Own       bool             `json:"own,omitempty"` // of an exporter in the node's own process, which nobody else can fetch
+	Clustered bool             `json:"clustered"`     // assigned to one node; otherwise every node scrapes it
+	Own       bool             `json:"own,omitempty"` // an in-process exporter, which other nodes cannot scrape
 
 	Health    string `json:"health"`
-	WireBytes int    `json:"-"` // of the last body before it was inflated; only the node itself knows it
+	WireBytes int    `json:"-"` // size of the last body before decompression; not sent to other nodes
 	Scrape
 }
 
-// Owner returns who serves the slot of t at a time, by view.
+// Owner returns the member that serves the given slot of t according to view.
 func (t *Target) Owner(view owner.View, slot time.Time) (owner.Member, bool) {
 	return view.OwnerOf(t.Spot(), slot)
 }
@@ -55,40 +53,38 @@ func (t *Target) Spot() owner.Spot {
 	return owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch, Place: t.Place}
 }
 
-// A LeftOut is a target that was found and is not scraped, because it cannot be as
-// its labels say.
+// A LeftOut is a discovered target that is not scraped because its labels are invalid.
 type LeftOut struct {
 	Component string           `json:"component,omitempty"` // ID
-	Labels    telemetry.Labels `json:"labels"`              // that it was found with
-	Reason    string           `json:"reason"`              // what is wrong, and how it is mended
+	Labels    telemetry.Labels `json:"labels"`              // as discovered
+	Reason    string           `json:"reason"`              // the error, and how to fix it
 }
 
-// A Census is which targets a component has, in short: those of two nodes are
-// the same if their digests are.
+// A Census summarises the target set of a component. Two nodes have the same targets if their
+// digests are equal.
 type Census struct {
 	Component string
 	Clustered bool
 	Count     int
 	Digest    owner.SetDigest // of the keys
-	Interval  time.Duration   // the shortest of the targets'
-	Changed   time.Time       // when the digest changed last
+	Interval  time.Duration   // the shortest interval of any target
+	Changed   time.Time       // when the digest last changed
 
-	SlotsServed, SlotsMissed int64 // of samples, by this node since the start
+	SlotsServed, SlotsMissed int64 // slots of metrics scrapes on this node since startup
 }
 
-// A Cost is what one target costs the node that scrapes it, or one log the node that
-// reads it.
+// A Cost is the load that one target or log puts on the node that scrapes or reads it.
 type Cost struct {
 	Key, Foreign owner.Key   // as in Target
-	Fetch        owner.Key   // the same
-	Place        owner.Place // the same
-	Shared       bool        // nodes share it out; else it stays where it is
+	Fetch        owner.Key   // as in Target
+	Place        owner.Place // as in Target
+	Shared       bool        // distributed over the cluster; otherwise it cannot move
 
-	// Of metrics: what it exposes.
+	// For metrics: the volume that the target exposes.
 	Series           int
 	SamplesPerSecond float64
 
-	// Of profiles and logs: what they take by what was measured.
+	// For profiles and logs: resource usage, estimated from measurements.
 	Memory float64 // bytes
 	CPU    float64 // seconds per second
 }
@@ -98,65 +94,65 @@ func (c *Cost) Spot() owner.Spot {
 	return owner.Spot{Key: c.Key, Foreign: c.Foreign, Fetch: c.Fetch, Place: c.Place}
 }
 
-// A Scrape is how one scrape of a target went.
+// A Scrape is the result of one scrape of a target.
 type Scrape struct {
 	Slot     time.Time     `json:"slot,omitzero"` // when it was due
-	At       time.Time     `json:"at,omitzero"`   // when it began; zero: never
+	At       time.Time     `json:"at,omitzero"`   // when it started; zero: never
 	Duration time.Duration `json:"duration"`
-	Bytes    int           `json:"bytes"`   // of the body, inflated
+	Bytes    int           `json:"bytes"`   // of the decompressed body
 	Samples  int           `json:"samples"` // exposed
 	Kept     int           `json:"kept"`    // after metric relabelling
 	Err      string        `json:"error,omitempty"`
 }
 
-// A Rule is what one relabelling rule did to a set of labels.
+// A Rule is the result of applying one relabelling rule to a label set.
 type Rule struct {
 	Rule   string           `json:"rule"` // as configured, in one line
 	Labels telemetry.Labels `json:"labels"`
 	Kept   bool             `json:"kept"` // false: the rule dropped it, and no rule follows
 }
 
-// A Relabelling is the way of one target through the rules of one component.
+// A Relabelling traces one target through the rules of one component.
 type Relabelling struct {
 	Component string           `json:"component"`
 	Before    telemetry.Labels `json:"before"`
 	Steps     []Rule           `json:"steps"`
 }
 
-// An Endpoint is where a component delivers samples to, or what Unit names in
-// their place.
+// An Endpoint is the state of a destination to which a component delivers samples, or the items
+// that Unit names.
 type Endpoint struct {
 	Component string `json:"component"`
 	Name      string `json:"name"`
 	URL       string `json:"url"`            // without a password
-	Unit      string `json:"unit,omitempty"` // what is counted; empty: samples
+	Unit      string `json:"unit,omitempty"` // of the counts; empty: samples
 
-	Lag     time.Duration `json:"lag"`             // age of the oldest sample that is not delivered, including Apart; 0: all are
-	Backlog int64         `json:"backlog"`         // samples that are not delivered
-	Bytes   int64         `json:"bytes"`           // of them, on disk and in memory
-	Apart   int64         `json:"apart,omitempty"` // samples of series that the receiver refuses, which are asked for now and then; not in Backlog
+	Lag     time.Duration `json:"lag"`             // age of the oldest undelivered sample, including Apart; 0: there is none
+	Backlog int64         `json:"backlog"`         // undelivered samples
+	Bytes   int64         `json:"bytes"`           // size of the backlog, on disk and in memory
+	Apart   int64         `json:"apart,omitempty"` // quarantined samples of rejected series, retried periodically; not in Backlog
 	Err     string        `json:"error,omitempty"`
 
-	FailingSince time.Time `json:"failingSince,omitzero"` // since when nothing was taken; zero: the last request was
-	Refused      bool      `json:"refused,omitempty"`     // the receiver answers, and refuses for good what it is sent: see Dropped
+	FailingSince time.Time `json:"failingSince,omitzero"` // since when no request has been accepted; zero: the last one was
+	Refused      bool      `json:"refused,omitempty"`     // the receiver responds, but rejects the data permanently: see Dropped
 
 	NextAttempt time.Time `json:"nextAttempt,omitzero"` // the end of the current backoff
 
-	Signals []SignalCounts `json:"signals,omitempty"` // the items of OpenTelemetry, by signal
+	Signals []SignalCounts `json:"signals,omitempty"` // OpenTelemetry items, by signal
 
-	// The part of the endpoint in a cluster.
+	// The state of the endpoint in a cluster.
 	Behind     time.Duration `json:"behind,omitempty"`     // time that the oldest item of Backlog has been queued, without rejected tenants
 	WaitsFor   string        `json:"waitsFor,omitempty"`   // node whose older items must arrive first
 	Via        string        `json:"via,omitempty"`        // node that sends for this one, which cannot reach the receiver
 	Held       []Backlog     `json:"held,omitempty"`       // parts of Backlog that other nodes have collected
-	Stranded   []Backlog     `json:"stranded,omitempty"`   // last known backlogs of nodes that have fallen silent
+	Stranded   []Backlog     `json:"stranded,omitempty"`   // last known backlogs of nodes that have stopped reporting
 	HandedOver int64         `json:"handedOver,omitempty"` // items passed to other nodes since the start
 
 	// Totals since the start of the process.
 	Sent      int64            `json:"sent"`      // samples
 	SentBytes int64            `json:"sentBytes"` // compressed, on the wire
 	Dropped   map[string]int64 `json:"dropped"`   // samples, by reason
-	Retried   int64            `json:"retried"`   // requests that failed and were made again
+	Retried   int64            `json:"retried"`   // requests that failed and were retried
 }
 
 // SignalCounts are the counts of an Endpoint for one signal.
@@ -167,7 +163,7 @@ type SignalCounts struct {
 	Dropped int64  `json:"dropped"`
 }
 
-// Units returns the name of what is counted, in the plural.
+// Units returns the unit of the counts, in the plural.
 func (e Endpoint) Units() string {
 	if e.Unit == "" {
 		return "samples"
@@ -178,8 +174,8 @@ func (e Endpoint) Units() string {
 // PointEvery is the time between two points of an endpoint's history.
 const PointEvery = 15 * time.Second
 
-// A Point is an endpoint at one moment of its past. What it counts is of the
-// time since the point before.
+// A Point is one entry in the history of an endpoint. Its counts cover the time since the previous
+// point.
 type Point struct {
 	At        time.Time     `json:"at"`
 	Lag       time.Duration `json:"lag"`
@@ -188,5 +184,5 @@ type Point struct {
 	Sent      int64         `json:"sent"`      // samples
 	SentBytes int64         `json:"sentBytes"` // compressed, on the wire
 	Failed    int64         `json:"failed"`    // requests
-	Dropped   int64         `json:"dropped"`   // samples, whatever the reason
+	Dropped   int64         `json:"dropped"`   // samples, for any reason
 }
