@@ -54,8 +54,11 @@ func (b Base) renderObject(ctx context.Context, o *monitoringv1alpha1.Alertmanag
 	}
 	v := &objectVersion{id: o.Namespace + "/" + o.Name, object: o}
 	doc, err := b.buildDocument(ctx, map[string]*objectVersion{v.id: v}, lookup)
+	if err != nil {
+		return nil, err
+	}
 	v.text = doc.Config
-	return v, err
+	return v, nil
 }
 
 // buildDocument merges objects into the base configuration. It does not modify the objects.

@@ -266,3 +266,16 @@ func TestAlertmanagerIsSyncedAfterOutage(t *testing.T) {
 	s.awaitConfig("receiver: nobody")
 	await(t, "no error", func() bool { return a.Status().Err == "" })
 }
+
+func TestDeletedSecretDoesNotBlockOtherObjects(t *testing.T) {
+	t.Parallel()
+	s := newAlertFixture(t)
+	s.addSecret("one", "http://one.example/")
+	s.addSecret("two", "http://two.example/")
+	s.addObject("a", "one")
+	s.start(baseConfig)
+	s.awaitConfig("shop/a/hook")
+	s.api.Delete("secrets", "shop", "one")
+	s.addObject("b", "two")
+	s.awaitConfig("shop/b/hook", "!shop/a")
+}
