@@ -18,9 +18,9 @@ import (
 
 // A printer writes one batch. Errors stay in the writer until it is flushed.
 type printer struct {
-	w      *bufio.Writer
-	format Format
-	last   string // family whose comments were written last
+	w          *bufio.Writer
+	format     Format
+	lastFamily string // family whose comments were written last
 }
 
 var (
@@ -28,27 +28,27 @@ var (
 	valueEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`)
 )
 
-// inComment and quoted return text of a target as it may stand in a comment and
+// escapeComment and quoted return text of a target as it may stand in a comment and
 // between quotes. A terminal obeys none of it.
-func inComment(text string) string { return live.Visible(helpEscaper.Replace(text)) }
-func quoted(text string) string    { return live.Visible(valueEscaper.Replace(text)) }
+func escapeComment(text string) string { return live.Visible(helpEscaper.Replace(text)) }
+func escapeQuoted(text string) string  { return live.Visible(valueEscaper.Replace(text)) }
 
-// family writes what is known of a series' family, unless that has just been
+// writeMetadata writes what is known of a series' family, unless that has just been
 // done.
-func (p *printer) family(k *known) {
-	name := k.md.Family
-	if name == "" || name == p.last {
+func (p *printer) writeMetadata(entry *seriesEntry) {
+	name := entry.md.Family
+	if name == "" || name == p.lastFamily {
 		return
 	}
-	p.last = name
-	if k.md.Help != "" {
-		fmt.Fprintf(p.w, "# HELP %s %s\n", inComment(name), inComment(k.md.Help))
+	p.lastFamily = name
+	if entry.md.Help != "" {
+		fmt.Fprintf(p.w, "# HELP %s %s\n", escapeComment(name), escapeComment(entry.md.Help))
 	}
-	if k.md.Type != "" {
-		fmt.Fprintf(p.w, "# TYPE %s %s\n", inComment(name), inComment(p.typeName(k.md.Type)))
+	if entry.md.Type != "" {
+		fmt.Fprintf(p.w, "# TYPE %s %s\n", escapeComment(name), escapeComment(p.typeName(entry.md.Type)))
 	}
-	if k.md.Unit != "" && p.format == OpenMetrics {
-		fmt.Fprintf(p.w, "# UNIT %s %s\n", inComment(name), inComment(k.md.Unit))
+	if entry.md.Unit != "" && p.format == OpenMetrics {
+		fmt.Fprintf(p.w, "# UNIT %s %s\n", escapeComment(name), escapeComment(entry.md.Unit))
 	}
 }
 
@@ -68,29 +68,29 @@ func (p *printer) typeName(t model.MetricType) string {
 	return "untyped"
 }
 
-// sample writes one line.
-func (p *printer) sample(lset telemetry.Labels, v telemetry.Sample, e *exemplar.Exemplar) {
+// writeSample writes one line.
+func (p *printer) writeSample(lset telemetry.Labels, v telemetry.Sample, e *exemplar.Exemplar) {
 	if value.IsStaleNaN(v.V) {
 		p.w.WriteString("# stale: ")
-		p.name(lset)
-		fmt.Fprintf(p.w, " %s\n", p.time(v.T))
+		p.writeSeries(lset)
+		fmt.Fprintf(p.w, " %s\n", p.formatTime(v.T))
 		return
 	}
-	p.name(lset)
-	fmt.Fprintf(p.w, " %s %s", number(v.V), p.time(v.T))
+	p.writeSeries(lset)
+	fmt.Fprintf(p.w, " %s %s", formatValue(v.V), p.formatTime(v.T))
 	if e != nil && p.format == OpenMetrics {
 		p.w.WriteString(" # {")
-		p.labels(e.Labels, false)
-		fmt.Fprintf(p.w, "} %s", number(e.Value))
+		p.writeLabels(e.Labels, false)
+		fmt.Fprintf(p.w, "} %s", formatValue(e.Value))
 		if e.HasTs {
-			p.w.WriteString(" " + p.time(e.Ts))
+			p.w.WriteString(" " + p.formatTime(e.Ts))
 		}
 	}
 	p.w.WriteByte('\n')
 }
 
-// histogram writes a native histogram, which neither format has.
-func (p *printer) histogram(lset telemetry.Labels, h telemetry.HistogramSample) {
+// writeHistogram writes a native histogram, which neither format has.
+func (p *printer) writeHistogram(lset telemetry.Labels, h telemetry.HistogramSample) {
 	var text string
 	var sum float64
 	if h.FH != nil {
@@ -100,18 +100,18 @@ func (p *printer) histogram(lset telemetry.Labels, h telemetry.HistogramSample) 
 	}
 	if value.IsStaleNaN(sum) {
 		p.w.WriteString("# stale: ")
-		p.name(lset)
-		fmt.Fprintf(p.w, " %s\n", p.time(h.T))
+		p.writeSeries(lset)
+		fmt.Fprintf(p.w, " %s\n", p.formatTime(h.T))
 		return
 	}
 	p.w.WriteString("# native histogram: ")
-	p.name(lset)
-	fmt.Fprintf(p.w, " %s %s\n", text, p.time(h.T))
+	p.writeSeries(lset)
+	fmt.Fprintf(p.w, " %s %s\n", text, p.formatTime(h.T))
 }
 
-// name writes the name and the labels of a series: name{a="b"}, or
+// writeSeries writes the name and the labels of a series: name{a="b"}, or
 // {"a name",a="b"} where the name needs quotes.
-func (p *printer) name(lset telemetry.Labels) {
+func (p *printer) writeSeries(lset telemetry.Labels) {
 	name := nameOf(lset)
 	plain := model.LegacyValidation.IsValidMetricName(name)
 	if plain {
@@ -122,15 +122,15 @@ func (p *printer) name(lset telemetry.Labels) {
 	}
 	p.w.WriteByte('{')
 	if !plain {
-		fmt.Fprintf(p.w, `"%s"`, quoted(name))
+		fmt.Fprintf(p.w, `"%s"`, escapeQuoted(name))
 	}
-	p.labels(lset, !plain)
+	p.writeLabels(lset, !plain)
 	p.w.WriteByte('}')
 }
 
-// labels writes the labels other than the name. comma says that something is
+// writeLabels writes the labels other than the name. comma says that something is
 // before them.
-func (p *printer) labels(lset telemetry.Labels, comma bool) {
+func (p *printer) writeLabels(lset telemetry.Labels, comma bool) {
 	lset.Range(func(l labels.Label) {
 		if l.Name == model.MetricNameLabel {
 			return
@@ -141,29 +141,29 @@ func (p *printer) labels(lset telemetry.Labels, comma bool) {
 		comma = true
 		name := l.Name
 		if !model.LegacyValidation.IsValidLabelName(name) {
-			name = `"` + quoted(name) + `"`
+			name = `"` + escapeQuoted(name) + `"`
 		}
-		fmt.Fprintf(p.w, `%s="%s"`, name, quoted(l.Value))
+		fmt.Fprintf(p.w, `%s="%s"`, name, escapeQuoted(l.Value))
 	})
 }
 
-// end closes the batch.
-func (p *printer) end() {
+// endBatch closes the batch.
+func (p *printer) endBatch() {
 	if p.format == OpenMetrics {
 		p.w.WriteString("# EOF\n")
 	}
 }
 
-// time returns a timestamp, Unix milliseconds, in the unit of the format.
-func (p *printer) time(ms int64) string {
+// formatTime returns a timestamp, Unix milliseconds, in the unit of the format.
+func (p *printer) formatTime(ms int64) string {
 	if p.format == OpenMetrics {
 		return strconv.FormatFloat(float64(ms)/1000, 'f', -1, 64)
 	}
 	return strconv.FormatInt(ms, 10)
 }
 
-// number writes a value; both formats spell infinity and NaN this way.
-func number(v float64) string {
+// formatValue writes a value; both formats spell infinity and NaN this way.
+func formatValue(v float64) string {
 	switch {
 	case math.IsInf(v, 1):
 		return "+Inf"

@@ -40,12 +40,12 @@ type Sink struct {
 	out      *bufio.Writer
 	format   Format
 	byLabels map[telemetry.Labels]int // index into series
-	series   []known
+	series   []seriesEntry
 	free     []int // indexes into series that nobody holds
 }
 
-// A known is a series that somebody holds.
-type known struct {
+// A seriesEntry is a series that somebody holds.
+type seriesEntry struct {
 	labels telemetry.Labels
 	md     telemetry.Metadata // zero if nobody said
 	holds  int
@@ -80,10 +80,10 @@ func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.
 	if !have {
 		i = s.addLocked(lset.Copy())
 	}
-	k := &s.series[i]
-	k.holds++
+	entry := &s.series[i]
+	entry.holds++
 	if md != nil {
-		k.md = *md
+		entry.md = *md
 	}
 	return s.id.Handle(i + 1)
 }
@@ -94,9 +94,9 @@ func (s *Sink) addLocked(lset telemetry.Labels) int {
 	if n := len(s.free); n > 0 {
 		i = s.free[n-1]
 		s.free = s.free[:n-1]
-		s.series[i] = known{labels: lset}
+		s.series[i] = seriesEntry{labels: lset}
 	} else {
-		s.series = append(s.series, known{labels: lset})
+		s.series = append(s.series, seriesEntry{labels: lset})
 	}
 	s.byLabels[lset] = i
 	return i
@@ -107,22 +107,22 @@ func (s *Sink) Release(handles []telemetry.Handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, h := range handles {
-		k := s.atLocked(h)
-		if k == nil {
+		entry := s.lookupLocked(h)
+		if entry == nil {
 			continue
 		}
-		if k.holds--; k.holds == 0 {
+		if entry.holds--; entry.holds == 0 {
 			i, _ := s.id.Index(h)
-			delete(s.byLabels, k.labels)
+			delete(s.byLabels, entry.labels)
 			s.free = append(s.free, i-1)
-			*k = known{}
+			*entry = seriesEntry{}
 		}
 	}
 }
 
-// atLocked returns the series of a handle, or nil if nobody holds it. It needs
+// lookupLocked returns the series of a handle, or nil if nobody holds it. It needs
 // mu.
-func (s *Sink) atLocked(h telemetry.Handle) *known {
+func (s *Sink) lookupLocked(h telemetry.Handle) *seriesEntry {
 	i, ours := s.id.Index(h)
 	if !ours || i < 1 || i > len(s.series) || s.series[i-1].holds == 0 {
 		return nil
@@ -143,18 +143,18 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 		exemplars[b.Exemplars[i].Handle] = &b.Exemplars[i].Exemplar
 	}
 	for _, v := range b.Samples {
-		if k := s.atLocked(v.Handle); k != nil {
-			p.family(k)
-			p.sample(k.labels, v, exemplars[v.Handle])
+		if entry := s.lookupLocked(v.Handle); entry != nil {
+			p.writeMetadata(entry)
+			p.writeSample(entry.labels, v, exemplars[v.Handle])
 		}
 	}
 	for _, h := range b.Histograms {
-		if k := s.atLocked(h.Handle); k != nil {
-			p.family(k)
-			p.histogram(k.labels, h)
+		if entry := s.lookupLocked(h.Handle); entry != nil {
+			p.writeMetadata(entry)
+			p.writeHistogram(entry.labels, h)
 		}
 	}
-	p.end()
+	p.endBatch()
 	return s.out.Flush()
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// batch is one of everything that a sink may be given.
-func batch(s *Sink) *telemetry.Batch {
+// newBatch is one of everything that a sink may be given.
+func newBatch(s *Sink) *telemetry.Batch {
 	md := &telemetry.Metadata{Family: "req_total", Type: model.MetricTypeCounter, Help: "Requests\nserved.", Unit: ""}
 	a := s.Resolve(labels.FromStrings("__name__", "req_total", "code", `2"0\0`, "path", "a\nb"), md)
 	b := s.Resolve(labels.FromStrings("__name__", "req_total", "code", "500"), md)
@@ -69,7 +69,7 @@ func TestFormats(t *testing.T) {
 		t.Helper()
 		var out strings.Builder
 		s := New(&out, format)
-		if err := s.Append(batch(s)); err != nil {
+		if err := s.Append(newBatch(s)); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(strings.TrimLeft(want, "\n"), out.String()); diff != "" {
@@ -102,10 +102,10 @@ req_total{code="500"} +Inf 1.5
 }
 
 // What is printed as text can be parsed again, to the same series.
-func TestTextIsExposition(t *testing.T) {
+func TestTextOutputIsParsable(t *testing.T) {
 	var out strings.Builder
 	s := New(&out, Text)
-	if err := s.Append(batch(s)); err != nil {
+	if err := s.Append(newBatch(s)); err != nil {
 		t.Fatal(err)
 	}
 	p := textparse.NewPromParser([]byte(out.String()), labels.NewSymbolTable(), false)
@@ -131,7 +131,7 @@ func TestTextIsExposition(t *testing.T) {
 	}
 }
 
-func TestSeriesAreForgottenWithTheirLastHold(t *testing.T) {
+func TestLastReleaseRemovesSeries(t *testing.T) {
 	var out strings.Builder
 	s := New(&out, Text)
 	lset := labels.FromStrings("__name__", "up")
@@ -154,7 +154,7 @@ func TestSeriesAreForgottenWithTheirLastHold(t *testing.T) {
 	}
 }
 
-func TestOldEpochIsRefused(t *testing.T) {
+func TestOldEpochIsRejected(t *testing.T) {
 	s := New(&strings.Builder{}, Text)
 	if err := s.Append(&telemetry.Batch{Epoch: s.Epoch() + 1}); !errors.Is(err, telemetry.ErrEpoch) {
 		t.Error(err)
@@ -162,14 +162,14 @@ func TestOldEpochIsRefused(t *testing.T) {
 }
 
 // Batches of several senders do not mix.
-func TestBatchesStayWhole(t *testing.T) {
+func TestConcurrentBatchesAreNotInterleaved(t *testing.T) {
 	var out strings.Builder
 	s := New(&out, OpenMetrics)
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
 			for range 50 {
-				b := batch(s)
+				b := newBatch(s)
 				if err := s.Append(b); err != nil {
 					t.Error(err)
 				}

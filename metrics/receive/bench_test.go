@@ -10,13 +10,13 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A blackHole takes everything and keeps nothing.
-type blackHole struct{ telemetry.Sink }
+// A discardSink takes everything and keeps nothing.
+type discardSink struct{ telemetry.Sink }
 
-func (blackHole) Epoch() telemetry.Epoch                                         { return 1 }
-func (blackHole) Resolve(telemetry.Labels, *telemetry.Metadata) telemetry.Handle { return 1 }
-func (blackHole) Append(*telemetry.Batch) error                                  { return nil }
-func (blackHole) Release([]telemetry.Handle)                                     {}
+func (discardSink) Epoch() telemetry.Epoch                                         { return 1 }
+func (discardSink) Resolve(telemetry.Labels, *telemetry.Metadata) telemetry.Handle { return 1 }
+func (discardSink) Append(*telemetry.Batch) error                                  { return nil }
+func (discardSink) Release([]telemetry.Handle)                                     {}
 
 // One operation is one sample of a series that is known already, in requests
 // of 2,000 series with eight labels, as senders make them.
@@ -34,15 +34,15 @@ func BenchmarkKnownSeries(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	s := newState(Config{Name: "bench"}, blackHole{telemetry.Fanout(nil)})
+	s := newState(Config{Name: "bench"}, discardSink{telemetry.Fanout(nil)})
 	r := &Receiver{metrics: newMetrics()}
 	b.ReportAllocs()
 	for done := 0; done < b.N; done += size {
-		in, err := decode(s.conf, MessageV1, raw, new(memory.Reservation))
+		in, err := decodeRequest(s.conf, MessageV1, raw, new(memory.Reservation))
 		if err != nil {
 			b.Fatal(err)
 		}
-		if _, err := r.store(s, in.series); err != nil {
+		if _, err := r.storeSeries(s, in.series); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -22,16 +22,16 @@ func laneOf(lset telemetry.Labels, buf *[]byte) int {
 	return int(xxhash.Sum64(*buf) % lanes)
 }
 
-// A cache remembers the handles of series in one sink. Any number of requests
+// A handleCache remembers the handles of series in one sink. Any number of requests
 // use it at the same time.
-type cache struct {
-	sink   telemetry.Sink
-	max    int64        // entries that may be remembered
-	kept   atomic.Int64 // entries that are
-	excess atomic.Int64 // bytes of their labels beyond usualLabelBytes each
-	bytes  atomic.Int64 // of the entries: see estimateEntry
-	memory *memory.Account
-	shards [lanes]shard
+type handleCache struct {
+	sink       telemetry.Sink
+	maxEntries int64        // entries that may be remembered
+	entries    atomic.Int64 // entries that are
+	excess     atomic.Int64 // bytes of their labels beyond usualLabelBytes each
+	bytes      atomic.Int64 // of the entries: see estimateEntry
+	memory     *memory.Account
+	shards     [lanes]shard
 }
 
 // A series that is not cached is resolved for each request, which costs time but no samples.
@@ -45,16 +45,16 @@ func countExcess(lset telemetry.Labels) int64 { return max(0, int64(lset.ByteSiz
 
 func estimateEntry(lset telemetry.Labels) int64 { return entryBytes + 2*int64(lset.ByteSize()) }
 
-// admit counts a new entry, unless the cache or the memory is full. The cache gets only a third of
+// admitSeries counts a new entry, unless the cache or the memory is full. The cache gets only a third of
 // the memory, because the sink copies all labels at once when its table grows.
-func (c *cache) admit(lset telemetry.Labels) bool {
+func (c *handleCache) admitSeries(lset telemetry.Labels) bool {
 	excess, bytes := countExcess(lset), estimateEntry(lset)
-	isFull := c.kept.Load() >= c.max || excess > 0 && c.excess.Load()+excess > maxExcessBytes || c.bytes.Load()+bytes > c.memory.Limit()/3
+	isFull := c.entries.Load() >= c.maxEntries || excess > 0 && c.excess.Load()+excess > maxExcessBytes || c.bytes.Load()+bytes > c.memory.Limit()/3
 	if isFull || c.memory.Charge(int(bytes)) != nil {
 		return false
 	}
 	c.bytes.Add(bytes)
-	c.kept.Add(1)
+	c.entries.Add(1)
 	c.excess.Add(excess)
 	return true
 }
@@ -62,12 +62,12 @@ func (c *cache) admit(lset telemetry.Labels) bool {
 // A shard is the series of one lane, so that lanes do not wait for each other.
 // Its mutex is not held while the sink is called.
 type shard struct {
-	mu      sync.Mutex
-	series  map[telemetry.Labels]*entry
-	retired bool // nothing is remembered any more
+	mu     sync.Mutex
+	series map[telemetry.Labels]*cacheEntry
+	closed bool // nothing is remembered any more
 }
 
-// An entry is one hold on one handle:
+// A cacheEntry is one hold on one handle:
 //
 //	Resolve ─► pinned ─► listed, pins 0 ◄─► pinned … ─► unlisted ─► Release
 //
@@ -75,53 +75,53 @@ type shard struct {
 // that is replaced or forgotten while it is pinned is released by the last
 // request that uses it, so that no sample is appended under a dead handle.
 // Its fields are the shard's.
-type entry struct {
-	handle telemetry.Handle // Dropped is remembered too
-	drop   accounting.Drop  // for a handle that is Dropped
-	epoch  telemetry.Epoch  // when it was resolved
-	md     telemetry.Metadata
-	used   time.Time // start of the last request that used it
-	latest int64     // Unix ms of the last sample; only with Config.StartZeros
-	pins   int       // requests that are using it
-	listed bool      // is in series; otherwise it goes with its last pin
+type cacheEntry struct {
+	handle   telemetry.Handle // Dropped is remembered too
+	drop     accounting.Drop  // for a handle that is Dropped
+	epoch    telemetry.Epoch  // when it was resolved
+	md       telemetry.Metadata
+	lastUsed time.Time // start of the last request that used it
+	latest   int64     // Unix ms of the last sample; only with Config.StartZeros
+	pins     int       // requests that are using it
+	isCached bool      // is in series; otherwise it goes with its last pin
 }
 
 // newCache returns a cache that remembers at most limit series.
-func newCache(sink telemetry.Sink, limit int, account *memory.Account) *cache {
-	c := &cache{sink: sink, max: int64(limit), memory: account}
+func newCache(sink telemetry.Sink, limit int, account *memory.Account) *handleCache {
+	c := &handleCache{sink: sink, maxEntries: int64(limit), memory: account}
 	for i := range c.shards {
-		c.shards[i].series = map[telemetry.Labels]*entry{}
+		c.shards[i].series = map[telemetry.Labels]*cacheEntry{}
 	}
 	return c
 }
 
-// A query is a series that wants a handle.
-type query struct {
+// A handleQuery is a series that wants a handle.
+type handleQuery struct {
 	labels telemetry.Labels
 	md     *telemetry.Metadata // nil: none to pass on
 	epoch  telemetry.Epoch     // the handle must be of this epoch
 	now    time.Time
 }
 
-// current reports whether e answers q as it is.
-func (e *entry) current(q query) bool {
+// isValidFor reports whether e answers q as it is.
+func (e *cacheEntry) isValidFor(q handleQuery) bool {
 	return e != nil && e.epoch == q.epoch && (q.md == nil || *q.md == e.md)
 }
 
 // pin returns an entry whose handle stays good until it is unpinned.
-func (c *cache) pin(lane int, q query) *entry {
+func (c *handleCache) pin(lane int, q handleQuery) *cacheEntry {
 	s := &c.shards[lane]
 	s.mu.Lock()
 	e := s.series[q.labels]
-	if e.current(q) {
+	if e.isValidFor(q) {
 		e.pins++
-		e.used = q.now
+		e.lastUsed = q.now
 		s.mu.Unlock()
 		return e
 	}
 	s.mu.Unlock()
 
-	fresh := &entry{handle: c.sink.Resolve(q.labels, q.md), epoch: q.epoch, used: q.now, pins: 1}
+	fresh := &cacheEntry{handle: c.sink.Resolve(q.labels, q.md), epoch: q.epoch, lastUsed: q.now, pins: 1}
 	if fresh.handle == telemetry.Dropped {
 		fresh.drop = accounting.FindDrop(c.sink, q.labels)
 	}
@@ -129,93 +129,93 @@ func (c *cache) pin(lane int, q query) *entry {
 		fresh.md = *q.md
 	}
 	s.mu.Lock()
-	kept, old := c.listLocked(s, q, fresh)
+	kept, old := c.insertLocked(s, q, fresh)
 	s.mu.Unlock()
-	c.release(old)
+	c.releaseHandles(old)
 	return kept
 }
 
-// listLocked makes fresh the entry of its series, unless another request has
+// insertLocked makes fresh the entry of its series, unless another request has
 // been faster or is using the one that is there. It returns the entry to use
 // and the one to release. It needs s.mu.
-func (c *cache) listLocked(s *shard, q query, fresh *entry) (use, drop *entry) {
+func (c *handleCache) insertLocked(s *shard, q handleQuery, fresh *cacheEntry) (use, drop *cacheEntry) {
 	old := s.series[q.labels]
 	if old != nil {
 		fresh.latest = old.latest
 	}
 	switch {
-	case old.current(q):
+	case old.isValidFor(q):
 		old.pins++
-		old.used = q.now
+		old.lastUsed = q.now
 		return old, fresh
-	case s.retired, old != nil && old.pins > 0, old == nil && !c.admit(q.labels):
+	case s.closed, old != nil && old.pins > 0, old == nil && !c.admitSeries(q.labels):
 		return fresh, nil
 	}
 	if old != nil {
-		old.listed = false
+		old.isCached = false
 	}
-	fresh.listed = true
+	fresh.isCached = true
 	s.series[q.labels] = fresh
 	return fresh, old
 }
 
 // unpin ends the use of the entries of a lane.
-func (c *cache) unpin(lane int, list []*entry) {
-	var gone []*entry
+func (c *handleCache) unpin(lane int, list []*cacheEntry) {
+	var unused []*cacheEntry
 	s := &c.shards[lane]
 	s.mu.Lock()
 	for _, e := range list {
-		if e.pins--; e.pins == 0 && !e.listed {
-			gone = append(gone, e)
+		if e.pins--; e.pins == 0 && !e.isCached {
+			unused = append(unused, e)
 		}
 	}
 	s.mu.Unlock()
-	c.release(gone...)
+	c.releaseHandles(unused...)
 }
 
-// forget releases the series that no request has used since before.
-func (c *cache) forget(before time.Time) {
+// evictIdle releases the series that no request has used since before.
+func (c *handleCache) evictIdle(before time.Time) {
 	for i := range c.shards {
-		c.release(c.unlist(&c.shards[i], func(e *entry) bool { return e.pins == 0 && e.used.Before(before) })...)
+		c.releaseHandles(c.removeEntries(&c.shards[i], func(e *cacheEntry) bool { return e.pins == 0 && e.lastUsed.Before(before) })...)
 	}
 }
 
-// retire releases every series, those that requests are using when these are
+// close releases every series, those that requests are using when these are
 // done. Nothing is remembered from then on.
-func (c *cache) retire() {
+func (c *handleCache) close() {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
-		s.retired = true
+		s.closed = true
 		s.mu.Unlock()
-		c.release(c.unlist(s, func(*entry) bool { return true })...)
+		c.releaseHandles(c.removeEntries(s, func(*cacheEntry) bool { return true })...)
 	}
 }
 
-// unlist takes entries off the list and returns those that nobody is using.
-func (c *cache) unlist(s *shard, which func(*entry) bool) []*entry {
-	var gone []*entry
+// removeEntries takes entries off the list and returns those that nobody is using.
+func (c *handleCache) removeEntries(s *shard, shouldRemove func(*cacheEntry) bool) []*cacheEntry {
+	var unused []*cacheEntry
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for lset, e := range s.series {
-		if !which(e) {
+		if !shouldRemove(e) {
 			continue
 		}
 		delete(s.series, lset)
-		c.kept.Add(-1)
+		c.entries.Add(-1)
 		c.excess.Add(-countExcess(lset))
 		c.bytes.Add(-estimateEntry(lset))
-		if e.listed = false; e.pins == 0 {
-			gone = append(gone, e)
+		if e.isCached = false; e.pins == 0 {
+			unused = append(unused, e)
 		}
 	}
-	return gone
+	return unused
 }
 
-// release gives up the holds of entries that nothing refers to any more.
-func (c *cache) release(gone ...*entry) {
+// releaseHandles gives up the holds of entries that nothing refers to any more.
+func (c *handleCache) releaseHandles(unused ...*cacheEntry) {
 	var handles []telemetry.Handle
-	for _, e := range gone {
+	for _, e := range unused {
 		if e != nil && e.handle != telemetry.Dropped {
 			handles = append(handles, e.handle)
 		}

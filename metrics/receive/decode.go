@@ -13,12 +13,12 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A request is what a body says, whatever its version.
-type request struct {
-	series   []series
-	families []telemetry.Metadata // of version 1.0: by family, apart from the series
-	faults   []error              // of series that are left out; the first few
-	faulty   int                  // how many series are left out, or lack an exemplar
+// A decodedRequest is what a body says, whatever its version.
+type decodedRequest struct {
+	series    []series
+	families  []telemetry.Metadata // of version 1.0: by family, apart from the series
+	errs      []error              // of series that are left out; the first few
+	numErrors int                  // how many series are left out, or lack an exemplar
 }
 
 // A series is one series of a request. Times are Unix milliseconds.
@@ -37,37 +37,37 @@ type sample struct {
 }
 
 const (
-	maxFaults     = 5       // named in an answer
-	maxLabelBytes = 1 << 20 // of a name or a value
+	maxReportedErrors = 5       // named in an answer
+	maxLabelBytes     = 1 << 20 // of a name or a value
 )
 
-// fault leaves something of a request out, and says why in the answer.
-func (r *request) fault(err error) {
-	r.faulty++
-	if len(r.faults) < maxFaults {
-		r.faults = append(r.faults, err)
+// addError leaves something of a request out, and says why in the answer.
+func (r *decodedRequest) addError(err error) {
+	r.numErrors++
+	if len(r.errs) < maxReportedErrors {
+		r.errs = append(r.errs, err)
 	}
 }
 
-// err returns what is wrong with the request, or nil.
-func (r *request) err() error {
-	if r.faulty == 0 {
+// joinErrors returns what is wrong with the request, or nil.
+func (r *decodedRequest) joinErrors() error {
+	if r.numErrors == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d series not taken whole: %w", r.faulty, errors.Join(r.faults...))
+	return fmt.Errorf("%d series not taken whole: %w", r.numErrors, errors.Join(r.errs...))
 }
 
-// A labelSet builds the labels of series one after the other, within bounds.
-type labelSet struct {
-	builder labels.ScratchBuilder
-	left    int // bytes of labels that the request may still have
+// A labelBuilder builds the labels of series one after the other, within bounds.
+type labelBuilder struct {
+	builder   labels.ScratchBuilder
+	remaining int // bytes of labels that the request may still have
 }
 
 // reset begins another set.
-func (b *labelSet) reset() { b.builder.Reset() }
+func (b *labelBuilder) reset() { b.builder.Reset() }
 
-// add checks and adds one label. An empty value is the absence of the label.
-func (b *labelSet) add(name, value string) error {
+// addLabel checks and adds one label. An empty value is the absence of the label.
+func (b *labelBuilder) addLabel(name, value string) error {
 	switch {
 	case len(name) > maxLabelBytes || len(value) > maxLabelBytes:
 		return fmt.Errorf("a label of more than %d bytes", maxLabelBytes)
@@ -76,7 +76,7 @@ func (b *labelSet) add(name, value string) error {
 	case !utf8.ValidString(value):
 		return fmt.Errorf("value %q of label %s is not valid UTF-8", value, name)
 	}
-	if b.left -= len(name) + len(value); b.left < 0 {
+	if b.remaining -= len(name) + len(value); b.remaining < 0 {
 		return errTooLarge
 	}
 	if value != "" {
@@ -85,8 +85,8 @@ func (b *labelSet) add(name, value string) error {
 	return nil
 }
 
-// labels returns the sorted set of what was added since reset.
-func (b *labelSet) labels() (telemetry.Labels, error) {
+// buildLabels returns the sorted set of what was added since reset.
+func (b *labelBuilder) buildLabels() (telemetry.Labels, error) {
 	b.builder.Sort()
 	lset := b.builder.Labels()
 	if name, twice := lset.HasDuplicateLabelNames(); twice {
@@ -95,9 +95,9 @@ func (b *labelSet) labels() (telemetry.Labels, error) {
 	return lset, nil
 }
 
-// metric is labels for a series, which must have a name.
-func (b *labelSet) metric() (telemetry.Labels, error) {
-	lset, err := b.labels()
+// buildSeriesLabels is labels for a series, which must have a name.
+func (b *labelBuilder) buildSeriesLabels() (telemetry.Labels, error) {
+	lset, err := b.buildLabels()
 	if err == nil && !lset.Has(model.MetricNameLabel) {
 		return lset, fmt.Errorf("no metric name in %s", lset)
 	}

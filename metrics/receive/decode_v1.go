@@ -12,15 +12,15 @@ import (
 
 // decodeV1 decodes prometheus.WriteRequest. limit bounds the memory that it may
 // take; an error says that nothing of the body can be used.
-func decodeV1(body []byte, limit int) (request, error) {
+func decodeV1(body []byte, limit int) (decodedRequest, error) {
 	var req prompb.WriteRequest
 	if err := req.Unmarshal(body); err != nil {
-		return request{}, fmt.Errorf("decode request: %w", err)
+		return decodedRequest{}, fmt.Errorf("decode request: %w", err)
 	}
-	out := request{series: make([]series, 0, len(req.Timeseries))}
-	set := labelSet{left: limit}
+	out := decodedRequest{series: make([]series, 0, len(req.Timeseries))}
+	builder := labelBuilder{remaining: limit}
 	for i := range req.Timeseries {
-		out.addV1(&req.Timeseries[i], &set)
+		out.addV1(&req.Timeseries[i], &builder)
 	}
 	for i := range req.Metadata {
 		m := &req.Metadata[i]
@@ -47,10 +47,10 @@ var typesV1 = map[prompb.MetricMetadata_MetricType]model.MetricType{
 }
 
 // addV1 adds ts to the request, or a fault.
-func (r *request) addV1(ts *prompb.TimeSeries, set *labelSet) {
-	lset, err := labelsV1(ts.Labels, set, (*labelSet).metric)
+func (r *decodedRequest) addV1(ts *prompb.TimeSeries, builder *labelBuilder) {
+	lset, err := decodeLabelsV1(ts.Labels, builder, (*labelBuilder).buildSeriesLabels)
 	if err != nil {
-		r.fault(err)
+		r.addError(err)
 		return
 	}
 	s := series{labels: lset, samples: make([]sample, len(ts.Samples))}
@@ -58,17 +58,17 @@ func (r *request) addV1(ts *prompb.TimeSeries, set *labelSet) {
 		s.samples[i] = sample{t: p.Timestamp, v: p.Value}
 	}
 	for i := range ts.Histograms {
-		h, err := histogramV1(&ts.Histograms[i])
+		h, err := decodeHistogramV1(&ts.Histograms[i])
 		if err != nil {
-			r.fault(fmt.Errorf("histogram of %s: %w", lset, err))
+			r.addError(fmt.Errorf("histogram of %s: %w", lset, err))
 			return
 		}
 		s.histograms = append(s.histograms, h)
 	}
 	for _, e := range ts.Exemplars {
-		lset, err := labelsV1(e.Labels, set, (*labelSet).labels)
+		lset, err := decodeLabelsV1(e.Labels, builder, (*labelBuilder).buildLabels)
 		if err != nil {
-			r.fault(fmt.Errorf("exemplar of %s: %w", s.labels, err))
+			r.addError(fmt.Errorf("exemplar of %s: %w", s.labels, err))
 			continue
 		}
 		s.exemplars = append(s.exemplars, exemplar.Exemplar{Labels: lset, Value: e.Value, Ts: e.Timestamp, HasTs: e.Timestamp != 0})
@@ -76,30 +76,30 @@ func (r *request) addV1(ts *prompb.TimeSeries, set *labelSet) {
 	r.series = append(r.series, s)
 }
 
-// labelsV1 returns the labels of list, checked by finish for what they are of.
-func labelsV1(list []prompb.Label, set *labelSet, finish func(*labelSet) (telemetry.Labels, error)) (telemetry.Labels, error) {
-	set.reset()
+// decodeLabelsV1 returns the labels of list, checked by finish for what they are of.
+func decodeLabelsV1(list []prompb.Label, builder *labelBuilder, finish func(*labelBuilder) (telemetry.Labels, error)) (telemetry.Labels, error) {
+	builder.reset()
 	for _, l := range list {
-		if err := set.add(l.Name, l.Value); err != nil {
+		if err := builder.addLabel(l.Name, l.Value); err != nil {
 			return telemetry.Labels{}, err
 		}
 	}
-	return finish(set)
+	return finish(builder)
 }
 
-// histogramV1 returns a histogram, or what contradicts itself in it.
-func histogramV1(p *prompb.Histogram) (telemetry.HistogramSample, error) {
+// decodeHistogramV1 returns a histogram, or what contradicts itself in it.
+func decodeHistogramV1(p *prompb.Histogram) (telemetry.HistogramSample, error) {
 	h := telemetry.HistogramSample{T: p.Timestamp}
 	if p.IsFloatHistogram() {
 		h.FH = p.ToFloatHistogram()
 	} else {
 		h.H = p.ToIntHistogram()
 	}
-	return h, validate(h)
+	return h, validateHistogram(h)
 }
 
-// validate reports a histogram whose buckets contradict themselves.
-func validate(h telemetry.HistogramSample) error {
+// validateHistogram reports a histogram whose buckets contradict themselves.
+func validateHistogram(h telemetry.HistogramSample) error {
 	if h.FH != nil {
 		return h.FH.Validate()
 	}

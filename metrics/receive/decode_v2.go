@@ -14,15 +14,15 @@ import (
 // decodeV2 decodes io.prometheus.write.v2.Request. limit bounds the memory that
 // it may take; an error says that nothing of the body can be used. If typed,
 // the type and the unit of a series become labels of it.
-func decodeV2(body []byte, limit int, typed bool) (request, error) {
+func decodeV2(body []byte, limit int, typed bool) (decodedRequest, error) {
 	var req writev2.Request
 	if err := req.Unmarshal(body); err != nil {
-		return request{}, fmt.Errorf("decode request: %w", err)
+		return decodedRequest{}, fmt.Errorf("decode request: %w", err)
 	}
-	d := decoderV2{symbols: req.Symbols, typed: typed, set: labelSet{left: limit}}
+	d := decoderV2{symbols: req.Symbols, typed: typed, builder: labelBuilder{remaining: limit}}
 	d.out.series = make([]series, 0, len(req.Timeseries))
 	for i := range req.Timeseries {
-		d.add(&req.Timeseries[i])
+		d.addSeries(&req.Timeseries[i])
 	}
 	return d.out, nil
 }
@@ -31,22 +31,22 @@ func decodeV2(body []byte, limit int, typed bool) (request, error) {
 type decoderV2 struct {
 	symbols []string
 	typed   bool
-	set     labelSet
-	out     request
+	builder labelBuilder
+	out     decodedRequest
 }
 
-// add adds ts to the request, or a fault.
-func (d *decoderV2) add(ts *writev2.TimeSeries) {
-	s, err := d.series(ts)
+// addSeries adds ts to the request, or a fault.
+func (d *decoderV2) addSeries(ts *writev2.TimeSeries) {
+	s, err := d.decodeSeries(ts)
 	if err != nil {
-		d.out.fault(err)
+		d.out.addError(err)
 		return
 	}
 	for i := range ts.Exemplars {
 		e := &ts.Exemplars[i]
-		lset, err := d.labels(e.LabelsRefs, (*labelSet).labels)
+		lset, err := d.decodeLabels(e.LabelsRefs, (*labelBuilder).buildLabels)
 		if err != nil {
-			d.out.fault(fmt.Errorf("exemplar of %s: %w", s.labels, err))
+			d.out.addError(fmt.Errorf("exemplar of %s: %w", s.labels, err))
 			continue
 		}
 		s.exemplars = append(s.exemplars, exemplar.Exemplar{Labels: lset, Value: e.Value, Ts: e.Timestamp, HasTs: e.Timestamp != 0})
@@ -54,14 +54,14 @@ func (d *decoderV2) add(ts *writev2.TimeSeries) {
 	d.out.series = append(d.out.series, s)
 }
 
-// series returns ts without its exemplars.
-func (d *decoderV2) series(ts *writev2.TimeSeries) (series, error) {
-	lset, err := d.labels(ts.LabelsRefs, (*labelSet).metric)
+// decodeSeries returns ts without its exemplars.
+func (d *decoderV2) decodeSeries(ts *writev2.TimeSeries) (series, error) {
+	lset, err := d.decodeLabels(ts.LabelsRefs, (*labelBuilder).buildSeriesLabels)
 	if err != nil {
 		return series{}, err
 	}
 	s := series{labels: lset, samples: make([]sample, len(ts.Samples))}
-	if s.md, err = d.metadata(ts, lset.Get(model.MetricNameLabel)); err != nil {
+	if s.md, err = d.decodeMetadata(ts, lset.Get(model.MetricNameLabel)); err != nil {
 		return series{}, fmt.Errorf("metadata of %s: %w", lset, err)
 	}
 	if d.typed && s.md != nil {
@@ -71,7 +71,7 @@ func (d *decoderV2) series(ts *writev2.TimeSeries) (series, error) {
 		s.samples[i] = sample{t: p.Timestamp, start: p.StartTimestamp, v: p.Value}
 	}
 	for i := range ts.Histograms {
-		h, err := histogramV2(&ts.Histograms[i])
+		h, err := decodeHistogramV2(&ts.Histograms[i])
 		if err != nil {
 			return series{}, fmt.Errorf("histogram of %s: %w", lset, err)
 		}
@@ -80,46 +80,46 @@ func (d *decoderV2) series(ts *writev2.TimeSeries) (series, error) {
 	return s, nil
 }
 
-// labels resolves pairs of references.
-func (d *decoderV2) labels(refs []uint32, finish func(*labelSet) (telemetry.Labels, error)) (telemetry.Labels, error) {
+// decodeLabels resolves pairs of references.
+func (d *decoderV2) decodeLabels(refs []uint32, finish func(*labelBuilder) (telemetry.Labels, error)) (telemetry.Labels, error) {
 	if len(refs)%2 != 0 {
 		return telemetry.Labels{}, errors.New("a label name without a value")
 	}
-	d.set.reset()
+	d.builder.reset()
 	for i := 0; i < len(refs); i += 2 {
-		name, err := d.symbol(refs[i])
+		name, err := d.lookupSymbol(refs[i])
 		if err != nil {
 			return telemetry.Labels{}, err
 		}
-		value, err := d.symbol(refs[i+1])
+		value, err := d.lookupSymbol(refs[i+1])
 		if err != nil {
 			return telemetry.Labels{}, err
 		}
-		if err := d.set.add(name, value); err != nil {
+		if err := d.builder.addLabel(name, value); err != nil {
 			return telemetry.Labels{}, err
 		}
 	}
-	return finish(&d.set)
+	return finish(&d.builder)
 }
 
-// symbol returns what a reference stands for.
-func (d *decoderV2) symbol(ref uint32) (string, error) {
+// lookupSymbol returns what a reference stands for.
+func (d *decoderV2) lookupSymbol(ref uint32) (string, error) {
 	if uint64(ref) >= uint64(len(d.symbols)) {
 		return "", fmt.Errorf("symbol %d of %d", ref, len(d.symbols))
 	}
 	return d.symbols[ref], nil
 }
 
-// metadata returns what ts says about its family, or nil if it says nothing.
-func (d *decoderV2) metadata(ts *writev2.TimeSeries, name string) (*telemetry.Metadata, error) {
+// decodeMetadata returns what ts says about its family, or nil if it says nothing.
+func (d *decoderV2) decodeMetadata(ts *writev2.TimeSeries, name string) (*telemetry.Metadata, error) {
 	if ts.Metadata.Type == writev2.Metadata_METRIC_TYPE_UNSPECIFIED && ts.Metadata.HelpRef == 0 && ts.Metadata.UnitRef == 0 {
 		return nil, nil
 	}
-	help, err := d.symbol(ts.Metadata.HelpRef)
+	help, err := d.lookupSymbol(ts.Metadata.HelpRef)
 	if err != nil {
 		return nil, err
 	}
-	unit, err := d.symbol(ts.Metadata.UnitRef)
+	unit, err := d.lookupSymbol(ts.Metadata.UnitRef)
 	if err != nil {
 		return nil, err
 	}
@@ -141,13 +141,13 @@ var typesV2 = map[writev2.Metadata_MetricType]model.MetricType{
 	writev2.Metadata_METRIC_TYPE_STATESET:       model.MetricTypeStateset,
 }
 
-// histogramV2 returns a histogram, or what contradicts itself in it.
-func histogramV2(p *writev2.Histogram) (telemetry.HistogramSample, error) {
+// decodeHistogramV2 returns a histogram, or what contradicts itself in it.
+func decodeHistogramV2(p *writev2.Histogram) (telemetry.HistogramSample, error) {
 	h := telemetry.HistogramSample{T: p.Timestamp, ST: p.StartTimestamp}
 	if p.IsFloatHistogram() {
 		h.FH = p.ToFloatHistogram()
 	} else {
 		h.H = p.ToIntHistogram()
 	}
-	return h, validate(h)
+	return h, validateHistogram(h)
 }

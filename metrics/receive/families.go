@@ -17,8 +17,8 @@ type familyTable struct {
 	byName map[string]*telemetry.Metadata
 }
 
-// learn remembers list. Families beyond the bound are not taken.
-func (f *familyTable) learn(list []telemetry.Metadata) {
+// storeMetadata remembers list. Families beyond the bound are not taken.
+func (f *familyTable) storeMetadata(list []telemetry.Metadata) {
 	if len(list) == 0 {
 		return
 	}

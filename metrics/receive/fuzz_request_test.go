@@ -15,8 +15,8 @@ func FuzzRequest(f *testing.F) {
 	series := seriesV1([]string{"__name__", "up", "job", "x"}, prompb.Sample{Value: 1, Timestamp: 5})
 	series.Histograms = []prompb.Histogram{prompb.FromIntHistogram(7, integerHistogram), prompb.FromFloatHistogram(8, integerHistogram.ToFloat(nil))}
 	series.Exemplars = []prompb.Exemplar{{Labels: []prompb.Label{{Name: "trace_id", Value: "x"}}, Timestamp: 5}}
-	v1 := packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{series}, Metadata: []prompb.MetricMetadata{{Type: 1, MetricFamilyName: "up"}}})
-	for i, compressed := range [][]byte{v1, packV2(requestV2())} {
+	v1 := encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{series}, Metadata: []prompb.MetricMetadata{{Type: 1, MetricFamilyName: "up"}}})
+	for i, compressed := range [][]byte{v1, encodeV2(requestV2())} {
 		plain, err := snappy.Decode(nil, compressed)
 		if err != nil {
 			f.Fatal(err)
@@ -32,7 +32,7 @@ func FuzzRequest(f *testing.F) {
 		if !isCompressed {
 			body = snappy.Encode(nil, body)
 		}
-		r := newReceiver(t, Config{Messages: []string{MessageV1, MessageV2}, Metadata: true, Typed: true}, newLedger(t))
+		r := newReceiver(t, Config{Messages: []string{MessageV1, MessageV2}, Metadata: true, Typed: true}, newRecordingSink(t))
 		fuzztest.CheckAllocation(t, size, func() {
 			first, second := post(r, body, "Content-Type", contentType), post(r, body, "Content-Type", contentType)
 			if first.Code >= http.StatusInternalServerError || second.Code != first.Code {

@@ -40,11 +40,11 @@ func FuzzDecode(f *testing.F) {
 }
 
 // decodeWithin decodes a message that may take limit bytes of memory.
-func decodeWithin(limit int, message string, body []byte) (request, error) {
-	return decode(Config{MaxDecodedBytes: limit / expansion, Typed: true}, message, body, new(memory.Reservation))
+func decodeWithin(limit int, message string, body []byte) (decodedRequest, error) {
+	return decodeRequest(Config{MaxDecodedBytes: limit / maxExpansion, Typed: true}, message, body, new(memory.Reservation))
 }
 
-func checkRequest(t *testing.T, r request) {
+func checkRequest(t *testing.T, r decodedRequest) {
 	t.Helper()
 	for _, s := range r.series {
 		if !s.labels.Has(model.MetricNameLabel) {
@@ -66,13 +66,13 @@ func checkRequest(t *testing.T, r request) {
 			}
 		}
 	}
-	if (r.err() == nil) != (r.faulty == 0) {
+	if (r.joinErrors() == nil) != (r.numErrors == 0) {
 		t.Error("faults without an error")
 	}
 }
 
 // The smallest elements on the wire do not fill the memory.
-func TestBombsAreRefusedCheaply(t *testing.T) {
+func TestDecodingBombsAreRejectedCheaply(t *testing.T) {
 	f := func(outer byte, inner ...byte) {
 		t.Helper()
 		var body []byte

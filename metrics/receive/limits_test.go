@@ -22,7 +22,7 @@ func TestRequestsFollowTheMemoryBudget(t *testing.T) {
 		t.Helper()
 		heap.SetLive(live)
 		code := post(r, manySeries(series, 1)).Code
-		if cached := r.state.Load().cache.kept.Load(); code != wantCode || cached != wantCached {
+		if cached := r.state.Load().cache.entries.Load(); code != wantCode || cached != wantCached {
 			t.Errorf("%d series beside %d live bytes: status %d, %d cached; want %d, %d", series, live, code, cached, wantCode, wantCached)
 		}
 	}
@@ -39,12 +39,12 @@ func TestCacheIsBoundedInBytes(t *testing.T) {
 	r := newReceiver(t, Config{}, sinktest.NewRecorder())
 	for i := range 50 {
 		series := seriesV1([]string{"__name__", "m", "trace", fmt.Sprint(i, strings.Repeat("x", 1<<20-10))}, prompb.Sample{})
-		if code := post(r, packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{series}})).Code; code != http.StatusNoContent {
+		if code := post(r, encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{series}})).Code; code != http.StatusNoContent {
 			t.Fatalf("status %d", code)
 		}
 	}
 	post(r, manySeries(100, 1))
-	if cached := r.state.Load().cache.kept.Load(); cached != 16+100 {
+	if cached := r.state.Load().cache.entries.Load(); cached != 16+100 {
 		t.Errorf("%d series are cached; want 16 of 1 MiB, and all usual ones", cached)
 	}
 }
@@ -54,12 +54,12 @@ func TestCacheTakesAThirdOfTheMemory(t *testing.T) {
 	r := newReceiver(t, Config{Memory: account}, sinktest.NewRecorder())
 	c := r.state.Load().cache
 	for i := range 5000 {
-		c.unpin(0, []*entry{c.pin(0, query{labels: labels.FromStrings("id", fmt.Sprint(i))})})
+		c.unpin(0, []*cacheEntry{c.pin(0, handleQuery{labels: labels.FromStrings("id", fmt.Sprint(i))})})
 	}
 	if bytes := c.bytes.Load(); bytes > 1<<20 || bytes < 1<<20-500 {
 		t.Errorf("the cache has %d bytes; want 1 MiB", bytes)
 	}
-	if c.forget(time.Now()); c.bytes.Load() != 0 {
+	if c.evictIdle(time.Now()); c.bytes.Load() != 0 {
 		t.Errorf("the empty cache has %d bytes", c.bytes.Load())
 	}
 }

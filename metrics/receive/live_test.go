@@ -11,11 +11,11 @@ import (
 )
 
 // Who watches sees each sample of the requests that are taken.
-func TestWatchersSeeWhatIsReceived(t *testing.T) {
+func TestWatchersSeeAcceptedSamples(t *testing.T) {
 	var feed live.Feed
 	var flow live.Flow
 	r := newReceiver(t, Config{Live: &feed, Flow: &flow}, sinktest.NewRecorder())
-	body := packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{
+	body := encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{
 		seriesV1([]string{"__name__", "m", "a", "1"}, prompb.Sample{Timestamp: 5, Value: 1.5}, prompb.Sample{Timestamp: 6, Value: 2}),
 	}})
 	post(r, body)

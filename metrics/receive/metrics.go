@@ -2,15 +2,15 @@ package receive
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics are those that dashboards know of every component that forwards.
-type metrics struct {
+// forwardMetrics are those that dashboards know of every component that forwards.
+type forwardMetrics struct {
 	latency   prometheus.Histogram
 	forwarded prometheus.Counter
 }
 
 // newMetrics returns metrics that are not registered yet.
-func newMetrics() metrics {
-	return metrics{
+func newMetrics() forwardMetrics {
+	return forwardMetrics{
 		latency: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "prometheus_fanout_latency",
 			Help:    "Write latency for sending to direct and indirect components.",
@@ -24,7 +24,7 @@ func newMetrics() metrics {
 }
 
 // register makes the metrics visible.
-func (m metrics) register(reg prometheus.Registerer) error {
+func (m forwardMetrics) register(reg prometheus.Registerer) error {
 	if err := reg.Register(m.latency); err != nil {
 		return err
 	}

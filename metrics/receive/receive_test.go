@@ -34,7 +34,7 @@ func newReceiver(t *testing.T, cfg Config, sink telemetry.Sink) *Receiver {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { r.state.Load().cache.retire() })
+	t.Cleanup(func() { r.state.Load().cache.close() })
 	return r
 }
 
@@ -51,7 +51,7 @@ func post(r *Receiver, body []byte, header ...string) *httptest.ResponseRecorder
 
 const typeV2 = "application/x-protobuf;proto=io.prometheus.write.v2.Request"
 
-func packV1(req prompb.WriteRequest) []byte {
+func encodeV1(req prompb.WriteRequest) []byte {
 	raw, err := req.Marshal()
 	if err != nil {
 		panic(fmt.Sprintf("BUG: marshal: %v", err))
@@ -59,7 +59,7 @@ func packV1(req prompb.WriteRequest) []byte {
 	return snappy.Encode(nil, raw)
 }
 
-func packV2(req writev2.Request) []byte {
+func encodeV2(req writev2.Request) []byte {
 	raw, err := req.Marshal()
 	if err != nil {
 		panic(fmt.Sprintf("BUG: marshal: %v", err))
@@ -84,7 +84,7 @@ var integerHistogram = &histogram.Histogram{
 }
 
 func TestVersion1ArrivesWhole(t *testing.T) {
-	sink := newLedger(t)
+	sink := newRecordingSink(t)
 	r := newReceiver(t, Config{}, sink)
 	withHistogram := seriesV1([]string{"__name__", "h"})
 	withHistogram.Histograms = []prompb.Histogram{
@@ -93,7 +93,7 @@ func TestVersion1ArrivesWhole(t *testing.T) {
 	}
 	withExemplar := seriesV1([]string{"__name__", "c_total"}, prompb.Sample{Value: 1, Timestamp: 9})
 	withExemplar.Exemplars = []prompb.Exemplar{{Labels: []prompb.Label{{Name: "trace_id", Value: "x"}}, Value: 0.5, Timestamp: 9}}
-	w := post(r, packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{
+	w := post(r, encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{
 		seriesV1([]string{"z", "1", "__name__", "up", "empty", ""}, prompb.Sample{Value: 1, Timestamp: 5}, prompb.Sample{Value: 0, Timestamp: 6}),
 		withHistogram,
 		withExemplar,
@@ -101,19 +101,19 @@ func TestVersion1ArrivesWhole(t *testing.T) {
 	if w.Code != http.StatusNoContent {
 		t.Fatalf("status %d: %s", w.Code, w.Body)
 	}
-	want := []line{
+	want := []recordedSample{
 		{Labels: `{__name__="c_total"}`, T: 9, V: 1},
 		{Labels: `{__name__="up", z="1"}`, T: 5, V: 1},
 		{Labels: `{__name__="up", z="1"}`, T: 6, V: 0},
 	}
-	if diff := cmp.Diff(want, sink.lines()); diff != "" {
+	if diff := cmp.Diff(want, sink.samples()); diff != "" {
 		t.Error(diff)
 	}
-	checkRest(t, sink)
+	checkHistogramsAndExemplar(t, sink)
 }
 
-// checkRest compares the histograms and the exemplar of both versions' tests.
-func checkRest(t *testing.T, sink *ledger) {
+// checkHistogramsAndExemplar compares the histograms and the exemplar of both versions' tests.
+func checkHistogramsAndExemplar(t *testing.T, sink *recordingSink) {
 	t.Helper()
 	var hs []telemetry.HistogramSample
 	var es []telemetry.ExemplarSample
@@ -160,20 +160,20 @@ func requestV2() writev2.Request {
 }
 
 func TestVersion2ArrivesWhole(t *testing.T) {
-	sink := newLedger(t)
+	sink := newRecordingSink(t)
 	r := newReceiver(t, Config{Messages: []string{MessageV2}, Metadata: true, Typed: true}, sink)
-	w := post(r, packV2(requestV2()), "Content-Type", typeV2)
+	w := post(r, encodeV2(requestV2()), "Content-Type", typeV2)
 	if w.Code != http.StatusNoContent {
 		t.Fatalf("status %d: %s", w.Code, w.Body)
 	}
-	want := []line{
+	want := []recordedSample{
 		{Labels: `{__name__="c_total", __type__="counter", __unit__="bytes", z="1"}`, T: 5, Start: 2, V: 1},
 		{Labels: `{__name__="c_total", __type__="counter", __unit__="bytes", z="1"}`, T: 6, V: 2},
 	}
-	if diff := cmp.Diff(want, sink.lines()); diff != "" {
+	if diff := cmp.Diff(want, sink.samples()); diff != "" {
 		t.Error(diff)
 	}
-	checkRest(t, sink)
+	checkHistogramsAndExemplar(t, sink)
 	md := sink.mds[sink.indexOf("c_total")]
 	if md == nil || *md != (telemetry.Metadata{Family: "c_total", Type: model.MetricTypeCounter, Unit: "bytes", Help: "Some counter."}) {
 		t.Errorf("metadata %+v", md)
@@ -187,16 +187,16 @@ func TestVersion2ArrivesWhole(t *testing.T) {
 
 // Metadata of version 1.0 comes before, after or without its series.
 func TestVersion1MetadataReachesItsSeries(t *testing.T) {
-	sink := newLedger(t)
+	sink := newRecordingSink(t)
 	r := newReceiver(t, Config{Metadata: true}, sink)
-	series := packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{
+	series := encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{
 		seriesV1([]string{"__name__", "lat_bucket", "le", "1"}, prompb.Sample{Value: 1, Timestamp: 5}),
 	}})
 	post(r, series)
 	if sink.mds[0] != nil {
 		t.Fatalf("metadata out of nowhere: %+v", sink.mds[0])
 	}
-	post(r, packV1(prompb.WriteRequest{Metadata: []prompb.MetricMetadata{
+	post(r, encodeV1(prompb.WriteRequest{Metadata: []prompb.MetricMetadata{
 		{Type: prompb.MetricMetadata_HISTOGRAM, MetricFamilyName: "lat", Help: "Latency.", Unit: "s"},
 	}}))
 	post(r, series)
@@ -210,11 +210,11 @@ func TestVersion1MetadataReachesItsSeries(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
-	good := packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 1})}})
+func TestInvalidRequestsAreRejected(t *testing.T) {
+	good := encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 1})}})
 	f := func(status int, text string, body []byte, header ...string) {
 		t.Helper()
-		r := newReceiver(t, Config{MaxBodyBytes: 4096, MaxDecodedBytes: 8192}, newLedger(t))
+		r := newReceiver(t, Config{MaxBodyBytes: 4096, MaxDecodedBytes: 8192}, newRecordingSink(t))
 		w := post(r, body, header...)
 		if w.Code != status || !strings.Contains(w.Body.String(), text) {
 			t.Errorf("status %d %q; want %d %q", w.Code, w.Body, status, text)
@@ -232,24 +232,24 @@ func TestRefusals(t *testing.T) {
 	f(413, "more than 8192", snappy.Encode(nil, make([]byte, 9000)))
 	f(400, "too many elements", snappy.Encode(nil, bytes.Repeat([]byte{0x0a, 0x00}, 4000)))
 	w := httptest.NewRecorder()
-	newReceiver(t, Config{}, newLedger(t)).ServeHTTP(w, httptest.NewRequest(http.MethodGet, Path, nil))
+	newReceiver(t, Config{}, newRecordingSink(t)).ServeHTTP(w, httptest.NewRequest(http.MethodGet, Path, nil))
 	if w.Code != 405 {
 		t.Errorf("GET gives %d", w.Code)
 	}
 }
 
 // What is well-formed is taken; the rest is named.
-func TestFaultySeriesDoNotSpoilTheOthers(t *testing.T) {
+func TestInvalidSeriesDoNotAffectOthers(t *testing.T) {
 	f := func(bad prompb.TimeSeries, want string) {
 		t.Helper()
-		sink := newLedger(t)
+		sink := newRecordingSink(t)
 		r := newReceiver(t, Config{}, sink)
 		good := seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 1})
-		w := post(r, packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{bad, good}}))
+		w := post(r, encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{bad, good}}))
 		if w.Code != 400 || !strings.Contains(w.Body.String(), want) || !strings.Contains(w.Body.String(), "1 series not taken whole") {
 			t.Errorf("status %d %q; want 400 %q", w.Code, w.Body, want)
 		}
-		if got := sink.lines(); len(got) == 0 || sink.flushes != 1 {
+		if got := sink.samples(); len(got) == 0 || sink.flushes != 1 {
 			t.Errorf("the other series is not there: %v", got)
 		}
 	}
@@ -273,8 +273,8 @@ func TestVersion2References(t *testing.T) {
 		t.Helper()
 		req := requestV2()
 		change(&req)
-		r := newReceiver(t, Config{Messages: []string{MessageV2}, MaxDecodedBytes: 4 << 20}, newLedger(t))
-		w := post(r, packV2(req), "Content-Type", typeV2)
+		r := newReceiver(t, Config{Messages: []string{MessageV2}, MaxDecodedBytes: 4 << 20}, newRecordingSink(t))
+		w := post(r, encodeV2(req), "Content-Type", typeV2)
 		if w.Code != 400 || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("status %d %q; want 400 %q", w.Code, w.Body, want)
 		}
@@ -295,22 +295,22 @@ func TestVersion2References(t *testing.T) {
 
 // A request is acknowledged when it is committed, and not before.
 func TestAcknowledgedMeansCommitted(t *testing.T) {
-	body := packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 1})}})
-	f := func(status int, set func(*ledger)) {
+	body := encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 1})}})
+	f := func(status int, set func(*recordingSink)) {
 		t.Helper()
-		sink := newLedger(t)
+		sink := newRecordingSink(t)
 		set(sink)
 		r := newReceiver(t, Config{}, sink)
 		if w := post(r, body); w.Code != status {
 			t.Errorf("status %d; want %d", w.Code, status)
 		}
 	}
-	f(204, func(*ledger) {})
-	f(503, func(l *ledger) { l.onFlush = func() error { return errors.New("disk full") } })
-	f(503, func(l *ledger) { l.refuse = errors.New("queue full") })
-	f(204, func(l *ledger) {
-		l.onFlush = func() error {
-			if len(l.batches) != 1 {
+	f(204, func(*recordingSink) {})
+	f(503, func(rs *recordingSink) { rs.onFlush = func() error { return errors.New("disk full") } })
+	f(503, func(rs *recordingSink) { rs.appendErr = errors.New("queue full") })
+	f(204, func(rs *recordingSink) {
+		rs.onFlush = func() error {
+			if len(rs.batches) != 1 {
 				return errors.New("flushed before it was appended")
 			}
 			return nil
@@ -320,23 +320,23 @@ func TestAcknowledgedMeansCommitted(t *testing.T) {
 
 // Rules that change between resolving and appending cost a second try.
 func TestEpochChangeLosesNothing(t *testing.T) {
-	sink := newLedger(t)
-	turns := 0
+	sink := newRecordingSink(t)
+	calls := 0
 	sink.drop = func(telemetry.Labels) bool {
-		if turns++; turns <= 3 {
+		if calls++; calls <= 3 {
 			sink.epoch = telemetry.NextEpoch()
 		}
 		return false
 	}
 	r := newReceiver(t, Config{}, sink)
-	w := post(r, packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 1})}}))
-	if w.Code != 204 || len(sink.lines()) != 1 || sink.held() != 1 {
-		t.Errorf("status %d, samples %v, holds %d", w.Code, sink.lines(), sink.held())
+	w := post(r, encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 1})}}))
+	if w.Code != 204 || len(sink.samples()) != 1 || sink.countHolds() != 1 {
+		t.Errorf("status %d, samples %v, holds %d", w.Code, sink.samples(), sink.countHolds())
 	}
-	turns = -1000 // and now for ever
+	calls = -1000 // and now for ever
 	sink.drop = func(telemetry.Labels) bool { sink.epoch = telemetry.NextEpoch(); return false }
-	sink.turn()
-	if w := post(r, packV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 2})}})); w.Code != 503 {
+	sink.changeEpoch()
+	if w := post(r, encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 2})}})); w.Code != 503 {
 		t.Errorf("status %d; want 503", w.Code)
 	}
 }
@@ -346,30 +346,30 @@ func manySeries(n, t int) []byte {
 	for i := range n {
 		req.Timeseries = append(req.Timeseries, seriesV1([]string{"__name__", "m", "i", fmt.Sprint(i)}, prompb.Sample{Value: float64(t), Timestamp: int64(t)}))
 	}
-	return packV1(req)
+	return encodeV1(req)
 }
 
 func TestIdleSeriesAreReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sink := newLedger(t)
+		sink := newRecordingSink(t)
 		r := newReceiver(t, Config{}, sink)
 		done := make(chan struct{})
 		ctx := t.Context()
 		go func() { r.Run(ctx); close(done) }()
 		post(r, manySeries(100, 1))
-		if sink.held() != 100 {
-			t.Fatalf("%d holds; want 100", sink.held())
+		if sink.countHolds() != 100 {
+			t.Fatalf("%d holds; want 100", sink.countHolds())
 		}
 		time.Sleep(9 * time.Minute)
 		post(r, manySeries(10, 2)) // ten of them are still sent
 		time.Sleep(3 * time.Minute)
-		if sink.held() != 10 || sink.resolved != 100 {
-			t.Errorf("%d holds after 12 minutes, resolved %d; want 10 and 100", sink.held(), sink.resolved)
+		if sink.countHolds() != 10 || sink.resolved != 100 {
+			t.Errorf("%d holds after 12 minutes, resolved %d; want 10 and 100", sink.countHolds(), sink.resolved)
 		}
 		t.Cleanup(func() {
 			<-done
-			if sink.held() != 0 {
-				t.Errorf("%d holds after Run", sink.held())
+			if sink.countHolds() != 0 {
+				t.Errorf("%d holds after Run", sink.countHolds())
 			}
 		})
 	})
@@ -377,34 +377,34 @@ func TestIdleSeriesAreReleased(t *testing.T) {
 
 // Beyond the bound series are resolved for each request, and forgotten.
 func TestMemoryForSeriesIsBounded(t *testing.T) {
-	sink := newLedger(t)
+	sink := newRecordingSink(t)
 	r := newReceiver(t, Config{MaxSeries: 20}, sink)
 	for i := range 3 {
 		if w := post(r, manySeries(100, i)); w.Code != 204 {
 			t.Fatal(w.Code)
 		}
 	}
-	if sink.held() != 20 || len(sink.lines()) != 300 {
-		t.Errorf("%d holds, %d samples; want 20 and 300", sink.held(), len(sink.lines()))
+	if sink.countHolds() != 20 || len(sink.samples()) != 300 {
+		t.Errorf("%d holds, %d samples; want 20 and 300", sink.countHolds(), len(sink.samples()))
 	}
 }
 
 func TestDroppedSeriesAreNotResolvedAgain(t *testing.T) {
-	sink := newLedger(t)
+	sink := newRecordingSink(t)
 	sink.drop = func(telemetry.Labels) bool { return true }
 	r := newReceiver(t, Config{}, sink)
 	for i := range 3 {
 		post(r, manySeries(10, i))
 	}
-	if sink.resolved != 10 || len(sink.lines()) != 0 {
-		t.Errorf("resolved %d times, %d samples; want 10 and 0", sink.resolved, len(sink.lines()))
+	if sink.resolved != 10 || len(sink.samples()) != 0 {
+		t.Errorf("resolved %d times, %d samples; want 10 and 0", sink.resolved, len(sink.samples()))
 	}
 }
 
 // Whatever happens at once, each acknowledged sample is there once, in order,
 // and every hold is given back.
-func TestManySendersAtOnce(t *testing.T) {
-	sinks := []*ledger{newLedger(t), newLedger(t)}
+func TestConcurrentSenders(t *testing.T) {
+	sinks := []*recordingSink{newRecordingSink(t), newRecordingSink(t)}
 	r := newReceiver(t, Config{MaxSeries: 60}, sinks[0])
 	const senders, requests, per = 8, 30, 20
 	var wg, chaos sync.WaitGroup
@@ -419,9 +419,9 @@ func TestManySendersAtOnce(t *testing.T) {
 			}
 			switch rng.IntN(3) {
 			case 0:
-				sinks[rng.IntN(2)].turn()
+				sinks[rng.IntN(2)].changeEpoch()
 			case 1:
-				r.state.Load().cache.forget(time.Now().Add(time.Hour))
+				r.state.Load().cache.evictIdle(time.Now().Add(time.Hour))
 			case 2:
 				if err := r.Update(r.state.Load().conf, sinks[i%2]); err != nil {
 					t.Error(err)
@@ -438,7 +438,7 @@ func TestManySendersAtOnce(t *testing.T) {
 				for i := range per {
 					req.Timeseries = append(req.Timeseries, seriesV1([]string{"__name__", "m", "s", fmt.Sprint(sender), "i", fmt.Sprint(i)}, prompb.Sample{Value: 1, Timestamp: int64(n)}))
 				}
-				for post(r, packV1(req)).Code != http.StatusNoContent {
+				for post(r, encodeV1(req)).Code != http.StatusNoContent {
 				}
 			}
 		})
@@ -446,14 +446,14 @@ func TestManySendersAtOnce(t *testing.T) {
 	wg.Wait()
 	close(stop)
 	chaos.Wait()
-	r.state.Load().cache.retire()
+	r.state.Load().cache.close()
 	seen := map[string]map[int64]bool{}
 	for _, sink := range sinks {
-		if n := sink.held(); n != 0 {
+		if n := sink.countHolds(); n != 0 {
 			t.Errorf("%d holds at the end", n)
 		}
 		last := map[string]int64{}
-		for _, l := range sink.lines() {
+		for _, l := range sink.samples() {
 			if l.T < 0 {
 				continue
 			}
@@ -477,7 +477,7 @@ func TestManySendersAtOnce(t *testing.T) {
 	}
 }
 
-func TestUnknownMessageIsRefused(t *testing.T) {
+func TestUnknownMessageIsRejected(t *testing.T) {
 	err := Config{Messages: []string{"prometheus.Nonsense"}}.Validate()
 	if err == nil || !strings.Contains(err.Error(), "use prometheus.WriteRequest or io.prometheus.write.v2.Request") {
 		t.Error(err)

@@ -53,9 +53,9 @@ type Config struct {
 	Idle            time.Duration // after which a series is forgotten; 0: 10 min
 }
 
-// expansion bounds the memory that a decoded request may take: this many times
+// maxExpansion bounds the memory that a decoded request may take: this many times
 // MaxDecodedBytes.
-const expansion = 8
+const maxExpansion = 8
 
 // withDefaults returns c with its zero values replaced.
 func (c Config) withDefaults() Config {
@@ -90,17 +90,17 @@ func (c Config) Validate() error {
 // A Receiver answers remote write requests. Any number of goroutines may use
 // it at the same time. Use New, and Run beside the server.
 type Receiver struct {
-	metrics  metrics
+	metrics  forwardMetrics
 	decoding chan struct{} // one place for each request that is being decoded
 	families familyTable
 	logLimit rate.Sometimes
-	state    atomic.Pointer[state]
+	state    atomic.Pointer[receiverState]
 }
 
-// A state is what an Update replaces.
-type state struct {
+// A receiverState is what an Update replaces.
+type receiverState struct {
 	conf  Config
-	cache *cache
+	cache *handleCache
 	keys  [lanes]uint64
 }
 
@@ -124,9 +124,9 @@ func New(cfg Config, sink telemetry.Sink) (*Receiver, error) {
 
 // newState returns a state that knows no series. The keys of its batches
 // depend on the name alone: what is queued keeps its order over a restart.
-func newState(cfg Config, sink telemetry.Sink) *state {
+func newState(cfg Config, sink telemetry.Sink) *receiverState {
 	cfg = cfg.withDefaults()
-	s := &state{conf: cfg, cache: newCache(sink, cfg.MaxSeries, cfg.Memory)}
+	s := &receiverState{conf: cfg, cache: newCache(sink, cfg.MaxSeries, cfg.Memory)}
 	for i := range s.keys {
 		s.keys[i] = xxhash.Sum64String(fmt.Sprintf("%s/%d", cfg.Name, i))
 	}
@@ -140,7 +140,7 @@ func (r *Receiver) Update(cfg Config, sink telemetry.Sink) error {
 		return err
 	}
 	old := r.state.Swap(newState(cfg, sink))
-	old.cache.retire()
+	old.cache.close()
 	return nil
 }
 
@@ -152,27 +152,27 @@ func (r *Receiver) Run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-			r.state.Load().cache.retire()
+			r.state.Load().cache.close()
 			return
 		case now := <-tick.C:
 			s := r.state.Load()
-			s.cache.forget(now.Add(-s.conf.Idle))
+			s.cache.evictIdle(now.Add(-s.conf.Idle))
 		}
 	}
 }
 
-// A written is what of a request a sink has taken.
-type written struct{ samples, histograms, exemplars int }
+// A writeStats is what of a request a sink has taken.
+type writeStats struct{ samples, histograms, exemplars int }
 
-// errBusy says that the rules of the sink changed again and again.
-var errBusy = errors.New("the rules of the receivers keep changing")
+// errRulesChanging says that the rules of the sink changed again and again.
+var errRulesChanging = errors.New("the rules of the receivers keep changing")
 
 // A workspace is the reusable memory for storing one request.
 type workspace struct {
 	list   []series
 	byLane [lanes][]int // indexes in list
 	labels []byte
-	pinned []*entry
+	pinned []*cacheEntry
 	batch  telemetry.Batch
 }
 
@@ -191,9 +191,9 @@ func (w *workspace) release() {
 	}
 }
 
-// store appends the series of a request, lane by lane. On an error some lanes
+// storeSeries appends the series of a request, lane by lane. On an error some lanes
 // may have been taken.
-func (r *Receiver) store(s *state, list []series) (written, error) {
+func (r *Receiver) storeSeries(s *receiverState, list []series) (writeStats, error) {
 	w := workspaces.Get().(*workspace)
 	defer w.release()
 	w.list = list
@@ -201,9 +201,9 @@ func (r *Receiver) store(s *state, list []series) (written, error) {
 		lane := laneOf(list[i].labels, &w.labels)
 		w.byLane[lane] = append(w.byLane[lane], i)
 	}
-	var done written
-	for lane, members := range w.byLane {
-		if len(members) == 0 {
+	var done writeStats
+	for lane, indexes := range w.byLane {
+		if len(indexes) == 0 {
 			continue
 		}
 		n, err := r.storeLane(s, lane, w)
@@ -220,7 +220,7 @@ func (r *Receiver) store(s *state, list []series) (written, error) {
 
 // storeLane appends the members of one lane as one batch, and resolves them
 // once more when the rules of the sink change meanwhile.
-func (r *Receiver) storeLane(s *state, lane int, w *workspace) (written, error) {
+func (r *Receiver) storeLane(s *receiverState, lane int, w *workspace) (writeStats, error) {
 	// Rules change when a configuration is loaded: twice in a row is rare,
 	// and without a bound a broken sink could hold the request for ever.
 	for range 5 {
@@ -229,26 +229,26 @@ func (r *Receiver) storeLane(s *state, lane int, w *workspace) (written, error) 
 			return n, err
 		}
 	}
-	return written{}, errBusy
+	return writeStats{}, errRulesChanging
 }
 
 // tryStoreLane returns ErrEpoch if the rules of the sink have changed since the
 // first series was resolved; then nothing was appended.
-func (r *Receiver) tryStoreLane(s *state, lane int, w *workspace) (written, error) {
+func (r *Receiver) tryStoreLane(s *receiverState, lane int, w *workspace) (writeStats, error) {
 	now := time.Now()
 	sink := s.cache.sink
-	b, list, members := &w.batch, w.list, w.byLane[lane]
+	b, list, indexes := &w.batch, w.list, w.byLane[lane]
 	defer b.Reset()
 	b.Epoch, b.Key, b.Scope, w.pinned = sink.Epoch(), s.keys[lane], s.conf.Name, w.pinned[:0]
-	var n written
+	var n writeStats
 	var zeros *startZeros
 	var drops accounting.DropTally
 	if s.conf.StartZeros {
-		zeros = &startZeros{shard: &s.cache.shards[lane], latest: map[*entry]int64{}}
+		zeros = &startZeros{shard: &s.cache.shards[lane], latest: map[*cacheEntry]int64{}}
 	}
-	for _, i := range members {
+	for _, i := range indexes {
 		item := &list[i]
-		e := s.cache.pin(lane, query{labels: item.labels, md: r.metadata(s, item), epoch: b.Epoch, now: now})
+		e := s.cache.pin(lane, handleQuery{labels: item.labels, md: r.findMetadata(s, item), epoch: b.Epoch, now: now})
 		w.pinned = append(w.pinned, e)
 		n.samples += len(item.samples)
 		n.histograms += len(item.histograms)
@@ -258,7 +258,7 @@ func (r *Receiver) tryStoreLane(s *state, lane int, w *workspace) (written, erro
 			continue
 		}
 		if zeros != nil {
-			zeros.add(b, e, item)
+			zeros.appendZeros(b, e, item)
 		}
 		item.appendTo(b, e.handle)
 	}
@@ -273,13 +273,13 @@ func (r *Receiver) tryStoreLane(s *state, lane int, w *workspace) (written, erro
 	}
 	if err == nil {
 		s.conf.Flow.Ledger().Add(accounting.Entry{Unit: accounting.Samples, Counts: drops.Commit()})
-		s.show(list, members)
+		s.publishSamples(list, indexes)
 	}
 	return n, err
 }
 
-// metadata returns what is known of a series, if it is to be passed on.
-func (r *Receiver) metadata(s *state, item *series) *telemetry.Metadata {
+// findMetadata returns what is known of a series, if it is to be passed on.
+func (r *Receiver) findMetadata(s *receiverState, item *series) *telemetry.Metadata {
 	switch {
 	case !s.conf.Metadata:
 		return nil
@@ -307,11 +307,13 @@ func (s *series) appendTo(b *telemetry.Batch, h telemetry.Handle) {
 	}
 }
 
-// accepts reports whether the message is one of those that are configured.
-func (s *state) accepts(message string) bool { return slices.Contains(s.conf.Messages, message) }
+// acceptsMessage reports whether the message is one of those that are configured.
+func (s *receiverState) acceptsMessage(message string) bool {
+	return slices.Contains(s.conf.Messages, message)
+}
 
-// acquire waits for a place to decode in; release gives it back.
-func (r *Receiver) acquire(ctx context.Context) (release func(), err error) {
+// acquireDecodePermit waits for a place to decode in; release gives it back.
+func (r *Receiver) acquireDecodePermit(ctx context.Context) (release func(), err error) {
 	select {
 	case r.decoding <- struct{}{}:
 		return sync.OnceFunc(func() { <-r.decoding }), nil

@@ -60,7 +60,7 @@ func (r *Receiver) Take(ctx context.Context, q *Request) error {
 // it returns is the second step, which waits until the sink has committed them.
 func (r *Receiver) Append(q *Request) (commit func(context.Context) error, err error) {
 	s := r.state.Load()
-	if _, err := r.store(s, q.series); err != nil {
+	if _, err := r.storeSeries(s, q.series); err != nil {
 		return nil, fmt.Errorf("append: %w", err)
 	}
 	return func(ctx context.Context) error {

@@ -12,22 +12,22 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// A refusal is an error with the status that tells a sender what to do:
+// A statusError is an error with the status that tells a sender what to do:
 // 4xx drop it, 5xx keep it.
-type refusal struct {
+type statusError struct {
 	status int
 	err    error
 }
 
 // Error returns the reason.
-func (r refusal) Error() string { return r.err.Error() }
+func (r statusError) Error() string { return r.err.Error() }
 
 // Unwrap returns the reason, too.
-func (r refusal) Unwrap() error { return r.err }
+func (r statusError) Unwrap() error { return r.err }
 
-// refuse returns a refusal.
-func refuse(status int, format string, args ...any) error {
-	return refusal{status: status, err: fmt.Errorf(format, args...)}
+// statusErrorf returns a refusal.
+func statusErrorf(status int, format string, args ...any) error {
+	return statusError{status: status, err: fmt.Errorf(format, args...)}
 }
 
 // ServeHTTP answers one request:
@@ -38,141 +38,141 @@ func refuse(status int, format string, args ...any) error {
 //	503  not committed, or not all of it: send it again
 func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	s := r.state.Load()
-	message, err := messageOf(req, s)
+	message, err := checkHeaders(req, s)
 	if err != nil {
-		r.answer(s, w, err)
+		r.writeResponse(s, w, err)
 		return
 	}
-	n, err := r.take(s, message, w, req)
+	n, err := r.handleWrite(s, message, w, req)
 	if message == MessageV2 {
 		w.Header().Set("X-Prometheus-Remote-Write-Samples-Written", strconv.Itoa(n.samples))
 		w.Header().Set("X-Prometheus-Remote-Write-Histograms-Written", strconv.Itoa(n.histograms))
 		w.Header().Set("X-Prometheus-Remote-Write-Exemplars-Written", strconv.Itoa(n.exemplars))
 	}
-	r.answer(s, w, err)
+	r.writeResponse(s, w, err)
 }
 
-// answer tells the sender how it went.
-func (r *Receiver) answer(s *state, w http.ResponseWriter, err error) {
+// writeResponse tells the sender how it went.
+func (r *Receiver) writeResponse(s *receiverState, w http.ResponseWriter, err error) {
 	if err == nil {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
 	status := http.StatusServiceUnavailable
-	var no refusal
+	var statusErr statusError
 	switch {
 	case memory.IsTooLarge(err):
 		status = http.StatusRequestEntityTooLarge
-	case !memory.IsExhausted(err) && errors.As(err, &no):
-		status = no.status
+	case !memory.IsExhausted(err) && errors.As(err, &statusErr):
+		status = statusErr.status
 	}
 	r.logLimit.Do(func() { s.conf.Log.Warn("request not taken", "status", status, "err", err) })
 	http.Error(w, err.Error(), status)
 }
 
-// messageOf returns which message the request holds.
-func messageOf(req *http.Request, s *state) (string, error) {
+// checkHeaders returns which message the request holds.
+func checkHeaders(req *http.Request, s *receiverState) (string, error) {
 	if req.Method != http.MethodPost {
-		return "", refuse(http.StatusMethodNotAllowed, "method %s: use POST", req.Method)
+		return "", statusErrorf(http.StatusMethodNotAllowed, "method %s: use POST", req.Method)
 	}
 	if e := req.Header.Get("Content-Encoding"); e != "" && e != "snappy" {
-		return "", refuse(http.StatusUnsupportedMediaType, "content encoding %q: use snappy", e)
+		return "", statusErrorf(http.StatusUnsupportedMediaType, "content encoding %q: use snappy", e)
 	}
 	message := MessageV1
 	if text := req.Header.Get("Content-Type"); text != "" {
 		kind, params, err := mime.ParseMediaType(text)
 		if err != nil || kind != "application/x-protobuf" {
-			return "", refuse(http.StatusUnsupportedMediaType, "content type %q: use application/x-protobuf", text)
+			return "", statusErrorf(http.StatusUnsupportedMediaType, "content type %q: use application/x-protobuf", text)
 		}
 		if params["proto"] != "" {
 			message = params["proto"]
 		}
 	}
-	if !s.accepts(message) {
-		return "", refuse(http.StatusUnsupportedMediaType, "message %q is not accepted: send one of %v", message, s.conf.Messages)
+	if !s.acceptsMessage(message) {
+		return "", statusErrorf(http.StatusUnsupportedMediaType, "message %q is not accepted: send one of %v", message, s.conf.Messages)
 	}
 	return message, nil
 }
 
-// take decodes, stores and commits the request.
-func (r *Receiver) take(s *state, message string, w http.ResponseWriter, req *http.Request) (written, error) {
+// handleWrite decodes, stores and commits the request.
+func (r *Receiver) handleWrite(s *receiverState, message string, w http.ResponseWriter, req *http.Request) (writeStats, error) {
 	reserved := s.conf.Memory.ReserveForRequest()
 	defer reserved.Release()
-	packed, err := readBody(s.conf, w, req, &reserved)
+	compressed, err := readBody(s.conf, w, req, &reserved)
 	if err != nil {
-		return written{}, err
+		return writeStats{}, err
 	}
-	release, err := r.acquire(req.Context())
+	release, err := r.acquireDecodePermit(req.Context())
 	if err != nil {
-		return written{}, err
+		return writeStats{}, err
 	}
 	defer release()
-	body, err := unpack(s.conf, packed, &reserved)
+	body, err := decompressBody(s.conf, compressed, &reserved)
 	if err != nil {
-		return written{}, err
+		return writeStats{}, err
 	}
-	in, err := decode(s.conf, message, body, &reserved)
+	in, err := decodeRequest(s.conf, message, body, &reserved)
 	if err != nil {
-		return written{}, refuse(http.StatusBadRequest, "%w", err)
+		return writeStats{}, statusErrorf(http.StatusBadRequest, "%w", err)
 	}
 	if s.conf.Metadata {
-		r.families.learn(in.families)
+		r.families.storeMetadata(in.families)
 	}
-	n, err := r.store(s, in.series)
+	n, err := r.storeSeries(s, in.series)
 	if err != nil {
-		return written{}, fmt.Errorf("append: %w", err)
+		return writeStats{}, fmt.Errorf("append: %w", err)
 	}
 	release() // a commit takes time, but no memory
 	reserved.Release()
 	if err := s.cache.sink.Flush(req.Context()); err != nil {
-		return written{}, fmt.Errorf("commit: %w", err)
+		return writeStats{}, fmt.Errorf("commit: %w", err)
 	}
-	if err := in.err(); err != nil {
-		return n, refuse(http.StatusBadRequest, "%w", err)
+	if err := in.joinErrors(); err != nil {
+		return n, statusErrorf(http.StatusBadRequest, "%w", err)
 	}
 	return n, nil
 }
 
 // readBody returns the body as it was sent.
 func readBody(cfg Config, w http.ResponseWriter, req *http.Request, reserved *memory.Reservation) ([]byte, error) {
-	packed, err := reserved.ReadAll(memory.LimitBody(w, req, int64(cfg.MaxBodyBytes)), req.ContentLength)
+	compressed, err := reserved.ReadAll(memory.LimitBody(w, req, int64(cfg.MaxBodyBytes)), req.ContentLength)
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		return nil, refuse(http.StatusRequestEntityTooLarge, "a body of more than %d bytes", cfg.MaxBodyBytes)
+		return nil, statusErrorf(http.StatusRequestEntityTooLarge, "a body of more than %d bytes", cfg.MaxBodyBytes)
 	case err != nil:
-		return nil, refuse(http.StatusBadRequest, "read body: %w", err)
+		return nil, statusErrorf(http.StatusBadRequest, "read body: %w", err)
 	}
-	return packed, nil
+	return compressed, nil
 }
 
 // maxSnappyRatio bounds the compression of Snappy, in which a copy of 64 bytes takes three.
 const maxSnappyRatio = 22
 
-// unpack returns the body decompressed, unless it is too large for that.
-func unpack(cfg Config, packed []byte, reserved *memory.Reservation) ([]byte, error) {
-	size, err := snappy.DecodedLen(packed)
+// decompressBody returns the body decompressed, unless it is too large for that.
+func decompressBody(cfg Config, compressed []byte, reserved *memory.Reservation) ([]byte, error) {
+	size, err := snappy.DecodedLen(compressed)
 	switch {
 	case err != nil:
-		return nil, refuse(http.StatusBadRequest, "decompress body: %w", err)
+		return nil, statusErrorf(http.StatusBadRequest, "decompress body: %w", err)
 	case size > cfg.MaxDecodedBytes:
-		return nil, refuse(http.StatusRequestEntityTooLarge, "a body of %d bytes decompressed, more than %d", size, cfg.MaxDecodedBytes)
-	case size > maxSnappyRatio*len(packed):
-		return nil, refuse(http.StatusBadRequest, "decompress body: %d bytes cannot hold %d", len(packed), size)
+		return nil, statusErrorf(http.StatusRequestEntityTooLarge, "a body of %d bytes decompressed, more than %d", size, cfg.MaxDecodedBytes)
+	case size > maxSnappyRatio*len(compressed):
+		return nil, statusErrorf(http.StatusBadRequest, "decompress body: %d bytes cannot hold %d", len(compressed), size)
 	}
 	if err := reserved.Grow(size); err != nil {
 		return nil, err
 	}
-	body, err := snappy.Decode(nil, packed)
+	body, err := snappy.Decode(nil, compressed)
 	if err != nil {
-		return nil, refuse(http.StatusBadRequest, "decompress body: %w", err)
+		return nil, statusErrorf(http.StatusBadRequest, "decompress body: %w", err)
 	}
 	return body, nil
 }
 
-// decode decodes a decompressed body.
-func decode(cfg Config, message string, body []byte, reserved *memory.Reservation) (request, error) {
-	limit := expansion * cfg.MaxDecodedBytes
+// decodeRequest decodes a decompressed body.
+func decodeRequest(cfg Config, message string, body []byte, reserved *memory.Reservation) (decodedRequest, error) {
+	limit := maxExpansion * cfg.MaxDecodedBytes
 	elements, err := requestSizes[message].Estimate(body)
 	if err == nil && elements > limit {
 		err = errTooLarge
@@ -181,7 +181,7 @@ func decode(cfg Config, message string, body []byte, reserved *memory.Reservatio
 		err = reserved.Grow(elements + 2*len(body)) // the strings, and the labels
 	}
 	if err != nil {
-		return request{}, fmt.Errorf("decode request: %w", err)
+		return decodedRequest{}, fmt.Errorf("decode request: %w", err)
 	}
 	if message == MessageV2 {
 		return decodeV2(body, limit, cfg.Typed)

@@ -10,33 +10,33 @@ import (
 // time if that is later than all its earlier samples, so the zero is sent once and in order.
 type startZeros struct {
 	shard  *shard
-	latest map[*entry]int64 // time of the last sample, including this batch
+	latest map[*cacheEntry]int64 // time of the last sample, including this batch
 }
 
-// add appends the zero for item, if one is due. The caller appends item afterwards.
-func (z *startZeros) add(b *telemetry.Batch, e *entry, item *series) {
+// appendZeros appends the zero for item, if one is due. The caller appends item afterwards.
+func (z *startZeros) appendZeros(b *telemetry.Batch, e *cacheEntry, item *series) {
 	if !item.isCumulative() {
 		return
 	}
 	// A series of a Request has one sample.
 	for _, p := range item.samples {
-		if z.advance(e, p.start, p.t) {
+		if z.recordSample(e, p.start, p.t) {
 			b.Samples = append(b.Samples, telemetry.Sample{Handle: e.handle, T: p.start})
 		}
 	}
 	for _, p := range item.histograms {
-		if z.advance(e, p.ST, p.T) {
+		if z.recordSample(e, p.ST, p.T) {
 			h, fh := telemetry.ZeroHistogram(p.H, p.FH)
 			b.Histograms = append(b.Histograms, telemetry.HistogramSample{Handle: e.handle, T: p.ST, H: h, FH: fh})
 		}
 	}
 }
 
-// advance records a sample at time t and reports whether a zero is due before it. A series that is
+// recordSample records a sample at time t and reports whether a zero is due before it. A series that is
 // not cached gets none, because it would get one in every request.
-func (z *startZeros) advance(e *entry, start, t int64) bool {
+func (z *startZeros) recordSample(e *cacheEntry, start, t int64) bool {
 	z.shard.mu.Lock()
-	last, isCached := max(e.latest, z.latest[e]), e.listed
+	last, isCached := max(e.latest, z.latest[e]), e.isCached
 	z.shard.mu.Unlock()
 	z.latest[e] = max(last, t)
 	return isCached && start > last && start < t

@@ -12,26 +12,26 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// constant is a sink that takes every series and keeps nothing.
-type constant struct{ telemetry.Sink }
+// constantSink is a sink that takes every series and keeps nothing.
+type constantSink struct{ telemetry.Sink }
 
-func (constant) Resolve(telemetry.Labels, *telemetry.Metadata) telemetry.Handle {
+func (constantSink) Resolve(telemetry.Labels, *telemetry.Metadata) telemetry.Handle {
 	return telemetry.SinkID(1).Handle(1)
 }
 
-// fieldRules are rules as configurations of the field have them.
-func fieldRules() []*promrelabel.Config {
+// typicalRules are rules as configurations of the field have them.
+func typicalRules() []*promrelabel.Config {
 	list := []*promrelabel.Config{
-		rule(promrelabel.Drop, "__name__", `app_http_requests_.*_total;404`, "", ""),
-		rule(promrelabel.Drop, "device", `nvme[34]n1`, "", ""),
-		rule(promrelabel.Drop, "__name__", `app_request_duration_.*_bucket;(0\.005|0\.025|0\.1|0\.5)`, "", ""),
-		rule(promrelabel.Replace, "route", `/api/v1/([a-z]+)/.*`, "resource", "$1"),
-		rule(promrelabel.Replace, "pod", `web-([0-9a-f]+)-(t[0-9]+)`, "replica", "$2"),
-		rule(promrelabel.LabelDrop, "", `pool`, "", ""),
-		rule(promrelabel.Replace, "", `(.*)`, "environment", "production"),
-		rule(promrelabel.Replace, "__name__", `node_(.*)`, "__name__", "host_$1"),
-		rule(promrelabel.LabelMap, "", `(method)`, "", "http_$1"),
-		rule(promrelabel.Drop, "__name__", `canary_7_.*`, "", ""),
+		compiledRule(promrelabel.Drop, "__name__", `app_http_requests_.*_total;404`, "", ""),
+		compiledRule(promrelabel.Drop, "device", `nvme[34]n1`, "", ""),
+		compiledRule(promrelabel.Drop, "__name__", `app_request_duration_.*_bucket;(0\.005|0\.025|0\.1|0\.5)`, "", ""),
+		compiledRule(promrelabel.Replace, "route", `/api/v1/([a-z]+)/.*`, "resource", "$1"),
+		compiledRule(promrelabel.Replace, "pod", `web-([0-9a-f]+)-(t[0-9]+)`, "replica", "$2"),
+		compiledRule(promrelabel.LabelDrop, "", `pool`, "", ""),
+		compiledRule(promrelabel.Replace, "", `(.*)`, "environment", "production"),
+		compiledRule(promrelabel.Replace, "__name__", `node_(.*)`, "__name__", "host_$1"),
+		compiledRule(promrelabel.LabelMap, "", `(method)`, "", "http_$1"),
+		compiledRule(promrelabel.Drop, "__name__", `canary_7_.*`, "", ""),
 	}
 	list[0].SourceLabels = append(list[0].SourceLabels, "code")
 	list[2].SourceLabels = append(list[2].SourceLabels, "le")
@@ -62,7 +62,7 @@ func fleetSeries(tb testing.TB, targets int) (list []labels.Labels) {
 // After a change of the rules every series is resolved again.
 func BenchmarkResolve(b *testing.B) {
 	series := fleetSeries(b, 20)
-	r := relabel.New(relabel.Config{Next: constant{}, Rules: fieldRules()})
+	r := relabel.New(relabel.Config{Next: constantSink{}, Rules: typicalRules()})
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		r.Resolve(series[i%len(series)], nil)

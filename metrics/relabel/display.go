@@ -12,41 +12,41 @@ import (
 // than these pass in silence.
 const maxDisplayed = 20_000
 
-// A display shows the series of samples that pass, before and after the rules,
+// A liveDisplay shows the series of samples that pass, before and after the rules,
 // to those who watch. It knows nothing while nobody does.
-type display struct {
-	feed *live.Feed
-	on   atomic.Bool // lines is kept
+type liveDisplay struct {
+	feed    *live.Feed
+	enabled atomic.Bool // lines is kept
 
 	mu    sync.RWMutex
 	lines map[telemetry.Handle]string
 }
 
-// begins reports whether the display has been off and somebody watches now: then
+// syncWatched reports whether the display has been off and somebody watches now: then
 // the series are to be resolved again. It forgets everything when it notices that
 // nobody does any more.
-func (d *display) begins() bool {
+func (d *liveDisplay) syncWatched() bool {
 	watched := d.feed.Watched()
-	if watched == d.on.Load() {
+	if watched == d.enabled.Load() {
 		return false
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if watched == d.on.Load() {
+	if watched == d.enabled.Load() {
 		return false // another goroutine was faster
 	}
 	d.lines = nil
 	if watched {
 		d.lines = map[telemetry.Handle]string{}
 	}
-	d.on.Store(watched)
+	d.enabled.Store(watched)
 	return watched
 }
 
-// learn notes the series of a handle. When the series ends its line stays: the
+// recordSeries notes the series of a handle. When the series ends its line stays: the
 // handle is said again only for a series that was learnt with it.
-func (d *display) learn(h telemetry.Handle, before, after telemetry.Labels) {
-	if !d.on.Load() {
+func (d *liveDisplay) recordSeries(h telemetry.Handle, before, after telemetry.Labels) {
+	if !d.enabled.Load() {
 		return
 	}
 	d.mu.Lock()
@@ -56,30 +56,30 @@ func (d *display) learn(h telemetry.Handle, before, after telemetry.Labels) {
 	}
 }
 
-// drop shows a series that the rules drop, when it is resolved: its samples do
+// publishDropped shows a series that the rules drop, when it is resolved: its samples do
 // not come here.
-func (d *display) drop(before telemetry.Labels) {
-	if d.on.Load() {
+func (d *liveDisplay) publishDropped(before telemetry.Labels) {
+	if d.enabled.Load() {
 		d.feed.Say(func() string { return before.String() + " => dropped" })
 	}
 }
 
-// show shows the series of a batch.
-func (d *display) show(b *telemetry.Batch) {
-	if !d.on.Load() {
+// publishBatch shows the series of a batch.
+func (d *liveDisplay) publishBatch(b *telemetry.Batch) {
+	if !d.enabled.Load() {
 		return
 	}
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	say := func(h telemetry.Handle) {
+	publish := func(h telemetry.Handle) {
 		if line := d.lines[h]; line != "" {
 			d.feed.Say(func() string { return line })
 		}
 	}
 	for _, s := range b.Samples {
-		say(s.Handle)
+		publish(s.Handle)
 	}
 	for _, s := range b.Histograms {
-		say(s.Handle)
+		publish(s.Handle)
 	}
 }

@@ -19,14 +19,14 @@ import (
 
 // A source appends a sample of each of its series, as scrapes do.
 type source struct {
-	sink    telemetry.Sink
-	series  []labels.Labels
-	epoch   telemetry.Epoch
-	handles []telemetry.Handle
-	again   int // how often it had to resolve
+	sink     telemetry.Sink
+	series   []labels.Labels
+	epoch    telemetry.Epoch
+	handles  []telemetry.Handle
+	resolves int // how often it had to resolve
 }
 
-func (s *source) append() error {
+func (s *source) appendSamples() error {
 	for range 5 {
 		b := telemetry.Batch{Epoch: s.epoch}
 		for _, h := range s.handles {
@@ -44,38 +44,38 @@ func (s *source) append() error {
 			s.handles = append(s.handles, s.sink.Resolve(lset, nil))
 		}
 		s.sink.Release(old)
-		s.again++
+		s.resolves++
 	}
 	return errors.New("the rules keep changing")
 }
 
-// A watched is a source in front of rules that somebody may watch.
-type watched struct {
+// A liveFixture is a source in front of rules that somebody may watch.
+type liveFixture struct {
 	*source
 	feed *live.Feed
 	next *sinktest.Recorder
 }
 
-func newWatched() watched {
-	w := watched{feed: new(live.Feed), next: sinktest.NewRecorder()}
+func newLiveFixture() liveFixture {
+	f := liveFixture{feed: new(live.Feed), next: sinktest.NewRecorder()}
 	rules := relabel.New(relabel.Config{
-		Next: w.next, Live: w.feed,
+		Next: f.next, Live: f.feed,
 		Rules: []*promrelabel.Config{
-			rule(promrelabel.Drop, "a", "2", "", ""),
-			rule(promrelabel.Replace, "a", "(.*)", "b", "x$1"),
+			compiledRule(promrelabel.Drop, "a", "2", "", ""),
+			compiledRule(promrelabel.Replace, "a", "(.*)", "b", "x$1"),
 		},
 	})
-	w.source = &source{sink: rules, series: []labels.Labels{labels.FromStrings("a", "1"), labels.FromStrings("a", "2")}}
-	return w
+	f.source = &source{sink: rules, series: []labels.Labels{labels.FromStrings("a", "1"), labels.FromStrings("a", "2")}}
+	return f
 }
 
 // Samples of series that were known before anybody watched are shown as well,
 // and what is dropped is shown when its series comes.
 func TestWatchersSeeBeforeAndAfter(t *testing.T) {
-	s := newWatched()
-	turn := func(w *live.Watcher, want ...string) {
+	s := newLiveFixture()
+	appendAndCheck := func(w *live.Watcher, want ...string) {
 		t.Helper()
-		if err := s.append(); err != nil {
+		if err := s.appendSamples(); err != nil {
 			t.Fatal(err)
 		}
 		got, _ := w.Take()
@@ -83,21 +83,21 @@ func TestWatchersSeeBeforeAndAfter(t *testing.T) {
 			t.Error(diff)
 		}
 	}
-	if err := s.append(); err != nil || s.again != 1 {
-		t.Fatal(err, s.again)
+	if err := s.appendSamples(); err != nil || s.resolves != 1 {
+		t.Fatal(err, s.resolves)
 	}
 	const kept, dropped = `{a="1"} => {a="1", b="x1"}`, `{a="2"} => dropped`
-	for again := range 2 {
+	for round := range 2 {
 		w := s.feed.Watch(1)
-		turn(w, dropped, kept)
-		turn(w, kept)
+		appendAndCheck(w, dropped, kept)
+		appendAndCheck(w, kept)
 		s.series = append(s.series, labels.FromStrings("a", "3"))
 		s.handles = append(s.handles, s.sink.Resolve(s.series[len(s.series)-1], nil))
-		turn(w, kept, `{a="3"} => {a="3", b="x3"}`)
+		appendAndCheck(w, kept, `{a="3"} => {a="3", b="x3"}`)
 		w.Close()
-		turn(w)
-		if s.again != 2+again {
-			t.Errorf("resolved %d times", s.again)
+		appendAndCheck(w)
+		if s.resolves != 2+round {
+			t.Errorf("resolved %d times", s.resolves)
 		}
 		s.sink.Release(s.handles[2:])
 		s.series, s.handles = s.series[:2], s.handles[:2]
@@ -108,12 +108,12 @@ func TestWatchersSeeBeforeAndAfter(t *testing.T) {
 }
 
 // A sample that passes is counted, watched or not.
-func TestFlowCountsWhatPasses(t *testing.T) {
+func TestFlowCountsForwardedSamples(t *testing.T) {
 	var flow live.Flow
 	next := sinktest.NewRecorder()
 	s := &source{sink: relabel.New(relabel.Config{Next: next, Flow: &flow}), series: []labels.Labels{labels.FromStrings("a", "1")}}
 	for range 3 {
-		if err := s.append(); err != nil {
+		if err := s.appendSamples(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -123,32 +123,32 @@ func TestFlowCountsWhatPasses(t *testing.T) {
 }
 
 // Watchers who come and go lose no sample of any source.
-func TestWatchersLoseNothing(t *testing.T) {
-	s := newWatched()
-	const sources, turns = 4, 200
+func TestWatchersCauseNoSampleLoss(t *testing.T) {
+	s := newLiveFixture()
+	const sources, rounds = 4, 200
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for range turns {
+		for range rounds {
 			w := s.feed.Watch(1)
 			w.Take()
 			w.Close()
 		}
 	})
 	for i := range sources {
-		one := &source{sink: s.sink, series: []labels.Labels{labels.FromStrings("a", fmt.Sprint("s", i))}}
+		src := &source{sink: s.sink, series: []labels.Labels{labels.FromStrings("a", fmt.Sprint("s", i))}}
 		wg.Go(func() {
-			for range turns {
-				if err := one.append(); err != nil {
+			for range rounds {
+				if err := src.appendSamples(); err != nil {
 					t.Error(err)
 				}
 			}
-			one.sink.Release(one.handles)
+			src.sink.Release(src.handles)
 		})
 	}
 	wg.Wait()
 	points := s.next.Points()
-	if len(points) != sources*turns {
-		t.Errorf("%d samples arrived; want %d", len(points), sources*turns)
+	if len(points) != sources*rounds {
+		t.Errorf("%d samples arrived; want %d", len(points), sources*rounds)
 	}
 	if slices.ContainsFunc(points, func(p sinktest.Point) bool { return p.Series == "" }) {
 		t.Error("a sample without a series")

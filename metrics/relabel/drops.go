@@ -20,8 +20,8 @@ func (r *Rules) FindDrop(lset telemetry.Labels) accounting.Drop {
 	b := r.builders.Get().(*labels.Builder)
 	defer r.builders.Put(b)
 	b.Reset(lset)
-	d := drop{rules: r}
-	if i := slices.IndexFunc(rules, func(rule rule) bool { return !rule.apply(b) }); i >= 0 {
+	d := dropCounter{rules: r}
+	if i := slices.IndexFunc(rules, func(rule compiledRule) bool { return !rule.apply(b) }); i >= 0 {
 		d.key = rules[i].key
 	} else if lset = b.Labels(); !lset.IsEmpty() {
 		d.next = accounting.FindDrop(next, lset)
@@ -32,19 +32,19 @@ func (r *Rules) FindDrop(lset telemetry.Labels) accounting.Drop {
 	return d
 }
 
-// A drop counts the samples of a series that is dropped in a Rules or behind it.
-type drop struct {
+// A dropCounter counts the samples of a series that is dropped in a Rules or behind it.
+type dropCounter struct {
 	rules *Rules
 	key   string          // of the rule that drops it, which a reload may move
 	next  accounting.Drop // nil: the series ends here
 }
 
-func (d drop) Count(samples int) {
+func (d dropCounter) Count(samples int) {
 	d.rules.mu.RLock()
 	rules, steps := d.rules.rules, d.rules.steps
 	d.rules.mu.RUnlock()
 	if d.next == nil {
-		steps.AddDropped(slices.IndexFunc(rules, func(r rule) bool { return r.key == d.key }), samples)
+		steps.AddDropped(slices.IndexFunc(rules, func(r compiledRule) bool { return r.key == d.key }), samples)
 		return
 	}
 	steps.AddForwarded(samples, nil)

@@ -39,7 +39,7 @@ func newMetrics(r *Rules) *metrics {
 	})
 	m.all = append(m.all, m.latency, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "prometheus_relabel_cache_size", Help: "Series whose labels are known.",
-	}, func() float64 { return float64(r.size()) }))
+	}, func() float64 { return float64(r.countHolds()) }))
 	return m
 }
 
@@ -54,8 +54,8 @@ func (m *metrics) register(registry prometheus.Registerer) {
 	}
 }
 
-// appended counts a batch of n samples that the next sink took.
-func (m *metrics) appended(n int, took time.Duration) {
+// observeAppend counts a batch of n samples that the next sink took.
+func (m *metrics) observeAppend(n int, took time.Duration) {
 	m.processed.Add(float64(n))
 	m.written.Add(float64(n))
 	m.hits.Add(float64(n))

@@ -57,23 +57,23 @@ type Config struct {
 type Rules struct {
 	metrics *metrics
 	flow    *live.Flow
-	display display
+	display liveDisplay
 
 	builders sync.Pool // of *labels.Builder
 
-	mu      sync.RWMutex
-	labels  *enrich.Index
-	rules   program
-	steps   *accounting.Steps // of rules
-	next    telemetry.Sink
-	epoch   telemetry.Epoch
-	revised revised
-	owners  map[telemetry.SinkID]*owner // who gave the handles that are held
-	held    int
+	mu        sync.RWMutex
+	labels    *enrich.Index
+	rules     ruleList
+	steps     *accounting.Steps // of rules
+	next      telemetry.Sink
+	epoch     telemetry.Epoch
+	revisions revisionState
+	owners    map[telemetry.SinkID]*handleOwner // who gave the handles that are held
+	held      int
 }
 
-// An owner is a sink that handles came from, with the holds that it counts.
-type owner struct {
+// A handleOwner is a sink that handles came from, with the holds that it counts.
+type handleOwner struct {
 	sink  telemetry.Sink
 	holds int
 }
@@ -81,19 +81,19 @@ type owner struct {
 // New returns the sink that cfg describes.
 func New(cfg Config) *Rules {
 	r := &Rules{
-		owners: map[telemetry.SinkID]*owner{}, epoch: telemetry.NextEpoch(),
-		flow: cfg.Flow, display: display{feed: cfg.Live},
+		owners: map[telemetry.SinkID]*handleOwner{}, epoch: telemetry.NextEpoch(),
+		flow: cfg.Flow, display: liveDisplay{feed: cfg.Live},
 	}
 	r.builders.New = func() any { return labels.NewBuilder(labels.EmptyLabels()) }
-	r.labels, r.rules, r.next = cfg.Labels, compile(cfg.Rules, nil), next(cfg)
+	r.labels, r.rules, r.next = cfg.Labels, compileRules(cfg.Rules, nil), nextSink(cfg)
 	r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
 	r.metrics = newMetrics(r)
 	r.metrics.register(cfg.Registry)
 	return r
 }
 
-// next returns the sink that cfg names, or one that drops everything.
-func next(cfg Config) telemetry.Sink {
+// nextSink returns the sink that cfg names, or one that drops everything.
+func nextSink(cfg Config) telemetry.Sink {
 	if cfg.Next == nil {
 		return telemetry.Fanout(nil)
 	}
@@ -104,24 +104,24 @@ func next(cfg Config) telemetry.Sink {
 func (r *Rules) Update(cfg Config) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	rules := compile(cfg.Rules, r.rules)
+	rules := compileRules(cfg.Rules, r.rules)
 	sameLabels := cfg.Labels == r.labels
-	if cfg.Next == r.next && sameLabels && rules.same(r.rules) {
+	if cfg.Next == r.next && sameLabels && rules.isEqual(r.rules) {
 		return
 	}
-	r.revised = revised{former: r.epoch}
+	r.revisions = revisionState{previousEpoch: r.epoch}
 	if cfg.Next == r.next && sameLabels {
-		r.revised.own = r.rules.revision(rules)
+		r.revisions.own = r.rules.computeRevision(rules)
 	}
-	if !rules.same(r.rules) {
+	if !rules.isEqual(r.rules) {
 		r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
 	}
-	r.labels, r.rules, r.next = cfg.Labels, rules, next(cfg)
+	r.labels, r.rules, r.next = cfg.Labels, rules, nextSink(cfg)
 	r.epoch = telemetry.NextEpoch()
 }
 
-// key is equal for lists of rules that do the same.
-func key(rules []*relabel.Config) string {
+// rulesKey is equal for lists of rules that do the same.
+func rulesKey(rules []*relabel.Config) string {
 	var s strings.Builder
 	for _, c := range rules {
 		fmt.Fprintf(&s, "%q %q %q %d %q %q %q %d %t\n", c.SourceLabels, c.Separator, c.Regex.String(),
@@ -147,36 +147,36 @@ func (r *Rules) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry
 		defer r.builders.Put(b)
 		b.Reset(lset)
 		if !rules.apply(b) {
-			return r.dropped(before)
+			return r.dropSeries(before)
 		}
 		lset = b.Labels()
 	}
 	if lset.IsEmpty() {
-		return r.dropped(before)
+		return r.dropSeries(before)
 	}
 	h := next.Resolve(lset, md)
 	if h == telemetry.Dropped {
-		return r.dropped(before)
+		return r.dropSeries(before)
 	}
-	r.hold(h, next)
-	r.display.learn(h, before, lset)
+	r.addHold(h, next)
+	r.display.recordSeries(h, before, lset)
 	return h
 }
 
-// dropped counts a series that ends here.
-func (r *Rules) dropped(before telemetry.Labels) telemetry.Handle {
+// dropSeries counts a series that ends here.
+func (r *Rules) dropSeries(before telemetry.Labels) telemetry.Handle {
 	r.metrics.processed.Inc()
-	r.display.drop(before)
+	r.display.publishDropped(before)
 	return telemetry.Dropped
 }
 
-// hold notes that h came from sink.
-func (r *Rules) hold(h telemetry.Handle, sink telemetry.Sink) {
+// addHold notes that h came from sink.
+func (r *Rules) addHold(h telemetry.Handle, sink telemetry.Sink) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	o := r.owners[h.Sink()]
 	if o == nil {
-		o = &owner{sink: sink}
+		o = &handleOwner{sink: sink}
 		r.owners[h.Sink()] = o
 	}
 	o.holds++
@@ -194,12 +194,12 @@ func (r *Rules) Epoch() telemetry.Epoch {
 // Append passes b on.
 func (r *Rules) Append(b *telemetry.Batch) error {
 	start := time.Now()
-	if r.display.begins() {
-		r.begin()
+	if r.display.syncWatched() {
+		r.invalidateHandles()
 	}
 	r.mu.RLock()
 	epoch, next, steps := r.epoch, r.next, r.steps
-	foreign := r.foreignLocked(next)
+	previous := r.previousSinksLocked(next)
 	r.mu.RUnlock()
 	part := *b
 	part.Epoch = next.Epoch()
@@ -213,31 +213,31 @@ func (r *Rules) Append(b *telemetry.Batch) error {
 	// What another sink still holds can only be marked as ended. One that has
 	// stopped meanwhile marks nothing; that is no reason to give back, or to
 	// append again, what next has taken.
-	for _, sink := range foreign {
+	for _, sink := range previous {
 		part.Epoch = sink.Epoch()
 		_ = sink.Append(&part)
 	}
 	n := len(b.Samples) + len(b.Histograms)
 	if steps.AddForwarded(n, err); err == nil {
-		r.metrics.appended(n, time.Since(start))
+		r.metrics.observeAppend(n, time.Since(start))
 		r.flow.Add(n)
 		r.flow.Ledger().ExcludeMarkers(b.CountMarkers)
-		r.display.show(b)
+		r.display.publishBatch(b)
 	}
 	return err
 }
 
-// begin has every series resolved again, so that the display learns them.
-func (r *Rules) begin() {
+// invalidateHandles has every series resolved again, so that the display learns them.
+func (r *Rules) invalidateHandles() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.revised = revised{former: r.epoch}
+	r.revisions = revisionState{previousEpoch: r.epoch}
 	r.epoch = telemetry.NextEpoch()
 }
 
-// foreignLocked returns the former next sinks whose handles are still held.
+// previousSinksLocked returns the former next sinks whose handles are still held.
 // Each is given the whole batch and skips the handles that it does not know.
-func (r *Rules) foreignLocked(next telemetry.Sink) (list []telemetry.Sink) {
+func (r *Rules) previousSinksLocked(next telemetry.Sink) (list []telemetry.Sink) {
 	if len(r.owners) < 2 {
 		return nil
 	}
@@ -283,33 +283,33 @@ func (r *Rules) SaveCopy(b *telemetry.Batch) (discard func()) {
 
 // Release gives the holds back to the sinks that counted them.
 func (r *Rules) Release(handles []telemetry.Handle) {
-	for sink, list := range r.bySink(handles) {
+	for sink, list := range r.removeHolds(handles) {
 		sink.Release(list)
 	}
 }
 
-// bySink takes the holds off the books and returns them by sink.
-func (r *Rules) bySink(handles []telemetry.Handle) map[telemetry.Sink][]telemetry.Handle {
+// removeHolds takes the holds off the books and returns them by sink.
+func (r *Rules) removeHolds(handles []telemetry.Handle) map[telemetry.Sink][]telemetry.Handle {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	by := map[telemetry.Sink][]telemetry.Handle{}
+	bySink := map[telemetry.Sink][]telemetry.Handle{}
 	for _, h := range handles {
 		o := r.owners[h.Sink()]
 		if h == telemetry.Dropped || o == nil {
 			continue
 		}
-		by[o.sink] = append(by[o.sink], h)
+		bySink[o.sink] = append(bySink[o.sink], h)
 		r.held--
 		if o.holds--; o.holds == 0 {
 			delete(r.owners, h.Sink())
 		}
 		r.metrics.deletes.Inc()
 	}
-	return by
+	return bySink
 }
 
-// size returns the number of holds on series.
-func (r *Rules) size() int {
+// countHolds returns the number of holds on series.
+func (r *Rules) countHolds() int {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.held

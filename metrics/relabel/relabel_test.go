@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// rule returns a rule with the defaults of the language.
-func rule(action promrelabel.Action, source, regex, target, replacement string) *promrelabel.Config {
+// compiledRule returns a rule with the defaults of the language.
+func compiledRule(action promrelabel.Action, source, regex, target, replacement string) *promrelabel.Config {
 	c := promrelabel.DefaultRelabelConfig
 	c.Action, c.TargetLabel, c.Replacement = action, target, replacement
 	c.Regex = promrelabel.MustNewRegexp(regex)
@@ -43,7 +43,7 @@ func TestRulesThatChangeAreASink(t *testing.T) {
 		change := func() {
 			cfg := relabel.Config{Next: next}
 			if other = !other; other {
-				cfg.Rules = []*promrelabel.Config{rule(promrelabel.Drop, "job", "never", "", "")}
+				cfg.Rules = []*promrelabel.Config{compiledRule(promrelabel.Drop, "job", "never", "", "")}
 			}
 			r.Update(cfg)
 		}
@@ -71,11 +71,11 @@ func TestCopiesAreSavedByTheNextSink(t *testing.T) {
 	}
 }
 
-func TestHandleIsTheNextSinks(t *testing.T) {
+func TestResolveReturnsHandleOfNextSink(t *testing.T) {
 	next := sinktest.NewRecorder()
 	r := relabel.New(relabel.Config{
 		Next:  next,
-		Rules: []*promrelabel.Config{rule(promrelabel.Replace, "a", "(.*)", "b", "x$1")},
+		Rules: []*promrelabel.Config{compiledRule(promrelabel.Replace, "a", "(.*)", "b", "x$1")},
 	})
 	h := r.Resolve(labels.FromStrings("a", "1"), nil)
 	if want := next.Resolve(labels.FromStrings("a", "1", "b", "x1"), nil); h != want {
@@ -92,9 +92,9 @@ func TestRulesDrop(t *testing.T) {
 			t.Errorf("handle %x; want Dropped", h)
 		}
 	}
-	f([]*promrelabel.Config{rule(promrelabel.Drop, "a", "1", "", "")})
-	f([]*promrelabel.Config{rule(promrelabel.Keep, "a", "2", "", "")})
-	f([]*promrelabel.Config{rule(promrelabel.LabelDrop, "", "a", "", "")}) // no label is left
+	f([]*promrelabel.Config{compiledRule(promrelabel.Drop, "a", "1", "", "")})
+	f([]*promrelabel.Config{compiledRule(promrelabel.Keep, "a", "2", "", "")})
+	f([]*promrelabel.Config{compiledRule(promrelabel.LabelDrop, "", "a", "", "")}) // no label is left
 	if len(next.Held()) != 0 {
 		t.Errorf("the next sink holds %v", next.Held())
 	}
@@ -104,7 +104,7 @@ func TestRulesDrop(t *testing.T) {
 func TestEpochChangesOnlyWithTheRules(t *testing.T) {
 	next := sinktest.NewRecorder()
 	drop := func() []*promrelabel.Config {
-		return []*promrelabel.Config{rule(promrelabel.Drop, "a", "1", "", "")}
+		return []*promrelabel.Config{compiledRule(promrelabel.Drop, "a", "1", "", "")}
 	}
 	r := relabel.New(relabel.Config{Next: next, Rules: drop()})
 	before := r.Epoch()
@@ -126,11 +126,11 @@ func TestEpochChangesOnlyWithTheRules(t *testing.T) {
 
 // What was resolved before the next sink changed is marked and released there.
 func TestOldHandlesGoToTheirSink(t *testing.T) {
-	old, young := sinktest.NewRecorder(), sinktest.NewRecorder()
+	old, current := sinktest.NewRecorder(), sinktest.NewRecorder()
 	r := relabel.New(relabel.Config{Next: old})
 	lset := labels.FromStrings("a", "1")
 	h := r.Resolve(lset, nil)
-	r.Update(relabel.Config{Next: young})
+	r.Update(relabel.Config{Next: current})
 	k := r.Resolve(lset, nil)
 	err := r.Append(&telemetry.Batch{
 		Epoch:   r.Epoch(),
@@ -145,11 +145,11 @@ func TestOldHandlesGoToTheirSink(t *testing.T) {
 		}
 		return list
 	}
-	if diff := cmp.Diff([][]int64{{1}, {2}}, [][]int64{times(old), times(young)}); diff != "" {
+	if diff := cmp.Diff([][]int64{{1}, {2}}, [][]int64{times(old), times(current)}); diff != "" {
 		t.Errorf("samples at the old and the new sink (-want +got):\n%s", diff)
 	}
 	r.Release([]telemetry.Handle{h, k})
-	if n := len(old.Held()) + len(young.Held()); n != 0 {
+	if n := len(old.Held()) + len(current.Held()); n != 0 {
 		t.Errorf("%d series are still held", n)
 	}
 }
@@ -161,12 +161,12 @@ func TestWithoutNextSinkEverythingIsDropped(t *testing.T) {
 	}
 }
 
-func TestMetricsCountWhatPasses(t *testing.T) {
+func TestMetricsCountSamplesAndSeries(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	r := relabel.New(relabel.Config{
 		Next:     sinktest.NewRecorder(),
 		Registry: registry,
-		Rules:    []*promrelabel.Config{rule(promrelabel.Drop, "a", "2", "", "")},
+		Rules:    []*promrelabel.Config{compiledRule(promrelabel.Drop, "a", "2", "", "")},
 	})
 	h := r.Resolve(labels.FromStrings("a", "1"), nil)
 	r.Resolve(labels.FromStrings("a", "2"), nil)

@@ -24,49 +24,49 @@ import (
 // If both ways end in the same the series is what it was, and its source need
 // not ask for it again (telemetry.Revision).
 
-// A revised is what a Rules knows of its last changes.
-type revised struct {
-	former telemetry.Epoch     // of the rules before the last change
-	own    *telemetry.Revision // what that concerns; nil: every series
+// A revisionState is what a Rules knows of its last changes.
+type revisionState struct {
+	previousEpoch telemetry.Epoch     // of the rules before the last change
+	own           *telemetry.Revision // what that concerns; nil: every series
 
-	next, through *telemetry.Revision // what the next sink said last, and what it means here
+	next, translated *telemetry.Revision // what the next sink said last, and what it means here
 }
 
 // Revise tells which series the last change of the rules, or one behind them,
 // does not concern.
 func (r *Rules) Revise(since telemetry.Epoch) *telemetry.Revision {
 	r.mu.RLock()
-	rules, next, epoch, known, enriched := r.rules, r.next, r.epoch, r.revised, r.labels != nil
+	rules, next, epoch, state, enriched := r.rules, r.next, r.epoch, r.revisions, r.labels != nil
 	r.mu.RUnlock()
 	if enriched {
 		return nil // the rules see other labels than the source does
 	}
 	if epoch > since {
-		if known.former > since || next.Epoch() > since {
+		if state.previousEpoch > since || next.Epoch() > since {
 			return nil // more than one change, or one behind as well
 		}
-		return known.own
+		return state.own
 	}
-	behind := telemetry.Revise(next, since)
-	switch behind {
+	downstream := telemetry.Revise(next, since)
+	switch downstream {
 	case nil:
 		return nil
-	case known.next:
-		return known.through
+	case state.next:
+		return state.translated
 	}
-	through := rules.through(behind)
+	translated := rules.translateRevision(downstream)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.epoch != epoch {
 		return nil // the rules have just changed, too
 	}
-	r.revised.next, r.revised.through = behind, through
-	return through
+	r.revisions.next, r.revisions.translated = downstream, translated
+	return translated
 }
 
-// revision returns what becomes of the series behind p when q takes its place,
+// computeRevision returns what becomes of the series behind p when q takes its place,
 // or nil if that cannot be told from some labels.
-func (p program) revision(q program) *telemetry.Revision {
+func (p ruleList) computeRevision(q ruleList) *telemetry.Revision {
 	head, tail := 0, 0
 	for head < min(len(p), len(q)) && p[head].key == q[head].key {
 		head++
@@ -77,7 +77,7 @@ func (p program) revision(q program) *telemetry.Revision {
 	removed, added := p[head:len(p)-tail], q[head:len(q)-tail]
 	// Where a labelmap gives several labels one name, the one that was written
 	// last wins, even if it was written with the value that it had.
-	mapped := slices.ContainsFunc(p[len(p)-tail:], func(r rule) bool { return r.Action == relabel.LabelMap })
+	mapped := slices.ContainsFunc(p[len(p)-tail:], func(r compiledRule) bool { return r.Action == relabel.LabelMap })
 	var names []string
 	for _, r := range slices.Concat(removed, added) {
 		if !r.isBounded() || mapped && !r.onlyDrops() {
@@ -85,36 +85,36 @@ func (p program) revision(q program) *telemetry.Revision {
 		}
 		names = r.appendNames(names)
 	}
-	first, names, ok := p[:head].slice(names)
+	first, names, ok := p[:head].selectWriters(names)
 	if !ok {
 		return nil
 	}
 	return newRevision(names, func(lset labels.Labels) bool {
-		a, aKept := slices.Concat(first, removed).outcome(lset)
-		b, bKept := slices.Concat(first, added).outcome(lset)
+		a, aKept := slices.Concat(first, removed).applyToLabels(lset)
+		b, bKept := slices.Concat(first, added).applyToLabels(lset)
 		return aKept && bKept && labels.Equal(a, b) // a dropped series would count for the removed rule
 	})
 }
 
-// through returns what the revision next of what comes behind p means for the
+// translateRevision returns what the revision next of what comes behind p means for the
 // series before it, or nil if that cannot be told from some labels.
-func (p program) through(next *telemetry.Revision) *telemetry.Revision {
-	first, names, ok := p.slice(next.Names)
+func (p ruleList) translateRevision(next *telemetry.Revision) *telemetry.Revision {
+	first, names, ok := p.selectWriters(next.Names)
 	if !ok {
 		return nil
 	}
 	return newRevision(names, func(lset labels.Labels) bool {
-		behind, _ := first.outcome(lset) // it has no rule that drops
-		return next.Same(appendValues(nil, next.Names, behind))
+		downstream, _ := first.applyToLabels(lset) // it has no rule that drops
+		return next.Same(appendValues(nil, next.Names, downstream))
 	})
 }
 
-// slice returns the rules of p that say what becomes of the labels with these
+// selectWriters returns the rules of p that say what becomes of the labels with these
 // names, and the names of all labels that they need for it; false if they may be
 // written by a rule whose result has any name. Rules that drop series are left
 // out: what is dropped anyway is dropped before and after a change.
-func (p program) slice(names []string) (_ program, all []string, ok bool) {
-	var part program
+func (p ruleList) selectWriters(names []string) (_ ruleList, all []string, ok bool) {
+	var part ruleList
 	names = slices.Clone(names)
 	for _, r := range slices.Backward(p) {
 		if r.onlyDrops() || !slices.ContainsFunc(names, r.mayWrite) {
@@ -135,7 +135,7 @@ func (p program) slice(names []string) (_ program, all []string, ok bool) {
 }
 
 // onlyDrops reports whether r writes no label.
-func (r rule) onlyDrops() bool {
+func (r compiledRule) onlyDrops() bool {
 	switch r.Action {
 	case relabel.Keep, relabel.Drop, relabel.KeepEqual, relabel.DropEqual:
 		return true
@@ -144,7 +144,7 @@ func (r rule) onlyDrops() bool {
 }
 
 // isBounded reports whether r reads and writes only labels whose names it gives.
-func (r rule) isBounded() bool {
+func (r compiledRule) isBounded() bool {
 	switch r.Action {
 	case relabel.LabelMap, relabel.LabelDrop, relabel.LabelKeep:
 		return false
@@ -154,7 +154,7 @@ func (r rule) isBounded() bool {
 
 // appendNames adds the names of the labels that r, which is bounded, reads and
 // writes.
-func (r rule) appendNames(names []string) []string {
+func (r compiledRule) appendNames(names []string) []string {
 	all := r.SourceLabels
 	if r.Action != relabel.Keep && r.Action != relabel.Drop {
 		all = append(slices.Clone(all), model.LabelName(r.TargetLabel))
@@ -167,21 +167,21 @@ func (r rule) appendNames(names []string) []string {
 	return names
 }
 
-// reference matches what a replacement has in place of text that is not known
+// groupReference matches what a replacement has in place of text that is not known
 // beforehand.
-var reference = regexp.MustCompile(`\$(\$|[\pL\pN_]+|\{[^}]*\})?`)
+var groupReference = regexp.MustCompile(`\$(\$|[\pL\pN_]+|\{[^}]*\})?`)
 
 // mayWrite reports whether r may change or remove a label with this name.
-func (r rule) mayWrite(name string) bool {
+func (r compiledRule) mayWrite(name string) bool {
 	template := r.TargetLabel
 	switch r.Action {
 	case relabel.LabelDrop, relabel.LabelKeep:
-		return r.ask([]byte(name)).matches == (r.Action == relabel.LabelDrop)
+		return r.matchCached([]byte(name)).matches == (r.Action == relabel.LabelDrop)
 	case relabel.LabelMap:
 		template = r.Replacement
 	}
 	// Each known part must be there, in order; the first and the last at the ends.
-	parts := reference.Split(template, -1)
+	parts := groupReference.Split(template, -1)
 	if len(parts) == 1 {
 		return template == name
 	}
@@ -198,8 +198,8 @@ func (r rule) mayWrite(name string) bool {
 	return true
 }
 
-// outcome returns what the rules make of lset, and whether they keep it.
-func (p program) outcome(lset labels.Labels) (_ labels.Labels, kept bool) {
+// applyToLabels returns what the rules make of lset, and whether they keep it.
+func (p ruleList) applyToLabels(lset labels.Labels) (_ labels.Labels, kept bool) {
 	b := labels.NewBuilder(lset)
 	if !p.apply(b) {
 		return labels.EmptyLabels(), false
@@ -207,31 +207,31 @@ func (p program) outcome(lset labels.Labels) (_ labels.Labels, kept bool) {
 	return b.Labels(), true
 }
 
-// revisionTexts is how many texts a revision remembers at most: it is asked for
+// revisionCacheSize is how many texts a revision remembers at most: it is asked for
 // every series, within an interval.
-const revisionTexts = 4096
+const revisionCacheSize = 4096
 
 // newRevision returns the revision by the labels with these names. What same
 // says of them is remembered: see memo.
 func newRevision(names []string, same func(labels.Labels) bool) *telemetry.Revision {
-	m := newMemo(revisionTexts)
+	m := newMatchCache(revisionCacheSize)
 	return &telemetry.Revision{Names: names, Same: func(values []byte) bool {
-		slot := m.slot(values)
-		if v := slot.Load(); v != nil && v.text == string(values) {
+		bucket := m.findBucket(values)
+		if v := bucket.Load(); v != nil && v.text == string(values) {
 			return v.matches
 		}
-		v := &verdict{text: string(values)}
-		v.matches = same(withValues(names, values))
-		if len(values) <= maxText {
-			slot.Store(v)
+		v := &matchResult{text: string(values)}
+		v.matches = same(decodeValues(names, values))
+		if len(values) <= maxCachedTextBytes {
+			bucket.Store(v)
 		}
 		return v.matches
 	}}
 }
 
-// withValues returns the labels with these names, and values as a Revision has
+// decodeValues returns the labels with these names, and values as a Revision has
 // them.
-func withValues(names []string, values []byte) labels.Labels {
+func decodeValues(names []string, values []byte) labels.Labels {
 	b := labels.NewScratchBuilder(len(names))
 	for _, name := range names {
 		val, rest, _ := bytes.Cut(values, []byte{telemetry.EndOfValue})

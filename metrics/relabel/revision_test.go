@@ -13,19 +13,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// validRule is anyRule with a target where the action wants one, as the
+// validRule is randomRule with a target where the action wants one, as the
 // configuration does.
 func validRule(r *rand.Rand) *relabel.Config {
-	c := anyRule(r)
+	c := randomRule(r)
 	if c.TargetLabel == "" {
 		c.TargetLabel = "d"
 	}
 	return c
 }
 
-// anyRules returns one to five rules, and the same with one or two others in
+// randomRuleChange returns one to five rules, and the same with one or two others in
 // some place.
-func anyRules(r *rand.Rand) (before, after []*relabel.Config) {
+func randomRuleChange(r *rand.Rand) (before, after []*relabel.Config) {
 	for range 1 + r.IntN(5) {
 		before = append(before, validRule(r))
 	}
@@ -42,8 +42,8 @@ func anyRules(r *rand.Rand) (before, after []*relabel.Config) {
 	return before, after
 }
 
-// outcomeOf returns what Prometheus makes of lset.
-func outcomeOf(rules []*relabel.Config, lset labels.Labels) labels.Labels {
+// referenceResult returns what Prometheus makes of lset.
+func referenceResult(rules []*relabel.Config, lset labels.Labels) labels.Labels {
 	b := labels.NewBuilder(lset)
 	if !relabel.ProcessBuilder(b, rules...) {
 		return labels.EmptyLabels()
@@ -55,12 +55,12 @@ func outcomeOf(rules []*relabel.Config, lset labels.Labels) labels.Labels {
 // and behind rules that stay.
 func TestRevisionKeepsNoSeriesThatChanges(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
-	asked, same, wrong := 0, 0, 0
+	checked, same, wrong := 0, 0, 0
 	check := func(rev *telemetry.Revision, lset, was, is labels.Labels) {
 		if rev == nil {
 			return
 		}
-		asked++
+		checked++
 		if !rev.Same(appendValues(nil, rev.Names, lset)) {
 			return
 		}
@@ -71,33 +71,33 @@ func TestRevisionKeepsNoSeriesThatChanges(t *testing.T) {
 		}
 	}
 	for range 8_000 {
-		before, after := anyRules(r)
+		before, after := randomRuleChange(r)
 		first := []*relabel.Config{validRule(r), validRule(r)}
-		own := compile(before, nil).revision(compile(after, nil))
-		var through *telemetry.Revision
+		own := compileRules(before, nil).computeRevision(compileRules(after, nil))
+		var translated *telemetry.Revision
 		if own != nil {
-			through = compile(first, nil).through(own)
+			translated = compileRules(first, nil).translateRevision(own)
 		}
 		for range 5 {
-			lset := anyLabels(r)
-			check(own, lset, outcomeOf(before, lset), outcomeOf(after, lset))
-			behind := outcomeOf(first, lset)
-			if behind.IsEmpty() {
+			lset := randomLabels(r)
+			check(own, lset, referenceResult(before, lset), referenceResult(after, lset))
+			downstream := referenceResult(first, lset)
+			if downstream.IsEmpty() {
 				continue // dropped before and after
 			}
-			check(through, lset, outcomeOf(before, behind), outcomeOf(after, behind))
+			check(translated, lset, referenceResult(before, downstream), referenceResult(after, downstream))
 		}
 		if wrong > 0 {
-			t.Fatalf("of %s\nto %s\nbehind %s", key(before), key(after), key(first))
+			t.Fatalf("of %s\nto %s\nbehind %s", rulesKey(before), rulesKey(after), rulesKey(first))
 		}
 	}
-	if asked < 10_000 || same < asked/3 {
-		t.Errorf("%d times it could be told, %d times it was the same: too few to prove anything", asked, same)
+	if checked < 10_000 || same < checked/3 {
+		t.Errorf("%d times it could be told, %d times it was the same: too few to prove anything", checked, same)
 	}
 }
 
-// dropping returns a rule that drops series by their name.
-func dropping(name string) *relabel.Config {
+// newDropRule returns a rule that drops series by their name.
+func newDropRule(name string) *relabel.Config {
 	c := relabel.DefaultRelabelConfig
 	c.Action, c.Regex = relabel.Drop, relabel.MustNewRegexp(name)
 	c.SourceLabels = append(c.SourceLabels, model.MetricNameLabel)
@@ -106,11 +106,11 @@ func dropping(name string) *relabel.Config {
 
 // One change behind or in front can be told; two at once, or another sink,
 // cannot.
-func TestOneChangeCanBeTold(t *testing.T) {
+func TestReviseCoversOnlyOneChange(t *testing.T) {
 	last := sinktest.NewRecorder()
 	second := New(Config{Next: last})
 	first := New(Config{Next: second})
-	tells := func(since telemetry.Epoch, want bool) {
+	checkRevision := func(since telemetry.Epoch, want bool) {
 		t.Helper()
 		rev := first.Revise(since)
 		if rev == nil {
@@ -126,21 +126,21 @@ func TestOneChangeCanBeTold(t *testing.T) {
 		}
 	}
 	since := first.Epoch()
-	first.Update(Config{Next: second, Rules: []*relabel.Config{dropping("a")}})
-	tells(since, true)
-	second.Update(Config{Next: last, Rules: []*relabel.Config{dropping("a")}})
-	tells(since, false)
+	first.Update(Config{Next: second, Rules: []*relabel.Config{newDropRule("a")}})
+	checkRevision(since, true)
+	second.Update(Config{Next: last, Rules: []*relabel.Config{newDropRule("a")}})
+	checkRevision(since, false)
 	since = first.Epoch()
 	second.Update(Config{Next: last})
-	tells(since, true)
+	checkRevision(since, true)
 	since = first.Epoch()
 	first.Update(Config{Next: second})
-	first.Update(Config{Next: second, Rules: []*relabel.Config{dropping("a")}})
-	tells(since, false)
+	first.Update(Config{Next: second, Rules: []*relabel.Config{newDropRule("a")}})
+	checkRevision(since, false)
 	since = first.Epoch()
 	first.Update(Config{Next: last})
-	tells(since, false)
+	checkRevision(since, false)
 	since = first.Epoch()
 	last.Change()
-	tells(since, false)
+	checkRevision(since, false)
 }

@@ -7,16 +7,16 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// A file is what was read from one.
-type file struct {
+// A parsedFile is what was read from one.
+type parsedFile struct {
 	name     string // valid UTF-8
 	families []*dto.MetricFamily
 }
 
-// merge makes the files fit together, because scripts know nothing of each other. A
+// mergeFiles makes the files fit together, because scripts know nothing of each other. A
 // metric has one help: the first that a file has for it. A series that was there
 // already is left out, and an error names the first one of each file.
-func merge(files []file) (errs []error) {
+func mergeFiles(files []parsedFile) (errs []error) {
 	help := map[string]string{} // by the name of the metric
 	for _, f := range files {
 		for _, family := range f.families {
@@ -34,22 +34,22 @@ func merge(files []file) (errs []error) {
 			family.Help = new(help[name])
 		}
 	}
-	given := map[string]string{} // the file that has a series
+	seen := map[string]string{} // the file that has a series
 	for _, f := range files {
-		errs = append(errs, f.leaveOut(given))
+		errs = append(errs, f.removeDuplicates(seen))
 	}
 	return errs
 }
 
-// leaveOut removes the series that are given already, and notes the others.
-func (f *file) leaveOut(given map[string]string) error {
+// removeDuplicates removes the series that are given already, and notes the others.
+func (f *parsedFile) removeDuplicates(seen map[string]string) error {
 	first, from, n := "", "", 0
 	for _, family := range f.families {
 		kept := family.Metric[:0]
 		for _, m := range family.Metric {
-			series := seriesOf(family.GetName(), m)
-			if other, twice := given[series]; !twice {
-				given[series] = f.name
+			series := formatSeries(family.GetName(), m)
+			if other, twice := seen[series]; !twice {
+				seen[series] = f.name
 				kept = append(kept, m)
 			} else if n++; n == 1 {
 				first, from = series, other
@@ -61,21 +61,21 @@ func (f *file) leaveOut(given map[string]string) error {
 	case n == 0:
 		return nil
 	case from == f.name:
-		return fmt.Errorf("%s has %s twice%s", f.name, first, more(n))
+		return fmt.Errorf("%s has %s twice%s", f.name, first, formatRemainder(n))
 	}
-	return fmt.Errorf("%s has %s, which %s has too%s", f.name, first, from, more(n))
+	return fmt.Errorf("%s has %s, which %s has too%s", f.name, first, from, formatRemainder(n))
 }
 
-// more says how many series there are besides the one that is named.
-func more(n int) string {
+// formatRemainder says how many series there are besides the one that is named.
+func formatRemainder(n int) string {
 	if n == 1 {
 		return ""
 	}
 	return fmt.Sprintf(", and %d more series", n-1)
 }
 
-// seriesOf returns a series as text, whatever the order of its labels.
-func seriesOf(name string, m *dto.Metric) string {
+// formatSeries returns a series as text, whatever the order of its labels.
+func formatSeries(name string, m *dto.Metric) string {
 	lset := model.Metric{model.MetricNameLabel: model.LabelValue(name)}
 	for _, l := range m.Label {
 		lset[model.LabelName(l.GetName())] = model.LabelValue(l.GetValue())

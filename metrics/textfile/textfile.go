@@ -31,13 +31,13 @@ type Directory string
 // Gather returns what is in the files now, with the time of each, and whether
 // there was one that could not be used. The error tells of those. odd is told of files
 // that were read although node_exporter would refuse them, and why it would.
-func (d Directory) Gather(odd func(file, why string)) ([]*dto.MetricFamily, error) {
+func (d Directory) Gather(warn func(file, why string)) ([]*dto.MetricFamily, error) {
 	paths, err := filepath.Glob(filepath.Join(string(d), "*.prom"))
 	errs := []error{err}
 	if dirs, _ := filepath.Glob(string(d)); len(dirs) == 0 {
 		errs = append(errs, fmt.Errorf("there is no directory %s", text.Printable(string(d))))
 	}
-	var files []file
+	var files []parsedFile
 	registry := prometheus.NewRegistry()
 	times := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "node_textfile_mtime_seconds", Help: "When the file was written, Unix seconds.",
@@ -48,15 +48,15 @@ func (d Directory) Gather(odd func(file, why string)) ([]*dto.MetricFamily, erro
 	registry.MustRegister(times, failed)
 	for _, path := range paths {
 		name := text.Printable(path)
-		families, written, err := readFile(path, odd)
+		families, mtime, err := readFile(path, warn)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("read metrics from %s: %w", name, err))
 			continue
 		}
-		times.WithLabelValues(name).Set(written)
-		files = append(files, file{name, families})
+		times.WithLabelValues(name).Set(mtime)
+		files = append(files, parsedFile{name, families})
 	}
-	errs = append(errs, merge(files)...)
+	errs = append(errs, mergeFiles(files)...)
 	var all prometheus.Gatherers
 	for _, f := range files {
 		all = append(all, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return f.families, nil }))
@@ -69,13 +69,13 @@ func (d Directory) Gather(odd func(file, why string)) ([]*dto.MetricFamily, erro
 	return slices.Concat(families, own), errors.Join(append(errs, err)...)
 }
 
-// lastBlanks are those at the ends of lines, which the parser does not expect.
-var lastBlanks = regexp.MustCompile(`(?m)[ \t]+$`)
+// trailingBlanks are those at the ends of lines, which the parser does not expect.
+var trailingBlanks = regexp.MustCompile(`(?m)[ \t]+$`)
 
 // readFile returns the metrics of a file, and when it was written. It reads files as
 // scripts and Windows write them: without a newline at the end, with CR LF, with a
 // byte-order mark or in UTF-16.
-func readFile(name string, odd func(file, why string)) (families []*dto.MetricFamily, written float64, err error) {
+func readFile(name string, warn func(file, why string)) (families []*dto.MetricFamily, mtime float64, err error) {
 	info, err := os.Stat(name)
 	if err != nil {
 		return nil, 0, err
@@ -85,13 +85,13 @@ func readFile(name string, odd func(file, why string)) (families []*dto.MetricFa
 		return nil, 0, err
 	}
 	if why := text.Odd(content); why != "" {
-		odd(name, why)
+		warn(name, why)
 	}
 	if content, err = text.Decode(content); err != nil {
 		return nil, 0, err
 	}
 	parser := expfmt.NewTextParser(model.UTF8Validation)
-	content = lastBlanks.ReplaceAll(text.Lines(content), nil)
+	content = trailingBlanks.ReplaceAll(text.Lines(content), nil)
 	byName, err := parser.TextToMetricFamilies(bytes.NewReader(content))
 	if err != nil {
 		return nil, 0, err

@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// gathered returns what a directory with these files tells, by lines, and the
+// gatherFiles returns what a directory with these files tells, by lines, and the
 // error.
-func gathered(t *testing.T, files map[string]string) (string, error) {
+func gatherFiles(t *testing.T, files map[string]string) (string, error) {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -37,8 +37,8 @@ func gathered(t *testing.T, files map[string]string) (string, error) {
 	return strings.ReplaceAll(b.String(), dir, "DIR"), err
 }
 
-func TestFilesAreOneAnswer(t *testing.T) {
-	got, err := gathered(t, map[string]string{
+func TestFilesAreMerged(t *testing.T) {
+	got, err := gatherFiles(t, map[string]string{
 		"a.prom": "# HELP backup_bytes Size.\n# TYPE backup_bytes gauge\nbackup_bytes{disk=\"a\"} 1\n",
 		"b.prom": "# HELP backup_bytes Size.\n# TYPE backup_bytes gauge\nbackup_bytes{disk=\"b\"} 2\nversion 3\n",
 		"c.txt":  "not_read 1\n",
@@ -69,7 +69,7 @@ node_textfile_scrape_error 0
 // Scripts that write the same metric need not explain it, or may explain it in
 // other words.
 func TestFilesNeedNotAgreeOnHelp(t *testing.T) {
-	got, err := gathered(t, map[string]string{
+	got, err := gatherFiles(t, map[string]string{
 		"a.prom": "job_ok{job=\"a\"} 1\n# HELP size In bytes.\nsize{job=\"a\"} 1\n",
 		"b.prom": "job_ok{job=\"b\"} 1\n# HELP size Bytes.\nsize{job=\"b\"} 2\n",
 	})
@@ -81,23 +81,23 @@ func TestFilesNeedNotAgreeOnHelp(t *testing.T) {
 }
 
 // A copy of a file is named once, with one of its series.
-func TestSeriesOfTwoFilesAreNamedOnce(t *testing.T) {
+func TestDuplicateSeriesAreReportedOnce(t *testing.T) {
 	text := "a{x=\"1\"} 1\nb 1\nc 1\n"
-	got, err := gathered(t, map[string]string{"a.prom": text, "copy of a.prom": text})
+	got, err := gatherFiles(t, map[string]string{"a.prom": text, "copy of a.prom": text})
 	if err == nil || strings.Count(err.Error(), "\n") > 0 || !strings.Contains(err.Error(), "copy of a.prom has ") ||
 		!strings.HasSuffix(err.Error(), ", and 2 more series") || !strings.Contains(got, "\nb 1\n") {
 		t.Errorf("%v and\n%s", err, got)
 	}
-	if _, err := gathered(t, map[string]string{"a.prom": "b 1\nb 2\n"}); err == nil || !strings.HasSuffix(err.Error(), "a.prom has b twice") {
+	if _, err := gatherFiles(t, map[string]string{"a.prom": "b 1\nb 2\n"}); err == nil || !strings.HasSuffix(err.Error(), "a.prom has b twice") {
 		t.Error(err)
 	}
 }
 
 // A wrong file is told of and harms no other.
-func TestWrongFilesAreLeftOut(t *testing.T) {
+func TestInvalidFilesAreSkipped(t *testing.T) {
 	f := func(text, reason string) {
 		t.Helper()
-		got, err := gathered(t, map[string]string{"a.prom": "good 1\n", "b.prom": text})
+		got, err := gatherFiles(t, map[string]string{"a.prom": "good 1\n", "b.prom": text})
 		if err == nil || !strings.Contains(err.Error(), reason) {
 			t.Errorf("%q: %v; want %q", text, err, reason)
 		}
@@ -112,10 +112,10 @@ func TestWrongFilesAreLeftOut(t *testing.T) {
 }
 
 // A file is read as scripts and Windows write it, or is refused with the reason.
-func TestFilesAreReadAsPeopleSaveThem(t *testing.T) {
+func TestEncodingsAndLineEndings(t *testing.T) {
 	f := func(content, reason string) {
 		t.Helper()
-		got, err := gathered(t, map[string]string{"z\xfcrich.prom": content})
+		got, err := gatherFiles(t, map[string]string{"z\xfcrich.prom": content})
 		switch {
 		case reason == "" && (err != nil || !strings.Contains(got, "\nx 1\n")):
 			t.Errorf("%q gives %v and\n%s", content, err, got)
