@@ -28,13 +28,12 @@ var (
 	valueEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`)
 )
 
-// escapeComment and quoted return text of a target as it may stand in a comment and
-// between quotes. A terminal obeys none of it.
+// escapeComment and escapeQuoted escape text from a target for use in a comment and between quotes.
+// Both replace terminal control characters.
 func escapeComment(text string) string { return live.Visible(helpEscaper.Replace(text)) }
 func escapeQuoted(text string) string  { return live.Visible(valueEscaper.Replace(text)) }
 
-// writeMetadata writes what is known of a series' family, unless that has just been
-// done.
+// writeMetadata writes the metadata of a series' family, unless it was the last one written.
 func (p *printer) writeMetadata(entry *seriesEntry) {
 	name := entry.md.Family
 	if name == "" || name == p.lastFamily {
@@ -52,7 +51,7 @@ func (p *printer) writeMetadata(entry *seriesEntry) {
 	}
 }
 
-// typeName returns a type as the format spells it: the text format has fewer.
+// typeName returns the name of a metric type in the output format. The text format has fewer types.
 func (p *printer) typeName(t model.MetricType) string {
 	if p.format == OpenMetrics {
 		return string(t)
@@ -68,7 +67,6 @@ func (p *printer) typeName(t model.MetricType) string {
 	return "untyped"
 }
 
-// writeSample writes one line.
 func (p *printer) writeSample(lset telemetry.Labels, v telemetry.Sample, e *exemplar.Exemplar) {
 	if value.IsStaleNaN(v.V) {
 		p.w.WriteString("# stale: ")
@@ -89,7 +87,7 @@ func (p *printer) writeSample(lset telemetry.Labels, v telemetry.Sample, e *exem
 	p.w.WriteByte('\n')
 }
 
-// writeHistogram writes a native histogram, which neither format has.
+// writeHistogram writes a native histogram as a comment, because neither format supports it.
 func (p *printer) writeHistogram(lset telemetry.Labels, h telemetry.HistogramSample) {
 	var text string
 	var sum float64
@@ -128,8 +126,8 @@ func (p *printer) writeSeries(lset telemetry.Labels) {
 	p.w.WriteByte('}')
 }
 
-// writeLabels writes the labels other than the name. comma says that something is
-// before them.
+// writeLabels writes all labels except the metric name. If comma is set, a comma precedes the
+// first.
 func (p *printer) writeLabels(lset telemetry.Labels, comma bool) {
 	lset.Range(func(l labels.Label) {
 		if l.Name == model.MetricNameLabel {
@@ -147,14 +145,13 @@ func (p *printer) writeLabels(lset telemetry.Labels, comma bool) {
 	})
 }
 
-// endBatch closes the batch.
 func (p *printer) endBatch() {
 	if p.format == OpenMetrics {
 		p.w.WriteString("# EOF\n")
 	}
 }
 
-// formatTime returns a timestamp, Unix milliseconds, in the unit of the format.
+// formatTime formats Unix milliseconds in the unit of the output format.
 func (p *printer) formatTime(ms int64) string {
 	if p.format == OpenMetrics {
 		return strconv.FormatFloat(float64(ms)/1000, 'f', -1, 64)
@@ -162,7 +159,7 @@ func (p *printer) formatTime(ms int64) string {
 	return strconv.FormatInt(ms, 10)
 }
 
-// formatValue writes a value; both formats spell infinity and NaN this way.
+// formatValue formats a sample value. Both formats spell infinity and NaN this way.
 func formatValue(v float64) string {
 	switch {
 	case math.IsInf(v, 1):

@@ -1,13 +1,13 @@
-// Package echo is a sink that prints what it takes, for people who want to see
-// what flows through a pipeline.
+// Package echo provides a sink that prints samples, for debugging a pipeline.
 //
-// Each batch is printed at once, in the Prometheus text format or in
-// OpenMetrics, with its timestamps. What these formats cannot say is said in a
-// comment: a staleness marker, a native histogram.
+// Each batch is printed immediately, in the Prometheus text format or in OpenMetrics, with its
+// timestamps. Staleness markers and native histograms, which these formats cannot express, are
+// printed as comments.
 //
-// Invariant: text of targets steers no terminal: control characters are printed
-// as pictures.
-// Invariant: a batch is printed whole, between no lines of another one.
+// Invariant: text from targets cannot control the terminal: control characters are printed as
+// Unicode control pictures.
+//
+// Invariant: the lines of different batches are not interleaved.
 package echo
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Format is how samples are written.
+// A Format is an output format.
 type Format string
 
 // Formats.
@@ -31,7 +31,7 @@ const (
 	OpenMetrics Format = "openmetrics" // version 1.0.0
 )
 
-// A Sink prints. Any number of goroutines may use it at the same time.
+// A Sink prints samples. It is safe for concurrent use.
 type Sink struct {
 	id    telemetry.SinkID
 	epoch telemetry.Epoch
@@ -41,13 +41,13 @@ type Sink struct {
 	format   Format
 	byLabels map[telemetry.Labels]int // index into series
 	series   []seriesEntry
-	free     []int // indexes into series that nobody holds
+	free     []int // unused indexes into series
 }
 
-// A seriesEntry is a series that somebody holds.
+// A seriesEntry is a resolved series with its reference count.
 type seriesEntry struct {
 	labels telemetry.Labels
-	md     telemetry.Metadata // zero if nobody said
+	md     telemetry.Metadata // zero if unknown
 	holds  int
 }
 
@@ -62,7 +62,7 @@ func New(w io.Writer, f Format) *Sink {
 	}
 }
 
-// SetFormat changes the format of the batches to come.
+// SetFormat changes the format of later batches.
 func (s *Sink) SetFormat(f Format) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +72,7 @@ func (s *Sink) SetFormat(f Format) {
 // Epoch never changes: there are no rules here.
 func (s *Sink) Epoch() telemetry.Epoch { return s.epoch }
 
-// Resolve takes every series.
+// Resolve accepts every series.
 func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,7 +88,7 @@ func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.
 	return s.id.Handle(i + 1)
 }
 
-// addLocked returns the index of a new series. It needs mu.
+// addLocked adds a series and returns its index. The caller must hold mu.
 func (s *Sink) addLocked(lset telemetry.Labels) int {
 	i := len(s.series)
 	if n := len(s.free); n > 0 {
@@ -102,7 +102,7 @@ func (s *Sink) addLocked(lset telemetry.Labels) int {
 	return i
 }
 
-// Release forgets series that nobody holds any more.
+// Release releases holds, and removes series that have none left.
 func (s *Sink) Release(handles []telemetry.Handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,8 +120,7 @@ func (s *Sink) Release(handles []telemetry.Handle) {
 	}
 }
 
-// lookupLocked returns the series of a handle, or nil if nobody holds it. It needs
-// mu.
+// lookupLocked returns the series of a handle, or nil if it is not held. The caller must hold mu.
 func (s *Sink) lookupLocked(h telemetry.Handle) *seriesEntry {
 	i, ours := s.id.Index(h)
 	if !ours || i < 1 || i > len(s.series) || s.series[i-1].holds == 0 {
@@ -130,7 +129,7 @@ func (s *Sink) lookupLocked(h telemetry.Handle) *seriesEntry {
 	return &s.series[i-1]
 }
 
-// Append prints the batch. An error is that of the writer.
+// Append prints the batch and returns any error of the writer.
 func (s *Sink) Append(b *telemetry.Batch) error {
 	if b.Epoch != s.epoch {
 		return telemetry.ErrEpoch
@@ -158,7 +157,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	return s.out.Flush()
 }
 
-// Flush has nothing to do: what was appended is printed.
+// Flush is a no-op, because Append prints immediately.
 func (s *Sink) Flush(context.Context) error { return nil }
 
 // nameOf returns the metric name of a series.

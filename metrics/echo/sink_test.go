@@ -18,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// newBatch is one of everything that a sink may be given.
+// newBatch returns a batch with every kind of sample.
 func newBatch(s *Sink) *telemetry.Batch {
 	md := &telemetry.Metadata{Family: "req_total", Type: model.MetricTypeCounter, Help: "Requests\nserved.", Unit: ""}
 	a := s.Resolve(labels.FromStrings("__name__", "req_total", "code", `2"0\0`, "path", "a\nb"), md)
@@ -42,7 +42,7 @@ func newBatch(s *Sink) *telemetry.Batch {
 	}
 }
 
-// What targets say steers no terminal, and the text stays one that parsers read.
+// Text from targets cannot control the terminal.
 func TestControlCharactersArePrintedAsPictures(t *testing.T) {
 	f := func(format Format) {
 		t.Helper()
@@ -101,7 +101,7 @@ req_total{code="500"} +Inf 1.5
 `)
 }
 
-// What is printed as text can be parsed again, to the same series.
+// Parsing the text output yields the same series.
 func TestTextOutputIsParsable(t *testing.T) {
 	var out strings.Builder
 	s := New(&out, Text)
@@ -150,7 +150,7 @@ func TestLastReleaseRemovesSeries(t *testing.T) {
 	}
 	other := s.Resolve(labels.FromStrings("__name__", "other"), nil)
 	if i, _ := s.id.Index(other); i != 1 {
-		t.Errorf("a free place is not used again: %d", i)
+		t.Errorf("a free index was not reused: %d", i)
 	}
 }
 
@@ -161,7 +161,6 @@ func TestOldEpochIsRejected(t *testing.T) {
 	}
 }
 
-// Batches of several senders do not mix.
 func TestConcurrentBatchesAreNotInterleaved(t *testing.T) {
 	var out strings.Builder
 	s := New(&out, OpenMetrics)

@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A discardSink takes everything and keeps nothing.
+// A discardSink accepts and discards all samples.
 type discardSink struct{ telemetry.Sink }
 
 func (discardSink) Epoch() telemetry.Epoch                                         { return 1 }
@@ -18,8 +18,8 @@ func (discardSink) Resolve(telemetry.Labels, *telemetry.Metadata) telemetry.Hand
 func (discardSink) Append(*telemetry.Batch) error                                  { return nil }
 func (discardSink) Release([]telemetry.Handle)                                     {}
 
-// One operation is one sample of a series that is known already, in requests
-// of 2,000 series with eight labels, as senders make them.
+// One operation is one sample of a cached series, in typical requests of 2,000 series with eight
+// labels.
 func BenchmarkKnownSeries(b *testing.B) {
 	const size = 2000
 	var req prompb.WriteRequest

@@ -6,7 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/decodesize"
 )
 
-// The memory of the elements of the two requests.
+// The decoded sizes of the elements of both request versions.
 var (
 	histogramField = decodesize.Field{Bytes: 400, Inner: &decodesize.Message{
 		8: {Bytes: 8}, 9: {PerByte: 8}, 11: {Bytes: 8}, 12: {PerByte: 8}, // spans and deltas
@@ -34,5 +34,5 @@ var (
 	}
 )
 
-// errTooLarge says that decoding a request would take more memory than it may.
+// errTooLarge means that decoding a request would exceed its memory limit.
 var errTooLarge = errors.New("the request has too many elements")

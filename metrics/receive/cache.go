@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// lanes is the number of batch keys over which series are spread. It is part
-// of the order on disk: another number could overtake what is queued.
+// lanes is the number of batch keys over which series are spread. It determines the order on disk:
+// if it changed, new samples could overtake queued ones.
 const lanes = 16
 
 // laneOf returns the lane of a series, the same in every process.
@@ -22,12 +22,11 @@ func laneOf(lset telemetry.Labels, buf *[]byte) int {
 	return int(xxhash.Sum64(*buf) % lanes)
 }
 
-// A handleCache remembers the handles of series in one sink. Any number of requests
-// use it at the same time.
+// A handleCache caches the handles of series in one sink. It is safe for concurrent use.
 type handleCache struct {
 	sink       telemetry.Sink
-	maxEntries int64        // entries that may be remembered
-	entries    atomic.Int64 // entries that are
+	maxEntries int64
+	entries    atomic.Int64
 	excess     atomic.Int64 // bytes of their labels beyond usualLabelBytes each
 	bytes      atomic.Int64 // of the entries: see estimateEntry
 	memory     *memory.Account
@@ -59,34 +58,33 @@ func (c *handleCache) admitSeries(lset telemetry.Labels) bool {
 	return true
 }
 
-// A shard is the series of one lane, so that lanes do not wait for each other.
-// Its mutex is not held while the sink is called.
+// A shard holds the series of one lane, so that lanes do not block each other. Its mutex is not
+// held while the sink is called.
 type shard struct {
 	mu     sync.Mutex
 	series map[telemetry.Labels]*cacheEntry
-	closed bool // nothing is remembered any more
+	closed bool // no more entries are cached
 }
 
 // A cacheEntry is one hold on one handle:
 //
-//	Resolve ─► pinned ─► listed, pins 0 ◄─► pinned … ─► unlisted ─► Release
+//	Resolve ─► pinned ─► cached, pins 0 ◄─► pinned … ─► removed ─► Release
 //
-// A request pins it for as long as it may append under its handle. An entry
-// that is replaced or forgotten while it is pinned is released by the last
-// request that uses it, so that no sample is appended under a dead handle.
-// Its fields are the shard's.
+// A request pins the entry for as long as it may append with its handle. An entry that is replaced
+// or evicted while pinned is released by the last request that uses it, so that no sample is
+// appended with a released handle. The shard's mutex guards the fields.
 type cacheEntry struct {
-	handle   telemetry.Handle // Dropped is remembered too
+	handle   telemetry.Handle // may be Dropped
 	drop     accounting.Drop  // for a handle that is Dropped
 	epoch    telemetry.Epoch  // when it was resolved
 	md       telemetry.Metadata
 	lastUsed time.Time // start of the last request that used it
 	latest   int64     // Unix ms of the last sample; only with Config.StartZeros
 	pins     int       // requests that are using it
-	isCached bool      // is in series; otherwise it goes with its last pin
+	isCached bool      // is in shard.series; otherwise the last unpin releases it
 }
 
-// newCache returns a cache that remembers at most limit series.
+// newCache returns a cache for at most limit series.
 func newCache(sink telemetry.Sink, limit int, account *memory.Account) *handleCache {
 	c := &handleCache{sink: sink, maxEntries: int64(limit), memory: account}
 	for i := range c.shards {
@@ -95,20 +93,20 @@ func newCache(sink telemetry.Sink, limit int, account *memory.Account) *handleCa
 	return c
 }
 
-// A handleQuery is a series that wants a handle.
+// A handleQuery describes the series for which a handle is needed.
 type handleQuery struct {
 	labels telemetry.Labels
-	md     *telemetry.Metadata // nil: none to pass on
+	md     *telemetry.Metadata // nil: no metadata to forward
 	epoch  telemetry.Epoch     // the handle must be of this epoch
 	now    time.Time
 }
 
-// isValidFor reports whether e answers q as it is.
+// isValidFor reports whether e has the epoch and metadata that q requires.
 func (e *cacheEntry) isValidFor(q handleQuery) bool {
 	return e != nil && e.epoch == q.epoch && (q.md == nil || *q.md == e.md)
 }
 
-// pin returns an entry whose handle stays good until it is unpinned.
+// pin returns an entry whose handle stays valid until it is unpinned.
 func (c *handleCache) pin(lane int, q handleQuery) *cacheEntry {
 	s := &c.shards[lane]
 	s.mu.Lock()
@@ -135,9 +133,9 @@ func (c *handleCache) pin(lane int, q handleQuery) *cacheEntry {
 	return kept
 }
 
-// insertLocked makes fresh the entry of its series, unless another request has
-// been faster or is using the one that is there. It returns the entry to use
-// and the one to release. It needs s.mu.
+// insertLocked caches fresh, unless another request has cached the series first or is using the
+// existing entry, or the cache is full or closed. It returns the entry to use and the one to
+// release. The caller must hold s.mu.
 func (c *handleCache) insertLocked(s *shard, q handleQuery, fresh *cacheEntry) (use, drop *cacheEntry) {
 	old := s.series[q.labels]
 	if old != nil {
@@ -173,15 +171,15 @@ func (c *handleCache) unpin(lane int, list []*cacheEntry) {
 	c.releaseHandles(unused...)
 }
 
-// evictIdle releases the series that no request has used since before.
+// evictIdle releases the series that were last used before the given time.
 func (c *handleCache) evictIdle(before time.Time) {
 	for i := range c.shards {
 		c.releaseHandles(c.removeEntries(&c.shards[i], func(e *cacheEntry) bool { return e.pins == 0 && e.lastUsed.Before(before) })...)
 	}
 }
 
-// close releases every series, those that requests are using when these are
-// done. Nothing is remembered from then on.
+// close releases every series and disables caching. Pinned series are released when their requests
+// finish.
 func (c *handleCache) close() {
 	for i := range c.shards {
 		s := &c.shards[i]
@@ -192,7 +190,7 @@ func (c *handleCache) close() {
 	}
 }
 
-// removeEntries takes entries off the list and returns those that nobody is using.
+// removeEntries removes the matching entries from s and returns the unpinned ones.
 func (c *handleCache) removeEntries(s *shard, shouldRemove func(*cacheEntry) bool) []*cacheEntry {
 	var unused []*cacheEntry
 	s.mu.Lock()
@@ -212,7 +210,7 @@ func (c *handleCache) removeEntries(s *shard, shouldRemove func(*cacheEntry) boo
 	return unused
 }
 
-// releaseHandles gives up the holds of entries that nothing refers to any more.
+// releaseHandles releases the handles of entries that are neither cached nor pinned.
 func (c *handleCache) releaseHandles(unused ...*cacheEntry) {
 	var handles []telemetry.Handle
 	for _, e := range unused {

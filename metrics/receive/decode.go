@@ -13,18 +13,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A decodedRequest is what a body says, whatever its version.
+// A decodedRequest is the content of a request of either version.
 type decodedRequest struct {
 	series    []series
-	families  []telemetry.Metadata // of version 1.0: by family, apart from the series
-	errs      []error              // of series that are left out; the first few
-	numErrors int                  // how many series are left out, or lack an exemplar
+	families  []telemetry.Metadata // version 1.0 only, which sends metadata separately from series
+	errs      []error              // the first maxReportedErrors
+	numErrors int                  // number of skipped series and exemplars
 }
 
 // A series is one series of a request. Times are Unix milliseconds.
 type series struct {
 	labels     telemetry.Labels
-	md         *telemetry.Metadata // nil if the request does not say
+	md         *telemetry.Metadata // nil if the request has none
 	samples    []sample
 	histograms []telemetry.HistogramSample // without handles
 	exemplars  []exemplar.Exemplar
@@ -37,11 +37,11 @@ type sample struct {
 }
 
 const (
-	maxReportedErrors = 5       // named in an answer
+	maxReportedErrors = 5       // in one response
 	maxLabelBytes     = 1 << 20 // of a name or a value
 )
 
-// addError leaves something of a request out, and says why in the answer.
+// addError records why a series or exemplar was skipped, for the response.
 func (r *decodedRequest) addError(err error) {
 	r.numErrors++
 	if len(r.errs) < maxReportedErrors {
@@ -49,24 +49,24 @@ func (r *decodedRequest) addError(err error) {
 	}
 }
 
-// joinErrors returns what is wrong with the request, or nil.
+// joinErrors returns the recorded errors as one, or nil.
 func (r *decodedRequest) joinErrors() error {
 	if r.numErrors == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d series not taken whole: %w", r.numErrors, errors.Join(r.errs...))
+	return fmt.Errorf("%d series not fully accepted: %w", r.numErrors, errors.Join(r.errs...))
 }
 
-// A labelBuilder builds the labels of series one after the other, within bounds.
+// A labelBuilder builds the label sets of a request one at a time, within a size limit.
 type labelBuilder struct {
 	builder   labels.ScratchBuilder
-	remaining int // bytes of labels that the request may still have
+	remaining int // budget for the labels of the request, in bytes
 }
 
-// reset begins another set.
+// reset starts a new label set.
 func (b *labelBuilder) reset() { b.builder.Reset() }
 
-// addLabel checks and adds one label. An empty value is the absence of the label.
+// addLabel validates and adds one label. A label with an empty value is omitted.
 func (b *labelBuilder) addLabel(name, value string) error {
 	switch {
 	case len(name) > maxLabelBytes || len(value) > maxLabelBytes:
@@ -85,7 +85,7 @@ func (b *labelBuilder) addLabel(name, value string) error {
 	return nil
 }
 
-// buildLabels returns the sorted set of what was added since reset.
+// buildLabels returns the labels added since reset, sorted.
 func (b *labelBuilder) buildLabels() (telemetry.Labels, error) {
 	b.builder.Sort()
 	lset := b.builder.Labels()
@@ -95,7 +95,7 @@ func (b *labelBuilder) buildLabels() (telemetry.Labels, error) {
 	return lset, nil
 }
 
-// buildSeriesLabels is labels for a series, which must have a name.
+// buildSeriesLabels is like buildLabels, but requires a metric name.
 func (b *labelBuilder) buildSeriesLabels() (telemetry.Labels, error) {
 	lset, err := b.buildLabels()
 	if err == nil && !lset.Has(model.MetricNameLabel) {
@@ -115,7 +115,7 @@ func withType(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Labels {
 	return b.Labels()
 }
 
-// familySuffixes end the names of the series of a family that has another name.
+// familySuffixes are the suffixes by which a series name may differ from its family name.
 var familySuffixes = []string{"_bucket", "_sum", "_count", "_total"}
 
 // familyOf returns the name of the family of a series, given its type.

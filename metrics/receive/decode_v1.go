@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// decodeV1 decodes prometheus.WriteRequest. limit bounds the memory that it may
-// take; an error says that nothing of the body can be used.
+// decodeV1 decodes prometheus.WriteRequest. limit bounds its memory use. An error means that the
+// whole body is unusable.
 func decodeV1(body []byte, limit int) (decodedRequest, error) {
 	var req prompb.WriteRequest
 	if err := req.Unmarshal(body); err != nil {
@@ -46,7 +46,7 @@ var typesV1 = map[prompb.MetricMetadata_MetricType]model.MetricType{
 	prompb.MetricMetadata_STATESET:       model.MetricTypeStateset,
 }
 
-// addV1 adds ts to the request, or a fault.
+// addV1 adds ts to the request, or records an error.
 func (r *decodedRequest) addV1(ts *prompb.TimeSeries, builder *labelBuilder) {
 	lset, err := decodeLabelsV1(ts.Labels, builder, (*labelBuilder).buildSeriesLabels)
 	if err != nil {
@@ -76,7 +76,8 @@ func (r *decodedRequest) addV1(ts *prompb.TimeSeries, builder *labelBuilder) {
 	r.series = append(r.series, s)
 }
 
-// decodeLabelsV1 returns the labels of list, checked by finish for what they are of.
+// decodeLabelsV1 converts list. finish builds and validates the result, for a series or an
+// exemplar.
 func decodeLabelsV1(list []prompb.Label, builder *labelBuilder, finish func(*labelBuilder) (telemetry.Labels, error)) (telemetry.Labels, error) {
 	builder.reset()
 	for _, l := range list {
@@ -87,7 +88,7 @@ func decodeLabelsV1(list []prompb.Label, builder *labelBuilder, finish func(*lab
 	return finish(builder)
 }
 
-// decodeHistogramV1 returns a histogram, or what contradicts itself in it.
+// decodeHistogramV1 converts and validates a histogram.
 func decodeHistogramV1(p *prompb.Histogram) (telemetry.HistogramSample, error) {
 	h := telemetry.HistogramSample{T: p.Timestamp}
 	if p.IsFloatHistogram() {
@@ -98,7 +99,7 @@ func decodeHistogramV1(p *prompb.Histogram) (telemetry.HistogramSample, error) {
 	return h, validateHistogram(h)
 }
 
-// validateHistogram reports a histogram whose buckets contradict themselves.
+// validateHistogram returns an error if the buckets of h are inconsistent.
 func validateHistogram(h telemetry.HistogramSample) error {
 	if h.FH != nil {
 		return h.FH.Validate()

@@ -11,9 +11,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// decodeV2 decodes io.prometheus.write.v2.Request. limit bounds the memory that
-// it may take; an error says that nothing of the body can be used. If typed,
-// the type and the unit of a series become labels of it.
+// decodeV2 decodes io.prometheus.write.v2.Request. limit bounds its memory use. An error means that
+// the whole body is unusable. If typed is set, the type and unit of each series are added as
+// labels.
 func decodeV2(body []byte, limit int, typed bool) (decodedRequest, error) {
 	var req writev2.Request
 	if err := req.Unmarshal(body); err != nil {
@@ -35,7 +35,7 @@ type decoderV2 struct {
 	out     decodedRequest
 }
 
-// addSeries adds ts to the request, or a fault.
+// addSeries adds ts to the request, or records an error.
 func (d *decoderV2) addSeries(ts *writev2.TimeSeries) {
 	s, err := d.decodeSeries(ts)
 	if err != nil {
@@ -102,7 +102,6 @@ func (d *decoderV2) decodeLabels(refs []uint32, finish func(*labelBuilder) (tele
 	return finish(&d.builder)
 }
 
-// lookupSymbol returns what a reference stands for.
 func (d *decoderV2) lookupSymbol(ref uint32) (string, error) {
 	if uint64(ref) >= uint64(len(d.symbols)) {
 		return "", fmt.Errorf("symbol %d of %d", ref, len(d.symbols))
@@ -110,7 +109,7 @@ func (d *decoderV2) lookupSymbol(ref uint32) (string, error) {
 	return d.symbols[ref], nil
 }
 
-// decodeMetadata returns what ts says about its family, or nil if it says nothing.
+// decodeMetadata returns the metadata of ts, or nil if it has none.
 func (d *decoderV2) decodeMetadata(ts *writev2.TimeSeries, name string) (*telemetry.Metadata, error) {
 	if ts.Metadata.Type == writev2.Metadata_METRIC_TYPE_UNSPECIFIED && ts.Metadata.HelpRef == 0 && ts.Metadata.UnitRef == 0 {
 		return nil, nil
@@ -141,7 +140,7 @@ var typesV2 = map[writev2.Metadata_MetricType]model.MetricType{
 	writev2.Metadata_METRIC_TYPE_STATESET:       model.MetricTypeStateset,
 }
 
-// decodeHistogramV2 returns a histogram, or what contradicts itself in it.
+// decodeHistogramV2 converts and validates a histogram.
 func decodeHistogramV2(p *writev2.Histogram) (telemetry.HistogramSample, error) {
 	h := telemetry.HistogramSample{T: p.Timestamp, ST: p.StartTimestamp}
 	if p.IsFloatHistogram() {

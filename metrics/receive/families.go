@@ -7,17 +7,17 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// maxFamilies bounds what is remembered of the metadata of version 1.0.
+// maxFamilies limits the size of a familyTable.
 const maxFamilies = 50_000
 
-// A familyTable is what senders of version 1.0 said about families: there,
-// metadata comes in requests of its own.
+// A familyTable stores the metadata from senders of version 1.0, which send it in separate
+// requests.
 type familyTable struct {
 	mu     sync.RWMutex
 	byName map[string]*telemetry.Metadata
 }
 
-// storeMetadata remembers list. Families beyond the bound are not taken.
+// storeMetadata adds or updates families. New families beyond maxFamilies are ignored.
 func (f *familyTable) storeMetadata(list []telemetry.Metadata) {
 	if len(list) == 0 {
 		return
@@ -34,7 +34,7 @@ func (f *familyTable) storeMetadata(list []telemetry.Metadata) {
 	}
 }
 
-// lookup returns what is known of the family of a series, or nil.
+// lookup returns the metadata for a metric name, or nil.
 func (f *familyTable) lookup(name string) *telemetry.Metadata {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// FuzzDecode: any bytes are decoded or refused, within their memory, and what
-// is decoded is fit for a sink.
+// Any input is decoded or rejected within the memory limit, and decoded series are valid for a
+// sink.
 func FuzzDecode(f *testing.F) {
 	v1 := prompb.WriteRequest{
 		Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up", "job", "x"}, prompb.Sample{Value: 1, Timestamp: 5})},
@@ -67,11 +67,11 @@ func checkRequest(t *testing.T, r decodedRequest) {
 		}
 	}
 	if (r.joinErrors() == nil) != (r.numErrors == 0) {
-		t.Error("faults without an error")
+		t.Error("the error count and the error disagree")
 	}
 }
 
-// The smallest elements on the wire do not fill the memory.
+// Many tiny elements on the wire do not exhaust memory.
 func TestDecodingBombsAreRejectedCheaply(t *testing.T) {
 	f := func(outer byte, inner ...byte) {
 		t.Helper()

@@ -2,7 +2,8 @@ package receive
 
 import "fmt"
 
-// publishSamples tells those who watch about the members of list: a line for each sample.
+// publishSamples publishes a live debugging line for each sample of the series at the given indexes
+// of list.
 func (s *receiverState) publishSamples(list []series, indexes []int) {
 	feed := s.conf.Live
 	if !feed.Watched() {

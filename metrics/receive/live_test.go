@@ -10,7 +10,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// Who watches sees each sample of the requests that are taken.
 func TestWatchersSeeAcceptedSamples(t *testing.T) {
 	var feed live.Feed
 	var flow live.Flow

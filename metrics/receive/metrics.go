@@ -2,7 +2,7 @@ package receive
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// forwardMetrics are those that dashboards know of every component that forwards.
+// forwardMetrics holds the metrics that existing dashboards expect of every forwarding component.
 type forwardMetrics struct {
 	latency   prometheus.Histogram
 	forwarded prometheus.Counter
@@ -23,7 +23,6 @@ func newMetrics() forwardMetrics {
 	}
 }
 
-// register makes the metrics visible.
 func (m forwardMetrics) register(reg prometheus.Registerer) error {
 	if err := reg.Register(m.latency); err != nil {
 		return err

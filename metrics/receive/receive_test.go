@@ -38,7 +38,7 @@ func newReceiver(t *testing.T, cfg Config, sink telemetry.Sink) *Receiver {
 	return r
 }
 
-// post sends a body and returns the answer.
+// post sends a body and returns the response.
 func post(r *Receiver, body []byte, header ...string) *httptest.ResponseRecorder {
 	req := httptest.NewRequest(http.MethodPost, Path, bytes.NewReader(body))
 	for i := 0; i < len(header); i += 2 {
@@ -112,7 +112,7 @@ func TestVersion1ArrivesWhole(t *testing.T) {
 	checkHistogramsAndExemplar(t, sink)
 }
 
-// checkHistogramsAndExemplar compares the histograms and the exemplar of both versions' tests.
+// checkHistogramsAndExemplar checks the data that the tests of both versions send.
 func checkHistogramsAndExemplar(t *testing.T, sink *recordingSink) {
 	t.Helper()
 	var hs []telemetry.HistogramSample
@@ -194,7 +194,7 @@ func TestVersion1MetadataReachesItsSeries(t *testing.T) {
 	}})
 	post(r, series)
 	if sink.mds[0] != nil {
-		t.Fatalf("metadata out of nowhere: %+v", sink.mds[0])
+		t.Fatalf("unexpected metadata: %+v", sink.mds[0])
 	}
 	post(r, encodeV1(prompb.WriteRequest{Metadata: []prompb.MetricMetadata{
 		{Type: prompb.MetricMetadata_HISTOGRAM, MetricFamilyName: "lat", Help: "Latency.", Unit: "s"},
@@ -238,7 +238,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 	}
 }
 
-// What is well-formed is taken; the rest is named.
+// Valid series are accepted, and the response names the invalid ones.
 func TestInvalidSeriesDoNotAffectOthers(t *testing.T) {
 	f := func(bad prompb.TimeSeries, want string) {
 		t.Helper()
@@ -246,7 +246,7 @@ func TestInvalidSeriesDoNotAffectOthers(t *testing.T) {
 		r := newReceiver(t, Config{}, sink)
 		good := seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 1})
 		w := post(r, encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{bad, good}}))
-		if w.Code != 400 || !strings.Contains(w.Body.String(), want) || !strings.Contains(w.Body.String(), "1 series not taken whole") {
+		if w.Code != 400 || !strings.Contains(w.Body.String(), want) || !strings.Contains(w.Body.String(), "1 series not fully accepted") {
 			t.Errorf("status %d %q; want 400 %q", w.Code, w.Body, want)
 		}
 		if got := sink.samples(); len(got) == 0 || sink.flushes != 1 {
@@ -266,8 +266,8 @@ func TestInvalidSeriesDoNotAffectOthers(t *testing.T) {
 	f(exemplar, "exemplar of")
 }
 
-// In version 2.0 a reference may lead nowhere, and a short request may refer
-// to a long symbol as often as it likes.
+// In version 2.0 a reference may be out of range, and a short request may refer to a long symbol
+// any number of times.
 func TestVersion2References(t *testing.T) {
 	f := func(change func(*writev2.Request), want string) {
 		t.Helper()
@@ -318,7 +318,7 @@ func TestAcknowledgedMeansCommitted(t *testing.T) {
 	})
 }
 
-// Rules that change between resolving and appending cost a second try.
+// A rule change between resolving and appending causes a retry.
 func TestEpochChangeLosesNothing(t *testing.T) {
 	sink := newRecordingSink(t)
 	calls := 0
@@ -333,7 +333,7 @@ func TestEpochChangeLosesNothing(t *testing.T) {
 	if w.Code != 204 || len(sink.samples()) != 1 || sink.countHolds() != 1 {
 		t.Errorf("status %d, samples %v, holds %d", w.Code, sink.samples(), sink.countHolds())
 	}
-	calls = -1000 // and now for ever
+	calls = -1000 // from here on, the epoch always changes
 	sink.drop = func(telemetry.Labels) bool { sink.epoch = telemetry.NextEpoch(); return false }
 	sink.changeEpoch()
 	if w := post(r, encodeV1(prompb.WriteRequest{Timeseries: []prompb.TimeSeries{seriesV1([]string{"__name__", "up"}, prompb.Sample{Value: 1, Timestamp: 2})}})); w.Code != 503 {
@@ -375,7 +375,7 @@ func TestIdleSeriesAreReleased(t *testing.T) {
 	})
 }
 
-// Beyond the bound series are resolved for each request, and forgotten.
+// Series beyond MaxSeries are resolved and released for each request.
 func TestMemoryForSeriesIsBounded(t *testing.T) {
 	sink := newRecordingSink(t)
 	r := newReceiver(t, Config{MaxSeries: 20}, sink)
@@ -401,8 +401,8 @@ func TestDroppedSeriesAreNotResolvedAgain(t *testing.T) {
 	}
 }
 
-// Whatever happens at once, each acknowledged sample is there once, in order,
-// and every hold is given back.
+// Despite concurrent updates and evictions, every acknowledged sample arrives in order and every
+// hold is released.
 func TestConcurrentSenders(t *testing.T) {
 	sinks := []*recordingSink{newRecordingSink(t), newRecordingSink(t)}
 	r := newReceiver(t, Config{MaxSeries: 60}, sinks[0])

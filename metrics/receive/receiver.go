@@ -31,11 +31,11 @@ const (
 	MessageV2 = "io.prometheus.write.v2.Request"
 )
 
-// Config says what a Receiver takes, and where it goes.
+// Config configures a Receiver.
 type Config struct {
 	Name     string   // of the component; part of the batch keys
 	Messages []string // accepted messages; empty: MessageV1
-	Metadata bool     // pass on what senders say about families
+	Metadata bool     // forward metric metadata
 	Typed    bool     // add __type__ and __unit__ to series of version 2.0
 
 	// StartZeros adds a zero sample at each new start time of a counter, histogram or summary.
@@ -43,18 +43,17 @@ type Config struct {
 
 	Log      *slog.Logger
 	Registry prometheus.Registerer // read by New only
-	Live     *live.Feed            // told of the samples; may be nil
-	Flow     *live.Flow            // how many there are; may be nil
+	Live     *live.Feed            // receives a line for each sample; may be nil
+	Flow     *live.Flow            // counts samples; may be nil
 	Memory   *memory.Account       // admits requests, and series into the cache; may be nil
 
 	MaxBodyBytes    int           // of a body as it is sent; 0: 16 MiB
 	MaxDecodedBytes int           // of a body once decompressed; 0: 32 MiB
-	MaxSeries       int           // remembered between requests; 0: 1,000,000
-	Idle            time.Duration // after which a series is forgotten; 0: 10 min
+	MaxSeries       int           // cached between requests; 0: 1,000,000
+	Idle            time.Duration // after which an unused series is evicted; 0: 10 min
 }
 
-// maxExpansion bounds the memory that a decoded request may take: this many times
-// MaxDecodedBytes.
+// maxExpansion limits the memory of a decoded request, as a multiple of MaxDecodedBytes.
 const maxExpansion = 8
 
 // withDefaults returns c with its zero values replaced.
@@ -77,7 +76,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports messages that are not known.
+// Validate returns an error if Messages has an unknown name.
 func (c Config) Validate() error {
 	for _, m := range c.Messages {
 		if m != MessageV1 && m != MessageV2 {
@@ -87,17 +86,17 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// A Receiver answers remote write requests. Any number of goroutines may use
-// it at the same time. Use New, and Run beside the server.
+// A Receiver serves remote write requests. It is safe for concurrent use. Create it with New, and
+// call Run alongside the server.
 type Receiver struct {
 	metrics  forwardMetrics
-	decoding chan struct{} // one place for each request that is being decoded
+	decoding chan struct{} // semaphore that limits concurrent decoding
 	families familyTable
 	logLimit rate.Sometimes
 	state    atomic.Pointer[receiverState]
 }
 
-// A receiverState is what an Update replaces.
+// A receiverState is the part of a Receiver that Update replaces.
 type receiverState struct {
 	conf  Config
 	cache *handleCache
@@ -122,8 +121,8 @@ func New(cfg Config, sink telemetry.Sink) (*Receiver, error) {
 	return r, nil
 }
 
-// newState returns a state that knows no series. The keys of its batches
-// depend on the name alone: what is queued keeps its order over a restart.
+// newState returns a state with an empty cache. The batch keys depend only on the name, so queued
+// samples keep their order across a restart.
 func newState(cfg Config, sink telemetry.Sink) *receiverState {
 	cfg = cfg.withDefaults()
 	s := &receiverState{conf: cfg, cache: newCache(sink, cfg.MaxSeries, cfg.Memory)}
@@ -133,8 +132,8 @@ func newState(cfg Config, sink telemetry.Sink) *receiverState {
 	return s
 }
 
-// Update replaces the configuration and the sink. Requests under way go to
-// the old one. An error has changed nothing.
+// Update replaces the configuration and the sink. Requests in flight use the old ones. On error the
+// Receiver is unchanged.
 func (r *Receiver) Update(cfg Config, sink telemetry.Sink) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -144,8 +143,8 @@ func (r *Receiver) Update(cfg Config, sink telemetry.Sink) error {
 	return nil
 }
 
-// Run forgets series that are not sent any more, until ctx is done. Then it
-// releases all of them: the server has stopped by then.
+// Run evicts idle series until ctx is done, and then releases all series. The server has stopped by
+// then.
 func (r *Receiver) Run(ctx context.Context) {
 	tick := time.NewTicker(time.Minute)
 	defer tick.Stop()
@@ -161,10 +160,10 @@ func (r *Receiver) Run(ctx context.Context) {
 	}
 }
 
-// A writeStats is what of a request a sink has taken.
+// writeStats counts the items of a request that the sink has accepted.
 type writeStats struct{ samples, histograms, exemplars int }
 
-// errRulesChanging says that the rules of the sink changed again and again.
+// errRulesChanging means that the rules of the sink changed during every attempt to append.
 var errRulesChanging = errors.New("the rules of the receivers keep changing")
 
 // A workspace is the reusable memory for storing one request.
@@ -191,8 +190,8 @@ func (w *workspace) release() {
 	}
 }
 
-// storeSeries appends the series of a request, lane by lane. On an error some lanes
-// may have been taken.
+// storeSeries appends the series of a request, lane by lane. After an error, some lanes may have
+// been accepted.
 func (r *Receiver) storeSeries(s *receiverState, list []series) (writeStats, error) {
 	w := workspaces.Get().(*workspace)
 	defer w.release()
@@ -218,8 +217,8 @@ func (r *Receiver) storeSeries(s *receiverState, list []series) (writeStats, err
 	return done, nil
 }
 
-// storeLane appends the members of one lane as one batch, and resolves them
-// once more when the rules of the sink change meanwhile.
+// storeLane appends the series of one lane as one batch, and retries if the rules of the sink
+// change meanwhile.
 func (r *Receiver) storeLane(s *receiverState, lane int, w *workspace) (writeStats, error) {
 	// Rules change when a configuration is loaded: twice in a row is rare,
 	// and without a bound a broken sink could hold the request for ever.
@@ -232,8 +231,8 @@ func (r *Receiver) storeLane(s *receiverState, lane int, w *workspace) (writeSta
 	return writeStats{}, errRulesChanging
 }
 
-// tryStoreLane returns ErrEpoch if the rules of the sink have changed since the
-// first series was resolved; then nothing was appended.
+// tryStoreLane makes one attempt. It returns ErrEpoch, without appending, if the rules of the sink
+// have changed since the first series was resolved.
 func (r *Receiver) tryStoreLane(s *receiverState, lane int, w *workspace) (writeStats, error) {
 	now := time.Now()
 	sink := s.cache.sink
@@ -278,7 +277,7 @@ func (r *Receiver) tryStoreLane(s *receiverState, lane int, w *workspace) (write
 	return n, err
 }
 
-// findMetadata returns what is known of a series, if it is to be passed on.
+// findMetadata returns the metadata to forward with a series, or nil.
 func (r *Receiver) findMetadata(s *receiverState, item *series) *telemetry.Metadata {
 	switch {
 	case !s.conf.Metadata:
@@ -290,7 +289,7 @@ func (r *Receiver) findMetadata(s *receiverState, item *series) *telemetry.Metad
 	}
 }
 
-// appendTo adds what s holds to b, under handle h.
+// appendTo adds the samples, histograms and exemplars of s to b, with handle h.
 func (s *series) appendTo(b *telemetry.Batch, h telemetry.Handle) {
 	for _, p := range s.samples {
 		if p.start != 0 {
@@ -307,12 +306,12 @@ func (s *series) appendTo(b *telemetry.Batch, h telemetry.Handle) {
 	}
 }
 
-// acceptsMessage reports whether the message is one of those that are configured.
+// acceptsMessage reports whether message is in Config.Messages.
 func (s *receiverState) acceptsMessage(message string) bool {
 	return slices.Contains(s.conf.Messages, message)
 }
 
-// acquireDecodePermit waits for a place to decode in; release gives it back.
+// acquireDecodePermit waits for the decoding semaphore. release is idempotent.
 func (r *Receiver) acquireDecodePermit(ctx context.Context) (release func(), err error) {
 	select {
 	case r.decoding <- struct{}{}:

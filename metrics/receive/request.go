@@ -10,11 +10,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Request collects samples that came by another way than remote write. The zero Request
-// is empty.
+// A Request collects samples from sources other than remote write. The zero Request is empty.
 type Request struct {
 	series  []series
-	samples []sample // the memory for those of the series
+	samples []sample // backing array for the samples of series
 }
 
 // Reset empties q and keeps its memory.
@@ -28,13 +27,13 @@ type Point struct {
 	Labels    telemetry.Labels
 	Metadata  *telemetry.Metadata // nil: unknown
 	Start, T  int64               // Start is 0 if unknown
-	V         float64             // unless one of the others is set
+	V         float64             // used unless H or FH is set
 	H         *histogram.Histogram
 	FH        *histogram.FloatHistogram
 	Exemplars []exemplar.Exemplar
 }
 
-// Add adds a point. Those of one series are to come in order.
+// Add adds a point. The points of a series must be added in order.
 func (q *Request) Add(p Point) {
 	s := series{labels: p.Labels, md: p.Metadata, exemplars: p.Exemplars}
 	if p.H == nil && p.FH == nil {

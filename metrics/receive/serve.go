@@ -12,30 +12,29 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// A statusError is an error with the status that tells a sender what to do:
-// 4xx drop it, 5xx keep it.
+// A statusError is an error with an HTTP status. Senders drop a request after 4xx and retry it
+// after 5xx.
 type statusError struct {
 	status int
 	err    error
 }
 
-// Error returns the reason.
+// Error returns the message of the underlying error.
 func (r statusError) Error() string { return r.err.Error() }
 
-// Unwrap returns the reason, too.
+// Unwrap returns the underlying error.
 func (r statusError) Unwrap() error { return r.err }
 
-// statusErrorf returns a refusal.
 func statusErrorf(status int, format string, args ...any) error {
 	return statusError{status: status, err: fmt.Errorf(format, args...)}
 }
 
-// ServeHTTP answers one request:
+// ServeHTTP serves one request. The status is one of:
 //
-//	204  all of it is committed
-//	400  malformed; what is well-formed of it is committed
-//	405, 413, 415  wrong method, too large, wrong type of content
-//	503  not committed, or not all of it: send it again
+//	204  the whole request is committed
+//	400  malformed; the valid series are committed
+//	405, 413, 415  wrong method, too large, wrong content type
+//	503  not committed, or only in part; the sender should retry
 func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	s := r.state.Load()
 	message, err := checkHeaders(req, s)
@@ -52,7 +51,7 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.writeResponse(s, w, err)
 }
 
-// writeResponse tells the sender how it went.
+// writeResponse writes the response for err, which is nil on success.
 func (r *Receiver) writeResponse(s *receiverState, w http.ResponseWriter, err error) {
 	if err == nil {
 		w.WriteHeader(http.StatusNoContent)
@@ -66,11 +65,11 @@ func (r *Receiver) writeResponse(s *receiverState, w http.ResponseWriter, err er
 	case !memory.IsExhausted(err) && errors.As(err, &statusErr):
 		status = statusErr.status
 	}
-	r.logLimit.Do(func() { s.conf.Log.Warn("request not taken", "status", status, "err", err) })
+	r.logLimit.Do(func() { s.conf.Log.Warn("request rejected", "status", status, "err", err) })
 	http.Error(w, err.Error(), status)
 }
 
-// checkHeaders returns which message the request holds.
+// checkHeaders validates the method and headers, and returns the name of the protobuf message.
 func checkHeaders(req *http.Request, s *receiverState) (string, error) {
 	if req.Method != http.MethodPost {
 		return "", statusErrorf(http.StatusMethodNotAllowed, "method %s: use POST", req.Method)
@@ -149,7 +148,7 @@ func readBody(cfg Config, w http.ResponseWriter, req *http.Request, reserved *me
 // maxSnappyRatio bounds the compression of Snappy, in which a copy of 64 bytes takes three.
 const maxSnappyRatio = 22
 
-// decompressBody returns the body decompressed, unless it is too large for that.
+// decompressBody decompresses the body, unless the result would be too large.
 func decompressBody(cfg Config, compressed []byte, reserved *memory.Reservation) ([]byte, error) {
 	size, err := snappy.DecodedLen(compressed)
 	switch {

@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A recordingSink is a sink that writes everything down and checks its callers.
+// A recordingSink records all calls and checks that they follow the Sink contract.
 type recordingSink struct {
 	t  *testing.T
 	id telemetry.SinkID
@@ -29,7 +29,7 @@ type recordingSink struct {
 	batches   []telemetry.Batch // with copies of the slices
 	keys      map[string]uint64 // labels -> batch key
 	flushes   int
-	appendErr error // what Append and Flush answer
+	appendErr error
 	onFlush   func() error
 }
 
@@ -70,7 +70,7 @@ func (rs *recordingSink) Epoch() telemetry.Epoch {
 	return rs.epoch
 }
 
-// changeEpoch changes the rules.
+// changeEpoch simulates a rule change.
 func (rs *recordingSink) changeEpoch() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -89,7 +89,7 @@ func (rs *recordingSink) Append(b *telemetry.Batch) error {
 	for _, s := range b.Samples {
 		i, ours := rs.id.Index(s.Handle)
 		if !ours || rs.holds[i-1] == 0 {
-			rs.t.Errorf("a sample with handle %x, which nobody holds", s.Handle)
+			rs.t.Errorf("a sample with handle %x, which is not held", s.Handle)
 			continue
 		}
 		name := rs.lsets[i-1].String()
@@ -131,7 +131,6 @@ func (rs *recordingSink) Release(handles []telemetry.Handle) {
 	}
 }
 
-// countHolds returns the number of holds.
 func (rs *recordingSink) countHolds() int {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -142,12 +141,11 @@ func (rs *recordingSink) countHolds() int {
 	return n
 }
 
-// indexOf returns the place of the first series of that name.
+// indexOf returns the index of the first series with that name.
 func (rs *recordingSink) indexOf(name string) int {
 	return slices.IndexFunc(rs.lsets, func(lset telemetry.Labels) bool { return lset.Get("__name__") == name })
 }
 
-// A recordedSample is one sample as the ledger has it.
 type recordedSample struct {
 	Labels   string
 	T, Start int64

@@ -12,14 +12,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// constantSink is a sink that takes every series and keeps nothing.
+// A constantSink returns the same handle for every series.
 type constantSink struct{ telemetry.Sink }
 
 func (constantSink) Resolve(telemetry.Labels, *telemetry.Metadata) telemetry.Handle {
 	return telemetry.SinkID(1).Handle(1)
 }
 
-// typicalRules are rules as configurations of the field have them.
+// typicalRules returns rules that are typical of production configurations.
 func typicalRules() []*promrelabel.Config {
 	list := []*promrelabel.Config{
 		compiledRule(promrelabel.Drop, "__name__", `app_http_requests_.*_total;404`, "", ""),

@@ -8,23 +8,22 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// maxDisplayed bounds the series that a display knows, and so its memory. More
-// than these pass in silence.
+// maxDisplayed limits the series in a liveDisplay, and thus its memory. Further series are not
+// shown.
 const maxDisplayed = 20_000
 
-// A liveDisplay shows the series of samples that pass, before and after the rules,
-// to those who watch. It knows nothing while nobody does.
+// A liveDisplay publishes the labels of forwarded samples, before and after the rules, for live
+// debugging. It is empty while the feed has no watchers.
 type liveDisplay struct {
 	feed    *live.Feed
-	enabled atomic.Bool // lines is kept
+	enabled atomic.Bool // lines is being maintained
 
 	mu    sync.RWMutex
 	lines map[telemetry.Handle]string
 }
 
-// syncWatched reports whether the display has been off and somebody watches now: then
-// the series are to be resolved again. It forgets everything when it notices that
-// nobody does any more.
+// syncWatched enables the display if the feed is watched, and disables and clears it otherwise. It
+// reports whether it has just enabled it, in which case the series must be resolved again.
 func (d *liveDisplay) syncWatched() bool {
 	watched := d.feed.Watched()
 	if watched == d.enabled.Load() {
@@ -43,8 +42,8 @@ func (d *liveDisplay) syncWatched() bool {
 	return watched
 }
 
-// recordSeries notes the series of a handle. When the series ends its line stays: the
-// handle is said again only for a series that was learnt with it.
+// recordSeries stores the line for a handle. The line can stay when the series ends, because it is
+// overwritten if the handle is reused.
 func (d *liveDisplay) recordSeries(h telemetry.Handle, before, after telemetry.Labels) {
 	if !d.enabled.Load() {
 		return
@@ -56,15 +55,15 @@ func (d *liveDisplay) recordSeries(h telemetry.Handle, before, after telemetry.L
 	}
 }
 
-// publishDropped shows a series that the rules drop, when it is resolved: its samples do
-// not come here.
+// publishDropped publishes a dropped series when it is resolved, because its samples are never
+// appended.
 func (d *liveDisplay) publishDropped(before telemetry.Labels) {
 	if d.enabled.Load() {
 		d.feed.Say(func() string { return before.String() + " => dropped" })
 	}
 }
 
-// publishBatch shows the series of a batch.
+// publishBatch publishes a line for each sample of b.
 func (d *liveDisplay) publishBatch(b *telemetry.Batch) {
 	if !d.enabled.Load() {
 		return

@@ -49,7 +49,7 @@ func (s *source) appendSamples() error {
 	return errors.New("the rules keep changing")
 }
 
-// A liveFixture is a source in front of rules that somebody may watch.
+// A liveFixture is a source that appends to rules with a live feed.
 type liveFixture struct {
 	*source
 	feed *live.Feed
@@ -69,8 +69,8 @@ func newLiveFixture() liveFixture {
 	return f
 }
 
-// Samples of series that were known before anybody watched are shown as well,
-// and what is dropped is shown when its series comes.
+// Series that were resolved before the watch started are shown too. A dropped series is shown when
+// it is resolved.
 func TestWatchersSeeBeforeAndAfter(t *testing.T) {
 	s := newLiveFixture()
 	appendAndCheck := func(w *live.Watcher, want ...string) {
@@ -107,7 +107,7 @@ func TestWatchersSeeBeforeAndAfter(t *testing.T) {
 	}
 }
 
-// A sample that passes is counted, watched or not.
+// Samples are counted even without a watcher.
 func TestFlowCountsForwardedSamples(t *testing.T) {
 	var flow live.Flow
 	next := sinktest.NewRecorder()
@@ -122,7 +122,7 @@ func TestFlowCountsForwardedSamples(t *testing.T) {
 	}
 }
 
-// Watchers who come and go lose no sample of any source.
+// No sample is lost while watchers are opened and closed concurrently.
 func TestWatchersCauseNoSampleLoss(t *testing.T) {
 	s := newLiveFixture()
 	const sources, rounds = 4, 200

@@ -32,11 +32,11 @@ func (r *Rules) FindDrop(lset telemetry.Labels) accounting.Drop {
 	return d
 }
 
-// A dropCounter counts the samples of a series that is dropped in a Rules or behind it.
+// A dropCounter counts the samples of a series that is dropped by a Rules or downstream of it.
 type dropCounter struct {
 	rules *Rules
 	key   string          // of the rule that drops it, which a reload may move
-	next  accounting.Drop // nil: the series ends here
+	next  accounting.Drop // nil: the series is dropped here
 }
 
 func (d dropCounter) Count(samples int) {

@@ -9,21 +9,20 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 )
 
-// A ruleList is a list of rules, each with what its regular expression said of
-// texts that it met lately. Matching is most of what a rule costs, and series
-// have few different names and values in the labels that rules look at. It does
-// what relabel.ProcessBuilder does. Any number of goroutines may use it.
+// A ruleList is a list of rules, each with a cache of recent regular expression matches. Matching
+// dominates the cost of a rule, and the labels that rules read have few distinct names and values.
+// The results are the same as with relabel.ProcessBuilder. It is safe for concurrent use.
 type ruleList []compiledRule
 
-// A compiledRule is one of them. It is not changed.
+// A compiledRule is one rule with its cache. Its fields are immutable.
 type compiledRule struct {
 	*relabel.Config
 	key   string      // equal for equal rules
-	cache *matchCache // nil: the action matches nothing
+	cache *matchCache // nil: the action uses no regular expression
 }
 
-// compileRules returns the program of rules. Those that were in before keep what
-// they remember: after a reload most are the same, and all series come at once.
+// compileRules returns the ruleList for rules. Rules that are also in before keep their caches:
+// after a reload most rules are unchanged, and all series are resolved at once.
 func compileRules(rules []*relabel.Config, before ruleList) ruleList {
 	p := make(ruleList, len(rules))
 	for i, c := range rules {
@@ -36,7 +35,7 @@ func compileRules(rules []*relabel.Config, before ruleList) ruleList {
 	return p
 }
 
-// findCache returns the memo of the rule with this key, or a new one.
+// findCache returns the cache of the rule with this key, or a new one.
 func (p ruleList) findCache(key string) *matchCache {
 	for _, r := range p {
 		if r.key == key {
@@ -46,7 +45,7 @@ func (p ruleList) findCache(key string) *matchCache {
 	return newMatchCache(ruleCacheSize)
 }
 
-// isEqual reports whether p and q do the same.
+// isEqual reports whether both lists have the same rules.
 func (p ruleList) isEqual(q ruleList) bool {
 	for i := range min(len(p), len(q)) {
 		if p[i].key != q[i].key {
@@ -75,7 +74,7 @@ func (r compiledRule) apply(lb *labels.Builder) (keep bool) {
 		return !r.matchSourceLabels(lb).matches
 	case relabel.Replace:
 		if v := r.matchSourceLabels(lb); v.matches {
-			lb.Set(v.target, v.result) // an empty one deletes the label
+			lb.Set(v.target, v.result) // an empty value deletes the label
 		}
 	case relabel.LabelMap:
 		lb.Range(func(l labels.Label) {
@@ -95,7 +94,7 @@ func (r compiledRule) apply(lb *labels.Builder) (keep bool) {
 	return true
 }
 
-// A matchResult is what a rule makes of a text. It is not changed.
+// A matchResult is the result of matching a rule against a text. It is immutable.
 type matchResult struct {
 	text    string
 	matches bool // and the target of a replacement is a valid name
@@ -103,7 +102,7 @@ type matchResult struct {
 	result  string
 }
 
-// matchSourceLabels returns the verdict on the values of the rule's source labels.
+// matchSourceLabels matches the joined values of the rule's source labels.
 func (r compiledRule) matchSourceLabels(lb *labels.Builder) *matchResult {
 	var buf [128]byte
 	text := buf[:0]
@@ -116,11 +115,11 @@ func (r compiledRule) matchSourceLabels(lb *labels.Builder) *matchResult {
 	return r.matchCached(text)
 }
 
-// maxCachedTextBytes is how long a text may be that is remembered, in bytes: a memo of
-// labels that are whole documents would be large.
+// maxCachedTextBytes is the length of the longest text that is cached, so that very large label
+// values do not bloat the cache.
 const maxCachedTextBytes = 1 << 10
 
-// matchCached returns the verdict on text.
+// matchCached is like matchText, but uses the cache.
 func (r compiledRule) matchCached(text []byte) *matchResult {
 	bucket := r.cache.findBucket(text)
 	if v := bucket.Load(); v != nil && v.text == string(text) {
@@ -133,7 +132,7 @@ func (r compiledRule) matchCached(text []byte) *matchResult {
 	return v
 }
 
-// matchText does what ask remembers.
+// matchText matches the regular expression against text and expands any replacement.
 func (r compiledRule) matchText(text string) *matchResult {
 	v := &matchResult{text: text}
 	switch r.Action {
@@ -149,8 +148,8 @@ func (r compiledRule) matchText(text string) *matchResult {
 	return v
 }
 
-// expandReplacement fills in what a replacement does. Prometheus does not check the
-// target's name in the simplest case, so that goes for us, too.
+// expandReplacement fills in the target and result of a replace action. Like Prometheus, it does
+// not validate the target name in the simplest case.
 func (r compiledRule) expandReplacement(v *matchResult) {
 	if v.text == "" && r.Regex == relabel.DefaultRelabelConfig.Regex && !strings.Contains(r.TargetLabel+r.Replacement, "$") {
 		v.matches, v.target, v.result = true, r.TargetLabel, r.Replacement
@@ -165,21 +164,21 @@ func (r compiledRule) expandReplacement(v *matchResult) {
 	v.matches = r.NameValidationScheme.IsValidLabelName(v.target)
 }
 
-// A matchCache holds verdicts by the hash of their texts. A newer one takes the place
-// of another with the same hash, so it does not grow.
+// A matchCache is a fixed-size cache of results, indexed by the hash of their text. A new result
+// replaces the one in its bucket.
 type matchCache struct {
 	seed    maphash.Seed
 	buckets []atomic.Pointer[matchResult]
 }
 
-// ruleCacheSize is how many texts a rule remembers at most.
+// ruleCacheSize is the number of buckets in the cache of a rule.
 const ruleCacheSize = 512
 
 func newMatchCache(size int) *matchCache {
 	return &matchCache{seed: maphash.MakeSeed(), buckets: make([]atomic.Pointer[matchResult], size)}
 }
 
-// findBucket returns where the verdict on text is, if there is one.
+// findBucket returns the bucket for text, which may hold the result for another text.
 func (m *matchCache) findBucket(text []byte) *atomic.Pointer[matchResult] {
 	return &m.buckets[maphash.Bytes(m.seed, text)%uint64(len(m.buckets))]
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 )
 
-// Whatever the rules and the series are, a program does what Prometheus does,
-// the second time as well as the first.
+// For random rules and series, a ruleList gives the same results as Prometheus, with a cold or warm
+// cache.
 func TestRuleListMatchesPrometheus(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var before ruleList
@@ -34,7 +34,7 @@ func TestRuleListMatchesPrometheus(t *testing.T) {
 	}
 }
 
-// randomRule returns a rule of any action on few labels.
+// randomRule returns a rule with a random action on a small set of labels.
 func randomRule(r *rand.Rand) *relabel.Config {
 	pick := func(list ...string) string { return list[r.IntN(len(list))] }
 	c := relabel.DefaultRelabelConfig
@@ -57,7 +57,7 @@ func randomRule(r *rand.Rand) *relabel.Config {
 	return &c
 }
 
-// randomLabels returns a series with some of few labels.
+// randomLabels returns a random subset of a small set of labels.
 func randomLabels(r *rand.Rand) labels.Labels {
 	lb := labels.NewBuilder(labels.EmptyLabels())
 	for _, name := range []string{"__name__", "a", "b", "c"} {
@@ -68,7 +68,7 @@ func randomLabels(r *rand.Rand) labels.Labels {
 	return lb.Labels()
 }
 
-// Long texts are matched like others, and not kept.
+// Long texts are matched normally, but not cached.
 func TestLongTextsAreNotCached(t *testing.T) {
 	c := relabel.DefaultRelabelConfig
 	c.Action, c.Regex, c.SourceLabels = relabel.Keep, relabel.MustNewRegexp("x*"), model.LabelNames{"a"}
@@ -84,15 +84,15 @@ func TestLongTextsAreNotCached(t *testing.T) {
 	}
 	for range 2 {
 		if keep, n := kept(strings.Repeat("x", maxCachedTextBytes+1)); !keep || n != 0 {
-			t.Errorf("a long text: %t, %d remembered; want true, 0", keep, n)
+			t.Errorf("a long text: %t, %d cached; want true, 0", keep, n)
 		}
 	}
 	if keep, n := kept(strings.Repeat("x", maxCachedTextBytes)); !keep || n != 1 {
-		t.Errorf("a shorter text: %t, %d remembered; want true, 1", keep, n)
+		t.Errorf("a shorter text: %t, %d cached; want true, 1", keep, n)
 	}
 }
 
-// What a rule has met is remembered when other rules change.
+// A rule keeps its cache when other rules change.
 func TestCacheSurvivesReload(t *testing.T) {
 	drop := func(text string) *relabel.Config {
 		c := relabel.DefaultRelabelConfig
@@ -105,9 +105,9 @@ func TestCacheSurvivesReload(t *testing.T) {
 	}
 	q := compileRules([]*relabel.Config{drop("x"), drop("z")}, p)
 	if q[0].cache != p[0].cache {
-		t.Error("the rule that stayed has forgotten everything")
+		t.Error("the unchanged rule lost its cache")
 	}
 	if q[1].cache == p[1].cache {
-		t.Error("another rule remembers what is not its own")
+		t.Error("the changed rule kept the old cache")
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are those that dashboards know. What they call a cache is the table
-// of resolved series: a sample of a series that is resolved is a hit, a Resolve
-// is a miss.
+// metrics holds the metrics, under the names that existing dashboards use. The "cache" in these
+// names is the set of resolved series: a sample of a resolved series is a hit, and a Resolve is a
+// miss.
 type metrics struct {
 	all                   []prometheus.Collector
 	processed, written    prometheus.Counter
@@ -26,11 +26,11 @@ func newMetrics(r *Rules) *metrics {
 		return c
 	}
 	m.processed = counter("prometheus_relabel_metrics_processed", "Samples received, and each dropped series once.")
-	m.written = counter("prometheus_relabel_metrics_written", "Samples that were passed on.")
+	m.written = counter("prometheus_relabel_metrics_written", "Samples that were forwarded.")
 	m.hits = counter("prometheus_relabel_cache_hits", "Samples of series whose labels were known.")
 	m.misses = counter("prometheus_relabel_cache_misses", "Series that the rules were applied to.")
 	m.deletes = counter("prometheus_relabel_cache_deletes", "Series that their source no longer has.")
-	counter("prometheus_relabel_cache_ttl_evictions", "Always 0: series are given up by their source, not by age.")
+	counter("prometheus_relabel_cache_ttl_evictions", "Always 0: series are released by their source, not evicted by age.")
 	m.forwarded = counter("prometheus_forwarded_samples_total", "Total number of samples sent to downstream components.")
 	m.latency = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "prometheus_fanout_latency",
@@ -43,18 +43,18 @@ func newMetrics(r *Rules) *metrics {
 	return m
 }
 
-// register adds them to a registry; nil is none.
+// register registers the metrics, unless registry is nil.
 func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
 	for _, c := range m.all {
-		// Where another instance has put its own there, those stay.
+		// Collectors that another instance has already registered stay in place.
 		_ = registry.Register(c)
 	}
 }
 
-// observeAppend counts a batch of n samples that the next sink took.
+// observeAppend counts a batch of n samples that the next sink accepted.
 func (m *metrics) observeAppend(n int, took time.Duration) {
 	m.processed.Add(float64(n))
 	m.written.Add(float64(n))

@@ -1,23 +1,20 @@
-// Package relabel rewrites, keeps and drops series by rules, behind the Sink
-// contract.
+// Package relabel provides a Sink that rewrites, keeps and drops series by relabelling rules.
 //
-// The rules are applied once per series, in Resolve (memo.go); what comes back
-// is the handle of the next sink. So a sample passes through here without being
-// looked at, and a chain of rules costs nothing per sample.
+// The rules (rules.go) are applied once per series, in Resolve, which returns the handle of the
+// next sink. Samples therefore pass through uninspected, and a chain of rules has no cost per
+// sample.
 //
 //	Resolve(labels) ─► rules ─► next.Resolve(labels') ─► its handle, as it is
 //	Append(batch)   ─────────► next.Append(batch)
 //
-// When rules or next sink change, the epoch does, and callers resolve again what
-// the change concerns (revision.go). Other handles that they still hold belong to
-// the sink that gave them: they are released there, and their staleness markers go
-// there.
+// When the rules or the next sink change, so does the epoch, and callers resolve the affected
+// series again (revision.go). Old handles that they still hold belong to the sink that issued them:
+// they are released there, and their staleness markers go there.
 //
-// Nor does anything here know the labels of a sample. When somebody watches, the
-// epoch changes once more, and the display learns the series as they are
-// resolved again.
+// The package normally stores no labels. When live debugging starts, the epoch changes, and the
+// liveDisplay records the labels as the series are resolved again.
 //
-// Invariant: every hold that Resolve took in a sink is given back to that sink.
+// Invariant: every hold that Resolve acquires in a sink is released in that sink.
 package relabel
 
 import (
@@ -39,21 +36,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Config says what is done to series and where they go then.
+// Config holds the rules and the next sink.
 type Config struct {
-	Labels   *enrich.Index         // that series get of their targets, before the rules; nil: none
+	Labels   *enrich.Index         // adds target labels to series, before the rules; may be nil
 	Rules    []*relabel.Config     // applied in order; valid
 	Next     telemetry.Sink        // nil: every series is dropped
 	Registry prometheus.Registerer // nil: no metrics; Update ignores it
 
-	// Live is told of the series that pass, Flow how many samples do. Both may
-	// be nil; Update ignores them.
+	// Live receives the labels of the series, and Flow counts the forwarded samples. Both may be
+	// nil; Update ignores them.
 	Live *live.Feed
 	Flow *live.Flow
 }
 
-// Rules is a telemetry.Sink. Any number of goroutines may use it at the same
-// time.
+// Rules is a telemetry.Sink. It is safe for concurrent use.
 type Rules struct {
 	metrics *metrics
 	flow    *live.Flow
@@ -68,11 +64,11 @@ type Rules struct {
 	next      telemetry.Sink
 	epoch     telemetry.Epoch
 	revisions revisionState
-	owners    map[telemetry.SinkID]*handleOwner // who gave the handles that are held
+	owners    map[telemetry.SinkID]*handleOwner // the sinks that issued the held handles
 	held      int
 }
 
-// A handleOwner is a sink that handles came from, with the holds that it counts.
+// A handleOwner is a sink that has issued handles, with the number of holds on them.
 type handleOwner struct {
 	sink  telemetry.Sink
 	holds int
@@ -120,13 +116,13 @@ func (r *Rules) Update(cfg Config) {
 	r.epoch = telemetry.NextEpoch()
 }
 
-// rulesKey is equal for lists of rules that do the same.
+// rulesKey returns a string that is equal for identical lists of rules.
 func rulesKey(rules []*relabel.Config) string {
 	var s strings.Builder
 	for _, c := range rules {
 		fmt.Fprintf(&s, "%q %q %q %d %q %q %q %d %t\n", c.SourceLabels, c.Separator, c.Regex.String(),
 			c.Modulus, c.TargetLabel, c.Replacement, c.Action, c.NameValidationScheme,
-			c.Regex == relabel.DefaultRelabelConfig.Regex) // that one is matched in another way
+			c.Regex == relabel.DefaultRelabelConfig.Regex) // the default expression is matched differently
 	}
 	return s.String()
 }
@@ -163,14 +159,14 @@ func (r *Rules) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry
 	return h
 }
 
-// dropSeries counts a series that ends here.
+// dropSeries counts and publishes a dropped series, and returns Dropped.
 func (r *Rules) dropSeries(before telemetry.Labels) telemetry.Handle {
 	r.metrics.processed.Inc()
 	r.display.publishDropped(before)
 	return telemetry.Dropped
 }
 
-// addHold notes that h came from sink.
+// addHold records a hold on h, which sink has issued.
 func (r *Rules) addHold(h telemetry.Handle, sink telemetry.Sink) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -191,7 +187,7 @@ func (r *Rules) Epoch() telemetry.Epoch {
 	return max(epoch, next.Epoch())
 }
 
-// Append passes b on.
+// Append forwards b to the next sink.
 func (r *Rules) Append(b *telemetry.Batch) error {
 	start := time.Now()
 	if r.display.syncWatched() {
@@ -210,9 +206,8 @@ func (r *Rules) Append(b *telemetry.Batch) error {
 	if errors.Is(err, telemetry.ErrEpoch) {
 		return telemetry.ErrEpoch
 	}
-	// What another sink still holds can only be marked as ended. One that has
-	// stopped meanwhile marks nothing; that is no reason to give back, or to
-	// append again, what next has taken.
+	// Handles of previous sinks are used only for staleness markers. Errors are ignored: such a
+	// sink may have stopped, which is no reason to fail or retry a batch that next has accepted.
 	for _, sink := range previous {
 		part.Epoch = sink.Epoch()
 		_ = sink.Append(&part)
@@ -227,7 +222,7 @@ func (r *Rules) Append(b *telemetry.Batch) error {
 	return err
 }
 
-// invalidateHandles has every series resolved again, so that the display learns them.
+// invalidateHandles makes callers resolve every series again, so that the display records them.
 func (r *Rules) invalidateHandles() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -235,8 +230,8 @@ func (r *Rules) invalidateHandles() {
 	r.epoch = telemetry.NextEpoch()
 }
 
-// previousSinksLocked returns the former next sinks whose handles are still held.
-// Each is given the whole batch and skips the handles that it does not know.
+// previousSinksLocked returns the previous next sinks whose handles are still held. Each receives
+// the whole batch and skips unknown handles. The caller must hold mu.
 func (r *Rules) previousSinksLocked(next telemetry.Sink) (list []telemetry.Sink) {
 	if len(r.owners) < 2 {
 		return nil
@@ -257,7 +252,7 @@ func (r *Rules) Flush(ctx context.Context) error {
 	return next.Flush(ctx)
 }
 
-// CommitSoon passes the word on to the next sink.
+// CommitSoon implements telemetry.Committer.
 func (r *Rules) CommitSoon() {
 	r.mu.RLock()
 	next := r.next
@@ -281,14 +276,14 @@ func (r *Rules) SaveCopy(b *telemetry.Batch) (discard func()) {
 	return telemetry.SaveCopy(next, b)
 }
 
-// Release gives the holds back to the sinks that counted them.
+// Release releases the handles in the sinks that issued them.
 func (r *Rules) Release(handles []telemetry.Handle) {
 	for sink, list := range r.removeHolds(handles) {
 		sink.Release(list)
 	}
 }
 
-// removeHolds takes the holds off the books and returns them by sink.
+// removeHolds decrements the hold counts and returns the handles grouped by sink.
 func (r *Rules) removeHolds(handles []telemetry.Handle) map[telemetry.Sink][]telemetry.Handle {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -308,7 +303,6 @@ func (r *Rules) removeHolds(handles []telemetry.Handle) map[telemetry.Sink][]tel
 	return bySink
 }
 
-// countHolds returns the number of holds on series.
 func (r *Rules) countHolds() int {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -34,7 +34,7 @@ func TestRulesAreASink(t *testing.T) {
 	})
 }
 
-// The contract holds as well when it is the rules that change.
+// The contract also holds when the rules change.
 func TestRulesThatChangeAreASink(t *testing.T) {
 	sinktest.TestSink(t, func(*testing.T) sinktest.Fixture {
 		next := sinktest.NewRecorder()
@@ -100,7 +100,7 @@ func TestRulesDrop(t *testing.T) {
 	}
 }
 
-// An Update that changes nothing must not make everybody resolve again.
+// An Update with the same configuration must not make callers resolve again.
 func TestEpochChangesOnlyWithTheRules(t *testing.T) {
 	next := sinktest.NewRecorder()
 	drop := func() []*promrelabel.Config {
@@ -120,11 +120,11 @@ func TestEpochChangesOnlyWithTheRules(t *testing.T) {
 	}
 	before = r.Epoch()
 	if next.Change(); r.Epoch() != before {
-		t.Error("the epoch changed with a sink that is the next no more")
+		t.Error("the epoch changed with the previous next sink")
 	}
 }
 
-// What was resolved before the next sink changed is marked and released there.
+// Handles from a previous next sink are appended to and released in that sink.
 func TestOldHandlesGoToTheirSink(t *testing.T) {
 	old, current := sinktest.NewRecorder(), sinktest.NewRecorder()
 	r := relabel.New(relabel.Config{Next: old})
@@ -203,7 +203,7 @@ func TestMetricsCountSamplesAndSeries(t *testing.T) {
 	f("prometheus_forwarded_samples_total", 3)
 }
 
-// BenchmarkAppend shows that a sample costs nothing here.
+// BenchmarkAppend shows that there is no cost per sample.
 func BenchmarkAppend(b *testing.B) {
 	r := relabel.New(relabel.Config{})
 	batch := telemetry.Batch{Epoch: r.Epoch(), Samples: make([]telemetry.Sample, 1000)}

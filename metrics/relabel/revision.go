@@ -13,37 +13,36 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// After a change most rules are the ones of before, and what is new concerns few
-// series. So the rules that differ are applied to nothing but the labels that
-// they look at, with those rules before them that write these:
+// A change usually leaves most rules as they were and affects few series. So the rules that differ
+// are evaluated only on the labels that they use, together with the earlier rules that write these
+// labels:
 //
-//	before:  same … │ removed │ … same          labels by which it is decided:
-//	after:   same … │ added   │ … same          those that removed, added and the
-//	           └─ what writes the labels        rules found here read or write
+//	before:  same … │ removed │ … same          the labels that matter are
+//	after:   same … │ added   │ … same          read or written by the removed,
+//	           └─ writers of the labels         added and writer rules
 //
-// If both ways end in the same the series is what it was, and its source need
-// not ask for it again (telemetry.Revision).
+// If the old and new rules give the same result, the series is unaffected, and its source need not
+// resolve it again (see telemetry.Revision).
 
-// A revisionState is what a Rules knows of its last changes.
+// A revisionState describes the latest changes of a Rules and its next sink.
 type revisionState struct {
 	previousEpoch telemetry.Epoch     // of the rules before the last change
-	own           *telemetry.Revision // what that concerns; nil: every series
+	own           *telemetry.Revision // of the last change; nil: it affects every series
 
-	next, translated *telemetry.Revision // what the next sink said last, and what it means here
+	next, translated *telemetry.Revision // the next sink's latest revision, and its translation
 }
 
-// Revise tells which series the last change of the rules, or one behind them,
-// does not concern.
+// Revise implements telemetry.Reviser for one change, either of these rules or downstream.
 func (r *Rules) Revise(since telemetry.Epoch) *telemetry.Revision {
 	r.mu.RLock()
 	rules, next, epoch, state, enriched := r.rules, r.next, r.epoch, r.revisions, r.labels != nil
 	r.mu.RUnlock()
 	if enriched {
-		return nil // the rules see other labels than the source does
+		return nil // the input of the rules differs from the source's labels
 	}
 	if epoch > since {
 		if state.previousEpoch > since || next.Epoch() > since {
-			return nil // more than one change, or one behind as well
+			return nil // more than one change, or another one downstream
 		}
 		return state.own
 	}
@@ -64,8 +63,8 @@ func (r *Rules) Revise(since telemetry.Epoch) *telemetry.Revision {
 	return translated
 }
 
-// computeRevision returns what becomes of the series behind p when q takes its place,
-// or nil if that cannot be told from some labels.
+// computeRevision returns the revision for replacing these rules with q, or nil if no fixed set of
+// labels determines it.
 func (p ruleList) computeRevision(q ruleList) *telemetry.Revision {
 	head, tail := 0, 0
 	for head < min(len(p), len(q)) && p[head].key == q[head].key {
@@ -96,8 +95,8 @@ func (p ruleList) computeRevision(q ruleList) *telemetry.Revision {
 	})
 }
 
-// translateRevision returns what the revision next of what comes behind p means for the
-// series before it, or nil if that cannot be told from some labels.
+// translateRevision converts next, a revision of the downstream sink, to one for the series before
+// these rules. It returns nil if no fixed set of labels determines it.
 func (p ruleList) translateRevision(next *telemetry.Revision) *telemetry.Revision {
 	first, names, ok := p.selectWriters(next.Names)
 	if !ok {
@@ -109,10 +108,9 @@ func (p ruleList) translateRevision(next *telemetry.Revision) *telemetry.Revisio
 	})
 }
 
-// selectWriters returns the rules of p that say what becomes of the labels with these
-// names, and the names of all labels that they need for it; false if they may be
-// written by a rule whose result has any name. Rules that drop series are left
-// out: what is dropped anyway is dropped before and after a change.
+// selectWriters returns the rules that determine the named labels, and the names of all labels that
+// these rules need. It returns false if a rule with a variable target name may write one of them.
+// Rules that only drop are omitted, because they drop the same series before and after a change.
 func (p ruleList) selectWriters(names []string) (_ ruleList, all []string, ok bool) {
 	var part ruleList
 	names = slices.Clone(names)
@@ -121,7 +119,7 @@ func (p ruleList) selectWriters(names []string) (_ ruleList, all []string, ok bo
 			continue
 		}
 		switch r.Action {
-		case relabel.LabelDrop, relabel.LabelKeep: // do to some labels what they do to all
+		case relabel.LabelDrop, relabel.LabelKeep: // these treat each label independently
 		default:
 			if !r.isBounded() {
 				return nil, nil, false
@@ -143,7 +141,7 @@ func (r compiledRule) onlyDrops() bool {
 	return false
 }
 
-// isBounded reports whether r reads and writes only labels whose names it gives.
+// isBounded reports whether r reads and writes only labels with fixed names.
 func (r compiledRule) isBounded() bool {
 	switch r.Action {
 	case relabel.LabelMap, relabel.LabelDrop, relabel.LabelKeep:
@@ -167,8 +165,7 @@ func (r compiledRule) appendNames(names []string) []string {
 	return names
 }
 
-// groupReference matches what a replacement has in place of text that is not known
-// beforehand.
+// groupReference matches a reference to a capture group in a replacement.
 var groupReference = regexp.MustCompile(`\$(\$|[\pL\pN_]+|\{[^}]*\})?`)
 
 // mayWrite reports whether r may change or remove a label with this name.
@@ -180,7 +177,7 @@ func (r compiledRule) mayWrite(name string) bool {
 	case relabel.LabelMap:
 		template = r.Replacement
 	}
-	// Each known part must be there, in order; the first and the last at the ends.
+	// The name must contain the literal parts in order, with the first and last at its ends.
 	parts := groupReference.Split(template, -1)
 	if len(parts) == 1 {
 		return template == name
@@ -198,7 +195,7 @@ func (r compiledRule) mayWrite(name string) bool {
 	return true
 }
 
-// applyToLabels returns what the rules make of lset, and whether they keep it.
+// applyToLabels returns lset after the rules, and whether they keep it.
 func (p ruleList) applyToLabels(lset labels.Labels) (_ labels.Labels, kept bool) {
 	b := labels.NewBuilder(lset)
 	if !p.apply(b) {
@@ -207,12 +204,11 @@ func (p ruleList) applyToLabels(lset labels.Labels) (_ labels.Labels, kept bool)
 	return b.Labels(), true
 }
 
-// revisionCacheSize is how many texts a revision remembers at most: it is asked for
-// every series, within an interval.
+// revisionCacheSize is the number of buckets in the cache of a revision, which is queried for every
+// series within one interval.
 const revisionCacheSize = 4096
 
-// newRevision returns the revision by the labels with these names. What same
-// says of them is remembered: see memo.
+// newRevision returns a revision that depends on the named labels and caches the results of same.
 func newRevision(names []string, same func(labels.Labels) bool) *telemetry.Revision {
 	m := newMatchCache(revisionCacheSize)
 	return &telemetry.Revision{Names: names, Same: func(values []byte) bool {
@@ -229,8 +225,7 @@ func newRevision(names []string, same func(labels.Labels) bool) *telemetry.Revis
 	}}
 }
 
-// decodeValues returns the labels with these names, and values as a Revision has
-// them.
+// decodeValues is the inverse of appendValues.
 func decodeValues(names []string, values []byte) labels.Labels {
 	b := labels.NewScratchBuilder(len(names))
 	for _, name := range names {
@@ -243,8 +238,7 @@ func decodeValues(names []string, values []byte) labels.Labels {
 	return b.Labels()
 }
 
-// appendValues appends the values that lset has for names, as a Revision wants
-// them.
+// appendValues appends the values of the named labels in the format of Revision.Same.
 func appendValues(dst []byte, names []string, lset labels.Labels) []byte {
 	for _, name := range names {
 		dst = append(append(dst, lset.Get(name)...), telemetry.EndOfValue)

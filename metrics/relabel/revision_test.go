@@ -13,8 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// validRule is randomRule with a target where the action wants one, as the
-// configuration does.
+// validRule is like randomRule, but always sets a target, as validation requires.
 func validRule(r *rand.Rand) *relabel.Config {
 	c := randomRule(r)
 	if c.TargetLabel == "" {
@@ -23,8 +22,7 @@ func validRule(r *rand.Rand) *relabel.Config {
 	return c
 }
 
-// randomRuleChange returns one to five rules, and the same with one or two others in
-// some place.
+// randomRuleChange returns one to five rules, and a copy with one or two random edits.
 func randomRuleChange(r *rand.Rand) (before, after []*relabel.Config) {
 	for range 1 + r.IntN(5) {
 		before = append(before, validRule(r))
@@ -42,7 +40,7 @@ func randomRuleChange(r *rand.Rand) (before, after []*relabel.Config) {
 	return before, after
 }
 
-// referenceResult returns what Prometheus makes of lset.
+// referenceResult relabels lset with the Prometheus implementation.
 func referenceResult(rules []*relabel.Config, lset labels.Labels) labels.Labels {
 	b := labels.NewBuilder(lset)
 	if !relabel.ProcessBuilder(b, rules...) {
@@ -51,8 +49,8 @@ func referenceResult(rules []*relabel.Config, lset labels.Labels) labels.Labels 
 	return b.Labels()
 }
 
-// Whatever changes, a series that is said to be the same is: under other rules,
-// and behind rules that stay.
+// A series that a revision reports as unaffected has the same result, also when the revision is
+// translated through upstream rules.
 func TestRevisionKeepsNoSeriesThatChanges(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	checked, same, wrong := 0, 0, 0
@@ -92,7 +90,7 @@ func TestRevisionKeepsNoSeriesThatChanges(t *testing.T) {
 		}
 	}
 	if checked < 10_000 || same < checked/3 {
-		t.Errorf("%d times it could be told, %d times it was the same: too few to prove anything", checked, same)
+		t.Errorf("%d series checked, %d unaffected: too few to prove anything", checked, same)
 	}
 }
 
@@ -104,8 +102,7 @@ func newDropRule(name string) *relabel.Config {
 	return &c
 }
 
-// One change behind or in front can be told; two at once, or another sink,
-// cannot.
+// One change, here or downstream, yields a revision. Two changes or a new sink do not.
 func TestReviseCoversOnlyOneChange(t *testing.T) {
 	last := sinktest.NewRecorder()
 	second := New(Config{Next: last})
@@ -115,14 +112,14 @@ func TestReviseCoversOnlyOneChange(t *testing.T) {
 		rev := first.Revise(since)
 		if rev == nil {
 			if want {
-				t.Error("nothing is said of the change")
+				t.Error("got no revision")
 			}
 			return
 		}
 		a := rev.Same(appendValues(nil, rev.Names, labels.FromStrings(model.MetricNameLabel, "a")))
 		b := rev.Same(appendValues(nil, rev.Names, labels.FromStrings(model.MetricNameLabel, "b")))
 		if !want || a || !b {
-			t.Errorf("a is the same: %t; b: %t; want to be told %t", a, b, want)
+			t.Errorf("a is the same: %t; b: %t; want a revision: %t", a, b, want)
 		}
 	}
 	since := first.Epoch()

@@ -7,15 +7,15 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// A parsedFile is what was read from one.
+// A parsedFile holds the metrics of one file.
 type parsedFile struct {
 	name     string // valid UTF-8
 	families []*dto.MetricFamily
 }
 
-// mergeFiles makes the files fit together, because scripts know nothing of each other. A
-// metric has one help: the first that a file has for it. A series that was there
-// already is left out, and an error names the first one of each file.
+// mergeFiles makes the files consistent, because independent scripts write them. Each metric gets
+// the first help text found for it. Duplicate series are removed, and an error names the first
+// duplicate in each file.
 func mergeFiles(files []parsedFile) (errs []error) {
 	help := map[string]string{} // by the name of the metric
 	for _, f := range files {
@@ -34,14 +34,14 @@ func mergeFiles(files []parsedFile) (errs []error) {
 			family.Help = new(help[name])
 		}
 	}
-	seen := map[string]string{} // the file that has a series
+	seen := map[string]string{} // file name by series
 	for _, f := range files {
 		errs = append(errs, f.removeDuplicates(seen))
 	}
 	return errs
 }
 
-// removeDuplicates removes the series that are given already, and notes the others.
+// removeDuplicates removes the series that are in seen, and adds the others to it.
 func (f *parsedFile) removeDuplicates(seen map[string]string) error {
 	first, from, n := "", "", 0
 	for _, family := range f.families {
@@ -66,7 +66,7 @@ func (f *parsedFile) removeDuplicates(seen map[string]string) error {
 	return fmt.Errorf("%s has %s, which %s has too%s", f.name, first, from, formatRemainder(n))
 }
 
-// formatRemainder says how many series there are besides the one that is named.
+// formatRemainder returns the suffix for an error that names only the first of n series.
 func formatRemainder(n int) string {
 	if n == 1 {
 		return ""
@@ -74,7 +74,7 @@ func formatRemainder(n int) string {
 	return fmt.Sprintf(", and %d more series", n-1)
 }
 
-// formatSeries returns a series as text, whatever the order of its labels.
+// formatSeries formats a series with its labels sorted.
 func formatSeries(name string, m *dto.Metric) string {
 	lset := model.Metric{model.MetricNameLabel: model.LabelValue(name)}
 	for _, l := range m.Label {

@@ -1,9 +1,7 @@
-// Package textfile reads metrics from files, as the collector textfile of
-// Prometheus' node_exporter does: whoever has something to tell now and then
-// writes it to a file, and the next scrape finds it there.
+// Package textfile reads metrics from files, like the textfile collector of the Prometheus
+// node_exporter: a batch job writes its metrics to a file, and the next scrape reads them.
 //
-// A file that cannot be used is left out and counted; the others are not
-// concerned.
+// An invalid file is skipped and reported; the other files are not affected.
 package textfile
 
 import (
@@ -24,13 +22,13 @@ import (
 	"github.com/divvy-collector/divvy/local/text"
 )
 
-// A Directory gathers the metrics of all its files *.prom. It may be a pattern
-// for several, as in package filepath. Any number of goroutines may use it.
+// A Directory gathers the metrics of its *.prom files. It may be a filepath.Glob pattern that
+// matches several directories. It is safe for concurrent use.
 type Directory string
 
-// Gather returns what is in the files now, with the time of each, and whether
-// there was one that could not be used. The error tells of those. odd is told of files
-// that were read although node_exporter would refuse them, and why it would.
+// Gather returns the metrics in the files, along with metrics for their modification times and for
+// whether any file was invalid. The error describes the invalid files. warn is called, with the
+// reason, for each file that is read although node_exporter would reject it.
 func (d Directory) Gather(warn func(file, why string)) ([]*dto.MetricFamily, error) {
 	paths, err := filepath.Glob(filepath.Join(string(d), "*.prom"))
 	errs := []error{err}
@@ -69,7 +67,7 @@ func (d Directory) Gather(warn func(file, why string)) ([]*dto.MetricFamily, err
 	return slices.Concat(families, own), errors.Join(append(errs, err)...)
 }
 
-// trailingBlanks are those at the ends of lines, which the parser does not expect.
+// trailingBlanks matches blanks at the ends of lines, which the parser rejects.
 var trailingBlanks = regexp.MustCompile(`(?m)[ \t]+$`)
 
 // readFile returns the metrics of a file, and when it was written. It reads files as
@@ -99,7 +97,7 @@ func readFile(name string, warn func(file, why string)) (families []*dto.MetricF
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		family := byName[name]
 		if slices.ContainsFunc(family.Metric, func(m *dto.Metric) bool { return m.TimestampMs != nil }) {
-			return nil, 0, fmt.Errorf("%s has a timestamp: leave it out, for a sample has the time of the scrape", family.GetName())
+			return nil, 0, fmt.Errorf("%s has a timestamp: remove it, because samples get the time of the scrape", family.GetName())
 		}
 		families = append(families, family)
 	}

@@ -12,8 +12,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// gatherFiles returns what a directory with these files tells, by lines, and the
-// error.
+// gatherFiles gathers a directory with these files, and returns the result in the text format.
 func gatherFiles(t *testing.T, files map[string]string) (string, error) {
 	t.Helper()
 	dir := t.TempDir()
@@ -66,8 +65,7 @@ node_textfile_scrape_error 0
 	}
 }
 
-// Scripts that write the same metric need not explain it, or may explain it in
-// other words.
+// Files with the same metric may omit its help text or have different ones.
 func TestFilesNeedNotAgreeOnHelp(t *testing.T) {
 	got, err := gatherFiles(t, map[string]string{
 		"a.prom": "job_ok{job=\"a\"} 1\n# HELP size In bytes.\nsize{job=\"a\"} 1\n",
@@ -80,7 +78,7 @@ func TestFilesNeedNotAgreeOnHelp(t *testing.T) {
 	}
 }
 
-// A copy of a file is named once, with one of its series.
+// A copy of a file is reported once, with one of its series.
 func TestDuplicateSeriesAreReportedOnce(t *testing.T) {
 	text := "a{x=\"1\"} 1\nb 1\nc 1\n"
 	got, err := gatherFiles(t, map[string]string{"a.prom": text, "copy of a.prom": text})
@@ -93,7 +91,7 @@ func TestDuplicateSeriesAreReportedOnce(t *testing.T) {
 	}
 }
 
-// A wrong file is told of and harms no other.
+// An invalid file is reported and does not affect the others.
 func TestInvalidFilesAreSkipped(t *testing.T) {
 	f := func(text, reason string) {
 		t.Helper()
@@ -111,7 +109,7 @@ func TestInvalidFilesAreSkipped(t *testing.T) {
 	f("# TYPE good counter\ngood 2\n", "good")
 }
 
-// A file is read as scripts and Windows write it, or is refused with the reason.
+// A file is read as scripts and Windows write it, or is rejected with the reason.
 func TestEncodingsAndLineEndings(t *testing.T) {
 	f := func(content, reason string) {
 		t.Helper()
@@ -131,6 +129,6 @@ func TestEncodingsAndLineEndings(t *testing.T) {
 	f("x{site=\"Z\xfcrich\"} 1\n", "line 1 has the byte 0xFC, which is not UTF-8")
 	f("y 2\nx 0,5\n", "line 2")
 	if _, err := Directory(filepath.Join(t.TempDir(), "none")).Gather(nil); err == nil {
-		t.Error("a directory that is not there is no error")
+		t.Error("no error for a missing directory")
 	}
 }
