@@ -94,11 +94,11 @@ func trimEphemeral(list []corev1.EphemeralContainer) []corev1.EphemeralContainer
 	return out
 }
 
-// trimStatuses keeps container names and IDs.
+// trimStatuses keeps the names and IDs of containers, and the IDs of their images.
 func trimStatuses(list []corev1.ContainerStatus) []corev1.ContainerStatus {
 	var out []corev1.ContainerStatus
 	for _, c := range list {
-		out = append(out, corev1.ContainerStatus{Name: c.Name, ContainerID: c.ContainerID})
+		out = append(out, corev1.ContainerStatus{Name: c.Name, ContainerID: c.ContainerID, ImageID: c.ImageID})
 	}
 	return out
 }
