@@ -82,8 +82,8 @@ func (l *lineCounter) countRequest(body []byte, encoding string) error {
 func (l *lineCounter) countLineLocked(id string) error {
 	file, err1 := strconv.ParseUint(id[:4], 16, 32)
 	line, err2 := strconv.ParseUint(id[5:], 16, 32)
-	if err := errors.Join(err1, err2); err != nil || file >= uint64(len(l.files)) {
-		return fmt.Errorf("find line %q: %w", id, err)
+	if errors.Join(err1, err2) != nil || file >= uint64(len(l.files)) {
+		return fmt.Errorf("invalid line ID %q", id)
 	}
 	for uint64(len(l.files[file])) <= line/64 {
 		l.files[file] = append(l.files[file], 0)
