@@ -318,7 +318,7 @@ func TestEndpointsAreIndependent(t *testing.T) {
 		if len(fx.receivedTexts()) != 10 || s[0].Backlog != 0 || s[1].Backlog != 10 || s[1].Err == "" {
 			t.Errorf("%d arrived; status %+v", len(fx.receivedTexts()), s)
 		}
-		fx.checkHealth("has taken no profiles since")
+		fx.checkHealth("has accepted no profiles since")
 		fx.close()
 	})
 }

@@ -21,7 +21,7 @@ func readBody(w http.ResponseWriter, req *http.Request, reserved *memory.Reserva
 	if req.Header.Get("Content-Encoding") == "gzip" {
 		z, err := gzip.NewReader(in)
 		if err != nil {
-			return nil, fmt.Errorf("inflate body: %w", err)
+			return nil, fmt.Errorf("decompress body: %w", err)
 		}
 		in = http.MaxBytesReader(w, z, maxBody)
 		req.Header.Del("Content-Encoding")
