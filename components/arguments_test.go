@@ -109,7 +109,7 @@ func listArguments(kind component.Kind) map[string]reference.Argument {
 	out := map[string]reference.Argument{}
 	add := func(section string, t reflect.Type) {
 		for _, a := range reference.Arguments(t, func(reflect.Type) bool { return false }) {
-			out[pathOf(section, a.Within, a.Name)] = a
+			out[pathOf(section, a.Parent, a.Name)] = a
 		}
 	}
 	add("argument", kind.Arguments())

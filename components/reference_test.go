@@ -40,7 +40,7 @@ func derivedDefaults(t *testing.T, kind string) map[string]string {
 	for line := range strings.Lines(readOptionalFile(t, "otelcol/testdata/arguments.tsv")) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if f[0] == kind && !slices.Contains([]string{`""`, "[]", "{}"}, f[5]) {
-			defaults[reference.Argument{Within: f[1], Name: f[2]}.Path()] = f[5]
+			defaults[reference.Argument{Parent: f[1], Name: f[2]}.Path()] = f[5]
 		}
 	}
 	return defaults

@@ -46,9 +46,9 @@ func findOrphanedQueues(disk vfs.FS, root string, used []string) []orphanedQueue
 	return list
 }
 
-// TellOfStrays logs a warning for each non-empty queue below root that belongs to none of the
+// WarnOrphanedQueues logs a warning for each non-empty queue below root that belongs to none of the
 // endpoints in used.
-func TellOfStrays(disk vfs.FS, root string, used []Place, log *slog.Logger, items string) {
+func WarnOrphanedQueues(disk vfs.FS, root string, used []Place, log *slog.Logger, items string) {
 	dirs := make([]string, len(used))
 	for i, p := range used {
 		dirs[i] = p.Dir(root)

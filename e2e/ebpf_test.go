@@ -104,7 +104,7 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 // checkProfilesSurviveOutage reloads and kills divvy while the receiver fails. After the restart the
 // profiler is gone, so all further profiles come from the queue.
 func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
-	receiver.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
+	receiver.SetStatusFunc(func(*http.Request) int { return http.StatusServiceUnavailable })
 	config, err := os.ReadFile(d.path("config.alloy"))
 	if err != nil {
 		d.w.t.Fatal(err)
@@ -123,7 +123,7 @@ func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
 	})
 	d.kill()
 	d.configure(fmt.Sprintf(`pyroscope.write "out" { endpoint { url = "http://%s:4040" } }`, d.w.host))
-	receiver.Answer(nil)
+	receiver.SetStatusFunc(nil)
 	d.start()
 	d.w.waitUntil(time.Minute, "the queued profiles arrive", func() bool {
 		distinct := map[string]bool{}

@@ -233,7 +233,7 @@ func missedRotation(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubele
 func crashLoop(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet) {
 	s := newPodLogSetupAt(t, api.With(t), kubelet, "loop", 1, "a")
 	s.start("a")
-	requests, began := api.Got(), time.Now()
+	requests, began := api.CountPodGets(), time.Now()
 	write := func() {
 		s.written[0]++
 		s.pods[0].Write("stdout", "n=%d", s.written[0]-1)
@@ -246,7 +246,7 @@ func crashLoop(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubelet) {
 		s.wait(pause)
 		s.pods[0].Restart()
 	}
-	requests = api.Got() - requests
+	requests = api.CountPodGets() - requests
 	took := time.Since(began)
 	s.checkLines(0)
 	t.Logf("%d requests in %s", requests, took.Round(time.Second))

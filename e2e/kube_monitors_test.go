@@ -232,7 +232,7 @@ func manyObjectsCostLittle(t *testing.T, api *kubetest.Server) {
 	before := k.node("a").readResidentMemory(t)
 	n, began := *objects, time.Now()
 	k.api.Each(n, func(i int) error {
-		return k.api.Try(kubetest.Must(fmt.Sprintf(`
+		return k.api.TryApply(kubetest.MustParse(fmt.Sprintf(`
 apiVersion: v1
 kind: Pod
 metadata: {namespace: %s, name: other-%05d, labels: {app: other, pod-template-hash: "%d"}}

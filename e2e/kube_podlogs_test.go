@@ -118,7 +118,7 @@ loki.write "out" {
 	write(pods["db"], `{container="app", instance="shop/db:app", job="shop/all", team="shop"}`)
 	apply(1, `{selector: {}, `+container+`, {sourceLabels: [__meta_kubernetes_pod_container_ephemeral], regex: "true", action: keep}]}`)
 	write(debugger, `{container="debugger", instance="shop/web:debugger", job="shop/all"}`)
-	api.Delete(kubetest.Must("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: all}}"))
+	api.Delete(kubetest.MustParse("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: all}}"))
 	w.waitUntil(20*time.Second, "nothing is read", func() bool { return strings.HasPrefix(health(), "reading the logs of 0 containers") })
 	w.wait(6 * time.Second) // a pod that was deleted may have last lines
 	write(pods["db"], "")

@@ -186,7 +186,7 @@ func (k *kubeCluster) awaitPodsScraped(limit time.Duration, from, to int) {
 
 // checkPodSlots fails the test unless every pod was scraped exactly once in each slot from its
 // first scrape until its deletion, except for tolerated slots.
-func (k *kubeCluster) checkPodSlots(tolerated ...func(testbed.Slip) bool) {
+func (k *kubeCluster) checkPodSlots(tolerated ...func(testbed.Violation) bool) {
 	k.t.Helper()
 	requireSlotGroup(k.t)
 	var slots testbed.Slots
@@ -199,26 +199,26 @@ func (k *kubeCluster) checkPodSlots(tolerated ...func(testbed.Slip) bool) {
 			slots.Enter(k.fleet.Scrapes(n), slotInterval, before)
 		}
 	}
-	slips := slices.DeleteFunc(slots.Slips, func(s testbed.Slip) bool {
-		return slices.ContainsFunc(tolerated, func(ok func(testbed.Slip) bool) bool { return ok(s) })
+	slips := slices.DeleteFunc(slots.Violations, func(s testbed.Violation) bool {
+		return slices.ContainsFunc(tolerated, func(ok func(testbed.Violation) bool) bool { return ok(s) })
 	})
-	k.t.Logf("%d slots served, longest gap %s, %d of %d bad slots not tolerated", slots.Served, slots.Hole, len(slips), len(slots.Slips))
+	k.t.Logf("%d slots served, longest gap %s, %d of %d bad slots not tolerated", slots.Served, slots.LongestGap, len(slips), len(slots.Violations))
 	for _, s := range slips[:min(len(slips), 8)] {
 		k.t.Errorf("%s was scraped %d times at %s, by %q", s.Target, s.Scrapes, s.Slot.Format("15:04:05.000"), s.By)
 	}
 	if len(slips) > 8 {
 		k.t.Errorf("and %d more", len(slips)-8)
 	}
-	if slices.ContainsFunc(slips, func(s testbed.Slip) bool { return s.Scrapes > 1 }) {
+	if slices.ContainsFunc(slips, func(s testbed.Violation) bool { return s.Scrapes > 1 }) {
 		forbidRepeat(k.t)
 	}
 }
 
 // tolerateCrash returns a filter that tolerates one missed or doubled slot per target around a
 // node's crash at the given time.
-func tolerateCrash(at time.Time) func(testbed.Slip) bool {
+func tolerateCrash(at time.Time) func(testbed.Violation) bool {
 	tolerated := map[string]int{}
-	return func(s testbed.Slip) bool {
+	return func(s testbed.Violation) bool {
 		if s.Slot.Before(at.Add(-maxSilence)) || s.Slot.After(at.Add(maxGap)) || s.Scrapes > 2 {
 			return false
 		}

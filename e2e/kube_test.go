@@ -212,7 +212,7 @@ func TestKubernetesOutageCostsNoSlot(t *testing.T) {
 	k.waitUntil(catchUpTimeout, "the restarted node takes part", func() bool { return k.hasConverged("a", "b", "c") })
 	// Each node lists and watches monitors and pods. The limit is doubled for requests that the
 	// starting server rejects.
-	if n := api.Asked("podmonitors", "pods"); n > 3*2*2*2 {
+	if n := api.CountListsAndWatches("podmonitors", "pods"); n > 3*2*2*2 {
 		t.Errorf("nodes sent %d list and watch requests after the API server was back", n)
 	}
 	k.waitUntil(catchUpTimeout, "deleted pods are no longer scraped", func() bool { return k.hasNoRecentScrapes(0, 10) })

@@ -93,7 +93,7 @@ func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 	late := time.Duration(0)
 	for _, line := range l.loki.Lines() {
 		if strings.HasPrefix(line.Text, "free") {
-			late = max(late, line.Came.Sub(line.Time))
+			late = max(late, line.ReceivedAt.Sub(line.Time))
 		}
 		if !strings.Contains(line.Labels, `k8s_pod="p"`) {
 			t.Fatalf("labels %s", line.Labels)

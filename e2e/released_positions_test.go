@@ -237,7 +237,7 @@ func configurePodLog(s *storageWorld, label string, n int) {
 	container := api.Add("shop", "cart", corev1.RestartPolicyAlways, "web")[0]
 	container.Start()
 	for i, second := range []int{1, 10, 20, 20, 20, 21}[:n] {
-		container.Put(kubeletfake.Piece{At: storageTime(second), Text: fmt.Sprint("line ", i+1)})
+		container.Put(kubeletfake.Record{At: storageTime(second), Text: fmt.Sprint("line ", i+1)})
 	}
 	server := httptest.NewServer(api)
 	s.t.Cleanup(server.Close)

@@ -64,7 +64,7 @@ func TestSoakSteadyRejectionCostsFewRequests(t *testing.T) {
 			t.Parallel()
 			plain, rejecting := newSoak(t, i), newSoak(t, i)
 			if isFaultEnabled("refusals") {
-				rejecting.receiver.Refuse(receivers.Refusal{Series: selectSeries(cmp.Or(*soakSeed, 1), 20), Cause: receivers.BadLabel})
+				rejecting.receiver.Reject(receivers.Rejection{Series: selectSeries(cmp.Or(*soakSeed, 1), 20), Cause: receivers.BadLabel})
 			}
 			plain.d.start()
 			rejecting.d.start()
@@ -173,10 +173,10 @@ func selectSeries(seed uint64, percent int) func(series string) bool {
 // planRejections returns the rejections for a soak that starts now. Some series are always
 // rejected, others for a sixth to a third of the soak, and one series temporarily makes whole
 // requests fail.
-func planRejections(rnd *rand.Rand) (list []receivers.Refusal) {
+func planRejections(rnd *rand.Rand) (list []receivers.Rejection) {
 	causes := []receivers.Cause{"", receivers.Duplicate}
 	for i := range 2 + int(*soak/time.Minute) {
-		f := receivers.Refusal{Series: selectSeries(rnd.Uint64(), 1+rnd.IntN(20)), Cause: causes[rnd.IntN(len(causes))]}
+		f := receivers.Rejection{Series: selectSeries(rnd.Uint64(), 1+rnd.IntN(20)), Cause: causes[rnd.IntN(len(causes))]}
 		if i > 0 {
 			f.From = time.Now().Add(time.Duration(rnd.Int64N(int64(*soak * 2 / 3))))
 			f.Until = f.From.Add(*soak/6 + time.Duration(rnd.Int64N(int64(*soak/6))))
@@ -185,7 +185,7 @@ func planRejections(rnd *rand.Rand) (list []receivers.Refusal) {
 	}
 	poison := fmt.Sprintf(`n="%03d"`, rnd.IntN(soakSeries))
 	from := time.Now().Add(time.Duration(rnd.Int64N(int64(*soak / 2))))
-	return append(list, receivers.Refusal{Cause: receivers.Crash, From: from, Until: from.Add(*soak / 8),
+	return append(list, receivers.Rejection{Cause: receivers.Crash, From: from, Until: from.Add(*soak / 8),
 		Series: func(series string) bool { return strings.Contains(series, poison) && strings.Contains(series, `"t0"`) }})
 }
 
@@ -206,7 +206,7 @@ func (s *soakRun) injectFaults(seed uint64) {
 				when = f.From.Format("15:04:05.000") + " until " + f.Until.Format("15:04:05.000")
 			}
 			s.t.Logf("%s some series are rejected, cause: %s", when, cmp.Or(f.Cause, "default"))
-			s.receiver.Refuse(f)
+			s.receiver.Reject(f)
 		}
 	}
 	kills := s.planKills(start, rnd)
@@ -289,7 +289,7 @@ func (s *soakRun) findLostSamples(before time.Time) (lost []lostSample) {
 			}
 			n := len(lost)
 			for _, series := range c.series {
-				if s.receiver.Written(series, t) == 0 && s.receiver.Owed(series, t) {
+				if s.receiver.Written(series, t) == 0 && s.receiver.IsExpected(series, t) {
 					lost = append(lost, lostSample{c.name, series, scrape.seq, scrape.at, t})
 				}
 			}
@@ -345,7 +345,7 @@ func (s *soakRun) checkAllSamples() {
 		}
 	}
 	s.t.Logf("%d samples served, %d written, %d of them again; requests by minute %v, responses %v; %d kills",
-		served, written, repeated, s.receiver.PerMinute(), s.receiver.Answers(), len(s.killed))
+		served, written, repeated, s.receiver.PerMinute(), s.receiver.Responses(), len(s.killed))
 	if served == 0 || written == 0 {
 		s.t.Error("no samples were scraped or received, so the test is ineffective")
 	}

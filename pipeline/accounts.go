@@ -23,7 +23,7 @@ func (p *Pipeline) listLedgers(only string) iter.Seq2[string, *accounting.Ledger
 				continue
 			}
 			ledger := n.inst.flow.Ledger()
-			if a, ok := PowerOf[component.Accountant](p, n.id); ok {
+			if a, ok := ComponentAs[component.Accountant](p, n.id); ok {
 				ledger.SetCopies(a.ListCounts())
 			}
 			if !yield(n.id, ledger) {

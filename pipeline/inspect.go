@@ -12,30 +12,30 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Powers yields the built components that implement T, such as component.Scraper, with their IDs,
+// ComponentsAs yields the built components that implement T, such as component.Scraper, with their IDs,
 // in evaluation order.
-func Powers[T any](p *Pipeline) iter.Seq2[string, T] {
+func ComponentsAs[T any](p *Pipeline) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
 		for _, n := range p.currentTree().listComponents() {
 			r, ok := p.runningOf(n.id)
 			if !ok {
 				continue
 			}
-			if typed, ok := component.Power[T](r); ok && !yield(n.id, typed) {
+			if typed, ok := component.As[T](r); ok && !yield(n.id, typed) {
 				return
 			}
 		}
 	}
 }
 
-// PowerOf returns the component with the given ID as a T, if it implements T.
-func PowerOf[T any](p *Pipeline, id string) (T, bool) {
+// ComponentAs returns the component with the given ID as a T, if it implements T.
+func ComponentAs[T any](p *Pipeline, id string) (T, bool) {
 	r, ok := p.runningOf(id)
 	if !ok {
 		var none T
 		return none, false
 	}
-	return component.Power[T](r)
+	return component.As[T](r)
 }
 
 // listAddedLabels maps each label that running components add to all data of the given type to the

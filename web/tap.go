@@ -38,7 +38,7 @@ func (s *Server) serveTap(w http.ResponseWriter, r *http.Request, fleet tapper) 
 		return
 	}
 	reported := map[string]bool{} // the nodes that were silent at the last poll
-	s.streamEvery(tap.PollEvery, w, r, func(out *itemStream) bool {
+	s.streamEvery(tap.PollInterval, w, r, func(out *itemStream) bool {
 		items, silent, err := fleet.PollTap(r.Context(), req)
 		if items, first = append(first, items...), nil; err != nil {
 			items = append(items, tap.Item{Node: s.cfg.Self, Outcome: tap.Notice, Text: err.Error()})

@@ -69,7 +69,7 @@ func (s *scrapeRecorder) countErrors(targets int, start time.Time, interval time
 	for _, scrapes := range s.scrapes {
 		slots.Enter(scrapes, interval, end.Add(interval))
 	}
-	for _, slip := range slots.Slips {
+	for _, slip := range slots.Violations {
 		switch {
 		case slip.Slot.Before(start) || !slip.Slot.Before(end):
 		case slip.Scrapes == 0:

@@ -38,7 +38,7 @@ func (c *Collector) newMonitor() *aside.Monitor {
 // listSharedCensuses returns the censuses of the components that share targets or logs,
 // except where the lists differ by design.
 func (c *Collector) listSharedCensuses() (list []status.Census) {
-	for id, l := range pipeline.Powers[component.Lister](c.pipeline) {
+	for id, l := range pipeline.ComponentsAs[component.Lister](c.pipeline) {
 		if census := l.Census(); census.Clustered && !c.hasPartialTargets(id) {
 			census.Component = id
 			list = append(list, census)
@@ -53,7 +53,7 @@ func (c *Collector) describeDiscovery() aside.Report {
 	for _, census := range c.listSharedCensuses() {
 		r.Lists[census.Component] = aside.List{Digest: census.Digest, Count: census.Count, Changed: census.Changed}
 	}
-	for id, h := range pipeline.Powers[interface{ Health() component.Health }](c.pipeline) {
+	for id, h := range pipeline.ComponentsAs[interface{ Health() component.Health }](c.pipeline) {
 		name := path.Base(id) // without its module
 		discovers := strings.HasPrefix(name, "discovery.") || strings.HasPrefix(name, "prometheus.operator.")
 		if discovers && h.Health().State == component.Unhealthy {
@@ -110,7 +110,7 @@ func (c *Collector) tryTarget(ctx context.Context, id string, key owner.Key) sta
 }
 
 func (c *Collector) newProbe(id string, key owner.Key) (*probe.Target, error) {
-	if prober, ok := pipeline.PowerOf[component.Prober](c.pipeline, id); ok {
+	if prober, ok := pipeline.ComponentAs[component.Prober](c.pipeline, id); ok {
 		if p := prober.NewProbe(key); p != nil {
 			return p, nil
 		}

@@ -63,7 +63,7 @@ func (c *Collector) listBalancePeers() (list []advice.Peer) {
 // describeKey returns a display name for the target, log or host with the given key, and the unit
 // of its data.
 func (c *Collector) describeKey(key owner.Key) (name, unit string) {
-	for _, n := range pipeline.Powers[component.Namer](c.pipeline) {
+	for _, n := range pipeline.ComponentsAs[component.Namer](c.pipeline) {
 		if name := n.NameOf(key); name != "" {
 			return "the log of " + name, status.Lines
 		}

@@ -327,7 +327,7 @@ func TestNodeNameValidation(t *testing.T) {
 func TestEmptyClusterFlagsUseDefaults(t *testing.T) {
 	cfg := DefaultConfig()
 	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
-	cfg.Flags(fs)
+	cfg.RegisterFlags(fs)
 	err := fs.Parse([]string{
 		"--cluster.enabled", "--cluster.node-name=", "--cluster.join-addresses=a:1, b:2,", "--cluster.advertise-interfaces=",
 	})

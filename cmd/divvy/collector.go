@@ -222,7 +222,7 @@ func (c *Collector) Load() (err error) {
 	}
 	c.sources = sources
 	c.publishConfigHash(sources)
-	for _, r := range pipeline.Powers[component.Renewer](c.pipeline) {
+	for _, r := range pipeline.ComponentsAs[component.Renewer](c.pipeline) {
 		r.Renew()
 	}
 	// An http block that has not changed is not applied again, but the files that

@@ -54,8 +54,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Flags binds c to fs. It is the only place that names these flags.
-func (c *Config) Flags(fs *pflag.FlagSet) {
+// RegisterFlags binds c to fs. It is the only place that names these flags.
+func (c *Config) RegisterFlags(fs *pflag.FlagSet) {
 	c.HTTP.registerFlags(fs)
 	c.Cluster.registerFlags(fs)
 	fs.StringVar(&c.StoragePath, "storage.path", c.StoragePath, "`directory` where queues are kept")

@@ -32,7 +32,7 @@ func (c *Collector) readConfigText() configdiff.Block {
 
 // sampleSeries returns about limit series of each component that sends some.
 func (c *Collector) sampleSeries(limit int) (samples []volume.Sample) {
-	for id, source := range pipeline.Powers[component.SeriesSource](c.pipeline) {
+	for id, source := range pipeline.ComponentsAs[component.SeriesSource](c.pipeline) {
 		for _, snapshot := range source.TakeSnapshots() {
 			sample := snapshot.DrawSample(limit)
 			sample.Component = id

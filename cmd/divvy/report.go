@@ -198,7 +198,7 @@ func splitErrorMessages(err error) []string {
 // listTargets returns the targets of all components.
 func (c *Collector) listTargets() []status.Target {
 	var list []status.Target
-	for id, s := range pipeline.Powers[component.Scraper](c.pipeline) {
+	for id, s := range pipeline.ComponentsAs[component.Scraper](c.pipeline) {
 		from := len(list)
 		list = append(list, s.Targets()...)
 		for i := range list[from:] {
@@ -210,7 +210,7 @@ func (c *Collector) listTargets() []status.Target {
 
 // yieldSummaries yields the targets of all components, in short where a component offers that.
 func (c *Collector) yieldSummaries(yield func(status.Target) bool) {
-	for id, s := range pipeline.Powers[component.Scraper](c.pipeline) {
+	for id, s := range pipeline.ComponentsAs[component.Scraper](c.pipeline) {
 		var targets iter.Seq[status.Target]
 		if summarizer, ok := s.(component.Summarizer); ok {
 			targets = summarizer.Summaries
@@ -228,7 +228,7 @@ func (c *Collector) yieldSummaries(yield func(status.Target) bool) {
 // listCensuses returns a summary of the targets of each component.
 func (c *Collector) listCensuses() []status.Census {
 	var list []status.Census
-	for id, s := range pipeline.Powers[component.Scraper](c.pipeline) {
+	for id, s := range pipeline.ComponentsAs[component.Scraper](c.pipeline) {
 		census := s.Census()
 		census.Component = id
 		list = append(list, census)
@@ -239,7 +239,7 @@ func (c *Collector) listCensuses() []status.Census {
 // listCosts returns the costs of the targets of all components.
 func (c *Collector) listCosts() []status.Cost {
 	var list []status.Cost
-	for _, w := range pipeline.Powers[component.Weigher](c.pipeline) {
+	for _, w := range pipeline.ComponentsAs[component.Weigher](c.pipeline) {
 		list = append(list, w.Costs()...)
 	}
 	return list
@@ -247,7 +247,7 @@ func (c *Collector) listCosts() []status.Cost {
 
 // listScrapes returns the recent scrapes of a target by this node.
 func (c *Collector) listScrapes(id string, key owner.Key) []status.Scrape {
-	s, ok := pipeline.PowerOf[component.Scraper](c.pipeline, id)
+	s, ok := pipeline.ComponentAs[component.Scraper](c.pipeline, id)
 	if !ok {
 		return nil
 	}
@@ -256,7 +256,7 @@ func (c *Collector) listScrapes(id string, key owner.Key) []status.Scrape {
 
 // findDiscoveredLabels returns the labels with which a target was discovered.
 func (c *Collector) findDiscoveredLabels(id string, key owner.Key) (telemetry.Labels, bool) {
-	s, ok := pipeline.PowerOf[component.Scraper](c.pipeline, id)
+	s, ok := pipeline.ComponentAs[component.Scraper](c.pipeline, id)
 	if !ok {
 		return telemetry.Labels{}, false
 	}
@@ -265,7 +265,7 @@ func (c *Collector) findDiscoveredLabels(id string, key owner.Key) (telemetry.La
 
 // listOrigins returns the discovered labels of the targets that wanted selects.
 func (c *Collector) listOrigins(id string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
-	s, ok := pipeline.PowerOf[component.Scraper](c.pipeline, id)
+	s, ok := pipeline.ComponentAs[component.Scraper](c.pipeline, id)
 	if !ok {
 		return nil
 	}
@@ -275,7 +275,7 @@ func (c *Collector) listOrigins(id string, wanted func(owner.Key) bool) map[owne
 // explainRelabelling traces the selected targets through the relabelling rules of all components.
 func (c *Collector) explainRelabelling(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	var list []status.Relabelling
-	for _, r := range pipeline.Powers[component.Relabeller](c.pipeline) {
+	for _, r := range pipeline.ComponentsAs[component.Relabeller](c.pipeline) {
 		list = append(list, r.Explain(wanted)...)
 	}
 	return list
@@ -284,7 +284,7 @@ func (c *Collector) explainRelabelling(wanted func(before, after telemetry.Label
 // listLogSources returns the log sources of all components.
 func (c *Collector) listLogSources() []status.Source {
 	var list []status.Source
-	for id, r := range pipeline.Powers[component.Reader](c.pipeline) {
+	for id, r := range pipeline.ComponentsAs[component.Reader](c.pipeline) {
 		from := len(list)
 		list = append(list, r.Sources()...)
 		for i := range list[from:] {
@@ -295,7 +295,7 @@ func (c *Collector) listLogSources() []status.Source {
 }
 
 func (c *Collector) readsLogs() bool {
-	for range pipeline.Powers[component.Reader](c.pipeline) {
+	for range pipeline.ComponentsAs[component.Reader](c.pipeline) {
 		return true
 	}
 	return false
@@ -304,7 +304,7 @@ func (c *Collector) readsLogs() bool {
 // listLosses returns the counts of dropped log lines of all components.
 func (c *Collector) listLosses() []status.Loss {
 	var list []status.Loss
-	for id, l := range pipeline.Powers[component.Loser](c.pipeline) {
+	for id, l := range pipeline.ComponentsAs[component.LossReporter](c.pipeline) {
 		for _, loss := range l.Losses() {
 			loss.Component = id
 			list = append(list, loss)
@@ -315,7 +315,7 @@ func (c *Collector) listLosses() []status.Loss {
 
 // addVolume adds the data that a component sends to b, or that of all components.
 func (c *Collector) addVolume(b *volume.Builder, only string) {
-	for id, source := range pipeline.Powers[component.VolumeSource](c.pipeline) {
+	for id, source := range pipeline.ComponentsAs[component.VolumeSource](c.pipeline) {
 		if only == "" || only == id {
 			source.AddVolume(b)
 		}
@@ -325,7 +325,7 @@ func (c *Collector) addVolume(b *volume.Builder, only string) {
 // listEndpoints returns the delivery endpoints of all components.
 func (c *Collector) listEndpoints() []status.Endpoint {
 	list := []status.Endpoint{}
-	for id, d := range pipeline.Powers[component.Deliverer](c.pipeline) {
+	for id, d := range pipeline.ComponentsAs[component.Deliverer](c.pipeline) {
 		for _, e := range d.Endpoints() {
 			e.Component = id
 			list = append(list, e)
@@ -337,7 +337,7 @@ func (c *Collector) listEndpoints() []status.Endpoint {
 // listHistories returns the last hour of all endpoints.
 func (c *Collector) listHistories() []report.History {
 	list := []report.History{}
-	for id, d := range pipeline.Powers[component.Deliverer](c.pipeline) {
+	for id, d := range pipeline.ComponentsAs[component.Deliverer](c.pipeline) {
 		for _, e := range d.Endpoints() {
 			list = append(list, report.History{Component: id, Endpoint: e.Name, Points: d.History(e.Name)})
 		}

@@ -29,7 +29,7 @@ func newRunCommand(con console) *cobra.Command {
 			return run(cmd.Context(), cfg, args[0], con)
 		},
 	}
-	cfg.Flags(cmd.Flags())
+	cfg.RegisterFlags(cmd.Flags())
 	return cmd
 }
 
@@ -138,7 +138,7 @@ func (c *Config) flagValues() []string {
 	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
 	// The flags' defaults are the values that c holds: the set is bound to a copy.
 	bound := *c
-	bound.Flags(fs)
+	bound.RegisterFlags(fs)
 	fs.VisitAll(func(f *pflag.Flag) { lines = append(lines, f.Name+"="+f.Value.String()) })
 	return lines
 }

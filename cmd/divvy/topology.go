@@ -35,7 +35,7 @@ func (c *Collector) newTopology() *topology.Watcher {
 // findKubernetes returns the API server that has the hosts of the targets. That is the server of
 // this pod, unless all Kubernetes components use other ones; then it is that of the first.
 func (c *Collector) findKubernetes() (api kube.Config, ok bool) {
-	for _, client := range pipeline.Powers[interface{ KubernetesAPI() kube.Config }](c.pipeline) {
+	for _, client := range pipeline.ComponentsAs[interface{ KubernetesAPI() kube.Config }](c.pipeline) {
 		if next := client.KubernetesAPI(); next.File == "" && next.Server == "" {
 			return kube.Config{}, true
 		} else if !ok {
@@ -94,7 +94,7 @@ func (c *Collector) computeLinger() time.Duration {
 
 // hasPartialTargets reports whether a component is configured to list only a part of the targets.
 func (c *Collector) hasPartialTargets(id string) bool {
-	sharer, ok := pipeline.PowerOf[component.DiscoverySharer](c.pipeline, id)
+	sharer, ok := pipeline.ComponentAs[component.DiscoverySharer](c.pipeline, id)
 	return ok && sharer.SharesDiscovery() || c.pipeline.HasPartialTargets(id)
 }
 
@@ -108,7 +108,7 @@ func (c *Collector) publishSharing(ctx context.Context) {
 
 // describeFault returns why this node must not get loans, or "".
 func (c *Collector) describeFault() string {
-	for id, d := range pipeline.Powers[component.SharedDiscoverer](c.pipeline) {
+	for id, d := range pipeline.ComponentsAs[component.SharedDiscoverer](c.pipeline) {
 		if s := d.SharingStatus(); s.IsUnfit {
 			return fmt.Sprintf("%s cannot list the pods of further hosts: %v", id, s.Err)
 		}
@@ -119,7 +119,7 @@ func (c *Collector) describeFault() string {
 // listUnlistedHosts returns the hosts that this node owns and whose pods it has not listed.
 func (c *Collector) listUnlistedHosts() (hosts []string) {
 	view, now := c.node.View().Load(), time.Now().Round(0)
-	for _, d := range pipeline.Powers[component.SharedDiscoverer](c.pipeline) {
+	for _, d := range pipeline.ComponentsAs[component.SharedDiscoverer](c.pipeline) {
 		for _, host := range d.SharingStatus().Unlisted {
 			if m, ok := view.OwnerOf(owner.HostSpot(host), now); ok && m.Name == c.cfg.Cluster.Node.Name && !m.Peer {
 				hosts = append(hosts, host)

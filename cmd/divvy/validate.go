@@ -36,7 +36,7 @@ func newValidateCommand(con console) *cobra.Command {
 // addLanguageFlags adds the flags of divvy run that determine which configurations are valid.
 func addLanguageFlags(cmd *cobra.Command, cfg *Config) {
 	all := pflag.NewFlagSet("", pflag.ContinueOnError)
-	cfg.Flags(all)
+	cfg.RegisterFlags(all)
 	for _, name := range []string{
 		"stability.level", "config.format", "config.bypass-conversion-errors", "config.extra-args",
 		"feature.community-components.enabled",

@@ -22,21 +22,21 @@ func Azure() component.Kind { return newKind("azure", openAzure) }
 
 // The fields must stay in Alloy's order, because the instance label is a hash of their YAML.
 type azureArguments struct {
-	Subscriptions []string `alloy:"subscriptions,attr" yaml:"subscriptions"`
-	Filter        string   `alloy:"resource_graph_query_filter,attr,optional" yaml:"resource_graph_query_filter"`
-	Regions       []string `alloy:"regions,attr,optional" yaml:"regions"` // an alternative to Filter that needs fewer requests
-	Type          string   `alloy:"resource_type,attr" yaml:"resource_type"`
-	Metrics       []string `alloy:"metrics,attr" yaml:"metrics"`
-	Aggregations  []string `alloy:"metric_aggregations,attr,optional" yaml:"metric_aggregations"` // empty: the default aggregation of each metric
-	Timespan      string   `alloy:"timespan,attr,optional" yaml:"timespan"`                       // durations in ISO 8601
-	Interval      string   `alloy:"interval,attr,optional" yaml:"interval"`
-	Dimensions    []string `alloy:"included_dimensions,attr,optional" yaml:"included_dimensions"`
-	Tags          []string `alloy:"included_resource_tags,attr,optional" yaml:"included_resource_tags"`
-	Namespace     string   `alloy:"metric_namespace,attr,optional" yaml:"metric_namespace"`
-	Name          string   `alloy:"metric_name_template,attr,optional" yaml:"metric_name_template"`
-	Help          string   `alloy:"metric_help_template,attr,optional" yaml:"metric_help_template"`
-	Validated     bool     `alloy:"validate_dimensions,attr,optional" yaml:"validate_dimensions"`
-	Cloud         string   `alloy:"azure_cloud_environment,attr,optional" yaml:"azure_cloud_environment"`
+	Subscriptions      []string `alloy:"subscriptions,attr" yaml:"subscriptions"`
+	Filter             string   `alloy:"resource_graph_query_filter,attr,optional" yaml:"resource_graph_query_filter"`
+	Regions            []string `alloy:"regions,attr,optional" yaml:"regions"` // an alternative to Filter that needs fewer requests
+	Type               string   `alloy:"resource_type,attr" yaml:"resource_type"`
+	Metrics            []string `alloy:"metrics,attr" yaml:"metrics"`
+	Aggregations       []string `alloy:"metric_aggregations,attr,optional" yaml:"metric_aggregations"` // empty: the default aggregation of each metric
+	Timespan           string   `alloy:"timespan,attr,optional" yaml:"timespan"`                       // durations in ISO 8601
+	Interval           string   `alloy:"interval,attr,optional" yaml:"interval"`
+	Dimensions         []string `alloy:"included_dimensions,attr,optional" yaml:"included_dimensions"`
+	Tags               []string `alloy:"included_resource_tags,attr,optional" yaml:"included_resource_tags"`
+	Namespace          string   `alloy:"metric_namespace,attr,optional" yaml:"metric_namespace"`
+	Name               string   `alloy:"metric_name_template,attr,optional" yaml:"metric_name_template"`
+	Help               string   `alloy:"metric_help_template,attr,optional" yaml:"metric_help_template"`
+	ValidateDimensions bool     `alloy:"validate_dimensions,attr,optional" yaml:"validate_dimensions"`
+	Cloud              string   `alloy:"azure_cloud_environment,attr,optional" yaml:"azure_cloud_environment"`
 }
 
 // SetToDefault sets the documented defaults.
@@ -116,7 +116,7 @@ func openAzure(env component.Env, a azureArguments) (*source, error) {
 	}
 	client, err := azure.New(azure.Settings{
 		Cloud: cloudConfig, Subscriptions: a.Subscriptions, Regions: a.Regions, Filter: a.Filter, Type: a.Type, Namespace: a.Namespace,
-		Metrics: a.Metrics, Aggregations: a.Aggregations, Dimensions: a.Dimensions, ValidateDimensions: a.Validated,
+		Metrics: a.Metrics, Aggregations: a.Aggregations, Dimensions: a.Dimensions, ValidateDimensions: a.ValidateDimensions,
 		Timespan: a.Timespan, Interval: a.Interval, Tags: a.Tags, Name: a.Name, Help: a.Help,
 	}, credential, azcore.ClientOptions{}, env.Log)
 	if err != nil {

@@ -40,7 +40,7 @@ type cloudwatchArguments struct {
 
 // An awsDiscovery is a job that collects the metrics of all resources of a service.
 type awsDiscovery struct {
-	Where          awsScope          `alloy:",squash"`
+	Scope          awsScope          `alloy:",squash"`
 	CustomTags     map[string]string `alloy:"custom_tags,attr,optional"`
 	SearchTags     map[string]string `alloy:"search_tags,attr,optional"`
 	Type           string            `alloy:"type,attr"`
@@ -57,7 +57,7 @@ type awsDiscovery struct {
 // An awsStatic is a job that collects the metrics of one resource.
 type awsStatic struct {
 	Name       string            `alloy:",label"`
-	Where      awsScope          `alloy:",squash"`
+	Scope      awsScope          `alloy:",squash"`
 	CustomTags map[string]string `alloy:"custom_tags,attr,optional"`
 	Namespace  string            `alloy:"namespace,attr"`
 	Dimensions map[string]string `alloy:"dimensions,attr"`
@@ -72,7 +72,7 @@ type awsStatic struct {
 
 // An awsCustom is a job that collects the metrics of a custom namespace.
 type awsCustom struct {
-	Where          awsScope          `alloy:",squash"`
+	Scope          awsScope          `alloy:",squash"`
 	Name           string            `alloy:",label"`
 	CustomTags     map[string]string `alloy:"custom_tags,attr,optional"`
 	Dimensions     []string          `alloy:"dimension_name_requirements,attr,optional"`

@@ -17,7 +17,7 @@ func (a cloudwatchArguments) buildSettings() cloudwatch.Settings {
 	type object = map[string]any
 	var discovery, static, custom []object
 	for _, d := range a.Discovery {
-		discovery = append(discovery, mergeMaps(d.Where.toMap(), object{
+		discovery = append(discovery, mergeMaps(d.Scope.toMap(), object{
 			"type": d.Type, "customTags": toSortedPairs(d.CustomTags, "key"), "searchTags": toSortedPairs(d.SearchTags, "key"),
 			"dimensionNameRequirements": d.Dimensions, "recentlyActiveOnly": d.RecentlyActive,
 			"period": toSeconds(d.Period), "length": toSeconds(d.Length), "delay": toSeconds(d.Delay),
@@ -25,13 +25,13 @@ func (a cloudwatchArguments) buildSettings() cloudwatch.Settings {
 		}))
 	}
 	for _, s := range a.Static {
-		static = append(static, mergeMaps(s.Where.toMap(), object{
+		static = append(static, mergeMaps(s.Scope.toMap(), object{
 			"name": s.Name, "namespace": s.Namespace, "customTags": toSortedPairs(s.CustomTags, "key"), "dimensions": toSortedPairs(s.Dimensions, "name"),
 			"metrics": convertAWSMetrics(s.Metrics, 0, 0),
 		}))
 	}
 	for _, c := range a.Custom {
-		custom = append(custom, mergeMaps(c.Where.toMap(), object{
+		custom = append(custom, mergeMaps(c.Scope.toMap(), object{
 			"name": c.Name, "namespace": c.Namespace, "customTags": toSortedPairs(c.CustomTags, "key"),
 			"dimensionNameRequirements": c.Dimensions, "recentlyActiveOnly": c.RecentlyActive,
 			"period": toSeconds(c.Period), "length": toSeconds(c.Length), "delay": toSeconds(c.Delay),

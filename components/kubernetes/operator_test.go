@@ -232,7 +232,7 @@ func TestObjectsAreScrapedAndReported(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- f.Run(ctx) }()
 	series := `{__name__="x", container="app", endpoint="http", instance="web-0", job="shop/web", namespace="shop", pod="web-0", zone="z"}`
-	s.Until(20*time.Second, "scraped", func() bool {
+	s.WaitUntil(20*time.Second, "scraped", func() bool {
 		for _, p := range sink.Points() {
 			if p.Series == series {
 				return true

@@ -190,10 +190,10 @@ rule {
 	if got := sink.lines(); len(got) != 1 || got[0] != `{app="shop", via="divvy"} x` {
 		t.Errorf("got %q", got)
 	}
-	if l, _ := component.Power[component.Loser](rules.Running); !reflect.DeepEqual(l.Losses(), []status.Loss{{Reason: "rules", Count: 1, Wanted: true}}) {
+	if l, _ := component.As[component.LossReporter](rules.Running); !reflect.DeepEqual(l.Losses(), []status.Loss{{Reason: "rules", Count: 1, Wanted: true}}) {
 		t.Errorf("losses are %+v", l.Losses())
 	}
-	if r, _ := component.Power[component.Reader](in.Running); !reflect.DeepEqual(r.Sources(), []status.Source{{Name: fmt.Sprintf("http 127.0.0.1:%d", port), Open: true, Lines: 2}}) {
+	if r, _ := component.As[component.Reader](in.Running); !reflect.DeepEqual(r.Sources(), []status.Source{{Name: fmt.Sprintf("http 127.0.0.1:%d", port), Open: true, Lines: 2}}) {
 		t.Errorf("sources are %+v", r.Sources())
 	}
 	if !rules.hasMetric("loki_relabel_entries_dropped 1") || !in.hasMetric("loki_source_api_entries_written 2") ||
@@ -332,7 +332,7 @@ func TestStopFinishesRequestsInProgress(t *testing.T) {
 		status <- resp.StatusCode
 	}()
 	<-sink.entered
-	reader, _ := component.Power[component.Reader](c.Running)
+	reader, _ := component.As[component.Reader](c.Running)
 	if s := reader.Sources(); len(s) != 1 || s[0].Lag == 0 || s[0].Lines != 0 || !s[0].Open {
 		t.Errorf("while a request waits, the source is %+v", s)
 	}

@@ -91,7 +91,7 @@ func TestSourceDocker(t *testing.T) {
 	}
 
 	d.Deny("inspect", 500)
-	d.Break()
+	d.AbortStreams()
 	awaitDocker(t, s, component.Unhealthy, "cannot read 1 of 1 containers, such as abc: ")
 	d.Deny("inspect", 0)
 	awaitDocker(t, s, component.Healthy, "following 1 of 1 containers")

@@ -80,7 +80,7 @@ func TestSourceKubernetes(t *testing.T) {
 		return len(info) == 1 && info[0].Labels["app"] == "web" && !info[0].LastLineTime.IsZero()
 	})
 	api.Deny("pods/log", http.StatusForbidden)
-	api.Cut()
+	api.AbortStreams()
 	awaitHealth(t, pods, component.Unhealthy, `get pods/log shop/web: `)
 	api.Deny("pods/log", 0)
 	c.Write("again")

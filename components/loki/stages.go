@@ -8,9 +8,9 @@ import (
 
 // A stage is one stage.NAME block. Exactly one field is set across all groups.
 type stage struct {
-	Finding  parsingStages   `alloy:",squash"`
-	Changing transformStages `alloy:",squash"`
-	Choosing filterStages    `alloy:",squash"`
+	Parsing   parsingStages   `alloy:",squash"`
+	Transform transformStages `alloy:",squash"`
+	Filter    filterStages    `alloy:",squash"`
 }
 
 // parsingStages extract values from lines.
@@ -61,7 +61,7 @@ type stageBlock interface{ toStage() process.Stage }
 
 // findBlock returns the field that is set, or nil.
 func (s *stage) findBlock() stageBlock {
-	for _, group := range []any{s.Finding, s.Changing, s.Choosing} {
+	for _, group := range []any{s.Parsing, s.Transform, s.Filter} {
 		v := reflect.ValueOf(group)
 		for i := range v.NumField() {
 			if f := v.Field(i); !f.IsNil() {

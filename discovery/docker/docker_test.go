@@ -48,8 +48,8 @@ func TestShortLivedContainerIsFound(t *testing.T) {
 	}
 	d.Create("short", false, map[string]string{"com.example/app": "x"})
 	d.Run("short")
-	before := d.Asked("list")
-	for d.Asked("networks") <= before { // networks are requested after the container list
+	before := d.RequestCount("list")
+	for d.RequestCount("networks") <= before { // networks are requested after the container list
 		<-time.After(time.Millisecond)
 	}
 	d.Stop("short")

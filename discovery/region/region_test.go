@@ -11,31 +11,31 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// Lake has the same fields as an AWS discovery configuration.
-type Lake struct{ Region, Profile string }
+// FakeAWSConfig has the same fields as an AWS discovery configuration.
+type FakeAWSConfig struct{ Region, Profile string }
 
-func (*Lake) Name() string { return "service" }
+func (*FakeAWSConfig) Name() string { return "service" }
 
-func (*Lake) NewDiscovererMetrics(prometheus.Registerer, sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
+func (*FakeAWSConfig) NewDiscovererMetrics(prometheus.Registerer, sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	return nil
 }
 
-func (s *Lake) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) {
+func (s *FakeAWSConfig) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) {
 	return fakeDiscoverer(*s), nil
 }
 
 // A combinedConfig is a multi-service configuration that embeds a per-service one.
 type combinedConfig struct {
-	*Lake
+	*FakeAWSConfig
 	Region string
 }
 
 func (b *combinedConfig) NewDiscoverer(o sd.DiscovererOptions) (sd.Discoverer, error) {
-	return b.Lake.NewDiscoverer(o)
+	return b.FakeAWSConfig.NewDiscoverer(o)
 }
 
 // A fakeDiscoverer sends its region as the source of a group.
-type fakeDiscoverer Lake
+type fakeDiscoverer FakeAWSConfig
 
 func (f fakeDiscoverer) Run(_ context.Context, up chan<- []*targetgroup.Group) {
 	up <- []*targetgroup.Group{{Source: f.Region}}
@@ -60,10 +60,10 @@ func TestRegionIsFoundWhenDiscoveryRuns(t *testing.T) {
 			t.Errorf("%+v runs in %q; want %q", c, got, want)
 		}
 	}
-	f(&Lake{Region: "said"}, "said")
-	unknown := &Lake{Region: Unknown}
+	f(&FakeAWSConfig{Region: "said"}, "said")
+	unknown := &FakeAWSConfig{Region: Unknown}
 	f(unknown, "of-environment")
-	f(&combinedConfig{Region: Unknown, Lake: unknown}, "of-environment")
+	f(&combinedConfig{Region: Unknown, FakeAWSConfig: unknown}, "of-environment")
 	if unknown.Region != Unknown {
 		t.Error("the configuration itself was changed")
 	}

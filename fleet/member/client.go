@@ -63,37 +63,37 @@ func (c *peerClient) newRequest(ctx context.Context, addr, path string, body []b
 
 // roundTrip sends a message and returns the response, after passing its entries and pulse to the
 // roster.
-func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Letter) (roster.Letter, error) {
+func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Message) (roster.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	if c.liveness.isStalled() {
-		return roster.Letter{}, errStalled
+		return roster.Message{}, errStalled
 	}
 	msg.Sender, msg.Instance = c.cfg.Name, c.state.self
-	req, nonce, err := c.newRequest(ctx, addr, messagePath, roster.EncodeLetter(msg))
+	req, nonce, err := c.newRequest(ctx, addr, messagePath, roster.EncodeMessage(msg))
 	if err != nil {
-		return roster.Letter{}, err
+		return roster.Message{}, err
 	}
 	sent := time.Now()
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return roster.Letter{}, err
+		return roster.Message{}, err
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxMessageBytes))
 	if err != nil {
-		return roster.Letter{}, err
+		return roster.Message{}, err
 	}
 	switch {
 	case resp.StatusCode == http.StatusNotFound:
-		return roster.Letter{}, errNoRoute
+		return roster.Message{}, errNoRoute
 	case resp.StatusCode != http.StatusOK:
-		return roster.Letter{}, rejectionError{resp.Status, firstLine(b)}
+		return roster.Message{}, rejectionError{resp.Status, firstLine(b)}
 	}
 	if err := c.signer.verifyResponse(resp, c.cfg.Cluster, nonce, b); err != nil {
-		return roster.Letter{}, err
+		return roster.Message{}, err
 	}
-	reply, err := roster.DecodeLetter(b)
+	reply, err := roster.DecodeMessage(b)
 	if err == nil {
 		rtt := time.Since(sent)
 		c.state.update(func(r *roster.Roster, now time.Time) {
@@ -106,7 +106,7 @@ func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Lett
 
 // sendEntries performs a Send action and records the acknowledgement.
 func (c *peerClient) sendEntries(ctx context.Context, a roster.Action) {
-	reply, err := c.roundTrip(ctx, a.Addr, roster.Letter{Kind: roster.Send, Entries: a.Entries})
+	reply, err := c.roundTrip(ctx, a.Addr, roster.Message{Kind: roster.Send, Entries: a.Entries})
 	if err != nil {
 		return // the roster retries
 	}
@@ -121,13 +121,13 @@ func (c *peerClient) sendEntries(ctx context.Context, a roster.Action) {
 
 // syncEntries exchanges all entries with a peer.
 func (c *peerClient) syncEntries(ctx context.Context, addr string) error {
-	_, err := c.roundTrip(ctx, addr, roster.Letter{Kind: roster.Sync, Entries: c.state.listEntries()})
+	_, err := c.roundTrip(ctx, addr, roster.Message{Kind: roster.Sync, Entries: c.state.listEntries()})
 	return err
 }
 
 // requestProbe performs an Ask action and records the witness's result.
 func (c *peerClient) requestProbe(ctx context.Context, a roster.Action) {
-	reply, err := c.roundTrip(ctx, a.Addr, roster.Letter{Kind: roster.Ask, Suspect: a.Suspect, SuspectInstance: a.Instance})
+	reply, err := c.roundTrip(ctx, a.Addr, roster.Message{Kind: roster.Ask, Suspect: a.Suspect, SuspectInstance: a.Instance})
 	if err != nil {
 		return // the roster retries, also with other witnesses
 	}
@@ -148,7 +148,7 @@ func (c *peerClient) probePeer(ctx context.Context, name string, instance roster
 	}
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
-	reply, err := c.roundTrip(ctx, addr, roster.Letter{Kind: roster.Ask, Suspect: name, SuspectInstance: instance})
+	reply, err := c.roundTrip(ctx, addr, roster.Message{Kind: roster.Ask, Suspect: name, SuspectInstance: instance})
 	return err == nil && reply.Instance == instance
 }
 
@@ -163,7 +163,7 @@ func (c *peerClient) anyHas(ctx context.Context, components []string) []string {
 				if has[i].Load() {
 					continue
 				}
-				reply, err := c.roundTrip(ctx, p.Addr, roster.Letter{Kind: roster.Has, Component: id})
+				reply, err := c.roundTrip(ctx, p.Addr, roster.Message{Kind: roster.Has, Component: id})
 				if err == nil && reply.Reachable {
 					has[i].Store(true)
 				}
@@ -192,7 +192,7 @@ func (c *peerClient) trySend(ctx context.Context, msg componentMessage) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	_, err := c.roundTrip(ctx, addr, roster.Letter{Kind: roster.Note, Component: msg.component, Note: msg.payload})
+	_, err := c.roundTrip(ctx, addr, roster.Message{Kind: roster.Note, Component: msg.component, Note: msg.payload})
 	if err != nil {
 		c.cfg.Log.Debug("cannot send a message to a peer", "peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)
 	}

@@ -32,7 +32,7 @@ func (d delegate) NotifyMsg(b []byte) {
 	d.g.counters.countEvent(eventState)
 	var toForward ckit.Statement
 	var isNew bool
-	d.g.state.withStates(func(s *ckit.States) { toForward, isNew = s.Hear(st) })
+	d.g.state.withStates(func(s *ckit.States) { toForward, isNew = s.Receive(st) })
 	if isNew {
 		d.g.broadcast(toForward)
 		d.g.state.updateForeign()

@@ -105,7 +105,7 @@ func (c *peerClient) keepLifeline(ctx context.Context, e roster.Entry) {
 		case errors.Is(err, errOtherInstance):
 			_ = c.syncEntries(ctx, e.Addr)
 		case errors.Is(err, syscall.ECONNREFUSED) && !c.liveness.isStalled():
-			c.state.update(func(r *roster.Roster, now time.Time) { r.Doubt(now, e.Name, e.Instance) })
+			c.state.update(func(r *roster.Roster, now time.Time) { r.Suspect(now, e.Name, e.Instance) })
 		}
 	}
 }

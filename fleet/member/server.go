@@ -131,7 +131,7 @@ func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	msg, err := roster.DecodeLetter(b)
+	msg, err := roster.DecodeMessage(b)
 	if err != nil {
 		s.rejectRequest(w, r, http.StatusBadRequest, err)
 		return
@@ -140,14 +140,14 @@ func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 		s.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
 		return
 	}
-	reply := roster.EncodeLetter(s.handleMessage(r.Context(), msg))
+	reply := roster.EncodeMessage(s.handleMessage(r.Context(), msg))
 	s.signer.signResponse(w, r, s.cfg.Cluster, nonce, reply)
 	w.Write(reply)
 }
 
 // handleMessage processes a message and returns the response.
-func (s *peerServer) handleMessage(ctx context.Context, msg roster.Letter) roster.Letter {
-	reply := roster.Letter{Kind: msg.Kind, Sender: s.cfg.Name, Instance: s.state.self}
+func (s *peerServer) handleMessage(ctx context.Context, msg roster.Message) roster.Message {
+	reply := roster.Message{Kind: msg.Kind, Sender: s.cfg.Name, Instance: s.state.self}
 	switch msg.Kind {
 	case roster.Send, roster.Sync:
 		reply.Entries = s.state.mergeEntries(msg)

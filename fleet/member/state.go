@@ -97,7 +97,7 @@ func (s *clusterState) tickRoster(lease *schedule.Lease, wasPaused bool) (result
 }
 
 // mergeEntries applies a Send or Sync message and returns the entries for the response.
-func (s *clusterState) mergeEntries(msg roster.Letter) (entries []roster.Entry) {
+func (s *clusterState) mergeEntries(msg roster.Message) (entries []roster.Entry) {
 	s.update(func(r *roster.Roster, now time.Time) {
 		r.Heard(now, msg.Sender, msg.Instance)
 		r.Learn(now, msg.Entries...)

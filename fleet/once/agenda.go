@@ -57,7 +57,7 @@ func (a *Agenda) takeActs() []Act {
 	acts := a.messages
 	a.messages = nil
 	for _, x := range a.table.TakeActions() {
-		act := Act{Do: End, Key: owner.Key(x.ID), Since: x.Since, State: x.State, Peer: x.Heir}
+		act := Act{Do: End, Key: owner.Key(x.ID), Since: x.Since, State: x.State, Peer: x.Successor}
 		if !x.IsStop {
 			act.Do = Begin
 			a.Copy(act.Key, x.State)

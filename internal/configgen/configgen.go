@@ -46,7 +46,7 @@ func (g Generator) writeBody(w *strings.Builder, block, wanted, value string) {
 	}
 	attributes, implied := map[string]string{}, ""
 	for _, a := range g.Arguments {
-		if a.Within != block || !a.Required && a.Name != next && !g.Hints.needsArgument(g.Kind, block, a.Name, next) {
+		if a.Parent != block || !a.Required && a.Name != next && !g.Hints.needsArgument(g.Kind, block, a.Name, next) {
 			continue
 		}
 		implied += "; " + g.Hints.findHint(verbImplies, g.Kind, a.Path())

@@ -25,9 +25,9 @@ type Daemon struct {
 	// Host is its address, as in unix:///tmp/docker.sock.
 	Host string
 
-	// Older selects the behaviour of daemons before version 23, which apply the parameter since to
+	// Before23 selects the behaviour of daemons before version 23, which apply the parameter since to
 	// every line instead of only up to the first match. Set it before the first request.
-	Older bool
+	Before23 bool
 
 	http *httptest.Server
 
@@ -77,7 +77,7 @@ func Start(t testing.TB) *Daemon {
 	_ = d.http.Listener.Close() // the default listener, on loopback
 	d.http.Listener = listener
 	d.http.Start()
-	t.Cleanup(func() { d.Break(); d.http.Close() })
+	t.Cleanup(func() { d.AbortStreams(); d.http.Close() })
 	return d
 }
 
@@ -122,15 +122,15 @@ func (d *Daemon) Remove(id string) {
 	})
 }
 
-// Break aborts all streaming responses, some of them in the middle of a line.
-func (d *Daemon) Break() { d.applyChange(func() { d.epoch++ }) }
+// AbortStreams aborts all streaming responses, some of them in the middle of a line.
+func (d *Daemon) AbortStreams() { d.applyChange(func() { d.epoch++ }) }
 
 // Deny rejects requests of the given kind with status; 0 allows them again. The kinds are list,
 // networks, inspect, logs and events.
 func (d *Daemon) Deny(kind string, status int) { d.applyChange(func() { d.denied[kind] = status }) }
 
-// Asked returns the number of requests of the given kind.
-func (d *Daemon) Asked(kind string) int {
+// RequestCount returns the number of requests of the given kind.
+func (d *Daemon) RequestCount(kind string) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.requests[kind]

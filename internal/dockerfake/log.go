@@ -76,7 +76,7 @@ func (d *Daemon) serveLogs(w http.ResponseWriter, r *http.Request) {
 		aborted := d.epoch != epoch
 		d.mu.Unlock()
 		for _, chunk := range list {
-			if chunk.time < from && (!matched || d.Older) {
+			if chunk.time < from && (!matched || d.Before23) {
 				continue
 			}
 			matched = true

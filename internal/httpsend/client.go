@@ -50,8 +50,8 @@ type Request struct {
 	Buffer      *Buffer // replaces Body if it is not nil
 	Attempt     int     // number of earlier attempts with this content
 
-	// See receives each field of the response. The slices are valid during the call. It may be nil.
-	See func(name, value []byte)
+	// OnHeader receives each field of the response. The slices are valid during the call. It may be nil.
+	OnHeader func(name, value []byte)
 }
 
 // A Field is a line of a header. Its Name is in canonical form.

@@ -74,7 +74,7 @@ func compareRequests(t *testing.T, scheme string) {
 		for _, header := range [][]Field{nil, {{"X-Scope-Orgid", "y"}, {"Content-Type", "a/b"}}} {
 			for _, sent := range []string{"", "1", "22"} {
 				var written []string
-				r := Request{Path: sent, Query: sent, Header: header, Buffer: NewBuffer(), See: func(name, value []byte) {
+				r := Request{Path: sent, Query: sent, Header: header, Buffer: NewBuffer(), OnHeader: func(name, value []byte) {
 					if strings.HasSuffix(string(name), "-Written") {
 						written = append(written, string(value))
 					}

@@ -38,9 +38,9 @@ func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
 		// The redirect has dropped the body, so no status confirms it.
 		return deliver.Reply{Err: fmt.Errorf("redirected to %s as %s: set url to where the receiver is", resp.Request.URL.Redacted(), method)}
 	}
-	if r.See != nil {
+	if r.OnHeader != nil {
 		for name, values := range resp.Header {
-			r.See([]byte(name), []byte(values[0]))
+			r.OnHeader([]byte(name), []byte(values[0]))
 		}
 	}
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // the status is valid even if the body cannot be read

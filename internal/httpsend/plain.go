@@ -92,8 +92,8 @@ func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply,
 	request.See = func(name, value []byte) {
 		if plainhttp.Is(name, "Retry-After") {
 			reply.RetryAfter = deliver.RetryAfter(string(value), time.Now())
-		} else if r.See != nil {
-			r.See(name, value)
+		} else if r.OnHeader != nil {
+			r.OnHeader(name, value)
 		}
 	}
 	resp, err := p.Post(ctx, request)

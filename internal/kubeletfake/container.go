@@ -63,11 +63,11 @@ func (c *Container) BackOff() {
 
 // Write appends a line with the current time to the container's log.
 func (c *Container) Write(format string, args ...any) {
-	c.Put(Piece{At: time.Now(), Text: fmt.Sprintf(format, args...)})
+	c.Put(Record{At: time.Now(), Text: fmt.Sprintf(format, args...)})
 }
 
 // Put appends records to the container's log file.
-func (c *Container) Put(records ...Piece) {
+func (c *Container) Put(records ...Record) {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
 	f := c.instances[len(c.instances)-1].file

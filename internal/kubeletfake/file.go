@@ -14,16 +14,16 @@ import (
 	"time"
 )
 
-// A Piece is one record in the log file of a container runtime: a line or a part of one.
-type Piece struct {
-	At   time.Time
-	Text string
-	More bool // the line continues in the next record
+// A Record is one record in the log file of a container runtime: a line or a part of one.
+type Record struct {
+	At      time.Time
+	Text    string
+	Partial bool // the line continues in the next record
 }
 
 // A logFile holds the records that a runtime writes between two rotations.
 type logFile struct {
-	records []Piece
+	records []Record
 	next    *logFile // after a rotation
 }
 
@@ -43,7 +43,7 @@ func (c *cursor) readRecord(since time.Time) (text string, ok bool) {
 	record := c.file.records[c.index]
 	c.index++
 	startsLine := !c.midLine
-	c.midLine = record.More
+	c.midLine = record.Partial
 	if record.At.Before(since) {
 		return "", true
 	}
@@ -52,14 +52,14 @@ func (c *cursor) readRecord(since time.Time) (text string, ok bool) {
 		out.WriteString(record.At.UTC().Format("2006-01-02T15:04:05.000000000Z07:00 "))
 	}
 	out.WriteString(record.Text)
-	if !record.More {
+	if !record.Partial {
 		out.WriteByte('\n')
 	}
 	return out.String(), true
 }
 
-// Answer returns the response body that a kubelet sends for a file with the given records.
-func Answer(records []Piece, since time.Time) []byte {
+// EncodeLog returns the response body that a kubelet sends for a file with the given records.
+func EncodeLog(records []Record, since time.Time) []byte {
 	c := cursor{file: &logFile{records: records}}
 	var out []byte
 	for text, ok := c.readRecord(since); ok; text, ok = c.readRecord(since) {

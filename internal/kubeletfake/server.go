@@ -84,8 +84,8 @@ func (s *Server) Remove(namespace, name string) {
 	s.wakeStreamsLocked()
 }
 
-// Cut aborts all open log streams, as a load balancer might.
-func (s *Server) Cut() {
+// AbortStreams aborts all open log streams, as a load balancer might.
+func (s *Server) AbortStreams() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.aborted)
@@ -114,8 +114,8 @@ func (s *Server) MissRotation(enabled bool) {
 	s.missesRotation = enabled
 }
 
-// Asked returns the number of requests for pods or pods/log.
-func (s *Server) Asked(resource string) int {
+// RequestCount returns the number of requests for pods or pods/log.
+func (s *Server) RequestCount(resource string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.requests[resource]

@@ -35,8 +35,8 @@ func Parse(manifests []byte) ([]*unstructured.Unstructured, error) {
 	}
 }
 
-// Must parses a manifest, and panics unless it has exactly one object.
-func Must(manifest string) *unstructured.Unstructured {
+// MustParse parses a manifest, and panics unless it has exactly one object.
+func MustParse(manifest string) *unstructured.Unstructured {
 	all, err := Parse([]byte(manifest))
 	if err != nil || len(all) != 1 {
 		panic(fmt.Sprintf("BUG: %d objects, %v in %s", len(all), err, manifest))
@@ -53,14 +53,14 @@ func (s *Server) Apply(manifests string) {
 		s.t.Fatal(err)
 	}
 	for _, o := range all {
-		if err := s.Try(o); err != nil {
+		if err := s.TryApply(o); err != nil {
 			s.t.Fatal(err)
 		}
 	}
 }
 
-// Try applies one object, and returns an error instead of failing the test.
-func (s *Server) Try(o *unstructured.Unstructured) error {
+// TryApply applies one object, and returns an error instead of failing the test.
+func (s *Server) TryApply(o *unstructured.Unstructured) error {
 	r, err := s.resourceClient(o)
 	if err != nil {
 		return err
@@ -140,7 +140,7 @@ func (s *Server) InstallMonitors() {
 			version = "v1alpha1"
 		}
 		gvr := schema.GroupVersionResource{Group: "monitoring.coreos.com", Version: version, Resource: name}
-		s.Until(30*time.Second, name+" are served", func() bool {
+		s.WaitUntil(30*time.Second, name+" are served", func() bool {
 			_, err := s.dynamic.Resource(gvr).List(context.Background(), metav1.ListOptions{})
 			return err == nil
 		})
@@ -172,7 +172,7 @@ func (s *Server) InstallPodLogs() {
 	s.t.Helper()
 	s.Apply(podLogsCRD)
 	gvr := schema.GroupVersionResource{Group: "monitoring.grafana.com", Version: "v1alpha2", Resource: "podlogs"}
-	s.Until(30*time.Second, "podlogs are served", func() bool {
+	s.WaitUntil(30*time.Second, "podlogs are served", func() bool {
 		_, err := s.dynamic.Resource(gvr).List(context.Background(), metav1.ListOptions{})
 		return err == nil
 	})

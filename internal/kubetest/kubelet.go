@@ -35,7 +35,7 @@ func (s *Server) StartKubelet(node string) *Kubelet {
 	k.p = startProcess(s.t, logPath, filepath.Join(s.bin, "kubelet"), "-root="+k.root)
 	s.t.Cleanup(k.p.kill)
 	var port int
-	s.Until(readyTimeout, "the kubelet listens", func() bool {
+	s.WaitUntil(readyTimeout, "the kubelet listens", func() bool {
 		text, _ := os.ReadFile(logPath)
 		_, after, _ := net.SplitHostPort(strings.TrimSpace(string(text)))
 		port, _ = strconv.Atoi(after)

@@ -54,13 +54,13 @@ func TestServerSupportsObjectsRBACAndRestart(t *testing.T) {
 	if _, err := pods.Get(t.Context(), "a", metav1.GetOptions{}); err != nil {
 		t.Errorf("after the outage: %v", err)
 	}
-	before := s.Asked("pods")
+	before := s.CountListsAndWatches("pods")
 	for range 3 {
 		if _, err := pods.List(t.Context(), metav1.ListOptions{}); err != nil {
 			t.Error(err)
 		}
 	}
-	if n := s.Asked("pods") - before; n != 3 {
+	if n := s.CountListsAndWatches("pods") - before; n != 3 {
 		t.Errorf("%d lists were counted; want 3", n)
 	}
 	s.DeleteNamespace("shop")

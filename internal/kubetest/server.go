@@ -120,7 +120,7 @@ func (s *Server) startAPIServer() {
 func (s *Server) waitUntilReady() {
 	s.t.Helper()
 	deadline := time.Now().Add(readyTimeout)
-	s.Until(2*readyTimeout, "the API server is ready", func() bool {
+	s.WaitUntil(2*readyTimeout, "the API server is ready", func() bool {
 		err := s.checkReady()
 		if s.api.hasExited() || s.etcd.hasExited() || err != nil && time.Now().After(deadline) {
 			s.t.Fatalf("the API server does not start: %v\n%s\n%s", err, s.readLogTail("etcd.log"), s.readLogTail("apiserver.log"))
@@ -183,18 +183,18 @@ func (s *Server) URL() string { return "https://127.0.0.1:" + s.port }
 // Client returns the administrator's client, which has no rate limit.
 func (s *Server) Client() kubernetes.Interface { return s.client }
 
-// Asked returns the number of list and watch requests for the given resources, from all clients,
+// CountListsAndWatches returns the number of list and watch requests for the given resources, from all clients,
 // since the API server started.
-func (s *Server) Asked(resources ...string) (n int) {
+func (s *Server) CountListsAndWatches(resources ...string) (n int) {
 	s.t.Helper()
 	return s.countRequests(func(verb, resource string) bool {
 		return (strings.HasPrefix(verb, "LIST") || strings.HasPrefix(verb, "WATCH")) && slices.Contains(resources, resource)
 	})
 }
 
-// Got returns the number of requests for a single pod or a container log, from all clients, since
+// CountPodGets returns the number of requests for a single pod or a container log, from all clients, since
 // the API server started. A log stream is counted when it ends.
-func (s *Server) Got() (n int) {
+func (s *Server) CountPodGets() (n int) {
 	s.t.Helper()
 	return s.countRequests(func(verb, resource string) bool { return (verb == "GET" || verb == "CONNECT") && resource == "pods" })
 }
@@ -234,8 +234,8 @@ func (s *Server) Restart() {
 	s.waitUntilReady()
 }
 
-// Until waits for ok to return true, and fails the test after timeout.
-func (s *Server) Until(timeout time.Duration, description string, ok func() bool) {
+// WaitUntil waits for ok to return true, and fails the test after timeout.
+func (s *Server) WaitUntil(timeout time.Duration, description string, ok func() bool) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
 	defer cancel()

@@ -49,7 +49,7 @@ func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now tim
 	}
 	m.Failing = l.Failed.After(l.Accepted) && l.Answered && m.Probe != ProbeUnknown
 	if l.Window > 0 && t.successor != "" && now.Sub(t.oldest) >= behindAfter {
-		m.Taker, m.TakerHead = t.successor, t.oldest
+		m.Successor, m.SuccessorHead = t.successor, t.oldest
 	}
 	t.successor = ""
 	return m
@@ -78,7 +78,7 @@ func (t *Tracker) Finish(l Local, now time.Time) (Message, []string) {
 func (m Message) isWaitingFor(node string) bool { return node != "" && m.WaitsFor == node }
 
 // isNotable reports whether m announces a backlog, a stall or a handover.
-func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.Taker != "" }
+func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.Successor != "" }
 
 // listAudience returns the peers, and the nodes that have sent messages without being members yet.
 func (t *Tracker) listAudience(l Local, now time.Time) []string {
@@ -126,7 +126,7 @@ func (t *Tracker) isBroadcastDue(m Message, p Policy) bool {
 	switch {
 	case !m.isNotable():
 		return last.isNotable()
-	case !last.isNotable(), elapsed >= heartbeat, elapsed < 0, m.Taker != "", m.Head.Before(last.Head):
+	case !last.isNotable(), elapsed >= heartbeat, elapsed < 0, m.Successor != "", m.Head.Before(last.Head):
 		return true
 	case m.Stalled != last.Stalled, m.Failing != last.Failing, m.Failing && m.Probe != last.Probe, m.Head.IsZero() != last.Head.IsZero():
 		return true

@@ -27,10 +27,10 @@ type Message struct {
 	// Reached is the time of the latest contact with the receiver, if that was successful.
 	Reached time.Time
 
-	// Taker is a peer that has just received records from the sender. The next field is the write
+	// Successor is a peer that has just received records from the sender. The next field is the write
 	// time of the oldest of them. The peer's own message about them may still be in flight.
-	Taker     string
-	TakerHead time.Time
+	Successor     string
+	SuccessorHead time.Time
 }
 
 // The encoding is protobuf, so readers skip unknown fields. Commit c98868d reads and writes
@@ -82,8 +82,8 @@ func (m Message) Encode() (b []byte) {
 	putNumber(fieldQuery, int64(protowire.EncodeBool(m.Query)))
 	putNumber(fieldFailing, int64(protowire.EncodeBool(m.Failing)))
 	putTime(fieldReached, m.Reached)
-	putText(fieldSuccessor, m.Taker)
-	putTime(fieldSuccessorHead, m.TakerHead)
+	putText(fieldSuccessor, m.Successor)
+	putTime(fieldSuccessorHead, m.SuccessorHead)
 	putNumber(fieldProbe, int64(m.Probe))
 	return b
 }
@@ -123,7 +123,7 @@ func (m *Message) setText(field protowire.Number, s string) {
 	case fieldWaitsFor:
 		m.WaitsFor = s
 	case fieldSuccessor:
-		m.Taker = s
+		m.Successor = s
 	}
 }
 
@@ -151,7 +151,7 @@ func (m *Message) setNumber(field protowire.Number, n int64) {
 	case fieldReached:
 		m.Reached = time.UnixMilli(n)
 	case fieldSuccessorHead:
-		m.TakerHead = time.UnixMilli(n)
+		m.SuccessorHead = time.UnixMilli(n)
 	case fieldProbe:
 		if n <= int64(ProbeRejected) {
 			m.Probe = ProbeResult(n)

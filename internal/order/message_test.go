@@ -15,7 +15,7 @@ import (
 var fullMessage = Message{
 	Queue: "remote", Head: time.UnixMilli(1001), Sent: time.UnixMicro(2_000_002), Oldest: time.UnixMilli(3003),
 	Items: 4, Bytes: 5 << 40, WaitsFor: "b", Stalled: true, Query: true, Failing: true, Probe: ProbeRejected,
-	Reached: time.UnixMilli(6006), Taker: "c", TakerHead: time.UnixMilli(7007),
+	Reached: time.UnixMilli(6006), Successor: "c", SuccessorHead: time.UnixMilli(7007),
 }
 
 func TestEveryFieldSurvivesEncoding(t *testing.T) {

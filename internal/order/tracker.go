@@ -74,7 +74,7 @@ type Plan struct {
 	Head      time.Time
 	Listening bool   // the heads of the peers are not known yet, so no data may be sent
 	WaitsFor  string // the peer that holds back this queue
-	Passed    string // a peer that has just timed out
+	Bypassed  string // a peer that has just timed out
 
 	Message Message  // without Queue
 	SendTo  []string // the recipients of Message
@@ -146,8 +146,8 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 		p = &peer{}
 		t.peers[from] = p
 	}
-	if m.Taker != "" && m.Taker != t.self && !m.TakerHead.IsZero() {
-		t.successors[m.Taker] = successorHead{m.TakerHead, now.Add(successorHeadTTL)}
+	if m.Successor != "" && m.Successor != t.self && !m.SuccessorHead.IsZero() {
+		t.successors[m.Successor] = successorHead{m.SuccessorHead, now.Add(successorHeadTTL)}
 	}
 	if !m.Sent.IsZero() && m.Sent.Before(p.Sent) && now.Sub(p.lastSeen) < 2*heartbeat {
 		return // a newer message has already arrived
@@ -195,7 +195,7 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 		plan.Head, plan.WaitsFor = t.findOldestHead(l, now)
 		for name, p := range t.peers {
 			if p.bypassed.Equal(now) {
-				plan.Passed = name
+				plan.Bypassed = name
 			}
 		}
 	}
@@ -305,9 +305,9 @@ func (p *peer) hasTimedOut(l Local, now time.Time) bool {
 
 // A Backlog is the last known backlog of a peer.
 type Backlog struct {
-	Node          string
-	Oldest, Heard time.Time
-	Items, Bytes  int64
+	Node             string
+	Oldest, LastSeen time.Time
+	Items, Bytes     int64
 }
 
 // ListSilent returns the backlogs of the peers that have stopped reporting them, by name.

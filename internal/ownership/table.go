@@ -35,11 +35,11 @@ type Entry struct {
 
 // An Action starts or stops the work on an item. The engine calls Stopped once for each start.
 type Action[S any] struct {
-	ID     uint64
-	IsStop bool
-	Since  time.Time // of the move; zero: unknown
-	State  S         // of a start: the state to continue from
-	Heir   string    // of a stop: the new owner; "": none is reachable
+	ID        uint64
+	IsStop    bool
+	Since     time.Time // of the move; zero: unknown
+	State     S         // of a start: the state to continue from
+	Successor string    // of a stop: the new owner; "": none is reachable
 }
 
 // A Table decides when this node works on items that are owned continuously. Work may be repeated
@@ -154,7 +154,7 @@ func (t *Table[S]) applyStep(x *row[S], s handover.Step[S]) {
 	case s.Do == handover.Serve || s.Do == handover.Start:
 		t.startItem(x)
 	case s.Do == handover.Finish && x.isRunning:
-		t.actions = append(t.actions, Action[S]{ID: x.ID, IsStop: true, Since: s.At, Heir: s.Peer})
+		t.actions = append(t.actions, Action[S]{ID: x.ID, IsStop: true, Since: s.At, Successor: s.Peer})
 	case s.Do == handover.Finish:
 		t.driver.Finish(x)
 	}

@@ -41,9 +41,9 @@ func New() *Server {
 	return s
 }
 
-// Answer sets a function that chooses the status of each response; 200 accepts the profile. If f is
+// SetStatusFunc sets a function that chooses the status of each response; 200 accepts the profile. If f is
 // nil, all requests are accepted.
-func (s *Server) Answer(f func(*http.Request) int) {
+func (s *Server) SetStatusFunc(f func(*http.Request) int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.statusFunc = f
@@ -56,8 +56,8 @@ func (s *Server) Pushes() []Push {
 	return append([]Push(nil), s.pushes...)
 }
 
-// Refused returns the number of rejected requests.
-func (s *Server) Refused() int {
+// Rejected returns the number of rejected requests.
+func (s *Server) Rejected() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.rejected

@@ -8,17 +8,17 @@ import (
 
 // A Fault is a failure between the sender and the receiver. The zero value is no fault.
 type Fault struct {
-	Away       bool          // the port is closed; without a port, connections are aborted
-	Status     int           // a gateway responds with this status instead of forwarding the request
-	RetryAfter time.Duration // with Status: the header Retry-After, in whole seconds
-	Lost       bool          // the request is processed, but the response is Status, or missing if Status is 0
-	Every      int           // fail only every n-th request (Delay and MaxBytes always apply); 0: all
-	Delay      time.Duration // before a request is processed
-	MaxBytes   int           // larger requests get status 413; 0: no limit
+	Down         bool          // the port is closed; without a port, connections are aborted
+	Status       int           // a gateway responds with this status instead of forwarding the request
+	RetryAfter   time.Duration // with Status: the header Retry-After, in whole seconds
+	LoseResponse bool          // the request is processed, but the response is Status, or missing if Status is 0
+	Every        int           // fail only every n-th request (Delay and MaxBytes always apply); 0: all
+	Delay        time.Duration // before a request is processed
+	MaxBytes     int           // larger requests get status 413; 0: no limit
 }
 
 // overridesResponse reports whether f replaces the response of the receiver.
-func (f Fault) overridesResponse() bool { return f.Away || f.Status != 0 || f.Lost }
+func (f Fault) overridesResponse() bool { return f.Down || f.Status != 0 || f.LoseResponse }
 
 func (f Fault) reply() Reply {
 	return Reply{Status: f.Status, Text: http.StatusText(f.Status), RetryAfter: f.RetryAfter}
@@ -35,15 +35,15 @@ type Step struct {
 // outages create a backlog; recoveryFaults occur while the backlog is being sent.
 var (
 	outages = []func(*rand.Rand) Fault{
-		func(*rand.Rand) Fault { return Fault{Away: true} },
+		func(*rand.Rand) Fault { return Fault{Down: true} },
 		func(*rand.Rand) Fault { return Fault{Status: 503} },
 		func(r *rand.Rand) Fault { return Fault{Status: 429, RetryAfter: seconds(1 + r.IntN(2))} },
 		func(r *rand.Rand) Fault { return Fault{Delay: seconds(1+r.IntN(9)) / 10} },
 	}
 	recoveryFaults = []func(*rand.Rand) Fault{
 		func(r *rand.Rand) Fault { return Fault{Status: 502, Every: 2 + r.IntN(3)} },
-		func(r *rand.Rand) Fault { return Fault{Status: 502, Lost: true, Every: 1 + r.IntN(4)} },
-		func(r *rand.Rand) Fault { return Fault{Lost: true, Every: 1 + r.IntN(4)} },
+		func(r *rand.Rand) Fault { return Fault{Status: 502, LoseResponse: true, Every: 1 + r.IntN(4)} },
+		func(r *rand.Rand) Fault { return Fault{LoseResponse: true, Every: 1 + r.IntN(4)} },
 		func(r *rand.Rand) Fault { return Fault{MaxBytes: 2000 + r.IntN(6000)} },
 	}
 )

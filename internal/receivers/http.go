@@ -15,9 +15,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// Answer handles a request that the test has already decoded; h is the request header. It reports
+// Respond handles a request that the test has already decoded; h is the request header. It reports
 // whether the whole request was accepted.
-func (r *Receiver) Answer(w http.ResponseWriter, h http.Header, points []Point) bool {
+func (r *Receiver) Respond(w http.ResponseWriter, h http.Header, points []Point) bool {
 	req := Request{Points: points, Version: protocolVersion(h)}
 	req.Bytes, _ = strconv.Atoi(h.Get("Content-Length"))
 	return r.Write(req).writeResponse(w, req.Version)
@@ -108,8 +108,8 @@ func (s *Server) URL() string { return "http://" + s.addr + "/api/v1/write" }
 func (s *Server) SetFault(f Fault) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	down := f.Away
-	f.Away = false
+	down := f.Down
+	f.Down = false
 	s.receiver.SetFault(f)
 	if down {
 		return s.closeLocked()

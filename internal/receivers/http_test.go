@@ -76,8 +76,8 @@ func TestServedOnLoopback(t *testing.T) {
 	const count = "X-Prometheus-Remote-Write-Samples-Written"
 	f(receivers.Fault{}, 1, 204, count, "")
 	f(receivers.Fault{}, 2, 204, count, "1")
-	f(receivers.Fault{Away: true}, 1, 0, "", "")
-	f(receivers.Fault{Lost: true}, 1, 0, "", "")
+	f(receivers.Fault{Down: true}, 1, 0, "", "")
+	f(receivers.Fault{LoseResponse: true}, 1, 0, "", "")
 	f(receivers.Fault{Status: 429, RetryAfter: 3 * time.Second}, 1, 429, "Retry-After", "3")
 	f(receivers.Fault{MaxBytes: 5}, 1, 413, "", "")
 	f(receivers.Fault{}, 1, 204, "", "")
@@ -91,12 +91,12 @@ func TestServedOnLoopback(t *testing.T) {
 
 // A test with its own server lets the model write the response.
 func TestReceiverRespondsThroughCustomServer(t *testing.T) {
-	r := receivers.New(receivers.Config{Kind: receivers.Mimir, Refusals: []receivers.Refusal{{Series: matchID("bad")}}})
+	r := receivers.New(receivers.Config{Kind: receivers.Mimir, Rejections: []receivers.Rejection{{Series: matchID("bad")}}})
 	w := httptest.NewRecorder()
-	if r.Answer(w, http.Header{}, parsePoints("a 1, bad 1")) || w.Code != http.StatusBadRequest {
+	if r.Respond(w, http.Header{}, parsePoints("a 1, bad 1")) || w.Code != http.StatusBadRequest {
 		t.Errorf("got status %d", w.Code)
 	}
-	if w = httptest.NewRecorder(); !r.Answer(w, http.Header{}, parsePoints("a 2")) || w.Code != http.StatusNoContent {
+	if w = httptest.NewRecorder(); !r.Respond(w, http.Header{}, parsePoints("a 2")) || w.Code != http.StatusNoContent {
 		t.Errorf("got status %d", w.Code)
 	}
 }

@@ -18,7 +18,7 @@ const (
 	OutOfBounds  Cause = "out of bounds"                  // older than the window
 	LateExemplar Cause = "out of order exemplar"          // the series has a newer one
 	BadLabel     Cause = "label value too long"           // rejected regardless of the timestamp
-	NoRoom       Cause = "series limit"                   // a new series beyond the limit
+	SeriesLimit  Cause = "series limit"                   // a new series beyond the limit
 	Crash        Cause = "internal error"                 // the series causes a server error, and the whole request is rolled back
 )
 
@@ -53,7 +53,7 @@ var (
 		OutOfBounds:  {status: 400, text: "out of bounds"},
 		LateExemplar: {status: 400, text: "out of order exemplar"},
 		BadLabel:     {status: 400, text: "invalid metric name or labels, got {series}"},
-		NoRoom:       {status: 400, text: "series limit exceeded"},
+		SeriesLimit:  {status: 400, text: "series limit exceeded"},
 	}}
 
 	// Mimir writes the valid part and reports the first error, with a code.
@@ -63,7 +63,7 @@ var (
 		OutOfBounds:  {status: 400, text: ingester + "the sample has been rejected because its timestamp is too old (err-mimir-sample-timestamp-too-old). " + affected},
 		LateExemplar: {status: 400, text: "failed pushing to ingester mimir-ingester-0: user=anonymous: err: out of order exemplar. timestamp={time}, series={series}, exemplar={}"},
 		BadLabel:     {status: 400, text: "received a series whose label value length exceeds the limit, label: 'x', series: '{series}' (err-mimir-label-value-too-long)"},
-		NoRoom:       {status: 400, text: ingester + "per-user series limit of 150000 exceeded (err-mimir-max-series-per-user)"},
+		SeriesLimit:  {status: 400, text: ingester + "per-user series limit of 150000 exceeded (err-mimir-max-series-per-user)"},
 	}}
 
 	// Cortex is Mimir's ancestor, with shorter texts.
@@ -81,7 +81,7 @@ var (
 		OutOfBounds:  {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} samples: out of bounds"},
 		LateExemplar: {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} exemplars: out of order exemplar"},
 		BadLabel:     {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} series: label set contains a label with empty name or value"},
-		NoRoom:       {status: 429, text: "tenant is above its limit of active series"},
+		SeriesLimit:  {status: 429, text: "tenant is above its limit of active series"},
 	}}
 
 	// Kinds lists them all.
@@ -107,7 +107,7 @@ func cortexResponses(seriesLimit errorResponse) map[Cause]errorResponse {
 		OutOfBounds:  {status: 400, text: "user=anonymous: err: out of bounds. timestamp={time}, series={series}"},
 		LateExemplar: {status: 400, text: "user=anonymous: err: out of order exemplar. timestamp={time}, series={series}, exemplar={}"},
 		BadLabel:     {status: 400, text: "label value too long for metric: {series} label value: 'x'"},
-		NoRoom:       seriesLimit,
+		SeriesLimit:  seriesLimit,
 	}
 }
 

@@ -111,7 +111,7 @@ func (b *ledger) isExpired(series string, t int64) bool {
 // A rejectionState is a rejection rule with the newest timestamps that its series had when the rule
 // took effect.
 type rejectionState struct {
-	Refusal
+	Rejection
 	started       bool
 	newestAtStart map[string]int64
 }
@@ -130,9 +130,9 @@ func (f *rejectionState) coversSample(series string, t int64) bool {
 	return !known || t > newest
 }
 
-// Owed reports whether the receiver would have accepted a sample of series at t (Unix ms) if it had
+// IsExpected reports whether the receiver would have accepted a sample of series at t (Unix ms) if it had
 // arrived alone and in order. The sample need not have been sent.
-func (r *Receiver) Owed(series string, t int64) bool {
+func (r *Receiver) IsExpected(series string, t int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.isExpectedLocked(series, t)
@@ -219,8 +219,8 @@ func (r *Receiver) PerMinute() (minutes []int) {
 	return minutes
 }
 
-// Answers returns the number of responses by status. Status 0 means no response.
-func (r *Receiver) Answers() map[int]int {
+// Responses returns the number of responses by status. Status 0 means no response.
+func (r *Receiver) Responses() map[int]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.ledger.responses)

@@ -36,17 +36,17 @@ type Point = sinktest.Point
 // Config configures a Receiver. The zero value is a Prometheus that rejects only samples that
 // violate its ordering rules or its window.
 type Config struct {
-	Kind     Kind          // zero: Prometheus
-	Store    Store         // zero: memory, with Window
-	Window   time.Duration // maximum age of a sample relative to the newest one; 0: an hour
-	Busy     bool          // simulate other senders, so that the newest sample always has the current time
-	Series   int           // series limit; 0: none
-	Speaks   int           // the only supported version of remote write; 0: both
-	Refusals []Refusal     // initial rejection rules
+	Kind        Kind          // zero: Prometheus
+	Store       Store         // zero: memory, with Window
+	Window      time.Duration // maximum age of a sample relative to the newest one; 0: an hour
+	Busy        bool          // simulate other senders, so that the newest sample always has the current time
+	Series      int           // series limit; 0: none
+	OnlyVersion int           // the only supported version of remote write; 0: both
+	Rejections  []Rejection   // initial rejection rules
 }
 
-// A Refusal is a rule that rejects a set of series.
-type Refusal struct {
+// A Rejection is a rule that rejects a set of series.
+type Rejection struct {
 	Series func(series string) bool // selects series by their formatted labels
 	Cause  Cause                    // zero: the default of the Kind; see also Crash
 	From   time.Time                // start, by the receiver's clock; zero: active from the beginning
@@ -98,20 +98,20 @@ func New(cfg Config) *Receiver {
 		cfg.Store = newHead(cfg.Window)
 	}
 	r := &Receiver{cfg: cfg, ledger: newLedger()}
-	for _, f := range cfg.Refusals {
-		r.Refuse(f)
+	for _, f := range cfg.Rejections {
+		r.Reject(f)
 	}
 	return r
 }
 
-// Refuse adds a rejection rule.
-func (r *Receiver) Refuse(f Refusal) {
+// Reject adds a rejection rule.
+func (r *Receiver) Reject(f Rejection) {
 	if f.Cause == "" {
 		f.Cause = r.cfg.Kind.defaultCause
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.rejections = append(r.rejections, &rejectionState{Refusal: f})
+	r.rejections = append(r.rejections, &rejectionState{Rejection: f})
 }
 
 // SetFault replaces the fault of the gateway in front of the receiver.
@@ -126,15 +126,15 @@ func (r *Receiver) Write(req Request) Reply {
 	f := r.startRequest(req)
 	time.Sleep(f.Delay)
 	switch {
-	case r.cfg.Speaks != 0 && r.cfg.Speaks != req.Version:
-		return r.countResponse(unsupportedVersion[r.cfg.Speaks])
+	case r.cfg.OnlyVersion != 0 && r.cfg.OnlyVersion != req.Version:
+		return r.countResponse(unsupportedVersion[r.cfg.OnlyVersion])
 	case f.MaxBytes > 0 && req.Bytes > f.MaxBytes:
 		return r.countResponse(tooLarge)
-	case f.overridesResponse() && !f.Lost:
+	case f.overridesResponse() && !f.LoseResponse:
 		return r.countResponse(f.reply())
 	}
 	reply := r.writePoints(req)
-	if f.Lost {
+	if f.LoseResponse {
 		reply = f.reply()
 	}
 	return r.countResponse(reply)
@@ -211,7 +211,7 @@ func (r *Receiver) checkPoint(p Point, now time.Time) error {
 		}
 	}
 	if r.isAtSeriesLimit() && !r.ledger.admitted[p.Series] {
-		return NoRoom
+		return SeriesLimit
 	}
 	return nil
 }

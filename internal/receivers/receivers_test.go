@@ -61,7 +61,7 @@ func matchID(id string) func(string) bool {
 func TestKindsBehaveLikeRealReceivers(t *testing.T) {
 	f := func(kind receivers.Kind, version int, request string, status int, text, want string) {
 		t.Helper()
-		r := receivers.New(receivers.Config{Kind: kind, Refusals: []receivers.Refusal{{Series: matchID("bad")}}, Series: 3})
+		r := receivers.New(receivers.Config{Kind: kind, Rejections: []receivers.Rejection{{Series: matchID("bad")}}, Series: 3})
 		if reply := r.Write(receivers.Request{Version: version, Points: parsePoints("a 10, b 10")}); !reply.OK() {
 			t.Fatalf("%s rejects a valid request: %+v", kind.Name, reply)
 		}
@@ -87,7 +87,7 @@ func TestKindsBehaveLikeRealReceivers(t *testing.T) {
 
 // Prometheus writes the valid part of a version 2 request and reports the counts.
 func TestVersion2IsWrittenInPart(t *testing.T) {
-	r := receivers.New(receivers.Config{Refusals: []receivers.Refusal{{Series: matchID("bad")}}})
+	r := receivers.New(receivers.Config{Rejections: []receivers.Rejection{{Series: matchID("bad")}}})
 	reply := r.Write(receivers.Request{Version: 2, Points: parsePoints("a 20, bad 20, b 20, b 20 e")})
 	if want := (receivers.Written{Samples: 2, Exemplars: 1}); reply.Status != 400 || reply.Written != want {
 		t.Errorf("got %+v; want 400 and %+v", reply, want)
@@ -119,7 +119,7 @@ func TestLateExemplarDoesNotDropSamples(t *testing.T) {
 // In every kind, a series that causes a server error fails the whole request.
 func TestCrashWritesNothing(t *testing.T) {
 	for _, kind := range receivers.Kinds {
-		r := receivers.New(receivers.Config{Kind: kind, Refusals: []receivers.Refusal{{Series: matchID("bad"), Cause: receivers.Crash}}})
+		r := receivers.New(receivers.Config{Kind: kind, Rejections: []receivers.Rejection{{Series: matchID("bad"), Cause: receivers.Crash}}})
 		if reply := r.Write(receivers.Request{Version: 1, Points: parsePoints("a 20, bad 20")}); reply.Status != 500 || formatWritten(r) != "" {
 			t.Errorf("%s responds %+v and has %q", kind.Name, reply, formatWritten(r))
 		}
@@ -129,7 +129,7 @@ func TestCrashWritesNothing(t *testing.T) {
 func TestUnsupportedVersionIsRejected(t *testing.T) {
 	f := func(supported, version, status int) {
 		t.Helper()
-		r := receivers.New(receivers.Config{Speaks: supported})
+		r := receivers.New(receivers.Config{OnlyVersion: supported})
 		reply := r.Write(receivers.Request{Version: version, Points: parsePoints("a 10")})
 		if reply.Status != status || reply.OK() != (formatWritten(r) == "a 10") {
 			t.Errorf("a receiver of version %d responds %+v to %d and has %q; want %d", supported, reply, version, formatWritten(r), status)
@@ -156,10 +156,10 @@ func TestFaultsApplyBeforeOrAfterWrite(t *testing.T) {
 		}
 	}
 	f(receivers.Fault{}, 100, "204 204 204 204", "a 0, a 1, a 2, a 3")
-	f(receivers.Fault{Away: true}, 100, "0 0 0 0", "")
+	f(receivers.Fault{Down: true}, 100, "0 0 0 0", "")
 	f(receivers.Fault{Status: 503, Every: 2}, 100, "204 503 204 503", "a 0, a 2")
-	f(receivers.Fault{Lost: true, Status: 502, Every: 2}, 100, "204 502 204 502", "a 0, a 1, a 2, a 3")
-	f(receivers.Fault{Lost: true}, 100, "0 0 0 0", "a 0, a 1, a 2, a 3")
+	f(receivers.Fault{LoseResponse: true, Status: 502, Every: 2}, 100, "204 502 204 502", "a 0, a 1, a 2, a 3")
+	f(receivers.Fault{LoseResponse: true}, 100, "0 0 0 0", "a 0, a 1, a 2, a 3")
 	f(receivers.Fault{MaxBytes: 99}, 100, "413 413 413 413", "")
 	f(receivers.Fault{MaxBytes: 100}, 100, "204 204 204 204", "a 0, a 1, a 2, a 3")
 }
@@ -181,14 +181,14 @@ func TestSampleIsExpectedIfAcceptableAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from := time.Now().Add(10 * time.Second)
 		until := from.Add(10 * time.Second)
-		r := receivers.New(receivers.Config{Refusals: []receivers.Refusal{
+		r := receivers.New(receivers.Config{Rejections: []receivers.Rejection{
 			{Series: matchID("bad")}, {Series: matchID("now-and-then"), From: from, Until: until},
 		}})
 		at := func(id string, t time.Time) string { return fmt.Sprintf("%s %d", id, t.UnixMilli()) }
 		write := func(text string) { r.Write(receivers.Request{Version: 1, Points: parsePoints(text)}) }
 		f := func(series string, when time.Time, want bool) {
 			t.Helper()
-			if got := r.Owed(parsePoint(series+" 0").Series, when.UnixMilli()); got != want {
+			if got := r.IsExpected(parsePoint(series+" 0").Series, when.UnixMilli()); got != want {
 				t.Errorf("%s at %s is expected: %v; want %v", series, when.Format("05.000"), got, want)
 			}
 		}
@@ -235,7 +235,7 @@ func TestTooOldSampleIsNotExpected(t *testing.T) {
 			t.Errorf("statuses %v", got)
 		}
 		for s, want := range map[int]bool{5: true, 11: false, 59: false, 60: true, 91: true} {
-			if got := r.Owed(parsePoint("a 0").Series, at(s)); got != want {
+			if got := r.IsExpected(parsePoint("a 0").Series, at(s)); got != want {
 				t.Errorf("second %d is expected: %v; want %v", s, got, want)
 			}
 		}
@@ -246,7 +246,7 @@ func TestSeriesOverLimitAreNotExpected(t *testing.T) {
 	r := receivers.New(receivers.Config{Kind: receivers.Amazon, Series: 2})
 	r.Write(receivers.Request{Version: 1, Points: parsePoints("a 1, b 1, c 1")})
 	for id, want := range map[string]bool{"a": true, "b": true, "c": false, "d": false} {
-		if got := r.Owed(parsePoint(id+" 0").Series, 2); got != want {
+		if got := r.IsExpected(parsePoint(id+" 0").Series, 2); got != want {
 			t.Errorf("%s is expected: %v; want %v", id, got, want)
 		}
 	}
@@ -320,7 +320,7 @@ func TestScriptIsDeterministic(t *testing.T) {
 		var down, lost, large, retryAfter bool
 		for _, s := range steps {
 			all += s.For
-			down, lost = down || s.Fault.Away, lost || s.Fault.Lost
+			down, lost = down || s.Fault.Down, lost || s.Fault.LoseResponse
 			large, retryAfter = large || s.Fault.MaxBytes > 0, retryAfter || s.Fault.RetryAfter > 0
 		}
 		if last := steps[len(steps)-1].Fault; all != 10*time.Minute || last != (receivers.Fault{}) || !down || !lost || !large || !retryAfter {

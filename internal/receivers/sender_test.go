@@ -59,12 +59,12 @@ func runLosslessSender(t *testing.T, kind receivers.Kind, seed uint64) {
 		cfg.Series = series - 3
 	}
 	for i, cause := range []receivers.Cause{"", receivers.Duplicate, receivers.Crash} {
-		f := receivers.Refusal{Series: matchID(fmt.Sprint(rnd.IntN(series))), Cause: cause}
+		f := receivers.Rejection{Series: matchID(fmt.Sprint(rnd.IntN(series))), Cause: cause}
 		if i > 0 {
 			f.From = start.Add(time.Duration(rnd.Int64N(int64(length / 2))))
 			f.Until = f.From.Add(length / 10)
 		}
-		cfg.Refusals = append(cfg.Refusals, f)
+		cfg.Rejections = append(cfg.Rejections, f)
 	}
 	r := receivers.New(cfg)
 	sender := losslessSender{r, 1 + int(seed%2)}
@@ -101,7 +101,7 @@ func runLosslessSender(t *testing.T, kind receivers.Kind, seed uint64) {
 	for _, s := range all {
 		if r.Written(s.Series, s.T) > 0 {
 			written++
-		} else if r.Owed(s.Series, s.T) {
+		} else if r.IsExpected(s.Series, s.T) {
 			missing = append(missing, fmt.Sprintf("%s at %s", s.Series, time.UnixMilli(s.T).Sub(start)))
 		}
 	}

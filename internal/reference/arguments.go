@@ -9,7 +9,7 @@ import (
 
 // An Argument is an attribute or a block of the configuration language.
 type Argument struct {
-	Within   string // path of the enclosing block, such as "endpoint > queue_config"
+	Parent   string // path of the enclosing block, such as "endpoint > queue_config"
 	Name     string // "" stands for all arguments of Type, which have their own page
 	Type     reflect.Type
 	Block    bool
@@ -18,7 +18,7 @@ type Argument struct {
 }
 
 // Path returns the name, prefixed with the enclosing blocks.
-func (a Argument) Path() string { return strings.TrimPrefix(a.Within+" > "+a.Name, " > ") }
+func (a Argument) Path() string { return strings.TrimPrefix(a.Parent+" > "+a.Name, " > ") }
 
 // Arguments lists the arguments of the struct t. The contents of a block follow all siblings of the
 // block. The fields of types for which hasOwnPage returns true are omitted.
@@ -67,12 +67,12 @@ func (l *argumentLister) listFields(path, prefix string, v reflect.Value) (block
 		}
 		name, tagKind, _ := strings.Cut(tag, ",")
 		tagKind, optional, _ := strings.Cut(tagKind, ",")
-		a := Argument{Within: path, Name: prefix + name, Type: field.Type, Block: tagKind == "block", Required: optional != "optional"}
+		a := Argument{Parent: path, Name: prefix + name, Type: field.Type, Block: tagKind == "block", Required: optional != "optional"}
 		switch tagKind {
 		case "label":
 		case "squash":
 			if l.hasOwnPage(field.Type) {
-				l.list = append(l.list, Argument{Within: path, Type: field.Type, Block: true})
+				l.list = append(l.list, Argument{Parent: path, Type: field.Type, Block: true})
 				continue
 			}
 			blocks = append(blocks, l.listFields(path, prefix, value)...)

@@ -86,9 +86,9 @@ func (w *pageWriter) writeSection(heading string, t reflect.Type) {
 	}
 	parent, inTable, footer := "", false, ""
 	for _, a := range list {
-		if a.Within != parent {
+		if a.Parent != parent {
 			w.WriteString(footer)
-			parent, inTable, footer = a.Within, false, ""
+			parent, inTable, footer = a.Parent, false, ""
 			fmt.Fprintf(w, "\n### `%s`\n", parent)
 		}
 		if a.Name == "" {
@@ -138,7 +138,7 @@ func (w *pageWriter) formatType(a Argument) string {
 
 // formatDefault returns the default column for a, in configuration syntax.
 func (w *pageWriter) formatDefault(heading string, a Argument) string {
-	innermost := Argument{Within: a.Within[strings.LastIndex(a.Within, " ")+1:], Name: a.Name}
+	innermost := Argument{Parent: a.Parent[strings.LastIndex(a.Parent, " ")+1:], Name: a.Name}
 	switch {
 	case heading == exportsHeading:
 		return ""

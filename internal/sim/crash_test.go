@@ -35,7 +35,7 @@ func TestACrashInALargeClusterLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
 	c.Keys = 300
 	w := New(c)
 	nodes := long.Pick(200, 1000)
-	w.Settled(nodes)
+	w.StartSettled(nodes)
 	w.Run(6 * time.Second)
 	before := w.Owners()
 	if before == nil {
@@ -190,10 +190,10 @@ func TestAPauseOfAnyLengthStaysWithinTolerances(t *testing.T) {
 			w.Run(randomMillis(4000))
 		}
 		w.Run(longest + 40*time.Second)
-		if failure := w.Stale(0); failure != "" {
+		if failure := w.FindStaleSlot(0); failure != "" {
 			return failure
 		}
-		if failure := w.Blame(settled, w.Now()-5*time.Second); failure != "" {
+		if failure := w.FindUnexplainedSlot(settled, w.Now()-5*time.Second); failure != "" {
 			return failure
 		}
 		return w.checkAgreement()

@@ -37,7 +37,7 @@ func newDeliveryRun(seed uint64, edit func(*DeliveryConfig)) *deliveryRun {
 		r.trace = func(text string) { fmt.Println(r.formatTime(r.now), text) }
 	}
 	r.Delivery = r.Deliver(cfg)
-	r.Settled(3 + r.random.IntN(2))
+	r.StartSettled(3 + r.random.IntN(2))
 	r.Run(10 * time.Second)
 	r.runUpTo(r.random, 80*time.Second) // the barriers of the start may or may not have ended
 	return r

@@ -32,9 +32,9 @@ func (l *lineCounter) recordArrivals(key, from, to int) {
 	}
 }
 
-// Wrong describes the first line that is missing or has arrived more than most times, or returns
+// FindBadLine describes the first line that is missing or has arrived more than most times, or returns
 // "". It ignores the lines that may still be in transit.
-func (l *lineCounter) Wrong(most int) string {
+func (l *lineCounter) FindBadLine(most int) string {
 	end := l.countLines() - int(l.lag/lineEvery)
 	for i, lines := range l.arrived {
 		for line := range end {
@@ -47,8 +47,8 @@ func (l *lineCounter) Wrong(most int) string {
 	return ""
 }
 
-// Doubled returns the largest number of duplicated lines in one log.
-func (l *lineCounter) Doubled() (most int) {
+// MaxDuplicates returns the largest number of duplicated lines in one log.
+func (l *lineCounter) MaxDuplicates() (most int) {
 	for _, lines := range l.arrived {
 		doubled := 0
 		for _, times := range lines {

@@ -44,7 +44,7 @@ func TestPlannedChangesLoseAndDoubleNoLine(t *testing.T) {
 		logs := w.ReadLogs()
 		w.startCluster(3)
 		w.churnNodes(rand.New(rand.NewPCG(seed, 3)), 10, (*Node).Leave)
-		return logs.Wrong(1)
+		return logs.FindBadLine(1)
 	})
 }
 
@@ -62,10 +62,10 @@ func TestAKilledNodeLosesNoLine(t *testing.T) {
 		w.Node(nodeName(rnd.IntN(5))).Kill()
 		w.Run(60 * time.Second)
 		again := ownership.LogCheckpointInterval + readEvery + c.Delay + lineEvery
-		if n := logs.Doubled(); n > int(again/lineEvery) {
+		if n := logs.MaxDuplicates(); n > int(again/lineEvery) {
 			return fmt.Sprintf("%d lines of a log are doubled", n)
 		}
-		return logs.Wrong(2)
+		return logs.FindBadLine(2)
 	})
 }
 
@@ -89,7 +89,7 @@ func TestBurstsOfChangesLoseAndDoubleNoLine(t *testing.T) {
 			w.Run(20 * time.Second)
 		}
 		w.Run(20 * time.Second)
-		return logs.Wrong(1)
+		return logs.FindBadLine(1)
 	})
 }
 
@@ -101,6 +101,6 @@ func TestRolloutsOfLabelsLoseAndDoubleNoLine(t *testing.T) {
 		w := New(c)
 		logs := w.ReadLogs()
 		w.rollOutLabels(3 + int(seed%3))
-		return logs.Wrong(1)
+		return logs.FindBadLine(1)
 	})
 }

@@ -153,7 +153,7 @@ func (w *World) checkAgreement() string {
 // unexplained, or a gap exceeds the interval plus extraGap.
 func (w *World) checkCrashBounds(from, extraGap time.Duration) string {
 	end := w.Now() - w.cfg.Interval
-	if failure := w.Blame(from, end); failure != "" {
+	if failure := w.FindUnexplainedSlot(from, end); failure != "" {
 		return failure
 	}
 	if got := w.Tally(from, end); got.Hole > w.cfg.Interval+extraGap+2*w.cfg.Skew {

@@ -206,7 +206,7 @@ func (n *Node) redialPeer(e roster.Entry) {
 	}
 	switch to := n.w.byAddr[e.Addr]; {
 	case to == nil || !to.alive: // refused
-		n.roster.Doubt(n.clock(), e.Name, e.Instance)
+		n.roster.Suspect(n.clock(), e.Name, e.Instance)
 	case to.instance != e.Instance:
 		n.syncRoster(to)
 	}
@@ -313,8 +313,8 @@ func (n *Node) syncRoster(to *Node) {
 	})
 }
 
-// Settled starts n nodes as a cluster that converged long ago.
-func (w *World) Settled(n int) {
+// StartSettled starts n nodes as a cluster that converged long ago.
+func (w *World) StartSettled(n int) {
 	var entries []roster.Entry
 	for i := range n {
 		name := fmt.Sprintf("node-%d", i)

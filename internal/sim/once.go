@@ -11,10 +11,10 @@ import (
 // pollEvery is the time between two checks of task ownership.
 const pollEvery = 25 * time.Millisecond
 
-// Duties makes the nodes of a World run a task for each of its keys. A task forwards numbered
+// Tasks makes the nodes of a World run a task for each of its keys. A task forwards numbered
 // items, one per lineEvery, from a source that retains them. Its state is the number of the next
 // item.
-type Duties struct {
+type Tasks struct {
 	lineCounter
 	workers       map[*Node]*taskWorker
 	killed        map[*Node]bool
@@ -31,9 +31,9 @@ type taskWorker struct {
 	runs    map[owner.Key]bool // tasks that are running and not stopping
 }
 
-// Work starts running the tasks.
-func (w *World) Work() *Duties {
-	d := &Duties{
+// RunTasks starts running the tasks.
+func (w *World) RunTasks() *Tasks {
+	d := &Tasks{
 		lineCounter: w.newLineCounter(20 * time.Second), workers: map[*Node]*taskWorker{}, killed: map[*Node]bool{},
 		disks: map[string]map[owner.Key]int{}, unsent: map[string][]func(){},
 	}
@@ -52,14 +52,14 @@ func (w *World) Work() *Duties {
 }
 
 // Kill ends a process abruptly.
-func (d *Duties) Kill(n *Node) {
+func (d *Tasks) Kill(n *Node) {
 	d.killed[n] = true
 	n.Kill()
 }
 
 // pollNode advances the tasks of a node. A node that has left continues until it has handed them
 // over.
-func (d *Duties) pollNode(n *Node) {
+func (d *Tasks) pollNode(n *Node) {
 	k := d.workers[n]
 	if k == nil {
 		k = &taskWorker{agenda: once.NewAgenda(n.Name, func(node string) bool { return d.w.reachableName(n, node) != "" }), changes: -1, runs: map[owner.Key]bool{}}
@@ -91,7 +91,7 @@ func (d *Duties) pollNode(n *Node) {
 }
 
 // performActs performs the actions of a node's agenda.
-func (d *Duties) performActs(n *Node, acts []once.Act) {
+func (d *Tasks) performActs(n *Node, acts []once.Act) {
 	k := d.workers[n]
 	for _, a := range acts {
 		switch a.Do {
@@ -119,7 +119,7 @@ func (d *Duties) performActs(n *Node, acts []once.Act) {
 
 // finishTask reports the end of a task to the agenda, once its items are written and the process is
 // running.
-func (d *Duties) finishTask(n *Node, key owner.Key) {
+func (d *Tasks) finishTask(n *Node, key owner.Key) {
 	d.w.after(writeTime, func() {
 		switch {
 		case d.killed[n]:
@@ -134,7 +134,7 @@ func (d *Duties) finishTask(n *Node, key owner.Key) {
 func encodeCursor(next int) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(next)) }
 
 // forwardItems forwards the available items of a task.
-func (d *Duties) forwardItems(n *Node, key owner.Key) {
+func (d *Tasks) forwardItems(n *Node, key owner.Key) {
 	from, to := d.disks[n.Host][key], d.countLines()
 	if from >= to {
 		return
@@ -152,7 +152,7 @@ func (d *Duties) forwardItems(n *Node, key owner.Key) {
 }
 
 // countOwners counts the tasks that do not have exactly one owner.
-func (d *Duties) countOwners() {
+func (d *Tasks) countOwners() {
 	for _, key := range d.w.keys {
 		owners := 0
 		for n, k := range d.workers {

@@ -15,12 +15,12 @@ func TestPlannedChangesLeaveEachTaskToOneNode(t *testing.T) {
 		c.Keys, c.Loss, c.Skew = 20, 0, 0
 		w := New(c)
 		w.startCluster(3)
-		tasks := w.Work()
+		tasks := w.RunTasks()
 		w.churnNodes(rand.New(rand.NewPCG(seed, 7)), 10, (*Node).Leave)
-		if failure := tasks.Shared(); failure != "" {
+		if failure := tasks.CheckSingleOwner(); failure != "" {
 			return failure
 		}
-		return tasks.Wrong(1)
+		return tasks.FindBadLine(1)
 	}, 787, 952) // the successor leaves a moment later
 }
 
@@ -32,7 +32,7 @@ func TestTasksOfKilledAndPausedNodesResume(t *testing.T) {
 		c.Keys, c.Loss = 20, 0
 		w := New(c)
 		w.startCluster(3)
-		tasks := w.Work()
+		tasks := w.RunTasks()
 		rnd := rand.New(rand.NewPCG(seed, 8))
 		w.churnNodes(rnd, 10, func(n *Node) {
 			switch rnd.IntN(3) {
@@ -47,17 +47,17 @@ func TestTasksOfKilledAndPausedNodesResume(t *testing.T) {
 				n.Pause(drawPause(rnd) / 4)
 			}
 		})
-		tasks.Shared()
+		tasks.CheckSingleOwner()
 		w.Run(20 * time.Second)
-		if failure := tasks.Shared(); failure != "" {
+		if failure := tasks.CheckSingleOwner(); failure != "" {
 			return "settled, and " + failure
 		}
-		return tasks.Wrong(10)
+		return tasks.FindBadLine(10)
 	}, 412, 543)
 }
 
-// Shared returns an error text unless each task has had exactly one owner since the previous call.
-func (d *Duties) Shared() string {
+// CheckSingleOwner returns an error text unless each task has had exactly one owner since the previous call.
+func (d *Tasks) CheckSingleOwner() string {
 	unowned, multiplyOwned := d.unowned, d.multiplyOwned
 	d.unowned, d.multiplyOwned = 0, 0
 	if unowned+multiplyOwned == 0 {

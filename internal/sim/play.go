@@ -196,7 +196,7 @@ func (p *historyRun) checkProperties() error {
 	crash := p.hasAnyAction(Kill, Vanish) && !p.hasAnyAction(Pause, Cut, Mute)
 	moved, violation := p.findNeedlessMove(before, owners), ""
 	if p.isNetworkHealthy() && !p.hasAnyAction(Cut, Mute) {
-		violation = cmp.Or(p.Blame(p.settled, p.Now()-p.cfg.Interval), p.Stale(p.settled))
+		violation = cmp.Or(p.FindUnexplainedSlot(p.settled, p.Now()-p.cfg.Interval), p.FindStaleSlot(p.settled))
 	}
 	switch {
 	case last.Missed > 0, p.isNetworkHealthy() && last.Doubled > 0:

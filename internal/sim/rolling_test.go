@@ -59,7 +59,7 @@ func newTwenty(seed uint64) (*World, time.Duration) {
 	c := healthyConfig(seed)
 	c.Keys, c.Interval = 200, 15*time.Second
 	w := New(c)
-	w.Settled(20)
+	w.StartSettled(20)
 	w.Run(2 * time.Second)
 	return w, w.Now()
 }

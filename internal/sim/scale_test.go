@@ -20,7 +20,7 @@ func newSettledWorld(seed uint64, nodes int) *World {
 	c := healthyConfig(seed)
 	c.Keys = 1
 	w := New(c)
-	w.Settled(nodes)
+	w.StartSettled(nodes)
 	w.Run(6 * time.Second)
 	return w
 }
@@ -133,7 +133,7 @@ func TestBacklogsDrainInOrderWhileSomeNodeIsAlwaysJoiningOrSilent(t *testing.T) 
 		c.Keys, c.Interval = 4*nodes, 15*time.Second
 		r := &deliveryRun{World: New(c), random: rand.New(rand.NewPCG(seed, 31))}
 		r.Delivery = r.Deliver(DeliveryConfig{Policy: order.ForSamples(time.Hour), Speedup: 8})
-		r.Settled(nodes)
+		r.StartSettled(nodes)
 		r.Run(10 * time.Second)
 		r.SetOutage(Refusing)
 		for round := range 18 {

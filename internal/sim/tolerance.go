@@ -19,13 +19,13 @@ const (
 	detectionTime = 5 * time.Second
 )
 
-// Blame describes the first missed or duplicated slot that no crash or pause explains, or returns
+// FindUnexplainedSlot describes the first missed or duplicated slot that no crash or pause explains, or returns
 // "". from and to are times since the start.
 //
 // A slot may be duplicated by a successor if the first node to serve it was paused or killed within
 // maxUnreported, for long enough to be declared dead. A slot may be missed if a node was paused or
 // killed at most detectionTime before it, but only once per key and interruption.
-func (w *World) Blame(from, to time.Duration) string {
+func (w *World) FindUnexplainedSlot(from, to time.Duration) string {
 	for i := range w.keys {
 		used := map[int]bool{} // interruptions that already explain a missed slot of this key
 		for s := range w.slotsBetween(i, from, to) {
@@ -73,9 +73,9 @@ func (w *World) allowMiss(s time.Time, used map[int]bool) bool {
 	return false
 }
 
-// Stale describes the first slot that a process served after a pause although it was due earlier,
+// FindStaleSlot describes the first slot that a process served after a pause although it was due earlier,
 // or returns "". It checks the pauses from since on that were long enough to notice.
-func (w *World) Stale(since time.Duration) string {
+func (w *World) FindStaleSlot(since time.Duration) string {
 	for _, e := range w.interruptions {
 		if e.woke.Sub(e.at) <= leaseTimeout+tickEvery || e.at.Sub(w.start) < since {
 			continue

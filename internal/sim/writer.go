@@ -215,7 +215,7 @@ func (wr *writer) sendOrderMessage(m order.Message, nodes []string) {
 	}
 	if wr.node.w.trace != nil {
 		wr.d.tracef("%s to %s: head %s, waits for %q, taker %q, stalled %t, failing %t, query %t",
-			wr.node.Name, nodes, wr.d.formatTime(m.Head), m.WaitsFor, m.Taker, m.Stalled, m.Failing, m.Query)
+			wr.node.Name, nodes, wr.d.formatTime(m.Head), m.WaitsFor, m.Successor, m.Stalled, m.Failing, m.Query)
 	}
 	data := m.Encode()
 	for _, node := range nodes {

@@ -41,8 +41,8 @@ const (
 )
 
 const (
-	// PollEvery is the interval at which a client's node polls all nodes.
-	PollEvery = 500 * time.Millisecond
+	// PollInterval is the interval at which a client's node polls all nodes.
+	PollInterval = 500 * time.Millisecond
 
 	idleTimeout      = 5 * time.Second
 	maxSubscriptions = 16

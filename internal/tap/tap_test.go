@@ -33,7 +33,7 @@ func TestSubscriptionEndsWithoutPolls(t *testing.T) {
 		h, r := NewHub("a", func(string) (*live.Feed, error) { return &feed, denied }), Request{Selector: "job=a", Sample: 1}
 		_, _ = h.Poll(r)
 		for range 20 {
-			time.Sleep(PollEvery)
+			time.Sleep(PollInterval)
 			feed.Say(func() string { return `{job="a"}` })
 			feed.Say(func() string { return `{job="b"}` })
 			if items, err := h.Poll(r); len(items) != 1 || items[0].Labels["job"] != "a" {

@@ -8,13 +8,13 @@ import (
 // Slots summarises how the slots of a fleet were served. A slot is the instant in each interval at
 // which a target is due.
 type Slots struct {
-	Served int64         // slots with a scrape
-	Slips  []Slip        // by target, oldest first
-	Hole   time.Duration // longest time between two scrapes of a target, or since its last one
+	Served     int64         // slots with a scrape
+	Violations []Violation   // by target, oldest first
+	LongestGap time.Duration // longest time between two scrapes of a target, or since its last one
 }
 
-// A Slip is a slot that was not served by exactly one scrape.
-type Slip struct {
+// A Violation is a slot that was not served by exactly one scrape.
+type Violation struct {
 	Target  string
 	Slot    time.Time
 	Scrapes int      // 0: it was missed; otherwise it was served more than once
@@ -48,7 +48,7 @@ func (s *Slots) Enter(scrapes []Scrape, interval time.Duration, before time.Time
 	for k := g.slotIndex(last.Time); g.slotEnd(k).Before(before); k++ {
 		by = append(by[:0], last.By)
 		for len(scrapes) > 0 && g.slotIndex(scrapes[0].Time) <= k {
-			s.Hole = max(s.Hole, scrapes[0].Time.Sub(last.Time))
+			s.LongestGap = max(s.LongestGap, scrapes[0].Time.Sub(last.Time))
 			last, scrapes = scrapes[0], scrapes[1:]
 			by = append(by, last.By)
 		}
@@ -56,11 +56,11 @@ func (s *Slots) Enter(scrapes []Scrape, interval time.Duration, before time.Time
 			s.Served++
 		}
 		if len(by) != 2 {
-			s.Slips = append(s.Slips, Slip{last.Target, g.slotTime(k), len(by) - 1, slices.Clone(by)})
+			s.Violations = append(s.Violations, Violation{last.Target, g.slotTime(k), len(by) - 1, slices.Clone(by)})
 		}
 	}
 	if len(scrapes) == 0 {
-		s.Hole = max(s.Hole, before.Sub(last.Time))
+		s.LongestGap = max(s.LongestGap, before.Sub(last.Time))
 	}
 }
 

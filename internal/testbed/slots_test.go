@@ -32,20 +32,20 @@ func TestSlotsDetectMissedAndDuplicateScrapes(t *testing.T) {
 	}
 	f("never scraped", nil, Slots{})
 	f("in time", []visit{{0, "a"}, {2, "a"}, {4.01, "b"}, {5.99, "b"}, {8, "b"}},
-		Slots{Served: 4, Hole: 2010 * time.Millisecond})
-	f("first one late", []visit{{0.3, "a"}, {2, "a"}, {4, "a"}, {6, "a"}, {8, "a"}}, Slots{Served: 4, Hole: 2 * time.Second})
-	f("caught up", []visit{{0, "a"}, {2, "a"}, {5.4, "b"}, {6, "b"}, {8, "b"}}, Slots{Served: 4, Hole: 3400 * time.Millisecond})
+		Slots{Served: 4, LongestGap: 2010 * time.Millisecond})
+	f("first one late", []visit{{0.3, "a"}, {2, "a"}, {4, "a"}, {6, "a"}, {8, "a"}}, Slots{Served: 4, LongestGap: 2 * time.Second})
+	f("caught up", []visit{{0, "a"}, {2, "a"}, {5.4, "b"}, {6, "b"}, {8, "b"}}, Slots{Served: 4, LongestGap: 3400 * time.Millisecond})
 	f("missed", []visit{{0, "a"}, {4, "b"}, {6, "b"}}, Slots{
-		Served: 3, Hole: 4 * time.Second,
-		Slips: []Slip{{"t", at(2), 0, []string{"a"}}},
+		Served: 3, LongestGap: 4 * time.Second,
+		Violations: []Violation{{"t", at(2), 0, []string{"a"}}},
 	})
 	f("doubled", []visit{{0, "a"}, {2, "a"}, {2.2, "b"}, {4, "b"}, {6, "b"}, {6, "c"}, {6.1, "b"}, {8, "b"}}, Slots{
-		Served: 4, Hole: 2 * time.Second,
-		Slips: []Slip{{"t", at(2), 2, []string{"a", "a", "b"}}, {"t", at(6), 3, []string{"b", "b", "c", "b"}}},
+		Served: 4, LongestGap: 2 * time.Second,
+		Violations: []Violation{{"t", at(2), 2, []string{"a", "a", "b"}}, {"t", at(6), 3, []string{"b", "b", "c", "b"}}},
 	})
 	f("given up", []visit{{0, "a"}, {2, "a"}}, Slots{
-		Served: 2, Hole: 7 * time.Second,
-		Slips: []Slip{{"t", at(4), 0, []string{"a"}}, {"t", at(6), 0, []string{"a"}}},
+		Served: 2, LongestGap: 7 * time.Second,
+		Violations: []Violation{{"t", at(4), 0, []string{"a"}}, {"t", at(6), 0, []string{"a"}}},
 	})
 }
 
@@ -66,7 +66,7 @@ func TestFleetRecordsNodeHeader(t *testing.T) {
 	f("")
 	f("a")
 	f("b")
-	if s := CheckSlots(fleet, time.Hour, time.Now().Add(time.Hour)); s.Served != 1 || len(s.Slips) != 1 || s.Slips[0].Scrapes != 3 {
+	if s := CheckSlots(fleet, time.Hour, time.Now().Add(time.Hour)); s.Served != 1 || len(s.Violations) != 1 || s.Violations[0].Scrapes != 3 {
 		t.Errorf("got %+v", s)
 	}
 }

@@ -104,7 +104,7 @@ func (c *coordinator) run(ctx context.Context) {
 		c.mu.Lock()
 		plan, recipients, probe := c.plan, slices.Sorted(maps.Keys(c.unsent)), c.probe
 		clear(c.unsent)
-		c.plan.Message.Taker, c.probe = "", false
+		c.plan.Message.Successor, c.probe = "", false
 		c.mu.Unlock()
 		c.sendMessage(plan.Message, recipients)
 		if probe {
@@ -183,8 +183,8 @@ func (c *coordinator) updatePlan() {
 			retryStalled(r, local, now)
 		}
 	}
-	if last := c.plan.Message; plan.Message.Taker == "" { // it may not have been sent yet
-		plan.Message.Taker, plan.Message.TakerHead = last.Taker, last.TakerHead
+	if last := c.plan.Message; plan.Message.Successor == "" { // it may not have been sent yet
+		plan.Message.Successor, plan.Message.SuccessorHead = last.Successor, last.SuccessorHead
 	}
 	for _, node := range plan.SendTo {
 		c.unsent[node] = true
@@ -216,8 +216,8 @@ func retryStalled(r *queueRunner, l order.Local, now time.Time) {
 
 // logWait periodically logs that the queue waits for a peer. The caller must hold c.mu.
 func (c *coordinator) logWait(now time.Time) {
-	if c.plan.Passed != "" {
-		c.endpoint.log.Warn("no longer waiting for a node that makes no progress; the receiver may reject its older "+c.endpoint.cfg.Items, "node", c.plan.Passed)
+	if c.plan.Bypassed != "" {
+		c.endpoint.log.Warn("no longer waiting for a node that makes no progress; the receiver may reject its older "+c.endpoint.cfg.Items, "node", c.plan.Bypassed)
 	}
 	if c.plan.WaitsFor == "" {
 		c.waitFrom = now

@@ -154,7 +154,7 @@ func (s *Set[C, H]) reportOrphanedQueues() {
 	for _, e := range s.endpoints.Load() {
 		used = append(append(used, e.settings.Load().Place, deliver.Place{Name: e.placeholder}), e.listGuestPlaces()...)
 	}
-	deliver.TellOfStrays(s.cfg.FS, s.cfg.Dir, used, s.cfg.Log, s.cfg.Items)
+	deliver.WarnOrphanedQueues(s.cfg.FS, s.cfg.Dir, used, s.cfg.Log, s.cfg.Items)
 }
 
 func (s *Set[C, H]) findEndpoint(key string, _ bool) *Endpoint {

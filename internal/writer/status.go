@@ -43,7 +43,7 @@ func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
 	defer c.mu.Unlock()
 	s.WaitsFor = c.plan.WaitsFor
 	for _, b := range c.tracker.ListSilent(now) {
-		s.Stranded = append(s.Stranded, status.Backlog{Node: b.Node, Items: b.Items, Bytes: b.Bytes, Lag: now.Sub(b.Oldest), Seen: b.Heard})
+		s.Stranded = append(s.Stranded, status.Backlog{Node: b.Node, Items: b.Items, Bytes: b.Bytes, Lag: now.Sub(b.Oldest), Seen: b.LastSeen})
 	}
 }
 

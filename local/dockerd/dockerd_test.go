@@ -88,7 +88,7 @@ func TestWatchReconnects(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	d.Deny("events", http.StatusForbidden)
-	d.Break()
+	d.AbortStreams()
 	expectListening(false)
 	expectListening(false)
 	d.Deny("events", 0)

@@ -20,22 +20,22 @@ type streamPosition struct {
 // of the log.
 type position struct {
 	// From is the start time for the next request. Every line before it has been read.
-	From  int64
-	Marks [numStreams]streamPosition
+	From    int64
+	Streams [numStreams]streamPosition
 }
 
 // addLine records a line that was read.
 func (p *position) addLine(stream int, at int64) {
-	m := &p.Marks[stream]
+	m := &p.Streams[stream]
 	switch {
 	case at == m.Time:
 		m.Lines++
 		return
 	case at < m.Time: // the clock was set back: new lines must not be mistaken for duplicates
 		p.From = min(p.From, at)
-		for i := range p.Marks {
-			if p.Marks[i].Time > at {
-				p.Marks[i] = streamPosition{Time: at}
+		for i := range p.Streams {
+			if p.Streams[i].Time > at {
+				p.Streams[i] = streamPosition{Time: at}
 			}
 		}
 	}
@@ -45,7 +45,7 @@ func (p *position) addLine(stream int, at int64) {
 // lineNumber returns the number of the next line of a stream, given its timestamp. The number is
 // stable, because timestamps are in nanoseconds and lines with equal timestamps keep their order.
 func (p *position) lineNumber(stream int, at int64) int64 {
-	if m := p.Marks[stream]; m.Time == at {
+	if m := p.Streams[stream]; m.Time == at {
 		return at + int64(m.Lines)
 	}
 	return at
@@ -55,7 +55,7 @@ func (p *position) lineNumber(stream int, at int64) int64 {
 // after oldestPending may be incomplete.
 func (p *position) advanceFrom(oldestPending int64) {
 	newest := int64(math.MinInt64)
-	for _, m := range p.Marks {
+	for _, m := range p.Streams {
 		if m.Lines > 0 {
 			newest = max(newest, m.Time)
 		}
@@ -68,7 +68,7 @@ func (p *position) advanceFrom(oldestPending int64) {
 // skipPastLastLine moves From past the last line of a stopped container with a terminal. If that
 // line is unterminated, it would otherwise run into the timestamp of the next line.
 func (p *position) skipPastLastLine() {
-	if m := p.Marks[stdout]; m.Lines > 0 {
+	if m := p.Streams[stdout]; m.Lines > 0 {
 		p.From = max(p.From, m.Time+1)
 	}
 }
@@ -82,7 +82,7 @@ type duplicateFilter struct {
 
 // isNew reports whether the next line is new.
 func (s *duplicateFilter) isNew(stream int, at int64) bool {
-	m := &s.read.Marks[stream]
+	m := &s.read.Streams[stream]
 	switch {
 	case s.caughtUp[stream]:
 		return true

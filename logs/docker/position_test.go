@@ -38,7 +38,7 @@ func TestClockRewindSkipsNoNewLines(t *testing.T) {
 	p.addLine(stdout, 100e9)
 	p.addLine(stderr, 100e9)
 	p.advanceFrom(200e9)
-	if want := (position{From: 97e9, Marks: [numStreams]streamPosition{{100e9, 1}, {100e9, 1}}}); p != want {
+	if want := (position{From: 97e9, Streams: [numStreams]streamPosition{{100e9, 1}, {100e9, 1}}}); p != want {
 		t.Errorf("got %v; want %v", p, want)
 	}
 	p.addLine(stdout, 50e9)

@@ -19,7 +19,7 @@ type positionFile = positions.Slots[string, position]
 // openPositions opens the file in dir. If there is none yet, it imports Alloy's positions.
 func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 	format := positions.SlotFormat[string, position]{
-		Encode: encodeSlot, Decode: decodeSlot, Most: 50_000, Age: func(p position) int64 { return p.From },
+		Encode: encodeSlot, Decode: decodeSlot, MaxSlots: 50_000, Age: func(p position) int64 { return p.From },
 	}
 	return positions.OpenSlots(disk, dir, format, func() (map[string]position, error) { return readAlloyPositions(disk, dir) })
 }
@@ -39,7 +39,7 @@ func encodeSlot(id string, p position) []byte {
 	b := make([]byte, slotHeaderSize, positions.SlotCapacity)
 	binary.LittleEndian.PutUint32(b, uint32(len(id)))
 	binary.LittleEndian.PutUint64(b[4:], uint64(p.From))
-	for i, m := range p.Marks {
+	for i, m := range p.Streams {
 		binary.LittleEndian.PutUint64(b[12+12*i:], uint64(m.Time))
 		binary.LittleEndian.PutUint32(b[20+12*i:], m.Lines)
 	}
@@ -53,9 +53,9 @@ func decodeSlot(b []byte) (id string, p position, ok bool) {
 		return "", position{}, false
 	}
 	p.From = int64(binary.LittleEndian.Uint64(b[4:]))
-	for i := range p.Marks {
-		p.Marks[i].Time = int64(binary.LittleEndian.Uint64(b[12+12*i:]))
-		p.Marks[i].Lines = binary.LittleEndian.Uint32(b[20+12*i:])
+	for i := range p.Streams {
+		p.Streams[i].Time = int64(binary.LittleEndian.Uint64(b[12+12*i:]))
+		p.Streams[i].Lines = binary.LittleEndian.Uint32(b[20+12*i:])
 	}
 	return string(b[slotHeaderSize : slotHeaderSize+size]), p, true
 }

@@ -54,7 +54,7 @@ func TestAlloyPositionsAreImportedOnce(t *testing.T) {
 	if got := getPosition(p, "abc"); got != want || p.Len() != 1 {
 		t.Errorf("got %v of %d; want %v", got, p.Len(), want)
 	}
-	later := position{From: 1767225700e9, Marks: [numStreams]streamPosition{{Time: 1767225703e9, Lines: 2}}}
+	later := position{From: 1767225700e9, Streams: [numStreams]streamPosition{{Time: 1767225703e9, Lines: 2}}}
 	if err := p.Put("abc", later); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestSlotsOfEarlierBuildsAreRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := position{From: 1767225600e9, Marks: [numStreams]streamPosition{{Time: 1767225603e9, Lines: 2}, {Time: 1767225601e9, Lines: 1}}}
+	want := position{From: 1767225600e9, Streams: [numStreams]streamPosition{{Time: 1767225603e9, Lines: 2}, {Time: 1767225601e9, Lines: 1}}}
 	if got := getPosition(p, "abc"); got != want {
 		t.Errorf("got %v; want %v", got, want)
 	}

@@ -241,7 +241,7 @@ func TestIdleContainersCauseNoRequests(t *testing.T) {
 	r.await(t, "stopped/out", "x")
 	r.await(t, "silent/out", "x")
 	eventually(t, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.listening })
-	count := func() int { return d.Asked("inspect") + d.Asked("logs") + d.Asked("events") }
+	count := func() int { return d.RequestCount("inspect") + d.RequestCount("logs") + d.RequestCount("events") }
 	before := -1
 	for idleRounds := 0; idleRounds < 20; idleRounds++ { // wait for the polls caused by opening the event stream
 		if now := count(); now != before {
@@ -262,7 +262,7 @@ func TestStartIsNoticedWithoutEvents(t *testing.T) {
 	d.Create("a", false, nil)
 	s := startSource(t, d, vfs.NewMem(), r, "a")
 	s.Update(Settings{Client: s.settings.Load().Client, Next: r, Targets: targetsOf("a"), Every: time.Millisecond})
-	eventually(t, func() bool { return d.Asked("logs") > 0 })
+	eventually(t, func() bool { return d.RequestCount("logs") > 0 })
 	d.Run("a")
 	d.Write("a", dockerfake.Stdout, 1, "hello\n")
 	r.await(t, "a/out", "hello")
@@ -286,12 +286,12 @@ func TestHeldLinesAreReadAgainAfterRestart(t *testing.T) {
 	r.mu.Unlock()
 	d.Write("a", dockerfake.Stderr, 60e9, "other\n")
 	r.await(t, "a/err", "other")
-	eventually(t, func() bool { return getPosition(s.positions, "a").Marks[stderr].Lines == 1 })
+	eventually(t, func() bool { return getPosition(s.positions, "a").Streams[stderr].Lines == 1 })
 	killed, again := disk.Crash(), newReceiver()
 	for _, e := range r.held {
 		e.Origin.Release(e.At)
 	}
-	eventually(t, func() bool { return getPosition(s.positions, "a").Marks[stdout].Lines == 2 })
+	eventually(t, func() bool { return getPosition(s.positions, "a").Streams[stdout].Lines == 2 })
 	s.stop()
 
 	s = startSource(t, d, killed, again, "a")
@@ -346,7 +346,7 @@ func TestEachLineArrivesOnce(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			d, sink := dockerfake.Start(t), newReceiver()
-			d.Older = seed%2 == 0
+			d.Before23 = seed%2 == 0
 			want := runChaos(t, rand.New(rand.NewPCG(seed, 1)), d, sink, false)
 			for key, lines := range want {
 				sink.await(t, key, lines...)
@@ -402,7 +402,7 @@ func runChaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, 
 		id := ids[r.IntN(len(ids))]
 		switch r.IntN(40) {
 		case 0:
-			d.Break()
+			d.AbortStreams()
 		case 1, 2:
 			if up[id] = !up[id]; up[id] {
 				d.Run(id)

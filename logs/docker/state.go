@@ -30,7 +30,7 @@ func (f *follower) status() Status {
 	if at := f.waiting.Load(); at != 0 {
 		out.Waiting = time.Unix(0, at)
 	}
-	for _, m := range f.progress.acceptedPosition().Marks {
+	for _, m := range f.progress.acceptedPosition().Streams {
 		if t := time.Unix(0, m.Time); m.Lines > 0 && t.After(out.Read) {
 			out.Read = t.UTC()
 		}

@@ -47,7 +47,7 @@ func TestAlloyPositionsAreImported(t *testing.T) {
 			last := scenario(c, func(late time.Duration, text string) time.Time {
 				time.Sleep(123456789 * time.Nanosecond)
 				at := time.Now().Add(-late)
-				c.Put(kubeletfake.Piece{At: at, Text: text})
+				c.Put(kubeletfake.Record{At: at, Text: text})
 				return at
 			})
 			time.Sleep(time.Minute)

@@ -112,7 +112,7 @@ func TestLinesArriveOnceAcrossDisconnects(t *testing.T) {
 			want = append(want, fmt.Sprintf("line %d", i))
 			time.Sleep(300 * time.Millisecond)
 			if i%7 == 0 {
-				api.Cut()
+				api.AbortStreams()
 			}
 		}
 		time.Sleep(5 * time.Second)
@@ -169,7 +169,7 @@ func TestInstancesOfContainersAreReadToTheirEnd(t *testing.T) {
 			}
 			write(2)
 			if i%3 == 0 {
-				api.Cut()
+				api.AbortStreams()
 				write(1)
 			}
 			c.Exit(1)
@@ -198,7 +198,7 @@ func TestCrashLoopCostsLessThanARequestASecond(t *testing.T) {
 			c.BackOff()
 			time.Sleep(pause)
 		}
-		requests := api.Asked("pods") + api.Asked("pods/log")
+		requests := api.RequestCount("pods") + api.RequestCount("pods/log")
 		t.Logf("%d requests in %s", requests, time.Since(began))
 		if limit := int(time.Since(began).Seconds()); requests > limit {
 			t.Errorf("%d requests; want at most %d", requests, limit)
@@ -212,14 +212,14 @@ func TestCompletedPodIsReadOnceAndLeftAlone(t *testing.T) {
 		c := api.Add("shop", "job", corev1.RestartPolicyNever, "app")[0]
 		c.Start()
 		c.Write("line 0")
-		c.Put(kubeletfake.Piece{At: time.Now(), Text: "without an end", More: true})
+		c.Put(kubeletfake.Record{At: time.Now(), Text: "without an end", Partial: true})
 		c.Exit(0)
 		s.updateTargets(t, set, targetOf(c))
 		time.Sleep(20 * time.Second)
 		sink.expect(t, "line 0", "without an end")
-		requests := api.Asked("pods") + api.Asked("pods/log")
+		requests := api.RequestCount("pods") + api.RequestCount("pods/log")
 		time.Sleep(time.Hour)
-		if more := api.Asked("pods") + api.Asked("pods/log") - requests; more > 0 {
+		if more := api.RequestCount("pods") + api.RequestCount("pods/log") - requests; more > 0 {
 			t.Errorf("%d requests in an hour", more)
 		}
 		sink.expect(t)
@@ -317,7 +317,7 @@ func TestRotationDuringOutageLosesOnlyRotatedLines(t *testing.T) {
 		sink.expect(t, "line 0", "line 1")
 		api.Deny("pods/log", 503)
 		api.Deny("pods", 503)
-		api.Cut()
+		api.AbortStreams()
 		c.Write("gone")
 		c.Rotate()
 		c.Write("line 2")
@@ -403,10 +403,10 @@ func TestClockRewindLosesNoLines(t *testing.T) {
 			if i >= 20 {
 				at = at.Add(-time.Minute)
 			}
-			c.Put(kubeletfake.Piece{At: at, Text: fmt.Sprintf("line %d", i)})
+			c.Put(kubeletfake.Record{At: at, Text: fmt.Sprintf("line %d", i)})
 			time.Sleep(500 * time.Millisecond)
 			if i%9 == 0 || i == 20 {
-				api.Cut()
+				api.AbortStreams()
 			}
 		}
 		time.Sleep(10 * time.Second)

@@ -365,7 +365,7 @@ func TestLinesAreBatchedWithinBatchWait(t *testing.T) {
 		fx.checkOrder(1, 6000)
 		late := time.Duration(0)
 		for _, l := range fx.Lines() {
-			late = max(late, l.Came.Sub(l.Time))
+			late = max(late, l.ReceivedAt.Sub(l.Time))
 		}
 		if fx.Requests() > 125 || late > time.Second {
 			t.Errorf("%d requests in a minute; lines wait for up to %s", fx.Requests(), late)
@@ -415,7 +415,7 @@ func TestEndpointsAreIndependent(t *testing.T) {
 		}
 		fx.checkOrder(1, 10)
 		for _, l := range fx.Lines() {
-			if late := l.Came.Sub(l.Time); late > time.Second {
+			if late := l.ReceivedAt.Sub(l.Time); late > time.Second {
 				t.Errorf("%q came %s late", l.Text, late)
 			}
 		}

@@ -36,7 +36,7 @@ func TestStreamLimitDoesNotDelayExistingStreams(t *testing.T) {
 		for _, l := range fx.Lines() {
 			if strings.HasPrefix(l.Text, "0 ") {
 				received++
-				late = max(late, l.Came.Sub(l.Time))
+				late = max(late, l.ReceivedAt.Sub(l.Time))
 			}
 		}
 		if received != n || late > time.Minute {
@@ -167,7 +167,7 @@ func TestEndpointThatHangsDelaysNoOther(t *testing.T) {
 		time.Sleep(time.Second)
 		fx.checkOrder(1, n)
 		for _, l := range fx.Lines() {
-			if late := l.Came.Sub(l.Time); late > time.Second {
+			if late := l.ReceivedAt.Sub(l.Time); late > time.Second {
 				t.Fatalf("%s came after %s", l.Text, late)
 			}
 		}

@@ -49,7 +49,7 @@ func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
 				next := map[string]int{}
 				for _, l := range fx.Lines() {
 					if l.Tenant == "b" {
-						late = max(late, l.Came.Sub(l.Time))
+						late = max(late, l.ReceivedAt.Sub(l.Time))
 					}
 					stream, rest, _ := strings.Cut(l.Text, " ")
 					if number, _, _ := strings.Cut(rest, " "); number != fmt.Sprint(next[stream]) {

@@ -76,7 +76,7 @@ var (
 
 // postMessage sends one request. attempt is the number of earlier requests with the same samples.
 func postMessage(ctx context.Context, client *httpsend.Client, r message, attempt int) (out response) {
-	request := httpsend.Request{Header: header1, Body: r.Body, Buffer: r.buffer, Attempt: attempt, See: out.readHeader}
+	request := httpsend.Request{Header: header1, Body: r.Body, Buffer: r.buffer, Attempt: attempt, OnHeader: out.readHeader}
 	if r.Kind == wire.KindWrite2 {
 		request.Header = header2
 	}

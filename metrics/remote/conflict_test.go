@@ -165,7 +165,7 @@ func (c *conflictRig) scrapeRepeatedly(scrapes int, contested bool) (times []int
 func (c *conflictRig) startOutage() { c.rcv.setHandler(respondWith(http.StatusServiceUnavailable)) }
 
 func (c *conflictRig) useStrictReceiver() {
-	c.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return c.model.Answer(w, q.header, q.points) })
+	c.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return c.model.Respond(w, q.header, q.points) })
 }
 
 // checkRecovery runs a history in which every tenth series has a second writer. The history returns
@@ -280,8 +280,8 @@ func TestReleasedSeriesRecoverWhileOthersStayInConflict(t *testing.T) {
 func TestSeriesRecoversWhileAnotherStaysInConflict(t *testing.T) {
 	forEachReceiver(t, receivers.Config{}, func(t *testing.T, r *modelRig) {
 		r.scrape(2, 30)
-		r.model.Refuse(receivers.Refusal{Series: isOneOf(3), Cause: receivers.OutOfOrder})
-		r.model.Refuse(receivers.Refusal{Series: isOneOf(7), Cause: receivers.OutOfOrder, Until: time.Now().Add(time.Minute)})
+		r.model.Reject(receivers.Rejection{Series: isOneOf(3), Cause: receivers.OutOfOrder})
+		r.model.Reject(receivers.Rejection{Series: isOneOf(7), Cause: receivers.OutOfOrder, Until: time.Now().Add(time.Minute)})
 		r.scrape(12, 30)
 		before, at := r.Status()[0], time.Now().UnixMilli()
 		r.scrape(1, 30)
@@ -304,7 +304,7 @@ func TestTargetsWithEqualLabelsKeepTheirOwnSeries(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			g, m := newRig(t, nil), receivers.New(receivers.Config{Kind: kind})
-			g.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return m.Answer(w, q.header, q.points) })
+			g.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return m.Respond(w, q.header, q.points) })
 			var own []receivers.Point
 			for range 4 {
 				now := time.Now().UnixMilli()
@@ -354,7 +354,7 @@ func TestRejectedSeriesAreFoundWithFewRequests(t *testing.T) {
 	for _, every := range []time.Duration{time.Second, 5 * time.Second} {
 		for _, cause := range []receivers.Cause{receivers.OutOfOrder, receivers.Duplicate, receivers.BadLabel} {
 			t.Run(fmt.Sprint(cause, "/", every), func(t *testing.T) {
-				forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: rejected, Cause: cause}}}, func(t *testing.T, r *modelRig) {
+				forEachReceiver(t, receivers.Config{Rejections: []receivers.Rejection{{Series: rejected, Cause: cause}}}, func(t *testing.T, r *modelRig) {
 					r.interval = every
 					scrapes := int(30 * time.Second / every)
 					r.scrape(scrapes, 500)

@@ -45,7 +45,7 @@ func forEachReceiver(t *testing.T, c receivers.Config, f func(t *testing.T, r *m
 					c.Kind = kind
 					r := &modelRig{model: receivers.New(c), interval: 15 * time.Second}
 					r.rig = newRig(t, func(c *Config) { c.Endpoints[0].Message = message })
-					r.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return r.model.Answer(w, q.header, q.points) })
+					r.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return r.model.Respond(w, q.header, q.points) })
 					f(t, r)
 					r.close()
 					if list := r.model.Missing(); len(list) > 0 {
@@ -89,7 +89,7 @@ func TestLostResponseLosesNoSamples(t *testing.T) {
 		r.scrape(2, 50)
 		r.model.SetFault(receivers.Fault{Status: 503})
 		r.scrape(80, 50)
-		r.model.SetFault(receivers.Fault{Status: 502, Lost: true, Every: 2})
+		r.model.SetFault(receivers.Fault{Status: 502, LoseResponse: true, Every: 2})
 		r.scrape(4, 50)
 		r.model.SetFault(receivers.Fault{})
 		r.scrape(4, 50)
@@ -138,7 +138,7 @@ func TestPermanentlyRejectedSeriesDoNotDelayOthers(t *testing.T) {
 	const scrapes = 36
 	f := func(cause receivers.Cause, maxRequests int) {
 		t.Run(string(cause), func(t *testing.T) {
-			forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth, Cause: cause}}}, func(t *testing.T, r *modelRig) {
+			forEachReceiver(t, receivers.Config{Rejections: []receivers.Rejection{{Series: everyTenth, Cause: cause}}}, func(t *testing.T, r *modelRig) {
 				r.scrape(4, 600)
 				before, minute := len(r.rcv.listRequests()), time.Now().UnixMilli()
 				r.scrape(scrapes, 600)
@@ -167,7 +167,7 @@ func TestPermanentlyRejectedSeriesDoNotDelayOthers(t *testing.T) {
 func TestTemporarilyRejectedSeriesArrive(t *testing.T) {
 	forEachReceiver(t, receivers.Config{}, func(t *testing.T, r *modelRig) {
 		r.scrape(4, 100)
-		r.model.Refuse(receivers.Refusal{Series: everyTenth, Cause: receivers.BadLabel, Until: time.Now().Add(20 * time.Minute)})
+		r.model.Reject(receivers.Rejection{Series: everyTenth, Cause: receivers.BadLabel, Until: time.Now().Add(20 * time.Minute)})
 		r.scrape(100, 100)
 	})
 }
@@ -183,7 +183,7 @@ func TestExistingSeriesArriveAtSeriesLimit(t *testing.T) {
 // One series makes the receiver return 500, and the others arrive. A full outage still causes only
 // one request per backoff.
 func TestSeriesCausing500DoesNotBlockOthers(t *testing.T) {
-	forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: isOneOf(33), Cause: receivers.Crash}}}, func(t *testing.T, r *modelRig) {
+	forEachReceiver(t, receivers.Config{Rejections: []receivers.Rejection{{Series: isOneOf(33), Cause: receivers.Crash}}}, func(t *testing.T, r *modelRig) {
 		r.scrape(40, 100)
 		r.checkOnlyRejectedSeriesWait()
 		r.model.SetFault(receivers.Fault{Status: 500})
@@ -205,7 +205,7 @@ func TestRandomFaultsLoseNoSamples(t *testing.T) {
 		seeds = 1
 	}
 	for seed := range seeds {
-		forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth}}}, func(t *testing.T, r *modelRig) {
+		forEachReceiver(t, receivers.Config{Rejections: []receivers.Rejection{{Series: everyTenth}}}, func(t *testing.T, r *modelRig) {
 			t.Logf("seed %d", seed)
 			for _, step := range receivers.Script(seed, 30*time.Minute) {
 				r.model.SetFault(step.Fault)
@@ -223,7 +223,7 @@ func TestRandomFaultsLoseNoSamples(t *testing.T) {
 // once a rejection ends, so no later sample may be missing.
 func TestRandomTemporaryRejectionsLoseNoSamples(t *testing.T) {
 	for seed := range long.Pick[uint64](1, 10) {
-		forEachReceiver(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth}}}, func(t *testing.T, r *modelRig) {
+		forEachReceiver(t, receivers.Config{Rejections: []receivers.Rejection{{Series: everyTenth}}}, func(t *testing.T, r *modelRig) {
 			t.Logf("seed %d", seed)
 			const length = 8 * time.Minute
 			rnd := rand.New(rand.NewPCG(seed, 1))
@@ -231,7 +231,7 @@ func TestRandomTemporaryRejectionsLoseNoSamples(t *testing.T) {
 			r.scrape(1, 100)
 			for range 6 {
 				from, first := time.Now().Add(time.Duration(rnd.Int64N(int64(length/2)))), rnd.IntN(90)
-				r.model.Refuse(receivers.Refusal{
+				r.model.Reject(receivers.Rejection{
 					Series: isOneOf(first, first+2, first+4, first+6), Cause: receivers.OutOfOrder,
 					From: from, Until: from.Add(time.Minute + time.Duration(rnd.Int64N(int64(length/4)))),
 				})

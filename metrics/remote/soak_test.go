@@ -50,7 +50,7 @@ func (h *history) start() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return false
 		}
-		return h.model.Answer(w, q.header, q.points)
+		return h.model.Respond(w, q.header, q.points)
 	})
 }
 
@@ -82,12 +82,12 @@ func runHistory(t *testing.T, kind receivers.Kind, message string, seed uint64, 
 		h := &history{t: t, model: receivers.New(receivers.Config{Kind: kind}), disk: vfs.NewMem(), edit: func(c *Config) { c.Endpoints[0].Message = message }}
 		for range 3 {
 			n, from := rnd.IntN(10), time.Now().Add(time.Duration(rnd.Int64N(int64(length/2))))
-			f := receivers.Refusal{Series: func(s string) bool { return len(s) > 4 && int(s[len(s)-3]-'0') == n }, From: from}
+			f := receivers.Rejection{Series: func(s string) bool { return len(s) > 4 && int(s[len(s)-3]-'0') == n }, From: from}
 			if rnd.IntN(2) == 0 {
 				f.Until = from.Add(time.Duration(rnd.Int64N(int64(length / 2))))
 			}
 			f.Cause = []receivers.Cause{"", receivers.Duplicate, receivers.Crash}[rnd.IntN(3)]
-			h.model.Refuse(f)
+			h.model.Reject(f)
 		}
 		h.start()
 		for _, step := range receivers.Script(seed, length) {
@@ -161,10 +161,10 @@ func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
 			}
 		}
 		scrapeFor(5)
-		h.model.Refuse(receivers.Refusal{Series: func(s string) bool { return strings.Contains(s, `9"`) }})
-		h.model.Refuse(receivers.Refusal{Series: func(s string) bool { return !strings.Contains(s, `0"`) }, Until: time.Now().Add(time.Minute), Cause: receivers.BadLabel})
+		h.model.Reject(receivers.Rejection{Series: func(s string) bool { return strings.Contains(s, `9"`) }})
+		h.model.Reject(receivers.Rejection{Series: func(s string) bool { return !strings.Contains(s, `0"`) }, Until: time.Now().Add(time.Minute), Cause: receivers.BadLabel})
 		scrapeFor(50)
-		h.model.SetFault(receivers.Fault{Status: http.StatusBadGateway, Lost: true, Every: 2})
+		h.model.SetFault(receivers.Fault{Status: http.StatusBadGateway, LoseResponse: true, Every: 2})
 		scrapeFor(20)
 		h.kill()
 		h.model.SetFault(receivers.Fault{})
@@ -175,7 +175,7 @@ func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
 				for _, at := range h.model.Samples(seriesLabels(100 * target).String()) {
 					for i := range 60 {
 						series := seriesLabels(100*target + i).String()
-						if at.T < begin.UnixMilli() && h.model.Written(series, at.T) == 0 && h.model.Owed(series, at.T) {
+						if at.T < begin.UnixMilli() && h.model.Written(series, at.T) == 0 && h.model.IsExpected(series, at.T) {
 							n++
 						}
 					}

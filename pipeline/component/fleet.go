@@ -69,8 +69,8 @@ type (
 	// A Reader reads log lines.
 	Reader interface{ Sources() []status.Source }
 
-	// A Loser reports the log lines that it has read or received but not forwarded.
-	Loser interface{ Losses() []status.Loss }
+	// A LossReporter reports the log lines that it has read or received but not forwarded.
+	LossReporter interface{ Losses() []status.Loss }
 
 	// An Accountant has counts that are not in the ledger of Env.Flow: see Ledger.SetCopies.
 	Accountant interface{ ListCounts() []accounting.Entry }
@@ -91,8 +91,8 @@ type (
 	}
 )
 
-// Power returns the instance as a T, such as a Scraper, if it implements T.
-func Power[T any](r Running) (T, bool) {
+// As returns the instance as a T, such as a Scraper, if it implements T.
+func As[T any](r Running) (T, bool) {
 	t, ok := r.instance.(T)
 	return t, ok
 }

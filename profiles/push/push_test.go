@@ -137,7 +137,7 @@ func TestIngestIsForwardedToIngest(t *testing.T) {
 			c.Endpoints[0].URL += "/base"
 			c.ExternalLabels = map[string]string{"cluster": "eu"}
 		})
-		fx.Answer(func(r *http.Request) int { r.URL.Path = strings.TrimPrefix(r.URL.Path, "/base"); return 200 })
+		fx.SetStatusFunc(func(r *http.Request) int { r.URL.Path = strings.TrimPrefix(r.URL.Path, "/base"); return 200 })
 		p := profiles.Profile{
 			Labels: labels.FromStrings("__name__", "app", "service_name", "shop", "zone", "a b"), Raw: []byte("a;b 3\n"),
 			Ingest: &profiles.Ingest{
@@ -178,9 +178,9 @@ func TestOutageLosesNothing(t *testing.T) {
 					}
 				}
 				step(time.Minute)
-				fx.Answer(respond)
+				fx.SetStatusFunc(respond)
 				step(time.Hour)
-				fx.Answer(nil)
+				fx.SetStatusFunc(nil)
 				step(10 * time.Minute)
 				fx.close()
 				next := map[string]int{}
@@ -208,13 +208,13 @@ func TestBacklogIsSentAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Drain = 0 })
 		var seen []string
-		fx.Answer(func(*http.Request) int { return http.StatusBadGateway })
+		fx.SetStatusFunc(func(*http.Request) int { return http.StatusBadGateway })
 		for n := range 20 {
 			fx.appendProfile(fmt.Sprint(n), "pod", fmt.Sprint(n%4))
 		}
 		synctest.Wait()
 		fx.stop()
-		fx.Answer(nil)
+		fx.SetStatusFunc(nil)
 		fx.start()
 		time.Sleep(time.Second)
 		fx.close()
@@ -230,7 +230,7 @@ func TestBacklogIsSentAfterRestart(t *testing.T) {
 func TestProfileIsDroppedAfterMaxRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxRetries = 3 })
-		fx.Answer(func(r *http.Request) int {
+		fx.SetStatusFunc(func(r *http.Request) int {
 			if r.ContentLength > 200 {
 				return http.StatusInternalServerError
 			}
@@ -244,8 +244,8 @@ func TestProfileIsDroppedAfterMaxRetries(t *testing.T) {
 			t.Error(diff)
 		}
 		s := fx.Status()[0]
-		if fx.Refused() != 4 || s.Dropped["http_500"] != 1 || s.Retried != 3 || s.Sent != 2 || s.Backlog != 0 {
-			t.Errorf("%d requests rejected; status %+v", fx.Refused(), s)
+		if fx.Rejected() != 4 || s.Dropped["http_500"] != 1 || s.Retried != 3 || s.Sent != 2 || s.Backlog != 0 {
+			t.Errorf("%d requests rejected; status %+v", fx.Rejected(), s)
 		}
 		fx.close()
 	})
@@ -256,16 +256,16 @@ func TestProfileIsDroppedAfterMaxRetries(t *testing.T) {
 func TestRejectionIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
-		fx.Answer(func(*http.Request) int { return http.StatusBadRequest })
+		fx.SetStatusFunc(func(*http.Request) int { return http.StatusBadRequest })
 		fx.appendProfile("x")
 		time.Sleep(time.Second)
-		if s := fx.Status()[0]; s.Dropped["http_400"] != 1 || fx.Refused() != 1 || !s.Refused {
+		if s := fx.Status()[0]; s.Dropped["http_400"] != 1 || fx.Rejected() != 1 || !s.Refused {
 			t.Errorf("status %+v", s)
 		}
 		fx.checkHealth("")
 		time.Sleep(2 * time.Minute)
 		fx.checkHealth("rejects profiles since")
-		fx.Answer(nil)
+		fx.SetStatusFunc(nil)
 		fx.appendProfile("y")
 		time.Sleep(time.Second)
 		fx.checkHealth("")
@@ -282,13 +282,13 @@ func TestRejectionIsCounted(t *testing.T) {
 func TestFullQueueDropsOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBytes = 1 << 20 })
-		fx.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.SetStatusFunc(func(*http.Request) int { return http.StatusServiceUnavailable })
 		const n, size = 400, 10_000
 		for i := range n {
 			fx.appendProfile(fmt.Sprintf("%04d", i)+strings.Repeat("x", size), "pod", "a")
 		}
 		time.Sleep(time.Minute)
-		fx.Answer(nil)
+		fx.SetStatusFunc(nil)
 		time.Sleep(10 * time.Minute)
 		s, got := fx.Status()[0], fx.receivedTexts()
 		if int64(len(got))+s.Dropped["log_full"] != n || s.Dropped["log_full"] < n/2 {
@@ -353,7 +353,7 @@ func TestUpdateLosesNothing(t *testing.T) {
 func TestDrainEndsEarlyIfServerFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
-		fx.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.SetStatusFunc(func(*http.Request) int { return http.StatusServiceUnavailable })
 		for n := range 5 {
 			fx.appendProfile(fmt.Sprint(n), "pod", fmt.Sprint(n))
 		}
@@ -366,7 +366,7 @@ func TestDrainEndsEarlyIfServerFails(t *testing.T) {
 		if err := fx.Append(t.Context(), []profiles.Profile{{Labels: labels.FromStrings("a", "b")}}); err == nil {
 			t.Error("a Writer that has stopped accepts profiles")
 		}
-		fx.Answer(nil)
+		fx.SetStatusFunc(nil)
 		fx.start()
 		time.Sleep(time.Second)
 		fx.close()
@@ -383,7 +383,7 @@ func TestDiskFailureIsReported(t *testing.T) {
 		disk := vfs.NewMem()
 		fx := newFixture(t, func(c *Config) { c.FS = disk })
 		synctest.Wait()
-		fx.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.SetStatusFunc(func(*http.Request) int { return http.StatusServiceUnavailable })
 		disk.Intercept(func(op vfs.Op) error {
 			if op.Kind == vfs.Write {
 				return errors.New("no space left")
@@ -403,7 +403,7 @@ func TestDiskFailureIsReported(t *testing.T) {
 			t.Errorf("%d MiB were accepted without a disk", accepted)
 		}
 		disk.Intercept(nil)
-		fx.Answer(nil)
+		fx.SetStatusFunc(nil)
 		time.Sleep(10 * time.Minute)
 		if got := len(fx.Pushes()); got != accepted {
 			t.Errorf("%d of %d arrived", got, accepted)

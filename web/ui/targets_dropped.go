@@ -39,7 +39,7 @@ type ruleCount struct {
 // relabellerIDs returns the IDs of components whose rules may drop targets.
 func (u *UI) relabellerIDs() []string {
 	var ids []string
-	for id := range pipeline.Powers[component.Relabeller](u.cfg.Pipeline) {
+	for id := range pipeline.ComponentsAs[component.Relabeller](u.cfg.Pipeline) {
 		ids = append(ids, id)
 	}
 	return ids
@@ -53,7 +53,7 @@ func (u *UI) droppedModel(r *http.Request) (any, error) {
 		id = ids[0]
 	}
 	var traces []status.Relabelling
-	if relabeller, ok := pipeline.PowerOf[component.Relabeller](u.cfg.Pipeline, id); ok {
+	if relabeller, ok := pipeline.ComponentAs[component.Relabeller](u.cfg.Pipeline, id); ok {
 		// Traces are computed for each request, and only for dropped targets.
 		traces = relabeller.Explain(func(_, after telemetry.Labels) bool { return after.IsEmpty() })
 	} else if id != "" {

@@ -73,7 +73,7 @@ func (u *UI) findDropped(ctx context.Context, text string, limit int) (found rep
 	if hasPeers {
 		found = peers.FindDroppedByPeers(ctx, report.DroppedQuery{Text: text, Limit: limit})
 	}
-	for _, relabeller := range pipeline.Powers[component.Relabeller](u.cfg.Pipeline) {
+	for _, relabeller := range pipeline.ComponentsAs[component.Relabeller](u.cfg.Pipeline) {
 		found.Targets = append(found.Targets, relabeller.Explain(func(before, after telemetry.Labels) bool {
 			if !after.IsEmpty() || !matches(status.HideLabels(before)) || hasPeers && peers.IsReportedByPeer(before) {
 				return false

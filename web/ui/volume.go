@@ -27,7 +27,7 @@ func (u *UI) volumeModel(r *http.Request) (any, error) {
 		return volumePage{Link: newPageURL(r), Fault: "show the volume: this node has no fleet reports"}, nil
 	}
 	var writers []string
-	for id := range pipeline.Powers[component.VolumeSource](u.cfg.Pipeline) {
+	for id := range pipeline.ComponentsAs[component.VolumeSource](u.cfg.Pipeline) {
 		writers = append(writers, id)
 	}
 	l := newPageURL(r)

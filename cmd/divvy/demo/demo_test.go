@@ -57,7 +57,7 @@ func TestKillExplainsOnlyItsOwnSlotErrors(t *testing.T) {
 	kills := []nodeExit{{"a", start}}
 	f := func(after time.Duration, by string, want bool) {
 		t.Helper()
-		slip := testbed.Slip{Slot: start.Add(after), By: strings.Fields(by)}
+		slip := testbed.Violation{Slot: start.Add(after), By: strings.Fields(by)}
 		if got := isCausedByKill(kills, slip, 2*time.Second); got != want {
 			t.Errorf("%s after the kill, by %s: got %t", after, by, got)
 		}

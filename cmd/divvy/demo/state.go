@@ -99,8 +99,8 @@ func (d *demo) countSlots(s *state) {
 	}
 	// A scrape counts only when its response is complete.
 	slots := testbed.CheckSlots(d.bed.Fleet, d.cfg.Interval, before.Add(-d.cfg.Interval/4))
-	s.served, s.maxGap = slots.Served, slots.Hole
-	for _, slip := range slots.Slips {
+	s.served, s.maxGap = slots.Served, slots.LongestGap
+	for _, slip := range slots.Violations {
 		count := &s.planned
 		if isCausedByKill(d.kills, slip, d.cfg.Interval) {
 			count = &s.crashed
@@ -115,7 +115,7 @@ func (d *demo) countSlots(s *state) {
 
 // isCausedByKill reports whether one of the kills explains slip: the killed node owned the target,
 // and its peers had no time to detect the kill.
-func isCausedByKill(kills []nodeExit, slip testbed.Slip, interval time.Duration) bool {
+func isCausedByKill(kills []nodeExit, slip testbed.Violation, interval time.Duration) bool {
 	return slices.ContainsFunc(kills, func(k nodeExit) bool {
 		since := slip.Slot.Sub(k.at)
 		return slices.Contains(slip.By, k.node) && since > -interval && since < interval+detectionWindow

@@ -157,9 +157,9 @@ func (s *States) Leave(node string) {
 	}
 }
 
-// Hear handles a received statement. If it is new, Hear returns true and the statement to
+// Receive handles a received statement. If it is new, Receive returns true and the statement to
 // broadcast: st itself, or a refutation if st is about this node.
-func (s *States) Hear(st Statement) (Statement, bool) {
+func (s *States) Receive(st Statement) (Statement, bool) {
 	s.clock.Observe(st.Time)
 	known, ok := s.latest[st.Node]
 	switch {
@@ -186,7 +186,7 @@ func (s *States) Merge(from Snapshot) []Statement {
 		if !s.members[st.Node] {
 			continue
 		}
-		if broadcast, ok := s.Hear(st); ok {
+		if broadcast, ok := s.Receive(st); ok {
 			broadcasts = append(broadcasts, broadcast)
 		}
 	}

@@ -72,8 +72,8 @@ func TestReceivedStatementsAreRelayedOrRefuted(t *testing.T) {
 		s, _ := NewStates("self") // at 1
 		_, _ = s.Change(Participant)
 		s.Join("peer")
-		s.Hear(Statement{"peer", Participant, 5}) // now at 6
-		got, ok := s.Hear(received)
+		s.Receive(Statement{"peer", Participant, 5}) // now at 6
+		got, ok := s.Receive(received)
 		if ok != (want != nil) || ok && got != *want {
 			t.Errorf("%v: broadcasts %v %v, want %v", received, got, ok, want)
 		}
@@ -103,8 +103,8 @@ func TestSnapshotCoversOnlyMembers(t *testing.T) {
 	s, _ := NewStates("self")
 	s.Join("b")
 	s.Join("a")
-	s.Hear(Statement{"b", Participant, 7})
-	s.Hear(Statement{"stranger", Participant, 3})
+	s.Receive(Statement{"b", Participant, 7})
+	s.Receive(Statement{"stranger", Participant, 3})
 	want := Snapshot{8, []Statement{{"a", Viewer, 0}, {"b", Participant, 7}, {"self", Viewer, 1}}}
 	if diff := cmp.Diff(want, s.Snapshot()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -127,13 +127,13 @@ func TestSnapshotCoversOnlyMembers(t *testing.T) {
 func TestNonMemberStatementsAreBounded(t *testing.T) {
 	s, _ := NewStates("self")
 	for i := range 3 * maxNonMembers {
-		s.Hear(Statement{fmt.Sprint("stranger ", i), Participant, 1})
+		s.Receive(Statement{fmt.Sprint("stranger ", i), Participant, 1})
 	}
 	if len(s.latest) > maxNonMembers+1 {
 		t.Errorf("%d statements are kept", len(s.latest))
 	}
 	s.Join("friend")
-	if _, ok := s.Hear(Statement{"friend", Participant, 1}); !ok {
+	if _, ok := s.Receive(Statement{"friend", Participant, 1}); !ok {
 		t.Error("a member's statement is ignored")
 	}
 }
@@ -187,7 +187,7 @@ func checkConvergence(t *testing.T, seed uint64) {
 			inFlight = append(inFlight, s.Merge(tables[j].Snapshot())...)
 		default:
 			before := s.Now()
-			if st, ok := s.Hear(inFlight[rnd.IntN(len(inFlight))]); ok {
+			if st, ok := s.Receive(inFlight[rnd.IntN(len(inFlight))]); ok {
 				inFlight = append(inFlight, st)
 			}
 			if s.Now() < before {

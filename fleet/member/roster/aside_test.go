@@ -154,7 +154,7 @@ func TestDeathOrPauseWhileSteppingAsideEndsWindowEarly(t *testing.T) {
 
 func TestFaultSurvivesARelayByAnOlderBuild(t *testing.T) {
 	full := newAsideEntry("a", 5)
-	message, err := DecodeLetter(EncodeLetter(Letter{Entries: []Entry{full}}))
+	message, err := DecodeMessage(EncodeMessage(Message{Entries: []Entry{full}}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 
 // confirmDeath suspects a peer and lets all witnesses confirm its death.
 func (r *Roster) confirmDeath(now time.Time, name string) {
-	r.Doubt(now, name, idOf(name))
+	r.Suspect(now, name, idOf(name))
 	for range maxWitnesses {
 		r.Answered(now, name, idOf(name), false)
 	}
@@ -36,7 +36,7 @@ func TestLargeClusterReportsDeathsInOneMessage(t *testing.T) {
 	r.receivePulses(at(0), makeNames(30)...)
 	r.confirmDeath(at(0.1), "n001")
 	r.confirmDeath(at(0.2), "n002")
-	r.Doubt(at(0.2), "n003", idOf("n003"))
+	r.Suspect(at(0.2), "n003", idOf("n003"))
 	r.Tick(at(0.25))
 	got := r.takeReports()
 	exceptions := map[string]string{"n000": "", "n001": "n001;", "n002": "n002;", "n003": ""}
@@ -78,7 +78,7 @@ func TestWitnessesAreRecentlyHeardPeersOrAVaryingSample(t *testing.T) {
 	r.receivePulses(at(10), "n050")
 	asked := map[string]int{}
 	for _, name := range makeNames(11)[1:] {
-		r.Doubt(at(10.1), name, idOf(name))
+		r.Suspect(at(10.1), name, idOf(name))
 		for _, a := range r.Take() {
 			asked[a.Peer]++
 		}

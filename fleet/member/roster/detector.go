@@ -51,7 +51,7 @@ func (d *detector) suspectSilentPeers(now time.Time) {
 	d.watch.detectSilence(now)
 }
 
-// suspectPeer implements [Roster.Doubt].
+// suspectPeer implements [Roster.Suspect].
 func (d *detector) suspectPeer(now time.Time, name string, instance Instance) {
 	p := d.table.peers.findPeer(name, instance)
 	if p == nil || p.hasDeparted(now) || !p.suspicion.since.IsZero() {

@@ -16,7 +16,7 @@ func newWatchingRoster(peers ...string) *Roster {
 
 func TestADeathNeedsAWitness(t *testing.T) {
 	r := newWatchingRoster("a", "b", "c")
-	r.Doubt(at(10.1), "a", idOf("a"))
+	r.Suspect(at(10.1), "a", idOf("a"))
 	if got := r.drainActions(); got != "ask b, ask c" {
 		t.Error(got)
 	}
@@ -34,7 +34,7 @@ func TestADeathNeedsAWitness(t *testing.T) {
 
 func TestOneWitnessIsEnoughIfTheOtherIsSilent(t *testing.T) {
 	r := newWatchingRoster("a", "b", "c")
-	r.Doubt(at(10.1), "a", idOf("a"))
+	r.Suspect(at(10.1), "a", idOf("a"))
 	r.Answered(at(10.2), "a", idOf("a"), false)
 	r.run(10.5, 10.75, func(now time.Time) { r.receivePulses(now, "b", "c") })
 	r.wantMembers(t, "a -3600..9.75, b -3600, c -3600")
@@ -42,7 +42,7 @@ func TestOneWitnessIsEnoughIfTheOtherIsSilent(t *testing.T) {
 
 func TestSuspectReachedByAWitnessStaysAlive(t *testing.T) {
 	r := newWatchingRoster("a", "b", "c")
-	r.Doubt(at(10.1), "a", idOf("a"))
+	r.Suspect(at(10.1), "a", idOf("a"))
 	r.run(10.25, 30, func(now time.Time) {
 		r.receivePulses(now, "b", "c")
 		r.Answered(now, "a", idOf("a"), true) // by b
@@ -55,7 +55,7 @@ func TestSuspectReachedByAWitnessStaysAlive(t *testing.T) {
 // due to a lost message, but two are not.
 func TestOneFailedProbeAfterManySuccessesIsRetried(t *testing.T) {
 	r := newWatchingRoster("a", "b")
-	r.Doubt(at(10.1), "a", idOf("a"))
+	r.Suspect(at(10.1), "a", idOf("a"))
 	reach := func(now time.Time) { r.receivePulses(now, "b"); r.Answered(now, "a", idOf("a"), true) }
 	for _, from := range []float64{10.25, 17} {
 		r.run(from, from+4, reach)
@@ -73,7 +73,7 @@ func TestOneFailedProbeAfterManySuccessesIsRetried(t *testing.T) {
 
 func TestSuspicionSufficesWithoutWitnesses(t *testing.T) {
 	r := newWatchingRoster("a")
-	r.Doubt(at(10.1), "a", idOf("a"))
+	r.Suspect(at(10.1), "a", idOf("a"))
 	r.wantMembers(t, "a -3600..9.75")
 }
 

@@ -219,8 +219,8 @@ func DecodePulse(b []byte) (Pulse, error) {
 	return p, err
 }
 
-// A Letter is a direct request from one node to another, or the response.
-type Letter struct {
+// A Message is a direct request from one node to another, or the response.
+type Message struct {
 	Kind     ActionKind // Send, Sync, Ask, Note or Has
 	Sender   string
 	Instance Instance // of Sender
@@ -239,12 +239,12 @@ type Letter struct {
 }
 
 // Pulse returns the pulse that a response carries.
-func (l *Letter) Pulse() Pulse {
+func (l *Message) Pulse() Pulse {
 	return Pulse{Instance: l.Instance, Clock: l.Clock, Digest: l.Digest}
 }
 
-// EncodeLetter returns l in the wire format.
-func EncodeLetter(l Letter) []byte {
+// EncodeMessage returns l in the wire format.
+func EncodeMessage(l Message) []byte {
 	b := appendNumber(nil, 1, uint64(l.Kind))
 	b = appendText(b, 2, l.Sender)
 	b = appendFixed(b, 3, uint64(l.Instance))
@@ -264,9 +264,9 @@ func EncodeLetter(l Letter) []byte {
 	return b
 }
 
-// DecodeLetter is the inverse of EncodeLetter.
-func DecodeLetter(b []byte) (Letter, error) {
-	var l Letter
+// DecodeMessage is the inverse of EncodeMessage.
+func DecodeMessage(b []byte) (Message, error) {
+	var l Message
 	var nestedErr error
 	err := eachField(b, func(n protowire.Number, v fieldValue) {
 		switch n {

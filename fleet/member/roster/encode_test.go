@@ -41,12 +41,12 @@ func TestEncodingRoundTrips(t *testing.T) {
 	if got, err := DecodePulse(EncodePulse(p)); err != nil || got != p {
 		t.Errorf("pulse: %v, %s", err, cmp.Diff(p, got))
 	}
-	note := Letter{Kind: Note, Sender: "a", Component: strings.Repeat("module/", 99) + "kind.label", Note: []byte("n")}
-	if got, err := DecodeLetter(EncodeLetter(note)); err != nil || !cmp.Equal(got, note) {
+	note := Message{Kind: Note, Sender: "a", Component: strings.Repeat("module/", 99) + "kind.label", Note: []byte("n")}
+	if got, err := DecodeMessage(EncodeMessage(note)); err != nil || !cmp.Equal(got, note) {
 		t.Errorf("note: %v, %s", err, cmp.Diff(note, got))
 	}
-	l := Letter{Kind: Ask, Sender: "a", Instance: 3, Entries: []Entry{someEntry, {Name: "b", Instance: 1}}, Suspect: "c", SuspectInstance: 4, Reachable: true}
-	if got, err := DecodeLetter(EncodeLetter(l)); err != nil || !cmp.Equal(got, l) {
+	l := Message{Kind: Ask, Sender: "a", Instance: 3, Entries: []Entry{someEntry, {Name: "b", Instance: 1}}, Suspect: "c", SuspectInstance: 4, Reachable: true}
+	if got, err := DecodeMessage(EncodeMessage(l)); err != nil || !cmp.Equal(got, l) {
 		t.Errorf("letter: %v, %s", err, cmp.Diff(l, got))
 	}
 }
@@ -77,18 +77,18 @@ func TestForeignMetadataIsRecognised(t *testing.T) {
 }
 
 func FuzzLetter(f *testing.F) {
-	f.Add(EncodeLetter(Letter{Kind: Send, Sender: "a", Entries: []Entry{someEntry}}))
-	f.Add(EncodeLetter(Letter{Kind: Note, Sender: "a", Component: "c", Note: []byte("n")}))
+	f.Add(EncodeMessage(Message{Kind: Send, Sender: "a", Entries: []Entry{someEntry}}))
+	f.Add(EncodeMessage(Message{Kind: Note, Sender: "a", Component: "c", Note: []byte("n")}))
 	f.Add(EncodeMetadata(someEntry))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		DecodeMetadata(b, "n", "a")
 		DecodePulse(b)
-		l, err := DecodeLetter(b)
+		l, err := DecodeMessage(b)
 		if err != nil {
 			return
 		}
-		again, err := DecodeLetter(EncodeLetter(l))
-		if err != nil || !bytes.Equal(EncodeLetter(l), EncodeLetter(again)) {
+		again, err := DecodeMessage(EncodeMessage(l))
+		if err != nil || !bytes.Equal(EncodeMessage(l), EncodeMessage(again)) {
 			t.Fatalf("%v: %+v became %+v", err, l, again)
 		}
 	})

@@ -83,9 +83,9 @@ func (r *Roster) Heard(now time.Time, name string, instance Instance) {
 	}
 }
 
-// Doubt marks an incarnation as suspect, because its lifeline broke and redialling was refused. It
+// Suspect marks an incarnation as suspect, because its lifeline broke and redialling was refused. It
 // is marked down when another peer cannot reach it either, or if there is no other peer.
-func (r *Roster) Doubt(now time.Time, name string, instance Instance) {
+func (r *Roster) Suspect(now time.Time, name string, instance Instance) {
 	r.detector.suspectPeer(now, name, instance)
 }
 

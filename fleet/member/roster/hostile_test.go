@@ -10,11 +10,11 @@ import (
 // slot has one owner.
 func FuzzRosterHearsAnything(f *testing.F) {
 	entry := someEntry
-	f.Add(EncodeLetter(Letter{Kind: Send, Entries: []Entry{entry, {Name: "me", Addr: "x:1", Instance: 3, Seq: 9, From: at(1)}}}), uint16(300))
-	f.Add(EncodeLetter(Letter{Kind: Send, Entries: []Entry{{Name: "me", Instance: NewInstance(epoch, 0), Seq: 7, Down: true}}}), uint16(9))
-	f.Add(EncodeLetter(Letter{Kind: Send, Entries: []Entry{{Name: "a", Addr: "a:1", Instance: 5, Seq: 1<<32 - 1, From: at(9), Until: at(-9)}}}), uint16(60))
+	f.Add(EncodeMessage(Message{Kind: Send, Entries: []Entry{entry, {Name: "me", Addr: "x:1", Instance: 3, Seq: 9, From: at(1)}}}), uint16(300))
+	f.Add(EncodeMessage(Message{Kind: Send, Entries: []Entry{{Name: "me", Instance: NewInstance(epoch, 0), Seq: 7, Down: true}}}), uint16(9))
+	f.Add(EncodeMessage(Message{Kind: Send, Entries: []Entry{{Name: "a", Addr: "a:1", Instance: 5, Seq: 1<<32 - 1, From: at(9), Until: at(-9)}}}), uint16(60))
 	f.Fuzz(func(t *testing.T, b []byte, seconds uint16) {
-		l, err := DecodeLetter(b)
+		l, err := DecodeMessage(b)
 		if err != nil {
 			return
 		}

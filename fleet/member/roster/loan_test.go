@@ -96,7 +96,7 @@ func TestRejectedLoansHaveAReason(t *testing.T) {
 	beside.Learn(at(20), old)
 	f(Unfit, beside, 25, 1)
 	apart := newLendingRoster()
-	apart.Doubt(at(19.9), "a", idOf("a"))
+	apart.Suspect(at(19.9), "a", idOf("a"))
 	f(Unfit, apart, 25, 1)
 	alloy := newLendingRoster()
 	alloy.SetForeign(at(20), "x", true)
@@ -163,11 +163,11 @@ func TestLoansOfTheFirstBuildAreRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := DecodeLetter(b)
+	l, err := DecodeMessage(b)
 	if err != nil || !cmp.Equal(l.Entries, []Entry{want}) {
-		t.Errorf("%v, %s\nit is written as %x", err, cmp.Diff([]Entry{want}, l.Entries), EncodeLetter(Letter{Entries: []Entry{want}}))
+		t.Errorf("%v, %s\nit is written as %x", err, cmp.Diff([]Entry{want}, l.Entries), EncodeMessage(Message{Entries: []Entry{want}}))
 	}
-	if !slices.Equal(b, EncodeLetter(l)) {
+	if !slices.Equal(b, EncodeMessage(l)) {
 		t.Error("the encoding has changed")
 	}
 }

@@ -60,7 +60,7 @@ func (s *scriptRunner) runCommand(c script.Command) string {
 		s.now = s.parseSeconds(words[2])
 		s.Fence(at(s.now), at(s.parseSeconds(words[1])))
 	case "doubt":
-		s.Doubt(now, words[1], idOf(words[1]))
+		s.Suspect(now, words[1], idOf(words[1]))
 	case "answer":
 		s.Answered(now, words[1], idOf(words[1]), words[2] == "alive")
 	case "learn":

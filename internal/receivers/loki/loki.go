@@ -63,12 +63,12 @@ func (c Config) withDefaults() Config {
 
 // A Line is a stored log line.
 type Line struct {
-	Tenant string
-	Labels string // as they were sent
-	Time   time.Time
-	Text   string
-	Meta   map[string]string
-	Came   time.Time
+	Tenant     string
+	Labels     string // as they were sent
+	Time       time.Time
+	Text       string
+	Meta       map[string]string
+	ReceivedAt time.Time
 }
 
 // A Loki is an http.Handler that accepts push requests on any path. It is safe for concurrent use.

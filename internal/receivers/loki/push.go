@@ -15,17 +15,17 @@ import (
 
 // Rejection reasons. Senders recognise them as substrings of the response body.
 const (
-	TooFarBehind = "entry too far behind"
-	TooOld       = "timestamp too old"
-	TooNew       = "timestamp too new"
-	TooLong      = "max entry size"
-	NoLabels     = "at least one label pair"
-	LabelNames   = "label names"
-	NameTooLong  = "label name too long"
-	ValueTooLong = "label value too long"
-	DoubleName   = "duplicate label name"
-	Metadata     = "structured metadata too large"
-	TooMany      = "maximum active stream limit exceeded"
+	TooFarBehind  = "entry too far behind"
+	TooOld        = "timestamp too old"
+	TooNew        = "timestamp too new"
+	TooLong       = "max entry size"
+	NoLabels      = "at least one label pair"
+	LabelNames    = "label names"
+	NameTooLong   = "label name too long"
+	ValueTooLong  = "label value too long"
+	DuplicateName = "duplicate label name"
+	Metadata      = "structured metadata too large"
+	TooMany       = "maximum active stream limit exceeded"
 )
 
 type response struct {
@@ -191,7 +191,7 @@ func (l *Loki) validateEntry(text string, pairs [][2]string, e push.Entry, now t
 		case len(p[1]) > 2048:
 			return ValueTooLong, fmt.Sprintf("stream '%s' has %s", text, ValueTooLong)
 		case seen[p[0]]:
-			return DoubleName, fmt.Sprintf("stream '%s' has %s", text, DoubleName)
+			return DuplicateName, fmt.Sprintf("stream '%s' has %s", text, DuplicateName)
 		}
 		seen[p[0]] = true
 	}
@@ -220,7 +220,7 @@ func (l *Loki) pushLocked(tenant string, s *stream, labels string, list []push.E
 		if e.Timestamp.After(s.newest) {
 			s.newest = e.Timestamp
 		}
-		line := Line{Tenant: tenant, Labels: labels, Time: e.Timestamp, Text: e.Line, Came: now, Meta: map[string]string{}}
+		line := Line{Tenant: tenant, Labels: labels, Time: e.Timestamp, Text: e.Line, ReceivedAt: now, Meta: map[string]string{}}
 		for _, p := range e.StructuredMetadata {
 			line.Meta[p.Name] = p.Value
 		}
