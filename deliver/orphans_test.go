@@ -26,10 +26,10 @@ func TestOrphanedQueuesAreFound(t *testing.T) {
 		}
 	}
 	fill("wanted", 5)
-	fill("wanted"+apartSuffix, 2)
+	fill("wanted"+sideQueueSuffix, 2)
 	fill("stray", 3, 4)
 	fill("empty")
-	got := strays(vfs.OS(), root, []string{filepath.Join(root, "wanted")})
+	got := findOrphanedQueues(vfs.OS(), root, []string{filepath.Join(root, "wanted")})
 	if len(got) != 1 || got[0].dir != filepath.Join(root, "stray") || got[0].items != 7 {
 		t.Errorf("orphaned queues are %+v; want 7 samples in stray", got)
 	}

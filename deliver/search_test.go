@@ -98,12 +98,12 @@ func makePieces(series, n int) (list []Piece) {
 
 // sendAndSearch sends list and searches for the rejected pieces.
 func sendAndSearch(r *fakeReceiver, list []Piece, requests int) *search {
-	s := &search{now: 1 << 40, ask: r.handleRequest,
-		stop: func() bool { return r.requests > requests }, spend: func() bool { return true }}
+	s := &search{now: 1 << 40, send: r.handleRequest,
+		shouldStop: func() bool { return r.requests > requests }, trySpend: func() bool { return true }}
 	if r.partial {
-		s.mayHave(list) // as after a rejection
+		s.recordPossibleEnds(list) // as after a rejection
 	}
-	s.try(list)
+	s.tryPieces(list)
 	return s
 }
 
@@ -165,8 +165,8 @@ func TestSearchDeliversAllValidPieces(t *testing.T) {
 		if n := countMissing(before, r, list); n > 0 {
 			t.Errorf("seed %d: %d of %d pieces are lost", seed, n, len(list))
 		}
-		if len(s.left)+len(s.failing) > 0 {
-			t.Errorf("seed %d: %d pieces are not settled", seed, len(s.left)+len(s.failing))
+		if len(s.unsettled)+len(s.failing) > 0 {
+			t.Errorf("seed %d: %d pieces are not settled", seed, len(s.unsettled)+len(s.failing))
 		}
 	}
 }
@@ -191,7 +191,7 @@ func TestStoppedSearchKeepsUnsettledPieces(t *testing.T) {
 					t.Fatalf("seed %d: series %d is wrongly marked as failing", seed, q.Series)
 				}
 			}
-			left = s.left
+			left = s.unsettled
 			if !slices.IsSortedFunc(left, func(a, b Piece) int {
 				if a.Series != b.Series {
 					return 0
@@ -245,8 +245,8 @@ func TestPossibleEndsShortenSearchAfterLostResponses(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
 		series, times := 1+rnd.IntN(5), 300
 		list, r := makePieces(series, times), newFakeReceiver()
-		s := &search{now: 1 << 40, ask: r.handleRequest, ends: map[uint64][]int64{},
-			stop: func() bool { return false }, spend: func() bool { return true }}
+		s := &search{now: 1 << 40, send: r.handleRequest, ends: map[uint64][]int64{},
+			shouldStop: func() bool { return false }, trySpend: func() bool { return true }}
 		for i := range series {
 			of, end := uint64(i+1), int64(0)
 			for n := rnd.IntN(4); len(s.ends[of]) < n; {
@@ -259,7 +259,7 @@ func TestPossibleEndsShortenSearchAfterLostResponses(t *testing.T) {
 				}
 			}
 		}
-		s.try(list)
+		s.tryPieces(list)
 		for of, has := range r.stored {
 			if len(has) != times {
 				t.Errorf("seed %d: series %d has %d of %d pieces", seed, of, len(has), times)
@@ -274,18 +274,18 @@ func TestPossibleEndsShortenSearchAfterLostResponses(t *testing.T) {
 // Series that the search cannot send stay unsettled, including their older pieces.
 func TestSettleByNewestKeepsUnsentPieces(t *testing.T) {
 	r := newFakeReceiver()
-	s := &search{ask: r.handleRequest, stop: func() bool { return r.requests > 0 }, spend: func() bool { return true }}
+	s := &search{send: r.handleRequest, shouldStop: func() bool { return r.requests > 0 }, trySpend: func() bool { return true }}
 	r.bad[1] = true
 	list := makePieces(3, 4)
-	s.newestOnly(list)
-	n := len(s.left) + len(s.known) + s.taken
-	for _, r := range s.refused {
+	s.settleByNewest(list)
+	n := len(s.unsettled) + len(s.alreadyStored) + s.numAccepted
+	for _, r := range s.rejected {
 		n += len(r.pieces)
 	}
-	if n != len(list) || len(s.left) == 0 {
-		t.Errorf("%d of %d pieces are accounted for, %d are left", n, len(list), len(s.left))
+	if n != len(list) || len(s.unsettled) == 0 {
+		t.Errorf("%d of %d pieces are accounted for, %d are left", n, len(list), len(s.unsettled))
 	}
-	if !slices.IsSortedFunc(s.left, func(a, b Piece) int { return cmp.Compare(a.Time, b.Time) }) {
+	if !slices.IsSortedFunc(s.unsettled, func(a, b Piece) int { return cmp.Compare(a.Time, b.Time) }) {
 		t.Error("the unsettled pieces are out of order")
 	}
 }

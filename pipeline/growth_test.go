@@ -42,7 +42,7 @@ func TestAllocationsGrowLinearlyWithComponents(t *testing.T) {
 		cost["propagate"] = testing.AllocsPerRun(1, func() {
 			for _, n := range p.tree.listComponents() {
 				if n.Name == "test.pass" {
-					n.inst.export(n.inst.generation, textValue{"y"})
+					n.inst.setExports(n.inst.generation, textValue{"y"})
 				}
 			}
 			p.propagateExports()

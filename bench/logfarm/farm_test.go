@@ -26,7 +26,7 @@ func TestLinesAreCountedInAnyFormat(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := newLedger(3)
+		l := newLineCounter(3)
 		for i, encoding := range []string{"", "zstd", "zstd"} {
 			text, err := os.ReadFile(filepath.Join(dir, []string{"app-00000.log", "app-00001.log", "app-00001.log"}[i]))
 			if err != nil {
@@ -39,11 +39,11 @@ func TestLinesAreCountedInAnyFormat(t *testing.T) {
 			if encoding != "" {
 				body = encoder.EncodeAll(text, nil)
 			}
-			if err := l.take(body, encoding); err != nil {
+			if err := l.countRequest(body, encoding); err != nil {
 				t.Fatal(err)
 			}
 		}
-		written, probes := w.count()
+		written, probes := w.countLines()
 		if r := l.report(); r.Arrived != 200 || r.Doubled != 100 || r.Probed != 10 || written != 300 || probes != 15 {
 			t.Errorf("%s: %+v of %d lines with %d probes", kind, r, written, probes)
 		}
@@ -53,7 +53,7 @@ func TestLinesAreCountedInAnyFormat(t *testing.T) {
 func TestMalformedRequestIsRejected(t *testing.T) {
 	f := func(body, encoding, want string) {
 		t.Helper()
-		if err := newLedger(1).take([]byte(body), encoding); err == nil || !strings.Contains(err.Error(), want) {
+		if err := newLineCounter(1).countRequest([]byte(body), encoding); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q, %q: %v; want %s", body, encoding, err, want)
 		}
 	}
@@ -64,7 +64,7 @@ func TestMalformedRequestIsRejected(t *testing.T) {
 }
 
 func TestOnlyProbeLinesMatchTheDropExpression(t *testing.T) {
-	p, err := newPool("access")
+	p, err := newTemplatePool("access")
 	if err != nil {
 		t.Fatal(err)
 	}

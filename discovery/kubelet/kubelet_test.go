@@ -188,7 +188,7 @@ func discoverAddresses(t *testing.T, namespaces []string, status int, body []byt
 	}))
 	defer srv.Close()
 	defer srv.Client().CloseIdleConnections()
-	groups, err := source{client: srv.Client(), pods: srv.URL + "/pods", namespaces: namespaces}.refresh(t.Context())
+	groups, err := podSource{client: srv.Client(), podsURL: srv.URL + "/pods", namespaces: namespaces}.refresh(t.Context())
 	if err != nil {
 		return "", err
 	}
@@ -229,7 +229,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(encodePodList("10.0.0.1:80"))
 	f.Add([]byte(`{"items":[{"status":{"podIP":"x"},"spec":{"containers":[{"ports":[{"containerPort":-1}]}]}}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		list, err := decode(body)
+		list, err := decodePods(body)
 		if err != nil {
 			return
 		}
@@ -246,7 +246,7 @@ func FuzzDecode(f *testing.F) {
 func TestRequestTimeoutHasAMinimum(t *testing.T) {
 	f := func(every, want time.Duration) {
 		t.Helper()
-		if got := (&Config{Every: every}).timeout(); got != want {
+		if got := (&Config{Every: every}).requestTimeout(); got != want {
 			t.Errorf("every %s: %s; want %s", every, got, want)
 		}
 	}

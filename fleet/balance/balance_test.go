@@ -100,7 +100,7 @@ func TestLoadsBecomeEven(t *testing.T) {
 			o := Settle(w.view, w.now, w.targets, nil)
 			w.view, w.now = o.View, w.now.Add(time.Hour)
 			after := w.maxLoadRatio()
-			if after > 1.0501 || o.Most > max(targets/50, few)+1 {
+			if after > 1.0501 || o.Most > max(targets/50, minMoveBudget)+1 {
 				t.Errorf("%d nodes, %d targets, %s, seed %d: from %.2f to %.3f after %d plans of up to %d targets", nodes, targets, mix, seed+1, before, after, o.Plans, o.Most)
 			}
 			t.Logf("%3d nodes, %6d targets, %-8s: from %.2f to %.3f, %3d plans, %4.1f %% moved, at most %.2f %%, %d loans",
@@ -145,7 +145,7 @@ func TestPlanNeverRaisesMaxLoad(t *testing.T) {
 		}
 		worst := func() (most float64) {
 			for _, n := range nodes {
-				most = max(most, load[n.Name].of(fairOf(total, cmp.Or(n.Capacity, 1)/capacity)))
+				most = max(most, load[n.Name].ratioTo(fairShare(total, cmp.Or(n.Capacity, 1)/capacity)))
 			}
 			return most
 		}
@@ -155,7 +155,7 @@ func TestPlanNeverRaisesMaxLoad(t *testing.T) {
 			load[m.From], load[m.To] = load[m.From].minus(m.Load), load[m.To].Plus(m.Load)
 			moved += m.Targets
 		}
-		if after := worst(); after > before+1e-9 || advice.After > advice.Worst || moved > max(targets/50, few)+1 {
+		if after := worst(); after > before+1e-9 || advice.After > advice.Worst || moved > max(targets/50, minMoveBudget)+1 {
 			t.Errorf("seed %d: %d targets of %d move, the worst goes from %.3f to %.3f", seed, moved, targets, before, after)
 		}
 	}

@@ -56,7 +56,7 @@ func TestOnlyARestartWithoutAppendEmptiesTheFile(t *testing.T) {
 
 func TestGroupsStayInTheirDirectory(t *testing.T) {
 	dir := t.TempDir()
-	cfg := &fileConfig{Path: dir + "/out/*.json", Format: "json", GroupBy: grouping{Enabled: true, Attribute: "segment"}}
+	cfg := &fileConfig{Path: dir + "/out/*.json", Format: "json", GroupBy: groupByConfig{Enabled: true, Attribute: "segment"}}
 	ledger := writeLogs(t, new(sync.Map), cfg, "a/b", "../c", "..", "a/b")
 	checkLineCount(t, dir+"/out/a/b.json", 1)
 	checkLineCount(t, dir+"/out/c.json", 1)
@@ -79,7 +79,7 @@ func TestCompressedProtobufHasALengthPrefix(t *testing.T) {
 func TestConcurrentRotationKeepsWholeFrames(t *testing.T) {
 	for backups, wantFiles := range map[int]int{0: 8, 2: 3} {
 		dir := t.TempDir()
-		w := fileWriter{rotation: &rotation{MaxMegabytes: 1, MaxBackups: backups}, keepsOld: true, opened: new(sync.Map)}
+		w := fileWriter{rotation: &rotationConfig{MaxMegabytes: 1, MaxBackups: backups}, keepsOld: true, opened: new(sync.Map)}
 		var writers sync.WaitGroup
 		for range 16 {
 			writers.Go(func() {

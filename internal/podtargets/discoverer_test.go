@@ -145,7 +145,7 @@ func TestTargetsMatchPrometheus(t *testing.T) {
 }
 
 func TestANewListRemovesOnlyThePodsOfItsWatch(t *testing.T) {
-	pods := table{pods: map[watch.Key]podSet{}}
+	pods := targetTable{pods: map[watch.Key]podSet{}}
 	for _, namespace := range []string{"a", "ab"} {
 		pods.applyPods(watch.Key{Namespace: namespace}, change{objects: []*object{{"pod/" + namespace + "/p", []telemetry.Target{{}}}}})
 	}

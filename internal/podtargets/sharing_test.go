@@ -165,10 +165,10 @@ func TestWatchOfAllHostsCountsUntilItIsReplaced(t *testing.T) {
 		all := watch.Key{Resource: "pods", Namespace: "shop"}
 		s := &session{
 			discoverer: &discoverer{pods: []watch.Key{all}},
-			feeds:      map[watch.Key]*feed{all: {Watch: &watch.Watch{}, isListed: isListed}},
-			wanted:     map[watch.Key]string{restrictToHost(all, "h1"): "h1"},
+			podWatches: map[watch.Key]*activeWatch{all: {Watch: &watch.Watch{}, isListed: isListed}},
+			desired:    map[watch.Key]string{restrictToHost(all, "h1"): "h1"},
 		}
-		if got := s.describe().Unlisted; !slices.Equal(got, want) {
+		if got := s.buildStatus().Unlisted; !slices.Equal(got, want) {
 			t.Errorf("all hosts are listed: %t; %q are unlisted, want %q", isListed, got, want)
 		}
 	}

@@ -114,7 +114,7 @@ func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, success
 // exportQueue moves the records of a suspended queue to one peer.
 func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor string) error {
 	if h.endpoint.stopping.Load() && r.Apart().Records > 0 {
-		// The older items of quarantined series are in the quarantine queue.
+		// The older items of rejected series are in their side queue.
 		s, err := h.openStream(ctx, r, successor, unorderedPrefix)
 		if err == nil {
 			err = r.ExportApart(time.Now(), func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })

@@ -56,7 +56,7 @@ func TestTimestampIsLastOccurrence(t *testing.T) {
 func TestCursorDetectsNewEvents(t *testing.T) {
 	f := func(c cursor, version uint64, clock string, want bool) {
 		t.Helper()
-		if got := c.wants(event{version: version, time: parseClock(clock)}); got != want {
+		if got := c.isNew(event{version: version, time: parseClock(clock)}); got != want {
 			t.Errorf("%s: isNew(version %d at %s) = %t", c.encode(), version, clock, got)
 		}
 	}

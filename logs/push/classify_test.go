@@ -10,7 +10,7 @@ import (
 func TestClassify(t *testing.T) {
 	f := func(status int, text string, want deliver.Outcome, reason string, lost int) {
 		t.Helper()
-		v := classify(deliver.Reply{Status: status, Text: text}, 100, true)
+		v := classifyResponse(deliver.Reply{Status: status, Text: text}, 100, true)
 		if v.Outcome != want || v.reason != reason || v.lost != lost {
 			t.Errorf("%d %q is %s, %d lost by %q; want %s, %d, %q", status, text, v.Outcome, v.lost, v.reason, want, lost, reason)
 		}
@@ -36,13 +36,13 @@ func TestClassify(t *testing.T) {
 	f(429, "maximum active stream limit exceeded when trying to create stream {a=\"b\"}", deliver.Stored, streamLimited, 1)
 	f(500, "", deliver.Failed, "", 0)
 	f(503, "", deliver.Failed, "", 0)
-	if v := classify(deliver.Reply{Err: errors.New("reset")}, 1, true); v.Outcome != deliver.Failed {
+	if v := classifyResponse(deliver.Reply{Err: errors.New("reset")}, 1, true); v.Outcome != deliver.Failed {
 		t.Errorf("a network error is classified as %s", v.Outcome)
 	}
-	if v := classify(deliver.Reply{Status: 429}, 1, false); v.Outcome != deliver.Rejected {
+	if v := classifyResponse(deliver.Reply{Status: 429}, 1, false); v.Outcome != deliver.Rejected {
 		t.Errorf("429 is %s without retry_on_http_429", v.Outcome)
 	}
-	if v := classify(deliver.Reply{Status: 400, Text: "couldn't parse labels"}, 1, true); v.Blame != deliver.OfSeries {
+	if v := classifyResponse(deliver.Reply{Status: 400, Text: "couldn't parse labels"}, 1, true); v.Blame != deliver.OfSeries {
 		t.Error("a label error is not blamed on a series")
 	}
 }

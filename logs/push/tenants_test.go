@@ -82,7 +82,7 @@ func TestSingleTenantHasOneQueue(t *testing.T) {
 				fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
 				time.Sleep(time.Second)
 			}
-			if names, _ := fx.cfg.FS.List(fx.cfg.Endpoints[0].place().Dir("log") + ".tenants"); len(names) != 0 {
+			if names, _ := fx.cfg.FS.List(fx.cfg.Endpoints[0].toPlace().Dir("log") + ".tenants"); len(names) != 0 {
 				t.Errorf("queues of tenants: %q", names)
 			}
 			fx.Fault(nil)

@@ -94,8 +94,8 @@ func TestSecretsAreReplaced(t *testing.T) {
 
 // Overlapping secrets are redacted as one.
 func TestOverlappingSecrets(t *testing.T) {
-	w := &work{found: []rules.Finding{{Rule: "a", From: 0, To: 4}, {Rule: "b", From: 2, To: 6}, {Rule: "c", From: 0, To: 2}}}
-	if got := string(w.without(&Config{Percent: 100}, []byte("abcdef abcd ef"))); got != "REDACTED REDACTED ef" {
+	w := &workspace{found: []rules.Finding{{Rule: "a", From: 0, To: 4}, {Rule: "b", From: 2, To: 6}, {Rule: "c", From: 0, To: 2}}}
+	if got := string(w.redactLine(&Config{Percent: 100}, []byte("abcdef abcd ef"))); got != "REDACTED REDACTED ef" {
 		t.Error(got)
 	}
 }

@@ -84,7 +84,7 @@ func poolWith(t *testing.T, cfg Config) *Pool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { p.commons.remove(p) })
+	t.Cleanup(func() { p.commons.removePool(p) })
 	return p
 }
 

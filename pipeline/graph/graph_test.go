@@ -62,7 +62,7 @@ func TestEqual(t *testing.T) {
 func TestDidYouMean(t *testing.T) {
 	f := func(name, want string, candidates ...string) {
 		t.Helper()
-		if got := nearest(name, candidates); got != want {
+		if got := findNearest(name, candidates); got != want {
 			t.Errorf("findNearest(%q) = %q; want %q", name, got, want)
 		}
 	}
@@ -82,7 +82,7 @@ func TestDidYouMean(t *testing.T) {
 func TestOppositesAreNotSuggested(t *testing.T) {
 	f := func(name, candidate string) {
 		t.Helper()
-		if got := nearest(name, []string{candidate}); got != "" {
+		if got := findNearest(name, []string{candidate}); got != "" {
 			t.Errorf("%s is suggested for %s", got, name)
 		}
 	}
@@ -122,7 +122,7 @@ func TestEditDistance(t *testing.T) {
 	words := []string{"", "a", "ab", "ba", "abc", "acb", "cab", "bca", "abcd", "badc", "xabcy"}
 	for _, a := range words {
 		for _, b := range words {
-			if got, want := distance(a, b), reference(a, b); got != want {
+			if got, want := editDistance(a, b), reference(a, b); got != want {
 				t.Errorf("editDistance(%q, %q) = %d; want %d", a, b, got, want)
 			}
 		}

@@ -49,7 +49,7 @@ func FuzzMistakesOfSyntax(f *testing.F) {
 	f.Add("a { b = \"\\")
 	f.Add("`")
 	f.Fuzz(func(t *testing.T, source string) {
-		for _, d := range flaws("m", []byte(source)) {
+		for _, d := range findSyntaxErrors("m", []byte(source)) {
 			if d.Message == "" || !d.StartPos.Valid() || d.EndPos.Offset < d.StartPos.Offset || d.EndPos.Offset > len(source) {
 				t.Errorf("%+v", d)
 			}

@@ -15,7 +15,7 @@ func TestPastListsRecentScrapes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var p Past
 	var all []Scrape
-	for n := range 3 * maxPast {
+	for n := range 3 * maxScrapes {
 		slot := time.UnixMilli(1_700_000_000_000 + int64(n)*15_000)
 		s := Scrape{
 			Slot: slot, At: slot.Add(time.Duration(r.IntN(90)) * time.Millisecond),
@@ -38,7 +38,7 @@ func TestPastListsRecentScrapes(t *testing.T) {
 
 // referenceList returns the expected result of List after adding all.
 func referenceList(all []Scrape) []Scrape {
-	out := append([]Scrape{}, all[max(0, len(all)-maxPast):]...)
+	out := append([]Scrape{}, all[max(0, len(all)-maxScrapes):]...)
 	last, other := "", false
 	for i := len(out) - 1; i >= 0; i-- {
 		if out[i].Err == "" {
@@ -48,7 +48,7 @@ func referenceList(all []Scrape) []Scrape {
 			last = out[i].Err
 		}
 		if other = other || out[i].Err != last; other {
-			out[i].Err = errForgotten
+			out[i].Err = errNotRetained
 		}
 	}
 	return out
@@ -70,14 +70,14 @@ func TestPackScrapeClampsValues(t *testing.T) {
 	f := func(in, want Scrape) {
 		t.Helper()
 		in.Slot, want.Slot = slot, slot
-		if diff := cmp.Diff(want, newOutcome(in).scrape(in.Err)); diff != "" {
+		if diff := cmp.Diff(want, packScrape(in).toScrape(in.Err)); diff != "" {
 			t.Error(diff)
 		}
 	}
 	f(Scrape{At: slot.Add(-time.Second), Bytes: -1}, Scrape{At: slot})
 	f(Scrape{At: slot.Add(100 * time.Hour), Duration: 100 * time.Hour, Err: "e"},
-		Scrape{At: slot.Add(maxLate * time.Millisecond), Duration: maxTook * time.Microsecond, Err: "e"})
-	if size := unsafe.Sizeof(outcome{}); size != 24 {
+		Scrape{At: slot.Add(maxLate * time.Millisecond), Duration: maxDuration * time.Microsecond, Err: "e"})
+	if size := unsafe.Sizeof(packedScrape{}); size != 24 {
 		t.Errorf("a packedScrape has %d bytes", size)
 	}
 }

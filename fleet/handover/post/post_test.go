@@ -15,7 +15,7 @@ func TestMessagesAreBatchedPerNode(t *testing.T) {
 		got, payloads, start := map[string]int{}, map[string]int{}, time.Now()
 		o := New(func(node string, payload []byte) {
 			messages, err := handover.Decode(payload)
-			if took := time.Since(start); err != nil || len(payload) > maxNote+handover.MaxState+100 || took != delay {
+			if took := time.Since(start); err != nil || len(payload) > maxPayload+handover.MaxState+100 || took != batchDelay {
 				t.Errorf("a payload of %d bytes after %s: %v", len(payload), took, err)
 			}
 			payloads[node]++
@@ -28,7 +28,7 @@ func TestMessagesAreBatchedPerNode(t *testing.T) {
 			o.Say("large", handover.Message{Kind: handover.Given, State: make([]byte, 200<<10)})
 		}
 		o.Say("one", handover.Message{Kind: handover.Failed})
-		time.Sleep(delay)
+		time.Sleep(batchDelay)
 		synctest.Wait()
 		if got["many"] != 20_000 || payloads["many"] != 2 || got["large"] != 5 || payloads["large"] != 2 || payloads["one"] != 1 {
 			t.Errorf("sent %v in %v payloads", got, payloads)

@@ -168,7 +168,7 @@ func TestTargetsAtOneURLAreDistinguished(t *testing.T) {
 	all := []string{"h:1 __param_target=x", "h:1 __param_target=y", "h:1 __param_target=z"}
 	b := singleOwner("b")
 	j := judgeNodes(node{"a", all, b}, node{"b", all[:2], b})
-	if j.Targets != 3 || j.Unowned != 1 || len(j.Places) != 1 || !slices.Equal(j.Places[0].lacking, []string{"b"}) {
+	if j.Targets != 3 || j.Unowned != 1 || len(j.Places) != 1 || !slices.Equal(j.Places[0].missingOn, []string{"b"}) {
 		t.Errorf("one that is missing: %+v", j)
 	}
 	withInstance := func(node string) (list []string) {
@@ -268,13 +268,13 @@ func FuzzBook(f *testing.F) {
 
 func TestNodesOfOneBookHaveTheSameValues(t *testing.T) {
 	books := []Book{{Nodes: []string{"a"}}, {Nodes: []string{"b", "c"}}}
-	var list []odder
+	var list []oddTarget
 	for n, value := range []string{"new", "old"} {
 		for _, id := range []string{"1", "2"} {
-			list = append(list, odder{Mark{Labels: labels.FromStrings("id", id, "v", value)}, &sighting{books: 1 << n}})
+			list = append(list, oddTarget{Mark{Labels: labels.FromStrings("id", id, "v", value)}, &keyState{books: 1 << n}})
 		}
 	}
-	if _, values := differing(books, list); formatValues(values) != `"new" on node a, "old" on node b, "old" on node c` {
+	if _, values := findDifferingLabels(books, list); formatValues(values) != `"new" on node a, "old" on node b, "old" on node c` {
 		t.Errorf("the values are %s", formatValues(values))
 	}
 }

@@ -51,10 +51,10 @@ func newTargetGroup(source string, addresses ...string) *targetgroup.Group {
 func runWithSource(t *testing.T, f func(t *testing.T, in fakeDiscoverer, s *Source)) {
 	synctest.Test(t, func(t *testing.T) {
 		in := make(fakeDiscoverer)
-		s := &Source{run: in, changed: func() {}, groups: map[string]*Group{}, dirty: map[string]bool{}}
+		s := &Source{discoverer: in, onChange: func() {}, groups: map[string]*Group{}, dirty: map[string]bool{}}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { s.follow(ctx); close(done) }()
+		go func() { s.runDiscoverer(ctx); close(done) }()
 		f(t, in, s)
 		cancel()
 		<-done

@@ -153,13 +153,13 @@ func TestInvalidRulesAreExplained(t *testing.T) {
 	f("- sources: [a]\n", "rule 1: field sources not found")
 	f("- action: mend\n", `rule 1: unknown relabel action "mend"`)
 	f("rule: [", "did not find")
-	f(strings.Repeat("(", maxText+1), "longer than 64 KiB")
-	f("a = "+strings.Repeat("(", maxText-10), "expected")
-	f("- "+strings.Repeat("[", maxText-10), "")
+	f(strings.Repeat("(", maxTextSize+1), "longer than 64 KiB")
+	f("a = "+strings.Repeat("(", maxTextSize-10), "expected")
+	f("- "+strings.Repeat("[", maxTextSize-10), "")
 }
 
 func TestInvalidLabelsAreRejected(t *testing.T) {
-	for _, text := range []string{`job=~"a"`, `{job="a"`, `job: a`, `up{job="a"`, `up job`, strings.Repeat("a", maxText+1)} {
+	for _, text := range []string{`job=~"a"`, `{job="a"`, `job: a`, `up{job="a"`, `up job`, strings.Repeat("a", maxTextSize+1)} {
 		if ls, err := Labels(text); err == nil {
 			t.Errorf("%s was parsed as %s, want an error", text, ls)
 		}
