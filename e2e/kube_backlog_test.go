@@ -21,22 +21,22 @@ func TestKubernetesLogsOfAnOutageArriveInOrder(t *testing.T) {
 		s.node(name).configure(strings.Replace(fmt.Sprintf(podLogsConfig, s.namespace, s.host),
 			"max_backoff_period", fmt.Sprintf("order_window = %q\n    max_backoff_period", window), 1))
 	}
-	s.receiver.Limit(loki.Config{MaxBehind: window})
+	s.receiver.SetLimits(loki.Config{MaxBehind: window})
 	stop := s.startWriting()
 	s.start("a", "b", "c")
 	s.wait(3 * time.Second)
-	s.receiver.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+	s.receiver.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 	s.wait(window)
 	s.node("b").stop()
 	s.node("b").start()
 	s.wait(window)
 	s.start("a", "b", "c", "d")
 	s.wait(5 * time.Second)
-	s.receiver.Fault(nil)
+	s.receiver.SetFault(nil)
 	s.wait(5 * time.Second)
 	stop()
 	s.checkLines(s.countWritten()) // other tests count duplicates
-	if n := s.receiver.Refused(loki.TooFarBehind); n > 0 {
+	if n := s.receiver.Rejected(loki.TooFarBehind); n > 0 {
 		t.Errorf("%d lines were rejected, since newer ones of their streams had arrived before", n)
 	}
 }

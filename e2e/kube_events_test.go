@@ -88,7 +88,7 @@ loki.write "out" {
 	c.node("b").awaitExit(20 * time.Second)
 	c.node("b").start()
 	create(8 * time.Second)
-	duplicates := receiver.Doubles()
+	duplicates := receiver.Duplicates()
 	if duplicates > 0 {
 		t.Errorf("%d lines were duplicated while nodes left and joined", duplicates)
 	}
@@ -118,7 +118,7 @@ loki.write "out" {
 	for _, s := range namespaces {
 		readers[findEventsReader(c.node("b"), s)] = true
 	}
-	t.Logf("%d events; %d lines were duplicated after two nodes were killed; read by %v", created, receiver.Doubles(), readers)
+	t.Logf("%d events; %d lines were duplicated after two nodes were killed; read by %v", created, receiver.Duplicates(), readers)
 	if readers[""] || !slices.Contains([]int{1, 2}, len(readers)) {
 		t.Errorf("read by %v", readers)
 	}

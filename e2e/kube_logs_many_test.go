@@ -117,7 +117,7 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 		c.Write("second")
 	}
 	w.waitUntil(followTimeout, "the next lines arrive", func() bool { return len(receiver.Lines()) == 2*n })
-	if again := receiver.Doubles(); again > 0 {
+	if again := receiver.Duplicates(); again > 0 {
 		t.Errorf("%d lines arrived twice", again)
 	}
 }

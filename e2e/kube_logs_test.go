@@ -155,7 +155,7 @@ func (s *podLogSetup) checkLines(maxDuplicates int) {
 		}
 		got[l.Labels] = append(got[l.Labels], n)
 	}
-	lines, duplicates := 0, s.receiver.Doubles()
+	lines, duplicates := 0, s.receiver.Duplicates()
 	for labels, list := range got {
 		slices.Sort(list)
 		once := slices.Compact(slices.Clone(list))

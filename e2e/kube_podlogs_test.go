@@ -122,7 +122,7 @@ loki.write "out" {
 	w.waitUntil(20*time.Second, "nothing is read", func() bool { return strings.HasPrefix(health(), "reading the logs of 0 containers") })
 	w.wait(6 * time.Second) // a pod that was deleted may have last lines
 	write(pods["db"], "")
-	if n := receiver.Doubles(); n > 0 {
+	if n := receiver.Duplicates(); n > 0 {
 		t.Errorf("%d lines arrived twice", n)
 	}
 	var old []string

@@ -196,7 +196,7 @@ func (k *kubeCluster) checkPodSlots(tolerated ...func(testbed.Violation) bool) {
 			before = time.Now().Add(-slotLate)
 		}
 		if !l.created.IsZero() {
-			slots.Enter(k.fleet.Scrapes(n), slotInterval, before)
+			slots.AddTarget(k.fleet.Scrapes(n), slotInterval, before)
 		}
 	}
 	slips := slices.DeleteFunc(slots.Violations, func(s testbed.Violation) bool {

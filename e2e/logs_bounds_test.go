@@ -115,7 +115,7 @@ func TestFullDiskLosesNoLine(t *testing.T) {
 	l := newLogWorld(t, loki.Config{Rate: 1 << 30, Burst: 1 << 30})
 	l.mountStorage("size=1m")
 	l.configureTailing("*.log", "", "")
-	l.loki.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+	l.loki.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 	l.start()
 	noise := rand.NewChaCha8([32]byte{1})
 	c := &countingWriter{l: l, name: "app", more: func() string {
@@ -133,7 +133,7 @@ func TestFullDiskLosesNoLine(t *testing.T) {
 		l.kill()
 		l.start()
 	}
-	l.loki.Fault(nil)
+	l.loki.SetFault(nil)
 	c.writeLines("app.log", 1000)
 	l.checkEachLineOnce(c)
 }

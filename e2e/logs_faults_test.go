@@ -30,7 +30,7 @@ func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 		}
 	}
 	write(time.Second)
-	l.loki.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+	l.loki.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 	write(*outage / 3)
 	l.kill()
 	l.start()
@@ -38,10 +38,10 @@ func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 	l.stop()
 	l.start()
 	write(*outage / 3)
-	l.loki.Fault(nil)
+	l.loki.SetFault(nil)
 	write(2 * time.Second)
 	l.checkEachLineOnce(programs...)
-	if n := l.loki.Refused(loki.TooFarBehind); n != 0 {
+	if n := l.loki.Rejected(loki.TooFarBehind); n != 0 {
 		t.Errorf("%d lines were rejected for being late", n)
 	}
 }
@@ -69,7 +69,7 @@ func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 	config, err := os.ReadFile(l.divvy.path("config.alloy"))
 	l.must(err)
 	l.configure(strings.Replace(string(config), `job = "test"`, `job = "test", "k8s.pod" = "p"`, 1))
-	l.loki.Fault(func(r *http.Request) int {
+	l.loki.SetFault(func(r *http.Request) int {
 		if r.Header.Get("X-Scope-OrgID") == "limited" {
 			return http.StatusTooManyRequests
 		}
@@ -88,7 +88,7 @@ func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 	if l.hasLine("limited 0") {
 		t.Error("the tenant was not limited")
 	}
-	l.loki.Fault(nil)
+	l.loki.SetFault(nil)
 	l.checkEachLineOnce(limited, free)
 	late := time.Duration(0)
 	for _, line := range l.loki.Lines() {
@@ -103,7 +103,7 @@ func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 	if late > 2*time.Second+maxSchedulingDelay {
 		t.Errorf("lines of the other tenant were up to %s late", late)
 	}
-	if n := l.loki.Refused(loki.TooLong); n != 1 {
+	if n := l.loki.Rejected(loki.TooLong); n != 1 {
 		t.Errorf("%d lines were rejected for their length; want 1", n)
 	}
 }

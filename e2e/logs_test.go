@@ -75,9 +75,9 @@ loki.write "out" {
 		write(1 + rnd.IntN(50))
 		switch {
 		case step%40 == 15:
-			receiver.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+			receiver.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 		case step%40 == 30:
-			receiver.Fault(nil)
+			receiver.SetFault(nil)
 		case step%25 == 24:
 			kills++
 			d.kill()
@@ -89,7 +89,7 @@ loki.write "out" {
 		}
 		w.wait(100 * time.Millisecond)
 	}
-	receiver.Fault(nil)
+	receiver.SetFault(nil)
 	w.waitUntil(60*time.Second, "all lines arrive", func() bool { return len(receiver.Lines()) >= written })
 	d.stop()
 
@@ -110,7 +110,7 @@ loki.write "out" {
 			t.Errorf("the lines of %s are out of order", labels)
 		}
 	}
-	t.Logf("%d lines, %d came, %d of them again, %d kills", written, len(receiver.Lines()), receiver.Doubles(), kills)
+	t.Logf("%d lines, %d came, %d of them again, %d kills", written, len(receiver.Lines()), receiver.Duplicates(), kills)
 	if got != written {
 		t.Errorf("%d of %d lines arrived", got, written)
 	}

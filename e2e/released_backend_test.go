@@ -222,7 +222,7 @@ func (b *storageBackend) listDeliveries() deliveries {
 	for _, line := range b.loki.Lines() {
 		add(strings.TrimSpace(line.Tenant+" "+line.Labels), formatLokiLine(line))
 	}
-	for range b.loki.Doubles() {
+	for range b.loki.Duplicates() {
 		add("duplicates", "a line arrived again")
 	}
 	for _, path := range []string{"/write/v1", "/write/v2"} {

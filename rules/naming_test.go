@@ -183,7 +183,7 @@ func TestOlderObjectKeepsItsName(t *testing.T) {
 	if n, _, _ := s.ruler.counts(); n != 1 {
 		t.Errorf("%d groups", n)
 	}
-	await(t, "an event", func() bool { return s.api.Asked("list", "events") == 1 }) // the fake counts a POST as a list
+	await(t, "an event", func() bool { return s.api.RequestCount("list", "events") == 1 }) // the fake counts a POST as a list
 }
 
 // If labels distinguish clusters at the receiver but extra_query_matchers is not set, one warning

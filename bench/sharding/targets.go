@@ -67,7 +67,7 @@ func (s *scrapeRecorder) countErrors(targets int, start time.Time, interval time
 	end := start.Add(windowIntervals * interval)
 	var slots testbed.Slots
 	for _, scrapes := range s.scrapes {
-		slots.Enter(scrapes, interval, end.Add(interval))
+		slots.AddTarget(scrapes, interval, end.Add(interval))
 	}
 	for _, slip := range slots.Violations {
 		switch {

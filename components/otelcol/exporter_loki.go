@@ -70,7 +70,7 @@ func (l *lokiExporter) consumeLogs(ctx context.Context, d plog.Logs) error {
 		l.env.Flow.Ledger().AddFailed(accounting.Lines, d.LogRecordCount()-len(list), accounting.Failure{Error: err.Error()})
 	}
 	for _, e := range list {
-		l.env.Live.Say(func() string { return "line: " + e.Stream.Labels.String() + " " + string(e.Line) })
+		l.env.Live.Publish(func() string { return "line: " + e.Stream.Labels.String() + " " + string(e.Line) })
 	}
 	if len(list) == 0 {
 		return nil

@@ -201,7 +201,7 @@ func (s *Tasks) performLocked(acts []Act) {
 		case End:
 			s.cancels[a.Key](Moved{At: a.Since, To: a.Peer})
 		case Send:
-			s.outbox.Say(a.Peer, a.Word)
+			s.outbox.Send(a.Peer, a.Word)
 		}
 	}
 }

@@ -151,8 +151,8 @@ func (s *Server) Deny(resource string, status int) {
 	s.wakeWatchesLocked()
 }
 
-// Down starts or ends an outage, during which all requests fail with status 503.
-func (s *Server) Down(down bool) {
+// SetDown starts or ends an outage, during which all requests fail with status 503.
+func (s *Server) SetDown(down bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.down = down
@@ -169,8 +169,8 @@ func (s *Server) Expire() {
 	s.wakeWatchesLocked()
 }
 
-// Asked returns the number of requests for a resource with a verb: list, watch or get.
-func (s *Server) Asked(verb, resource string) int {
+// RequestCount returns the number of requests for a resource with a verb: list, watch or get.
+func (s *Server) RequestCount(verb, resource string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.requests[verb+" "+resource]

@@ -32,9 +32,9 @@ func (a *announcer) addReply(to string, query bool) {
 	a.replies[to] = a.replies[to] || query
 }
 
-// NoteHandover records that a peer has stored records of this queue. oldest is their earliest write
+// RecordHandover records that a peer has stored records of this queue. oldest is their earliest write
 // time.
-func (t *Tracker) NoteHandover(successor string, oldest time.Time) {
+func (t *Tracker) RecordHandover(successor string, oldest time.Time) {
 	if t.successor != successor {
 		t.successor, t.oldest = successor, oldest
 	}

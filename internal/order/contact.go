@@ -32,8 +32,8 @@ const (
 	ProbeRejected                    // with an internal error or a rate limit
 )
 
-// NoteProbe records the result of a probe that ran from start until now.
-func (c *Contact) NoteProbe(result ProbeResult, start, now time.Time) {
+// RecordProbe records the result of a probe that ran from start until now.
+func (c *Contact) RecordProbe(result ProbeResult, start, now time.Time) {
 	switch result {
 	case ProbeUnknown:
 		c.ProbeFailed, c.ProbeFailures, c.ProbeRejections = start, c.ProbeFailures+1, 0
@@ -45,8 +45,8 @@ func (c *Contact) NoteProbe(result ProbeResult, start, now time.Time) {
 	}
 }
 
-// NoteAccepted records that the receiver has accepted or permanently rejected data.
-func (c *Contact) NoteAccepted(now time.Time) { c.Accepted, c.ProbeFailures = now, 0 }
+// RecordAccepted records that the receiver has accepted or permanently rejected data.
+func (c *Contact) RecordAccepted(now time.Time) { c.Accepted, c.ProbeFailures = now, 0 }
 
 // findProbeResult returns the result of the latest probe, if that is recent.
 func (c Contact) findProbeResult(now time.Time) ProbeResult {

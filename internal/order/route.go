@@ -32,7 +32,7 @@ func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
 			plan.Relay = append(plan.Relay, name)
 		}
 	}
-	plan.Relay = t.RankTakers(plan.Relay)
+	plan.Relay = t.RankSuccessors(plan.Relay)
 	waits := plan.WaitsFor != "" && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
 	// Accepted data replaces a probe, unless a peer needs to compare the results of probes.
 	needed := (stalled && informed || peerStalled || waits) && now.Sub(l.Accepted) >= probeInterval || peerRejected
@@ -48,9 +48,9 @@ func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
 	plan.Retry, t.resumed = plan.Retry || t.resumed && l.Failed.After(l.Accepted), false
 }
 
-// RankTakers returns nodes in the order in which they are offered a backlog: the smallest backlog
+// RankSuccessors returns nodes in the order in which they are offered a backlog: the smallest backlog
 // first. Equal nodes are in an order that depends on this node, so that backlogs spread.
-func (t *Tracker) RankTakers(nodes []string) []string {
+func (t *Tracker) RankSuccessors(nodes []string) []string {
 	backlog := func(name string) int64 {
 		if p := t.peers[name]; p != nil {
 			return p.Bytes

@@ -100,7 +100,7 @@ func TestEachPodIsListedByOwnerAndSuccessor(t *testing.T) {
 	c := newSharingCluster(t)
 	c.setNodes(t, true, "a", "b", "c", "d")
 	c.awaitCopies(t, sharedHosts, 2)
-	if n := c.api.Asked("list", "pods"); n != 2*sharedHosts {
+	if n := c.api.RequestCount("list", "pods"); n != 2*sharedHosts {
 		t.Errorf("%d lists of pods; want two for each host", n)
 	}
 
@@ -126,7 +126,7 @@ func TestWatchesFollowTheView(t *testing.T) {
 	c := newSharingCluster(t)
 	c.setNodes(t, true, "a", "b")
 	c.awaitCopies(t, sharedHosts, 2)
-	if n := c.api.Asked("list", "pods"); n != 2 {
+	if n := c.api.RequestCount("list", "pods"); n != 2 {
 		t.Errorf("%d lists of pods; want one of all hosts for each node", n)
 	}
 	c.setNodes(t, true, "a", "b", "c", "d", "e")

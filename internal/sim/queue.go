@@ -106,7 +106,7 @@ func (wr *writer) sendNext(q *queue) {
 			wr.beginBackoff(q)
 			return
 		}
-		wr.contact.NoteAccepted(wr.node.clock())
+		wr.contact.RecordAccepted(wr.node.clock())
 		if wr.node.w.trace != nil {
 			wr.d.tracef("%s has delivered %s to %s, behind the barrier %s", wr.node.Name,
 				wr.d.formatTime(q.findHead()), wr.d.formatTime(q.records[n-1].written), wr.d.formatTime(q.findBarrier()))

@@ -35,7 +35,7 @@ func (wr *writer) shutDown() {
 		deadline := w.now.Add(drainTime)
 		wr.await(func() bool { return wr.transfer == nil && (wr.localState().Head.IsZero() || w.now.After(deadline)) }, func() {
 			wr.suspendQueues(false, func() {
-				wr.exportRecords(wr.tracker.RankTakers(wr.listPeers()), func(bool) {
+				wr.exportRecords(wr.tracker.RankSuccessors(wr.listPeers()), func(bool) {
 					wr.sendOrderMessage(wr.tracker.Finish(wr.localState(), wr.node.clock()))
 					wr.after(tickEvery, func() { wr.closed = true })
 				})
@@ -127,7 +127,7 @@ func (wr *writer) exportQueues(queues []*queue, takers []string, done func(ok bo
 			if stored && taker.exists() {
 				q.records, q.adjacent = q.records[len(batch):], false
 				wr.transfer.taker = takers[0]
-				wr.tracker.NoteHandover(takers[0], batch[0].written)
+				wr.tracker.RecordHandover(takers[0], batch[0].written)
 			} else {
 				takers = takers[1:]
 			}

@@ -283,7 +283,7 @@ func (wr *writer) sendProbe() {
 	begin := wr.node.clock()
 	wr.d.postSamples(wr, nil, probeTimeout, func(r response) {
 		wr.probing = false
-		wr.contact.NoteProbe(r.toProbeResult(), begin, wr.node.clock())
+		wr.contact.RecordProbe(r.toProbeResult(), begin, wr.node.clock())
 		wr.updatePlan()
 	})
 }

@@ -30,14 +30,14 @@ type Violation struct {
 func CheckSlots(f *Fleet, interval time.Duration, before time.Time) Slots {
 	var s Slots
 	for n := range f.targets {
-		s.Enter(f.Scrapes(n), interval, before)
+		s.AddTarget(f.Scrapes(n), interval, before)
 	}
 	return s
 }
 
-// Enter adds the scrapes of one target up to the given time. Call it directly for targets that
+// AddTarget adds the scrapes of one target up to the given time. Call it directly for targets that
 // exist during only part of a test. It sorts the scrapes.
-func (s *Slots) Enter(scrapes []Scrape, interval time.Duration, before time.Time) {
+func (s *Slots) AddTarget(scrapes []Scrape, interval time.Duration, before time.Time) {
 	if len(scrapes) == 0 {
 		return
 	}

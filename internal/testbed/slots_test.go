@@ -25,7 +25,7 @@ func TestSlotsDetectMissedAndDuplicateScrapes(t *testing.T) {
 			scrapes = append(scrapes, Scrape{Target: "t", Time: at(v.seconds), By: v.by})
 		}
 		var got Slots
-		got.Enter(scrapes, 2*time.Second, at(9))
+		got.AddTarget(scrapes, 2*time.Second, at(9))
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}

@@ -245,14 +245,14 @@ func (c *coordinator) sendMessage(m order.Message, nodes []string) {
 func (c *coordinator) recordHandover(successor string, oldest time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.tracker.NoteHandover(successor, oldest)
+	c.tracker.RecordHandover(successor, oldest)
 }
 
 // rankSuccessors returns the peers in the order in which they are offered a backlog.
 func (c *coordinator) rankSuccessors() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.tracker.RankTakers(c.endpoint.cfg.Cluster.Peers())
+	return c.tracker.RankSuccessors(c.endpoint.cfg.Cluster.Peers())
 }
 
 // sendFinalMessage announces the remaining backlog to the peers after delivery has stopped.

@@ -41,7 +41,7 @@ func (r *route) recordResult(a deliver.Answer) {
 	case deliver.Failed, deliver.Barred:
 		r.contact.Failed, r.contact.Answered = time.Now(), !a.Unheard
 	default:
-		r.contact.NoteAccepted(time.Now())
+		r.contact.RecordAccepted(time.Now())
 	}
 }
 
@@ -68,7 +68,7 @@ func (e *Endpoint) sendProbe(ctx context.Context) {
 	defer r.mu.Unlock()
 	r.probing = false
 	result := classifyProbe(a)
-	if r.contact.NoteProbe(result, start, time.Now()); result == order.ProbeUnknown {
+	if r.contact.RecordProbe(result, start, time.Now()); result == order.ProbeUnknown {
 		if r.probeError = a.Text; r.contact.ProbeFailures == 1 {
 			r.probeFailsSince = start
 		}

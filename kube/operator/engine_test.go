@@ -280,7 +280,7 @@ func TestSecretsAreResolvedAndRedacted(t *testing.T) {
 	if err != nil || strings.Contains(string(text), "hush") {
 		t.Errorf("got %s, %v", text, err)
 	}
-	if n := s.Asked("list", "secrets") + s.Asked("watch", "secrets"); n > 0 {
+	if n := s.RequestCount("list", "secrets") + s.RequestCount("watch", "secrets"); n > 0 {
 		t.Error("secrets are listed")
 	}
 }
@@ -294,13 +294,13 @@ func TestJobsAreKeptWhileServerIsDown(t *testing.T) {
 	e, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
 	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\n")
 	lists := got.count()
-	s.Down(true)
+	s.SetDown(true)
 	eventually(t, "the outage is reported", func() bool { return e.Health() != nil })
 	s.Set("pods", newPod("a", "10.0.0.7", nil))
 	if !e.Synced() || got.count() != lists {
 		t.Errorf("synced %v, %d lists were published", e.Synced(), got.count()-lists)
 	}
-	s.Down(false)
+	s.SetDown(false)
 	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.7:8080 job=shop/m instance=10.0.0.7:8080\n")
 	eventually(t, "the server answers", func() bool { return e.Health() == nil })
 }
@@ -416,7 +416,7 @@ func TestOneWatchForAllMonitors(t *testing.T) {
 	}
 	_, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
 	eventually(t, "all jobs", func() bool { jobs, _ := got.lastJobs(); return len(jobs) == 50 })
-	if n := s.Asked("list", "pods"); n != 1 {
+	if n := s.RequestCount("list", "pods"); n != 1 {
 		t.Errorf("pods were listed %d times", n)
 	}
 }

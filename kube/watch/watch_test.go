@@ -55,7 +55,7 @@ func TestEqualKeysShareOneWatch(t *testing.T) {
 	one, two := set.Lease(Key{Resource: "namespaces"}), set.Lease(Key{Resource: "namespaces"})
 	other := set.Lease(Key{Resource: "namespaces", Label: "x=y"})
 	eventually(t, "initial sync", func() bool { return one.Seen() && two.Seen() && other.Seen() })
-	if n := s.Asked("list", "namespaces"); n != 2 || len(set.Watches()) != 2 {
+	if n := s.RequestCount("list", "namespaces"); n != 2 || len(set.Watches()) != 2 {
 		t.Errorf("%d lists, %d watches", n, len(set.Watches()))
 	}
 	if len(one.GetStore().ListKeys()) != 1 || len(other.GetStore().ListKeys()) != 0 {
@@ -115,7 +115,7 @@ func TestCacheIsKeptWhileServerIsDown(t *testing.T) {
 	set := openSet(t, s)
 	l := set.Lease(Key{Resource: "namespaces"})
 	eventually(t, "initial sync", l.Seen)
-	s.Down(true)
+	s.SetDown(true)
 	eventually(t, "connection error", func() bool { return l.Err() != nil })
 	if l.Denied() || len(l.GetStore().ListKeys()) != 1 {
 		t.Error("the outage was treated as a denial or changed the cache")

@@ -32,7 +32,7 @@ type readerGroup struct {
 // newTable returns the table that decides which logs s reads. Its keys are Target.id.
 func (s *Source) newTable() *ownership.Table[Cursor] {
 	table := ownership.NewTable(ownership.Config[Cursor]{
-		Self: s.conf.Self, Reaches: s.conf.Reaches, Send: s.outbox.Say,
+		Self: s.conf.Self, Reaches: s.conf.Reaches, Send: s.outbox.Send,
 		Encode: func(c Cursor) ([]byte, string) { return c.encode(), "" },
 		Decode: func(m handover.Message) (Cursor, error) {
 			if c, ok := decodeCursor(m.State); ok {

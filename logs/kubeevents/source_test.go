@@ -39,13 +39,13 @@ func TestEachEventArrivesOnce(t *testing.T) {
 		fx.emitEvent("shop", "web", 7)
 		a.start()
 		fx.wait(time.Minute)
-		fx.Down(true)
+		fx.SetDown(true)
 		fx.emitEvent("shop", "web", 8)
 		fx.wait(time.Minute)
 		if _, err := a.Err(); err == nil || !strings.Contains(err.Error(), "events") {
 			t.Errorf("while the API server is down: %v", err)
 		}
-		fx.Down(false)
+		fx.SetDown(false)
 		fx.wait(20 * time.Second)
 		if _, err := a.Err(); err != nil {
 			t.Error(err)
@@ -68,7 +68,7 @@ func TestMoreEventsThanFitAreReadInParts(t *testing.T) {
 		a.heldLimit = 100
 		a.start()
 		fx.wait(time.Second)
-		if n := fx.Asked("list", "events"); len(fx.lines) != 1000 || n < 10 {
+		if n := fx.RequestCount("list", "events"); len(fx.lines) != 1000 || n < 10 {
 			t.Errorf("%d lines of 1000, in %d lists", len(fx.lines), n)
 		}
 	})

@@ -40,7 +40,7 @@ func (w *workspace) runTraced(l *line, from int) {
 		w.trace = nil
 		defer func() { w.trace = outer }()
 	}
-	to := w.p.live.Ask()
+	to := w.p.live.SelectAudience()
 	if to == nil {
 		w.tracing = false
 		w.runSteps(l, from)
@@ -50,7 +50,7 @@ func (w *workspace) runTraced(l *line, from int) {
 	w.trace = &trace{}
 	w.trace.addNote(2*w.depth, "%s %s", l.set.stream.Labels, l.entry.Line)
 	w.traceSteps(l, from)
-	to.Say(w.trace.formatRows()...)
+	to.Publish(w.trace.formatRows()...)
 	w.trace = nil
 }
 

@@ -68,7 +68,7 @@ func crashOnce(t *testing.T, seed uint64) (accepted int) {
 	disk.Intercept(crash.intercept)
 	statuses := []int{0, 500, 429}
 	status := statuses[r.IntN(3)]
-	fx.Fault(func(r *http.Request) int {
+	fx.SetFault(func(r *http.Request) int {
 		if r.Header.Get("X-Scope-OrgID") == "a" {
 			return status
 		}

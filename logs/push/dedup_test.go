@@ -66,7 +66,7 @@ func killOnce(t *testing.T, seed uint64) int {
 	disk := vfs.NewMem()
 	unavailable := func(*http.Request) int { return http.StatusServiceUnavailable }
 	fx := newFixture(t, func(c *Config) { c.FS, c.Drain, c.Endpoints[0].BatchBytes = disk, 0, 2000 })
-	fx.Fault(unavailable)
+	fx.SetFault(unavailable)
 	synctest.Wait() // the queue is open
 	crash := &crashPoint{torn: r.IntN(3000)}
 	crash.left.Store(1 + r.Int64N(30))
@@ -156,7 +156,7 @@ func TestFullDiskLosesNoLines(t *testing.T) {
 			}
 			disk.Intercept(full)
 			if unavailable {
-				fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+				fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 			}
 			file, saved := newReader(0), int64(0)
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

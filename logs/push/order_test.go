@@ -200,7 +200,7 @@ func (tc *testCluster) simulateOutage() {
 	for _, l := range tc.logs {
 		l.safe = l.read
 	}
-	tc.Fault(func(*http.Request) int { return []int{-1, 503, 429}[time.Now().Unix()%3] })
+	tc.SetFault(func(*http.Request) int { return []int{-1, 503, 429}[time.Now().Unix()%3] })
 	tc.runFor(90 * time.Minute)
 	tc.kill("b")
 	tc.runFor(15 * time.Minute)
@@ -215,7 +215,7 @@ func (tc *testCluster) simulateOutage() {
 	}
 	tc.runFor(5 * time.Minute)
 	back := time.Now()
-	tc.Fault(nil)
+	tc.SetFault(nil)
 	for tc.runFor(10 * time.Second); tc.countMissing() > 0 && time.Since(back) < 10*time.Minute; {
 		tc.runFor(10 * time.Second)
 	}
@@ -233,7 +233,7 @@ func TestBacklogsAreOrderedAcrossNodes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			tc := newTestCluster(t, seed, func(c *Config) { c.Endpoints[0].Window = window })
 			tc.simulateOutage()
-			rejected = tc.Refused(loki.TooFarBehind)
+			rejected = tc.Rejected(loki.TooFarBehind)
 			if n := tc.countMissing(); window > 0 && (n > 0 || rejected > 0) {
 				t.Errorf("seed %d: %d lines are missing, %d were rejected", seed, n, rejected)
 			}
@@ -269,7 +269,7 @@ func TestFailingNodeDelaysOthersOnlyUntilPeerTimeout(t *testing.T) {
 				l.owner, l.Moves = []string{"a", "b"}[i%2], moves
 				ofA[l.Labels.String()] = i%2 == 0
 			}
-			tc.Crash(func(_, labels string) bool { return ofA[labels] })
+			tc.SetCrash(func(_, labels string) bool { return ofA[labels] })
 			worst := time.Duration(0)
 			for range 60 {
 				tc.runFor(time.Minute)

@@ -81,14 +81,14 @@ func TestOutageLosesNoLines(t *testing.T) {
 					}
 				}
 				step(time.Minute)
-				fx.Fault(respond)
+				fx.SetFault(respond)
 				step(3 * time.Hour)
-				fx.Fault(nil)
+				fx.SetFault(nil)
 				step(10 * time.Minute)
 				fx.close()
 				fx.checkOrder(5, n)
-				if fx.Doubles() != 0 || fx.Answers(400) != 0 {
-					t.Errorf("%d lines arrived twice, %d responses with status 400", fx.Doubles(), fx.Answers(400))
+				if fx.Duplicates() != 0 || fx.Responses(400) != 0 {
+					t.Errorf("%d lines arrived twice, %d responses with status 400", fx.Duplicates(), fx.Responses(400))
 				}
 			})
 		})
@@ -105,7 +105,7 @@ func TestOutageLosesNoLines(t *testing.T) {
 func TestBacklogIsSentAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Drain = 0 })
-		fx.Fault(func(*http.Request) int { return http.StatusBadGateway })
+		fx.SetFault(func(*http.Request) int { return http.StatusBadGateway })
 		for n := range 20 {
 			for s := range 4 {
 				fx.appendLine(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s))
@@ -113,7 +113,7 @@ func TestBacklogIsSentAfterRestart(t *testing.T) {
 		}
 		synctest.Wait()
 		fx.stop()
-		fx.Fault(nil)
+		fx.SetFault(nil)
 		fx.start()
 		time.Sleep(2 * time.Second)
 		fx.close()
@@ -128,7 +128,7 @@ func TestOnlyTooLongLineIsDropped(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				registry := prometheus.NewRegistry()
 				fx := newFixture(t, func(c *Config) { c.Registry = registry })
-				fx.Fault(respond)
+				fx.SetFault(respond)
 				var list []logs.Entry
 				for n := range 1000 {
 					text := fmt.Sprint("0 ", n)
@@ -254,11 +254,11 @@ func TestPoisonStreamsArriveAfterRecovery(t *testing.T) {
 				time.Sleep(5 * time.Second)
 			}
 		}
-		fx.Crash(func(_, labels string) bool {
+		fx.SetCrash(func(_, labels string) bool {
 			return strings.Contains(labels, `pod="1`) && len(labels) == len(`{pod="1x"}`)
 		})
 		step(20 * time.Minute)
-		fx.Crash(nil)
+		fx.SetCrash(nil)
 		step(10 * time.Minute)
 		fx.close()
 		fx.checkOrder(30, n)
@@ -272,8 +272,8 @@ func TestBacklogIsMergedIntoFewRequests(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fx := newFixture(t, nil)
-				fx.Limit(limits)
-				fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+				fx.SetLimits(limits)
+				fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 				const n = 20_000
 				for i := range n / 200 {
 					var list []logs.Entry
@@ -285,7 +285,7 @@ func TestBacklogIsMergedIntoFewRequests(t *testing.T) {
 					}
 				}
 				time.Sleep(time.Minute)
-				fx.Fault(nil)
+				fx.SetFault(nil)
 				before := fx.Requests()
 				time.Sleep(30 * time.Minute)
 				if s := fx.Status()[0]; len(fx.Lines()) != n || s.Backlog != 0 || len(s.Dropped) != 0 {
@@ -307,7 +307,7 @@ func TestLongLabelsCountTowardsBatchSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
 		longest, text := atomic.Int64{}, randomText(5000)
-		fx.Fault(func(r *http.Request) int {
+		fx.SetFault(func(r *http.Request) int {
 			longest.Store(max(longest.Load(), r.ContentLength))
 			return 0
 		})
@@ -377,14 +377,14 @@ func TestLinesAreBatchedWithinBatchWait(t *testing.T) {
 func TestFullQueueDropsOldestLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, func(c *Config) { c.Endpoints[0].MaxBytes = 1 << 20 })
-		fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 		const n = 1000
 		noise := randomText(20_000)
 		for i := range n {
 			fx.appendLine(fmt.Sprintf("%04d", i)+noise, "pod", "a")
 		}
 		time.Sleep(time.Minute)
-		fx.Fault(nil)
+		fx.SetFault(nil)
 		time.Sleep(10 * time.Minute)
 		s, got := fx.Status()[0], fx.receivedLines()
 		if int64(len(got))+s.Dropped["log_full"] != n || s.Dropped["log_full"] < n/2 {
@@ -498,7 +498,7 @@ func TestLinesReachLiveFeed(t *testing.T) {
 func TestDrainEndsEarlyWhereTheReceiverFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
-		fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 		for n := range 5 {
 			fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
 		}
@@ -511,7 +511,7 @@ func TestDrainEndsEarlyWhereTheReceiverFails(t *testing.T) {
 		if err := fx.Append(t.Context(), []logs.Entry{fx.newEntry("x", "a", "b")}); err == nil {
 			t.Error("a Writer that has stopped accepts lines")
 		}
-		fx.Fault(nil)
+		fx.SetFault(nil)
 		fx.start()
 		time.Sleep(time.Second)
 		fx.close()
@@ -526,7 +526,7 @@ func TestDiskErrorIsReported(t *testing.T) {
 		disk := vfs.NewMem()
 		fx := newFixture(t, func(c *Config) { c.FS = disk })
 		synctest.Wait()
-		fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 		disk.Intercept(func(op vfs.Op) error {
 			if op.Kind == vfs.Write {
 				return errors.New("no space left")
@@ -545,7 +545,7 @@ func TestDiskErrorIsReported(t *testing.T) {
 			t.Errorf("%d lines of 200 KB were accepted without a disk", accepted)
 		}
 		disk.Intercept(nil)
-		fx.Fault(nil)
+		fx.SetFault(nil)
 		time.Sleep(10 * time.Minute)
 		if got := len(fx.Lines()); got != accepted {
 			t.Errorf("%d of %d arrived", got, accepted)

@@ -19,7 +19,7 @@ import (
 func TestStreamLimitDoesNotDelayExistingStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
-		fx.Limit(loki.Config{Streams: 500})
+		fx.SetLimits(loki.Config{Streams: 500})
 		const n = 100
 		for i := range n {
 			list := []logs.Entry{fx.newEntry(fmt.Sprint("0 ", i), "app", "shop")}
@@ -53,7 +53,7 @@ func TestStreamLimitDoesNotDelayExistingStreams(t *testing.T) {
 func TestRequestsAreBoundedWithTheirLabels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
-		fx.Limit(loki.Config{Streams: 10_000, Burst: 2 << 20, Rate: 100 << 20})
+		fx.SetLimits(loki.Config{Streams: 10_000, Burst: 2 << 20, Rate: 100 << 20})
 		var list []logs.Entry
 		for s := range 5000 {
 			list = append(list, fx.newEntry("x", "pod", fmt.Sprint(s), "long", strings.Repeat("l", 2000)))
@@ -62,8 +62,8 @@ func TestRequestsAreBoundedWithTheirLabels(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if len(fx.Lines()) != len(list) || fx.Answers(429) != 0 {
-			t.Errorf("%d lines arrived; %d requests were too large", len(fx.Lines()), fx.Answers(429))
+		if len(fx.Lines()) != len(list) || fx.Responses(429) != 0 {
+			t.Errorf("%d lines arrived; %d requests were too large", len(fx.Lines()), fx.Responses(429))
 		}
 		fx.close()
 	})
@@ -88,7 +88,7 @@ func TestRejectedOwnLogDoesNotLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := &logRecorder{}
 		fx := newFixture(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(own, nil)) })
-		fx.Limit(loki.Config{MaxLine: 10})
+		fx.SetLimits(loki.Config{MaxLine: 10})
 		fx.appendLine("much too long", "a", "b")
 		sent := 0
 		for range 600 {
@@ -152,7 +152,7 @@ func TestEndpointThatHangsDelaysNoOther(t *testing.T) {
 			slow.Name = "slow"
 			c.Endpoints, c.Drain = append(c.Endpoints, slow), time.Second
 		})
-		fx.Fault(func(r *http.Request) int {
+		fx.SetFault(func(r *http.Request) int {
 			if r.Header.Get("X-Slow") == "" {
 				return 0
 			}

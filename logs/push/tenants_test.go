@@ -30,7 +30,7 @@ func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
 					}
 				}
 				step(10 * time.Second)
-				fx.Fault(func(r *http.Request) int {
+				fx.SetFault(func(r *http.Request) int {
 					if strings.Contains(rejected, r.Header.Get("X-Scope-OrgID")) {
 						return status
 					}
@@ -43,7 +43,7 @@ func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
 					step(2 * time.Minute)
 				}
 				fx.checkHealth(": the receiver has accepted no lines")
-				fx.Fault(nil)
+				fx.SetFault(nil)
 				step(10 * time.Minute)
 				fx.close()
 				next := map[string]int{}
@@ -77,7 +77,7 @@ func TestSingleTenantHasOneQueue(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fx := newFixture(t, edit)
-			fx.Fault(func(*http.Request) int { return http.StatusTooManyRequests })
+			fx.SetFault(func(*http.Request) int { return http.StatusTooManyRequests })
 			for n := range 100 {
 				fx.appendLine(fmt.Sprint("0 ", n), "pod", "a")
 				time.Sleep(time.Second)
@@ -85,7 +85,7 @@ func TestSingleTenantHasOneQueue(t *testing.T) {
 			if names, _ := fx.cfg.FS.List(fx.cfg.Endpoints[0].toPlace().Dir("log") + ".tenants"); len(names) != 0 {
 				t.Errorf("queues of tenants: %q", names)
 			}
-			fx.Fault(nil)
+			fx.SetFault(nil)
 			time.Sleep(5 * time.Minute)
 			fx.close()
 			fx.checkOrder(1, 100)
@@ -101,7 +101,7 @@ func TestMoveToTenantQueueSurvivesFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		fx := newFixture(t, func(c *Config) { c.FS, c.Drain = disk, 0 })
-		fx.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
 		for n := range 20 {
 			for s := range 2 {
 				fx.appendLine(fmt.Sprintf("%d %d", s, n), "pod", fmt.Sprint(s), "__tenant_id__", fmt.Sprint(s))
@@ -114,7 +114,7 @@ func TestMoveToTenantQueueSurvivesFullDisk(t *testing.T) {
 			}
 			return nil
 		})
-		fx.Fault(func(*http.Request) int { return http.StatusTooManyRequests })
+		fx.SetFault(func(*http.Request) int { return http.StatusTooManyRequests })
 		time.Sleep(10 * time.Minute)
 		after := disk.Crash()
 		fx.close()

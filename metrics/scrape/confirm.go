@@ -82,7 +82,7 @@ func (p *Pool) checkMoveLocked(t *target, slot time.Time, newOwner string) {
 	}
 	for i := range m.open {
 		m.open[i].sent++
-		p.outbox.Say(m.open[i].node, handover.Message{Kind: handover.Query, Key: t.id.key, Slot: m.first})
+		p.outbox.Send(m.open[i].node, handover.Message{Kind: handover.Query, Key: t.id.key, Slot: m.first})
 	}
 }
 

@@ -30,7 +30,7 @@ type noState struct{}
 func (p *Pool) newDriver(cfg Config) *ownership.Driver[*target, noState] {
 	return ownership.NewDriver(ownership.Config[noState]{
 		Self: cfg.Self, Reaches: cfg.Reaches, Timeout: holdTime,
-		Send: func(node string, m handover.Message) { p.outbox.Say(node, m) },
+		Send: func(node string, m handover.Message) { p.outbox.Send(node, m) },
 	}, func(t *target) ownership.Item[noState] {
 		return ownership.Item[noState]{Custody: &t.custody, Spot: t.id.spot(), Interval: t.id.Interval, IsLocal: t.id.localNode != ""}
 	}, p.applyLocked)
@@ -187,7 +187,7 @@ func (p *Pool) finishScrape(j *job, r walk.Result) {
 		if failed {
 			kind = handover.Failed
 		}
-		p.outbox.Say(j.previousOwner, handover.Message{Kind: kind, Key: j.id.key, Slot: j.slot})
+		p.outbox.Send(j.previousOwner, handover.Message{Kind: kind, Key: j.id.key, Slot: j.slot})
 	}
 	p.answerDeferredLocked(j.t)
 }

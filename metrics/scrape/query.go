@@ -59,7 +59,7 @@ func (c *Commons) answerQueries(from string, messages []handover.Message) {
 		queries = p.answerQueries(from, queries)
 	}
 	for _, q := range queries {
-		outbox.Say(from, c.deleted.get(q.Key).buildResponse(q))
+		outbox.Send(from, c.deleted.get(q.Key).buildResponse(q))
 	}
 }
 
@@ -82,7 +82,7 @@ func (p *Pool) answerQueries(from string, queries []handover.Message) []handover
 		if response.Kind == handover.Unserved {
 			return false // another pool may have the same target
 		}
-		p.outbox.Say(from, response)
+		p.outbox.Send(from, response)
 		return true
 	})
 }
@@ -92,7 +92,7 @@ func (p *Pool) answerQueries(from string, queries []handover.Message) []handover
 func (p *Pool) answerDeferredLocked(t *target) {
 	if len(t.queries) > 0 && p.targets[t.id.key] == t {
 		for _, d := range t.queries {
-			p.outbox.Say(d.from, t.history.buildResponse(d.query))
+			p.outbox.Send(d.from, t.history.buildResponse(d.query))
 		}
 	}
 	t.queries = nil

@@ -20,7 +20,7 @@ type handoverItem struct {
 // its own wait, which begins when the profile has been fetched.
 func (p *Pool) newDriver(cfg Config) *ownership.Driver[handoverItem, deltaState] {
 	return ownership.NewDriver(ownership.Config[deltaState]{
-		Self: cfg.Self, Reaches: cfg.Reaches, Send: p.outbox.Say,
+		Self: cfg.Self, Reaches: cfg.Reaches, Send: p.outbox.Send,
 		Encode: func(x deltaState) ([]byte, string) { return x.base, x.gapComment }, Decode: decodeDeltaState,
 	}, func(x handoverItem) ownership.Item[deltaState] {
 		return ownership.Item[deltaState]{Custody: &x.s.custody, Spot: x.t.id.spot(), Part: x.s.req.name, Interval: p.set.cfg.Interval}

@@ -91,17 +91,17 @@ func (f *Feed) Watched() bool { return f != nil && f.watchers.Load() != nil }
 // Say sends a line to each watcher, with that watcher's probability. line is called at most once,
 // and only if a watcher is selected.
 func (f *Feed) Say(line func() string) {
-	if to := f.Ask(); len(to) > 0 {
-		to.Say(line())
+	if to := f.SelectAudience(); len(to) > 0 {
+		to.Publish(line())
 	}
 }
 
 // An Audience is the set of watchers selected for one line.
 type Audience []*Watcher
 
-// Ask selects the watchers for the next line, which the caller must then publish to them. It omits
+// SelectAudience selects the watchers for the next line, which the caller must then publish to them. It omits
 // watchers that do not sample this line or whose buffer is full.
-func (f *Feed) Ask() (to Audience) {
+func (f *Feed) SelectAudience() (to Audience) {
 	if f == nil {
 		return nil
 	}
@@ -117,17 +117,17 @@ func (f *Feed) Ask() (to Audience) {
 	return to
 }
 
-// Say sends the watchers a line that may have several rows.
-func (a Audience) Say(rows ...string) {
+// Publish sends the watchers a line that may have several rows.
+func (a Audience) Publish(rows ...string) {
 	text := joinRows(rows)
 	for _, w := range a {
 		w.addLine(text)
 	}
 }
 
-// Greet sets the function that publishes the first lines for each new watcher. It is for components
+// SetInitialState sets the function that publishes the first lines for each new watcher. It is for components
 // that otherwise publish only when their state changes.
-func (f *Feed) Greet(initialState func(publish func(line string))) {
+func (f *Feed) SetInitialState(initialState func(publish func(line string))) {
 	if f != nil {
 		f.initialState.Store(&initialState)
 	}

@@ -133,8 +133,8 @@ func TestLinesHaveRows(t *testing.T) {
 	var f Feed
 	w := f.Watch(1)
 	defer w.Close()
-	f.Ask().Say("a", "b\nc", "\x1b")
-	f.Ask().Say(strings.Repeat("x", 2*maxLineBytes), "y", "z")
+	f.SelectAudience().Publish("a", "b\nc", "\x1b")
+	f.SelectAudience().Publish(strings.Repeat("x", 2*maxLineBytes), "y", "z")
 	got, _ := w.Take()
 	if got[0] != "a\nb\\nc\n␛" || len(got[1]) > maxLineBytes+100 || !strings.HasSuffix(got[1], "\n… and 2 more rows") {
 		t.Errorf("got %q and %d bytes: …%s", got[0], len(got[1]), got[1][len(got[1])-30:])
@@ -156,7 +156,7 @@ func TestLinesAreNotFormattedForFullBuffer(t *testing.T) {
 
 func TestNewWatcherReceivesInitialState(t *testing.T) {
 	var f Feed
-	f.Greet(func(publish func(string)) { publish("state") })
+	f.SetInitialState(func(publish func(string)) { publish("state") })
 	w := f.Watch(1)
 	publishText(&f, "news")
 	if got, _ := w.Take(); !slices.Equal(got, []string{"state", "news"}) {
@@ -167,7 +167,7 @@ func TestNewWatcherReceivesInitialState(t *testing.T) {
 func TestNilFeedAndFlowAreNoOps(t *testing.T) {
 	var f *Feed
 	publishText(f, "x")
-	f.Greet(nil)
+	f.SetInitialState(nil)
 	var n *Flow
 	n.Add(1)
 	if f.Watched() || n.Count() != 0 {

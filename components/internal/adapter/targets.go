@@ -14,7 +14,7 @@ import (
 // debugging feed. A new watcher first receives the latest list.
 func ShowTargets(env component.Env) func([]telemetry.Target) {
 	var latest atomic.Pointer[[]telemetry.Target]
-	env.Live.Greet(func(emit func(string)) {
+	env.Live.SetInitialState(func(emit func(string)) {
 		if list := latest.Load(); list != nil {
 			emitTargets(*list, func(line func() string) { emit(line()) })
 		}

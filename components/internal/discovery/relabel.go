@@ -47,7 +47,7 @@ type relabelResult struct {
 func newDiscoveryRelabel(env component.Env, a targetRules) (component.Instance[targetRules], error) {
 	d := &discoveryRelabel{env: env}
 	err := d.Update(a)
-	env.Live.Greet(func(emit func(string)) { d.emitResults(func(line func() string) { emit(line()) }) })
+	env.Live.SetInitialState(func(emit func(string)) { d.emitResults(func(line func() string) { emit(line()) }) })
 	return d, err
 }
 

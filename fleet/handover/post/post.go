@@ -40,8 +40,8 @@ func New(send func(node string, payload []byte)) *Outbox { return &Outbox{send: 
 // Attach reports the panics of delayed sends to the component that ctx belongs to.
 func (o *Outbox) Attach(ctx context.Context) { o.supervisor.Store(supervise.FromContext(ctx)) }
 
-// Say queues a message for the next batch to a node.
-func (o *Outbox) Say(node string, m handover.Message) {
+// Send queues a message for the next batch to a node.
+func (o *Outbox) Send(node string, m handover.Message) {
 	if o.send == nil {
 		return
 	}

@@ -22,19 +22,19 @@ func TestMessagesAreBatchedPerNode(t *testing.T) {
 			got[node] += len(messages)
 		})
 		for i := range 20_000 {
-			o.Say("many", handover.Message{Kind: handover.Given, Key: owner.Key(i)})
+			o.Send("many", handover.Message{Kind: handover.Given, Key: owner.Key(i)})
 		}
 		for range 5 {
-			o.Say("large", handover.Message{Kind: handover.Given, State: make([]byte, 200<<10)})
+			o.Send("large", handover.Message{Kind: handover.Given, State: make([]byte, 200<<10)})
 		}
-		o.Say("one", handover.Message{Kind: handover.Failed})
+		o.Send("one", handover.Message{Kind: handover.Failed})
 		time.Sleep(batchDelay)
 		synctest.Wait()
 		if got["many"] != 20_000 || payloads["many"] != 2 || got["large"] != 5 || payloads["large"] != 2 || payloads["one"] != 1 {
 			t.Errorf("sent %v in %v payloads", got, payloads)
 		}
 		o.Flush()
-		o.Say("one", handover.Message{Kind: handover.Failed})
+		o.Send("one", handover.Message{Kind: handover.Failed})
 		if o.Flush(); got["one"] != 2 {
 			t.Error("Flush has not sent all")
 		}
@@ -60,7 +60,7 @@ func TestOnlyTheLastScheduledSlotIsSent(t *testing.T) {
 	var got []handover.Message
 	o := New(func(_ string, payload []byte) { got, _ = handover.Decode(payload) })
 	for _, slot := range []int64{1000, 3000, 1000} {
-		o.Say("b", handover.Message{Kind: handover.Scheduled, Key: 7, Slot: time.UnixMilli(slot)})
+		o.Send("b", handover.Message{Kind: handover.Scheduled, Key: 7, Slot: time.UnixMilli(slot)})
 	}
 	if o.Flush(); len(got) != 1 || got[0].Slot.UnixMilli() != 1000 {
 		t.Errorf("sent %+v", got)

@@ -113,24 +113,24 @@ func New(cfg Config) *Loki {
 	}
 }
 
-// Fault sets a function that chooses the response status. If f returns 0, the request is handled
+// SetFault sets a function that chooses the response status. If f returns 0, the request is handled
 // normally; if -1, the connection is aborted. A nil f clears the fault.
-func (l *Loki) Fault(f func(*http.Request) int) {
+func (l *Loki) SetFault(f func(*http.Request) int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fault = f
 }
 
-// Crash makes every request with a stream that matches f fail with 500, without storing any line. A
+// SetCrash makes every request with a stream that matches f fail with 500, without storing any line. A
 // nil f clears the failure.
-func (l *Loki) Crash(f func(tenant, labels string) bool) {
+func (l *Loki) SetCrash(f func(tenant, labels string) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.crash = f
 }
 
-// Limit replaces the limits.
-func (l *Loki) Limit(cfg Config) {
+// SetLimits replaces the limits.
+func (l *Loki) SetLimits(cfg Config) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.cfg = cfg.withDefaults()
@@ -150,22 +150,22 @@ func (l *Loki) Lines() []Line {
 	return append([]Line(nil), l.lines...)
 }
 
-// Doubles returns the number of lines that were received again after they had been stored.
-func (l *Loki) Doubles() int {
+// Duplicates returns the number of lines that were received again after they had been stored.
+func (l *Loki) Duplicates() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.duplicates
 }
 
-// Refused returns the number of lines rejected for a reason, such as TooOld.
-func (l *Loki) Refused(reason string) int {
+// Rejected returns the number of lines rejected for a reason, such as TooOld.
+func (l *Loki) Rejected(reason string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.rejected[reason]
 }
 
-// Answers returns the number of responses with the given status.
-func (l *Loki) Answers(status int) int {
+// Responses returns the number of responses with the given status.
+func (l *Loki) Responses(status int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.responses[status]

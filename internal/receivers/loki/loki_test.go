@@ -55,8 +55,8 @@ func TestLineIsStoredOnce(t *testing.T) {
 	for range 3 {
 		send(t, l, "", push.Stream{Labels: `{a="b"}`, Entries: []push.Entry{entry(now, "x")}})
 	}
-	if len(l.Lines()) != 1 || l.Doubles() != 2 || l.Requests() != 3 || l.Answers(204) != 3 {
-		t.Errorf("%d lines, %d duplicates", len(l.Lines()), l.Doubles())
+	if len(l.Lines()) != 1 || l.Duplicates() != 2 || l.Requests() != 3 || l.Responses(204) != 3 {
+		t.Errorf("%d lines, %d duplicates", len(l.Lines()), l.Duplicates())
 	}
 	l.Block("", true)
 	if code, _ := send(t, l, "", push.Stream{Labels: `{a="b"}`}); code != 260 {

@@ -45,7 +45,7 @@ func describeItems(data any, emit func(text func() string)) {
 // Gate, and would overflow its stack on that recursive type.
 type liveFeed interface {
 	Watched() bool
-	Say(line func() string)
+	Publish(line func() string)
 }
 
 // A watchList has the texts of the items that have entered a watched component and not left it.
@@ -72,7 +72,7 @@ func (l *watchList) showMissing(feed liveFeed, prefix string) {
 	defer l.mu.Unlock()
 	for _, text := range slices.Sorted(maps.Keys(l.texts)) {
 		for range l.texts[text] {
-			feed.Say(func() string { return prefix + text })
+			feed.Publish(func() string { return prefix + text })
 		}
 	}
 }
